@@ -55,7 +55,8 @@ use std::sync::Arc;
 ///   required probe that has never had an answer.
 /// * 5: the leader records problems, and who was told of them. A policy may have receivers of notifications. In a full history, what
 ///   people did and what went wrong keep their places.
-pub const RULES_VERSION: u32 = 5;
+/// * 6: a pin and a switchover may have a reason.
+pub const RULES_VERSION: u32 = 6;
 
 /// How long the cluster's own intents on a route are remembered, so that a late call is recognised: ten minutes.
 pub const OWN_INTENTS_REMEMBERED_MS: u64 = 600_000;
