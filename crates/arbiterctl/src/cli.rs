@@ -345,6 +345,9 @@ pub struct SwitchoverArgs {
     /// Name of the path or of its gateway, or the id of its target, such as eni-2d75e606
     #[arg(value_parser = name_or_id)]
     pub path: String,
+    /// The reason. `explain` and `history` show it to everyone
+    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    pub reason: Option<String>,
     /// Wait until EC2 shows the route on that path
     #[arg(long, conflicts_with = "dry_run")]
     pub wait: bool,

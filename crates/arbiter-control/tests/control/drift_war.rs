@@ -76,7 +76,8 @@ async fn a_switchover_ends_a_drift_war() {
     changes_route(&world, "eni-1", 5).await;
     assert_eq!((repairs(&world), world.target("private-1").as_str()), (3, "eni-1"), "{}", world.dump());
     assert!(alarm(&world, Code::DriftWar).await.is_some());
-    let there = Operation::Switchover { route: "private-1".into(), path: "tunnel-2".into() };
+    let there =
+        Operation::Switchover { route: "private-1".into(), path: "tunnel-2".into(), reason: String::new() };
     let answer = world.operate(WITNESS, there).await.expect("it leads");
     assert_eq!(answer.applied, Applied::Accepted);
     let ms = world.until("it is put right", 1_000, |w| w.target("private-1") == "eni-2").await;

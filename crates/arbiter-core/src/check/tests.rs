@@ -63,7 +63,7 @@ fn no_route_moves_to_a_down_path_while_another_path_is_not_down() {
     }
     let (mut cluster, healthy) = reference();
     let down = healthy.tunnel_down(2, 9);
-    cluster.told(Operation::Switchover { route: route(1), path: tunnel(2) });
+    cluster.told(Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() });
     for cause in [Failover, UnknownGrace, Switchover, Drain, PolicyChange, Initial, DriftRepair, Reissue] {
         refused(&cluster, over(), cause, &down, "is Down");
     }
@@ -165,8 +165,8 @@ fn a_failback_needs_a_better_path_that_has_proved_itself() {
     refused(&cluster, back(), Failback, &evidence, "is drained");
     cluster.told(Operation::Undrain { gateway: gateway(1) });
     for held in [
-        Operation::Switchover { route: route(1), path: tunnel(2) },
-        Operation::Pin { route: route(1), path: tunnel(2) },
+        Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() },
+        Operation::Pin { route: route(1), path: tunnel(2), reason: String::new() },
     ] {
         let mut cluster = cluster.clone();
         cluster.told(held);
@@ -188,7 +188,7 @@ fn an_operators_cause_needs_an_operator() {
     refused(&cluster, over(), Drain, &healthy.clone().tunnel(2, Unknown, 9), "is not Up");
     cluster.told(Operation::Drain { gateway: gateway(2), reason: "upgrade".into() });
     refused(&cluster, over(), Drain, &healthy, "the gateway of tunnel-2 is drained");
-    cluster.told(Operation::Pin { route: route(1), path: tunnel(2) });
+    cluster.told(Operation::Pin { route: route(1), path: tunnel(2), reason: String::new() });
     refused(&cluster, over(), Pin, &healthy, "the gateway of tunnel-2 is drained");
 }
 

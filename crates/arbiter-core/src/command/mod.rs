@@ -168,6 +168,9 @@ pub enum Operation {
         route: RouteId,
         /// The route's home path switches it home.
         path: PathId,
+        /// Empty if the operator gave none. Since rules version 6.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        reason: String,
     },
     /// Make no changes until the pause ends.
     Pause {
@@ -198,6 +201,9 @@ pub enum Operation {
     Pin {
         route: RouteId,
         path: PathId,
+        /// Empty if the operator gave none. Since rules version 6.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        reason: String,
     },
     Unpin {
         route: RouteId,

@@ -107,7 +107,7 @@ fn what_nobody_can_read_follows_from_the_provider_or_from_the_dead_host() {
 fn a_route_that_an_operator_moved_does_not_follow_from_a_fault() {
     let mut cluster = Cluster::reference();
     let healthy = Evidence::healthy(&cluster.state.policy);
-    cluster.told(Operation::Switchover { route: route(1), path: tunnel(2) });
+    cluster.told(Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() });
     cluster.does(&healthy);
     cluster.after(5_000);
     let both = found(&cluster, &healthy.points_at(1, 2).tunnel_down(1, 1_000));

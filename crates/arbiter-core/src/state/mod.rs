@@ -144,6 +144,12 @@ pub struct Overrides {
     pub pins: BTreeMap<RouteId, PathId>,
     /// Paths to which an operator has switched a route. Each holds until the path is `Down`.
     pub switchovers: BTreeMap<RouteId, PathId>,
+    /// The reasons that operators gave for pins.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pin_reasons: BTreeMap<RouteId, String>,
+    /// The same for switchovers. The reason of one that has ended by itself stays until an operator's next command.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub switchover_reasons: BTreeMap<RouteId, String>,
     /// The requested restart that has not begun yet. There is only one at a time, because there is one slot.
     #[serde(default)]
     pub restart: Option<Restart>,

@@ -4,8 +4,10 @@ use super::restart::Asked;
 use super::{ClusterState, DrainTime, Event, Pause};
 use crate::command::{Applied, EntryId, Mode, Operation, Refusal};
 use crate::ids::{GatewayId, PathId, Resource, RouteId};
+use crate::policy::Policy;
 use crate::time::{LogMs, UnixMs};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// How many request ids are remembered. A client retries within seconds, and a thousand requests take much longer.
 const REQUESTS_REMEMBERED: usize = 1_000;
@@ -14,6 +16,10 @@ const REQUESTS_REMEMBERED: usize = 1_000;
 const REASON_LIMIT: usize = 500;
 
 type Answer = Result<Applied, Refusal>;
+
+fn shortened(reason: &str) -> String {
+    reason.chars().take(REASON_LIMIT).collect()
+}
 
 impl ClusterState {
     pub(super) fn apply_operator(
@@ -27,14 +33,16 @@ impl ClusterState {
         if self.requests.iter().any(|known| known == request) {
             return Ok(Applied::Repeated);
         }
+        let before = Arc::clone(&self.policy);
         match operation {
-            Operation::Switchover { route, path } => {
+            Operation::Switchover { route, path, reason } => {
                 self.switchover(route, path)?;
+                self.overrides.switchover_reasons.insert(route.clone(), shortened(reason));
             }
             Operation::Pause { reason, for_ms } => {
                 let since = self.log_now();
                 self.pause(Pause {
-                    reason: reason.chars().take(REASON_LIMIT).collect(),
+                    reason: shortened(reason),
                     by: by.to_owned(),
                     wall_ms,
                     since,
@@ -52,10 +60,11 @@ impl ClusterState {
                 self.overrides.drains.remove(gateway);
                 self.overrides.drain_times.remove(gateway);
             }
-            Operation::Pin { route, path } => {
+            Operation::Pin { route, path, reason } => {
                 self.path_of_route(route, path)?;
                 self.overrides.switchovers.remove(route);
                 self.overrides.pins.insert(route.clone(), path.clone());
+                self.overrides.pin_reasons.insert(route.clone(), shortened(reason));
             }
             Operation::Unpin { route } => {
                 self.overrides.pins.remove(route);
@@ -64,7 +73,7 @@ impl ClusterState {
                 self.replace_gateway(gateway, instance, interface)?;
             }
             Operation::RestartGateway { gateway, reason, force } => {
-                let reason = reason.chars().take(REASON_LIMIT).collect();
+                let reason = shortened(reason);
                 self.ask_restart(wall_ms, Asked { gateway, reason, force: *force, by })?;
             }
             Operation::CancelRestart { gateway } => self.cancel_restart(gateway)?,
@@ -73,6 +82,7 @@ impl ClusterState {
                 self.remember(at, wall_ms, Event::PolicyApplied { by: by.to_owned(), version: *version });
             }
         }
+        self.carry_over_reasons(&before);
         if self.requests.len() >= REQUESTS_REMEMBERED {
             self.requests.pop_front();
         }
@@ -90,6 +100,25 @@ impl ClusterState {
         Ok(Applied::Accepted)
     }
 
+    /// Keeps the reasons of the pins and switchovers that hold, under the names that their routes have now.
+    fn carry_over_reasons(&mut self, before: &Arc<Policy>) {
+        let (policy, overrides) = (&self.policy, &mut self.overrides);
+        let name_now = |name: RouteId| match Arc::ptr_eq(before, policy) {
+            true => Some(name),
+            false => Some(policy.route_by_key(&before.route(&name)?.key())?.id.clone()),
+        };
+        for (reasons, holding) in [
+            (&mut overrides.pin_reasons, &overrides.pins),
+            (&mut overrides.switchover_reasons, &overrides.switchovers),
+        ] {
+            let renamed = std::mem::take(reasons)
+                .into_iter()
+                .filter_map(|(name, reason)| Some((name_now(name)?, reason)));
+            *reasons =
+                renamed.filter(|(name, reason)| holding.contains_key(name) && !reason.is_empty()).collect();
+        }
+    }
+
     /// If there are two pauses, the longer one counts. So a short pause does not end somebody else's maintenance.
     fn pause(&mut self, asked: Pause) {
         let outlasts = |old: &Pause| match (old.until, asked.until) {
@@ -105,7 +134,7 @@ impl ClusterState {
 
     fn drain(&mut self, gateway: &GatewayId, reason: &str, until: Option<LogMs>) -> Result<(), Refusal> {
         self.known_gateway(gateway)?;
-        let reason = reason.chars().take(REASON_LIMIT).collect();
+        let reason = shortened(reason);
         self.overrides.drains.insert(gateway.clone(), reason);
         if self.rules_version >= 2 {
             let time = DrainTime { since: self.log_now(), until };

@@ -222,10 +222,18 @@ impl Script {
         // Returns to the instance that the following entries use.
         let version = PolicyVersion(self.state.policy_version.0 + 1);
         self.operator_command(Operation::ApplyPolicy { version, policy: Box::new(world::following()) });
-        self.operator_command(Operation::Pin { route: route(2), path: tunnel(1) });
+        self.operator_command(Operation::Pin { route: route(2), path: tunnel(1), reason: String::new() });
         self.operator_command(Operation::Unpin { route: route(2) });
-        self.operator_command(Operation::Switchover { route: route(2), path: tunnel(1) });
-        self.operator_command(Operation::Switchover { route: route(2), path: tunnel(2) });
+        self.operator_command(Operation::Switchover {
+            route: route(2),
+            path: tunnel(1),
+            reason: String::new(),
+        });
+        self.operator_command(Operation::Switchover {
+            route: route(2),
+            path: tunnel(2),
+            reason: String::new(),
+        });
         let assigned = FollowedRoute { path: "cloud-1".into(), epoch: Epoch(4), index: LogIndex(40) };
         let (cluster, theirs) = (ClusterId::from("cloud"), "cloud-route-1".into());
         let preference = Preference { cluster, route: theirs, assigned, noted: LogIndex(0) };

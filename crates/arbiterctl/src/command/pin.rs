@@ -22,7 +22,11 @@ pub(crate) async fn pin(args: &PinArgs, session: &mut Session<'_, '_>) -> Result
             why_nothing_moves(&status)
         ),
         then: format!("`arbiterctl explain {id}` shows the progress"),
-        operation: Operation::Pin(v1::Pin { route: id.clone(), path: to.clone() }),
+        operation: Operation::Pin(v1::Pin {
+            route: id.clone(),
+            path: to.clone(),
+            reason: args.reason.clone().unwrap_or_default(),
+        }),
         goal: args.wait.then(|| until_route_on(id, to)),
         name,
     };

@@ -123,12 +123,12 @@ fn steps(backup: &Backup, now: &Backup, policy_version: Option<u64>) -> Vec<Step
             step(format!("drain {} ({})", drain.gateway, drain.reason), Operation::Drain(operation));
         }
     }
-    for RouteOverride { route, path } in missing(&backup.pins, &now.pins) {
-        let operation = v1::Pin { route: route.clone(), path: path.clone() };
+    for RouteOverride { route, path, reason } in missing(&backup.pins, &now.pins) {
+        let operation = v1::Pin { route: route.clone(), path: path.clone(), reason: reason.clone() };
         step(format!("pin {route} to {path}"), Operation::Pin(operation));
     }
-    for RouteOverride { route, path } in missing(&backup.switchovers, &now.switchovers) {
-        let operation = v1::Switchover { route: route.clone(), path: path.clone() };
+    for RouteOverride { route, path, reason } in missing(&backup.switchovers, &now.switchovers) {
+        let operation = v1::Switchover { route: route.clone(), path: path.clone(), reason: reason.clone() };
         step(format!("move {route} to {path}"), Operation::Switchover(operation));
     }
     steps
@@ -138,7 +138,7 @@ fn missing<'a>(
     wanted: &'a [RouteOverride],
     there: &'a [RouteOverride],
 ) -> impl Iterator<Item = &'a RouteOverride> {
-    wanted.iter().filter(|it| !there.contains(it))
+    wanted.iter().filter(|it| !there.iter().any(|other| other.route == it.route && other.path == it.path))
 }
 
 /// The rest of a pause: `Some(None)` without an end, `None` if its time is over.
@@ -162,7 +162,7 @@ fn stays(backup: &Backup, now: &Backup) -> Vec<String> {
         stays.push(format!("the drain of {}; `arbiterctl undrain {}` ends it", drain.gateway, drain.gateway));
     }
     let free = |list: &[RouteOverride], route: &str| list.iter().all(|it| it.route != route);
-    for RouteOverride { route, path } in now.pins.iter().filter(|it| free(&backup.pins, &it.route)) {
+    for RouteOverride { route, path, .. } in now.pins.iter().filter(|it| free(&backup.pins, &it.route)) {
         stays.push(format!("the pin of {route} to {path}; `arbiterctl unpin {route}` ends it"));
     }
     for moved in now.switchovers.iter().filter(|it| free(&backup.switchovers, &it.route)) {

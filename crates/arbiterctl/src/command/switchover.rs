@@ -23,7 +23,11 @@ pub(crate) async fn run(args: &SwitchoverArgs, session: &mut Session<'_, '_>) ->
             why_nothing_moves(&status)
         ),
         then: format!("`arbiterctl explain {id}` shows the progress"),
-        operation: Operation::Switchover(v1::Switchover { route: id.clone(), path: to.clone() }),
+        operation: Operation::Switchover(v1::Switchover {
+            route: id.clone(),
+            path: to.clone(),
+            reason: args.reason.clone().unwrap_or_default(),
+        }),
         goal: args.wait.then(|| until_route_on(id, to)),
         name,
     };

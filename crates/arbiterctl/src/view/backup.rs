@@ -7,9 +7,10 @@ use arbiter_proto::v1::{
 
 /// What is in force, without the text of the policy and without events.
 pub fn backup(status: &StatusReply) -> Backup {
-    let entries = |path: fn(&RouteStatus) -> &String| {
+    let entries = |of: fn(&RouteStatus) -> [&String; 2]| {
         let entry = |route: &RouteStatus| {
-            Some(RouteOverride { route: route.id.clone(), path: non_empty(path(route))? })
+            let [path, reason] = of(route);
+            Some(RouteOverride { route: route.id.clone(), path: non_empty(path)?, reason: reason.clone() })
         };
         status.routes.iter().filter_map(entry).collect()
     };
@@ -25,8 +26,8 @@ pub fn backup(status: &StatusReply) -> Backup {
         mode: status.mode.clone(),
         pause: status.pause.clone(),
         drains: status.gateways.iter().filter_map(drain).collect(),
-        pins: entries(|route| &route.pinned),
-        switchovers: entries(|route| &route.switched),
+        pins: entries(|route| [&route.pinned, &route.pin_reason]),
+        switchovers: entries(|route| [&route.switched, &route.switchover_reason]),
         events: Vec::new(),
     }
 }

@@ -51,7 +51,8 @@ fn a_switchover_sends_the_operator_the_route_and_a_new_request_id() {
     }
     fake.asked(|asked| {
         let [one, two] = &asked.operate[..] else { panic!("two requests") };
-        let expected = Switchover { route: "private-1".into(), path: "tunnel-2".into() };
+        let expected =
+            Switchover { route: "private-1".into(), path: "tunnel-2".into(), reason: String::new() };
         assert_eq!(one.operation, Some(Operation::Switchover(expected)));
         assert!(one.by.starts_with("anna"), "{}", one.by);
         assert_ne!(one.request_id, two.request_id);
@@ -85,8 +86,12 @@ fn ec2_ids_can_replace_names() {
         let sent: Vec<_> = asked.operate.iter().filter_map(|asked| asked.operation.clone()).collect();
         let (route, path) = ("private-1".to_owned(), "tunnel-2".to_owned());
         let expected = [
-            Operation::Switchover(Switchover { route: route.clone(), path: path.clone() }),
-            Operation::Pin(Pin { route, path }),
+            Operation::Switchover(Switchover {
+                route: route.clone(),
+                path: path.clone(),
+                reason: String::new(),
+            }),
+            Operation::Pin(Pin { route, path, reason: String::new() }),
             Operation::Undrain(Undrain { gateway: "strongswan-1".into() }),
         ];
         assert_eq!(sent, expected);

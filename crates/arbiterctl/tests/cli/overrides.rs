@@ -64,7 +64,7 @@ fn all() -> Vec<(&'static str, Vec<&'static str>, Operation)> {
         (
             "pin",
             vec!["pin", "private-1", "tunnel-2"],
-            Operation::Pin(Pin { route: "private-1".into(), path: "tunnel-2".into() }),
+            Operation::Pin(Pin { route: "private-1".into(), path: "tunnel-2".into(), reason: String::new() }),
         ),
         ("unpin", vec!["unpin", "private-1"], Operation::Unpin(Unpin { route: "private-1".into() })),
         ("observe", vec!["mode", "observe"], Operation::SetMode(SetMode { observe: true })),

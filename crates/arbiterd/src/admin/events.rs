@@ -279,9 +279,16 @@ fn operators(policy: &Policy, event: &Event) -> Parts {
     }
 }
 
+/// What an operator did, and why if that is known.
+pub(super) fn with_reason(done: String, reason: &str) -> String {
+    if reason.is_empty() { done } else { format!("{done}: {reason}") }
+}
+
 fn operation_text(operation: &Operation) -> (String, String) {
     match operation {
-        Operation::Switchover { route, path } => (route.0.clone(), format!("switch over to {path}")),
+        Operation::Switchover { route, path, reason } => {
+            (route.0.clone(), with_reason(format!("switch over to {path}"), reason))
+        }
         Operation::Pause { reason, for_ms } => {
             let until = for_ms.map(|ms| format!(" for {}", HumanMs(ms))).unwrap_or_default();
             (String::new(), format!("pause{until}: {reason}"))
@@ -293,7 +300,9 @@ fn operation_text(operation: &Operation) -> (String, String) {
             (gateway.0.clone(), format!("drain for {}: {reason}", HumanMs(*for_ms)))
         }
         Operation::Undrain { gateway } => (gateway.0.clone(), "end the drain".to_owned()),
-        Operation::Pin { route, path } => (route.0.clone(), format!("pin to {path}")),
+        Operation::Pin { route, path, reason } => {
+            (route.0.clone(), with_reason(format!("pin to {path}"), reason))
+        }
         Operation::Unpin { route } => (route.0.clone(), "unpin".to_owned()),
         // `arbiterctl policy history` of all versions looks for the first word.
         Operation::ReplaceGateway { gateway, instance, interface } => {

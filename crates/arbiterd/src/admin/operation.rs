@@ -25,8 +25,13 @@ const MESSAGE_LIMIT: usize = 4_000;
 pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<Operation, Status> {
     use v1::operate_request::Operation as Wire;
     Ok(match operation {
-        Some(Wire::Switchover(v1::Switchover { route, path })) => {
-            Operation::Switchover { route: RouteId(name("route", route)?), path: PathId(name("path", path)?) }
+        Some(Wire::Switchover(v1::Switchover { route, path, reason })) => {
+            let reason = optional_reason_for("a switchover", reason)?;
+            Operation::Switchover {
+                route: RouteId(name("route", route)?),
+                path: PathId(name("path", path)?),
+                reason,
+            }
         }
         Some(Wire::Pause(v1::PauseCluster { reason, for_ms })) => {
             if for_ms == Some(0) {
@@ -50,8 +55,13 @@ pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<
         Some(Wire::Undrain(undrain)) => {
             Operation::Undrain { gateway: GatewayId(name("gateway", undrain.gateway)?) }
         }
-        Some(Wire::Pin(v1::Pin { route, path })) => {
-            Operation::Pin { route: RouteId(name("route", route)?), path: PathId(name("path", path)?) }
+        Some(Wire::Pin(v1::Pin { route, path, reason })) => {
+            let reason = optional_reason_for("a pin", reason)?;
+            Operation::Pin {
+                route: RouteId(name("route", route)?),
+                path: PathId(name("path", path)?),
+                reason,
+            }
         }
         Some(Wire::Unpin(unpin)) => Operation::Unpin { route: RouteId(name("route", unpin.route)?) },
         Some(Wire::ReplaceGateway(v1::ReplaceGateway { gateway, instance, interface })) => {
@@ -138,6 +148,11 @@ fn reason_for(what: &str, reason: String) -> Result<String, Status> {
     Ok(reason)
 }
 
+/// The same for an operation that needs no reason.
+fn optional_reason_for(what: &str, reason: String) -> Result<String, Status> {
+    if reason.is_empty() { Ok(reason) } else { reason_for(what, reason) }
+}
+
 /// All errors of a policy. If they are too long for one answer: the first ones, and how many there are.
 fn error_message(refused: &Refused) -> String {
     let whole = refused.to_string();
@@ -172,6 +187,12 @@ pub(super) fn check_rules(operation: &Operation, rules_version: u32) -> Result<(
         Operation::ApplyPolicy { policy, .. } if rules_version < 5 && !policy.receivers.is_empty() => {
             "`[[notify]]` needs a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
         }
+        Operation::Pin { reason, .. } | Operation::Switchover { reason, .. }
+            if rules_version < 6 && !reason.is_empty() =>
+        {
+            "a reason for this command needs a newer version of `arbiterd` on every node: upgrade them first, or leave out `--reason`; \
+             nothing was changed"
+        }
         _ => return Ok(()),
     };
     Err(Status::failed_precondition(message))
@@ -189,6 +210,10 @@ mod tests {
         let drain_for = Operation::DrainFor { gateway, reason, for_ms: 1 };
         assert_eq!(check_rules(&drain_for, 1).unwrap_err().code(), tonic::Code::FailedPrecondition);
         assert!(check_rules(&drain_for, 2).is_ok() && check_rules(&drain, 1).is_ok());
+        let pin =
+            |reason: &str| Operation::Pin { route: "r".into(), path: "p".into(), reason: reason.into() };
+        assert!(check_rules(&pin("why"), 5).is_err());
+        assert!(check_rules(&pin("why"), 6).is_ok() && check_rules(&pin(""), 5).is_ok());
 
         let example = include_str!("../../../../cluster.example.toml");
         let (mut policy, _) = arbiter_config::parse_policy(Path::new("cluster.toml"), example).unwrap();

@@ -86,6 +86,9 @@ fn route_status(snapshot: &Snapshot, route: &Route) -> v1::RouteStatus {
     let overrides = &state.overrides;
     let [pinned, switched] =
         [&overrides.pins, &overrides.switchovers].map(|all| all.get(&route.id).map(|path| path.0.as_str()));
+    let [pin_reason, switchover_reason] =
+        [(pinned, &overrides.pin_reasons), (switched, &overrides.switchover_reasons)]
+            .map(|(holds, all)| holds.and(all.get(&route.id)).cloned().unwrap_or_default());
     v1::RouteStatus {
         id: route.id.0.clone(),
         table: route.table.clone(),
@@ -105,12 +108,16 @@ fn route_status(snapshot: &Snapshot, route: &Route) -> v1::RouteStatus {
             .filter_map(|id| policy.path(id))
             .map(|path| path_status(snapshot, path))
             .collect(),
-        overrides: [("pinned", pinned), ("switched", switched)]
+        overrides: [("pinned", pinned, &pin_reason), ("switched", switched, &switchover_reason)]
             .into_iter()
-            .filter_map(|(how, path)| path.map(|path| format!("{how} to {path}")))
+            .filter_map(|(how, path, reason)| {
+                Some(super::events::with_reason(format!("{how} to {}", path?), reason))
+            })
             .collect(),
         pinned: pinned.unwrap_or_default().to_owned(),
         switched: switched.unwrap_or_default().to_owned(),
+        pin_reason,
+        switchover_reason,
         right: snapshot.is_right(route),
         flaps: state.flaps(&route.id, log_now(snapshot)),
         frozen_for_ms: state

@@ -35,8 +35,18 @@ async fn a_backup_restores_policy_and_overrides_into_a_new_cluster() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     let toml = cluster.policy(ONE).await.1.replace("failback_after = \"1s\"", "failback_after = \"1200ms\"");
     cluster.accepted(TWO, Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml: toml.clone() })).await;
-    let pin = v1::Pin { route: "private-2".to_owned(), path: "tunnel-1".to_owned() };
-    cluster.accepted(ONE, Operation::Pin(pin)).await;
+    cluster.until_status(ONE, "rules with reasons", |status| status.rules_version >= 6).await;
+    for (command, explained, recorded) in
+        [("switchover", "switched", "switch over"), ("pin", "pinned", "pin")]
+    {
+        let (exit, said) =
+            arbiterctl(&cluster, &[command, "private-2", "tunnel-1", "--reason", "line work", "--yes"]).await;
+        assert_eq!(exit, Exit::Ok, "{said}");
+        for (question, words) in [("explain", explained), ("history", recorded)] {
+            let (_, said) = arbiterctl(&cluster, &[question, "private-2"]).await;
+            assert!(said.contains(&format!("{words} to tunnel-1: line work")), "{said}");
+        }
+    }
     cluster.until_on(ONE, "private-2", "tunnel-1").await;
     let pause = v1::PauseCluster { reason: "router upgrade".to_owned(), for_ms: None };
     cluster.accepted(ONE, Operation::Pause(pause)).await;
@@ -54,7 +64,10 @@ async fn a_backup_restores_policy_and_overrides_into_a_new_cluster() {
         cluster.start_node(member);
     }
     let new_cluster = |status: &v1::StatusReply| {
-        is_linearizable(status) && status.policy_version == 1 && status.voters_heard == 3
+        is_linearizable(status)
+            && status.policy_version == 1
+            && status.voters_heard == 3
+            && status.rules_version >= 6
     };
     let status = cluster.until_status(ONE, "a new cluster, formed from the file", new_cluster).await;
     assert_ne!(status.cluster_id, old);
@@ -70,6 +83,7 @@ async fn a_backup_restores_policy_and_overrides_into_a_new_cluster() {
     let status = cluster.confirmed_status(TWO).await;
     assert_eq!(status.pause.as_ref().unwrap().reason, "router upgrade");
     assert_eq!(route_of(&status, "private-2").pinned, "tunnel-1");
+    assert_eq!(route_of(&status, "private-2").pin_reason, "line work");
     let (exit, said) = arbiterctl(&cluster, &["restore", &file]).await;
     assert!(exit == Exit::Ok && said.contains("nothing was changed"), "{said}");
 

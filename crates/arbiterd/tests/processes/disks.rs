@@ -24,7 +24,8 @@ async fn s7_a_node_that_lost_its_disk_waits_until_it_is_readmitted() {
     assert!(error.code() == tonic::Code::Unavailable && error.message().contains(HINT), "{error}");
 
     // The other nodes continue.
-    let there = v1::Switchover { route: "private-1".to_owned(), path: "tunnel-2".to_owned() };
+    let there =
+        v1::Switchover { route: "private-1".to_owned(), path: "tunnel-2".to_owned(), reason: String::new() };
     cluster.accepted(ONE, Operation::Switchover(there)).await;
     let status = cluster.until_status(ONE, "one node not heard", |status| status.voters_heard == 2).await;
     assert!(status.next_failure.contains("stops all failover"), "{}", status.next_failure);

@@ -15,7 +15,11 @@ const SECONDS: DiskFault = DiskFault::Slow(Duration::from_secs(3));
 const MOMENTS: DiskFault = DiskFault::Slow(Duration::from_millis(600));
 
 fn switchover(path: &str) -> Operation {
-    Operation::Switchover(v1::Switchover { route: "private-1".to_owned(), path: path.to_owned() })
+    Operation::Switchover(v1::Switchover {
+        route: "private-1".to_owned(),
+        path: path.to_owned(),
+        reason: String::new(),
+    })
 }
 
 /// Checks that a process has ended because of its disk. The last log line must have the folder, the error of the kernel (or

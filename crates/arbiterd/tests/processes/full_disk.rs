@@ -18,7 +18,8 @@ async fn a_leader_with_a_full_disk_ends_and_returns_when_there_is_space_again() 
 
     disk.fill();
     // A write. The majority may commit it without the leader's disk, so the answer is accepted or unknown.
-    let there = v1::Switchover { route: "private-1".to_owned(), path: "tunnel-2".to_owned() };
+    let there =
+        v1::Switchover { route: "private-1".to_owned(), path: "tunnel-2".to_owned(), reason: String::new() };
     let answer = cluster.operate(WITNESS, Operation::Switchover(there.clone())).await;
     assert_eq!(cluster.ended(WITNESS).await.code(), Some(1), "{answer:?}");
     let folder = cluster.data_dir(WITNESS);

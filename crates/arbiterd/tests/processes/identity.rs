@@ -22,7 +22,11 @@ fn replace(instance: &str, interface: &str) -> Operation {
 }
 
 fn switchover(route: &str, path: &str) -> Operation {
-    Operation::Switchover(v1::Switchover { route: route.to_owned(), path: path.to_owned() })
+    Operation::Switchover(v1::Switchover {
+        route: route.to_owned(),
+        path: path.to_owned(),
+        reason: String::new(),
+    })
 }
 
 /// Applies the policy with these changes. Each must change something.

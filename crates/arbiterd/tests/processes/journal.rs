@@ -72,7 +72,11 @@ fn events(log: &str) -> Vec<u64> {
 async fn each_event_is_in_the_log_once_also_one_that_the_node_has_missed() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     let switchover = |path: &str| {
-        Operation::Switchover(v1::Switchover { route: "private-1".to_owned(), path: path.to_owned() })
+        Operation::Switchover(v1::Switchover {
+            route: "private-1".to_owned(),
+            path: path.to_owned(),
+            reason: String::new(),
+        })
     };
     cluster.accepted(ONE, switchover("tunnel-2")).await;
     cluster.until_on(TWO, "private-1", "tunnel-2").await;

@@ -6,7 +6,11 @@ use arbiter_proto::v1::operate_request::Operation;
 use tonic::Code;
 
 pub fn switchover(route: &str, path: &str) -> Operation {
-    Operation::Switchover(v1::Switchover { route: route.to_owned(), path: path.to_owned() })
+    Operation::Switchover(v1::Switchover {
+        route: route.to_owned(),
+        path: path.to_owned(),
+        reason: String::new(),
+    })
 }
 
 pub fn pause(reason: &str) -> Operation {
@@ -26,7 +30,7 @@ fn drain(gateway: &str) -> Operation {
 }
 
 fn pin(route: &str, path: &str) -> Operation {
-    Operation::Pin(v1::Pin { route: route.to_owned(), path: path.to_owned() })
+    Operation::Pin(v1::Pin { route: route.to_owned(), path: path.to_owned(), reason: String::new() })
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -97,7 +97,12 @@ async fn a_node_with_an_outdated_file_is_named_and_uses_the_policy_in_force() {
     assert_eq!(outdated(&status), [ONE.name()]);
     for path in ["tunnel-1", "tunnel-2"] {
         let (route, path) = ("private-2".to_owned(), path.to_owned());
-        cluster.accepted(TWO, Operation::Switchover(v1::Switchover { route, path: path.clone() })).await;
+        cluster
+            .accepted(
+                TWO,
+                Operation::Switchover(v1::Switchover { route, path: path.clone(), reason: String::new() }),
+            )
+            .await;
         cluster.until_on(TWO, "private-2", &path).await;
     }
     let calls = cluster.mutations();

@@ -195,7 +195,8 @@ impl Cluster {
     async fn operate(&self) -> anyhow::Result<()> {
         let (route, path) = ("private-1", "tunnel-1");
         for path in ["tunnel-2", path] {
-            let switchover = v1::Switchover { route: route.to_owned(), path: path.to_owned() };
+            let switchover =
+                v1::Switchover { route: route.to_owned(), path: path.to_owned(), reason: String::new() };
             self.request_until_accepted(Operation::Switchover(switchover)).await?;
             self.until_status(&format!("{route} uses {path}"), |status| {
                 let there = |row: &v1::RouteStatus| row.committed == path && row.observed == path;
@@ -203,7 +204,7 @@ impl Cluster {
             })
             .await?;
         }
-        let pin = v1::Pin { route: route.to_owned(), path: path.to_owned() };
+        let pin = v1::Pin { route: route.to_owned(), path: path.to_owned(), reason: String::new() };
         self.request_until_accepted(Operation::Pin(pin)).await?;
         self.request_until_accepted(Operation::Unpin(v1::Unpin { route: route.to_owned() })).await
     }

@@ -109,7 +109,15 @@ fn life() -> Vec<Proposal> {
             Operation::Drain { gateway: "strongswan-2".into(), reason: "kernel".to_owned() },
         ),
         operator("a4", 23_000, Operation::Undrain { gateway: "strongswan-2".into() }),
-        operator("a5", 24_000, Operation::Switchover { route: "private-2".into(), path: "tunnel-1".into() }),
+        operator(
+            "a5",
+            24_000,
+            Operation::Switchover {
+                route: "private-2".into(),
+                path: "tunnel-1".into(),
+                reason: String::new(),
+            },
+        ),
         operator("a6", 25_000, Operation::SetMode(Mode::Observe)),
         operator("a7", 26_000, Operation::SetMode(Mode::Act)),
         operator(

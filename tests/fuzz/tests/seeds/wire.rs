@@ -113,7 +113,8 @@ pub fn samples() -> Vec<Sample> {
         operation: Some(operation),
         ..v1::OperateRequest::default()
     };
-    let switchover = v1::Switchover { route: "private-1".to_owned(), path: "tunnel-2".to_owned() };
+    let switchover =
+        v1::Switchover { route: "private-1".to_owned(), path: "tunnel-2".to_owned(), reason: String::new() };
     let pause = v1::PauseCluster { reason: "router upgrade".to_owned(), for_ms: Some(60_000) };
     let toml = include_str!("../../../../crates/arbiter-config/tests/file/problems/base.toml").to_owned();
     let assigned = v1::Assigned {

@@ -309,7 +309,8 @@ async fn heal(sim: &Sim) {
     for route in &sim.policy.routes {
         sim.retry(Operation::Unpin { route: route.id.clone() }).await;
         if let Some(home) = route.paths.first().cloned() {
-            sim.retry(Operation::Switchover { route: route.id.clone(), path: home }).await;
+            sim.retry(Operation::Switchover { route: route.id.clone(), path: home, reason: String::new() })
+                .await;
         }
     }
 }

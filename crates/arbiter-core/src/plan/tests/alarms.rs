@@ -144,9 +144,9 @@ fn a_route_that_people_keep_from_home_says_what_brings_it_there() {
         alarm.expect("it is away").remedy().into_owned()
     };
     assert_eq!(remedy(vec![]), Code::AwayFromHome.remedy().replace("ROUTE", "private-1"));
-    let pin = Operation::Pin { route: route(1), path: tunnel(2) };
+    let pin = Operation::Pin { route: route(1), path: tunnel(2), reason: String::new() };
     assert!(remedy(vec![pin]).contains("`arbiterctl unpin private-1`"));
-    let switchover = Operation::Switchover { route: route(1), path: tunnel(2) };
+    let switchover = Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() };
     assert!(remedy(vec![switchover]).contains("`arbiterctl switchover private-1 tunnel-1`"));
     let drain = Operation::Drain { gateway: gateway(1), reason: "upgrade".into() };
     assert!(remedy(vec![drain]).contains("`arbiterctl undrain strongswan-1`"));

@@ -338,7 +338,7 @@ fn operators_can_move_a_frozen_route() {
     }
     let on_1 = healthy.clone().points_at(1, 1);
     let drain = Operation::Drain { gateway: gateway(1), reason: "a new kernel".into() };
-    let switch = Operation::Switchover { route: route(1), path: tunnel(2) };
+    let switch = Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() };
     for (operation, cause) in [(drain, Cause::Drain), (switch, Cause::Switchover)] {
         let mut cluster = cluster.clone();
         assert!(cluster.state.frozen_until(&route(1), cluster.state.log_now()).is_some());

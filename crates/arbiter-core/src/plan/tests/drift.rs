@@ -152,7 +152,7 @@ fn a_late_call_is_undone_once_and_the_next_change_is_drift() {
     let planned = cluster.only_action(&down);
     let stray = cluster.grants(&planned, &down).unwrap();
     cluster.ended(stray, no_answer());
-    cluster.told(Operation::Switchover { route: route(1), path: tunnel(1) });
+    cluster.told(Operation::Switchover { route: route(1), path: tunnel(1), reason: String::new() });
     cluster.does(&healthy);
     assert_eq!(cluster.path_of(1), tunnel(1));
     cluster.after(7_000);

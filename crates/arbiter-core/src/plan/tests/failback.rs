@@ -69,7 +69,11 @@ fn the_wait_grows_with_each_flap_and_decays() {
     cluster.after(LONG_MS);
     assert_eq!(flaps(&cluster), 0);
     // Neither a failback nor an operator's command counts as a failover.
-    cluster.told(crate::command::Operation::Switchover { route: route(1), path: tunnel(2) });
+    cluster.told(crate::command::Operation::Switchover {
+        route: route(1),
+        path: tunnel(2),
+        reason: String::new(),
+    });
     cluster.does(&healthy);
     assert_eq!((cluster.path_of(1), flaps(&cluster)), (tunnel(2), 0));
 }

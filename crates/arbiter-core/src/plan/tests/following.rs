@@ -151,7 +151,7 @@ fn commands_of_operators_take_precedence_over_following() {
         (cluster.action_for(1, &moved), forced.is_ok())
     };
     let not = (None, false);
-    assert_eq!(told(Operation::Pin { route: route(1), path: tunnel(1) }), not);
+    assert_eq!(told(Operation::Pin { route: route(1), path: tunnel(1), reason: String::new() }), not);
     assert_eq!(told(Operation::Drain { gateway: gateway(2), reason: "r".into() }), not);
     assert_eq!(told(Operation::Pause { reason: "r".into(), for_ms: None }), not);
     assert_eq!(told(Operation::Undrain { gateway: gateway(2) }), (following_to(2), true));
@@ -159,7 +159,7 @@ fn commands_of_operators_take_precedence_over_following() {
     let (mut cluster, healthy) = follower();
     let home = heard(healthy, 50, &theirs(1), 7);
     cluster.follows(&home);
-    cluster.told(Operation::Switchover { route: route(1), path: tunnel(2) });
+    cluster.told(Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() });
     cluster.does(&home);
     let there = home.points_at(1, 2);
     assert_eq!((cluster.path_of(1), cluster.action_for(1, &there)), (tunnel(2), None));

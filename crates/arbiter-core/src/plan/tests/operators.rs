@@ -6,11 +6,11 @@ use crate::fixture::{Cluster, LONG_MS, gateway, route, tunnel};
 use crate::rules::proves;
 
 fn switch(to: u64) -> Operation {
-    Operation::Switchover { route: route(1), path: tunnel(to) }
+    Operation::Switchover { route: route(1), path: tunnel(to), reason: String::new() }
 }
 
 fn pin(to: u64) -> Operation {
-    Operation::Pin { route: route(1), path: tunnel(to) }
+    Operation::Pin { route: route(1), path: tunnel(to), reason: String::new() }
 }
 
 fn drain(n: u64) -> Operation {

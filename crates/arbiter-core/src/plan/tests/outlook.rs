@@ -93,7 +93,7 @@ fn next_says_when_a_route_moves() {
     assert_eq!(says(&gone, &evidence, 1), "it returns to tunnel-1 when that has been Up for 30.0s");
     let back = evidence.tunnel(1, Up, 20_000);
     assert_eq!(says(&gone, &back, 1), "it returns to tunnel-1 in 10.0s, if that stays Up");
-    cluster.told(Operation::Switchover { route: route(1), path: tunnel(2) });
+    cluster.told(Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() });
     cluster.does(&healthy);
     let moved = healthy.points_at(1, 2);
     assert!(says(&cluster, &moved, 1).starts_with("it stays on tunnel-2: an operator moved it"));

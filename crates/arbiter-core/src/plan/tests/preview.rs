@@ -88,7 +88,7 @@ fn a_dry_run_of_a_refused_command_shows_the_reason_and_no_effects() {
     proves("preview.same-guards");
     let (cluster, healthy) = reference();
     let wrong: [(Operation, &str); 3] = [
-        (Operation::Switchover { route: route(9), path: tunnel(1) }, "unknown route"),
+        (Operation::Switchover { route: route(9), path: tunnel(1), reason: String::new() }, "unknown route"),
         (
             Operation::ApplyPolicy {
                 version: PolicyVersion(9),

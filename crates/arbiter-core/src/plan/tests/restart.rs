@@ -101,7 +101,7 @@ fn no_route_returns_while_the_restart_waits() {
         let back = cluster.clone().intends(set(1, Some(eni(2)), 1), cause, &evidence);
         assert!(matches!(back, Err(Refusal::Unsupported(why)) if why.contains("drained")), "{cause}");
     }
-    let switch = Operation::Switchover { route: route(1), path: tunnel(1) };
+    let switch = Operation::Switchover { route: route(1), path: tunnel(1), reason: String::new() };
     let Applied::Refused(why) = cluster.asked(switch) else { panic!("a switchover onto it") };
     assert!(why.to_string().contains("--cancel"), "{why}");
     assert_eq!(cluster.action_for(2, &evidence), None, "the other gateway's route has nothing to do with it");

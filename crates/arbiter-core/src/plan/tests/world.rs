@@ -320,7 +320,7 @@ fn operators_leave(cluster: &mut Cluster) {
         .filter(|n| cluster.state.overrides.switchovers.contains_key(&route(*n)))
         .collect::<Vec<_>>()
     {
-        cluster.told(Operation::Switchover { route: route(n), path: tunnel(n) });
+        cluster.told(Operation::Switchover { route: route(n), path: tunnel(n), reason: String::new() });
     }
 }
 

@@ -82,7 +82,7 @@ fn an_assignment_stays_with_its_table_if_the_name_gets_another_one() {
 fn overrides_are_kept_when_routes_and_paths_are_renamed() {
     proves("policy.names-are-for-people");
     let mut cluster = Cluster::reference();
-    cluster.told(Operation::Pin { route: route(1), path: tunnel(2) });
+    cluster.told(Operation::Pin { route: route(1), path: tunnel(2), reason: "line work".into() });
     cluster.told(Operation::Drain { gateway: gateway(1), reason: "upgrade".into() });
     let mut policy = renamed();
     policy.paths[1].id = "b".into();
@@ -93,6 +93,7 @@ fn overrides_are_kept_when_routes_and_paths_are_renamed() {
     });
     cluster.changes(policy);
     assert_eq!(cluster.state.overrides.pins, [("office".into(), "b".into())].into());
+    assert_eq!(cluster.state.overrides.pin_reasons, [("office".into(), "line work".into())].into());
     assert_eq!(cluster.state.assignments[&route(2)].path, "b".into(), "no move because of a name");
     assert!(cluster.state.is_drained(&"gw-a".into()));
 }
@@ -245,7 +246,7 @@ fn moves_by_operators_do_not_count_towards_a_freeze() {
     proves("choose.people-do-not-flap");
     let mut cluster = Cluster::reference();
     for to in [2, 1, 2, 1, 2, 1] {
-        cluster.told(Operation::Switchover { route: route(1), path: tunnel(to) });
+        cluster.told(Operation::Switchover { route: route(1), path: tunnel(to), reason: String::new() });
         let seen = Evidence::healthy(&cluster.state.policy).points_at(1, 3 - to);
         let id = cluster.intends(set(1, Some(eni(3 - to)), to), Cause::Switchover, &seen).unwrap();
         cluster.ended(id, Outcome::Done);

@@ -166,7 +166,7 @@ fn each_resource_in_a_batch_is_checked_separately() {
     // Two valid intents are unsettled and settled separately.
     let mut cluster = Cluster::reference();
     cluster.told(Operation::Drain { gateway: gateway(1), reason: "upgrade".into() });
-    cluster.told(Operation::Switchover { route: route(2), path: tunnel(2) });
+    cluster.told(Operation::Switchover { route: route(2), path: tunnel(2), reason: String::new() });
     let evidence = Evidence::healthy(&cluster.state.policy).tunnel_down(1, 500);
     let one = cluster.intent(set(1, Some(eni(1)), 2), Cause::Failover);
     let two = cluster.intent(set(2, Some(eni(2)), 2), Cause::Reissue);

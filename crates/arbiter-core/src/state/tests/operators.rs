@@ -25,9 +25,9 @@ fn names_that_the_policy_does_not_know_are_refused() {
     proves("choose.switchover");
     let mut cluster = Cluster::reference();
     for wrong in [
-        Operation::Switchover { route: route(9), path: tunnel(1) },
-        Operation::Switchover { route: route(1), path: tunnel(9) },
-        Operation::Pin { route: route(1), path: tunnel(9) },
+        Operation::Switchover { route: route(9), path: tunnel(1), reason: String::new() },
+        Operation::Switchover { route: route(1), path: tunnel(9), reason: String::new() },
+        Operation::Pin { route: route(1), path: tunnel(9), reason: String::new() },
         Operation::Drain { gateway: gateway(9), reason: String::new() },
     ] {
         assert!(matches!(cluster.asked(wrong), Applied::Refused(Refusal::Unknown { .. })));
@@ -38,8 +38,8 @@ fn names_that_the_policy_does_not_know_are_refused() {
 fn a_switchover_against_a_pin_or_a_drain_is_refused_and_says_what_to_do() {
     proves("choose.switchover");
     let mut cluster = Cluster::reference();
-    cluster.told(Operation::Pin { route: route(1), path: tunnel(1) });
-    let to_2 = Operation::Switchover { route: route(1), path: tunnel(2) };
+    cluster.told(Operation::Pin { route: route(1), path: tunnel(1), reason: String::new() });
+    let to_2 = Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() };
     let Applied::Refused(why) = cluster.asked(to_2.clone()) else { panic!() };
     assert!(why.to_string().contains("unpin"), "{why}");
     cluster.told(Operation::Unpin { route: route(1) });
@@ -49,7 +49,7 @@ fn a_switchover_against_a_pin_or_a_drain_is_refused_and_says_what_to_do() {
     cluster.told(Operation::Undrain { gateway: gateway(2) });
     cluster.told(to_2);
     // The newer command applies.
-    cluster.told(Operation::Pin { route: route(1), path: tunnel(1) });
+    cluster.told(Operation::Pin { route: route(1), path: tunnel(1), reason: String::new() });
     assert!(cluster.state.overrides.switchovers.is_empty());
 }
 
@@ -90,12 +90,31 @@ fn a_route_that_gets_another_table_loses_its_assignment() {
 fn a_new_policy_removes_overrides_of_dropped_routes_and_paths() {
     proves("policy.versions");
     let mut cluster = Cluster::reference();
-    cluster.told(Operation::Pin { route: route(1), path: tunnel(2) });
-    cluster.told(Operation::Switchover { route: route(2), path: tunnel(1) });
+    cluster.told(Operation::Pin { route: route(1), path: tunnel(2), reason: String::new() });
+    cluster.told(Operation::Switchover { route: route(2), path: tunnel(1), reason: String::new() });
     let policy = Box::new(policy_with(|policy| {
         policy.routes[0].paths = vec![tunnel(1)];
         policy.routes[1].paths = vec![tunnel(2)];
     }));
     cluster.told(Operation::ApplyPolicy { version: PolicyVersion(2), policy });
     assert!(cluster.state.overrides.pins.is_empty() && cluster.state.overrides.switchovers.is_empty());
+}
+
+#[test]
+fn a_reason_ends_with_its_pin_or_switchover() {
+    let mut cluster = Cluster::reference();
+    let switch =
+        |reason: &str| Operation::Switchover { route: route(1), path: tunnel(2), reason: reason.into() };
+    let pin = Operation::Pin { route: route(1), path: tunnel(2), reason: "b".into() };
+    for (operation, expected) in [
+        (switch("a"), [None, Some("a")]),
+        (switch(""), [None, None]),
+        (switch("a"), [None, Some("a")]),
+        (pin, [Some("b"), None]),
+        (Operation::Unpin { route: route(1) }, [None, None]),
+    ] {
+        cluster.told(operation);
+        let all = [&cluster.state.overrides.pin_reasons, &cluster.state.overrides.switchover_reasons];
+        assert_eq!(all.map(|reasons| reasons.get(&route(1)).map(String::as_str)), expected);
+    }
 }

@@ -163,8 +163,10 @@ fn operation(asked: &Asked) -> Option<Operation> {
         Asked::Read => return None,
         Asked::Pause => Operation::Pause(PauseCluster { reason: reason(), for_ms: None }),
         Asked::Resume => Operation::Resume(ResumeCluster {}),
-        Asked::Switchover { route, path } => Operation::Switchover(Switchover { route, path }),
-        Asked::Pin { route, path } => Operation::Pin(Pin { route, path }),
+        Asked::Switchover { route, path } => {
+            Operation::Switchover(Switchover { route, path, reason: String::new() })
+        }
+        Asked::Pin { route, path } => Operation::Pin(Pin { route, path, reason: String::new() }),
         Asked::Unpin { route } => Operation::Unpin(Unpin { route }),
         Asked::Drain { gateway } => Operation::Drain(Drain { gateway, reason: reason() }),
         Asked::Undrain { gateway } => Operation::Undrain(Undrain { gateway }),

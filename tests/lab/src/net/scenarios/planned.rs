@@ -9,7 +9,11 @@ use arbiter_proto::v1::{Drain, RestartGateway, Switchover, Undrain};
 
 /// The switchover of a route to a path.
 pub(super) fn switchover(route: &str, path: &str) -> Operation {
-    Operation::Switchover(Switchover { route: route.to_owned(), path: path.to_owned() })
+    Operation::Switchover(Switchover {
+        route: route.to_owned(),
+        path: path.to_owned(),
+        reason: String::new(),
+    })
 }
 
 /// A gateway is drained and used again. Then its route is switched over and back. No packet is lost.

@@ -35,7 +35,7 @@ pub(super) async fn pin(sim: Arc<Sim>, mut dice: Dice) {
     let routes: Vec<_> = sim.policy.routes.iter().collect();
     let Some(route) = dice.pick(&routes) else { return };
     let Some(path) = route.paths.last().cloned() else { return };
-    ask(&sim, "operator-pin", Operation::Pin { route: route.id.clone(), path }).await;
+    ask(&sim, "operator-pin", Operation::Pin { route: route.id.clone(), path, reason: String::new() }).await;
     between(&mut dice, 1_000, 8_000).await;
     sim.retry(Operation::Unpin { route: route.id.clone() }).await;
 }
@@ -43,7 +43,7 @@ pub(super) async fn pin(sim: Arc<Sim>, mut dice: Dice) {
 pub(super) async fn switchover(sim: Arc<Sim>, mut dice: Dice) {
     let routes: Vec<_> = sim.policy.routes.iter().collect();
     let Some(route) = dice.pick(&routes) else { return };
-    let to = |path| Operation::Switchover { route: route.id.clone(), path };
+    let to = |path| Operation::Switchover { route: route.id.clone(), path, reason: String::new() };
     if let (Some(home), Some(away)) = (route.paths.first().cloned(), route.paths.last().cloned()) {
         ask(&sim, "operator-switchover", to(away)).await;
         between(&mut dice, 1_000, 8_000).await;

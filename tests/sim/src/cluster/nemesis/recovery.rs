@@ -40,7 +40,12 @@ pub(super) async fn lost_majority(sim: Arc<Sim>, mut dice: Dice) {
         } else if let Some((route, path)) =
             sim.policy.routes.iter().find_map(|it| Some((it, it.paths.last()?)))
         {
-            sim.ask(Operation::Switchover { route: route.id.clone(), path: path.clone() }).await;
+            sim.ask(Operation::Switchover {
+                route: route.id.clone(),
+                path: path.clone(),
+                reason: String::new(),
+            })
+            .await;
         }
     }
     // It may have been chosen for removal meanwhile.

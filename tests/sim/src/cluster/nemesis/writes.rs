@@ -152,7 +152,7 @@ async fn by_a_bare_majority(sim: &Arc<Sim>, dice: &mut Dice) {
     part(&[victim], &deaf, cut);
     let down_ms = dice.between(50, 1_000);
     let armed = Armed::set(sim, "crash-at-entries", victim, (Written::Entries, 0), down_ms, dice);
-    let pinned = sim.ask(Operation::Pin { route: route.id.clone(), path: home });
+    let pinned = sim.ask(Operation::Pin { route: route.id.clone(), path: home, reason: String::new() });
     drop(tokio::time::timeout(Duration::from_millis(700), pinned).await);
     part(&hearing, &[victim], cut);
     part(&[victim], &deaf, None);

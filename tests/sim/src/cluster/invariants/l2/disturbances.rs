@@ -100,7 +100,12 @@ async fn move_by_hand(sim: &Sim) {
         for route in &policy.routes {
             let path = if away { route.paths.last() } else { route.paths.first() };
             let Some(path) = path.and_then(|path| policy.path(path)) else { continue };
-            sim.retry(Operation::Switchover { route: route.id.clone(), path: path.id.clone() }).await;
+            sim.retry(Operation::Switchover {
+                route: route.id.clone(),
+                path: path.id.clone(),
+                reason: String::new(),
+            })
+            .await;
             if !wait_until(sim, BOUND_MS, || sim.cloud.target(route).as_ref() == Some(&path.target)).await {
                 let what = format!("{} is not on {} {BOUND_MS} ms after a switchover", route.id, path.id);
                 return sim.tape.violation("L2", what);
