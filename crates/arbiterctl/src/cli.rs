@@ -136,7 +136,7 @@ pub enum Command {
     Watch(ScreenArgs),
     /// Print events, one per line; with --follow also new ones
     Events(EventsArgs),
-    /// Explain why a route is on its path, or why a gateway is not restarted
+    /// Explain why a route is on its path, why a path is Down, or why a gateway is not restarted
     #[command(after_help = examples::EXPLAIN)]
     Explain(ExplainArgs),
     /// Move a route to another of its paths
@@ -329,7 +329,7 @@ pub struct HistoryArgs {
 
 #[derive(Debug, Args)]
 pub struct ExplainArgs {
-    /// Name of the route or gateway
+    /// Name of the route, gateway or path
     #[arg(value_parser = name_or_id)]
     pub route: String,
     /// Show this many of its newest events. Default: 3, and with `-o wide` or `-o json` up to 100

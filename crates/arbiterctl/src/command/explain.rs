@@ -1,11 +1,11 @@
-//! `explain NAME`: why a route is on its path, or why a gateway is not restarted.
+//! `explain NAME`: why a route is on its path, why a path is Down, or why a gateway is not restarted.
 
 use crate::cli::{ExplainArgs, Output};
 use crate::client::{Admin, Kind};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
-use crate::view::{explained_gateway, explained_route};
+use crate::view::{explained_gateway, explained_path, explained_route};
 use arbiter_proto::v1;
 
 /// The short answer shows a call once: its outcome says what was intended.
@@ -32,6 +32,10 @@ pub(crate) async fn run(args: &ExplainArgs, session: &mut Session<'_, '_>) -> Re
     };
     reply.events.drain(..reply.events.len().saturating_sub(shown));
     if let Some(view) = explained_gateway(&reply) {
+        session.show(&view)?;
+        return Ok(session.exit_of(&view.answered));
+    }
+    if let Some(view) = explained_path(&reply) {
         session.show(&view)?;
         return Ok(session.exit_of(&view.answered));
     }

@@ -10,7 +10,7 @@ use arbiter_core::time::{HumanMs, Utc};
 use arbiter_proto::problems::explained;
 use arbiter_proto::report::read_verdict;
 use arbiter_proto::v1::{
-    Answered, Event, ExplainedGateway, ExplainedRoute, PathStatus, RouteStatus, TrafficState,
+    Answered, Event, ExplainedGateway, ExplainedPath, ExplainedRoute, PathStatus, RouteStatus, TrafficState,
 };
 use arbiter_proto::words::{note, observed, or_dash, verdict};
 
@@ -61,6 +61,41 @@ impl Readable for ExplainedGateway {
         view_footer(&mut page, &self.answered);
         page
     }
+}
+
+impl Readable for ExplainedPath {
+    fn page(&self) -> Page {
+        answer_for_path(self, REASONS, past)
+    }
+
+    fn wide(&self) -> Page {
+        answer_for_path(self, usize::MAX, past_in_detail)
+    }
+}
+
+/// How a path is, why, and what this means for its routes.
+fn answer_for_path(
+    view: &ExplainedPath,
+    most: usize,
+    past: fn(&mut Page, &Option<Answered>, &[Event]),
+) -> Page {
+    let (mut page, path) = (Page::default(), &view.path.clone().unwrap_or_default());
+    let over = if path.gateway.is_empty() { &path.target } else { &path.gateway };
+    let (name, lasts) = (format!("{} (over {over}) is ", path.id), format!(" for {}", HumanMs(path.for_ms)));
+    page.field("PATH", [Span::plain(name), verdict(path.verdict), Span::plain(lasts)]);
+    lines(&mut page, "BECAUSE", &path.reasons, most);
+    let place = |route: &RouteStatus| {
+        let on = if route.committed.is_empty() { "no path" } else { &route.committed };
+        let next = if route.next.is_empty() { String::new() } else { format!("; {}", route.next) };
+        format!("{} is on {on}: {}{next}", route.id, flow(route).text)
+    };
+    lines(&mut page, "ROUTES", &view.routes.iter().map(place).collect::<Vec<_>>(), most);
+    by_hand(&mut page, &view.routes);
+    problems(&mut page, &explained(&view.problems, &view.alarms));
+    page.blank();
+    past(&mut page, &view.answered, &view.events);
+    view_footer(&mut page, &view.answered);
+    page
 }
 
 /// How a gateway is, whether it is restarted, and why.

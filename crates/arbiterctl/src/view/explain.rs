@@ -1,16 +1,26 @@
-//! The answer to `explain`, for a route or a gateway.
+//! The answer to `explain`, for a route, a gateway or a path.
 
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::Code;
 use arbiter_proto::report::read_verdict;
-use arbiter_proto::v1::{Alarm, ExplainReply, ExplainedGateway, ExplainedRoute, GatewayStatus, RouteStatus};
+use arbiter_proto::v1::{
+    Alarm, ExplainReply, ExplainedGateway, ExplainedPath, ExplainedRoute, GatewayStatus, RouteStatus,
+};
 
 pub fn explained_route(reply: ExplainReply) -> ExplainedRoute {
     let ExplainReply { answered, route, events, alarms, problems, .. } = reply;
     ExplainedRoute { answered, route: route.map(RouteStatus::completed), alarms, events, problems }
 }
 
-/// `None` if the answer is about a route.
+/// `None` if the answer is not about a path.
+pub fn explained_path(reply: &ExplainReply) -> Option<ExplainedPath> {
+    reply.path.as_ref()?;
+    let ExplainReply { answered, events, alarms, path, routes, problems, .. } = reply.clone();
+    let routes = routes.into_iter().map(RouteStatus::completed).collect();
+    Some(ExplainedPath { answered, path, routes, alarms, events, problems })
+}
+
+/// `None` if the answer is not about a gateway.
 pub fn explained_gateway(reply: &ExplainReply) -> Option<ExplainedGateway> {
     let ExplainReply { answered, events, alarms, gateway, problems, .. } = reply.clone();
     let restarted = restarted(gateway.as_ref()?, &alarms);

@@ -6,7 +6,7 @@ mod explain;
 mod live;
 
 pub use backup::{agree, backup, overrides};
-pub use explain::{explained_gateway, explained_route};
+pub use explain::{explained_gateway, explained_path, explained_route};
 pub use live::{fingerprint, paths, watch};
 
 use arbiter_proto::v1::{Answered, Members, Probes, Routes, StatusReply};

@@ -249,3 +249,17 @@ fn every_json_document_names_its_version_and_kind() {
         assert_eq!(document["answered"]["by"], "witness");
     }
 }
+
+#[test]
+fn a_path_is_explained_with_its_routes() {
+    let status = scenes::both_down();
+    let mut reply = scenes::explain(&status, 1);
+    reply.path = reply.route.take().map(|route| route.paths[0].clone());
+    reply.routes = status.routes;
+    let fake = Fake::start(Play { explain: vec![Say::This(reply)], ..Play::default() });
+    golden::check("both-down/explain-path.txt", &against(&[&fake], &["explain", "tunnel-1"]).transcript());
+    golden::check(
+        "both-down/explain-path.json",
+        &against(&[&fake], &["explain", "tunnel-1", "-o", "json"]).out,
+    );
+}

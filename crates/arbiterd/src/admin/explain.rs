@@ -1,4 +1,4 @@
-//! The call `Explain`: why a route uses its path, or why a gateway is restarted or not.
+//! The call `Explain`: why a route uses its path, why a path is Up or not, or why a gateway is restarted or not.
 
 use super::{EVENTS_DEFAULT, events, operation, status};
 use arbiter_control::Snapshot;
@@ -7,7 +7,7 @@ use arbiter_core::problems::{self, Problem};
 use arbiter_proto::v1;
 use tonic::Status;
 
-/// Explains the route of that name or, if there is none, the gateway. An EC2 id also works if only one item has it.
+/// Explains the route of that name, else the gateway, else the path. An EC2 id also works if only one item has it.
 pub(super) fn reply(
     snapshot: &Snapshot,
     answered: v1::Answered,
@@ -17,10 +17,15 @@ pub(super) fn reply(
     let name = &*name_of(&whole, asked);
     let route = whole.routes.iter().find(|route| route.id == name).cloned();
     let gateway = whole.gateways.iter().find(|gateway| gateway.id == name && route.is_none()).cloned();
-    if route.is_none() && gateway.is_none() {
+    let is_found = route.is_some() || gateway.is_some();
+    let is_it = |path: &&v1::PathStatus| !is_found && path.id == name;
+    let routes: Vec<_> =
+        whole.routes.iter().filter(|route| route.paths.iter().any(|path| is_it(&path))).cloned().collect();
+    let path = routes.iter().flat_map(|route| &route.paths).find(is_it).cloned();
+    if !is_found && path.is_none() {
         return Err(operation::unknown("route", name, whole.routes.iter().map(|route| &*route.id)));
     }
-    let paths = route.iter().flat_map(|route| &route.paths);
+    let paths = route.iter().flat_map(|route| &route.paths).chain(&path);
     let mut subjects: Vec<&str> = paths.flat_map(|path| [&*path.id, &*path.gateway]).collect();
     subjects.push(name);
     let (problems, alarms) = concerning(snapshot, &subjects);
@@ -32,6 +37,8 @@ pub(super) fn reply(
         alarms: alarms.iter().map(status::alarm).collect(),
         problems: status::problems(&problems, &alarms),
         gateway,
+        path,
+        routes,
     })
 }
 

@@ -115,6 +115,8 @@ async fn a_route_stays_as_announced_until_its_hindrance_ends_and_then_moves() {
         }
         cluster.tunnels[0].fall_silent().await;
         let by_hand = says_that_nothing_moves(&mut cluster, TWO, "private-1", TABLE_1, case).await;
+        let (_, said) = crate::backup::arbiterctl(&cluster, &["explain", "tunnel-1"]).await;
+        assert!(said.contains("tunnel-1 (over strongswan-1) is D") && said.contains(case), "{said}");
         // Whoever has paused the cluster resumes it instead.
         assert_eq!(by_hand.ends_with(INTERFACE_2), case != "paused", "{case}: `{by_hand}`");
         match case {
