@@ -16,9 +16,19 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The most that a node returns at once. There are never so many new events within a second.
 const NEW_MOST: u32 = 1_000;
 
+/// How often an unconfirmed answer is requested again: for two seconds. A leadership transfer takes about one.
+const REPEATS: usize = 10;
+
 pub(crate) async fn run(args: &EventsArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let mut ask = HistoryArgs { limit: args.limit, subject: args.subject.clone(), ..HistoryArgs::default() };
-    let first = history::ask(&ask, "events", session).await?;
+    let mut first = history::ask(&ask, "events", session).await?;
+    for _ in 0..REPEATS {
+        if session.exit_of(&first.answered) == Exit::Ok || !session.next_poll().await {
+            break;
+        }
+        // Without a better answer, the unconfirmed one is shown.
+        first = history::ask(&ask, "events", session).await.unwrap_or(first);
+    }
     let exit = session.exit_of(&first.answered);
     if exit != Exit::Ok {
         // The lines of events leave no place for this.

@@ -102,6 +102,10 @@ fn events_without_a_majority_say_that_newer_ones_may_be_missing() {
         ..answered
     });
     let history = Say::This(HistoryReply { answered, ..scenes::history() });
+    // During a leadership transfer, no majority confirms an answer for a moment.
+    let transfer = vec![history.clone(), Say::This(scenes::history())];
+    let ran = against(&[&Fake::start(Play { history: transfer, ..Play::default() })], &["events"]);
+    assert_eq!((ran.code, ran.err.as_str()), (0, ""));
     let fake = Fake::start(Play { history: vec![history], ..Play::default() });
     let ran = against(&[&fake], &["events"]);
     assert_eq!(ran.code, 4);
