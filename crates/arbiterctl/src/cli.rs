@@ -216,7 +216,7 @@ pub enum Command {
     Tunnels(TunnelsCommand),
     /// Print the version of this program
     Version,
-    /// Print what the next word of a command line can name, for the completion in bash
+    /// Print what the next word of a command line can name, for the completion in shells
     #[command(hide = true)]
     Names(NamesArgs),
     /// Print the completion script for a shell

@@ -122,8 +122,10 @@ Examples:
   arbiterctl tunnels render cluster.toml  # writes the folder `tunnels`";
 
 pub(super) const COMPLETIONS: &str = "\
-Example, for bash:
-  source <(arbiterctl completions bash)";
+Examples; these three shells also complete the names in the cluster:
+  source <(arbiterctl completions bash)
+  source <(arbiterctl completions zsh)  # after compinit
+  arbiterctl completions fish | source";
 
 pub(super) const MAN: &str = "\
 Example:

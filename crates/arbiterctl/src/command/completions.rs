@@ -1,5 +1,5 @@
-//! `completions SHELL`: prints a completion script. The one for bash also offers the names of routes, paths, gateways and nodes, for which it
-//! calls `names`.
+//! `completions SHELL`: prints a completion script. Those for bash, zsh and fish also offer the names of routes, paths, gateways and
+//! nodes, for which they call `names`.
 
 use crate::Terminal;
 use crate::cli::{Cli, CompletionsArgs, NamesArgs};
@@ -23,13 +23,40 @@ _arbiterctl_names() {
 complete -F _arbiterctl_names -o bashdefault -o default arbiterctl
 "#;
 
+/// It takes the place of the end of clap's script. The script is either loaded with `source`, or called as the function `_arbiterctl`.
+const NAMES_IN_ZSH: &str = r#"_arbiterctl_names() {
+    local -a names
+    [[ $PREFIX == -* ]] || names=(${(f)"$(arbiterctl names -- "${(@Q)words[2,CURRENT-1]}" 2>/dev/null)"})
+    if (( $#names )); then compadd -a names; else _arbiterctl "$@"; fi
+}
+compdef _arbiterctl_names arbiterctl
+[[ $funcstack[1] != _arbiterctl ]] || _arbiterctl_names "$@"
+"#;
+
+/// Where that end begins.
+const END_IN_ZSH: &str = r#"if [ "$funcstack[1]" = "_arbiterctl" ]"#;
+
+/// The condition keeps the names, so that the cluster is asked once.
+const NAMES_IN_FISH: &str = r#"
+function __fish_arbiterctl_has_names
+    string match -q -- '-*' (commandline -ct); and return 1
+    set -g __fish_arbiterctl_names (arbiterctl names -- (commandline -opc)[2..] 2>/dev/null)
+    set -q __fish_arbiterctl_names[1]
+end
+complete -c arbiterctl -n __fish_arbiterctl_has_names -f -a '$__fish_arbiterctl_names'
+"#;
+
 pub(crate) fn run(args: &CompletionsArgs, terminal: &mut Terminal<'_>) -> Result<Exit, Failure> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Cli::command(), "arbiterctl", &mut script);
-    if args.shell == Shell::Bash {
-        script.extend(NAMES_IN_BASH.as_bytes());
-    }
-    write_out(terminal, &script).map(|_| Exit::Ok)
+    let script = String::from_utf8_lossy(&script);
+    let parts = match args.shell {
+        Shell::Bash => [&script, NAMES_IN_BASH],
+        Shell::Zsh => [script.rsplit_once(END_IN_ZSH).map_or(&*script, |(before, _)| before), NAMES_IN_ZSH],
+        Shell::Fish => [&script, NAMES_IN_FISH],
+        _ => [&script, ""],
+    };
+    write_out(terminal, parts.concat().as_bytes()).map(|_| Exit::Ok)
 }
 
 /// Prints what the next word of a command line can be, one name in each line.
@@ -78,9 +105,10 @@ impl Next {
     fn names<'a>(&self, status: &'a StatusReply) -> BTreeSet<&'a str> {
         let routes = || status.routes.iter().map(|route| route.id.as_str());
         let gateways = || status.gateways.iter().map(|gateway| gateway.id.as_str());
+        let paths = || status.routes.iter().flat_map(|route| &route.paths).map(|path| path.id.as_str());
         let nodes = || status.members.iter().map(|member| member.name.as_str());
         match self.field.as_str() {
-            "route" if self.command == "explain" => routes().chain(gateways()).collect(),
+            "route" if self.command == "explain" => routes().chain(gateways()).chain(paths()).collect(),
             "route" => routes().collect(),
             "path" => {
                 let route = status.routes.iter().filter(|route| self.before.contains(&route.id));
@@ -88,7 +116,7 @@ impl Next {
             }
             "gateway" => gateways().collect(),
             "node" => nodes().collect(),
-            "name" => routes().chain(gateways()).chain(nodes()).collect(),
+            "name" => routes().chain(gateways()).chain(paths()).chain(nodes()).collect(),
             _ => BTreeSet::new(),
         }
     }
