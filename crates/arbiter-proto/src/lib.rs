@@ -1,6 +1,7 @@
 //! The gRPC messages, generated from `proto/`, their conversion to the types of `arbiter-core`, and their words for people.
 
 pub mod json;
+pub mod lists;
 pub mod problems;
 pub mod report;
 pub mod story;

@@ -1,45 +1,20 @@
 //! Events, one per line, newest last.
 
 use super::page::{Page, Span};
-use super::table::Table;
+use super::table::list;
 use super::{Readable, view_footer};
 use arbiter_core::time::Utc;
+use arbiter_proto::lists::EVENTS;
 use arbiter_proto::v1::{Event, HistoryReply};
-use arbiter_proto::words::or_dash;
 
 impl Readable for HistoryReply {
     fn page(&self) -> Page {
         let mut page = Page::default();
-        table(&self.events).onto(&mut page, "no events match");
+        let spare = &["INTENT", "EPOCH", "INDEX", "WHY", "ABOUT", "EVENT", "BY", "RULE"];
+        list(&mut page, &EVENTS, &self.events, spare);
         view_footer(&mut page, &self.answered);
         page
     }
-}
-
-fn table(events: &[Event]) -> Table<10> {
-    let heads = ["WHEN", "INDEX", "EPOCH", "EVENT", "ABOUT", "WHAT", "RULE", "BY", "INTENT", "WHY"];
-    let spare = &["INTENT", "EPOCH", "INDEX", "WHY", "ABOUT", "EVENT", "BY", "RULE"];
-    let mut table = Table::with_spare(heads, spare);
-    for event in events {
-        table.row([
-            Span::plain(Utc(event.wall_ms).to_string()),
-            Span::plain(event.index.to_string()),
-            or_dash(epoch(event)),
-            Span::plain(&event.kind),
-            or_dash(&event.subject),
-            Span::plain(&event.summary),
-            or_dash(&event.cause),
-            or_dash(&event.actor),
-            or_dash(&event.intent),
-            or_dash(event.reasons.join("; ")),
-        ]);
-    }
-    table
-}
-
-/// The epoch, if there was one.
-pub(super) fn epoch(event: &Event) -> String {
-    if event.epoch == 0 { String::new() } else { event.epoch.to_string() }
 }
 
 /// One event on one line, for `events`.

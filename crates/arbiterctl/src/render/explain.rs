@@ -1,12 +1,12 @@
 //! `explain NAME`. First the answer: where the route is and why, or how the gateway is, and what happens next. The wide page also has what
 //! each node reports.
 
-use super::event::epoch;
 use super::page::{Page, Span, Style};
 use super::status::{by_hand, problems};
 use super::{Readable, elapsed_since, view_footer};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::time::{HumanMs, Utc};
+use arbiter_proto::lists::epoch;
 use arbiter_proto::problems::explained;
 use arbiter_proto::report::read_verdict;
 use arbiter_proto::v1::{

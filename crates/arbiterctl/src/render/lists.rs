@@ -1,12 +1,13 @@
 //! The tables of `routes`, `members` and `probes`.
 
 use super::page::{Page, Span, Style};
-use super::table::Table;
-use super::{Readable, view_footer, yes_no};
+use super::table::{Table, list};
+use super::{Readable, view_footer};
 use crate::view::who;
 use arbiter_core::time::{HumanMs, Utc};
+use arbiter_proto::lists::{MEMBERS, PROBES};
 use arbiter_proto::v1::{MemberStatus, Members, ProbeStatus, Probes, Routes};
-use arbiter_proto::words::{self, ago, duration, ending, loss, or_dash, right, rtt, verdict};
+use arbiter_proto::words::{self, duration, or_dash, right};
 
 impl Readable for Routes {
     fn page(&self) -> Page {
@@ -91,27 +92,7 @@ impl Readable for Members {
 }
 
 pub(super) fn members(page: &mut Page, members: &[MemberStatus]) {
-    let heads =
-        ["NODE", "ID", "ZONE", "ROLE", "WITNESS", "HEARD", "FRESH", "EC2 OK", "FOLLOWS", "APPLIED", "ENDING"];
-    let mut table = Table::with_spare(heads, &["WITNESS", "APPLIED", "ZONE", "FOLLOWS", "ID"]);
-    for member in members {
-        let role = if member.role == "leader" { Style::Strong } else { Style::Plain };
-        let fresh = if member.fresh { Span::plain("yes") } else { Span::new(Style::Bad, "no") };
-        table.row([
-            Span::plain(&member.name),
-            Span::plain(member.id.to_string()),
-            Span::plain(&member.zone),
-            Span::new(role, &member.role),
-            yes_no(member.witness),
-            ago(member.report_age_ms),
-            fresh,
-            ago(member.describe_ok_age_ms),
-            or_dash(&member.follows),
-            or_dash(if member.applied == 0 { String::new() } else { member.applied.to_string() }),
-            ending(member.ending),
-        ]);
-    }
-    table.onto(page, "no nodes are known");
+    list(page, &MEMBERS, members, &["WITNESS", "APPLIED", "ZONE", "FOLLOWS", "ID"]);
 }
 
 /// What an operator must know to change the members: how far each node is in the log, and whether its disk is recorded.
@@ -150,28 +131,5 @@ impl Readable for Probes {
 }
 
 pub(super) fn probes(page: &mut Page, probes: &[ProbeStatus]) {
-    let heads = [
-        "PROBE", "OBSERVER", "ABOUT", "TARGET", "KIND", "ROLE", "STATE", "FOR", "ANSWERED", "RTT", "LOSS",
-        "HEARD", "ERROR",
-    ];
-    let spare = &["HEARD", "KIND", "ROLE", "TARGET", "RTT", "ABOUT", "LOSS", "ANSWERED"];
-    let mut table = Table::with_spare(heads, spare);
-    for probe in probes {
-        table.row([
-            Span::plain(&probe.id),
-            Span::plain(&probe.observer),
-            Span::plain(&probe.subject),
-            Span::plain(&probe.target),
-            Span::plain(&probe.kind),
-            Span::plain(&probe.role),
-            verdict(probe.state),
-            Span::plain(HumanMs(probe.for_ms).to_string()),
-            ago(probe.answered_age_ms),
-            rtt(probe.last_rtt_us),
-            loss(probe.loss_permille),
-            ago(probe.report_age_ms),
-            if probe.error.is_empty() { or_dash("") } else { Span::new(Style::Bad, &probe.error) },
-        ]);
-    }
-    table.onto(page, "the policy has no probe");
+    list(page, &PROBES, probes, &["HEARD", "KIND", "ROLE", "TARGET", "RTT", "ABOUT", "LOSS", "ANSWERED"]);
 }

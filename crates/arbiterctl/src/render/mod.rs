@@ -28,7 +28,6 @@ use arbiter_core::time::HumanMs;
 use arbiter_proto::json::Document;
 use arbiter_proto::v1::Answered;
 use arbiter_proto::words;
-use page::Span;
 use serde::Serialize;
 
 /// A document that can be written as text.
@@ -90,10 +89,6 @@ fn harmless(json: &str) -> String {
 fn view_footer(page: &mut Page, answered: &Option<Answered>) {
     page.blank();
     page.field("VIEW", words::view(who(answered)));
-}
-
-fn yes_no(yes: bool) -> Span {
-    Span::plain(if yes { "yes" } else { "no" })
 }
 
 /// The time from `wall_ms` to the answer, by the clock of the node. The clock of this host may be wrong.

@@ -2,14 +2,15 @@
 
 use super::lists::{members, probes};
 use super::page::{Page, Span, Style};
-use super::table::Table;
+use super::table::{Table, list};
 use super::{Readable, view_footer};
 use crate::view::who;
 use arbiter_core::follow::FOLLOW_LOST_AFTER_MS;
 use arbiter_core::time::HumanMs;
+use arbiter_proto::lists::GATEWAYS;
 use arbiter_proto::problems::{Explained, explained};
 use arbiter_proto::v1::{Alarm, FollowingStatus, Hearing, Quorum, RouteStatus, StatusReply, Traffic};
-use arbiter_proto::words::{self, duration, or_dash, right, urgency_style, verdict};
+use arbiter_proto::words::{self, duration, or_dash, right, urgency_style};
 
 /// So many commands are shown; the rest is counted.
 const COMMANDS: usize = 3;
@@ -115,21 +116,7 @@ fn route_table(page: &mut Page, status: &StatusReply) {
 }
 
 fn gateway_table(page: &mut Page, status: &StatusReply) {
-    let heads = ["GATEWAY", "STATE", "FOR", "ZONE", "NODE", "INSTANCE", "EC2 SAYS", "NOTE"];
-    let mut table = Table::with_spare(heads, &["ZONE", "NODE", "INSTANCE", "FOR"]);
-    for gateway in &status.gateways {
-        table.row([
-            Span::plain(&gateway.id),
-            verdict(gateway.verdict),
-            Span::plain(HumanMs(gateway.for_ms).to_string()),
-            Span::plain(&gateway.zone),
-            Span::plain(&gateway.node),
-            or_dash(&gateway.instance),
-            or_dash(&gateway.state),
-            words::note(gateway),
-        ]);
-    }
-    table.onto(page, "the policy has no gateway");
+    list(page, &GATEWAYS, &status.gateways, &["ZONE", "NODE", "INSTANCE", "FOR"]);
 }
 
 pub(super) fn under_way(page: &mut Page, status: &StatusReply) {

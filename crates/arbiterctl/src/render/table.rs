@@ -1,6 +1,7 @@
 //! Tables. Each column is as wide as its widest cell, and nothing is cut, so that names and ids can be copied.
 
 use super::page::{Page, Span, Style};
+use arbiter_proto::lists::List;
 
 /// Spaces between columns.
 const GAP: usize = 2;
@@ -39,6 +40,17 @@ impl<const N: usize> Table<N> {
         let rows = std::iter::once(heads).chain(self.rows).map(Vec::from).collect();
         page.table(Rows { rows, spare });
     }
+}
+
+/// Adds a list that the status page has, too. A narrow terminal can do without the columns in `spare`.
+pub(super) fn list<T, const N: usize>(
+    page: &mut Page,
+    list: &List<T, N>,
+    items: &[T],
+    spare: &'static [&'static str],
+) {
+    let rows = items.iter().map(|item| list.row(item)).collect();
+    Table { heads: list.columns.map(|(head, _, _)| head), spare, rows }.onto(page, list.none);
 }
 
 /// The rows of a table, the heads first.

@@ -80,10 +80,10 @@ impl Html {
     }
 
     /// Adds a table. Without rows it shows the text `none` instead, and after [`ROWS_MAX`] rows it counts the rest.
-    pub fn table<const N: usize>(
+    pub fn table(
         &mut self,
-        heads: [&'static str; N],
-        rows: &[[Span; N]],
+        heads: impl IntoIterator<Item = &'static str>,
+        rows: &[impl AsRef<[Span]>],
         none: &'static str,
     ) -> &mut Self {
         if rows.is_empty() {
@@ -96,7 +96,7 @@ impl Html {
         self.raw("</tr></thead>\n<tbody>\n");
         for row in rows.iter().take(ROWS_MAX) {
             self.raw("<tr>");
-            for cell in row {
+            for cell in row.as_ref() {
                 self.raw("<td>").span(cell).raw("</td>");
             }
             self.raw("</tr>\n");

@@ -1,9 +1,10 @@
 //! The folded tables of the status page: the content of `arbiterctl status`, `members` and `probes`, and the last events.
 
 use super::html::Html;
-use arbiter_core::time::{HumanMs, UnixMs, Utc};
+use arbiter_core::time::{HumanMs, UnixMs};
+use arbiter_proto::lists::{EVENTS, GATEWAYS, List, MEMBERS, PROBES};
 use arbiter_proto::v1;
-use arbiter_proto::words::{self, Span, Style, ago, duration, or_dash, verdict};
+use arbiter_proto::words::{self, Span, Style, duration, or_dash};
 
 /// All tables. Each has links that open and close it, because the browser forgets what is open when the page renews itself. The addresses
 /// have no `#`: with one, the browser would not load the page again.
@@ -21,8 +22,8 @@ pub(super) fn write(html: &mut Html, status: &v1::StatusReply, events: &[v1::Eve
     };
     section("routes", "Routes", status.routes.len(), &|html| routes(html, status, wall));
     section("gateways", "Gateways", status.gateways.len(), &|html| gateways(html, status));
-    section("nodes", "Nodes", status.members.len(), &|html| members(html, status));
-    section("probes", "Probes", status.probes.len(), &|html| probes(html, status));
+    section("nodes", "Nodes", status.members.len(), &|html| list(html, &MEMBERS, &status.members));
+    section("probes", "Probes", status.probes.len(), &|html| list(html, &PROBES, &status.probes));
     section("alarms", "Alarms", status.alarms.len(), &|html| alarms(html, status));
     section("calls", "Calls to EC2", status.unsettled.len(), &|html| under_way(html, status));
     section("history", "Events", events.len(), &|html| history(html, events, wall));
@@ -95,23 +96,19 @@ fn routes(html: &mut Html, status: &v1::StatusReply, wall: UnixMs) {
     html.table(heads, &rows, "the policy has no route");
 }
 
+fn heads<T, const N: usize>(list: &List<T, N>) -> [&'static str; N] {
+    list.columns.map(|(_, head, _)| head)
+}
+
+fn list<T, const N: usize>(html: &mut Html, list: &List<T, N>, items: &[T]) {
+    let rows: Vec<_> = items.iter().map(|item| list.row(item)).collect();
+    html.table(heads(list), &rows, list.none);
+}
+
 fn gateways(html: &mut Html, status: &v1::StatusReply) {
-    let heads = ["Gateway", "State", "For", "Zone", "Node", "Instance", "EC2 state", "Note", "Why"];
-    let row = |gateway: &v1::GatewayStatus| {
-        [
-            Span::plain(&gateway.id),
-            verdict(gateway.verdict),
-            Span::plain(HumanMs(gateway.for_ms).to_string()),
-            Span::plain(&gateway.zone),
-            Span::plain(&gateway.node),
-            or_dash(&gateway.instance),
-            or_dash(&gateway.state),
-            words::note(gateway),
-            or_dash(gateway.reasons.join("; ")),
-        ]
-    };
+    let row = |it: &v1::GatewayStatus| [&GATEWAYS.row(it)[..], &[or_dash(it.reasons.join("; "))]].concat();
     let rows: Vec<_> = status.gateways.iter().map(row).collect();
-    html.table(heads, &rows, "the policy has no gateway");
+    html.table(heads(&GATEWAYS).into_iter().chain(["Why"]), &rows, GATEWAYS.none);
 }
 
 fn under_way(html: &mut Html, status: &v1::StatusReply) {
@@ -145,78 +142,10 @@ fn alarms(html: &mut Html, status: &v1::StatusReply) {
     html.table(heads, &rows, "none");
 }
 
-fn members(html: &mut Html, status: &v1::StatusReply) {
-    let heads = ["Node", "Id", "Zone", "Role", "Witness", "Heard", "Fresh", "EC2 read", "Follows", "Ending"];
-    let row = |member: &v1::MemberStatus| {
-        [
-            Span::plain(&member.name),
-            Span::plain(member.id.to_string()),
-            Span::plain(&member.zone),
-            Span::plain(&member.role),
-            Span::plain(if member.witness { "yes" } else { "no" }),
-            ago(member.report_age_ms),
-            if member.fresh { Span::plain("yes") } else { Span::new(Style::Bad, "no") },
-            ago(member.describe_ok_age_ms),
-            or_dash(&member.follows),
-            words::ending(member.ending),
-        ]
-    };
-    let rows: Vec<_> = status.members.iter().map(row).collect();
-    html.table(heads, &rows, "no nodes are known");
-}
-
-fn probes(html: &mut Html, status: &v1::StatusReply) {
-    let heads = [
-        "Probe",
-        "Observer",
-        "Subject",
-        "Target",
-        "Kind",
-        "Role",
-        "State",
-        "For",
-        "Last answer",
-        "Round trip",
-        "Loss",
-        "Last error",
-    ];
-    let row = |probe: &v1::ProbeStatus| {
-        [
-            Span::plain(&probe.id),
-            Span::plain(&probe.observer),
-            Span::plain(&probe.subject),
-            Span::plain(&probe.target),
-            Span::plain(&probe.kind),
-            Span::plain(&probe.role),
-            verdict(probe.state),
-            Span::plain(HumanMs(probe.for_ms).to_string()),
-            ago(probe.answered_age_ms),
-            words::rtt(probe.last_rtt_us),
-            words::loss(probe.loss_permille),
-            if probe.error.is_empty() { or_dash("") } else { Span::new(Style::Bad, &probe.error) },
-        ]
-    };
-    let rows: Vec<_> = status.probes.iter().map(row).collect();
-    html.table(heads, &rows, "the policy has no probe");
-}
-
 /// The newest event first: that is why people open the page.
 fn history(html: &mut Html, events: &[v1::Event], wall: UnixMs) {
-    let heads = ["Time", "Ago", "Epoch", "Event", "Subject", "Summary", "Rule", "By", "Intent", "Why"];
-    let row = |event: &v1::Event| {
-        [
-            Span::plain(Utc(event.wall_ms).to_string()),
-            Span::plain(HumanMs(wall.0.saturating_sub(event.wall_ms)).to_string()),
-            or_dash(if event.epoch == 0 { String::new() } else { event.epoch.to_string() }),
-            Span::plain(&event.kind),
-            or_dash(&event.subject),
-            Span::plain(&event.summary),
-            or_dash(&event.cause),
-            or_dash(&event.actor),
-            or_dash(&event.intent),
-            or_dash(event.reasons.join("; ")),
-        ]
-    };
+    let ago = |event: &v1::Event| duration(Some(wall.0.saturating_sub(event.wall_ms)));
+    let row = |event| [&[ago(event)][..], &EVENTS.row(event)].concat();
     let rows: Vec<_> = events.iter().rev().map(row).collect();
-    html.table(heads, &rows, "there are no events");
+    html.table(["Ago"].into_iter().chain(heads(&EVENTS)), &rows, "there are no events");
 }
