@@ -11,7 +11,7 @@ delete_data() {
 
 delete_data /var/lib/route-arbiter
 # A drop-in can hold AWS keys, and has no unit any more.
-rm -rf /etc/systemd/system/arbiterd.service.d /etc/systemd/system/arbiterd-bfd.service.d
+rm -rf /etc/systemd/system/arbiterd.service.d /etc/systemd/system/arbiterd-bfd.service.d /etc/systemd/system/arbiterd-policy.*
 for secrets in /etc/swanctl/conf.d/*-secret.conf; do
     [ ! -e "$secrets" ] || echo "route-arbiter: strongSwan goes on with its tunnels, and so $secrets stays"
 done
@@ -19,6 +19,6 @@ cd /etc/arbiter 2>/dev/null || exit 0
 sed -n 's/^ *data_dir *= *"\(.*\)".*/\1/p' cluster.toml 2>/dev/null | sort -u | while read -r folder; do
     [ ! -d "$folder/store" ] || echo "route-arbiter: the data folder $folder stays. Delete it if no other node uses it"
 done
-rm -f cluster.toml node.env ./*.crt* ./*.key* ./*.psk*
+rm -f cluster.toml cluster.toml.previous node.env ./*.crt* ./*.key* ./*.psk*
 cd /
 rmdir /etc/arbiter 2>/dev/null || echo "route-arbiter: these files stay: $(find /etc/arbiter -type f | paste -sd ' ')"

@@ -26,6 +26,7 @@ mod profile;
 mod reader;
 mod sections;
 mod syntax;
+mod update;
 mod writer;
 
 pub use address::host_and_port;
@@ -43,6 +44,7 @@ pub use problem::{ConfigProblem, LoadError, Position, Refused};
 pub use sections::detour::parse_links;
 pub use sections::tunnels::parse_tunnels;
 pub use sections::{render_policy, sections};
+pub use update::with_policy;
 
 use arbiter_core::policy::{Policy, Severity};
 use context::Context;

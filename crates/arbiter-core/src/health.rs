@@ -306,7 +306,7 @@ codes! {
     CertificateOver = "certificate-over", Critical, "a certificate has expired, or expires within 3 days",
         "renew it now: `arbiterctl pki renew`. Nodes refuse an expired certificate";
     /// `arbiterctl policy show` prints the policy in force. If you apply an old file, you bring back an old policy. The alarm ends some
-    /// seconds after the file is right.
+    /// seconds after the file is right. `journalctl -u arbiterd-policy` on the host says why a new policy was not written into the file.
     PolicyDiffers = "policy-differs", Warning, "a node's configuration file differs from the policy in force",
         "copy the node's /etc/arbiter/cluster.toml to your machine: `arbiterctl policy diff cluster.toml` \
          lists the differences. Then correct the file on the node, or apply it if it is newer";

@@ -15,7 +15,7 @@ pub use operator::{
     PinArgs, ReplaceArgs, RestartArgs, UndrainArgs, UnpinArgs,
 };
 pub use pki::{InitArgs, IssueArgs, PkiCommand, PublishArgs, ShowArgs};
-pub use policy::{ApplyArgs, DiffArgs, PolicyCommand, PolicyHistoryArgs};
+pub use policy::{ApplyArgs, DiffArgs, PolicyCommand, PolicyHistoryArgs, WriteArgs};
 pub use tunnels::{RenderArgs, SecretArgs, TunnelsCommand};
 
 use clap::builder::ArgPredicate;

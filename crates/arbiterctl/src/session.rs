@@ -1,6 +1,6 @@
 //! What all commands share: the client, the deadline, and the terminal.
 
-use crate::cli::{Cli, Command, HistoryArgs, Output};
+use crate::cli::{Cli, Command, HistoryArgs, Output, PolicyCommand};
 use crate::client::{Admin, CallError, Client, Kind, endpoints};
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -101,7 +101,8 @@ impl<'a, 't> Session<'a, 't> {
         let credentials = match cli.command {
             // These commands connect to no node.
             Command::Pki(_) | Command::Completions(_) | Command::Man(_) | Command::Version => None,
-            Command::History(HistoryArgs { backup: Some(_), .. }) => None,
+            Command::History(HistoryArgs { backup: Some(_), .. })
+            | Command::Policy(PolicyCommand::Write(_)) => None,
             _ => {
                 let credentials = trust::credentials(global, environment)?;
                 if credentials.is_none() && !global.insecure_without_tls {

@@ -31,7 +31,7 @@ use crate::node_addresses::NodeAddresses;
 use crate::notify::{Notifier, Results};
 use crate::own_alarms::OwnAlarms;
 use crate::peer_addresses::PeerAddresses;
-use crate::policy_file::PolicyFile;
+use crate::policy_file::{self, PolicyFile};
 use crate::port;
 use crate::reports::{ReportSender, ReportService, SendErrors};
 use crate::rights::Authorization;
@@ -124,6 +124,7 @@ pub async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let (lease_ms, vote_lease_ms) = (timing.election_timeout_max_ms, timing.vote_lease_ms());
     tokio::spawn(log_when_ready(raft.clone(), lease_ms));
     tokio::spawn(Arc::clone(&file).watch(raft.state()));
+    tokio::spawn(policy_file::pass_on(local.data_dir.clone(), raft.state()));
     let consensus = Arc::new(RaftConsensus::new(raft.clone(), vote_lease_ms));
     let provider = backend.provider(local.id, &peers, &raft.state());
     let send_errors = SendErrors::default();

@@ -1,5 +1,7 @@
 //! Compares this node's file with the policy in force. The file only seeds a new cluster, so it can be outdated. A node
 //! reads the file again when it changes, so an update needs no restart.
+//!
+//! The node never writes that file. It puts each new policy into its data folder, and the unit `arbiterd-policy` takes it from there.
 
 use arbiter_control::Snapshot;
 use arbiter_core::command::Mode;
@@ -18,8 +20,12 @@ use tokio::time::MissedTickBehavior;
 /// So many differences are named; the rest is counted.
 const NAMED: usize = 5;
 
-/// How often to check whether the file has changed.
-const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// How often to check whether the file has changed. The alarm after a new policy must end before people are told of it, which happens
+/// after five seconds.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The newest policy, in the data folder. `deploy/arbiterd-policy.path` watches it.
+const NEWEST: &str = "policy.toml";
 
 /// The policy that this node's file holds.
 #[derive(Debug)]
@@ -165,6 +171,31 @@ impl PolicyFile {
             differences.push("the order".to_owned());
         }
         Some(format!("differences: {}", name_list(differences.iter().map(String::as_str), NAMED)))
+    }
+}
+
+/// Writes each policy that comes into force from now on into the data folder. A start of the node writes nothing, and neither does the
+/// first policy of a cluster: somebody may have prepared the next one in the host's file.
+pub(crate) fn pass_on(
+    data_dir: PathBuf,
+    mut states: watch::Receiver<Arc<ClusterState>>,
+) -> impl Future<Output = ()> {
+    let mut known = states.borrow().policy_version.0.max(1);
+    async move {
+        let (path, new) = (data_dir.join(NEWEST), data_dir.join(NEWEST).with_added_extension("new"));
+        loop {
+            let next =
+                states.wait_for(|state| state.policy_version.0 > known).await.map(|state| Arc::clone(&state));
+            let Ok(state) = next else { return };
+            known = state.policy_version.0;
+            let write = async {
+                tokio::fs::write(&new, arbiter_config::render_policy(&state.policy)).await?;
+                tokio::fs::rename(&new, &path).await
+            };
+            if let Err(error) = write.await {
+                tracing::warn!(%error, "can't write {}: update this node's file with `arbiterctl policy write`", path.display());
+            }
+        }
     }
 }
 

@@ -86,7 +86,7 @@ fn address(text: &str) -> Result<String, String> {
 pub enum GatewayCommand {
     /// Give a gateway a new instance and network interface, because the old instance is gone
     ///
-    /// This makes a new version of the policy. Write both ids into the cluster.toml of all nodes too.
+    /// This makes a new version of the policy. It gets into the cluster.toml of the nodes as after `policy apply`.
     #[command(after_help = examples::REPLACE)]
     Replace(ReplaceArgs),
     /// Stop and start a gateway, after its routes have moved away

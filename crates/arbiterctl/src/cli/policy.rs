@@ -1,4 +1,4 @@
-//! `policy show|diff|apply|history`.
+//! `policy show|diff|apply|write|history`.
 
 use super::examples;
 use clap::{Args, Subcommand};
@@ -13,8 +13,14 @@ pub enum PolicyCommand {
     Diff(DiffArgs),
     /// Apply the policy in a file
     ///
-    /// It is active at once, without restarts. Afterwards make the same change in the cluster.toml of all nodes.
+    /// It is active at once, without restarts. Hosts with the package then write it into their cluster.toml. On other
+    /// hosts, use `policy write`.
     Apply(ApplyArgs),
+    /// Write the policy in a file into the cluster.toml of this host; asks no node
+    ///
+    /// Comments and the settings of single nodes stay. The previous text is kept in cluster.toml.previous. A policy
+    /// with other nodes is refused, because it does not have their addresses.
+    Write(WriteArgs),
     /// Show which versions were made, when, and by whom
     ///
     /// A version is made by `policy apply`, and by `gateway replace`.
@@ -43,6 +49,15 @@ pub struct ApplyArgs {
     /// Wait until every node has applied it
     #[arg(long, conflicts_with = "dry_run")]
     pub wait: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct WriteArgs {
+    /// A file in the format of cluster.toml. Settings of single nodes are ignored
+    pub file: PathBuf,
+    /// The file to change
+    #[arg(long, value_name = "FILE", default_value = "/etc/arbiter/cluster.toml")]
+    pub into: PathBuf,
 }
 
 #[derive(Debug, Args)]

@@ -20,6 +20,7 @@ pub(crate) mod pause;
 pub(crate) mod pin;
 pub(crate) mod pki;
 pub(crate) mod policy;
+mod policy_write;
 mod preview;
 pub(crate) mod probes;
 mod publish;

@@ -27,6 +27,7 @@ pub(crate) async fn run(command: &PolicyCommand, session: &mut Session<'_, '_>) 
         }
         PolicyCommand::Diff(args) => diff(args, session).await.map_err(with_diff_exit_code),
         PolicyCommand::Apply(args) => apply(args, session).await,
+        PolicyCommand::Write(args) => super::policy_write::run(args, session),
         PolicyCommand::History(args) => history(args, session).await,
     }
 }

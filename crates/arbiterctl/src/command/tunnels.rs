@@ -131,23 +131,9 @@ fn may_replace(path: &Path) -> Result<(), Failure> {
     }
 }
 
-/// Replaces a file at once. A file with a secret is never readable by others, not even for a moment.
 fn write(path: &Path, file: &RenderedFile) -> std::io::Result<()> {
     create_folder(path.parent().unwrap_or(Path::new("")))?;
-    let mut new = path.as_os_str().to_owned();
-    new.push(".new");
-    let new = PathBuf::from(new);
-    // An interrupted run can have left it.
-    if let Err(error) = std::fs::remove_file(&new)
-        && error.kind() != ErrorKind::NotFound
-    {
-        return Err(error);
-    }
-    let mut open = OpenOptions::new().write(true).create_new(true).mode(file.mode).open(&new)?;
-    open.write_all(file.text.as_bytes())?;
-    open.set_permissions(Permissions::from_mode(file.mode))?;
-    open.sync_all()?;
-    std::fs::rename(&new, path)
+    super::file::replace(path, &file.text, file.mode, None)
 }
 
 /// Creates the missing folders. They get the permissions of system folders, because `cp` can transfer them to `/etc`.

@@ -222,3 +222,25 @@ fn history_lists_the_versions_that_were_applied_or_made_by_a_replacement() {
     let newest = against(&[&fake], &["policy", "history", "--limit", "1"]).out;
     assert!(newest.contains("policy version 4") && !newest.contains("formed"), "{newest}");
 }
+
+#[test]
+fn write_takes_only_the_policy_from_a_file_and_follows_no_link_to_it() {
+    use std::os::unix::fs::{PermissionsExt, symlink};
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name).display().to_string();
+    let read = |name| std::fs::read_to_string(path(name)).unwrap();
+    let write = |name| crate::run::bare(&["policy", "write", &path(name), "--into", &path("cluster.toml")]);
+    let old = include_str!("../../../../cluster.example.toml");
+    let new = old.replace("freeze_moves = 4", "freeze_moves = 5");
+    std::fs::write(path("cluster.toml"), old).unwrap();
+    std::fs::set_permissions(path("cluster.toml"), PermissionsExt::from_mode(0o640)).unwrap();
+    std::fs::write(path("new"), new.replace("ca.crt", "other.crt").replace(":7400", ":7500")).unwrap();
+    symlink(path("new"), path("link")).unwrap();
+    assert_eq!((write("link").code, read("cluster.toml").as_str()), (2, old));
+    for words in ["has the policy now", "nothing was changed"] {
+        let ran = write("new");
+        assert!(ran.code == 0 && ran.out.contains(words), "{ran:?}");
+        assert_eq!([read("cluster.toml"), read("cluster.toml.previous")], [&new, old]);
+    }
+    assert_eq!(std::fs::metadata(path("cluster.toml")).unwrap().permissions().mode() & 0o777, 0o640);
+}

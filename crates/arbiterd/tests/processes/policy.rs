@@ -109,6 +109,8 @@ async fn a_node_with_an_outdated_file_is_named_and_uses_the_policy_in_force() {
     let tables: Vec<_> = calls.iter().map(|call| call.params.get("RouteTableId").cloned()).collect();
     assert_eq!(tables, [Some(TABLE_2.to_owned()), Some(TABLE_2.to_owned())], "nothing of its own file");
 
+    assert!(!cluster.data_dir(ONE).join("policy.toml").exists(), "only a new policy changes a file");
+
     // Apply the policy of its file: now the files of the others are outdated.
     let (version, toml) = cluster.policy(ONE).await;
     cluster.accepted(TWO, apply(version + 1, &other(&toml))).await;
@@ -116,8 +118,12 @@ async fn a_node_with_an_outdated_file_is_named_and_uses_the_policy_in_force() {
     let others = |status: &v1::StatusReply| outdated(status) == [TWO.name(), WITNESS.name()];
     cluster.until_status(TWO, "the others are named", others).await;
 
-    // Update their file. No node needs a restart.
-    std::fs::write(cluster.folder().join("cluster.toml"), other(&text)).unwrap();
+    // Update their file as the unit `arbiterd-policy` does. No node needs a restart.
+    let (newest, file) = (cluster.data_dir(TWO).join("policy.toml"), cluster.folder().join("cluster.toml"));
+    cluster.until("the node passes the policy on", async |_| newest.exists().then_some(())).await;
+    let words = ["policy", "write", newest.to_str().unwrap(), "--into", file.to_str().unwrap()];
+    let (_, said) = crate::backup::arbiterctl(&cluster, &words).await;
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), other(&text), "{said}");
     cluster.until_status(TWO, "all files are right", |status| outdated(status).is_empty()).await;
     cluster.check_safety().await;
 }
