@@ -19,7 +19,7 @@ pub(crate) async fn run(args: &ReplaceArgs, session: &mut Session<'_, '_>) -> Re
             "replace {}: {} ({state}) by {}, {} by {}",
             old.id, old.instance, args.instance, old.interface, args.eni
         ),
-        then: "next: write both ids into cluster.toml on all nodes".to_owned(),
+        then: "`arbiterctl status` names the nodes whose cluster.toml still has the old ids".to_owned(),
         operation: Operation::ReplaceGateway(v1::ReplaceGateway {
             gateway: old.id.clone(),
             instance: args.instance.clone(),
