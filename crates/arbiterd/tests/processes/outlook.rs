@@ -63,10 +63,10 @@ async fn says_that_nothing_moves(
         .until(&format!("{route} does not move: {why}"), async |cluster| {
             let status = cluster.status(asked, false).await.ok()?;
             let next = &route_of(&status, route).next;
-            (next.contains("does not move now") && next.contains(why)).then_some(status)
+            (next.contains("does not move now") && next.contains(why) && status.held.contains(why))
+                .then_some(status)
         })
         .await;
-    assert!(status.held.contains(why), "{}", status.held);
     assert!(status.next_failure.contains("there is no failover now"), "{}", status.next_failure);
     for text in announced(cluster, asked, &status, route).await {
         assert!(!PROMISES.iter().any(|promise| text.contains(promise)), "{why}: `{text}`");
@@ -92,8 +92,9 @@ async fn without_a_majority_nothing_is_promised_and_a_command_brings_traffic_bac
     assert_eq!(by_hand, command);
     cluster.start_node(TWO);
     cluster.start_node(WITNESS);
-    let status = cluster.until_well().await;
-    assert!(status.held.is_empty() && status.routes.iter().all(|route| route.next.is_empty()), "{status:#?}");
+    cluster.until_well().await;
+    let is_free = |it: &StatusReply| it.held.is_empty() && it.routes.iter().all(|it| it.next.is_empty());
+    cluster.until_status(ONE, "nothing holds a route", is_free).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
