@@ -103,7 +103,7 @@ fn outages(minutes: &[Minute]) -> String {
     match down_minutes(minutes) {
         0 if minutes.iter().any(|minute| minute.seen == Seen::Unsure) => "interrupted for moments".to_owned(),
         0 => "no outage".to_owned(),
-        down => format!("down for {}", counted(down, "minute")),
+        down => format!("{} down in total", counted(down, "minute")),
     }
 }
 
