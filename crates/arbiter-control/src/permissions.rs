@@ -10,15 +10,21 @@ use arbiter_core::command::{Action, Outcome, is_denial};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::report::Denied;
 use arbiter_core::time::MonoMs;
+use std::collections::BTreeSet;
 
 /// A node that was denied a call, or whose leader was, examines itself once in this time, so that a new permission is noticed. An
 /// examination takes one of the five tokens of `StartInstances`, of which two refill each second.
 const EXAMINED_EVERY_MS: u64 = 20_000;
 
+/// An examination tries at most five route tables. If it is denied in more than half as many, that probably holds for all others, too.
+const FEW_TABLES: usize = 2;
+
 #[derive(Debug, Default)]
 pub(crate) struct Permissions {
     /// The result of its newest call or examination.
     denied: Denied,
+    /// The route tables in which it was denied a move since its last examination, or by it. `None` if the denial may be wider.
+    tables: Option<BTreeSet<String>>,
     /// When it was last denied a call, or last began to examine itself.
     asked: Option<MonoMs>,
     /// An examination of this node is in progress. It has its own time limit, whatever the provider does.
@@ -45,6 +51,11 @@ impl Permissions {
         }
     }
 
+    /// The only route tables in which this node may not move routes, if it knows that. Only texts depend on it.
+    pub fn denied_tables(&self, error: Option<&ProviderError>) -> Option<BTreeSet<String>> {
+        self.tables.clone().filter(|_| error.is_none())
+    }
+
     pub fn call_ended(&mut self, action: &Action, outcome: &Outcome, now: MonoMs) {
         let of_action = match action {
             Action::SetRoute { .. } => Denied::Routes,
@@ -53,6 +64,9 @@ impl Permissions {
         match outcome {
             Outcome::Failed { code, .. } if is_denial(code) => {
                 (self.denied, self.asked) = (self.denied.max(of_action), Some(now));
+                if let (Action::SetRoute { key: Some(key), .. }, Some(tables)) = (action, &mut self.tables) {
+                    tables.insert(key.table.clone());
+                }
             }
             Outcome::Done if self.denied == of_action => self.denied = Denied::Nothing,
             _ => {}
@@ -105,9 +119,17 @@ impl Permissions {
             "StopInstances" | "StartInstances" => Denied::Restarts,
             _ => Denied::Routes,
         };
+        let tables = denied.clone().filter(|alarm| of_action(alarm) == Denied::Routes).map(table_of);
+        self.tables = tables.collect::<Option<BTreeSet<_>>>().filter(|tables| tables.len() <= FEW_TABLES);
         let before = std::mem::replace(&mut self.denied, denied.map(of_action).max().unwrap_or_default());
         before != self.denied
     }
+}
+
+/// The route table of a denied dry run. `None` if the denial is about something else.
+fn table_of(alarm: &Alarm) -> Option<String> {
+    let (table, _) = alarm.detail.strip_prefix("on ")?.split_once(": ")?;
+    (alarm.code == Code::NotPermitted && alarm.subject == "ReplaceRoute").then(|| table.to_owned())
 }
 
 #[cfg(test)]

@@ -37,6 +37,8 @@ pub struct PlanInputs {
     pub must_read: BTreeSet<RouteId>,
     /// What keeps the cluster from acting, apart from its state.
     pub lack: Lack,
+    /// The only route tables in which this node is denied moves, if it knows that.
+    pub denied_tables: Option<BTreeSet<String>>,
 }
 
 impl PlanInputs {
@@ -50,6 +52,7 @@ impl PlanInputs {
             known_for_ms: &self.known_for_ms,
             must_read: &self.must_read,
             lack: self.lack,
+            denied_tables: self.denied_tables.as_ref(),
         }
     }
 }

@@ -41,6 +41,7 @@ pub(crate) fn plan_of(state: &ClusterState, evidence: &Evidence) -> Plan {
         known_for_ms: &BTreeMap::new(),
         must_read: &BTreeSet::new(),
         lack: Lack::Nothing,
+        denied_tables: None,
     })
 }
 

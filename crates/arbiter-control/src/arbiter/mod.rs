@@ -180,6 +180,7 @@ impl Arbiter {
             known_for_ms: self.calls.known_for_ms(&self.observed.provider, now),
             must_read: self.observed.provider.must_read(now),
             lack: self.observed.lack(now),
+            denied_tables: self.observed.permissions.denied_tables(self.observed.provider.route_error()),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Selects the path of a route. The rules are applied in a fixed order.
 
-use super::{Act, Plan, Situation};
+use super::{Plan, Situation};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::follow::Preference;
@@ -238,7 +238,7 @@ impl<'a> Chooser<'a> {
         let to = self.best(Verdict::Up, Some(&here.path.id))?;
         if here.judgement.for_ms < grace_ms {
             let (id, since, grace) = (&here.path.id, HumanMs(here.judgement.for_ms), HumanMs(grace_ms));
-            let (to, held) = (&to.path.id, self.situation.hindrance(Act::Move).is_some());
+            let (to, held) = (&to.path.id, self.situation.hindrance_of(&self.route.id).is_some());
             let moves = if held { "would move" } else { "moves" };
             why.push(format!("{id} has been Unknown for {since}; the route {moves} to {to} after {grace}"));
             return None;

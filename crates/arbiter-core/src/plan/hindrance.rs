@@ -4,7 +4,11 @@
 use super::Situation;
 use crate::command::{Action, Mode};
 use crate::health::{Alarm, Code};
+use crate::ids::RouteId;
+use std::collections::BTreeSet;
 use std::fmt;
+
+const GRANT: &str = "Grant the permission that `arbiterctl doctor` names";
 
 /// What the cluster lacks to carry out a plan, as far as a node knows. No decision depends on it: a leader tries all the same.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -36,16 +40,6 @@ pub enum Act {
     Record,
 }
 
-impl Act {
-    pub const fn of(action: &Action) -> Self {
-        match action {
-            Action::SetRoute { .. } => Self::Move,
-            Action::Stop { .. } => Self::Restart,
-            Action::Start { .. } => Self::Start,
-        }
-    }
-}
-
 /// Why the cluster does not do something now, and what ends that.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hindrance {
@@ -60,7 +54,34 @@ impl fmt::Display for Hindrance {
 }
 
 impl Situation<'_> {
-    /// What keeps the cluster from acting now.
+    /// What keeps the cluster from moving this route now.
+    pub fn hindrance_of(&self, route: &RouteId) -> Option<Hindrance> {
+        self.hindrance(Act::Move).or_else(|| {
+            let tables = self.only_denied_in()?;
+            let table = tables.get(&self.state.policy.route(route)?.table)?;
+            Some(Hindrance {
+                why: format!("EC2 denies the call that moves routes in {table}"),
+                remedy: GRANT,
+            })
+        })
+    }
+
+    /// What keeps the cluster from making this call now.
+    pub fn hindrance_of_call(&self, action: &Action) -> Option<Hindrance> {
+        match action {
+            Action::SetRoute { route, .. } => self.hindrance_of(route),
+            Action::Stop { .. } => self.hindrance(Act::Restart),
+            Action::Start { .. } => self.hindrance(Act::Start),
+        }
+    }
+
+    /// The route tables in which no route can move, if routes in other tables can.
+    pub fn only_denied_in(&self) -> Option<&BTreeSet<String>> {
+        let tables = self.denied_tables.filter(|tables| self.lack == Lack::Moves && !tables.is_empty())?;
+        self.state.policy.routes.iter().any(|route| !tables.contains(&route.table)).then_some(tables)
+    }
+
+    /// What keeps the cluster from acting now, on any route or gateway.
     pub fn hindrance(&self, act: Act) -> Option<Hindrance> {
         let of = |why: &str, remedy| Some(Hindrance { why: why.to_owned(), remedy });
         if let Lack::Majority { working, voters } = self.lack {
@@ -79,14 +100,12 @@ impl Situation<'_> {
             (Lack::Provider, Act::Move | Act::Restart | Act::Start) => {
                 of("no node reaches EC2", "Restore the connection to the EC2 API")
             }
-            (Lack::Moves, Act::Move) => of(
-                "EC2 denies every node a call that moves routes",
-                "Grant the permission that `arbiterctl doctor` names",
-            ),
-            (Lack::Restarts, Act::Restart | Act::Start) => of(
-                "EC2 denies every node a call that stops or starts gateways",
-                "Grant the permission that `arbiterctl doctor` names",
-            ),
+            (Lack::Moves, Act::Move) if self.only_denied_in().is_none() => {
+                of("EC2 denies every node a call that moves routes", GRANT)
+            }
+            (Lack::Restarts, Act::Restart | Act::Start) => {
+                of("EC2 denies every node a call that stops or starts gateways", GRANT)
+            }
             _ => None,
         }
     }
@@ -115,10 +134,12 @@ const WAIT_FOR: &[(Code, Act)] = &[
 
 /// Replaces the advice to wait for what the cluster does not do now.
 pub(super) fn correct_remedies(situation: &Situation<'_>, alarms: &mut [Alarm]) {
-    let hindrances: Vec<(Code, Hindrance)> =
-        WAIT_FOR.iter().filter_map(|(code, act)| Some((*code, situation.hindrance(*act)?))).collect();
     for alarm in alarms.iter_mut().filter(|alarm| alarm.remedy.is_none()) {
-        let hindered = hindrances.iter().find(|(code, _)| *code == alarm.code);
-        alarm.remedy = hindered.map(|(_, hindrance)| format!("waiting does not help: {hindrance}"));
+        let hindrance =
+            WAIT_FOR.iter().find(|(code, _)| *code == alarm.code).and_then(|(_, act)| match act {
+                Act::Move => situation.hindrance_of(&alarm.subject.as_str().into()),
+                _ => situation.hindrance(*act),
+            });
+        alarm.remedy = hindrance.map(|hindrance| format!("waiting does not help: {hindrance}"));
     }
 }

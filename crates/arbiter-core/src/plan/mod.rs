@@ -55,6 +55,8 @@ pub struct Situation<'a> {
     pub must_read: &'a BTreeSet<RouteId>,
     /// What keeps the cluster from carrying out the plan. Only texts depend on it.
     pub lack: Lack,
+    /// The route tables that [`Lack::Moves`] is about. `None` if it may be about all.
+    pub denied_tables: Option<&'a BTreeSet<String>>,
 }
 
 /// A call that the plan proposes.

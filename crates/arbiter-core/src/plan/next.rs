@@ -1,6 +1,6 @@
 //! What happens to a route next, in words. It follows from the plan, and from what keeps the cluster from carrying it out.
 
-use super::{Act, Plan, RouteView, Situation};
+use super::{Plan, RouteView, Situation};
 use crate::command::Action;
 use crate::evidence::Verdict;
 use crate::ids::PathId;
@@ -15,7 +15,7 @@ pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<Str
     if case.is_well() {
         return None;
     }
-    if let Some(hindrance) = situation.hindrance(Act::Move) {
+    if let Some(hindrance) = situation.hindrance_of(&route.id) {
         return Some(format!("it does not move now: {hindrance}"));
     }
     case.moves().or_else(|| case.is_elsewhere()).or_else(|| case.fails()).or_else(|| case.returns())
@@ -27,7 +27,7 @@ pub fn by_hand<'a>(situation: &Situation<'a>, plan: &Plan, route: &Route) -> Opt
     let policy: &'a Policy = &situation.state.policy;
     let case = Case::of(situation, plan, route)?;
     let to = case.view.desired.as_ref()?;
-    let held = situation.hindrance(Act::Move).is_some() && situation.state.overrides.pause.is_none();
+    let held = situation.hindrance_of(&route.id).is_some() && situation.state.overrides.pause.is_none();
     let flows = case.observed().is_some_and(|path| case.is_up(&path.id));
     // Kernel routes are set on their hosts.
     (held && !flows && case.is_up(to) && policy.linux.is_none()).then(|| policy.path(to)).flatten()

@@ -153,7 +153,7 @@ impl Trial {
     /// Carries out the planned actions that nothing prevents and `apply` accepts.
     fn carry_out(&mut self, situation: &Situation<'_>, actions: &[PlannedAction]) -> Vec<Step> {
         let now = Situation { state: &self.state, ..*situation };
-        let possible = |planned: &&PlannedAction| now.hindrance(Act::of(&planned.action)).is_none();
+        let possible = |planned: &&PlannedAction| now.hindrance_of_call(&planned.action).is_none();
         let possible: Vec<PlannedAction> = actions.iter().filter(possible).cloned().collect();
         possible.chunks(BATCH_LIMIT).flat_map(|batch| self.carry_out_batch(situation, batch)).collect()
     }

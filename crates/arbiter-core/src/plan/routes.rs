@@ -4,7 +4,7 @@ mod keep;
 
 use super::choose::{Choice, Chooser};
 use super::next::kept_away;
-use super::{Act, Adoption, Plan, PlannedAction, RouteView, Situation};
+use super::{Adoption, Plan, PlannedAction, RouteView, Situation};
 use crate::command::{Action, Cause, Mode, Refusal};
 use crate::evidence::{RouteFacts, Verdict};
 use crate::health::{Alarm, Code};
@@ -244,7 +244,7 @@ impl Case<'_, '_> {
     }
 
     fn say_it_is_held(&mut self) {
-        let Some(hindrance) = self.situation.hindrance(Act::Move) else { return };
+        let Some(hindrance) = self.situation.hindrance_of(&self.route.id) else { return };
         let said = format!("it does not move now: {}", hindrance.why);
         if self.plan.routes.get(&self.route.id).is_some_and(|view| !view.why.contains(&said)) {
             self.why([said]);

@@ -18,6 +18,10 @@ pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> Stri
     let works = |path: &PathId| snapshot.plan.paths.get(path).is_some_and(|it| it.verdict == Verdict::Up);
     let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
     let mut sentences = last_paths(routes, works);
+    if let Some(tables) = snapshot.situation().only_denied_in() {
+        let tables = name_list(tables.iter().map(String::as_str), NAMED);
+        sentences.insert(0, format!("there is no failover in {tables}: EC2 denies it"));
+    }
     sentences.push(voters_left(voters, heard));
     sentences.join("; ")
 }

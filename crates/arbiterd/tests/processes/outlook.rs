@@ -137,3 +137,28 @@ async fn a_route_stays_as_announced_until_its_hindrance_ends_and_then_moves() {
     }
     cluster.check_safety().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_route_table_without_the_permission_holds_only_its_own_routes() {
+    let mut cluster = Cluster::start(&plan()).await;
+    let untagged = cluster.ec2.world().edit(|world, _| {
+        world.tables.get_mut(TABLE_1).unwrap().tags.clear();
+        Ok(())
+    });
+    untagged.unwrap();
+    crate::backup::arbiterctl(&cluster, &["doctor"]).await;
+    cluster.tunnels[0].fall_silent().await;
+    let why = format!("it does not move now: EC2 denies the call that moves routes in {TABLE_1}");
+    let is_held = |status: &StatusReply| route_of(status, "private-1").next.contains(&why);
+    let status = cluster.until_status(TWO, &why, is_held).await;
+    assert!(route_of(&status, "private-1").by_hand.ends_with(INTERFACE_2), "{status:#?}");
+    assert!(status.held.is_empty() && status.next_failure.contains(TABLE_1), "{status:#?}");
+
+    cluster.tunnels[1].fall_silent().await;
+    let waits =
+        |status: &StatusReply| route_of(status, "private-2").next.contains("until one of its paths is Up");
+    let status = cluster.until_status(TWO, "the other route only waits for a path", waits).await;
+    assert!(!route_of(&status, "private-2").why.concat().contains("denies"), "{status:#?}");
+    cluster.tunnels[0].answer();
+    cluster.until_on(TWO, "private-2", "tunnel-1").await;
+}

@@ -8,7 +8,7 @@ use crate::command::{Cause, Outcome};
 use crate::evidence::{READ_STALENESS_MS, RouteFacts, Verdict};
 use crate::health::Code;
 use crate::ids::PathId;
-use crate::plan::{Act, Situation};
+use crate::plan::Situation;
 use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Target, Timing};
 use crate::state::{Assignment, OWN_INTENTS_REMEMBERED_MS, OwnIntent};
@@ -154,7 +154,7 @@ impl Case<'_, '_> {
         let up =
             onto.and_then(|path| self.plan.paths.get(&path.id)).is_some_and(|j| j.verdict == Verdict::Up);
         if up && !ours && facts.target_for_ms < timing.drift_grace_ms {
-            let stays = match self.situation.hindrance(Act::Move) {
+            let stays = match self.situation.hindrance_of(&self.route.id) {
                 None => format!("so it stays there for {}", HumanMs(timing.drift_grace_ms)),
                 Some(hindrance) => format!("and it stays there: {}", hindrance.why),
             };

@@ -25,6 +25,7 @@ fn asks(cluster: &Cluster, evidence: &Evidence, operation: Operation) -> Preview
         known_for_ms: &cluster.known_for_ms,
         must_read: &cluster.must_read,
         lack: cluster.lack,
+        denied_tables: None,
     };
     let preview = preview(&situation, at, &Proposal { wall_ms: UnixMs(0), command });
     assert_eq!(before, cluster.state);
