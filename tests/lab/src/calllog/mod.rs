@@ -192,6 +192,7 @@ pub(crate) mod tests {
             applied_ms: None,
             replied_ms: None,
             caller: None,
+            role: None,
             source: String::new(),
             user_agent: String::new(),
             tag: None,

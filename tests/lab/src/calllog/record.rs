@@ -1,7 +1,7 @@
 //! A record of the call log.
 
 use super::Tag;
-use crate::world::What;
+use crate::world::{ADDRESS_TABLE, What};
 use arbiter_guarantees::{After, Change};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -46,6 +46,9 @@ pub struct CallRecord {
     pub replied_ms: Option<u64>,
     /// The access key id of the caller. None without a valid `Authorization` header.
     pub caller: Option<String>,
+    /// The ARN of the assumed role, if the call has temporary credentials. Then `caller` is who assumed it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
     /// The caller's address.
     pub source: String,
     /// The user agent, followed by the SDK's `x-amz-user-agent` if there is one.
@@ -84,11 +87,17 @@ impl CallRecord {
     pub fn change(&self) -> Change {
         let param = |name: &str| self.param(name).unwrap_or("?").to_owned();
         let instance = |after| Change { resource: param("InstanceId.1"), after };
+        let address = |name| Change {
+            resource: format!("{ADDRESS_TABLE} {}", param(name)),
+            after: After::Target(param("NetworkInterfaceId")),
+        };
         match self.action.as_str() {
             "ReplaceRoute" | "CreateRoute" => Change {
                 resource: format!("{} {}", param("RouteTableId"), param("DestinationCidrBlock")),
                 after: After::Target(param("NetworkInterfaceId")),
             },
+            "AssociateAddress" => address("AllocationId"),
+            "AssignPrivateIpAddresses" => address("PrivateIpAddress.1"),
             "StopInstances" if self.param("Force") == Some("true") => instance(After::StoppedByForce),
             "StopInstances" => instance(After::Stopped),
             "StartInstances" => instance(After::Started),

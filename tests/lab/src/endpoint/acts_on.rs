@@ -1,33 +1,40 @@
-//! The resources that a call affects, for the IAM check before the call is parsed.
+//! The resources that a call affects, for the checks of permissions and owners.
 
 use super::request::Request;
 use crate::iam::Resource;
-use crate::world::World;
+use crate::world::{IdKind, Refusal, World};
 use std::collections::BTreeMap;
 
-/// The resources in the parameters, with their tags. Describes and changes without an id affect `*`, which has no tags. For a route, only
-/// its table is affected, and not its target.
-pub(super) fn resources(request: &Request, world: &World) -> Vec<Resource> {
-    let ids: Vec<&String> = match request.action() {
-        "ReplaceRoute" | "CreateRoute" => request.params.get("RouteTableId").into_iter().collect(),
+/// The resources that a call changes. For a route, only its table is affected, and not its target. For an address, the interface that
+/// loses it is not affected.
+fn ids(request: &Request) -> Vec<(IdKind, &String)> {
+    let param = |kind, name: &str| request.params.get(name).map(|id| (kind, id)).into_iter();
+    let interface = param(IdKind::Interface, "NetworkInterfaceId");
+    match request.action() {
+        "ReplaceRoute" | "CreateRoute" => param(IdKind::RouteTable, "RouteTableId").collect(),
         "StopInstances" | "StartInstances" => {
             let instances = request.params.iter().filter(|(name, _)| name.starts_with("InstanceId."));
-            instances.map(|(_, id)| id).collect()
+            instances.map(|(_, id)| (IdKind::Instance, id)).collect()
         }
-        "ModifyNetworkInterfaceAttribute" => request.params.get("NetworkInterfaceId").into_iter().collect(),
+        "ModifyNetworkInterfaceAttribute" | "AssignPrivateIpAddresses" => interface.collect(),
+        "AssociateAddress" => param(IdKind::Allocation, "AllocationId").chain(interface).collect(),
         _ => Vec::new(),
-    };
+    }
+}
+
+/// The resources in the parameters, with their tags. Describes and changes without an id affect `*`, which has no tags.
+pub(super) fn resources(request: &Request, world: &World) -> Vec<Resource> {
+    let ids = ids(request);
     if ids.is_empty() {
         return vec![Resource { id: "*".to_owned(), tags: BTreeMap::new() }];
     }
-    let resource = |id: &String| Resource { id: id.clone(), tags: tags(world, id) };
-    ids.into_iter().map(resource).collect()
+    let account = request.account(world);
+    ids.into_iter()
+        .map(|(_, id)| Resource { id: id.clone(), tags: world.tags(id, account).clone() })
+        .collect()
 }
 
-/// The tags of the resource with this id.
-fn tags(world: &World, id: &str) -> BTreeMap<String, String> {
-    let table = world.tables.get(id).map(|row| &row.tags);
-    let instance = world.instances.get(id).map(|row| &row.tags);
-    let interface = world.interfaces.get(id).map(|row| &row.tags);
-    table.or(instance).or(interface).cloned().unwrap_or_default()
+/// Refuses a call that changes something in another account than the caller's.
+pub(super) fn check_owners(request: &Request, world: &World) -> Result<(), Refusal> {
+    ids(request).into_iter().try_for_each(|(kind, id)| world.check_owner(kind, id, request.account(world)))
 }

@@ -50,8 +50,13 @@ impl Args {
 
     /// An optional boolean. The default is false.
     pub(super) fn flag(&mut self, name: &str) -> Result<bool, Refusal> {
+        self.flag_or(name, false)
+    }
+
+    pub(super) fn flag_or(&mut self, name: &str, default: bool) -> Result<bool, Refusal> {
         match self.take(name).as_deref() {
-            None | Some("false") => Ok(false),
+            None => Ok(default),
+            Some("false") => Ok(false),
             Some("true") => Ok(true),
             Some(other) => Err(Refusal::invalid_value(format!(
                 "Invalid value '{other}' for {}. Expected 'true' or 'false'.",
@@ -73,6 +78,13 @@ impl Args {
         }
         found.sort();
         Ok(found.into_iter().filter_map(|(_, key)| self.left.remove(&key)).collect())
+    }
+
+    /// A required id.
+    pub(super) fn id(&mut self, name: &str, kind: IdKind) -> Result<String, Refusal> {
+        let id = self.require(name)?;
+        kind.check(&id)?;
+        Ok(id)
     }
 
     /// A list of ids of one kind.

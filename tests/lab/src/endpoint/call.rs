@@ -6,6 +6,7 @@ use super::args::Args;
 use super::listener::Connection;
 use super::request::Request;
 use super::state::{Shared, wall_ms};
+use super::sts;
 use super::xml::Xml;
 use crate::calllog::{CallRecord, Outcome, Reply, Tag};
 use crate::faults::{Plan, Silence};
@@ -64,6 +65,7 @@ fn record(shared: &Shared, request: &Request, plan: &Plan, mutating: bool) -> Ca
         applied_ms: None,
         replied_ms: None,
         caller: request.caller.clone(),
+        role: request.session.as_ref().map(|session| session.role.clone()),
         source: request.peer.to_string(),
         tag: Tag::find(&request.user_agent),
         user_agent: request.user_agent.clone(),
@@ -93,16 +95,23 @@ impl Call {
             return Fate::Silence(silence);
         }
         delay(self.plan.before_ms).await;
-        let result = self.handle();
+        let is_sts = self.request.action() == sts::ACTION;
+        let result = if is_sts {
+            sts::assume_role(&self.shared, &self.request, self.plan.refuse.as_ref())
+        } else {
+            self.handle()
+        };
         let response = match &result {
             Ok(xml) => {
-                let text = Xml::answer(self.request.action(), &self.request_id(), xml);
+                let write = if is_sts { Xml::sts_answer } else { Xml::answer };
+                let text = write(self.request.action(), &self.request_id(), xml);
                 respond(StatusCode::OK, text)
             }
             Err(refusal) => {
                 let status =
                     StatusCode::from_u16(refusal.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-                respond(status, Xml::refusal(&refusal.code, &refusal.message, &self.request_id()))
+                let write = if is_sts { Xml::sts_refusal } else { Xml::refusal };
+                respond(status, write(&refusal.code, &refusal.message, &self.request_id()))
             }
         };
         self.log_outcome(match result {
@@ -131,14 +140,22 @@ impl Call {
         if version != VERSION {
             return Err(Refusal::no_such_version(version));
         }
-        let Some(caller) = self.request.caller.as_deref() else { return Err(Refusal::auth_failure()) };
+        let Some(caller) = self.request.principal() else { return Err(Refusal::auth_failure()) };
+        if self.request.has_expired(self.shared.now_ms()) {
+            return Err(Refusal::new("RequestExpired", 400, "Request has expired."));
+        }
+        let account = self.shared.look(0, |world, _| self.request.account(world).to_owned());
+        if self.shared.roles.is_refusing(&account) {
+            return Err(Refusal::denied(&format!("the account {account} refuses all calls")));
+        }
         let mut args = Args::new(&self.request.params);
-        let dry_run = args.flag("DryRun");
+        // This action has no dry run, so the parameter is unknown to it.
+        let dry_run = if action == "AssignPrivateIpAddresses" { Ok(false) } else { args.flag("DryRun") };
         let prepared = actions::prepare(action, &mut args);
         // An unknown action has no token bucket. A known action with wrong parameters still costs a token.
         if !matches!(&prepared, Err(refusal) if refusal.code == "InvalidAction") {
             let filtered = !matches!(&prepared, Ok(Prepared::Look(look)) if !look.is_filtered());
-            if !self.shared.faults.take_token(self.shared.now_ms(), action, filtered) {
+            if !self.shared.faults.take_token(self.shared.now_ms(), &account, action, filtered) {
                 return Err(Refusal::throttled());
             }
             let resources = self.shared.look(0, |world, _| acts_on::resources(&self.request, world));
@@ -148,7 +165,9 @@ impl Call {
             return Err(refusal.clone());
         }
         let dry_run = dry_run?;
-        match prepared? {
+        let prepared = prepared?;
+        self.shared.look(0, |world, _| acts_on::check_owners(&self.request, world))?;
+        match prepared {
             Prepared::Look(_) if dry_run => Err(Refusal::dry_run()),
             Prepared::Look(look) => self.look(&look),
             Prepared::Change(mutation) if dry_run => {
@@ -169,8 +188,10 @@ impl Call {
     fn look(&self, look: &Look) -> Result<Xml, Refusal> {
         let (shown, at_ms) = self.shared.look(self.plan.stale_ms, |world, at_ms| {
             let disrupted = self.plan.disrupted_zones.iter().find(|zone| look.needs_zone(zone, world));
-            let shown =
-                disrupted.map_or_else(|| look.show(world, at_ms), |zone| Err(Refusal::disrupted(zone)));
+            let shown = disrupted.map_or_else(
+                || look.show(world, self.request.account(world), at_ms),
+                |zone| Err(Refusal::disrupted(zone)),
+            );
             (shown, at_ms)
         });
         self.shared.calls.update(self.seq, |record| record.applied_ms = Some(at_ms));

@@ -35,7 +35,7 @@ impl From<Refusal> for ControlError {
 
 /// All routes, for the error about an unknown one.
 const ROUTES: &str = "GET info | world | calls?since=N&mutating=true | faults; POST faults | throttling | \
-                      routes | timings | instances/ID | interfaces/ID; DELETE faults | faults/ID";
+                      routes | timings | instances/ID | interfaces/ID | trust | accounts/ID; DELETE faults | faults/ID";
 
 pub(super) fn serve(
     shared: &Shared,
@@ -89,6 +89,16 @@ fn answer(
             shared.faults.set_throttling(enabled);
             Ok(json!({}))
         }
+        ("POST", "trust", "") => {
+            let TrustEdit { role, trusted } = from_json(body)?;
+            let known = shared.roles.set_trusted(&role, trusted);
+            known.then(|| json!({})).ok_or_else(|| ControlError::bad(format!("there is no role {role}")))
+        }
+        ("POST", "accounts", id) if !id.is_empty() => {
+            let AccountEdit { refuses } = from_json(body)?;
+            shared.roles.set_refusing(id, refuses);
+            Ok(json!({}))
+        }
         ("POST", "routes", "") => set_route(shared, from_json(body)?),
         ("POST", "timings", "") => edit_timings(shared, &from_json(body)?),
         ("POST", "instances", id) => edit_instance(shared, id, &from_json(body)?),
@@ -132,6 +142,19 @@ fn calls(shared: &Shared, query: &str) -> Result<Value, ControlError> {
 #[serde(deny_unknown_fields)]
 struct Throttling {
     enabled: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TrustEdit {
+    role: String,
+    trusted: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct AccountEdit {
+    refuses: bool,
 }
 
 /// Sets a route, or deletes it if there is no target.
@@ -184,6 +207,7 @@ struct TimingsEdit {
     os_timeout_ms: Option<u64>,
     recovery_ms: Option<u64>,
     event_ms: Option<u64>,
+    address_ms: Option<u64>,
 }
 
 fn edit_timings(shared: &Shared, edit: &TimingsEdit) -> Result<Value, ControlError> {
@@ -198,6 +222,7 @@ fn edit_timings(shared: &Shared, edit: &TimingsEdit) -> Result<Value, ControlErr
             (&mut timings.os_timeout_ms, edit.os_timeout_ms),
             (&mut timings.recovery_ms, edit.recovery_ms),
             (&mut timings.event_ms, edit.event_ms),
+            (&mut timings.address_ms, edit.address_ms),
         ] {
             *field = given.unwrap_or(*field);
         }

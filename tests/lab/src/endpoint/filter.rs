@@ -1,6 +1,6 @@
 //! EC2's filters: an item must match all filters, each by one of its values. `*` and `?` are wildcards.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A filter of a describe.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,28 +58,26 @@ impl<'a> Facts<'a> {
     }
 }
 
-/// Matches a value with a pattern: `*` is any text, `?` is one character. The time is at most the product of the lengths, because only the
-/// last star is retried.
+/// Matches a value with a pattern: `*` is any text, `?` is one character or none. After a backslash, a character stands for itself.
 fn matches(pattern: &str, value: &str) -> bool {
-    let (pattern, value): (Vec<char>, Vec<char>) = (pattern.chars().collect(), value.chars().collect());
-    let (mut p, mut v) = (0, 0);
-    let mut star: Option<(usize, usize)> = None;
-    while v < value.len() {
-        match pattern.get(p) {
-            Some('*') => {
-                star = Some((p, v));
-                p += 1;
-            }
-            Some('?') => (p, v) = (p + 1, v + 1),
-            Some(c) if *c == value[v] => (p, v) = (p + 1, v + 1),
-            _ => {
-                let Some((star_p, star_v)) = star else { return false };
-                star = Some((star_p, star_v + 1));
-                (p, v) = (star_p + 1, star_v + 1);
-            }
-        }
+    if !pattern.contains(['*', '?', '\\']) {
+        return pattern == value;
     }
-    pattern[p..].iter().all(|c| *c == '*')
+    let value: Vec<char> = value.chars().collect();
+    // The lengths of those beginnings of the value that the pattern has matched so far.
+    let mut ends = BTreeSet::from([0_usize]);
+    let mut pattern = pattern.chars();
+    while let (Some(sign), Some(&shortest)) = (pattern.next(), ends.first()) {
+        ends = match sign {
+            '*' => (shortest..=value.len()).collect(),
+            '?' => ends.into_iter().flat_map(|end| [end, end + 1]).collect(),
+            _ => {
+                let wanted = if sign == '\\' { pattern.next().unwrap_or(sign) } else { sign };
+                ends.into_iter().filter(|end| value.get(*end) == Some(&wanted)).map(|end| end + 1).collect()
+            }
+        };
+    }
+    ends.contains(&value.len())
 }
 
 #[cfg(test)]
@@ -87,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wildcards_match_as_in_a_shell() {
+    fn wildcards_match_as_in_ec2() {
         for (pattern, value, expected) in [
             ("abc", "abc", true),
             ("abc", "abcd", false),
@@ -95,7 +93,10 @@ mod tests {
             ("*c", "abc", true),
             ("a*b*c", "aXbXbXc", true),
             ("a?c", "abc", true),
-            ("a?c", "ac", false),
+            ("a?c", "ac", true),
+            ("a?c", "abbc", false),
+            (r"a\*", "a*", true),
+            (r"a\*", "ab", false),
             ("*", "", true),
             ("", "a", false),
             ("**", "a", true),

@@ -12,6 +12,7 @@ mod inbox;
 mod listener;
 mod request;
 mod state;
+mod sts;
 mod xml;
 
 pub use inbox::{Inbox, Received};
@@ -134,7 +135,7 @@ impl EndpointHandle {
         self.addr
     }
 
-    /// The URL, for `AWS_ENDPOINT_URL_EC2`.
+    /// The URL, for `AWS_ENDPOINT_URL_EC2` and `AWS_ENDPOINT_URL_STS`.
     pub fn url(&self) -> String {
         format!("http://{}", self.addr)
     }
@@ -239,7 +240,7 @@ async fn route(
     // Like EC2, accept parameters in the query string of a GET request.
     let form =
         if parts.method == Method::GET { parts.uri.query().unwrap_or_default().as_bytes() } else { &body };
-    let request = request::Request::read(&parts.headers, form, connection.peer);
+    let request = request::Request::read(&parts.headers, form, connection.peer).with_session(&shared.roles);
     if request.action() == "Publish" {
         return shared.inbox.publish(&request);
     }

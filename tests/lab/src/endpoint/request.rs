@@ -1,6 +1,8 @@
 //! An HTTP request to the endpoint.
 
 use crate::faults::Facts;
+use crate::iam::{Roles, Session};
+use crate::world::World;
 use axum::http::HeaderMap;
 use axum::http::header::{AUTHORIZATION, USER_AGENT};
 use std::collections::BTreeMap;
@@ -18,6 +20,7 @@ pub(super) struct Request {
     pub params: BTreeMap<String, String>,
     /// The access key id, if there is a valid `Authorization` header.
     pub caller: Option<String>,
+    pub session: Option<Session>,
     pub user_agent: String,
     pub peer: SocketAddr,
 }
@@ -38,10 +41,34 @@ impl Request {
             action: params.remove("Action").filter(|action| !action.is_empty()),
             version: params.remove("Version"),
             caller: header(AUTHORIZATION.as_str()).and_then(access_key).map(str::to_owned),
+            session: None,
             params,
             user_agent,
             peer,
         }
+    }
+
+    /// Recognises temporary credentials. Their caller is who assumed the role, so that faults and the call log still know the node.
+    pub(super) fn with_session(mut self, roles: &Roles) -> Self {
+        if let Some(session) = self.caller.as_deref().and_then(|key| roles.session(key)) {
+            self.caller = Some(session.caller.clone());
+            self.session = Some(session);
+        }
+        self
+    }
+
+    /// Whose permissions count: the assumed role, or else the caller.
+    pub(super) fn principal(&self) -> Option<&str> {
+        self.session.as_ref().map(|session| session.role.as_str()).or(self.caller.as_deref())
+    }
+
+    /// The account in which the call is made.
+    pub(super) fn account<'a>(&'a self, world: &'a World) -> &'a str {
+        self.session.as_ref().map_or(&world.account, |session| &session.account)
+    }
+
+    pub(super) fn has_expired(&self, now_ms: u64) -> bool {
+        self.session.as_ref().is_some_and(|session| session.expires_ms <= now_ms)
     }
 
     pub(super) fn action(&self) -> &str {

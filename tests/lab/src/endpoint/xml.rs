@@ -1,7 +1,8 @@
 //! Writes the XML of EC2's replies.
 
-/// The namespace of every reply.
+/// The namespace of every reply of EC2.
 const NAMESPACE: &str = "http://ec2.amazonaws.com/doc/2016-11-15/";
+const STS_NAMESPACE: &str = "https://sts.amazonaws.com/doc/2011-06-15/";
 const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
 /// A sequence of XML elements.
@@ -71,6 +72,26 @@ impl Xml {
         format!(
             "{DECLARATION}<{action}Response xmlns=\"{NAMESPACE}\"><requestId>{request_id}</requestId>{text}</{action}Response>"
         )
+    }
+
+    /// The complete reply of STS.
+    pub(super) fn sts_answer(action: &str, request_id: &str, inside: &Self) -> String {
+        let mut xml = Self::default();
+        xml.nest(&format!("{action}Result"), |xml| xml.text.push_str(&inside.text));
+        xml.nest("ResponseMetadata", |xml| {
+            xml.leaf("RequestId", request_id);
+        });
+        format!("<{action}Response xmlns=\"{STS_NAMESPACE}\">{}</{action}Response>", xml.text)
+    }
+
+    /// The complete error reply of STS.
+    pub(super) fn sts_refusal(code: &str, message: &str, request_id: &str) -> String {
+        let mut xml = Self::default();
+        xml.nest("Error", |xml| {
+            xml.leaf("Type", "Sender").leaf("Code", code).leaf("Message", message);
+        });
+        xml.leaf("RequestId", request_id);
+        format!("<ErrorResponse xmlns=\"{STS_NAMESPACE}\">{}</ErrorResponse>", xml.text)
     }
 
     /// The complete error reply. Like EC2's, it has no namespace.

@@ -8,6 +8,7 @@ pub use fault::{Effect, Fault, FaultError, LONGEST_STALENESS_MS, Scope, Silence}
 
 use crate::world::Refusal;
 use serde::Serialize;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use throttle::Buckets;
 
@@ -52,13 +53,14 @@ struct State {
     next_id: u64,
     set: Vec<SetFault>,
     throttling: bool,
-    buckets: Buckets,
+    /// By the account.
+    buckets: BTreeMap<String, Buckets>,
 }
 
 impl Faults {
     /// No faults. `throttling` enables EC2's token buckets.
     pub fn new(throttling: bool) -> Self {
-        let state = State { next_id: 1, set: Vec::new(), throttling, buckets: Buckets::default() };
+        let state = State { next_id: 1, set: Vec::new(), throttling, buckets: BTreeMap::new() };
         Self { state: Arc::new(Mutex::new(state)) }
     }
 
@@ -111,13 +113,14 @@ impl Faults {
     pub fn set_throttling(&self, on: bool) {
         let mut state = self.state();
         state.throttling = on;
-        state.buckets = Buckets::default();
+        state.buckets = BTreeMap::new();
     }
 
     /// Takes a token. Returns false if the call must be throttled.
-    pub(crate) fn take_token(&self, now_ms: u64, action: &str, filtered: bool) -> bool {
+    pub(crate) fn take_token(&self, now_ms: u64, account: &str, action: &str, filtered: bool) -> bool {
         let mut state = self.state();
-        !state.throttling || state.buckets.take(now_ms, action, filtered)
+        !state.throttling
+            || state.buckets.entry(account.to_owned()).or_default().take(now_ms, action, filtered)
     }
 
     /// The combined effect of all faults on this request. Counts the request for each of them.
@@ -285,11 +288,12 @@ mod tests {
     #[test]
     fn tokens_are_needed_only_while_throttling_is_enabled() {
         let faults = Faults::new(true);
-        let granted = (0..100).filter(|_| faults.take_token(0, "StartInstances", true)).count();
+        let granted = (0..100).filter(|_| faults.take_token(0, "1", "StartInstances", true)).count();
         assert_eq!(granted, 5);
+        assert!(faults.take_token(0, "2", "StartInstances", true), "each account has its own buckets");
         faults.set_throttling(false);
-        assert!(faults.take_token(0, "StartInstances", true));
+        assert!(faults.take_token(0, "1", "StartInstances", true));
         faults.set_throttling(true);
-        assert!(faults.take_token(0, "StartInstances", true), "the buckets are full again");
+        assert!(faults.take_token(0, "1", "StartInstances", true), "the buckets are full again");
     }
 }

@@ -7,8 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The condition key for a tag of the resource.
 const RESOURCE_TAG: &str = "aws:ResourceTag/";
 
-/// The only supported action of another service: whoever starts an instance needs it for the key of its volumes.
-const USE_KEYS: &str = "kms:CreateGrant";
+/// Whoever starts an instance needs this action for the key of its volumes.
+pub(super) const USE_KEYS: &str = "kms:CreateGrant";
+
+pub(super) const ASSUME_ROLE: &str = "sts:AssumeRole";
+
+/// The supported actions of other services than EC2. Only they can name resources.
+const NOT_EC2: [&str; 2] = [USE_KEYS, ASSUME_ROLE];
 
 /// The condition that allows it only to AWS services. EC2 makes this call for the caller.
 const FOR_SERVICES: &str = "kms:GrantIsForAWSResource";
@@ -24,7 +29,7 @@ pub enum DocumentError {
     Unreadable(#[from] serde_json::Error),
     /// An unsupported form of an action.
     #[error(
-        "the IAM policy has the unsupported action `{0}`. Use `ec2:NAME`, `ec2:PREFIX*`, `kms:CreateGrant` or `*`"
+        "the IAM policy has the unsupported action `{0}`. Use `ec2:NAME`, `ec2:PREFIX*`, `kms:CreateGrant`, `sts:AssumeRole` or `*`"
     )]
     Action(String),
     /// An unsupported condition.
@@ -34,7 +39,7 @@ pub enum DocumentError {
     Condition(String),
     /// An unsupported resource.
     #[error(
-        "the IAM policy has the resource `{0}`. Only `*` is supported, and a list of keys for `kms:CreateGrant`"
+        "the IAM policy has the resource `{0}`. Only `*` is supported, and a list of keys for `kms:CreateGrant` or of roles for `sts:AssumeRole`"
     )]
     Resource(String),
 }
@@ -109,7 +114,7 @@ impl IamPolicy {
     pub fn parse(json: &str) -> Result<Self, DocumentError> {
         let policy: Self = serde_json::from_str(json)?;
         for statement in &policy.statement {
-            for action in statement.action.iter().filter(|action| *action != USE_KEYS) {
+            for action in statement.action.iter().filter(|action| !NOT_EC2.contains(&action.as_str())) {
                 let name = if action == "*" { Some("*") } else { action.strip_prefix("ec2:") };
                 let stem = name.map(|name| name.strip_suffix('*').unwrap_or(name));
                 if stem.is_none_or(|stem| !stem.bytes().all(|byte| byte.is_ascii_alphanumeric())) {
@@ -120,8 +125,8 @@ impl IamPolicy {
             if let Some(key) = statement.condition.string_equals.keys().find(foreign) {
                 return Err(DocumentError::Condition(key.clone()));
             }
-            let only_keys = statement.action.iter().all(|action| action == USE_KEYS);
-            if !only_keys && !statement.resource.is_everything() {
+            let may_name = statement.action.iter().all(|action| NOT_EC2.contains(&action.as_str()));
+            if !may_name && !statement.resource.is_everything() {
                 return Err(DocumentError::Resource(statement.resource.names().join(", ")));
             }
             let unknown = |(key, value): &(&String, &String)| *key != FOR_SERVICES || *value != "true";
@@ -163,12 +168,12 @@ impl IamPolicy {
         self
     }
 
-    /// Whether a statement allows EC2 to use this key of a volume for the caller.
-    pub(super) fn allows_key(&self, key: &str) -> bool {
+    /// Whether a statement allows an action of another service than EC2 on this key or role.
+    pub(super) fn allows_on(&self, wanted: &str, arn: &str) -> bool {
         self.statement.iter().any(|statement| {
-            statement.action.iter().any(|action| action == USE_KEYS || action == "*")
+            statement.action.iter().any(|action| action == wanted || action == "*")
                 && (statement.resource.is_everything()
-                    || statement.resource.names().iter().any(|it| it == key))
+                    || statement.resource.names().iter().any(|it| it == arn))
         })
     }
 
@@ -264,15 +269,15 @@ mod tests {
     fn keys_need_an_action_of_their_own() {
         let condition = r#", "Condition": {"Bool": {"kms:GrantIsForAWSResource": "true"}}"#;
         let parse = |actions: &str, more: &str| IamPolicy::parse(&policy(actions, more));
-        assert!(parse("\"kms:CreateGrant\"", condition).unwrap().allows_key("a key"));
-        assert!(parse("\"*\"", "").unwrap().allows_key("a key"));
-        assert!(!parse("\"ec2:*\"", "").unwrap().allows_key("a key"));
+        assert!(parse("\"kms:CreateGrant\"", condition).unwrap().allows_on(USE_KEYS, "a key"));
+        assert!(parse("\"*\"", "").unwrap().allows_on(USE_KEYS, "a key"));
+        assert!(!parse("\"ec2:*\"", "").unwrap().allows_on(USE_KEYS, "a key"));
         let one = policy("\"kms:CreateGrant\"", condition).replace("\"*\"", "[\"a key\"]");
         let one = IamPolicy::parse(&one).unwrap();
-        assert!(one.allows_key("a key") && !one.allows_key("another key"));
+        assert!(one.allows_on(USE_KEYS, "a key") && !one.allows_on(USE_KEYS, "another key"));
         assert!(parse("\"kms:CreateGrant\"", &condition.replace("true", "false")).is_err());
         let of_nodes = IamPolicy::of_nodes().unwrap();
-        assert!(!of_nodes.allows_key("a key") && of_nodes.with_keys().allows_key("a key"));
+        assert!(!of_nodes.allows_on(USE_KEYS, "a key") && of_nodes.with_keys().allows_on(USE_KEYS, "a key"));
     }
 
     #[test]

@@ -3,8 +3,11 @@
 //! In the demo and the lab, nodes have the permissions of `deploy/iam-policy.json`, and unknown keys have none.
 
 mod document;
+mod sessions;
 
 pub use document::{DocumentError, IamPolicy};
+pub use sessions::Trust;
+pub(crate) use sessions::{Assume, Session};
 
 use crate::world::Refusal;
 use serde::Serialize;
@@ -28,10 +31,12 @@ pub struct Roles {
 
 #[derive(Debug)]
 struct State {
+    /// By the access key, or by the ARN of a role that can be assumed.
     by_key: BTreeMap<String, Role>,
     /// The role of unknown keys.
     others: Role,
     uses: Uses,
+    sessions: sessions::Sessions,
 }
 
 /// The actions that callers have used. The size is limited, because only known actions are checked.
@@ -61,7 +66,12 @@ impl Default for Roles {
 impl Roles {
     /// No known keys. `others` is the role of unknown keys.
     pub fn new(others: Role) -> Self {
-        let state = State { by_key: BTreeMap::new(), others, uses: Uses::default() };
+        let state = State {
+            by_key: BTreeMap::new(),
+            others,
+            uses: Uses::default(),
+            sessions: sessions::Sessions::default(),
+        };
         Self { state: Arc::new(Mutex::new(state)) }
     }
 
@@ -90,11 +100,15 @@ impl Roles {
 
     /// Whether EC2 may use this key of a volume for this caller. A dry run does not check this.
     pub(crate) fn may_use_key(&self, access_key: &str, key: &str) -> bool {
+        self.may(access_key, document::USE_KEYS, key)
+    }
+
+    fn may(&self, access_key: &str, action: &str, arn: &str) -> bool {
         let State { by_key, others, .. } = &*self.state();
         match by_key.get(access_key).unwrap_or(others) {
             Role::Everything => true,
             Role::Nothing => false,
-            Role::Only(policy) => policy.allows_key(key),
+            Role::Only(policy) => policy.allows_on(action, arn),
         }
     }
 
@@ -106,7 +120,7 @@ impl Roles {
         dry_run: bool,
         resources: &[Resource],
     ) -> Result<(), Refusal> {
-        let State { by_key, others, uses } = &mut *self.state();
+        let State { by_key, others, uses, .. } = &mut *self.state();
         let refused = match by_key.get(access_key).unwrap_or(others) {
             Role::Everything => return Ok(()),
             Role::Nothing => return Err(Refusal::not_allowed(access_key, action, "*")),

@@ -11,7 +11,7 @@ pub enum Cause {
     Call(u64),
     /// A manual change, by the control API or by a test.
     Hand,
-    /// Time: an instance has finished stopping or booting, or AWS has stopped or rebooted it.
+    /// Time: an instance has finished stopping or booting, or AWS has stopped or rebooted it. Or packets now follow an address.
     Time,
 }
 
@@ -49,6 +49,7 @@ pub struct Change {
 #[serde(rename_all = "kebab-case", tag = "what")]
 pub enum What {
     /// A route changed, is new (`before` is none), or was deleted (`after` is none).
+    /// An address is a route of [`super::ADDRESS_TABLE`], and its target is its interface.
     Route {
         table: String,
         /// In canonical form.
@@ -60,5 +61,6 @@ pub enum What {
     /// The state of an instance changed. If it is `running` before and after, the instance has rebooted.
     Instance { instance: String, before: InstanceState, after: InstanceState },
     /// An interface was attached or detached, or its address or source/destination check changed.
+    /// Also: packets now follow an address that has moved to it, or away from it.
     Interface { interface: String },
 }

@@ -18,9 +18,11 @@ impl World {
     /// Lets time pass until `now_ms`: applies all due changes in order, each with its own time.
     pub fn advance(&mut self, now_ms: u64) {
         while let Some((at_ms, id)) = self.due(now_ms) {
+            self.complete_moves(at_ms);
             self.change_by_time(Act { now_ms: at_ms, cause: Cause::Time }, &id);
             self.plan_recoveries(at_ms);
         }
+        self.complete_moves(now_ms);
     }
 
     /// Applies the change of an instance that is due now.
@@ -49,7 +51,7 @@ impl World {
 
     /// The time of the next change by time.
     pub fn next_transition_ms(&self) -> Option<u64> {
-        self.instances.values().filter_map(Instance::due_ms).min()
+        self.instances.values().filter_map(Instance::due_ms).chain(self.next_move_ms()).min()
     }
 
     fn due(&self, now_ms: u64) -> Option<(u64, String)> {

@@ -3,6 +3,8 @@
 //! It has no clock: callers pass `now_ms` (milliseconds since the endpoint started). So tests need not sleep, and a describe can show an
 //! earlier state.
 
+mod accounts;
+mod addresses;
 mod change;
 mod edits;
 mod events;
@@ -15,6 +17,7 @@ mod refusal;
 mod route;
 mod routing;
 
+pub use addresses::{ADDRESS_TABLE, Allocation, Place};
 pub use change::{Act, Cause, Change, What};
 pub use events::{EventCode, ScheduledEvent};
 pub use instance::{
@@ -52,6 +55,8 @@ pub struct Timings {
     pub recovery_ms: u64,
     /// The duration of a scheduled event that does not stop the instance.
     pub event_ms: u64,
+    /// From the move of an address until packets follow it. AWS documents no duration.
+    pub address_ms: u64,
 }
 
 impl Default for Timings {
@@ -69,6 +74,7 @@ impl Default for Timings {
             terminate_ms: 1_000,
             recovery_ms: 300_000,
             event_ms: 1_000,
+            address_ms: 1_000,
         }
     }
 }
@@ -76,7 +82,7 @@ impl Default for Timings {
 /// The state of the simulated VPC.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct World {
-    /// The account that owns all resources.
+    /// The account of all callers who have assumed no role, and of all resources without another owner.
     pub account: String,
     pub region: String,
     /// The id of the VPC.
@@ -91,6 +97,13 @@ pub struct World {
     /// Ids of gateways, VPC peering connections and endpoints that are attached to the VPC. They have no other state. For EC2, a transit
     /// gateway that is not attached does not exist.
     pub gateways: BTreeSet<String>,
+    addresses: addresses::Addresses,
+    /// The accounts of the resources that don't belong to `account`.
+    owners: BTreeMap<String, String>,
+    /// The VPCs of the instances, interfaces and gateways that are not in `vpc`.
+    vpcs: BTreeMap<String, String>,
+    /// The accounts with which each VPC is shared.
+    participants: BTreeMap<String, BTreeSet<String>>,
     /// Changes that were not taken yet. Callers take them after every edit, so there are only a few.
     #[serde(skip)]
     changes: Vec<Change>,
@@ -109,6 +122,10 @@ impl World {
             instances: BTreeMap::new(),
             interfaces: BTreeMap::new(),
             gateways: BTreeSet::new(),
+            addresses: addresses::Addresses::default(),
+            owners: BTreeMap::new(),
+            vpcs: BTreeMap::new(),
+            participants: BTreeMap::new(),
             changes: Vec::new(),
         }
     }

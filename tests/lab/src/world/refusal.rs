@@ -128,9 +128,12 @@ impl Refusal {
 
     /// An injected fault denies the action.
     pub fn unauthorized(action: &str) -> Self {
-        let message = format!(
-            "You are not authorized to perform this operation. (ec2:{action} is on the lab's deny list)"
-        );
+        Self::denied(&format!("ec2:{action} is on the lab's deny list"))
+    }
+
+    /// Something other than the caller's role denies the action.
+    pub fn denied(reason: &str) -> Self {
+        let message = format!("You are not authorized to perform this operation. ({reason})");
         Self::new("UnauthorizedOperation", 403, message)
     }
 

@@ -13,6 +13,7 @@ impl World {
     ) -> Result<(), Refusal> {
         self.table(table)?;
         self.check_target(&target)?;
+        self.check_same_vpc(table, &target)?;
         let route = self
             .tables
             .get_mut(table)
@@ -48,6 +49,7 @@ impl World {
             return Err(Refusal::route_exists(destination.as_str()));
         }
         self.check_target(&target)?;
+        self.check_same_vpc(table, &target)?;
         self.put_route(act, table, destination, Some(target), Origin::CreateRoute)
     }
 
@@ -130,6 +132,17 @@ impl World {
             after: after.map(|target| target.id().to_owned()),
         };
         self.note(act, what);
+    }
+
+    /// Transit gateways and peering connections belong to several VPCs.
+    fn check_same_vpc(&self, table: &str, target: &Target) -> Result<(), Refusal> {
+        let id = target.id();
+        if matches!(target, Target::Local | Target::TransitGateway(_) | Target::Peering(_))
+            || self.vpc_of(id) == self.vpc_of(table)
+        {
+            return Ok(());
+        }
+        Err(Refusal::invalid_value(format!("route table {table} and {id} belong to different networks")))
     }
 
     /// Checks that the target exists. Like EC2, it does not check that the target works.

@@ -85,6 +85,11 @@ pub async fn call(addr: SocketAddr, form: &str) -> Answer {
     call_as(addr, NODE_1, form).await
 }
 
+/// Makes a call and returns its error code, or `ok`.
+pub async fn code(endpoint: &EndpointHandle, caller: &str, form: &str) -> String {
+    call_as(endpoint.addr(), caller, form).await.element("Code").unwrap_or("ok").to_owned()
+}
+
 /// Sends a request to the control API.
 pub async fn control(addr: SocketAddr, method: &str, path: &str, json: &str) -> Answer {
     let request = format!(

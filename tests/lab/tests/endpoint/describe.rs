@@ -229,3 +229,14 @@ async fn wrong_requests_get_ec2s_errors() {
     let endless = receive(send(endpoint.addr(), Some("AKID"), &endless).await).await;
     assert!(endless.is_none_or(|answer| answer.status == 413));
 }
+
+#[tokio::test]
+async fn a_question_mark_is_one_character_or_none_unless_it_is_escaped() {
+    let endpoint = start(|_| ()).await;
+    for (pattern, tables) in
+        [("private-?", 2), ("private-1?", 1), ("private?", 0), ("private-%5C?", 0), ("*v*2", 1)]
+    {
+        let form = format!("Action=DescribeRouteTables&Filter.1.Name=tag:Name&Filter.1.Value.1={pattern}");
+        assert_eq!(call(endpoint.addr(), &form).await.elements("vpcId").len(), tables, "{pattern}");
+    }
+}

@@ -1,5 +1,7 @@
 //! Tests of the endpoint over HTTP.
 
+mod accounts;
+mod addresses;
 mod client;
 mod control;
 mod describe;

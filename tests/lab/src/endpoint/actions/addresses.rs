@@ -1,18 +1,14 @@
-//! `DescribeAddresses`: the Elastic IPs that are associated with an interface. The simulated account has no others.
+//! `DescribeAddresses`: the Elastic IPs, with or without an association.
 
-use super::Look;
 use super::select::{Form, Query};
+use super::{Look, tag_set};
 use crate::endpoint::args::Args;
 use crate::endpoint::filter::Facts;
 use crate::endpoint::xml::Xml;
-use crate::world::{ElasticIp, IdKind, Interface, Refusal, World};
-use std::collections::BTreeMap;
+use crate::world::{Allocation, IdKind, Refusal, World};
 
 const FILTERS: [&str; 5] =
     ["allocation-id", "association-id", "instance-id", "network-interface-id", "public-ip"];
-
-/// The simulated Elastic IPs have no tags.
-static NO_TAGS: BTreeMap<String, String> = BTreeMap::new();
 
 pub(super) fn read(args: &mut Args) -> Result<Look, Refusal> {
     let public_ips = args.list("PublicIp")?;
@@ -26,41 +22,48 @@ pub(super) fn read(args: &mut Args) -> Result<Look, Refusal> {
     Ok(Look::Addresses { query: Query::read(args, &form)?, public_ips })
 }
 
-fn facts<'a>((elastic_ip, interface): &(&ElasticIp, &Interface)) -> Facts<'a> {
-    Facts::new(&NO_TAGS)
-        .with("allocation-id", &elastic_ip.allocation)
-        .with("association-id", &elastic_ip.association)
-        .with("network-interface-id", &interface.id)
-        .with("public-ip", &elastic_ip.public_ip)
-        .with_all("instance-id", interface.attached_to.as_deref())
+fn instance<'a>(world: &'a World, address: &Allocation) -> Option<&'a str> {
+    world.interfaces.get(&address.place.as_ref()?.interface)?.attached_to.as_deref()
 }
 
-pub(super) fn show(query: &Query, public_ips: &[String], world: &World) -> Result<Xml, Refusal> {
-    let mut all: Vec<_> = world
-        .interfaces
-        .values()
-        .filter_map(|interface| interface.elastic_ip.as_ref().map(|elastic_ip| (elastic_ip, interface)))
-        .collect();
-    all.sort_by_key(|(elastic_ip, _)| &elastic_ip.allocation);
-    if let Some(unknown) = public_ips.iter().find(|ip| !all.iter().any(|(known, _)| known.public_ip == **ip))
-    {
+fn facts<'a>(world: &'a World, account: &str, address: &Allocation) -> Facts<'a> {
+    Facts::new(world.tags(&address.id, account))
+        .with("allocation-id", &address.id)
+        .with_all("association-id", &address.association)
+        .with_all("network-interface-id", address.place.as_ref().map(|place| &place.interface))
+        .with("public-ip", &address.public_ip)
+        .with_all("instance-id", instance(world, address))
+}
+
+pub(super) fn show(
+    query: &Query,
+    public_ips: &[String],
+    world: &World,
+    account: &str,
+) -> Result<Xml, Refusal> {
+    let all = world.allocations();
+    let is_known = |ip: &str| all.iter().any(|it| it.public_ip == ip && world.is_visible(&it.id, account));
+    if let Some(unknown) = public_ips.iter().find(|ip| !is_known(ip)) {
         return Err(Refusal::new("InvalidAddress.NotFound", 400, format!("Address '{unknown}' not found.")));
     }
     let wanted = all
-        .into_iter()
-        .filter(|(elastic_ip, _)| public_ips.is_empty() || public_ips.contains(&elastic_ip.public_ip))
-        .map(|pair| (pair.0.allocation.as_str(), pair));
-    let (page, _) = query.select(wanted, facts)?;
+        .iter()
+        .filter(|address| public_ips.is_empty() || public_ips.contains(&address.public_ip))
+        .map(|address| (address.id.as_str(), address));
+    let (page, _) = query.select(world, account, wanted, |address| facts(world, account, address))?;
     let mut xml = Xml::default();
-    xml.list("addressesSet", page, |xml, (elastic_ip, interface)| {
-        xml.leaf("publicIp", &elastic_ip.public_ip)
-            .leaf("allocationId", &elastic_ip.allocation)
-            .leaf("associationId", &elastic_ip.association)
+    xml.list("addressesSet", page, |xml, address| {
+        xml.leaf("publicIp", &address.public_ip)
+            .leaf("allocationId", &address.id)
+            .leaf_if("associationId", address.association.as_ref())
             .leaf("domain", "vpc")
-            .leaf_if("instanceId", interface.attached_to.as_ref())
-            .leaf("networkInterfaceId", &interface.id)
-            .leaf("networkInterfaceOwnerId", &world.account)
-            .leaf("privateIpAddress", &interface.private_ip);
+            .leaf_if("instanceId", instance(world, address));
+        if let Some(place) = &address.place {
+            xml.leaf("networkInterfaceId", &place.interface)
+                .leaf("networkInterfaceOwnerId", world.owner(&place.interface))
+                .leaf("privateIpAddress", &place.private_ip);
+        }
+        tag_set(xml, world.tags(&address.id, account));
     });
     Ok(xml)
 }
@@ -72,9 +75,8 @@ mod tests {
     #[test]
     fn every_property_has_a_filter() {
         let world = World::reference();
-        for interface in world.interfaces.values() {
-            let elastic_ip = interface.elastic_ip.as_ref().unwrap();
-            assert!(facts(&(elastic_ip, interface)).names().all(|name| FILTERS.contains(&name)));
+        for address in world.allocations() {
+            assert!(facts(&world, &world.account, &address).names().all(|name| FILTERS.contains(&name)));
         }
     }
 }

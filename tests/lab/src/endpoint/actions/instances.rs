@@ -68,7 +68,7 @@ fn facts<'a>(world: &'a World, instance: &'a Instance) -> Facts<'a> {
     let addresses = world.interfaces_of(&instance.id).filter_map(|interface| interface.elastic_ip.as_ref());
     Facts::new(&instance.tags)
         .with("instance-id", &instance.id)
-        .with("vpc-id", &world.vpc)
+        .with("vpc-id", world.vpc_of(&instance.id))
         .with("subnet-id", &instance.subnet)
         .with("availability-zone", &instance.zone)
         .with("private-ip-address", &instance.private_ip)
@@ -79,7 +79,7 @@ fn facts<'a>(world: &'a World, instance: &'a Instance) -> Facts<'a> {
             "network-interface.network-interface-id",
             world.interfaces_of(&instance.id).map(|interface| interface.id.as_str()),
         )
-        .with("owner-id", &world.account)
+        .with("owner-id", world.owner(&instance.id))
 }
 
 fn status_facts<'a>(world: &World, instance: &'a Instance, now_ms: u64) -> Facts<'a> {
@@ -98,14 +98,14 @@ pub(super) fn state(xml: &mut Xml, name: &str, state: InstanceState) {
     });
 }
 
-pub(super) fn show(query: &Query, world: &World) -> Result<Xml, Refusal> {
+pub(super) fn show(query: &Query, world: &World, account: &str) -> Result<Xml, Refusal> {
     let all = world.instances.values().map(|instance| (instance.id.as_str(), instance));
-    let (page, token) = query.select(all, |instance| facts(world, instance))?;
+    let (page, token) = query.select(world, account, all, |instance| facts(world, instance))?;
     let mut xml = Xml::default();
     xml.list("reservationSet", page, |xml, instance| {
         // One reservation per instance, as if each was launched separately.
         xml.leaf("reservationId", format!("r-{}", instance.id.trim_start_matches("i-")))
-            .leaf("ownerId", &world.account)
+            .leaf("ownerId", world.owner(&instance.id))
             .list("instancesSet", [instance], |xml, instance| show_instance(xml, world, instance));
     });
     xml.leaf_if("nextToken", token);
@@ -134,7 +134,7 @@ fn show_instance(xml: &mut Xml, world: &World, instance: &Instance) {
     xml.leaf("privateIpAddress", &instance.private_ip)
         .leaf_if("ipAddress", public_ip.map(|elastic_ip| &elastic_ip.public_ip))
         .leaf("subnetId", &instance.subnet)
-        .leaf("vpcId", &world.vpc);
+        .leaf("vpcId", world.vpc_of(&instance.id));
     if let Some(first) = attached.first() {
         xml.flag("sourceDestCheck", first.source_dest_check);
     }
@@ -145,10 +145,18 @@ fn show_instance(xml: &mut Xml, world: &World, instance: &Instance) {
     tag_set(xml, &instance.tags);
 }
 
-pub(super) fn show_status(query: &Query, all: bool, world: &World, now_ms: u64) -> Result<Xml, Refusal> {
+pub(super) fn show_status(
+    query: &Query,
+    all: bool,
+    world: &World,
+    account: &str,
+    now_ms: u64,
+) -> Result<Xml, Refusal> {
     // Select among all instances, so that the id of a stopped instance is not an unknown id.
-    let (page, token) = query
-        .select(world.instances.values().map(|i| (i.id.as_str(), i)), |i| status_facts(world, i, now_ms))?;
+    let (page, token) =
+        query.select(world, account, world.instances.values().map(|i| (i.id.as_str(), i)), |i| {
+            status_facts(world, i, now_ms)
+        })?;
     let shown = page.into_iter().filter(|instance| all || instance.state == InstanceState::Running);
     let mut xml = Xml::default();
     xml.list("instanceStatusSet", shown, |xml, instance| {
@@ -186,7 +194,13 @@ fn show_check(xml: &mut Xml, name: &str, check: Check) {
     });
 }
 
-pub(super) fn show_attribute(world: &World, instance: &str, attribute: &str) -> Result<Xml, Refusal> {
+pub(super) fn show_attribute(
+    world: &World,
+    account: &str,
+    instance: &str,
+    attribute: &str,
+) -> Result<Xml, Refusal> {
+    world.check_owner(IdKind::Instance, instance, account)?;
     let row = world.instance(instance)?;
     let value = match attribute {
         "disableApiStop" => row.stop_protected,

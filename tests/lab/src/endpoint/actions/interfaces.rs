@@ -5,14 +5,16 @@ use super::tag_set;
 use crate::endpoint::args::Args;
 use crate::endpoint::filter::Facts;
 use crate::endpoint::xml::Xml;
-use crate::world::{IdKind, Interface, Refusal, World};
+use crate::world::{ElasticIp, IdKind, Interface, Refusal, World};
+use std::net::Ipv4Addr;
 
-const FILTERS: [&str; 9] = [
+const FILTERS: [&str; 10] = [
     "network-interface-id",
     "vpc-id",
     "subnet-id",
     "availability-zone",
     "private-ip-address",
+    "addresses.private-ip-address",
     "attachment.instance-id",
     "association.public-ip",
     "status",
@@ -40,19 +42,20 @@ fn status(interface: &Interface) -> &'static str {
 fn facts<'a>(world: &World, interface: &'a Interface) -> Facts<'a> {
     Facts::new(&interface.tags)
         .with("network-interface-id", &interface.id)
-        .with("vpc-id", &world.vpc)
+        .with("vpc-id", world.vpc_of(&interface.id))
         .with("subnet-id", &interface.subnet)
         .with("availability-zone", &interface.zone)
         .with("private-ip-address", &interface.private_ip)
+        .with_all("addresses.private-ip-address", world.private_ips(interface).map(|(ip, _)| ip))
         .with_all("attachment.instance-id", interface.attached_to.as_deref())
         .with_all("association.public-ip", interface.elastic_ip.as_ref().map(|ip| ip.public_ip.as_str()))
         .with("status", status(interface))
-        .with("owner-id", &world.account)
+        .with("owner-id", world.owner(&interface.id))
 }
 
-pub(super) fn show(query: &Query, world: &World) -> Result<Xml, Refusal> {
+pub(super) fn show(query: &Query, world: &World, account: &str) -> Result<Xml, Refusal> {
     let all = world.interfaces.values().map(|interface| (interface.id.as_str(), interface));
-    let (page, token) = query.select(all, |interface| facts(world, interface))?;
+    let (page, token) = query.select(world, account, all, |interface| facts(world, interface))?;
     let mut xml = Xml::default();
     xml.list("networkInterfaceSet", page, |xml, interface| {
         show_basics(xml, world, interface);
@@ -68,29 +71,30 @@ pub(super) fn show(query: &Query, world: &World) -> Result<Xml, Refusal> {
 pub(super) fn show_basics(xml: &mut Xml, world: &World, interface: &Interface) {
     xml.leaf("networkInterfaceId", &interface.id)
         .leaf("subnetId", &interface.subnet)
-        .leaf("vpcId", &world.vpc)
-        .leaf("ownerId", &world.account)
+        .leaf("vpcId", world.vpc_of(&interface.id))
+        .leaf("ownerId", world.owner(&interface.id))
         .leaf("description", "")
         .leaf("interfaceType", "interface")
         .leaf("status", status(interface))
         .leaf("privateIpAddress", &interface.private_ip)
         .flag("sourceDestCheck", interface.source_dest_check);
-    xml.list("privateIpAddressesSet", [interface], |xml, interface| {
-        xml.leaf("privateIpAddress", &interface.private_ip).flag("primary", true);
-        show_association(xml, world, interface);
+    xml.list("privateIpAddressesSet", world.private_ips(interface), |xml, (ip, elastic_ip)| {
+        let primary = ip == interface.private_ip;
+        xml.leaf("privateIpAddress", ip).flag("primary", primary);
+        show_association(xml, world, elastic_ip, interface.lent_ip.filter(|_| primary));
     });
-    show_association(xml, world, interface);
+    show_association(xml, world, interface.elastic_ip.as_ref(), interface.lent_ip);
 }
 
-fn show_association(xml: &mut Xml, world: &World, interface: &Interface) {
-    if let Some(elastic_ip) = &interface.elastic_ip {
+fn show_association(xml: &mut Xml, world: &World, elastic_ip: Option<&ElasticIp>, lent_ip: Option<Ipv4Addr>) {
+    if let Some(elastic_ip) = elastic_ip {
         xml.nest("association", |xml| {
             xml.leaf("publicIp", &elastic_ip.public_ip)
-                .leaf("ipOwnerId", &world.account)
+                .leaf("ipOwnerId", world.owner(&elastic_ip.allocation))
                 .leaf("allocationId", &elastic_ip.allocation)
                 .leaf("associationId", &elastic_ip.association);
         });
-    } else if let Some(address) = interface.lent_ip {
+    } else if let Some(address) = lent_ip {
         xml.nest("association", |xml| {
             xml.leaf("publicIp", address.to_string()).leaf("ipOwnerId", "amazon");
         });
@@ -102,7 +106,7 @@ pub(super) fn show_attachment(xml: &mut Xml, world: &World, interface: &Interfac
     xml.nest("attachment", |xml| {
         xml.leaf("attachmentId", format!("eni-attach-{}", interface.id.trim_start_matches("eni-")));
         if with_instance {
-            xml.leaf("instanceId", instance).leaf("instanceOwnerId", &world.account);
+            xml.leaf("instanceId", instance).leaf("instanceOwnerId", world.owner(instance));
         }
         // The device index is the interface's position in the order of ids.
         let device = world.interfaces_of(instance).position(|other| other.id == interface.id).unwrap_or(0);

@@ -15,7 +15,7 @@ pub(super) use mutate::Mutation;
 use select::Query;
 
 /// All actions, and whether each changes something.
-const ACTIONS: [(&str, bool); 12] = [
+const ACTIONS: [(&str, bool); 14] = [
     ("DescribeRouteTables", false),
     ("DescribeInstances", false),
     ("DescribeInstanceStatus", false),
@@ -25,6 +25,8 @@ const ACTIONS: [(&str, bool); 12] = [
     ("DescribeAddresses", false),
     ("ReplaceRoute", true),
     ("CreateRoute", true),
+    ("AssociateAddress", true),
+    ("AssignPrivateIpAddresses", true),
     ("StopInstances", true),
     ("StartInstances", true),
     ("ModifyNetworkInterfaceAttribute", true),
@@ -66,6 +68,8 @@ pub(super) fn prepare(action: &str, args: &mut Args) -> Result<Prepared, Refusal
         "DescribeAddresses" => Prepared::Look(addresses::read(args)?),
         "ReplaceRoute" => Prepared::Change(mutate::read_route(args, true)?),
         "CreateRoute" => Prepared::Change(mutate::read_route(args, false)?),
+        "AssociateAddress" => Prepared::Change(mutate::read_association(args)?),
+        "AssignPrivateIpAddresses" => Prepared::Change(mutate::read_assignment(args)?),
         "StopInstances" => Prepared::Change(mutate::read_stop(args)?),
         "StartInstances" => Prepared::Change(mutate::read_start(args)?),
         "ModifyNetworkInterfaceAttribute" => Prepared::Change(mutate::read_interface(args)?),
@@ -76,18 +80,20 @@ pub(super) fn prepare(action: &str, args: &mut Args) -> Result<Prepared, Refusal
 }
 
 impl Look {
-    /// The reply for the world at `now_ms`.
-    pub(super) fn show(&self, world: &World, now_ms: u64) -> Result<Xml, Refusal> {
+    /// The reply to this account, for the world at `now_ms`.
+    pub(super) fn show(&self, world: &World, account: &str, now_ms: u64) -> Result<Xml, Refusal> {
         match self {
-            Self::RouteTables(query) => route_tables::show(query, world),
-            Self::Instances(query) => instances::show(query, world),
-            Self::InstanceStatus { query, all } => instances::show_status(query, *all, world, now_ms),
-            Self::InstanceAttribute { instance, attribute } => {
-                instances::show_attribute(world, instance, attribute)
+            Self::RouteTables(query) => route_tables::show(query, world, account),
+            Self::Instances(query) => instances::show(query, world, account),
+            Self::InstanceStatus { query, all } => {
+                instances::show_status(query, *all, world, account, now_ms)
             }
-            Self::Interfaces(query) => interfaces::show(query, world),
-            Self::Volumes(query) => volumes::show(query, world),
-            Self::Addresses { query, public_ips } => addresses::show(query, public_ips, world),
+            Self::InstanceAttribute { instance, attribute } => {
+                instances::show_attribute(world, account, instance, attribute)
+            }
+            Self::Interfaces(query) => interfaces::show(query, world, account),
+            Self::Volumes(query) => volumes::show(query, world, account),
+            Self::Addresses { query, public_ips } => addresses::show(query, public_ips, world, account),
         }
     }
 

@@ -18,6 +18,17 @@ pub(in crate::endpoint) enum Mutation {
         destination: Destination,
         target: Target,
     },
+    Associate {
+        allocation: String,
+        interface: String,
+        private_ip: Option<String>,
+        may_move: bool,
+    },
+    Assign {
+        interface: String,
+        ips: Vec<String>,
+        may_move: bool,
+    },
     Stop {
         instances: Vec<String>,
         how: StopRequest,
@@ -46,8 +57,7 @@ const TARGETS: [(&str, IdKind); 7] = [
 ];
 
 pub(super) fn read_route(args: &mut Args, replace: bool) -> Result<Mutation, Refusal> {
-    let table = args.require("RouteTableId")?;
-    IdKind::RouteTable.check(&table)?;
+    let table = args.id("RouteTableId", IdKind::RouteTable)?;
     let destination = read_destination(args)?;
     let target = read_target(args, replace)?;
     Ok(if replace {
@@ -106,6 +116,24 @@ fn read_target(args: &mut Args, replace: bool) -> Result<Target, Refusal> {
     }
 }
 
+pub(super) fn read_association(args: &mut Args) -> Result<Mutation, Refusal> {
+    Ok(Mutation::Associate {
+        allocation: args.id("AllocationId", IdKind::Allocation)?,
+        interface: args.id("NetworkInterfaceId", IdKind::Interface)?,
+        private_ip: args.take("PrivateIpAddress"),
+        may_move: args.flag_or("AllowReassociation", true)?,
+    })
+}
+
+pub(super) fn read_assignment(args: &mut Args) -> Result<Mutation, Refusal> {
+    let interface = args.id("NetworkInterfaceId", IdKind::Interface)?;
+    let ips = args.list("PrivateIpAddress")?;
+    if ips.is_empty() {
+        return Err(Refusal::missing_parameter("privateIpAddress"));
+    }
+    Ok(Mutation::Assign { interface, ips, may_move: args.flag("AllowReassignment")? })
+}
+
 fn read_instances(args: &mut Args) -> Result<Vec<String>, Refusal> {
     let instances = args.ids("InstanceId", IdKind::Instance)?;
     if instances.is_empty() {
@@ -129,8 +157,7 @@ pub(super) fn read_start(args: &mut Args) -> Result<Mutation, Refusal> {
 }
 
 pub(super) fn read_interface(args: &mut Args) -> Result<Mutation, Refusal> {
-    let interface = args.require("NetworkInterfaceId")?;
-    IdKind::Interface.check(&interface)?;
+    let interface = args.id("NetworkInterfaceId", IdKind::Interface)?;
     let name = "SourceDestCheck.Value";
     let given = args.require(name)?;
     let on = given.parse().map_err(|_| {
@@ -151,6 +178,18 @@ pub(super) fn apply(mutation: &Mutation, world: &mut World, act: Act) -> Result<
             let target = primary_interface(world, target)?;
             world.create_route(act, table, destination, target)?;
             xml.flag("return", true);
+        }
+        Mutation::Associate { allocation, interface, private_ip, may_move } => {
+            let id = world.associate_address(act, allocation, interface, private_ip.as_deref(), *may_move)?;
+            xml.flag("return", true).leaf("associationId", id);
+        }
+        Mutation::Assign { interface, ips, may_move } => {
+            let ips: Vec<_> = ips.iter().map(String::as_str).collect();
+            world.assign_private_ips(act, interface, &ips, *may_move)?;
+            xml.flag("return", true).leaf("networkInterfaceId", interface);
+            xml.list("assignedPrivateIpAddressesSet", ips, |xml, ip| {
+                xml.leaf("privateIpAddress", ip);
+            });
         }
         Mutation::Stop { instances, how } => show_transitions(&mut xml, &world.stop(act, instances, *how)?),
         Mutation::Start { instances, locked } => {

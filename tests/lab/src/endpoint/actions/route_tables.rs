@@ -30,7 +30,7 @@ pub(super) fn read(args: &mut Args) -> Result<Query, Refusal> {
     Query::read(args, &form)
 }
 
-fn facts<'a>(world: &'a World, table: &'a RouteTable) -> Facts<'a> {
+fn facts<'a>(world: &'a World, account: &str, table: &'a RouteTable) -> Facts<'a> {
     let of_family = |v6: bool| {
         table.routes.iter().filter_map(move |route| match &route.destination {
             Destination::V4(cidr) if !v6 => Some(cidr.as_str()),
@@ -38,10 +38,10 @@ fn facts<'a>(world: &'a World, table: &'a RouteTable) -> Facts<'a> {
             _ => None,
         })
     };
-    Facts::new(&table.tags)
+    Facts::new(world.tags(&table.id, account))
         .with("route-table-id", &table.id)
         .with("vpc-id", &table.vpc)
-        .with("owner-id", &world.account)
+        .with("owner-id", world.owner(&table.id))
         .with_all("association.route-table-id", table.associations.iter().map(|_| table.id.as_str()))
         .with_all("association.subnet-id", table.associations.iter().map(|a| a.subnet.as_str()))
         .with_all("route.destination-cidr-block", of_family(false))
@@ -54,16 +54,17 @@ fn state(world: &World, route: &Route) -> &'static str {
     if world.is_blackhole(route) { "blackhole" } else { "active" }
 }
 
-pub(super) fn show(query: &Query, world: &World) -> Result<Xml, Refusal> {
+pub(super) fn show(query: &Query, world: &World, account: &str) -> Result<Xml, Refusal> {
     let all = world.tables.values().map(|table| (table.id.as_str(), table));
-    let (page, token) = query.select(all, |table| facts(world, table))?;
+    let (page, token) = query.select(world, account, all, |table| facts(world, account, table))?;
     let mut xml = Xml::default();
-    xml.list("routeTableSet", page, |xml, table| show_table(xml, world, table)).leaf_if("nextToken", token);
+    xml.list("routeTableSet", page, |xml, table| show_table(xml, world, account, table))
+        .leaf_if("nextToken", token);
     Ok(xml)
 }
 
-fn show_table(xml: &mut Xml, world: &World, table: &RouteTable) {
-    xml.leaf("routeTableId", &table.id).leaf("vpcId", &table.vpc).leaf("ownerId", &world.account);
+fn show_table(xml: &mut Xml, world: &World, account: &str, table: &RouteTable) {
+    xml.leaf("routeTableId", &table.id).leaf("vpcId", &table.vpc).leaf("ownerId", world.owner(&table.id));
     xml.list("routeSet", &table.routes, |xml, route| show_route(xml, world, route));
     xml.list("associationSet", &table.associations, |xml, association| {
         xml.leaf("routeTableAssociationId", &association.id)
@@ -75,7 +76,7 @@ fn show_table(xml: &mut Xml, world: &World, table: &RouteTable) {
             });
     });
     xml.list("propagatingVgwSet", None::<&str>, |_, _| {});
-    tag_set(xml, &table.tags);
+    tag_set(xml, world.tags(&table.id, account));
 }
 
 fn show_route(xml: &mut Xml, world: &World, route: &Route) {
@@ -105,7 +106,7 @@ fn show_route(xml: &mut Xml, world: &World, route: &Route) {
             // EC2 also shows the instance, if the interface is attached to one.
             let instance = world.interfaces.get(id).and_then(|interface| interface.attached_to.as_ref());
             xml.leaf_if("instanceId", instance);
-            xml.leaf_if("instanceOwnerId", instance.map(|_| &world.account));
+            xml.leaf_if("instanceOwnerId", instance.map(|id| world.owner(id)));
             xml.leaf("networkInterfaceId", id);
         }
     }
@@ -120,7 +121,7 @@ mod tests {
     fn every_property_has_a_filter() {
         let world = World::reference();
         for table in world.tables.values() {
-            assert!(facts(&world, table).names().all(|name| FILTERS.contains(&name)));
+            assert!(facts(&world, &world.account, table).names().all(|name| FILTERS.contains(&name)));
         }
     }
 }

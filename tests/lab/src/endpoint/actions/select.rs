@@ -51,13 +51,15 @@ impl Query {
         self.ids.is_empty() || self.ids.iter().any(|id| world.zone_of(id) == Some(zone))
     }
 
-    /// The items of this page in the order of their ids, and the token of the next page. Fails if one id does not exist.
+    /// The items of this page in the order of their ids, and the token of the next page. Fails if one id does not exist for the account.
     pub(super) fn select<'a, T>(
         &self,
+        world: &World,
+        account: &str,
         all: impl Iterator<Item = (&'a str, T)>,
         facts: impl Fn(&T) -> Facts<'a>,
     ) -> Result<(Vec<T>, Option<String>), Refusal> {
-        let all: Vec<(&str, T)> = all.collect();
+        let all: Vec<(&str, T)> = all.filter(|(id, _)| world.is_visible(id, account)).collect();
         if let Some(unknown) = self.ids.iter().find(|id| !all.iter().any(|(known, _)| known == *id)) {
             return Err(Refusal::not_found(self.kind, unknown));
         }

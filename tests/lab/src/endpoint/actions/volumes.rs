@@ -27,11 +27,11 @@ fn facts<'a>(id: &str, instance: &'a Instance) -> Facts<'a> {
         .with("encrypted", instance.volume_key.is_some().to_string())
 }
 
-pub(super) fn show(query: &Query, world: &World) -> Result<Xml, Refusal> {
+pub(super) fn show(query: &Query, world: &World, account: &str) -> Result<Xml, Refusal> {
     let volumes = world.instances.values().filter(|instance| !instance.instance_store);
     let volumes: Vec<_> = volumes.map(|instance| (instance.volume_id(), instance)).collect();
     let all = volumes.iter().map(|(id, instance)| (id.as_str(), (id, *instance)));
-    let (page, token) = query.select(all, |(id, instance)| facts(id, instance))?;
+    let (page, token) = query.select(world, account, all, |(id, instance)| facts(id, instance))?;
     let mut xml = Xml::default();
     xml.list("volumeSet", page, |xml, (id, instance)| {
         xml.leaf("volumeId", id).leaf("availabilityZone", &instance.zone).leaf("status", "in-use");
