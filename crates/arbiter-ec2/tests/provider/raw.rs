@@ -44,9 +44,11 @@ const fn differs(
 
 /// Sends all requests. moto accepts some of them and changes its resources, so this must run last.
 pub async fn compare_with_expected(world: &Fixture, implementation: Implementation) {
+    let (_, addresses) = post(&world.url, "Action=DescribeAddresses").await;
+    let allocation = element(&addresses, "allocationId").expect("a gateway has an Elastic IP");
     let mut wrong = Vec::new();
     for case in CASES {
-        let said = ask(world, case.request).await;
+        let said = ask(world, &case.request.replace("{ALLOCATION}", &allocation)).await;
         let expected = if implementation == Implementation::Moto { case.moto } else { case.lab };
         if (said.0, said.1.as_str()) != expected {
             wrong
@@ -68,6 +70,7 @@ async fn ask(world: &Fixture, request: &str) -> (u16, String) {
     let body = request
         .replace("{TABLE}", &world.tables[0])
         .replace("{INTERFACE}", &world.gateways[0].interface)
+        .replace("{OTHER}", &world.gateways[1].interface)
         .replace("{INSTANCE}", &world.gateways[0].instance)
         .replace("{VGW}", &world.vpn_gateway)
         .replace("{CIDR}", &ON_PREMISES.replace('/', "%2F"));
@@ -75,12 +78,14 @@ async fn ask(world: &Fixture, request: &str) -> (u16, String) {
     (status, element(&answer, "Code").unwrap_or_default())
 }
 
-/// Sends one request of the EC2 Query API. Returns the status and the whole answer.
+/// Sends one request of the Query API of EC2 or STS. Returns the status and the whole answer.
 pub async fn post(url: &str, request: &str) -> (u16, String) {
-    let body = format!("{request}&Version=2016-11-15");
+    let (service, version) =
+        if request.starts_with("Action=AssumeRole") { ("sts", "2011-06-15") } else { ("ec2", "2016-11-15") };
+    let body = format!("{request}&Version={version}");
     let host = url.trim_start_matches("http://");
     let head = format!(
-        "POST / HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Type: application/x-www-form-urlencoded\r\nAuthorization: AWS4-HMAC-SHA256 Credential=AKIATEST/20260101/{REGION}/ec2/aws4_request, SignedHeaders=host, Signature=0\r\nContent-Length: {}\r\n\r\n",
+        "POST / HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\nContent-Type: application/x-www-form-urlencoded\r\nAuthorization: AWS4-HMAC-SHA256 Credential=AKIATEST/20260101/{REGION}/{service}/aws4_request, SignedHeaders=host, Signature=0\r\nContent-Length: {}\r\n\r\n",
         body.len()
     );
     let mut stream = TcpStream::connect(host).await.unwrap();

@@ -1,6 +1,7 @@
 //! The bad requests and the expected answers.
 //!
-//! `{TABLE}`, `{INTERFACE}`, `{INSTANCE}`, `{VGW}` and `{CIDR}` stand for the fixture's values. The API version is added.
+//! `{TABLE}`, `{INTERFACE}`, `{INSTANCE}`, `{VGW}` and `{CIDR}` stand for the fixture's values. `{OTHER}` is an interface in another
+//! subnet, and `{ALLOCATION}` an Elastic IP. The API version is added.
 
 use super::{Case, differs, same};
 
@@ -270,5 +271,90 @@ pub const CASES: &[Case] = &[
         (404, ""),
         (400, "MissingAction"),
         "moto's web server finds no page; EC2 refuses it",
+    ),
+    same(
+        "description of an unknown address",
+        "Action=DescribeAddresses&AllocationId.1=eipalloc-0badbadb",
+        (400, "InvalidAllocationID.NotFound"),
+    ),
+    same(
+        "filter for an unknown address",
+        "Action=DescribeAddresses&Filter.1.Name=allocation-id&Filter.1.Value.1=eipalloc-0badbadb",
+        (200, ""),
+    ),
+    same(
+        "association of an unknown address",
+        "Action=AssociateAddress&AllocationId=eipalloc-0badbadb&NetworkInterfaceId={INTERFACE}",
+        (400, "InvalidAllocationID.NotFound"),
+    ),
+    same(
+        "association with an unknown interface",
+        "Action=AssociateAddress&AllocationId={ALLOCATION}&NetworkInterfaceId=eni-0badbadb",
+        (400, "InvalidNetworkInterfaceID.NotFound"),
+    ),
+    same(
+        "dry run of an association",
+        "Action=AssociateAddress&AllocationId={ALLOCATION}&NetworkInterfaceId={INTERFACE}&DryRun=true",
+        (412, "DryRunOperation"),
+    ),
+    same(
+        "association",
+        "Action=AssociateAddress&AllocationId={ALLOCATION}&NetworkInterfaceId={INTERFACE}&AllowReassociation=true",
+        (200, ""),
+    ),
+    same(
+        "repeated association",
+        "Action=AssociateAddress&AllocationId={ALLOCATION}&NetworkInterfaceId={INTERFACE}&AllowReassociation=false",
+        (200, ""),
+    ),
+    differs(
+        "association with a private address that the interface lacks",
+        "Action=AssociateAddress&AllocationId={ALLOCATION}&NetworkInterfaceId={INTERFACE}&PrivateIpAddress=172.16.9.9",
+        (200, ""),
+        (400, "InvalidParameterValue"),
+        "moto ignores the private address; EC2 documents that it is a primary or secondary one",
+    ),
+    same(
+        "forbidden reassociation",
+        "Action=AssociateAddress&AllocationId={ALLOCATION}&NetworkInterfaceId={OTHER}&AllowReassociation=false",
+        (400, "Resource.AlreadyAssociated"),
+    ),
+    differs(
+        "reassociation by default",
+        "Action=AssociateAddress&AllocationId={ALLOCATION}&NetworkInterfaceId={OTHER}",
+        (400, "Resource.AlreadyAssociated"),
+        (200, ""),
+        "moto needs AllowReassociation; EC2 documents that reassociation is automatic",
+    ),
+    same(
+        "assignment",
+        "Action=AssignPrivateIpAddresses&PrivateIpAddress.1=172.16.1.50&AllowReassignment=true&NetworkInterfaceId={INTERFACE}",
+        (200, ""),
+    ),
+    same(
+        "assignment to an unknown interface",
+        "Action=AssignPrivateIpAddresses&PrivateIpAddress.1=172.16.1.50&AllowReassignment=true&NetworkInterfaceId=eni-0badbadb",
+        (400, "InvalidNetworkInterfaceID.NotFound"),
+    ),
+    differs(
+        "assignment in another subnet",
+        "Action=AssignPrivateIpAddresses&PrivateIpAddress.1=172.16.1.50&AllowReassignment=true&NetworkInterfaceId={OTHER}",
+        (200, ""),
+        (400, "InvalidParameterValue"),
+        "moto accepts any address; in EC2 it must be in the range of the subnet",
+    ),
+    differs(
+        "dry run of an assignment",
+        "Action=AssignPrivateIpAddresses&PrivateIpAddress.1=172.16.1.50&AllowReassignment=true&NetworkInterfaceId={INTERFACE}&DryRun=true",
+        (200, ""),
+        (400, "UnknownParameter"),
+        "moto ignores DryRun here, and assigns; EC2 has no such parameter for this action",
+    ),
+    differs(
+        "unknown role",
+        "Action=AssumeRole&RoleArn=arn:aws-cn:iam::222222222222:role%2Fnone&RoleSessionName=node",
+        (200, ""),
+        (403, "AccessDenied"),
+        "moto gives credentials for any role; STS requires the role's trust",
     ),
 ];
