@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 /// The only code that may call EC2, and its IAM policy.
 const CRATE: &str = "crates/arbiter-ec2/src/";
-const POLICY: &str = "deploy/iam-policy.json";
+const POLICY: &str = "deploy/iam-policy-addresses.json";
 
 /// The first words of EC2's action names.
 const VERBS: &str = "accept allocate apply assign associate attach authorize bundle cancel confirm copy create \
@@ -131,7 +131,7 @@ fn a_call_around_the_list_and_an_action_that_nobody_calls_are_found() {
         [""; 0]
     );
     let unused = found("self.client.replace_route()");
-    assert_eq!(unused, ["deploy/iam-policy.json allows StopInstances, which nothing calls"]);
+    assert_eq!(unused, ["deploy/iam-policy-addresses.json allows StopInstances, which nothing calls"]);
     let elsewhere = [
         file("crates/arbiter-ec2/src/x.rs", sound),
         file("crates/arbiterd/src/y.rs", "use aws_sdk_ec2::Client;"),

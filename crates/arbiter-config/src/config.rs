@@ -222,4 +222,17 @@ pub struct TunnelConfig {
     pub legacy: bool,
     /// Whether IPsec policies select the packets, and not routes to an xfrm interface.
     pub policy_based: bool,
+    /// Set if two gateways share the tunnel, and the one with the address opens it.
+    pub shared: Option<SharedTunnel>,
+}
+
+/// What is different for a tunnel that two gateways share.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SharedTunnel {
+    /// The name of the tunnel, on both gateways and on the peer.
+    pub connection: String,
+    /// The secondary address at which the packets of the peer arrive. The gateway does not get it by DHCP.
+    pub secondary: Option<Ipv4Addr>,
+    /// Whether the `[[tunnel]]` names the other gateway's path. The files for the peer are there.
+    pub is_copy: bool,
 }

@@ -11,7 +11,7 @@
 //! `docs/safety.md` gives the reasons for this order.
 
 use crate::counters::{Counters, Stage};
-use crate::dispatch::{PreparedCall, ProposedAt};
+use crate::dispatch::{PreparedCall, ProposedAt, role_for};
 use crate::lead::Tenure;
 use crate::planted::{Bug, planted};
 use crate::ports::provider::CallKind;
@@ -25,7 +25,7 @@ use arbiter_core::command::{
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{Epoch, IntentId, LogIndex, Resource};
 use arbiter_core::plan::PlannedAction;
-use arbiter_core::policy::Policy;
+use arbiter_core::policy::{Policy, Role};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
 use arbiter_core::verdict;
@@ -203,13 +203,7 @@ impl Calls {
         let (routes, instances): (Vec<_>, Vec<_>) =
             planned.into_iter().partition(|planned| matches!(planned.action, Action::SetRoute { .. }));
         let half_window_ms = by.state.policy.timing.dispatch_window_ms / 2;
-        // Calls that are proposed but not sent yet will also take tokens.
-        let unsent = self.open().filter(|call| matches!(call.progress, Progress::Proposed(_))).count();
-        let allowed = by.tasks.ports.provider.allowance(CallKind::Route, half_window_ms);
-        let allowed = usize::try_from(allowed).unwrap_or(usize::MAX).saturating_sub(unsent);
-        let free = OPEN_LIMIT.saturating_sub(self.open().count());
-        // The plan lists the most important actions first.
-        let batch: Vec<_> = routes.into_iter().take(allowed.min(free)).collect();
+        let batch = self.within_limits(routes, half_window_ms, by);
         if !batch.is_empty() {
             self.propose_batch(batch, evidence, by);
         }
@@ -217,11 +211,51 @@ impl Calls {
             let is_stop = matches!(planned.action, Action::Stop { .. });
             let kind = if is_stop { CallKind::Stop } else { CallKind::Start };
             if provider.has_dry_run(&planned, by.tasks, by.now)
-                && by.tasks.ports.provider.allowance(kind, half_window_ms) > 0
+                && by.tasks.ports.provider.allowance(
+                    kind,
+                    role_for(&by.state.policy, &planned.action),
+                    half_window_ms,
+                ) > 0
             {
                 self.propose_batch(vec![planned], evidence, by);
             }
         }
+    }
+
+    /// The moves that the rate limits allow within this time. An account without tokens delays no other one.
+    fn within_limits(
+        &self,
+        moves: Vec<PlannedAction>,
+        within_ms: u64,
+        by: &Proposer<'_>,
+    ) -> Vec<PlannedAction> {
+        if moves.is_empty() {
+            return moves;
+        }
+        let tokens = |role: Option<&Role>| {
+            // Calls that are proposed but not sent yet will also take tokens.
+            let is_unsent = |call: &&Record| matches!(&call.progress, Progress::Proposed(it) if it.call.role.as_ref() == role);
+            let allowed = by.tasks.ports.provider.allowance(CallKind::Route, role, within_ms);
+            usize::try_from(allowed)
+                .unwrap_or(usize::MAX)
+                .saturating_sub(self.open().filter(is_unsent).count())
+        };
+        let roles: BTreeMap<_, _> = by
+            .state
+            .policy
+            .routes
+            .iter()
+            .filter_map(|route| Some((&route.id, route.role.as_ref()?)))
+            .collect();
+        let mut left = BTreeMap::new();
+        let gets_token = |planned: &PlannedAction| {
+            let Action::SetRoute { route, .. } = &planned.action else { return false };
+            let role = roles.get(route).copied();
+            let left = left.entry(role).or_insert_with(|| tokens(role));
+            std::mem::replace(left, left.saturating_sub(1)) > 0
+        };
+        // The plan lists the most important actions first.
+        moves.into_iter().filter(gets_token).take(OPEN_LIMIT.saturating_sub(self.open().count())).collect()
     }
 
     /// Leaves out actions that were refused a moment ago. Another action on the same resource may be proposed: a refused failback must not

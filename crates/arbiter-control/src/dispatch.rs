@@ -6,7 +6,7 @@ use crate::ports::provider::{Call, Mutation, Provider};
 use arbiter_core::command::{Action, Intent, Outcome};
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{GatewayId, LogIndex, NodeId};
-use arbiter_core::policy::Policy;
+use arbiter_core::policy::{Policy, Role};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::{MonoMs, UnixMs};
 use arbiter_core::verdict;
@@ -46,6 +46,7 @@ impl PreparedCall {
                 // Set when the intent is accepted.
                 entry: LogIndex(0),
                 mutation: mutation(&state.policy, &intent.action, evidence)?,
+                role: role_for(&state.policy, &intent.action).cloned(),
             },
             action: intent.action.clone(),
             window_ms: timing.dispatch_window_ms,
@@ -78,11 +79,28 @@ impl PreparedCall {
     }
 }
 
+/// The role for an action in another account.
+pub(crate) fn role_for<'a>(policy: &'a Policy, action: &Action) -> Option<&'a Role> {
+    match action {
+        Action::SetRoute { route, .. } => policy.route(route)?.role.as_ref(),
+        Action::Stop { instance, .. } | Action::Start { instance, .. } => {
+            policy.gateway_of_instance(instance)?.role.as_ref()
+        }
+    }
+}
+
 /// The change that the provider is asked to make. `None` if the policy has no such route.
 fn mutation(policy: &Policy, action: &Action, evidence: &Evidence) -> Option<Mutation> {
     Some(match action {
-        Action::SetRoute { route, after, .. } => {
+        Action::SetRoute { route, path, after, .. } => {
             let route = policy.route(route)?;
+            if let Some(address) = route.address_id() {
+                return Some(Mutation::SetAddress {
+                    address,
+                    target: after.clone(),
+                    arrives_at: route.arrives_at(path),
+                });
+            }
             Mutation::SetRoute {
                 route: route.id.clone(),
                 table: route.table.clone(),

@@ -3,6 +3,7 @@
 use crate::observe::Observed;
 use crate::planted::{Bug, planted};
 use crate::tasks::{AskError, Reply, Tasks, answer};
+use arbiter_core::address;
 use arbiter_core::command::{EntryId, Stamp};
 use arbiter_core::evidence::Ending;
 use arbiter_core::health::{Alarm, Code};
@@ -14,8 +15,8 @@ use arbiter_core::time::{HumanMs, LogMs, MonoMs};
 /// The maximum interval between two entries that write log time.
 const TIME_EVERY_MS: u64 = 60_000;
 
-/// The same while a route is frozen. The next leader keeps the route frozen for at most this much longer.
-const TIME_EVERY_WHILE_FROZEN_MS: u64 = 5_000;
+/// The same while a route is frozen, or an address has just moved. The next leader waits at most this much longer.
+const TIME_EVERY_WHILE_WAITING_MS: u64 = 5_000;
 
 /// The time in which this process leads under one epoch. It begins when this process's own `BeginEpoch` is committed. It ends when this
 /// node no longer leads, or when the next epoch begins.
@@ -64,7 +65,7 @@ impl Tenure {
             || drain_over
             || wait_over
             || age_ms >= TIME_EVERY_MS
-            || age_ms >= TIME_EVERY_WHILE_FROZEN_MS && seems_frozen()
+            || age_ms >= TIME_EVERY_WHILE_WAITING_MS && (seems_frozen() || address::is_waiting(state))
             || has_thawed()
     }
 }

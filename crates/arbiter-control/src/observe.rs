@@ -14,7 +14,7 @@ use arbiter_core::plan::Lack;
 use arbiter_core::policy::{Policy, Probe};
 use arbiter_core::report::{Carries, Change, Denied, Detour, Parcel, Picture, Report, ReportedProbe};
 use arbiter_core::state::{ClusterState, RULES_VERSION};
-use arbiter_core::time::MonoMs;
+use arbiter_core::time::{LogMs, MonoMs};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -183,7 +183,7 @@ impl Observed {
 
     fn compare_file(&mut self) {
         let file = Policy::clone(&self.settings.file.borrow_and_update());
-        self.file_differs = file.with_instances_of(&self.state.policy) != *self.state.policy;
+        self.file_differs = file.completed_by(&self.state.policy) != *self.state.policy;
     }
 
     /// Checks this node's own permissions after it, or the leader, was denied a call.
@@ -318,7 +318,7 @@ impl Observed {
     }
 
     /// The evidence for all decisions of this step.
-    pub fn evidence(&self, now: MonoMs) -> Evidence {
+    pub fn evidence(&self, now: MonoMs, log_now: LogMs) -> Evidence {
         let mut nodes = self.picture.facts(now);
         if planted(Bug::AgeByArrival) {
             for (node, facts) in &mut nodes {
@@ -337,6 +337,7 @@ impl Observed {
             followed: followed.and_then(|cluster| self.picture.heard(cluster, now)),
         }
         .for_rules(self.state.rules_version)
+        .with_addresses(&self.state, log_now)
     }
 }
 

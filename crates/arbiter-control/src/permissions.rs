@@ -8,6 +8,7 @@ use crate::planted::{Bug, planted};
 use crate::ports::provider::{ProviderError, ProviderErrorKind};
 use arbiter_core::command::{Action, Outcome, is_denial};
 use arbiter_core::health::{Alarm, Code};
+use arbiter_core::policy::Address;
 use arbiter_core::report::Denied;
 use arbiter_core::time::MonoMs;
 use std::collections::BTreeSet;
@@ -126,10 +127,11 @@ impl Permissions {
     }
 }
 
-/// The route table of a denied dry run. `None` if the denial is about something else.
+/// The route table of a denied dry run, or the role of an account that refuses. `None` if the denial is about something else.
 fn table_of(alarm: &Alarm) -> Option<String> {
     let (table, _) = alarm.detail.strip_prefix("on ")?.split_once(": ")?;
-    (alarm.code == Code::NotPermitted && alarm.subject == "ReplaceRoute").then(|| table.to_owned())
+    let table = if alarm.subject == "AssociateAddress" { Address::TABLE } else { table };
+    (alarm.code == Code::NotPermitted).then(|| table.to_owned())
 }
 
 #[cfg(test)]

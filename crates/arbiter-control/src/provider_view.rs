@@ -6,6 +6,7 @@
 //! Each route and each gateway has its own age. If a part of a read fails, the rest counts, and what was not read keeps its older state
 //! with its true age.
 
+use crate::dispatch::role_for;
 use crate::planted::{Bug, planted};
 use crate::ports::provider::{InstanceSeen, Observation, ProviderError, ProviderErrorKind, RouteSeen};
 use crate::tasks::Tasks;
@@ -266,7 +267,7 @@ impl ProviderView {
             return true;
         }
         if !std::mem::replace(&mut self.dry_run_under_way, true) {
-            tasks.dry_run(instance.clone());
+            tasks.dry_run(instance.clone(), role_for(&self.policy, &planned.action).cloned());
         }
         false
     }

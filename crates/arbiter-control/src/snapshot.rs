@@ -122,6 +122,15 @@ impl Snapshot {
         fact.is_some_and(|fact| fact.unproven && fact.for_ms >= FIRST_ANSWER_WITHIN_MS)
     }
 
+    /// Whether a probe can't succeed now, because its gateway waits for an address.
+    fn is_excused(&self, node: NodeId, probe: &ProbeId) -> bool {
+        self.evidence
+            .nodes
+            .get(&node)
+            .and_then(|facts| facts.probes.get(probe))
+            .is_some_and(|fact| fact.excuse.is_some())
+    }
+
     /// The voters that count for a majority: they send reports and, as far as this node knows, store log entries in time.
     pub fn working_voters(&self) -> BTreeSet<NodeId> {
         let lagging = self.view.lagging_voters();
@@ -184,7 +193,9 @@ pub fn alarms_about_nodes(snapshot: &Snapshot, lease_ms: u64) -> Vec<Alarm> {
     for (report, age_ms) in &snapshot.reports {
         let node = policy.node_name(report.node);
         alarms.extend(detours(snapshot, report));
-        for (probe, status) in &report.probes {
+        for (probe, status) in
+            report.probes.iter().filter(|(probe, _)| !snapshot.is_excused(report.node, probe))
+        {
             if let Some(error) = status.error.as_ref().filter(|_| status.state != Verdict::Up) {
                 alarms.push(Alarm::new(Code::ProbeBroken, probe, format!("from {node}: {error}")));
             } else if snapshot.never_answered(report.node, probe) && snapshot.is_fresh(report.node) {

@@ -15,7 +15,7 @@ use crate::ports::provider::{Observation, ProviderError, ProviderErrorKind, Scop
 use arbiter_core::command::{Action, Applied, Command, EntryId, Note, Outcome, Proposal};
 use arbiter_core::health::Alarm;
 use arbiter_core::ids::{GatewayId, InstanceId, IntentId, NodeId, Resource, RouteId, Term};
-use arbiter_core::policy::Policy;
+use arbiter_core::policy::{Policy, Role};
 use arbiter_core::time::{MonoMs, UnixMs};
 use futures::FutureExt as _;
 use std::panic::AssertUnwindSafe;
@@ -219,10 +219,10 @@ impl Tasks {
     }
 
     /// Shows by a dry run whether an instance could be stopped and started again.
-    pub fn dry_run(&mut self, instance: InstanceId) {
+    pub fn dry_run(&mut self, instance: InstanceId, role: Option<Role>) {
         let provider = Arc::clone(&self.ports.provider);
         self.running.spawn(async move {
-            let result = match limited(provider.dry_run_restart(&instance)).await {
+            let result = match limited(provider.dry_run_restart(&instance, role.as_ref())).await {
                 Ok(result) => Some(result),
                 Err(NoResult::Panicked) => Some(Err(NoResult::Panicked.message("the provider's code"))),
                 Err(NoResult::Late) => None,

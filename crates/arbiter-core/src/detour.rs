@@ -99,6 +99,10 @@ impl Sight<'_> {
     /// The destination, if a kernel route to it catches only packets for the tunnels. With a destination that contains the VPC, it would
     /// also catch the packets for the VPC.
     fn behind_tunnels(&self, route: &Route) -> Option<Destination> {
+        // With one tunnel for both gateways, there is no other one.
+        if self.state.policy.moves_with(route).is_some() {
+            return None;
+        }
         let destination = Destination::parse(&route.destination).ok()?;
         let has_vpc = self.address.is_some_and(|address| destination.contains(address));
         (destination.ipv4().is_some() && !destination.is_everything() && !has_vpc).then_some(destination)

@@ -50,12 +50,25 @@ pub struct ProbeFact {
     /// time. Set since rules version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_up_ms: Option<u64>,
+    /// The probe is not `Up`, and its path depends on an address. The state above is what counts instead. Set since rules version 6.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub excuse: Option<Excuse>,
+}
+
+/// Why the losses of a probe say nothing about its path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Excuse {
+    /// The other gateway has the address. The probe counts as `Up`, because the path can take over.
+    Standby,
+    /// The address is on its way, or the tunnel is being opened. The probe counts as `Unknown`.
+    Opening,
 }
 
 impl ProbeFact {
     /// A probe that has had an answer.
     pub const fn new(state: Verdict, for_ms: u64) -> Self {
-        Self { state, for_ms, unproven: false, not_up_ms: None }
+        Self { state, for_ms, unproven: false, not_up_ms: None, excuse: None }
     }
 }
 

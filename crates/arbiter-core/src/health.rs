@@ -113,6 +113,15 @@ codes! {
     /// return.
     AwayFromHome = "away-from-home", Info, "a route is not on its home path",
         "wait: it returns automatically. `arbiterctl explain ROUTE` says when, or what it waits for";
+    /// Nothing can test the path that it has left. `arbiterctl explain` shows the reason. The alarm ends after `flap_decay`.
+    AddressMoved = "address-moved", Warning, "an address has moved to the other gateway, because its path failed",
+        "check the gateway that had it: the next failover needs that one";
+    /// The alarm says what is missing: a private address in EC2, or the connection in strongSwan.
+    AddressUnready = "address-unready", Warning, "a gateway is not ready to take an address",
+        "start strongSwan on that gateway, with the same connection as on the other one";
+    /// Routes that were found before stay, and fail over as always.
+    TablesUnselected = "tables-unselected", Warning, "the tags of a route select no tables, or these can't be added",
+        "check `table_tags`, `vpc` and `role` of the route with `arbiterd check --tables`";
     /// The route moves as soon as the pause ends.
     HeldByPause = "held-by-pause", Critical,
         "a route stays on a path that does not work, because the cluster is paused",
@@ -402,7 +411,7 @@ impl Code {
                 | Self::MissingToAct
                 | Self::PermissionUnclear
                 | Self::DryRunIgnored
-                | Self::TargetRefused
+                | Self::TargetRefused | Self::AddressUnready | Self::TablesUnselected
                 | Self::InstanceImpaired
                 | Self::NotForwarding
                 | Self::NoElasticIp

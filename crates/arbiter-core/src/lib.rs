@@ -8,6 +8,7 @@
 #[cfg(test)]
 extern crate self as arbiter_core;
 
+pub mod address;
 pub mod bad_days;
 pub mod check;
 pub mod command;

@@ -121,6 +121,16 @@ pub enum Bug {
     UnknownBeginsAnew,
     /// A call that failed is repeated only after the route was read.
     RepeatsWaitForReads,
+    /// The lost probes of the gateway without the address make its path `Down`.
+    StandbyIsDown,
+    /// An address moves on before its tunnel could open.
+    NoTimeToOpen,
+    /// After a failover that has not helped, an address does not wait for `retry_after`.
+    AddressRetriesAtOnce,
+    /// Routes select their paths as if there were no address.
+    RoutesIgnoreAddress,
+    /// An unsettled call on an address does not prevent another one.
+    AddressDoubtIgnored,
 }
 
 #[cfg(feature = "planted")]

@@ -91,6 +91,7 @@ const OF_GATEWAYS: &[Code] = &[
     Code::PathDown,
     Code::PathUnknown,
     Code::NoBetterPath,
+    Code::AddressMoved,
     Code::HeldByPause,
     Code::Detour,
     Code::Remediating,
@@ -227,6 +228,7 @@ impl Raised<'_> {
             // An operator has put it there.
             Code::AwayFromHome if is_placed(state, &route.id) => return vec![format!("route {}", route.id)],
             Code::AwayFromHome => state.home(route),
+            Code::AddressMoved => route.paths.iter().find(|path| Some(*path) != current),
             _ => current,
         };
         first.into_iter().chain(&route.paths).map(|path| place_of_path(&state.policy, path)).collect()

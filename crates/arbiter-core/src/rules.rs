@@ -129,6 +129,22 @@ rules! {
     "choose.pin":
         "A pinned path is preferred to all others, also after it has failed."
 
+    // Addresses that move between two gateways.
+    "address.standby-can-take-over":
+        "Lost probes of the gateway without the address do not count against its path."
+    "address.time-to-open":
+        "For `opens_within` after a move, lost probes do not move the address again, but a dead gateway does."
+    "address.waits-after-a-vain-move":
+        "If a failover has not helped, both paths are `Down`, and the address stays for `retry_after`."
+    "address.one-answer-proves-both":
+        "If the far end has answered one gateway, the losses of the other one count, and otherwise the address stays."
+    "address.no-failback":
+        "An address returns home only if an operator asks for it."
+    "address.routes-move-with-it":
+        "Routes move with their address: at once if the old path has failed, and otherwise when EC2 has moved the address."
+    "address.tunnel-follows":
+        "A gateway opens its tunnel only if EC2 may have given it the address, and closes it when the address has left."
+
     // Following another cluster.
     "follow.preferred":
         "A route that follows prefers the path that matches the committed one of the followed route."

@@ -9,7 +9,9 @@
 //! Each verdict says how long it has held, and what each node reports, for people. [`crate::check`] evaluates the same evidence again
 //! with its own code.
 
-use crate::evidence::{Ending, Evidence, InstanceFacts, InstanceState, NodeFacts, ProbeFact, Verdict};
+use crate::evidence::{
+    Ending, Evidence, Excuse, InstanceFacts, InstanceState, NodeFacts, ProbeFact, Verdict,
+};
 use crate::ids::NodeId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Path, Policy, Probe, ProbeRole, Subject};
@@ -276,7 +278,26 @@ pub fn path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement {
     if says.verdict == Verdict::Unknown {
         says.for_ms = says.for_ms.max(not_up_for_ms(policy, evidence, path, owner.node));
     }
+    match (excuse(policy, evidence, path), says.verdict) {
+        (Some(Excuse::Standby), Verdict::Up) => {
+            says.reasons =
+                vec![format!("{name} stands by: only the gateway with the address can test the path")]
+        }
+        (Some(Excuse::Opening), Verdict::Unknown) => {
+            says.reasons = vec![format!("the address moves to {name}, whose probes have no answer yet")]
+        }
+        _ => {}
+    }
     says
+}
+
+/// Why the required probes of a path say nothing now, if its address is the reason.
+pub fn excuse(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<Excuse> {
+    policy.address_of(&path.id)?;
+    let (node, subject) = (policy.gateway(path.gateway.as_ref()?)?.node, Subject::Path(path.id.clone()));
+    required_probes(policy, &subject, node, evidence.nodes.get(&node))
+        .iter()
+        .find_map(|(_, fact)| fact.excuse)
 }
 
 /// How long a required probe of the path has not been `Up`, whatever the node did in that time. A process that crashes again and again

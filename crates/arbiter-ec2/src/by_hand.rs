@@ -1,9 +1,27 @@
 //! Commands of the AWS CLI that change a route, for people.
 
-use arbiter_core::policy::{Route, Target};
+use arbiter_core::policy::{AddressId, Path, Route, Target};
+
+/// The command that moves a route or an address to this path.
+pub fn move_command(route: &Route, path: &Path) -> String {
+    let to = format!("--network-interface-id {}", path.target);
+    match route.address_id() {
+        None => route_command("replace-route", route, &path.target),
+        Some(AddressId::Private(address)) => format!(
+            "aws ec2 assign-private-ip-addresses {to} --private-ip-addresses {address} --allow-reassignment"
+        ),
+        Some(AddressId::Elastic(id)) => {
+            let at = route
+                .arrives_at(&path.id)
+                .map(|at| format!(" --private-ip-address {at}"))
+                .unwrap_or_default();
+            format!("aws ec2 associate-address --allocation-id {id} {to}{at} --allow-reassociation")
+        }
+    }
+}
 
 /// The command that points a route at this target. `action` is `replace-route`, or `create-route` for a route that does not exist.
-pub fn route_command(action: &str, route: &Route, target: &Target) -> String {
+pub(crate) fn route_command(action: &str, route: &Route, target: &Target) -> String {
     let Route { table, destination, .. } = route;
     let (to, at) = (destination_option(destination), target_option(target));
     format!("aws ec2 {action} --route-table-id {table} {to} {destination} {at} {target}")

@@ -78,9 +78,6 @@ pub(crate) async fn load(
     if let Some(region) = &settings.region {
         loader = loader.region(Region::new(region.clone()));
     }
-    if let Some(url) = &settings.endpoint_url {
-        loader = loader.endpoint_url(url);
-    }
     if let Some(credentials) = credentials {
         loader = loader.credentials_provider(credentials);
     }

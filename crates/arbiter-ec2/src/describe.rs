@@ -9,7 +9,7 @@ use crate::rate_limit::Api;
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
 use arbiter_core::command::is_throttling;
 use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
-use aws_sdk_ec2::types::{Filter, Instance, InstanceStatus, NetworkInterface, RouteTable};
+use aws_sdk_ec2::types::{Address, Filter, Instance, InstanceStatus, NetworkInterface, RouteTable};
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -93,6 +93,15 @@ impl Ec2 {
             let page = page.filters(wanted.filter).set_max_results(wanted.page_size);
             let page = page.set_next_token(token).send().await?;
             Ok((page.network_interfaces.unwrap_or_default(), page.next_token))
+        })
+        .await
+    }
+
+    /// Elastic IPs, by their allocation ids. This call has no pages.
+    pub(crate) async fn elastic_ips(&self, ids: &BTreeSet<String>) -> Answers<Address> {
+        self.by_id(Api::DescribeAddresses, "allocation-id", ids, |wanted, _| async move {
+            let all = self.client.describe_addresses().set_allocation_ids(wanted.ids).filters(wanted.filter);
+            Ok((all.send().await?.addresses.unwrap_or_default(), None))
         })
         .await
     }

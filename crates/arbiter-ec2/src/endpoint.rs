@@ -174,8 +174,7 @@ mod tests {
             paths: Vec::new(),
             drift: DriftAction::Repair,
             importance: 100,
-            host: None,
-            follows: None,
+            ..Route::default()
         };
         let findings = ec2.preflight(&Policy { routes: vec![route], ..Policy::default() }).await;
         findings.iter().any(|finding| finding.code == Code::ApiPath)

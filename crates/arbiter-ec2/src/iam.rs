@@ -1,16 +1,18 @@
 //! The IAM policy that a node's role needs. It is generated from [`Api`], so it allows exactly the calls that the code
-//! makes. `deploy/iam-policy.json` is this text for the cluster `vpn`. A test in this module compares them, and a test in
+//! makes. `deploy/iam-policy*.json` is this text for the cluster `vpn`. A test in this module compares them, and a test in
 //! `tests/tidy` compares the file with the calls in this crate's code.
 
 use crate::rate_limit::Api;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// The tag that a route table or an instance must have so that Route Arbiter may change it. Its value is the name of the cluster.
+/// The tag that a resource must have so that Route Arbiter may change it. Its value is the name of the cluster.
 pub const TAG: &str = "route-arbiter";
 
 /// The value of the tag in installations whose clusters all have the same one.
 pub const SHARED_VALUE: &str = "managed";
+
+const ASSUME_ROLE: &str = "sts:AssumeRole";
 
 /// The permissions of the role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,8 +41,13 @@ fn kind(api: Api) -> Kind {
         | Api::DescribeInstances
         | Api::DescribeInstanceStatus
         | Api::DescribeNetworkInterfaces
-        | Api::DescribeVolumes => Kind::Looks,
-        Api::ReplaceRoute | Api::StopInstances | Api::StartInstances => Kind::Changes,
+        | Api::DescribeVolumes
+        | Api::DescribeAddresses => Kind::Looks,
+        Api::ReplaceRoute
+        | Api::AssociateAddress
+        | Api::AssignPrivateIpAddresses
+        | Api::StopInstances
+        | Api::StartInstances => Kind::Changes,
     }
 }
 
@@ -56,8 +63,11 @@ struct Document<'a> {
 struct Statement<'a> {
     sid: &'static str,
     effect: &'static str,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    principal: BTreeMap<&'static str, &'a [String]>,
     action: Vec<String>,
-    resource: Resource<'a>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resource: Option<Resource<'a>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     condition: BTreeMap<&'static str, BTreeMap<String, String>>,
 }
@@ -69,14 +79,14 @@ enum Resource<'a> {
     Arns(&'a [String]),
 }
 
-impl Statement<'_> {
-    fn of(sid: &'static str, kind: Kind) -> Self {
-        let actions = Api::ALL.into_iter().filter(|api| self::kind(*api) == kind);
+impl<'a> Statement<'a> {
+    fn allow(sid: &'static str, action: Vec<String>, resource: Option<Resource<'a>>) -> Self {
         Self {
             sid,
             effect: "Allow",
-            action: actions.map(|api| format!("ec2:{api}")).collect(),
-            resource: Resource::All("*"),
+            principal: BTreeMap::new(),
+            action,
+            resource,
             condition: BTreeMap::new(),
         }
     }
@@ -87,38 +97,72 @@ impl Statement<'_> {
     }
 }
 
-/// The policy document. `topics` are the ARNs of the SNS topics that get notifications. It contains no other ARNs but those of keys, so it
-/// is valid in every partition, region and account.
+/// What only some clusters need.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Extras<'a> {
+    /// Whether the cluster has addresses.
+    pub addresses: bool,
+    /// The ARNs of the SNS topics that get notifications.
+    pub topics: &'a [String],
+    /// The ARNs of roles in other accounts.
+    pub roles: &'a [String],
+}
+
+/// The policy document. It contains only the ARNs that are given, so it is valid in every partition, region and account.
 ///
 /// # Errors
 /// It can't be written as JSON. This does not happen with these types.
-pub fn policy_document(extent: Extent, topics: &[String]) -> Result<String, serde_json::Error> {
+pub fn policy_document(extent: Extent, extras: Extras) -> Result<String, serde_json::Error> {
+    let Extras { addresses, topics, roles } = extras;
+    let of_ec2 = |sid, wanted| {
+        let actions =
+            Api::ALL.into_iter().filter(|api| kind(*api) == wanted && (addresses || !api.is_for_addresses()));
+        Statement::allow(sid, actions.map(|api| format!("ec2:{api}")).collect(), Some(Resource::All("*")))
+    };
     // IAM can't restrict `Describe` calls to single resources.
-    let mut statement = vec![Statement::of("Look", Kind::Looks)];
+    let mut statement = vec![of_ec2("Look", Kind::Looks)];
     if let Extent::Act { value, keys } = extent {
         // IAM replaces `${…}` in a value, but not `${$}`, which stands for the character.
         let tag = (format!("aws:ResourceTag/{TAG}"), value.replace('$', "${$}"));
-        let changes = Statement::of("MoveRoutesAndRestartGateways", Kind::Changes);
+        let changes = of_ec2("MoveRoutesAndRestartGateways", Kind::Changes);
         statement.push(changes.only_if("StringEquals", tag.0, &tag.1));
         if !keys.is_empty() {
-            let uses = Statement {
-                action: vec!["kms:CreateGrant".to_owned()],
-                resource: Resource::Arns(keys),
-                ..Statement::of("UseKeysOfVolumes", Kind::Changes)
-            };
+            let uses = Statement::allow(
+                "UseKeysOfVolumes",
+                vec!["kms:CreateGrant".to_owned()],
+                Some(Resource::Arns(keys)),
+            );
             // Only for EC2, which starts the instance. A node itself can't decrypt anything.
             statement.push(uses.only_if("Bool", "kms:GrantIsForAWSResource".to_owned(), "true"));
         }
     }
-    if !topics.is_empty() {
-        statement.push(Statement {
-            action: vec!["sns:Publish".to_owned()],
-            resource: Resource::Arns(topics),
-            ..Statement::of("SendNotifications", Kind::Changes)
-        });
+    for (sid, action, arns) in
+        [("SendNotifications", "sns:Publish", topics), ("UseOtherAccounts", ASSUME_ROLE, roles)]
+    {
+        if !arns.is_empty() {
+            statement.push(Statement::allow(sid, vec![action.to_owned()], Some(Resource::Arns(arns))));
+        }
     }
-    let document = Document { version: "2012-10-17", statement };
-    serde_json::to_string_pretty(&document).map(|text| text + "\n")
+    text_of(statement)
+}
+
+/// The trust policy of a role in another account. It lets the nodes with these roles assume it.
+///
+/// # Errors
+/// As [`policy_document`].
+pub fn trust_document(node_roles: &[String], external_id: Option<&str>) -> Result<String, serde_json::Error> {
+    let trust = Statement {
+        principal: BTreeMap::from([("AWS", node_roles)]),
+        ..Statement::allow("TrustNodes", vec![ASSUME_ROLE.to_owned()], None)
+    };
+    text_of(vec![match external_id {
+        Some(id) => trust.only_if("StringEquals", "sts:ExternalId".to_owned(), id),
+        None => trust,
+    }])
+}
+
+fn text_of(statement: Vec<Statement<'_>>) -> Result<String, serde_json::Error> {
+    serde_json::to_string_pretty(&Document { version: "2012-10-17", statement }).map(|text| text + "\n")
 }
 
 #[cfg(test)]
@@ -132,7 +176,11 @@ mod tests {
     const EXAMPLE: Extent = Extent::Act { value: "vpn", keys: &[] };
 
     fn document(extent: Extent) -> String {
-        policy_document(extent, &[]).unwrap()
+        policy_document(extent, Extras::default()).unwrap()
+    }
+
+    fn with_addresses() -> String {
+        policy_document(EXAMPLE, Extras { addresses: true, ..Extras::default() }).unwrap()
     }
 
     fn actions(extent: Extent) -> BTreeSet<String> {
@@ -142,23 +190,27 @@ mod tests {
     /// Compares the text with the file, or rewrites the file if `UPDATE_GOLDEN` is set.
     #[test]
     fn the_file_in_deploy_is_what_this_code_makes() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy/iam-policy.json");
-        let made = document(EXAMPLE);
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::write(&path, &made).unwrap();
+        for (file, made) in
+            [("iam-policy.json", document(EXAMPLE)), ("iam-policy-addresses.json", with_addresses())]
+        {
+            let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy").join(file);
+            if std::env::var_os("UPDATE_GOLDEN").is_some() {
+                std::fs::write(&path, &made).unwrap();
+            }
+            assert_eq!(
+                std::fs::read_to_string(&path).unwrap(),
+                made,
+                "deploy/{file} differs; if that is meant: UPDATE_GOLDEN=1 cargo test -p arbiter-ec2 --lib"
+            );
         }
-        assert_eq!(
-            std::fs::read_to_string(&path).unwrap(),
-            made,
-            "deploy/iam-policy.json differs; if that is meant: UPDATE_GOLDEN=1 cargo test -p arbiter-ec2 --lib"
-        );
     }
 
     #[test]
     fn it_allows_every_action_that_is_called_and_no_other() {
         let all: BTreeSet<_> = Api::ALL.iter().map(|api| format!("ec2:{api}")).collect();
         assert_eq!(all.len(), Api::ALL.len());
-        assert_eq!(actions(EXAMPLE), all);
+        assert_eq!(IamPolicy::parse(&with_addresses()).unwrap().actions(), all);
+        assert!(!document(EXAMPLE).contains("Address"));
     }
 
     #[test]
@@ -172,9 +224,33 @@ mod tests {
     #[test]
     fn only_the_topics_of_notifications_can_be_written_to() {
         let topic = "arn:aws-cn:sns:cn-north-1:111122223333:alerts";
-        let text = policy_document(Extent::Observe, &[topic.to_owned()]).unwrap();
+        let text =
+            policy_document(Extent::Observe, Extras { topics: &[topic.to_owned()], ..Extras::default() })
+                .unwrap();
         assert!(text.contains("\"sns:Publish\"") && text.contains(topic), "{text}");
         assert!(!document(EXAMPLE).contains("sns"));
+    }
+
+    #[test]
+    fn both_accounts_name_the_role_of_the_other_one() {
+        let [ours, theirs] =
+            ["111122223333", "444455556666"].map(|id| [format!("arn:aws:iam::{id}:role/vpn")]);
+        let statement = |text: String, i: usize| {
+            serde_json::from_str::<serde_json::Value>(&text).unwrap()["Statement"][i].take()
+        };
+        let uses = statement(
+            policy_document(Extent::Observe, Extras { roles: &theirs, ..Extras::default() }).unwrap(),
+            1,
+        );
+        assert_eq!(
+            (&uses["Action"][0], &uses["Resource"][0]),
+            (&ASSUME_ROLE.into(), &theirs[0].as_str().into())
+        );
+        let wanted = serde_json::json!({
+            "Sid": "TrustNodes", "Effect": "Allow", "Principal": { "AWS": ours }, "Action": ["sts:AssumeRole"],
+            "Condition": { "StringEquals": { "sts:ExternalId": "x-1" } },
+        });
+        assert_eq!(statement(trust_document(&ours, Some("x-1")).unwrap(), 0), wanted);
     }
 
     #[test]

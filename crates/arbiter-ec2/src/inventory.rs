@@ -4,10 +4,11 @@ use crate::describe::{PAGE_SIZE, filter};
 use crate::facts::table_routes;
 use crate::provider::Ec2;
 use crate::rate_limit::Api;
-use crate::vpc::{VpcInstance, VpcInterface, VpcTable};
+use crate::vpc::{VpcElasticIp, VpcInstance, VpcInterface, VpcTable};
 use arbiter_control::provider::ProviderError;
+use arbiter_core::policy::Selection;
 use aws_sdk_ec2::types::{
-    Instance, InstanceLifecycleType, InstanceStateName, NetworkInterface, RouteTable, Tag,
+    Filter, Instance, InstanceLifecycleType, InstanceStateName, NetworkInterface, RouteTable, Tag,
 };
 use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,8 +32,25 @@ impl Ec2 {
         &'a self,
         vpc: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Vec<VpcTable>, ProviderError>> {
+        self.tables_with(vpc.map(|vpc| vec![filter("vpc-id", &[vpc.to_owned()])]))
+    }
+
+    /// The route tables that a selection has now.
+    ///
+    /// # Errors
+    /// As [`Ec2::tables_in`].
+    pub async fn selected_tables(&self, selection: &Selection) -> Result<Vec<VpcTable>, ProviderError> {
+        let tags = selection.filter.tags.iter().map(|(key, value)| (format!("tag:{key}"), value));
+        let all = tags.chain([("vpc-id".to_owned(), &selection.filter.vpc)]);
+        let filters = all.map(|(name, value)| filter(&name, std::slice::from_ref(value))).collect();
+        self.account(selection.route.role.as_ref()).tables_with(Some(filters)).await
+    }
+
+    fn tables_with(
+        &self,
+        filters: Option<Vec<Filter>>,
+    ) -> BoxFuture<'_, Result<Vec<VpcTable>, ProviderError>> {
         Box::pin(async move {
-            let filters = vpc.map(|vpc| vec![filter("vpc-id", &[vpc.to_owned()])]);
             let pages = self.pages(Api::DescribeRouteTables, |token| async {
                 let page = self.client.describe_route_tables().set_filters(filters.clone());
                 let page = page.max_results(PAGE_SIZE).set_next_token(token).send().await?;
@@ -101,15 +119,27 @@ fn table(table: &RouteTable) -> Option<VpcTable> {
 /// `None` for an interface without an instance, such as that of a load balancer.
 fn interface(interface: &NetworkInterface) -> Option<VpcInterface> {
     let v6 = interface.ipv6_addresses().first().and_then(|it| it.ipv6_address());
-    let allocation = interface.association().and_then(|it| it.allocation_id());
+    let address = interface.private_ip_address().or(v6)?.parse().ok()?;
+    let private = interface
+        .private_ip_addresses()
+        .iter()
+        .filter_map(|it| Some((it.private_ip_address()?.parse().ok()?, it.association())));
+    let secondary = private.filter(|(it, _)| *it != address);
+    let elastic_ips = [(address, interface.association())].into_iter().chain(secondary.clone()).filter_map(
+        |(private, it)| {
+            let id = it?.allocation_id().filter(|id| !id.is_empty())?.to_owned();
+            Some(VpcElasticIp { id, public: it?.public_ip().unwrap_or_default().to_owned(), private })
+        },
+    );
     Some(VpcInterface {
         id: interface.network_interface_id()?.to_owned(),
         instance: interface.attachment()?.instance_id()?.to_owned(),
         zone: interface.availability_zone()?.to_owned(),
-        address: interface.private_ip_address().or(v6)?.parse().ok()?,
+        address,
         // EC2's default.
         source_dest_check: interface.source_dest_check().unwrap_or(true),
-        has_elastic_ip: allocation.is_some_and(|id| !id.is_empty()),
+        secondary: secondary.map(|(it, _)| it).collect(),
+        elastic_ips: elastic_ips.collect(),
     })
 }
 
@@ -181,7 +211,7 @@ mod tests {
         let read = ec2.interfaces_in("vpc-1").await.expect("an answer");
         let seen: Vec<_> = read
             .iter()
-            .map(|it| (&*it.id, it.address.to_string(), it.source_dest_check, it.has_elastic_ip))
+            .map(|it| (&*it.id, it.address.to_string(), it.source_dest_check, !it.elastic_ips.is_empty()))
             .collect();
         let expected =
             [("eni-1", "10.0.0.1".to_owned(), false, true), ("eni-2", "2001:db8::1".to_owned(), true, false)];

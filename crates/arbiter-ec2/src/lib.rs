@@ -7,6 +7,9 @@
 //! Region, credentials and endpoint come from the standard AWS environment ([`connect`]). The code contains no region,
 //! partition or host name.
 
+mod accounts;
+mod addresses;
+mod assumed_role;
 mod by_hand;
 mod canned;
 mod clock;
@@ -32,9 +35,10 @@ mod sockets;
 mod tagging;
 mod vpc;
 
-pub use by_hand::route_command;
+pub use accounts::Account;
+pub use by_hand::move_command;
 pub use canned::Answers;
 pub use connect::StartError;
 pub use provider::{Ec2, WarmUpError};
 pub use settings::Settings;
-pub use vpc::{VpcInstance, VpcInterface, VpcTable};
+pub use vpc::{VpcElasticIp, VpcInstance, VpcInterface, VpcTable};

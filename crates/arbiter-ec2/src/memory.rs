@@ -122,6 +122,7 @@ mod tests {
             instance: "i-1".into(),
             interface: "eni-1".to_owned(),
             remediate: true,
+            role: None,
         }
     }
 

@@ -5,10 +5,10 @@ use crate::failure::mutation_outcome;
 use crate::provider::Ec2;
 use crate::rate_limit::Api;
 use crate::tagging::{SentFlag, TagCall};
-use arbiter_control::provider::{Call, Mutation};
+use arbiter_control::provider::{Call, Mutation, ProviderError, ProviderErrorKind};
 use arbiter_core::command::Outcome;
 use arbiter_core::destination::Destination;
-use arbiter_core::policy::Target;
+use arbiter_core::policy::{AddressId, Target};
 use arbiter_core::tag::CallTag;
 use aws_sdk_ec2::config::Builder as Override;
 use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
@@ -37,6 +37,17 @@ impl Ec2 {
 
     /// Sends the request. An error says why nothing was sent.
     async fn dispatch(&self, call: &Call, timeout_ms: u64, sent_flag: &SentFlag) -> Result<Outcome, String> {
+        if let Some(assumed) = &self.assumed
+            && let Err(ProviderError { kind, code, message, .. }) = assumed.credentials().await
+        {
+            let message = format!("{}: {message}", assumed.role.arn);
+            // A denial lets a node lead that the other account trusts.
+            return if kind == ProviderErrorKind::Denied {
+                Ok(Outcome::Failed { code, message })
+            } else {
+                Err(message)
+            };
+        }
         match &call.mutation {
             Mutation::SetRoute { table, destination, target, .. } => {
                 let api = Api::ReplaceRoute;
@@ -45,6 +56,22 @@ impl Ec2 {
                 let (tag, change) = self.admit(api, call, timeout_ms, sent_flag)?;
                 let sent = request.customize().interceptor(tag).config_override(change).send().await;
                 Ok(explain_refused_route(self.outcome(api, sent, sent_flag), table, destination))
+            }
+            Mutation::SetAddress { address: AddressId::Elastic(id), target, arrives_at } => {
+                let api = Api::AssociateAddress;
+                let (tag, change) = self.admit(api, call, timeout_ms, sent_flag)?;
+                let request = self.association(id, target, *arrives_at);
+                let sent = request.customize().interceptor(tag).config_override(change).send().await;
+                Ok(self.outcome(api, sent, sent_flag))
+            }
+            Mutation::SetAddress { address: AddressId::Private(address), target, .. } => {
+                let api = Api::AssignPrivateIpAddresses;
+                let (tag, change) = self.admit(api, call, timeout_ms, sent_flag)?;
+                let request =
+                    self.client.assign_private_ip_addresses().network_interface_id(target.to_string());
+                let request = request.private_ip_addresses(address.to_string()).allow_reassignment(true);
+                let sent = request.customize().interceptor(tag).config_override(change).send().await;
+                Ok(self.outcome(api, sent, sent_flag))
             }
             Mutation::Stop { instance, force, skip_os_shutdown } => {
                 let api = Api::StopInstances;

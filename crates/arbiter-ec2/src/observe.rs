@@ -3,6 +3,7 @@
 //! Each request can fail for itself, and the others count. The gateways are read zone by zone: while a zone is disrupted,
 //! EC2 fails the requests that name something in it.
 
+use crate::addresses::Addresses;
 use crate::describe::Answers;
 use crate::facts::{instance_seen, route_seen, state_of_status, table_routes};
 use crate::memory::{Memory, Shown};
@@ -42,18 +43,33 @@ impl Ec2 {
         scope: Scope,
         memory: &Mutex<Memory>,
     ) -> Result<(Observation, Tables), ProviderError> {
-        let ids = policy.routes.iter().map(|route| route.table.clone()).collect();
+        let ids = policy
+            .routes
+            .iter()
+            .filter(|route| route.address.is_none())
+            .map(|route| route.table.clone())
+            .collect();
         let mut by_zone: BTreeMap<&str, Vec<&Gateway>> = BTreeMap::new();
         for gateway in policy.gateways.iter().filter(|_| scope == Scope::All) {
             by_zone.entry(&gateway.zone).or_default().push(gateway);
         }
         let zones = by_zone.into_iter().map(|(name, gateways)| self.read_zone(name, gateways));
-        let (tables, zones) = tokio::join!(self.route_tables(&ids), futures::future::join_all(zones));
+        let (tables, addresses, zones) = tokio::join!(
+            self.route_tables(&ids),
+            self.read_addresses(policy),
+            futures::future::join_all(zones)
+        );
 
-        let requests = tables.requests + zones.iter().map(Zone::requests).sum::<usize>();
+        let requests =
+            tables.requests + addresses.requests() + zones.iter().map(Zone::requests).sum::<usize>();
         let of_zones = zones.iter().flat_map(Zone::failures);
-        let failures: Vec<Failure> =
-            tables.failures.iter().map(|failure| (None, failure.clone())).chain(of_zones).collect();
+        let failures: Vec<Failure> = tables
+            .failures
+            .iter()
+            .chain(addresses.failures())
+            .map(|failure| (None, failure.clone()))
+            .chain(of_zones)
+            .collect();
         if failures.len() == requests
             && let Some(failure) = most_telling(&failures)
         {
@@ -62,6 +78,7 @@ impl Ec2 {
         let mut seen = Observation { failed: by_action(failures), ..Observation::default() };
         seen.failed.extend(self.endpoint.slow_names());
         let tables = add_routes(policy, &tables, &mut seen);
+        add_addresses(policy, &addresses, &mut seen);
         // The memory contains only copies of answers, so a panic elsewhere can't leave it in a harmful state.
         let mut memory = memory.lock().unwrap_or_else(PoisonError::into_inner);
         let fresh_ms = policy.timing.observation_stale_after_ms();
@@ -111,7 +128,7 @@ fn by_action(failures: Vec<Failure>) -> Vec<ProviderError> {
 /// What counts while an action fails.
 fn meanwhile(action: &str) -> &'static str {
     match action {
-        "DescribeRouteTables" => {
+        "DescribeRouteTables" | "DescribeAddresses" => {
             "meanwhile the routes count as last read, and changes by others are not seen"
         }
         "DescribeInstances" => {
@@ -122,12 +139,22 @@ fn meanwhile(action: &str) -> &'static str {
     }
 }
 
+fn add_addresses(policy: &Policy, addresses: &Addresses, seen: &mut Observation) {
+    for (route, _) in policy.addresses() {
+        seen.routes.extend(addresses.seen(policy, route).map(|it| (route.id.clone(), it)));
+        if addresses.lacks(route) {
+            let what = format!("Elastic IP {} of address {}", route.destination, route.id);
+            seen.problems.push(missing(Api::DescribeAddresses, "InvalidAllocationID.NotFound", &what));
+        }
+    }
+}
+
 fn add_routes(policy: &Policy, answers: &Answers<RouteTable>, seen: &mut Observation) -> Tables {
     let tables = answers.items.iter();
     let tables = tables.filter_map(|it| Some((it.route_table_id()?.to_owned(), table_routes(it))));
     let tables: Tables = tables.collect();
     let mut managed: BTreeMap<&str, BTreeSet<Destination>> = BTreeMap::new();
-    for route in &policy.routes {
+    for route in policy.routes.iter().filter(|route| route.address.is_none()) {
         managed.entry(&route.table).or_default().extend(Destination::parse(&route.destination));
     }
     for route in &policy.routes {

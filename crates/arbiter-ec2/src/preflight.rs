@@ -6,6 +6,7 @@
 //! targets of the routes, so an endpoint that ignores `DryRun` changes nothing either. Other targets are tested only
 //! after the endpoint has proved that it does not ignore it.
 
+mod interfaces;
 mod permissions;
 mod targets;
 mod volumes;
@@ -22,9 +23,54 @@ use arbiter_core::route_table::Tables;
 use futures::future::BoxFuture;
 use std::sync::Mutex;
 
+/// How remedies name the role that lacks a permission.
+const OWN_ROLE: &str = "the node's role";
+
 impl Ec2 {
     /// Checks everything that the policy needs from EC2. Returns no alarms if all is well.
     pub fn preflight<'a>(&'a self, policy: &'a Policy) -> BoxFuture<'a, Vec<Alarm>> {
+        Box::pin(async move {
+            let mut accounts = Vec::new();
+            for (account, part) in self.parts(policy) {
+                accounts.push(async move { account.check_account(&part).await });
+            }
+            let mut findings = futures::future::join_all(accounts).await.concat();
+            findings.extend(self.endpoint.check_proxy());
+            findings
+        })
+    }
+
+    /// A role is assumed anew, because credentials outlive the trust for which they were given.
+    async fn check_account(&self, part: &Policy) -> Vec<Alarm> {
+        let Some(assumed) = &self.assumed else { return self.check_resources(part).await };
+        let arn = &assumed.role.arn;
+        if let Err(failure) = assumed.renew().await {
+            let (code, remedy) = match failure.kind {
+                ProviderErrorKind::Denied => (
+                    Code::NotPermitted,
+                    format!(
+                        "allow it in both accounts (`arbiterd iam-policy --role {arn}` here, and `--trust` there), and check `external_id`"
+                    ),
+                ),
+                _ => (
+                    Code::ProviderFailing,
+                    "check the connection to STS; it must not use the routes that are moved".to_owned(),
+                ),
+            };
+            let detail = format!("on {arn}: {}: {}", failure.code, failure.message);
+            return vec![Alarm::new(code, failure.operation, detail).with_remedy(remedy)];
+        }
+        let of_role = |mut finding: Alarm| {
+            if finding.subject.starts_with("Describe") {
+                finding.detail = format!("on {arn}: {}", finding.detail);
+            }
+            let remedy = finding.remedy().replace(OWN_ROLE, arn);
+            finding.with_remedy(remedy)
+        };
+        self.check_resources(part).await.into_iter().map(of_role).collect()
+    }
+
+    fn check_resources<'a>(&'a self, policy: &'a Policy) -> BoxFuture<'a, Vec<Alarm>> {
         Box::pin(async move {
             let (mut findings, tables) = match self.read(policy, Scope::All, &self.memory).await {
                 Ok((seen, tables)) => {
@@ -32,13 +78,13 @@ impl Ec2 {
                     findings.extend(check(policy, &seen));
                     findings.extend(self.try_permissions(policy, &seen).await);
                     findings.extend(self.check_volumes(policy).await);
+                    findings.extend(self.check_interfaces(policy).await);
                     (findings, tables)
                 }
                 Err(failure) => (vec![read_failed(&failure)], Tables::new()),
             };
             // Also if the API does not answer, because this may be the reason.
             findings.extend(self.check_api_path(policy, &tables).await);
-            findings.extend(self.endpoint.check_proxy());
             findings
         })
     }
@@ -47,7 +93,11 @@ impl Ec2 {
     pub fn lacks<'a>(&'a self, gateway: &'a Gateway) -> BoxFuture<'a, Option<String>> {
         Box::pin(async move {
             let policy = Policy { gateways: vec![gateway.clone()], ..Policy::default() };
-            let (seen, _) = self.read(&policy, Scope::All, &Mutex::default()).await.ok()?;
+            let (seen, _) = self
+                .account(gateway.role.as_ref())
+                .read(&policy, Scope::All, &Mutex::default())
+                .await
+                .ok()?;
             let mut findings: Vec<_> = seen.problems.iter().map(missing).collect();
             if let Some(instance) = seen.instances.get(&gateway.id) {
                 is_missing(gateway, instance, &mut findings);
@@ -88,7 +138,7 @@ fn part_failed(failure: &ProviderError) -> Alarm {
 
 fn finding(failure: &ProviderError, code: Code) -> Alarm {
     let detail = permissions::normalize_denial(&failure.to_string());
-    let allow = format!("allow ec2:{} to the node's role", failure.operation);
+    let allow = format!("allow ec2:{} to {OWN_ROLE}", failure.operation);
     let remedy = match failure.kind {
         _ if matches!(code, Code::ProviderFailing | Code::NamesSlow) => {
             return Alarm::new(code, &failure.operation, detail);
@@ -122,7 +172,7 @@ fn check_route(policy: &Policy, route: &Route, seen: &RouteSeen, findings: &mut 
         findings.push(Alarm::new(Code::RouteMissing, &route.id, detail).with_remedy(remedy));
         return;
     };
-    if policy.path_by_target(route, target).is_none() {
+    if policy.path_by_target(route, target).is_none() && *target != Target::nowhere() {
         let detail = format!("it points at {target}, which is not one of its paths");
         let remedy = "add a path with that target, or find out who changed the route: it is treated as drift";
         findings.push(Alarm::new(Code::Drift, &route.id, detail).with_remedy(remedy));
@@ -147,10 +197,10 @@ fn is_missing(gateway: &Gateway, seen: &InstanceSeen, findings: &mut Vec<Alarm>)
     gone
 }
 
-fn check_gateway(policy: &Policy, gateway: &Gateway, seen: &InstanceSeen, findings: &mut Vec<Alarm>) {
-    let (instance, interface) = (&gateway.instance, &gateway.interface);
+fn check_interface(gateway: &Gateway, seen: &InstanceSeen) -> Vec<Alarm> {
+    let (interface, mut findings) = (&gateway.interface, Vec::new());
     if !seen.interface_attached {
-        let to = if gateway.has_instance() { instance.as_str() } else { "the gateway's instance" };
+        let to = if gateway.has_instance() { gateway.instance.as_str() } else { "the gateway's instance" };
         let remedy = format!("attach it to {to}, or name the right interface in the policy");
         findings.push(Alarm::new(Code::InterfaceDetached, &gateway.id, interface).with_remedy(remedy));
     }
@@ -160,6 +210,12 @@ fn check_gateway(policy: &Policy, gateway: &Gateway, seen: &InstanceSeen, findin
         );
         findings.push(Alarm::new(Code::SourceDestCheck, &gateway.id, interface).with_remedy(remedy));
     }
+    findings
+}
+
+fn check_gateway(policy: &Policy, gateway: &Gateway, seen: &InstanceSeen, findings: &mut Vec<Alarm>) {
+    let instance = &gateway.instance;
+    findings.extend(check_interface(gateway, seen));
     if seen.impaired {
         findings.push(Alarm::new(Code::InstanceImpaired, &gateway.id, instance.to_string()));
     }

@@ -1,5 +1,6 @@
 //! The provider: reads, mutations and the rate limit.
 
+use crate::assumed_role::AssumedRole;
 use crate::connect::{self, StartError};
 use crate::endpoint::ApiEndpoint;
 use crate::facts::attached_instance;
@@ -12,14 +13,14 @@ use crate::settings::Settings;
 use arbiter_control::provider::{Call, CallKind, Observation, Provider, ProviderError, Scope};
 use arbiter_core::command::Outcome;
 use arbiter_core::ids::InstanceId;
-use arbiter_core::policy::Policy;
+use arbiter_core::policy::{Policy, Role};
 use arbiter_core::time::MonoMs;
 use async_trait::async_trait;
 use aws_config::SdkConfig;
 use aws_credential_types::Credentials;
 use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use tokio::time::Instant;
 
 /// The EC2 client of one node.
@@ -27,7 +28,11 @@ use tokio::time::Instant;
 pub struct Ec2 {
     pub(crate) client: aws_sdk_ec2::Client,
     pub(crate) settings: Settings,
-    config: SdkConfig,
+    /// The role of a client for another account.
+    pub(crate) assumed: Option<AssumedRole>,
+    /// The clients for other accounts.
+    pub(crate) others: Mutex<BTreeMap<Role, Arc<Self>>>,
+    pub(crate) config: SdkConfig,
     pub(crate) endpoint: ApiEndpoint,
     rate_limiter: Mutex<RateLimiter>,
     /// What earlier reads have shown.
@@ -62,12 +67,26 @@ impl Ec2 {
     }
 
     pub(crate) fn with_config(config: SdkConfig, settings: Settings, endpoint: ApiEndpoint) -> Self {
-        let service = aws_sdk_ec2::config::Builder::from(&config);
+        let mut service = aws_sdk_ec2::config::Builder::from(&config);
+        // Only for EC2: STS has an endpoint of its own.
+        if let Some(url) = &settings.endpoint_url {
+            service = service.endpoint_url(url);
+        }
         let service = service.interceptor(endpoint.clone()).interceptor(ResponseLimit);
         let client = aws_sdk_ec2::Client::from_conf(service.build());
         let rate_limiter = Mutex::new(RateLimiter::new(MonoMs(0)));
         let (memory, started) = (Mutex::default(), Instant::now());
-        Self { client, settings, config, endpoint, rate_limiter, memory, started }
+        Self {
+            client,
+            settings,
+            assumed: None,
+            others: Mutex::default(),
+            config,
+            endpoint,
+            rate_limiter,
+            memory,
+            started,
+        }
     }
 
     pub fn region(&self) -> &str {
@@ -148,28 +167,29 @@ pub enum WarmUpError {
 #[async_trait]
 impl Provider for Ec2 {
     async fn observe(&self, policy: &Policy, scope: Scope) -> Result<Observation, ProviderError> {
-        self.read(policy, scope, &self.memory).await.map(|(seen, _)| seen)
+        self.read_accounts(policy, scope).await
     }
 
     async fn mutate(&self, call: &Call, timeout_ms: u64) -> Outcome {
-        self.send(call, timeout_ms).await
+        self.account(call.role.as_ref()).send(call, timeout_ms).await
     }
 
-    async fn dry_run_restart(&self, instance: &InstanceId) -> Result<(), String> {
-        let doubt = self.memory.lock().unwrap_or_else(PoisonError::into_inner).doubt(instance);
+    async fn dry_run_restart(&self, instance: &InstanceId, role: Option<&Role>) -> Result<(), String> {
+        let account = self.account(role);
+        let doubt = account.memory.lock().unwrap_or_else(PoisonError::into_inner).doubt(instance);
         match doubt {
             Some(doubt) => Err(doubt),
-            None => self.try_restart(instance).await,
+            None => account.try_restart(instance).await,
         }
     }
 
-    fn allowance(&self, kind: CallKind, within_ms: u64) -> u32 {
+    fn allowance(&self, kind: CallKind, role: Option<&Role>, within_ms: u64) -> u32 {
         let api = match kind {
             CallKind::Route => Api::ReplaceRoute,
             CallKind::Stop => Api::StopInstances,
             CallKind::Start => Api::StartInstances,
         };
-        self.with_rate_limiter(|limiter, now| limiter.available(api, now, within_ms))
+        self.account(role).with_rate_limiter(|limiter, now| limiter.available(api, now, within_ms))
     }
 }
 

@@ -30,23 +30,34 @@ pub enum Api {
     DescribeInstanceStatus,
     DescribeNetworkInterfaces,
     DescribeVolumes,
+    DescribeAddresses,
     ReplaceRoute,
+    AssociateAddress,
+    AssignPrivateIpAddresses,
     StopInstances,
     StartInstances,
 }
 
 impl Api {
     /// All actions.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 11] = [
         Self::DescribeRouteTables,
         Self::DescribeInstances,
         Self::DescribeInstanceStatus,
         Self::DescribeNetworkInterfaces,
         Self::DescribeVolumes,
+        Self::DescribeAddresses,
         Self::ReplaceRoute,
+        Self::AssociateAddress,
+        Self::AssignPrivateIpAddresses,
         Self::StopInstances,
         Self::StartInstances,
     ];
+
+    /// Whether only a cluster with addresses calls it.
+    pub fn is_for_addresses(self) -> bool {
+        matches!(self, Self::DescribeAddresses | Self::AssociateAddress | Self::AssignPrivateIpAddresses)
+    }
 
     /// The name in the EC2 API.
     pub fn name(self) -> &'static str {
@@ -56,22 +67,29 @@ impl Api {
             Self::DescribeInstanceStatus => "DescribeInstanceStatus",
             Self::DescribeNetworkInterfaces => "DescribeNetworkInterfaces",
             Self::DescribeVolumes => "DescribeVolumes",
+            Self::DescribeAddresses => "DescribeAddresses",
             Self::ReplaceRoute => "ReplaceRoute",
+            Self::AssociateAddress => "AssociateAddress",
+            Self::AssignPrivateIpAddresses => "AssignPrivateIpAddresses",
             Self::StopInstances => "StopInstances",
             Self::StartInstances => "StartInstances",
         }
     }
 
-    /// EC2's published figures for this action.
+    /// EC2's published figures for this action, or for its category.
     pub fn rate(self) -> Rate {
         match self {
-            Self::ReplaceRoute | Self::StopInstances => Rate { capacity: 50, per_second: 5 },
+            Self::ReplaceRoute
+            | Self::AssociateAddress
+            | Self::AssignPrivateIpAddresses
+            | Self::StopInstances => Rate { capacity: 50, per_second: 5 },
             Self::StartInstances => Rate { capacity: 5, per_second: 2 },
             Self::DescribeRouteTables
             | Self::DescribeInstances
             | Self::DescribeInstanceStatus
             | Self::DescribeNetworkInterfaces
-            | Self::DescribeVolumes => Rate { capacity: 100, per_second: 20 },
+            | Self::DescribeVolumes
+            | Self::DescribeAddresses => Rate { capacity: 100, per_second: 20 },
         }
     }
 }

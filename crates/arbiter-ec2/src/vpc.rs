@@ -22,7 +22,18 @@ pub struct VpcInterface {
     /// The primary private address.
     pub address: IpAddr,
     pub source_dest_check: bool,
-    pub has_elastic_ip: bool,
+    /// The secondary private addresses.
+    pub secondary: Vec<IpAddr>,
+    pub elastic_ips: Vec<VpcElasticIp>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VpcElasticIp {
+    /// The allocation id.
+    pub id: String,
+    pub public: String,
+    /// The private address with which it is associated.
+    pub private: IpAddr,
 }
 
 /// An instance.

@@ -7,7 +7,7 @@ use arbiter_control::provider::{
 };
 use arbiter_core::command::Outcome;
 use arbiter_core::ids::{ClusterId, LogIndex, NodeId, PathId, RouteId};
-use arbiter_core::policy::{Policy, Target};
+use arbiter_core::policy::{Policy, Role, Target};
 use arbiter_core::state::ClusterState;
 use async_trait::async_trait;
 use futures::future::join_all;
@@ -148,7 +148,7 @@ impl Provider for Linux {
         }
     }
 
-    fn allowance(&self, kind: CallKind, _: u64) -> u32 {
+    fn allowance(&self, kind: CallKind, _: Option<&Role>, _: u64) -> u32 {
         if kind == CallKind::Route { AT_ONCE } else { 0 }
     }
 }

@@ -78,6 +78,12 @@ async fn query(spec: &IpsecSpec) -> Result<SaStatus, StrongswanError> {
     Ok(evaluate(spec, &sas))
 }
 
+/// Whether a child SA with this name carries packets, in one of these IKE SAs.
+pub(crate) fn carries(ike_sas: &[Vec<u8>], child: &str) -> Result<bool, ViciError> {
+    let sas = child_sas(&ike_sas.concat(), child.as_bytes())?;
+    Ok(sas.iter().any(|sa| CARRYING.contains(&sa.state.as_slice())))
+}
+
 /// A child SA with the requested name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct ChildSa {

@@ -21,6 +21,7 @@
 mod bfd;
 mod clients;
 mod clock;
+mod connection;
 mod driver;
 mod forwarding;
 mod icmp;
@@ -37,6 +38,7 @@ mod vici;
 
 pub use bfd::{bfd_preflight, speak};
 pub use clock::BoottimeClock;
+pub use connection::{close_connection, connection_preflight, open_connection};
 pub use forwarding::forwarding_preflight;
 pub use permission::{IcmpNotPermitted, icmp_preflight};
 pub use prober::{Counters, SocketProber};

@@ -30,7 +30,7 @@ pub async fn vici_preflight(
 
 async fn interrupted(socket: &Path, children: &BTreeSet<&str>) -> Result<Option<String>, StrongswanError> {
     let mut charon = Charon::connect(socket).await?;
-    let answer = charon.ask("version").await?;
+    let answer = charon.ask("version", &[]).await?;
     if overlaps(&answer).map_err(|error| charon.unusable(error))? {
         return Ok(None);
     }

@@ -26,6 +26,10 @@ pub enum StrongswanError {
     )]
     NoSocket(String),
     #[error(
+        "strongSwan has no connection `{0}` with a child SA. `swanctl --list-conns` shows what it has loaded"
+    )]
+    NoConnection(String),
+    #[error(
         "strongSwan can't be reached at {}: {error}. Check that it runs, that this is its vici socket, and that the user of \
          this process may write to it (`charon.group` in strongswan.conf)",
         socket.display()
@@ -83,8 +87,8 @@ impl Charon {
     }
 
     /// Sends a command, and returns its answer.
-    pub(crate) async fn ask(&mut self, command: &str) -> Result<Vec<u8>, StrongswanError> {
-        let asked = self.run(command, &[], None).await;
+    pub(crate) async fn ask(&mut self, command: &str, message: &[u8]) -> Result<Vec<u8>, StrongswanError> {
+        let asked = self.run(command, message, None).await;
         asked.map(|(answer, _)| answer).map_err(|error| self.unusable(error))
     }
 

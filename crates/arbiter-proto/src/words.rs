@@ -3,6 +3,7 @@
 use crate::report::{read_ending, read_verdict};
 use crate::v1;
 use arbiter_core::evidence::{Ending, Verdict};
+use arbiter_core::policy::Address;
 use arbiter_core::time::{HumanMs, Utc};
 use std::collections::BTreeSet;
 
@@ -183,7 +184,10 @@ pub fn home(route: &v1::RouteStatus) -> Span {
 
 /// The paths of a route, each with its verdict.
 pub fn paths(route: &v1::RouteStatus) -> Span {
-    let path = |path: &v1::PathStatus| format!("{} {}", path.id, read_verdict(path.verdict));
+    let path = |path: &v1::PathStatus| match read_verdict(path.verdict) {
+        Verdict::Up if path.standby => format!("{} standby", path.id),
+        verdict => format!("{} {verdict}", path.id),
+    };
     Span::plain(route.paths.iter().map(path).collect::<Vec<_>>().join(", "))
 }
 
@@ -273,6 +277,16 @@ pub fn rtt(us: Option<u64>) -> Span {
 pub fn loss(permille: u32) -> Span {
     let style = if permille == 0 { Style::Plain } else { Style::Warn };
     Span::new(style, format!("{}.{}%", permille / 10, permille % 10))
+}
+
+/// What a route is in EC2, such as `10.10.0.0/16 in rtb-468f5222`.
+pub fn resource(route: &v1::RouteStatus) -> String {
+    let v1::RouteStatus { table, destination, .. } = route;
+    if table == Address::TABLE {
+        format!("address {destination}")
+    } else {
+        format!("{destination} in {table}")
+    }
 }
 
 #[cfg(test)]

@@ -101,6 +101,10 @@ fn unit(host: &Host<'_>, description: &str, start: &str, stop: &str) -> String {
         .chain(host.other.networks.iter().copied())
         .map(refuse)
         .collect();
+    let secondary =
+        host.tunnel.shared.as_ref().and_then(|shared| shared.secondary).filter(|_| host.initiates);
+    let secondary = secondary
+        .map_or_else(String::new, |address| format!("ExecStart=ip address replace {address}/32 dev lo\n"));
     format!(
         "\
 # {MARK}.
@@ -116,7 +120,7 @@ Type=oneshot
 RemainAfterExit=yes
 # Packets for the other side take the tunnel or are refused: without these routes, they would leave unencrypted whenever the tunnel's own
 # routes are missing. systemd-networkd removes foreign routes, but not those with the protocol `kernel`.
-{refused}{start}ExecStart=nft -f /etc/nftables.d/{interface}.nft
+{refused}{secondary}{start}ExecStart=nft -f /etc/nftables.d/{interface}.nft
 ExecStop={stop}
 
 [Install]

@@ -114,6 +114,8 @@ fn children(host: &Host<'_>) -> String {
         format!("                if_id_in = {id}\n                if_id_out = {id}\n", id = tunnel.if_id)
     };
     let (start, close, dead) = match (initiates, tunnel.policy_based) {
+        // `arbiterd` opens it, on the gateway that has the address.
+        (true, _) if tunnel.shared.is_some() => ("none", "none", "restart"),
         // Whoever closes the tunnel, the next packet opens it again. `start` would not wait for a packet: if the peer closes each new
         // tunnel at once, both ends would do nothing else. strongSwan before 5.9.6 does not know `trap|start`.
         (true, false) => ("trap", "trap", "restart"),

@@ -1,6 +1,6 @@
 //! A tunnel and its two ends.
 
-use arbiter_config::{IkeId, Ipv4Net, TunnelConfig, TunnelName};
+use arbiter_config::{IkeId, Ipv4Net, SharedTunnel, TunnelConfig, TunnelName};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// An IPsec tunnel between a gateway and its peer.
@@ -18,6 +18,8 @@ pub struct Tunnel {
     pub legacy: bool,
     /// IPsec policies select the tunnel's packets, instead of routes to an xfrm interface.
     pub policy_based: bool,
+    /// Set if two gateways share it. Then only their nodes open it.
+    pub shared: Option<SharedTunnel>,
 }
 
 /// One end of a tunnel, and the networks behind it.
@@ -59,7 +61,9 @@ impl Tunnel {
     /// The ends for which there are files. A Cisco router can't be the peer of a policy-based tunnel, because its tunnel
     /// interfaces accept only the selector `any`, and not of an IPv6 one, because it has no NAT traversal there.
     pub fn ends(&self) -> &'static [End] {
-        if self.policy_based || self.gateway.public.is_ipv6() {
+        if self.shared.as_ref().is_some_and(|shared| shared.is_copy) {
+            &[End::Gateway]
+        } else if self.policy_based || self.gateway.public.is_ipv6() {
             &[End::Gateway, End::StrongSwan]
         } else {
             &[End::Gateway, End::StrongSwan, End::Cisco]
@@ -76,7 +80,8 @@ impl From<&TunnelConfig> for Tunnel {
     fn from(config: &TunnelConfig) -> Self {
         let peer_inside = Ipv4Net::new(config.peer_inside, config.inside.prefix_len());
         Self {
-            name: TunnelName::of(config.path.as_str()),
+            name: TunnelName::of(config.shared.as_ref().map_or(config.path.as_str(), |it| &it.connection)),
+            shared: config.shared.clone(),
             gateway: Side {
                 public: config.public,
                 private: config.private,

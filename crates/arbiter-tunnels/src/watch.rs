@@ -35,7 +35,7 @@ fn program(host: &Host<'_>) -> String {
     let routes = linux::routes_with_source(host).map_or_else(String::new, |routes| {
         format!("    # With the host's address, the kernel removes the routes that use it. `add` changes no existing route.\n{routes}")
     });
-    let open = if host.initiates { open(host) } else { String::new() };
+    let open = if host.initiates && host.tunnel.shared.is_none() { open(host) } else { String::new() };
     format!(
         "\
 # {MARK}. {interface}-watch.service runs this.

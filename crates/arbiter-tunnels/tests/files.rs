@@ -144,3 +144,22 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_shared_tunnel_has_two_gateways_that_do_not_open_it_and_one_peer() {
+    let text = include_str!("../../../deploy/one-tunnel.example.toml");
+    let (tunnels, _) = parse_tunnels(Path::new("cluster.toml"), text).unwrap();
+    let files: Vec<_> = tunnels.iter().map(|it| rendered(&it.into())).collect();
+    let peers: Vec<_> = files.iter().map(|it| it.contains_key("peer-strongswan/install.sh")).collect();
+    assert_eq!(peers, [true, false]);
+    for (files, own) in files.iter().zip(["172.16.1.50", "172.16.2.50"]) {
+        let connection = &files["gateway/etc/swanctl/conf.d/site.conf"].text;
+        for line in [&format!("local_addrs = {own}"), "id = 54.223.192.238", "start_action = none"] {
+            assert!(connection.contains(line), "{connection}");
+        }
+        assert!(
+            files["gateway/etc/systemd/system/ipsec1.service"].text.contains(&format!("{own}/32 dev lo"))
+        );
+        assert!(!files["gateway/usr/local/lib/ipsec1-watch.sh"].text.contains("--initiate"));
+    }
+}

@@ -2,6 +2,7 @@
 
 use crate::admin::forward::Peers;
 use crate::hosts::{HandService, OtherHosts};
+use crate::selected_tables;
 use anyhow::Context;
 use arbiter_config::LocalConfig;
 use arbiter_control::provider::{Provider, ProviderError};
@@ -11,7 +12,7 @@ use arbiter_core::policy::{Gateway, Policy};
 use arbiter_core::state::ClusterState;
 use arbiter_ec2::Ec2;
 use arbiter_linux::{Fence, HostRoutes, Linux, Netlink, may_set_routes, reconcile};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -70,21 +71,25 @@ impl Backend {
         }
     }
 
-    /// The instances to which these interfaces are attached, by interface.
-    pub async fn attached_instances(
-        &self,
-        interfaces: &BTreeSet<String>,
-    ) -> Result<BTreeMap<String, InstanceId>, ProviderError> {
-        match self {
-            Self::Ec2(ec2) => ec2.attached_instances(interfaces).await,
-            Self::Linux(_) => Ok(BTreeMap::new()),
-        }
+    /// The instance to which the gateway's interface is attached.
+    pub async fn attached_instance(&self, gateway: &Gateway) -> Result<Option<InstanceId>, ProviderError> {
+        let Self::Ec2(ec2) = self else { return Ok(None) };
+        let interfaces = BTreeSet::from([gateway.interface.clone()]);
+        Ok(ec2
+            .account(gateway.role.as_ref())
+            .attached_instances(&interfaces)
+            .await?
+            .remove(&gateway.interface))
     }
 
     /// What would prevent this node from changing routes or restarting gateways.
     pub async fn preflight(&self, me: NodeId, policy: &Policy) -> Vec<Alarm> {
         match self {
-            Self::Ec2(ec2) => ec2.preflight(policy).await,
+            Self::Ec2(ec2) => {
+                let (found, of_tables) =
+                    tokio::join!(ec2.preflight(policy), selected_tables::examine(ec2, policy));
+                [found, of_tables].concat()
+            }
             Self::Linux(hand) => {
                 let refused = may_set_routes().err().filter(|_| hand.local_routes(policy).next().is_some());
                 let remedy = "give arbiterd CAP_NET_ADMIN on this host; then `arbiterctl doctor`";

@@ -35,6 +35,8 @@ use crate::policy_file::{self, PolicyFile};
 use crate::port;
 use crate::reports::{ReportSender, ReportService, SendErrors};
 use crate::rights::Authorization;
+use crate::selected_tables;
+use crate::shared_tunnels;
 use crate::shutdown::Signals;
 use crate::traffic;
 use crate::trust::Trust;
@@ -149,6 +151,14 @@ pub async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     };
     let (control, control_loop) = arbiter_control::start(settings, ports);
     tokio::spawn(gateway_instances::follow(control.clone(), raft.clone(), backend.clone(), file.clone()));
+    tokio::spawn(selected_tables::follow(control.clone(), raft.clone(), backend.clone()));
+    tokio::spawn(shared_tunnels::keep(
+        local.id,
+        control.clone(),
+        prober.clone(),
+        clock.clone(),
+        raft.state(),
+    ));
     tokio::spawn(traffic::count(local.id, control.clone(), Arc::clone(&clock), raft.state()));
     tokio::spawn(event_log::write_events(raft.state()));
     if local.log.cloudwatch {

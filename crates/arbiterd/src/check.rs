@@ -2,12 +2,14 @@
 
 mod certificates;
 
+use crate::backend::ec2_of;
 use crate::logging::read_filter;
 use crate::options::CheckOptions;
+use crate::selected_tables;
 use anyhow::Context;
 use arbiter_config::{ConfigProblem, Loaded, parse, parse_policy, read};
 use arbiter_core::command::Mode;
-use arbiter_core::policy::{Policy, Severity};
+use arbiter_core::policy::{Policy, Route, Selection, Severity};
 use arbiter_core::time::HumanMs;
 use certificates::Checked;
 use std::collections::BTreeSet;
@@ -30,11 +32,25 @@ pub fn check(options: &CheckOptions, out: &mut dyn Write) -> anyhow::Result<()> 
         // All nodes have the same `[log]`.
         read_filter(&node.config.local.log.filter).context("log.filter")?;
     }
-    let output = describe(file, &nodes, certificates::check(&nodes)?);
+    let tables = nodes.first().filter(|_| options.tables).map(selected).transpose()?.unwrap_or_default();
+    let output = describe(file, &nodes, tables, certificates::check(&nodes)?);
     out.write_all(output.as_bytes()).context("can't write the output")
 }
 
-fn describe(file: &Path, nodes: &[Loaded], certificates: Checked) -> String {
+/// The route tables that the file selects by their tags, as EC2 shows them now.
+fn selected(Loaded { config, .. }: &Loaded) -> anyhow::Result<Vec<String>> {
+    if config.policy.selections.is_empty() {
+        return Ok(vec!["no route has `table_tags`".to_owned()]);
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let tables = runtime
+        .block_on(async { selected_tables::preview(&ec2_of(&config.local).await?, &config.policy).await });
+    // A look-up of a name may still be under way.
+    runtime.shutdown_background();
+    tables
+}
+
+fn describe(file: &Path, nodes: &[Loaded], tables: Vec<String>, certificates: Checked) -> String {
     let node = |loaded: &Loaded| {
         let local = &loaded.config.local;
         ("node", format!("{} at {}, listens on {}", local.name, local.address, local.listen))
@@ -42,6 +58,7 @@ fn describe(file: &Path, nodes: &[Loaded], certificates: Checked) -> String {
     let mut facts: Vec<(&str, String)> = nodes.iter().map(node).collect();
     if let Some(Loaded { config, .. }) = nodes.first() {
         facts.extend(describe_policy(&config.policy));
+        facts.extend(tables.into_iter().map(|table| ("table", table)));
         let mode = match config.seed.mode {
             Mode::Observe => "observe: a new cluster records what it would do, and changes nothing",
             Mode::Act => "act: a new cluster moves routes and restarts gateways",
@@ -73,10 +90,34 @@ fn describe_policy(policy: &Policy) -> Vec<(&'static str, String)> {
         };
         ("gateway", format!("{}: {restart}", gateway.id))
     });
+    let via = |route: &Route| match policy.moves_with(route) {
+        Some(address) => format!("with the address {}", address.id),
+        None => format!(
+            "via {}",
+            route.paths.iter().map(|path| path.as_str()).collect::<Vec<_>>().join(", then ")
+        ),
+    };
     let routes = policy.routes.iter().map(|route| {
-        let paths: Vec<&str> = route.paths.iter().map(|path| path.as_str()).collect();
-        let (table, destination) = (&route.table, &route.destination);
-        ("route", format!("{}: {destination} in {table} via {}", route.id, paths.join(", then ")))
+        let Route { id, table, destination, .. } = route;
+        let Some(address) = &route.address else {
+            return ("route", format!("{id}: {destination} in {table} {}", via(route)));
+        };
+        let opens =
+            address.connection.as_ref().map(|it| format!("; its gateway opens the connection {}", it.name));
+        ("address", format!("{id}: {destination} {}{}", via(route), opens.unwrap_or_default()))
     });
-    gateways.chain(routes).collect()
+    let selections = policy.selections.iter().map(|Selection { route, filter }| {
+        (
+            "route",
+            format!(
+                "{}: {} in the tagged tables of {} {}",
+                route.id,
+                route.destination,
+                filter.vpc,
+                via(route)
+            ),
+        )
+    });
+    let roles = policy.roles().into_iter().map(|role| ("role", role.arn.clone()));
+    gateways.chain(routes).chain(selections).chain(roles).collect()
 }

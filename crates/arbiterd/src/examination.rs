@@ -4,6 +4,7 @@ use crate::admin::forward::{self, Peers};
 use crate::backend::Backend;
 use crate::disk_space;
 use crate::policy_file::PolicyFile;
+use crate::shared_tunnels;
 use crate::trust::Trust;
 use arbiter_config::LocalConfig;
 use arbiter_control::examiner::Examiner;
@@ -72,6 +73,7 @@ impl Examination {
         alarms.extend(no_icmp(self.me, policy));
         alarms.extend(no_bfd(self.me, policy));
         alarms.extend(of_strongswan(self.me, policy).await);
+        alarms.extend(shared_tunnels::examine(self.me, policy).await);
         if self.is_reachable {
             alarms.extend(not_forwarding(self.me, policy, forwarding_preflight));
         }

@@ -5,10 +5,9 @@ use crate::backend::Backend;
 use crate::policy_file::PolicyFile;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::{Applied, Operation};
-use arbiter_core::ids::InstanceId;
 use arbiter_core::policy::Gateway;
 use arbiter_raft::RaftNode;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::MissedTickBehavior;
@@ -46,14 +45,15 @@ pub(crate) async fn follow(control: Control, raft: RaftNode, backend: Arc<Backen
 /// Looks up the instances that are unknown or have changed, and replaces them in the policy.
 async fn update(control: &Control, backend: &Backend, followed: &BTreeSet<String>) -> Result<(), String> {
     let snapshot = control.snapshot().await.map_err(|error| error.to_string())?;
-    let gateways = to_look_up(&snapshot, followed);
-    if gateways.is_empty() {
-        return Ok(());
-    }
-    let interfaces = gateways.iter().map(|gateway| gateway.interface.clone()).collect();
-    // In a box, because the compiler limits how deeply futures can be nested in each other.
-    let found = Box::pin(backend.attached_instances(&interfaces)).await.map_err(|error| error.to_string())?;
-    for (gateway, instance) in changes(&gateways, &found) {
+    let mut result = Ok(());
+    // Each for itself, because a zone or an account can fail alone.
+    for gateway in to_look_up(&snapshot, followed) {
+        // In a box, because the compiler limits how deeply futures can be nested in each other.
+        let found = Box::pin(backend.attached_instance(gateway)).await.unwrap_or_else(|error| {
+            result = Err(error.to_string());
+            None
+        });
+        let Some(instance) = found.filter(|instance| *instance != gateway.instance) else { continue };
         // A second leader can't make the same change to a newer policy.
         let request = format!("{}-{}-{instance}", snapshot.state.policy_version, gateway.interface);
         let operation = Operation::ReplaceGateway {
@@ -67,7 +67,7 @@ async fn update(control: &Control, backend: &Backend, followed: &BTreeSet<String
         }
         tracing::info!(gateway = %gateway.id, %instance, interface = gateway.interface, "found the gateway's instance");
     }
-    Ok(())
+    result
 }
 
 /// The gateways without an instance, and those that EC2 shows detached although the configuration leaves the instance open.
@@ -78,16 +78,4 @@ fn to_look_up<'a>(snapshot: &'a Snapshot, followed: &BTreeSet<String>) -> Vec<&'
     };
     let gateways = snapshot.state.policy.gateways.iter();
     gateways.filter(|gateway| !gateway.has_instance() || is_detached(gateway)).collect()
-}
-
-/// The gateways whose interface belongs to another instance than the policy says.
-fn changes<'a>(
-    gateways: &[&'a Gateway],
-    found: &'a BTreeMap<String, InstanceId>,
-) -> Vec<(&'a Gateway, &'a InstanceId)> {
-    let changed = |gateway: &&'a Gateway| {
-        let instance = found.get(&gateway.interface).filter(|instance| **instance != gateway.instance)?;
-        Some((*gateway, instance))
-    };
-    gateways.iter().filter_map(changed).collect()
 }

@@ -40,6 +40,8 @@ mod privileges;
 mod recover;
 mod reports;
 mod rights;
+mod selected_tables;
+mod shared_tunnels;
 mod shutdown;
 mod stream_endpoint;
 mod systemd;
@@ -75,10 +77,15 @@ const _: () = assert!(arbiter_config::POLICY_BYTES_MAX < arbiter_raft::PROPOSAL_
 /// # Errors
 /// It can't be written as JSON.
 pub fn iam_policy(options: &IamPolicyOptions) -> anyhow::Result<String> {
+    if !options.trusted.is_empty() {
+        return iam::trust_document(&options.trusted, options.external_id.as_deref())
+            .context("can't write the trust policy as JSON");
+    }
     let value = options.cluster.as_deref().unwrap_or(iam::SHARED_VALUE);
     let act = iam::Extent::Act { value, keys: &options.volume_keys };
     let extent = if options.observe { iam::Extent::Observe } else { act };
-    iam::policy_document(extent, &options.topics).context("can't write the IAM policy as JSON")
+    let extras = iam::Extras { addresses: options.addresses, topics: &options.topics, roles: &options.roles };
+    iam::policy_document(extent, extras).context("can't write the IAM policy as JSON")
 }
 
 /// Builds the node and runs it until a signal ends it. `file` is where the configuration was read from.

@@ -2,7 +2,7 @@
 
 use crate::recover::RecoverOptions;
 use arbiter_core::destination::Destination;
-use arbiter_core::policy::region_of_topic;
+use arbiter_core::policy::{Role, region_of_topic};
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, ValueEnum};
@@ -84,7 +84,7 @@ pub enum Subcommand {
     /// (or only shown), 1 not possible and nothing was changed, 3 not confirmed and nothing was changed, 5 the disk failed
     /// during the change.
     Recover(RecoverOptions),
-    /// Check a configuration file, and print what the cluster would do with it. Starts nothing and contacts no other host.
+    /// Check a configuration file, and print what the cluster would do with it. Starts nothing, and asks EC2 only for `--tables`.
     ///
     /// If the certificates that the file names are on this host, they are checked, too.
     ///
@@ -117,6 +117,9 @@ pub struct CheckOptions {
     /// Check the file for this node only [default: for every node in the file]
     #[arg(long = "node", value_name = "NAME", id = "checked-node", value_parser = name)]
     pub node: Option<String>,
+    /// Also ask EC2 which route tables `table_tags` selects now, and show where their routes point.
+    #[arg(long)]
+    pub tables: bool,
 }
 
 /// Options of `arbiterd discover`.
@@ -133,6 +136,9 @@ pub struct DiscoverOptions {
     /// An instance that is a gateway, although no route points to it. Can be repeated.
     #[arg(long = "gateway", value_name = "INSTANCE")]
     pub gateways: Vec<String>,
+    /// An address that should move between the two gateways: an Elastic IP, its allocation id, or a secondary private address.
+    #[arg(long, value_name = "ADDRESS", value_parser = name)]
+    pub address: Option<String>,
     /// The monitor scripts that run on the gateways (`vpn_monitor.sh`, `nat_monitor.sh`). Their settings are used.
     #[arg(long = "script", value_name = "FILE", num_args = 1..)]
     pub scripts: Vec<PathBuf>,
@@ -142,7 +148,7 @@ pub struct DiscoverOptions {
 }
 
 /// Options of `arbiterd iam-policy`.
-#[derive(Debug, Clone, clap::Args)]
+#[derive(Debug, Clone, Default, clap::Args)]
 pub struct IamPolicyOptions {
     /// The name of the cluster. Its nodes may change only route tables and instances whose tag `route-arbiter` has this value, and
     /// no other cluster may [default: `managed`, which earlier versions used for all clusters]
@@ -158,6 +164,31 @@ pub struct IamPolicyOptions {
     /// Only the permissions to read, for nodes in observe mode: these move no route and restart no gateway.
     #[arg(long, conflicts_with_all = ["cluster", "volume_keys"])]
     pub observe: bool,
+    /// Also the actions for an `[[address]]`. The Elastic IP and the interfaces of its gateways need the tag, too.
+    #[arg(long)]
+    pub addresses: bool,
+    /// The ARN of a role in another account that the nodes assume (`role` in the configuration). Can be repeated.
+    #[arg(long = "role", value_name = "ARN", value_parser = role_arn)]
+    pub roles: Vec<String>,
+    /// Print the trust policy for the role in another account instead. This is the ARN of the nodes' own role. Can be repeated.
+    #[arg(long = "trust", value_name = "ARN", value_parser = role_arn)]
+    #[arg(conflicts_with_all = ["cluster", "volume_keys", "topics", "observe", "addresses", "roles"])]
+    pub trusted: Vec<String>,
+    /// With `--trust`: the external id that the nodes must name (`external_id` in the configuration).
+    #[arg(long, value_name = "ID", requires = "trusted", value_parser = external_id)]
+    pub external_id: Option<String>,
+}
+
+fn role_arn(text: &str) -> Result<String, &'static str> {
+    Role::is_arn(text)
+        .then(|| text.to_owned())
+        .ok_or("it is not the ARN of a role, such as arn:aws:iam::444455556666:role/route-arbiter")
+}
+
+fn external_id(text: &str) -> Result<String, &'static str> {
+    Role::is_external_id(text)
+        .then(|| text.to_owned())
+        .ok_or("it must have 2 to 1224 letters, digits and _+=,.@:/-")
 }
 
 /// The longest value of a tag in EC2.

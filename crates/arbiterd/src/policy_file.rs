@@ -147,7 +147,7 @@ impl PolicyFile {
         if *file == *force {
             return None;
         }
-        let file = Policy::clone(&file).with_instances_of(force);
+        let file = Policy::clone(&file).completed_by(force);
         if file == *force {
             return None;
         }
@@ -159,6 +159,7 @@ impl PolicyFile {
         compare("gateway", &file.gateways, &force.gateways, |gateway| &gateway.id.0, &mut differences);
         compare("path", &file.paths, &force.paths, |path| &path.id.0, &mut differences);
         compare("route", &file.routes, &force.routes, |route| &route.id.0, &mut differences);
+        compare("route", &file.selections, &force.selections, |it| &it.route.id.0, &mut differences);
         compare("probe", &file.probes, &force.probes, |probe| &probe.id.0, &mut differences);
         compare("notify", &file.receivers, &force.receivers, |receiver| &receiver.name, &mut differences);
         if file.timing != force.timing {

@@ -49,6 +49,8 @@ pub enum Setting {
     Interfaces,
     /// EC2 may refuse a stop.
     Refusals,
+    /// The route is an Elastic IP.
+    Address,
     /// The route has made as many moves as it may make. These are more than the number of its own intents that are remembered.
     Moves,
 }

@@ -72,6 +72,12 @@ pub const CLAUSES: &[Clause] = &[
         TAKEOVER,
     ),
     guard(
+        "intent.addresses-too",
+        "An unsettled intent on an address has the same effect as one on a route.",
+        Bug::AddressDoubtIgnored,
+        Bounds { setting: Setting::Address, ..TAKEOVER },
+    ),
+    guard(
         "intent.every-unsettled",
         "`apply` compares an intent with all unsettled ones on its resource, not only with the newest.",
         Bug::NewestDoubtOnly,

@@ -153,11 +153,12 @@ fn intend(state: &ClusterState, actions: impl Iterator<Item = PlannedAction>) ->
 fn wanted(state: &ClusterState, planned: PlannedAction) -> (Action, Cause, Evidence) {
     let policy: &Policy = &state.policy;
     match planned.act {
-        Act::Route(to) => set_route(state, &reference::key(1), to, planned.carried),
-        Act::Other(to) => set_route(state, &reference::key(2), to, planned.carried),
+        Act::Route(to) => set_route(state, &reference::key(policy, 1), to, planned.carried),
+        Act::Other(to) => set_route(state, &reference::key(policy, 2), to, planned.carried),
         Act::Stop(n) => {
             let (gateway, instance) = (reference::gateway_now(policy, n), reference::instance(n));
-            let on_it = policy.route_by_key(&reference::key(1)).is_some_and(|it| assigned(state, &it.id, n));
+            let on_it =
+                policy.route_by_key(&reference::key(policy, 1)).is_some_and(|it| assigned(state, &it.id, n));
             let evidence = match (planned.carried, on_it) {
                 (false, _) => reference::healthy(policy, 1),
                 (true, false) => reference::dead(policy, n),

@@ -62,11 +62,11 @@ fn number(name: &str) -> u8 {
     name.bytes().next_back().map_or(0, |digit| digit - b'0')
 }
 
-fn doubt((id, doubt): (&IntentId, &Unsettled)) -> Doubt {
+fn doubt(state: &ClusterState, (id, doubt): (&IntentId, &Unsettled)) -> Doubt {
     Doubt {
         id: Id { epoch: small(id.epoch.0), number: small(id.number) },
         act: match &doubt.intent.action {
-            Action::SetRoute { key, path, .. } if *key == Some(reference::key(1)) => {
+            Action::SetRoute { key, path, .. } if *key == Some(reference::key(&state.policy, 1)) => {
                 Act::Route(number(path.as_str()))
             }
             Action::SetRoute { path, .. } => Act::Other(number(path.as_str())),
@@ -85,7 +85,7 @@ pub fn of(state: &ClusterState) -> Facts {
         term: small(state.tenure.term.0),
         node: small(state.tenure.node.0 - 1),
         last_intent: small(state.tenure.last_intent),
-        doubts: state.unsettled.iter().map(doubt).collect(),
+        doubts: state.unsettled.iter().map(|it| doubt(state, it)).collect(),
         paused: state.overrides.pause.is_some(),
         observing: state.overrides.mode == Mode::Observe,
         slot: state.slot.as_ref().map(|slot| number(slot.instance.as_str())),

@@ -12,7 +12,10 @@ use arbiter_reference::{LONG_MS, a_route, probe, tunnel};
 pub const MOVES: u8 = 33;
 
 /// The table and destination of a route, whatever its name is. Route 2 moves in the same batch as route 1.
-pub fn key(n: u8) -> RouteKey {
+pub fn key(policy: &Policy, n: u8) -> RouteKey {
+    if let Some((address, _)) = policy.addresses().next().filter(|_| n == 1) {
+        return address.key();
+    }
     RouteKey { table: format!("rtb-{n:08x}"), destination: "10.10.0.0/16".to_owned(), host: None }
 }
 
@@ -51,14 +54,19 @@ pub fn policy(setting: Setting) -> Policy {
             ),
         ]
     });
-    Policy {
+    let mut policy = Policy {
         // The home of both is tunnel-1.
         routes: (1..=1 + u64::from(two)).map(|n| a_route(n, &[1, 2])).collect(),
         probes: probes.into_iter().flatten().collect(),
         timing: timing(setting),
         remediation: remediation(setting),
         ..arbiter_reference::without_probes()
+    };
+    if setting == Setting::Address {
+        arbiter_reference::share_address(&mut policy);
+        policy.routes.truncate(1);
     }
+    policy
 }
 
 fn timing(setting: Setting) -> Timing {

@@ -61,6 +61,7 @@ const EACH: &[Bounds] = &[
     Bounds { policies: 1, setting: Setting::Installs, ..Bounds::instances(0, 0, 2, 1) },
     Bounds { setting: Setting::Refusals, ..Bounds::instances(0, 0, 2, 1) },
     Bounds { setting: Setting::Moves, ..Bounds::routes(0, 0, 2) },
+    Bounds { setting: Setting::Address, ..Bounds::routes(1, 0, 2) },
     // Routes and gateways are renamed while calls are in progress.
     Bounds { policies: 1, setting: Setting::Renames, ..Bounds::routes(1, 0, 2) },
     Bounds { policies: 1, setting: Setting::Renames, ..Bounds::instances(0, 0, 2, 1) },

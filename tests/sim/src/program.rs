@@ -39,6 +39,9 @@ struct Cli {
     /// The number of nodes: 3, 5 or 7. Default: every fourth seed has five, every sixteenth seven, others three
     #[arg(long, value_name = "N")]
     nodes: Option<u64>,
+    /// The gateways share one address, and one tunnel
+    #[arg(long)]
+    address: bool,
     /// How long to inject faults, in virtual seconds
     #[arg(long, default_value_t = Shape::default().trouble_s)]
     trouble: u64,
@@ -84,7 +87,8 @@ pub fn run() -> anyhow::Result<ExitCode> {
         |count| Nodes::from_count(count).with_context(|| format!("--nodes must be 3, 5 or 7, not {count}"));
     let nodes = args.nodes.map(known).transpose()?;
     let (trouble_s, pause_s, calm_h) = (args.trouble, args.pause, args.calm);
-    let shape = Shape { trouble_s, pause_s, calm_h, nodes, nemeses, only, planted: None };
+    let shape =
+        Shape { trouble_s, pause_s, calm_h, nodes, address: args.address, nemeses, only, planted: None };
     if !args.planted.is_empty() {
         return look_for(args, &shape, jobs);
     }

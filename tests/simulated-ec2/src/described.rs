@@ -3,7 +3,7 @@
 use arbiter_control::provider::{Call, Mutation};
 use arbiter_core::command::Action;
 use arbiter_core::ids::{NodeId, Resource};
-use arbiter_core::policy::{Policy, Target};
+use arbiter_core::policy::{Address, Policy, Target};
 use arbiter_guarantees::{After, Change, Intent};
 
 /// A call that a process sends now. Times are in milliseconds.
@@ -31,6 +31,9 @@ fn change(mutation: &Mutation) -> Change {
     match mutation {
         Mutation::SetRoute { table, destination, target, .. } => {
             Change { resource: format!("{table} {destination}"), after: points_at(target) }
+        }
+        Mutation::SetAddress { address, target, .. } => {
+            Change { resource: format!("{} {address}", Address::TABLE), after: points_at(target) }
         }
         Mutation::Stop { instance, force, .. } => {
             Change { resource: instance.to_string(), after: stopped(*force) }

@@ -3,7 +3,7 @@
 use arbiter_control::provider::{InstanceSeen, Mutation, Observation, RouteSeen};
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::InstanceId;
-use arbiter_core::policy::{Gateway, Policy, Route, Target};
+use arbiter_core::policy::{Address, Gateway, Policy, Route, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -82,6 +82,10 @@ impl Ec2 {
         match mutation {
             Mutation::SetRoute { table, destination, target, .. } => {
                 self.set_target(table, destination, target.clone());
+                None
+            }
+            Mutation::SetAddress { address, target, .. } => {
+                self.set_target(Address::TABLE, &address.to_string(), target.clone());
                 None
             }
             Mutation::Stop { instance, force, .. } => self.stops(instance, *force).then(|| Transition {

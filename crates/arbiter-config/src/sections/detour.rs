@@ -47,7 +47,7 @@ pub fn parse_links(path: &Path, text: &str) -> Result<Vec<LinkConfig>, Refused> 
     let Some(detour) = document.detour else { return Ok(vec![]) };
     let policy = &document.policy;
     let mut links: Vec<LinkConfig> = Vec::new();
-    for tunnel in document.tunnels {
+    for tunnel in document.tunnels.into_iter().filter(|tunnel| tunnel.shared.is_none()) {
         let gateway = policy.path(&tunnel.path).and_then(|path| policy.gateway(path.gateway.as_ref()?));
         let Some((gateway, Some(IpAddr::V4(address)))) = gateway.map(|it| (it, tunnel.private)) else {
             continue;

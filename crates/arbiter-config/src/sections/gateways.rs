@@ -1,7 +1,7 @@
 //! `[[gateway]]`.
 
 use super::nodes::Names;
-use super::site;
+use super::{role, site};
 use crate::keys::{Holds::*, Key, keys};
 use crate::reader::Table;
 use crate::writer::Page;
@@ -25,6 +25,10 @@ keys! {
     /// Whether the cluster may stop and start this gateway if it fails. It never does so in an Auto Scaling group, or if the gateway
     /// has a public address that is no Elastic IP, because that address would change.
     REMEDIATE = Key::flag("remediate", true);
+    /// If the instance belongs to another account: the role there that the nodes assume ([accounts.md](accounts.md)).
+    ROLE = role::ROLE;
+    /// The external id that `role` asks for.
+    EXTERNAL_ID = role::EXTERNAL_ID;
 }
 
 pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, on_premises: bool) -> Vec<Gateway> {
@@ -41,6 +45,7 @@ pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, on_premises: bool) -
             instance,
             interface,
             remediate: table.flag(REMEDIATE) && (!on_premises || table.has(REMEDIATE)),
+            role: role::read(&mut table, on_premises),
         });
     }
     gateways
@@ -71,6 +76,7 @@ pub(super) fn write(policy: &Policy, page: &mut Page) {
             page.some(INSTANCE, gateway.has_instance().then_some(&gateway.instance));
             page.text(INTERFACE, &gateway.interface);
             page.raw(REMEDIATE, gateway.remediate);
+            role::write(gateway.role.as_ref(), page);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The sections of `cluster.toml`.
 
+mod addresses;
 pub(crate) mod detour;
 mod ec2;
 mod gateways;
@@ -10,6 +11,7 @@ mod numbers;
 mod paths;
 mod probes;
 mod receivers;
+mod role;
 mod routes;
 mod several;
 mod site;
@@ -63,6 +65,7 @@ fn all() -> Vec<Section> {
         nodes::section(),
         gateways::section(),
         paths::section(),
+        addresses::section(),
         routes::section(),
         probes::section(),
         numbers::timing_section(),
@@ -91,6 +94,7 @@ pub fn render_policy(policy: &Policy) -> String {
     site::write_linux(policy, &mut page);
     gateways::write(policy, &mut page);
     paths::write(policy, &mut page);
+    addresses::write(policy, &mut page);
     routes::write(policy, &mut page);
     probes::write(policy, &mut page);
     numbers::write(policy, &mut page);
@@ -149,7 +153,8 @@ impl Document {
         let on_premises = policy.linux.is_some();
         policy.gateways = gateways::read(&mut root, &names, on_premises);
         policy.paths = paths::read(&mut root, &names, &policy.gateways, on_premises);
-        policy.routes = routes::read(&mut root, &names, on_premises);
+        policy.routes = addresses::read(&mut root, on_premises);
+        routes::read(&mut root, &names, &mut policy);
         policy.probes = probes::read(&mut root, &names, &policy, profile);
         policy.timing = numbers::timing(&mut root, profile);
         policy.remediation = numbers::remediation(&mut root);

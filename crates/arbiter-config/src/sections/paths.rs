@@ -15,6 +15,8 @@ keys! {
     NAME = Key::new("name", Text, "tunnel-1").required().at("id");
     /// The gateway whose tunnel this is. Routes that use the path point to the gateway's interface.
     GATEWAY = Key::new("gateway", NameOf("gateway"), "strongswan-1").or("either this or `target`");
+    /// A further network interface of the gateway (`eni-…`), for route tables of another VPC ([accounts.md](accounts.md)).
+    INTERFACE = Key::new("interface", Form("the id of a network interface"), "eni-0a1b2c3d").or("the gateway's interface").at("target");
     /// For a path without a gateway: what routes that use the path point to (`vgw-…`, `igw-…`, `tgw-…`, `eni-…`, `nat-…`, `pcx-…` or
     /// `vpce-…`).
     TARGET = Key::new("target", Form("the id of a route target"), "vgw-0a1b2c3d").or("the gateway's interface");
@@ -44,6 +46,9 @@ pub(super) fn read(
         let observers = table.texts(OBSERVERS).unwrap_or_default();
         let observers = names.resolve_all(&mut table, OBSERVERS.field, &observers);
         let follows = table.text(FOLLOWS).map(PathId::from);
+        if (on_premises || !has_gateway) && table.has(INTERFACE) {
+            table.error(INTERFACE.field, "`interface` is for the path of a gateway in EC2", "leave it out");
+        }
         if on_premises {
             let target = next_hop(&mut table, i);
             paths.push(Path { id, gateway, target, observers, follows });
@@ -88,7 +93,7 @@ fn target(
         table.suppress(OBSERVERS);
     }
     if let Some(gateway) = gateways.iter().find(|it| Some(&it.id) == gateway) {
-        return Target::Interface(gateway.interface.clone());
+        return Target::Interface(table.text(INTERFACE).unwrap_or(&gateway.interface).to_owned());
     }
     match table.text(TARGET).filter(|_| !has_gateway) {
         Some(id) => Target::of_id(id),
@@ -126,7 +131,7 @@ pub(super) fn write(policy: &Policy, page: &mut Page) {
                 page.some(DEV, dev.as_ref());
             }
             other if path.gateway.is_none() => page.text(TARGET, other),
-            _ => {}
+            _ => page.some(INTERFACE, policy.further_interface(path)),
         }
         if path.gateway.is_none() {
             page.texts(OBSERVERS, path.observers.iter().map(|node| policy.node_name(*node)));

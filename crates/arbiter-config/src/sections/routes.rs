@@ -2,12 +2,13 @@
 
 use super::nodes::Names;
 use super::several::{Entry, entries};
-use super::site;
+use super::{role, site};
 use crate::keys::{Holds::*, Key, keys};
 use crate::reader::{TABLES_MAX, Table};
 use crate::writer::Page;
 use arbiter_core::ids::{NodeId, PathId, RouteId};
-use arbiter_core::policy::{Choice, DriftAction, Policy, Route};
+use arbiter_core::policy::{Choice, DriftAction, Policy, Route, Selection, TableFilter};
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 keys! {
@@ -22,6 +23,11 @@ keys! {
     TABLE = Key::new("table", Form("the id of a route table"), "rtb-468f5222").required();
     /// Several route tables, instead of `table`. This defines one route for each table, with the table's id at the end of its name.
     TABLES = Key::new("tables", Texts, "[\"rtb-468f5222\"]");
+    /// Instead of `table`: all route tables of `vpc` that have each of these tags, also future ones. Write `KEY=VALUE`, with `*` and `?`
+    /// as wildcards in the value. `arbiterd check --tables` shows which tables these are.
+    TABLE_TAGS = Key::new("table_tags", Texts, "[\"Name=private-*\"]");
+    /// The VPC (`vpc-…`) in which `table_tags` selects tables.
+    VPC = Key::new("vpc", Form("the id of a VPC"), "vpc-0a1b2c3d").or("none; required with `table_tags`");
     /// An IPv4 or IPv6 CIDR block or a prefix list (`pl-…`), exactly as EC2 shows it. With `[linux]`: an IPv4 network.
     DESTINATION = Key::new("destination", Form("a destination"), "10.10.0.0/16").required();
     /// Several destinations, instead of `destination`. This defines one route for each destination, with the destination at the end of
@@ -35,16 +41,29 @@ keys! {
     IMPORTANCE = Key::integer("importance", Route::IMPORTANCE as u64).or_this().within(0, u32::MAX as u64);
     /// The route of the followed cluster for the opposite direction. This route prefers the same tunnel.
     FOLLOWS = Key::new("follows", Text, "private-1");
+    /// If the route table belongs to another account: the role there that the nodes assume ([accounts.md](accounts.md)).
+    ROLE = role::ROLE;
+    /// The external id that `role` asks for.
+    EXTERNAL_ID = role::EXTERNAL_ID;
 }
 
 /// The kernel has a default routing table.
 const KERNEL_TABLE: Key = Key::new("table", Text, "main").or_this();
 const KERNEL_TABLES: Key = Key::new("tables", Texts, "[\"main\"]");
 
-pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, on_premises: bool) -> Vec<Route> {
-    let (section, mut routes) = (section(), Vec::new());
+/// Adds the routes and the selections to the policy.
+pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, policy: &mut Policy) {
+    let (section, on_premises) = (section(), policy.linux.is_some());
+    let Policy { routes, selections, .. } = policy;
     for raw in root.tables("route") {
-        let first = format!("routes[{}]", routes.len());
+        let selects = raw
+            .table
+            .is_some_and(|table| table.contains_key(TABLE_TAGS.name) || table.contains_key(VPC.name));
+        let first = if selects {
+            format!("selections[{}]", selections.len())
+        } else {
+            format!("routes[{}]", routes.len())
+        };
         let mut table = Table::open(root.context, raw, &section, &first);
         let paths = table.texts(PATHS);
         if paths.is_none() {
@@ -57,9 +76,13 @@ pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, on_premises: bool) -
             drift: table.choice(DRIFT),
             importance: table.integer(IMPORTANCE).unwrap_or_default(),
             follows: table.text(FOLLOWS).map(RouteId::from),
-            table: String::new(),
-            destination: String::new(),
+            role: role::read(&mut table, on_premises),
+            ..Route::default()
         };
+        if selects {
+            select(&mut table, &route, on_premises, selections);
+            continue;
+        }
         let (one, several) = if on_premises { (KERNEL_TABLE, KERNEL_TABLES) } else { (TABLE, TABLES) };
         let tables = entries(&mut table, one, several);
         let destinations = entries(&mut table, DESTINATION, DESTINATIONS);
@@ -77,7 +100,48 @@ pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, on_premises: bool) -
             routes.push(one_of_several(&route, of, destination));
         }
     }
-    routes
+}
+
+/// Adds one selection for each destination.
+fn select(table: &mut Table<'_, '_>, route: &Route, on_premises: bool, selections: &mut Vec<Selection>) {
+    let filter = TableFilter { vpc: table.name(VPC.required()), tags: tags(table) };
+    if on_premises || table.has(TABLE) || table.has(TABLES) {
+        let message = "`table_tags` and `vpc` are for EC2, and take the place of `table` and `tables`";
+        table.error(TABLE_TAGS.field, message, "name the tables in one way");
+    }
+    let first = format!("selections[{}]", selections.len());
+    let room = TABLES_MAX.saturating_sub(selections.len());
+    for destination in entries(table, DESTINATION, DESTINATIONS).iter().take(room) {
+        let place = format!("selections[{}]", selections.len());
+        if place != first {
+            table.context.copy_table(&first, &place);
+        }
+        table.context.copy_place(&destination.place, format!("{place}.{}", DESTINATION.field));
+        selections.push(Selection {
+            route: one_of_several(route, &Entry::default(), destination),
+            filter: filter.clone(),
+        });
+    }
+}
+
+fn tags(table: &mut Table<'_, '_>) -> BTreeMap<String, String> {
+    let mut tags = BTreeMap::new();
+    for text in table.texts(TABLE_TAGS.required()).unwrap_or_default() {
+        let Some((key, value)) = text.split_once('=') else {
+            table.error(
+                TABLE_TAGS.field,
+                format!("`{text}` is not `KEY=VALUE`"),
+                format!("for any value, write `{text}=*`"),
+            );
+            continue;
+        };
+        if tags.insert(key.trim().to_owned(), value.trim().to_owned()).is_some() {
+            let message =
+                format!("the tag `{}` is listed twice, and a table has only one value for it", key.trim());
+            table.error(TABLE_TAGS.field, message, "use a wildcard, or a second `[[route]]`");
+        }
+    }
+    tags
 }
 
 fn one_of_several(route: &Route, table: &Entry, destination: &Entry) -> Route {
@@ -110,15 +174,24 @@ fn host(table: &mut Table<'_, '_>, names: &Names, on_premises: bool) -> Option<N
 }
 
 pub(super) fn write(policy: &Policy, page: &mut Page) {
-    for route in &policy.routes {
+    let listed = policy.routes.iter().filter(|route| route.address.is_none() && route.selected_by.is_none());
+    let selections = policy.selections.iter().map(|it| (&it.route, Some(&it.filter)));
+    for (route, filter) in listed.map(|route| (route, None)).chain(selections) {
         page.table("[[route]]");
         page.text(NAME, &route.id);
         page.some(HOST, route.host.map(|host| policy.node_name(host)));
-        page.text(TABLE, &route.table);
+        match filter {
+            None => page.text(TABLE, &route.table),
+            Some(TableFilter { vpc, tags }) => {
+                page.text(VPC, vpc);
+                page.texts(TABLE_TAGS, tags.iter().map(|(key, value)| format!("{key}={value}")));
+            }
+        }
         page.text(DESTINATION, &route.destination);
         page.texts(PATHS, &route.paths);
         page.text(DRIFT, route.drift.word());
         page.raw(IMPORTANCE, route.importance);
         page.some(FOLLOWS, route.follows.as_ref());
+        role::write(route.role.as_ref(), page);
     }
 }

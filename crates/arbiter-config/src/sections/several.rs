@@ -5,6 +5,7 @@ use crate::reader::Table;
 use toml::de::DeValue;
 
 /// One route table or destination of a `[[route]]`.
+#[derive(Default)]
 pub(super) struct Entry {
     pub(super) value: String,
     /// Its place in the policy, which leads to its position in the file.

@@ -4,7 +4,7 @@ mod checks;
 
 use super::Use;
 use super::nodes::NodeEntry;
-use crate::config::{Ipv4Net, TunnelConfig};
+use crate::config::{Ipv4Net, SharedTunnel, TunnelConfig};
 use crate::context::Context;
 use crate::keys::{Holds::*, Key, keys};
 use crate::problem::{ConfigProblem, Refused};
@@ -24,7 +24,7 @@ keys! {
     /// An IPsec tunnel for IPv4 traffic between a gateway and another router, the peer. `arbiterctl tunnels render` makes the
     /// configuration of both ends from it. The nodes only check this section, and the policy does not contain it.
     "[[tunnel]]";
-    /// The path whose tunnel this is. The path's gateway is one end.
+    /// The path whose tunnel this is. The path's gateway is one end. For the two paths of an `[[address]]`, write one tunnel.
     PATH = Key::new("path", NameOf("path"), "tunnel-1").required();
     /// The public address of the gateway: its Elastic IP.
     PUBLIC = Key::new("public", Form("an IP address"), "54.223.192.238").required();
@@ -84,7 +84,27 @@ pub fn parse_tunnels(path: &Path, text: &str) -> Result<(Vec<TunnelConfig>, Vec<
     for tunnel in &mut tunnels {
         tunnel.secret = folder.join(&tunnel.secret);
     }
+    let copy = |tunnel| for_other_gateway(tunnel, &document.policy, &document.nodes);
+    let copies: Vec<_> = tunnels.iter().filter_map(copy).collect();
+    tunnels.extend(copies);
     Ok((tunnels, warnings))
+}
+
+/// A tunnel that two gateways share, as the one has it that the file does not name.
+fn for_other_gateway(tunnel: &TunnelConfig, policy: &Policy, nodes: &[NodeEntry]) -> Option<TunnelConfig> {
+    let path = policy.address_of(&tunnel.path)?.paths.iter().find(|path| **path != tunnel.path)?;
+    Some(TunnelConfig {
+        path: path.clone(),
+        private: own_address(path, policy, nodes, tunnel.public),
+        shared: Some(SharedTunnel { is_copy: true, ..shared(path, policy)? }),
+        ..tunnel.clone()
+    })
+}
+
+fn shared(path: &PathId, policy: &Policy) -> Option<SharedTunnel> {
+    let route = policy.address_of(path)?;
+    let connection = route.address.as_ref()?.connection.as_ref()?.name.clone();
+    Some(SharedTunnel { connection, secondary: route.arrives_at(path), is_copy: false })
 }
 
 pub(super) fn read(root: &mut Table<'_, '_>, policy: &Policy, nodes: &[NodeEntry]) -> Vec<TunnelConfig> {
@@ -128,7 +148,19 @@ fn tunnel(table: &mut Table<'_, '_>, policy: &Policy, nodes: &[NodeEntry]) -> Op
     let (public, peer) = (public?, peer?);
     // With IKEv1, Cisco routers can only name the address of their interface.
     let peer_address = peer_private.filter(|_| legacy).unwrap_or(peer);
+    if let Some(address) = policy.address_of(&path).filter(|_| private.is_some()) {
+        let message = format!(
+            "both gateways of the address `{}` have this tunnel, each with its own private address",
+            address.id
+        );
+        table.error(
+            PRIVATE.field,
+            message,
+            "leave it out, and write both in `associate_with` of the address",
+        );
+    }
     Some(TunnelConfig {
+        shared: shared(&path, policy),
         private: private.or_else(|| own_address(&path, policy, nodes, public)),
         path,
         public,
@@ -149,8 +181,11 @@ fn tunnel(table: &mut Table<'_, '_>, policy: &Policy, nodes: &[NodeEntry]) -> Op
 }
 
 /// The IP address at which the other nodes reach the gateway's node. It belongs to the gateway itself, unless it is a
-/// loopback address or of another IP version than the tunnel.
+/// loopback address or of another IP version than the tunnel. The private address of an `[[address]]` comes first.
 fn own_address(path: &PathId, policy: &Policy, nodes: &[NodeEntry], public: IpAddr) -> Option<IpAddr> {
+    if let Some(secondary) = policy.address_of(path).and_then(|address| address.arrives_at(path)) {
+        return Some(secondary.into());
+    }
     let gateway = policy.paths.iter().find(|it| it.id == *path)?.gateway.as_ref()?;
     let node = policy.gateways.iter().find(|it| it.id == *gateway)?.node;
     let entry = nodes.iter().find(|entry| entry.policy.id == node)?;

@@ -113,7 +113,7 @@ struct Shown {
 
 fn shown() -> Vec<Shown> {
     let site = include_str!("../../../../deploy/site.example.toml");
-    let text = std::fs::read_to_string(EXAMPLE).expect("the example") + site;
+    let text = std::fs::read_to_string(EXAMPLE).expect("the example") + site + crate::addresses::ONE_TUNNEL;
     let (mut header, mut shown) = (String::new(), Vec::<Shown>::new());
     for line in text.lines() {
         let code = line.strip_prefix("# ").unwrap_or(line);

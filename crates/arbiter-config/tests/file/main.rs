@@ -1,5 +1,7 @@
 //! `cluster.toml`: the example, the messages for wrong files, and writing and reading policies.
 
+mod accounts;
+mod addresses;
 mod bounds;
 mod detour;
 mod encodings;

@@ -4,9 +4,9 @@ use arbiter_core::health::Urgency;
 use arbiter_core::policy::{Policy, ReceiverKind};
 use std::path::Path;
 
-const EXAMPLE: &str = include_str!("../../../../cluster.example.toml");
+pub const EXAMPLE: &str = include_str!("../../../../cluster.example.toml");
 
-fn read(text: &str) -> Result<Policy, String> {
+pub fn read(text: &str) -> Result<Policy, String> {
     let read = arbiter_config::parse_policy(Path::new("cluster.toml"), text);
     read.map(|(policy, _)| policy).map_err(|refused| refused.to_string())
 }

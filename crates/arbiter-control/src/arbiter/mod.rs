@@ -28,7 +28,7 @@ use arbiter_core::command::{Action, Applied, Command, Mode, Outcome};
 use arbiter_core::ids::{IntentId, NodeId};
 use arbiter_core::plan::{PlannedAction, plan};
 use arbiter_core::state::RULES_VERSION;
-use arbiter_core::time::MonoMs;
+use arbiter_core::time::{LogMs, MonoMs};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinError;
@@ -169,13 +169,18 @@ impl Arbiter {
         (version <= RULES_VERSION && all().all(knows)).then(|| all().collect())
     }
 
+    /// Log time. Only the leader knows it exactly.
+    fn log_now(&self, now: MonoMs) -> LogMs {
+        let elapsed_ms = self.leadership.tenure.as_ref().map_or(0, |tenure| tenure.stamp(now).elapsed_ms);
+        self.observed.state.log_at(elapsed_ms)
+    }
+
     fn plan_inputs(&self, now: MonoMs) -> PlanInputs {
         let state = &self.observed.state;
-        let elapsed_ms = self.leadership.tenure.as_ref().map_or(0, |tenure| tenure.stamp(now).elapsed_ms);
         let mut in_flight = self.calls.in_flight();
         in_flight.extend(self.proposals.adopting(state));
         PlanInputs {
-            now: state.log_at(elapsed_ms),
+            now: self.log_now(now),
             in_flight,
             known_for_ms: self.calls.known_for_ms(&self.observed.provider, now),
             must_read: self.observed.provider.must_read(now),
@@ -186,7 +191,7 @@ impl Arbiter {
 
     /// Makes a plan and acts on it.
     fn act(&mut self, now: MonoMs) {
-        let evidence = self.observed.evidence(now);
+        let evidence = self.observed.evidence(now, self.log_now(now));
         let mut plan = plan(&self.plan_inputs(now).situation(&self.observed.state, &evidence));
         // In observe mode nothing is called, except for the start of a gateway that the cluster has stopped.
         let observing = self.observed.state.overrides.mode == Mode::Observe;
@@ -309,7 +314,7 @@ impl Arbiter {
         }
         match to {
             AnswerTo::Calls(ids) if planted(Bug::ProposesAgain) && result.is_err() => {
-                let evidence = self.observed.evidence(now);
+                let evidence = self.observed.evidence(now, self.log_now(now));
                 let Some(tenure) = &mut self.leadership.tenure else { return };
                 let mut by = Proposer { state: &self.observed.state, tenure, tasks: &mut self.tasks, now };
                 self.calls.propose_again(&ids, evidence, &mut by);

@@ -4,9 +4,10 @@ use arbiter_core::command::Outcome;
 use arbiter_core::evidence::{InstanceState, ScheduledEvent, StateReason};
 use arbiter_core::health::Code;
 use arbiter_core::ids::{ClusterId, GatewayId, InstanceId, IntentId, LogIndex, RouteId};
-use arbiter_core::policy::{Policy, Target};
+use arbiter_core::policy::{AddressId, Policy, Role, Target};
 use async_trait::async_trait;
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 /// A route as the provider shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -170,6 +171,8 @@ pub struct Call {
     pub intent: IntentId,
     pub entry: LogIndex,
     pub mutation: Mutation,
+    /// The role for a resource of another account.
+    pub role: Option<Role>,
 }
 
 /// The change that a call makes, by the provider's own ids.
@@ -183,6 +186,13 @@ pub enum Mutation {
         destination: String,
         target: Target,
     },
+    /// Gives an address to a network interface, and takes it from the one that has it.
+    SetAddress {
+        address: AddressId,
+        target: Target,
+        /// The private address at which its packets arrive. `None` for the primary one of the interface.
+        arrives_at: Option<Ipv4Addr>,
+    },
     Stop {
         instance: InstanceId,
         /// Does not wait for the operating system to shut down.
@@ -195,7 +205,7 @@ pub enum Mutation {
     },
 }
 
-/// The kinds of mutation. Each has its own rate limit.
+/// The kinds of mutation. Each has its own rate limit, in each account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CallKind {
     /// `ReplaceRoute`.
@@ -219,11 +229,11 @@ pub trait Provider: Send + Sync + 'static {
     async fn mutate(&self, call: &Call, timeout_ms: u64) -> Outcome;
 
     /// Shows by dry runs whether the instance could be stopped and started again. The error names the refused action and EC2's error code.
-    async fn dry_run_restart(&self, _instance: &InstanceId) -> Result<(), String> {
+    async fn dry_run_restart(&self, _instance: &InstanceId, _role: Option<&Role>) -> Result<(), String> {
         Ok(())
     }
 
     /// The number of mutations of this kind that the provider's rate limit allows within the next `within_ms`. So many calls of
     /// [`Provider::mutate`] are not refused for the rate limit, even if they are made at once.
-    fn allowance(&self, kind: CallKind, within_ms: u64) -> u32;
+    fn allowance(&self, kind: CallKind, role: Option<&Role>, within_ms: u64) -> u32;
 }

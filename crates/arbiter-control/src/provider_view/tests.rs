@@ -10,8 +10,7 @@ fn policy(name: &str, table: &str) -> Arc<Policy> {
         paths: Vec::new(),
         drift: arbiter_core::policy::DriftAction::Repair,
         importance: 100,
-        host: None,
-        follows: None,
+        ..Route::default()
     };
     Arc::new(Policy { routes: vec![route], ..Policy::default() })
 }

@@ -86,6 +86,8 @@ pub fn evidence_for<'a>(
         match action {
             Action::SetRoute { route, .. } => {
                 routes.insert(route.clone());
+                let address = state.policy.route(route).and_then(|route| state.policy.moves_with(route));
+                routes.extend(address.map(|address| address.id.clone()));
             }
             Action::Start { gateway, .. } => {
                 gateways.insert(gateway.clone());

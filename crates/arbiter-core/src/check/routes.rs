@@ -6,6 +6,7 @@ use crate::command::{Cause, Outcome};
 use crate::evidence::{Evidence, READ_STALENESS_MS, RouteFacts};
 use crate::follow::Preference;
 use crate::ids::{PathId, RouteId};
+use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Route, Target};
 use crate::state::{Assignment, ClusterState, OWN_INTENTS_REMEMBERED_MS, OwnIntent};
 use crate::time::LogMs;
@@ -55,6 +56,7 @@ pub(super) fn check(
         require(!state.is_blocked(gateway), || format!("gateway {gateway} is being stopped and started"))?;
     }
     case.avoids_down_paths()?;
+    case.fits_address(change.cause)?;
     case.by_cause(change.cause)
 }
 
@@ -132,6 +134,7 @@ impl<'a> Case<'a> {
                 if comes_back { self.has_been_up_long_enough() } else { Ok(()) }
             }
             Cause::Drain => self.drain(),
+            Cause::WithAddress => self.with_address(),
             Cause::PolicyChange => {
                 let stays = self.current().is_some_and(|path| {
                     self.assigned.is_some_and(|assigned| path.target == assigned.target)
@@ -176,6 +179,36 @@ impl<'a> Case<'a> {
                 Err(format!("{cause} is no cause to change a route"))
             }
         }
+    }
+
+    /// An address does not return home by itself, and what moves with it has no reasons of its own.
+    fn fits_address(&self, cause: Cause) -> Result<(), String> {
+        use Cause::{DriftRepair, Initial, PolicyChange, Reissue, WithAddress};
+        let is_led =
+            self.observed.policy.moves_with(self.route).is_some() && !planted(Bug::RoutesIgnoreAddress);
+        let fits = match is_led {
+            true => matches!(cause, WithAddress | Initial | PolicyChange | DriftRepair | Reissue),
+            false => self.route.address.is_none() || cause != Cause::Failback,
+        };
+        require(fits, || format!("{cause} is no cause to move an address, or what moves with one"))
+    }
+
+    /// The address is on the new path. Or its move is not confirmed, and the path that it is to leave decides.
+    fn with_address(&self) -> Result<(), String> {
+        let address = self.observed.policy.moves_with(self.route).ok_or("it moves with no address")?;
+        let assigned = self.state.assignments.get(&address.id).ok_or("the address has no assignment")?;
+        let shown = self.observed.evidence.routes.get(&address.id).and_then(|facts| facts.target.as_ref());
+        let is_open = |own: &OwnIntent| own.after == assigned.target && own.outcome != Some(Outcome::Done);
+        let on_its_way = assigned.own.back().is_some_and(is_open) && shown != Some(&assigned.target);
+        let mut others = address
+            .paths
+            .iter()
+            .filter(|id| **id != assigned.path)
+            .filter_map(|id| self.observed.policy.path(id));
+        let stays = on_its_way && others.any(|path| self.observed.path_is_up(path, 0));
+        require((self.to.id == assigned.path) != stays, || {
+            format!("the address {} is not on {}", address.id, self.to.id)
+        })
     }
 
     fn failback(&self) -> Result<(), String> {
@@ -330,6 +363,7 @@ impl<'a> Case<'a> {
             .paths
             .iter()
             .filter_map(|id| policy.path(id))
+            .filter(|path| policy.address_of(&path.id).is_none())
             .any(|path| Some(&path.target) == facts.target.as_ref() && self.observed.path_is_up(path, 0));
         require(known || !working || facts.target_for_ms >= timing.drift_grace_ms, || {
             format!("it was moved by hand onto a path that is Up, {} ms ago", facts.target_for_ms)

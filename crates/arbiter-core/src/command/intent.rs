@@ -108,6 +108,8 @@ pub enum Cause {
     Reissue,
     /// The provider refuses the target of its path. Since rules version 2.
     TargetRefused,
+    /// The address that its paths need is on another one of them. Since rules version 6.
+    WithAddress,
     /// A gateway has been `Down` for too long.
     Remediate,
     /// An operator asked for the gateway to be stopped and started.
@@ -119,9 +121,10 @@ pub enum Cause {
 }
 
 impl Cause {
-    /// Whether an operator caused it. Such a move says nothing about the network.
-    pub const fn is_an_operators(self) -> bool {
-        matches!(self, Self::Switchover | Self::Pin | Self::Drain | Self::PolicyChange)
+    /// Whether the limit on the moves of a route applies. An operator's move says nothing about the network, and for a route that moves
+    /// with an address, the limit of the address counts.
+    pub const fn can_be_frozen(self) -> bool {
+        !matches!(self, Self::Switchover | Self::Pin | Self::Drain | Self::PolicyChange | Self::WithAddress)
     }
 }
 
@@ -140,6 +143,7 @@ impl fmt::Display for Cause {
             Self::DriftRepair => "drift-repair",
             Self::Reissue => "reissue",
             Self::TargetRefused => "target-refused",
+            Self::WithAddress => "with-address",
             Self::Remediate => "remediate",
             Self::OperatorRestart => "operator-restart",
             Self::ForceStop => "force-stop",

@@ -43,6 +43,7 @@ impl Cluster {
             instance: format!("i-{id}").as_str().into(),
             interface: format!("eni-{id}"),
             remediate: true,
+            role: None,
         };
         let policy = Policy {
             nodes: (1..=3).map(node).collect(),

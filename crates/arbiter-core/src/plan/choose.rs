@@ -254,6 +254,10 @@ impl<'a> Chooser<'a> {
     }
 
     fn fail_back(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
+        if self.route.address.is_some() {
+            why.push("an address stays where it works, because each move interrupts its traffic".to_owned());
+            return None;
+        }
         // An operator's switchover counts even if a pin to another path, which does not work, takes precedence.
         let overrides = &self.situation.state.overrides;
         let asked = [overrides.pins.get(&self.route.id), overrides.switchovers.get(&self.route.id)];

@@ -5,6 +5,7 @@ use super::Situation;
 use crate::command::{Action, Mode};
 use crate::health::{Alarm, Code};
 use crate::ids::RouteId;
+use crate::policy::Route;
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -58,12 +59,18 @@ impl Situation<'_> {
     pub fn hindrance_of(&self, route: &RouteId) -> Option<Hindrance> {
         self.hindrance(Act::Move).or_else(|| {
             let tables = self.only_denied_in()?;
-            let table = tables.get(&self.state.policy.route(route)?.table)?;
+            let table = self.denial_of(self.state.policy.route(route)?, tables)?;
             Some(Hindrance {
                 why: format!("EC2 denies the call that moves routes in {table}"),
                 remedy: GRANT,
             })
         })
+    }
+
+    /// The one of these tables and roles that a move of the route needs.
+    fn denial_of<'t>(&self, route: &Route, denied: &'t BTreeSet<String>) -> Option<&'t String> {
+        let mut moved = std::iter::once(route).chain(self.state.policy.moves_with(route));
+        moved.find_map(|it| denied.get(&it.table).or_else(|| denied.get(&it.role.as_ref()?.arn)))
     }
 
     /// What keeps the cluster from making this call now.
@@ -78,7 +85,7 @@ impl Situation<'_> {
     /// The route tables in which no route can move, if routes in other tables can.
     pub fn only_denied_in(&self) -> Option<&BTreeSet<String>> {
         let tables = self.denied_tables.filter(|tables| self.lack == Lack::Moves && !tables.is_empty())?;
-        self.state.policy.routes.iter().any(|route| !tables.contains(&route.table)).then_some(tables)
+        self.state.policy.routes.iter().any(|route| self.denial_of(route, tables).is_none()).then_some(tables)
     }
 
     /// What keeps the cluster from acting now, on any route or gateway.

@@ -12,6 +12,7 @@ mod remediate;
 mod restart;
 mod routes;
 mod starts;
+mod with_address;
 
 #[cfg(test)]
 mod tests;
@@ -192,7 +193,10 @@ fn standing_alarms(situation: &Situation<'_>, policy: &Policy, plan: &mut Plan) 
             let held = plan.alarms.iter().find(|it| it.code == Code::RemediationHeld && it.subject == id.0);
             plan.alarms.push(match held {
                 _ if policy.linux.is_some() => alarm.with_remedy(REPAIR_HOST),
-                Some(held) => alarm.with_remedy(format!("it is not restarted now: {}", held.detail)),
+                Some(held) => alarm.with_remedy(format!(
+                    "it is not restarted now: {}. Remove this cause, or repair it by hand",
+                    held.detail
+                )),
                 None => alarm,
             });
         }

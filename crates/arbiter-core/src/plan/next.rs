@@ -1,6 +1,7 @@
 //! What happens to a route next, in words. It follows from the plan, and from what keeps the cluster from carrying it out.
 
 use super::{Plan, RouteView, Situation};
+use crate::address;
 use crate::command::Action;
 use crate::evidence::Verdict;
 use crate::ids::PathId;
@@ -18,7 +19,11 @@ pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<Str
     if let Some(hindrance) = situation.hindrance_of(&route.id) {
         return Some(format!("it does not move now: {hindrance}"));
     }
-    case.moves().or_else(|| case.is_elsewhere()).or_else(|| case.fails()).or_else(|| case.returns())
+    case.moves()
+        .or_else(|| case.is_elsewhere())
+        .or_else(|| case.waits_for_address())
+        .or_else(|| case.fails())
+        .or_else(|| case.returns())
 }
 
 /// The path to which a person must move a route, because its traffic is interrupted and the cluster can't move it now. A pause is no such
@@ -26,7 +31,7 @@ pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<Str
 pub fn by_hand<'a>(situation: &Situation<'a>, plan: &Plan, route: &Route) -> Option<&'a Path> {
     let policy: &'a Policy = &situation.state.policy;
     let case = Case::of(situation, plan, route)?;
-    let to = case.view.desired.as_ref()?;
+    let to = plan.routes.get(&policy.moves_with(route).unwrap_or(route).id)?.desired.as_ref()?;
     let held = situation.hindrance_of(&route.id).is_some() && situation.state.overrides.pause.is_none();
     let flows = case.observed().is_some_and(|path| case.is_up(&path.id));
     // Kernel routes are set on their hosts.
@@ -115,6 +120,31 @@ impl<'a> Case<'a> {
         })
     }
 
+    /// The path does not work, and the waits of an address decide what comes next.
+    fn waits_for_address(&self) -> Option<String> {
+        let Situation { state, evidence, .. } = *self.situation;
+        let (policy, on) = (&*state.policy, self.on);
+        let route = policy.address_of(on).filter(|_| !self.is_up(on))?;
+        if route.id != self.route.id {
+            return Some(format!("it moves when the address {} moves", route.id));
+        }
+        let (address, other) =
+            (route.address.as_ref()?, policy.path(route.paths.iter().find(|path| *path != on)?)?);
+        if self.plan.gateways.get(other.gateway.as_ref()?)?.verdict != Verdict::Up {
+            return None;
+        }
+        let within_ms = match (
+            verdict::excuse(policy, evidence, policy.path(on)?),
+            self.judged(on).0,
+            self.judged(&other.id).0,
+        ) {
+            (Some(_), _, Verdict::Up) => address.opens_within_ms,
+            (None, Verdict::Down, Verdict::Down) if address::is_waiting(state) => address.retry_after_ms,
+            _ => return None,
+        };
+        Some(format!("unless {on} comes up, it moves to {} within {}", other.id, HumanMs(within_ms)))
+    }
+
     /// The committed path does not work, or the route may not leave it.
     fn fails(&self) -> Option<String> {
         let Situation { state, now, .. } = *self.situation;
@@ -168,6 +198,7 @@ impl<'a> Case<'a> {
 
 /// The operator's command that keeps a route away from its home path, and how to end that.
 pub(super) fn kept_away(state: &ClusterState, route: &Route, home: &PathId) -> Option<String> {
+    let route = state.policy.moves_with(route).unwrap_or(route);
     let id = &route.id;
     if let Some(pin) = state.overrides.pins.get(id).filter(|pin| *pin != home) {
         return Some(format!("it is pinned to {pin}. To end that: `arbiterctl unpin {id}`"));
@@ -179,5 +210,11 @@ pub(super) fn kept_away(state: &ClusterState, route: &Route, home: &PathId) -> O
     }
     let gateway = state.policy.path(home)?.gateway.as_ref()?;
     let drained = state.overrides.drains.contains_key(gateway);
-    drained.then(|| format!("{gateway} is drained. To end that: `arbiterctl undrain {gateway}`"))
+    if drained {
+        return Some(format!("{gateway} is drained. To end that: `arbiterctl undrain {gateway}`"));
+    }
+    let stays = route.address.is_some() && !state.overrides.pins.contains_key(id);
+    stays.then(|| {
+        format!("an address does not return by itself. To move it home: `arbiterctl switchover {id} {home}`")
+    })
 }

@@ -266,6 +266,7 @@ fn carry_on(situation: &Situation<'_>, slot: &Slot, plan: &mut Plan) {
         instance: slot.instance.clone(),
         interface: String::new(),
         remediate: false,
+        role: None,
     });
     let facts = current.and_then(|it| verdict::fresh_instance(&state.policy, situation.evidence, it));
     if let Some(facts) = facts.filter(|facts| facts.state == InstanceState::Stopping) {

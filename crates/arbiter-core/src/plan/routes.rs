@@ -4,7 +4,7 @@ mod keep;
 
 use super::choose::{Choice, Chooser};
 use super::next::kept_away;
-use super::{Adoption, Plan, PlannedAction, RouteView, Situation};
+use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
 use crate::command::{Action, Cause, Mode, Refusal};
 use crate::evidence::{RouteFacts, Verdict};
 use crate::health::{Alarm, Code};
@@ -53,6 +53,11 @@ struct Case<'a, 'p> {
 }
 
 impl Case<'_, '_> {
+    /// The address with which the route moves.
+    fn address(&self) -> Option<&Route> {
+        self.situation.state.policy.moves_with(self.route)
+    }
+
     fn alarm(&mut self, code: Code, detail: impl Into<String>) {
         self.plan.alarms.push(Alarm::new(code, &self.route.id, detail));
     }
@@ -126,7 +131,7 @@ impl Case<'_, '_> {
             return;
         }
         // A kernel route that does not exist yet is no drift: the cluster creates it.
-        let (new, found) = (*target == Target::nowhere(), as_found(target));
+        let (new, found) = (*target == Target::nowhere(), as_found(self.route, target));
         if !new {
             self.plan.drift.insert(self.route.id.clone(), Some(target.clone()));
             self.alarm(Code::Drift, found.clone());
@@ -155,7 +160,10 @@ impl Case<'_, '_> {
         if self.follow_while_observing(assignment) {
             return;
         }
-        let choice = Chooser::new(self.situation, self.plan, self.route).choose(&assignment.path);
+        let choice = match self.address().filter(|_| !planted(Bug::RoutesIgnoreAddress)) {
+            Some(address) => with_address::choose(self.situation, self.plan, address, &assignment.path),
+            None => Chooser::new(self.situation, self.plan, self.route).choose(&assignment.path),
+        };
         match choice {
             Choice::Move { to, cause, reasons } => self.moves(assignment, &to, cause, reasons),
             Choice::Stay(why) => {
@@ -221,10 +229,22 @@ impl Case<'_, '_> {
             Some(Verdict::Unknown) => self.alarm(Code::PathUnknown, assignment.path.to_string()),
             _ => {}
         }
+        let Situation { state, now, .. } = *self.situation;
+        let failed = matches!(assignment.cause, Some(Cause::Failover | Cause::UnknownGrace));
+        if self.route.address.is_some()
+            && failed
+            && now.since_ms(assignment.since) < state.policy.timing.flap_decay_ms
+        {
+            self.alarm(Code::AddressMoved, format!("it is on {} now", assignment.path));
+        }
         self.away_from_home(assignment);
     }
 
     fn away_from_home(&mut self, assignment: &Assignment) {
+        // The alarm of its address says it.
+        if self.address().is_some() {
+            return;
+        }
         let state = self.situation.state;
         let Some(home) = state.home(self.route).filter(|home| **home != assignment.path) else { return };
         let alarm = Alarm::new(Code::AwayFromHome, &self.route.id, format!("on {}", assignment.path));
@@ -262,7 +282,12 @@ impl Case<'_, '_> {
             state.halted(self.situation.now).filter(|_| state.overrides.mode != Mode::Observe)
         {
             let paused = matches!(refusal, Refusal::Paused(_));
-            if paused && matches!(cause, Cause::Failover | Cause::UnknownGrace | Cause::TargetRefused) {
+            if paused
+                && matches!(
+                    cause,
+                    Cause::Failover | Cause::UnknownGrace | Cause::TargetRefused | Cause::WithAddress
+                )
+            {
                 self.alarm(Code::HeldByPause, format!("it would move to {to} ({cause}); {refusal}"));
             }
             if !paused {
@@ -292,7 +317,7 @@ impl Case<'_, '_> {
             let ignored = planted(Bug::NewestDoubtOnly) && !state.is_newest(&action, **id);
             let waits =
                 doubt.intent.id.epoch >= state.tenure.epoch || !doubt.intent.action.same_after(&action);
-            waits && !ignored
+            waits && !ignored && !resource.is_unguarded_address()
         });
         if let Some((id, _)) = waits {
             self.why([format!("it waits until intent {id} is settled")]);
@@ -306,9 +331,10 @@ impl Case<'_, '_> {
 }
 
 /// Describes a route that has no assignment yet and is on none of its paths.
-fn as_found(target: &Target) -> String {
+fn as_found(route: &Route, target: &Target) -> String {
     if *target == Target::nowhere() {
-        return "it does not exist yet".to_owned();
+        return if route.address.is_some() { "no gateway has it yet" } else { "it does not exist yet" }
+            .to_owned();
     }
     format!("it points at {target}, which is not one of its paths")
 }

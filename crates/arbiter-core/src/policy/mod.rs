@@ -4,16 +4,22 @@
 //! are described where `arbiter-config` reads them, so comments here only say what is different. The name of every duration ends with its
 //! unit.
 
+mod address;
 mod choice;
 mod number;
 mod receiver;
+mod role;
+mod selection;
 mod site;
 mod timing;
 mod validate;
 
+pub use address::{Address, AddressId, Connection};
 pub use choice::Choice;
 pub use number::{Least, Number, Plain, outside};
 pub use receiver::{Receiver, ReceiverKind};
+pub use role::Role;
+pub use selection::{Selection, TableFilter};
 pub use site::{FOLLOWING_ROUTES_MAX, Linux, kernel_table};
 pub use timing::{Remediation, Timing};
 pub use validate::{PING_BYTES_MAX, Problem, Severity, nearest, region_of_topic, suggestion};
@@ -37,7 +43,10 @@ pub struct Policy {
     pub nodes: Vec<NodePolicy>,
     pub gateways: Vec<Gateway>,
     pub paths: Vec<Path>,
+    /// Addresses first, and routes in selected tables last.
     pub routes: Vec<Route>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub selections: Vec<Selection>,
     pub probes: Vec<Probe>,
     #[serde(default)]
     pub timing: Timing,
@@ -71,6 +80,8 @@ pub struct Gateway {
     pub interface: String,
     #[serde(default = "yes")]
     pub remediate: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<Role>,
 }
 
 impl Gateway {
@@ -126,7 +137,7 @@ impl fmt::Display for Target {
 pub struct Path {
     pub id: PathId,
     pub gateway: Option<GatewayId>,
-    /// The interface of the gateway, if there is one. With `[linux]`, the next hop.
+    /// An interface of the gateway, if there is one. With `[linux]`, the next hop.
     pub target: Target,
     #[serde(default)]
     pub observers: Vec<NodeId>,
@@ -163,6 +174,14 @@ pub struct Route {
     pub host: Option<NodeId>,
     #[serde(default)]
     pub follows: Option<RouteId>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<Role>,
+    /// Set if this is an address, and no route in a route table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<Address>,
+    /// The selection for which the leader has added this route. It is in no file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub selected_by: Option<RouteId>,
 }
 
 choice! {
@@ -246,6 +265,24 @@ numbers! {
     }
 }
 
+impl Default for Route {
+    fn default() -> Self {
+        Self {
+            id: RouteId::default(),
+            table: String::new(),
+            destination: String::new(),
+            paths: Vec::new(),
+            drift: DriftAction::Repair,
+            importance: Self::IMPORTANCE,
+            host: None,
+            follows: None,
+            role: None,
+            address: None,
+            selected_by: None,
+        }
+    }
+}
+
 impl Route {
     /// The default importance.
     pub const IMPORTANCE: u32 = 100;
@@ -269,16 +306,34 @@ impl Policy {
         self.gateways.iter().find(|gateway| gateway.instance == *id && gateway.has_instance())
     }
 
-    /// This policy with the instances that `known` has for the same interfaces, where this one names none.
+    /// This policy with what the leader has looked up for `known`: the instances of the same interfaces, where this one names none, and the
+    /// tables of the same selections.
     #[must_use]
-    pub fn with_instances_of(mut self, known: &Self) -> Self {
+    pub fn completed_by(mut self, known: &Self) -> Self {
         for gateway in self.gateways.iter_mut().filter(|gateway| !gateway.has_instance()) {
             let same = known.gateways.iter().find(|other| other.interface == gateway.interface);
             if let Some(same) = same {
                 gateway.instance = same.instance.clone();
             }
         }
-        self
+        self.with_tables(|selection| {
+            let same = known.selections.iter().filter(|other| other.filter == selection.filter);
+            same.flat_map(|other| known.tables_of(&other.route.id)).collect()
+        })
+    }
+
+    /// The interface of a path, if it is not the one that its gateway names.
+    pub fn further_interface<'a>(&self, path: &'a Path) -> Option<&'a str> {
+        let Target::Interface(interface) = &path.target else { return None };
+        (self.gateway(path.gateway.as_ref()?)?.interface != *interface).then_some(interface)
+    }
+
+    /// Whether the policy has something that programs before rules version 6 would ignore.
+    pub fn needs_rules_6(&self) -> bool {
+        self.addresses().next().is_some()
+            || !self.selections.is_empty()
+            || !self.roles().is_empty()
+            || self.paths.iter().any(|path| self.further_interface(path).is_some())
     }
 
     /// The gateway on which this node runs. A witness has none.

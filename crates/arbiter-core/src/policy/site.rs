@@ -30,7 +30,7 @@ pub fn kernel_table(text: &str) -> Option<u32> {
 
 impl Target {
     /// A kernel route that does not exist. The cluster creates kernel routes, so a provider reports a missing one as
-    /// this target, and not as no target.
+    /// this target, and not as no target. The same holds for an address that no interface has.
     pub fn nowhere() -> Self {
         Self::Other("nowhere".to_owned())
     }

@@ -267,7 +267,7 @@ impl Picture {
                     .filter(|_| state != Verdict::Up && !planted(Bug::UnknownBeginsAnew))
                     .map(|known| known.up);
                 let not_up_ms = since.map(|since| self.halts.awake_ms(since, now));
-                (id.clone(), ProbeFact { state, for_ms: probe.for_ms, unproven, not_up_ms })
+                (id.clone(), ProbeFact { state, for_ms: probe.for_ms, unproven, not_up_ms, excuse: None })
             });
             NodeFacts {
                 age_ms: self.silent_ms(report.node, now),

@@ -79,6 +79,7 @@ impl ClusterState {
             let ignored = !older && planted(Bug::OwnDoubtIgnored)
                 || older && !same && planted(Bug::OtherAfterAccepted)
                 || planted(Bug::NewestDoubtOnly) && !self.is_newest(&intent.action, *id)
+                || resource.is_unguarded_address()
                 || ignores_instance(&doubt.intent.action, &intent.action);
             if (!older || !same) && !ignored {
                 return Err(Refusal::Unsettled(*id));
@@ -223,7 +224,7 @@ impl ClusterState {
         let changed = old.is_none_or(|assignment| assignment.path != *path);
         let failed = matches!(cause, Cause::Failover | Cause::UnknownGrace | Cause::TargetRefused);
         let flap = changed && failed;
-        let by_people = self.rules_version >= 2 && cause.is_an_operators();
+        let is_counted = self.rules_version < 2 || cause.can_be_frozen();
         let assignment = Assignment {
             path: path.clone(),
             target: target.clone(),
@@ -232,7 +233,7 @@ impl ClusterState {
             cause: if changed { Some(cause) } else { old.and_then(|a| a.cause) },
             index: at.index,
             epoch: self.tenure.epoch,
-            moves: moves(changed && old.is_some() && !by_people),
+            moves: moves(changed && old.is_some() && is_counted),
             flaps: flaps.saturating_add(u32::from(flap)),
             flapped: if flap { now } else { self.flap_clock(route, now) },
             repairs: repairs(cause == Cause::DriftRepair),

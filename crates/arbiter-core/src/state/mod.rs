@@ -55,7 +55,7 @@ use std::sync::Arc;
 ///   required probe that has never had an answer.
 /// * 5: the leader records problems, and who was told of them. A policy may have receivers of notifications. In a full history, what
 ///   people did and what went wrong keep their places.
-/// * 6: a pin and a switchover may have a reason.
+/// * 6: a pin and a switchover may have a reason. A policy may have addresses, roles, tables by their tags, and further interfaces.
 pub const RULES_VERSION: u32 = 6;
 
 /// How long the cluster's own intents on a route are remembered, so that a late call is recognised: ten minutes.
@@ -306,8 +306,7 @@ impl ClusterState {
 
     /// The end of the freeze, if it applies to a move by this rule. Moves that operators ask for are never frozen.
     pub fn frozen_for(&self, cause: Cause, route: &RouteId, now: LogMs) -> Option<LogMs> {
-        let asked = self.rules_version >= 2 && cause.is_an_operators();
-        self.frozen_until(route, now).filter(|_| !asked)
+        self.frozen_until(route, now).filter(|_| self.rules_version < 2 || cause.can_be_frozen())
     }
 
     /// The failovers of a route that are still remembered at `now`.

@@ -207,6 +207,12 @@ impl ClusterState {
     fn path_of_route(&self, route: &RouteId, path: &PathId) -> Result<(), Refusal> {
         let unknown = |kind: &str, name: String| Refusal::Unknown { kind: kind.to_owned(), name };
         let known = self.policy.route(route).ok_or_else(|| unknown("route", route.to_string()))?;
+        if let Some(address) = self.policy.moves_with(known) {
+            return Err(Refusal::Other(format!(
+                "{route} moves with the address {}: name that instead",
+                address.id
+            )));
+        }
         if known.paths.contains(path) {
             return Ok(());
         }

@@ -35,6 +35,7 @@ impl ClusterState {
                 "EC2's routes and kernel routes can't take each other's place: form a cluster of its own";
             return Err(Refusal::Other(what.to_owned()));
         }
+        self.keeps_role_for_start(policy)?;
         let old = std::mem::replace(&mut self.policy, Arc::new(policy.clone()));
         self.policy_version = version;
         if planted(Bug::DroppedIsForgotten) {
@@ -51,8 +52,9 @@ impl ClusterState {
             self.keep_by_name(&old);
         }
         let policy = Arc::clone(&self.policy);
-        let known =
-            |route: &RouteId, path: &PathId| policy.route(route).is_some_and(|r| r.paths.contains(path));
+        let known = |route: &RouteId, path: &PathId| {
+            policy.route(route).is_some_and(|r| r.paths.contains(path) && policy.moves_with(r).is_none())
+        };
         self.forget_preferences(&policy);
         self.overrides.pins.retain(|route, path| known(route, path));
         self.overrides.switchovers.retain(|route, path| known(route, path));
@@ -60,6 +62,18 @@ impl ClusterState {
         self.overrides.drain_times.retain(|gateway, _| policy.gateway(gateway).is_some());
         self.forget_restart();
         Ok(())
+    }
+
+    /// Only the policy says through which role an instance is started. So it can't drop one that the cluster has stopped in this way.
+    fn keeps_role_for_start(&self, new: &Policy) -> Result<(), Refusal> {
+        let stopped = self.slot.as_ref().and_then(|slot| self.policy.gateway_of_instance(&slot.instance));
+        match stopped.filter(|it| it.role.is_some() && new.gateway_of_instance(&it.instance).is_none()) {
+            Some(gateway) => Err(Refusal::Other(format!(
+                "gateway {} must still be started through its role: wait for that, or use `arbiterctl gateway replace`",
+                gateway.id
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Gives a gateway a new instance and interface. This makes a new policy version, and closes the slot of the old
@@ -99,8 +113,10 @@ impl ClusterState {
             && !planted(Bug::SlotLostWithInterface)
             && slot.is_some_and(|slot| slot.instance == *instance);
         gateway.instance = instance.clone();
-        gateway.interface = interface.to_owned();
-        for path in policy.paths.iter_mut().filter(|path| path.gateway.as_ref() == Some(id)) {
+        let before = Target::Interface(std::mem::replace(&mut gateway.interface, interface.to_owned()));
+        // A path with a further interface keeps it.
+        let has_it = |path: &Path| self.rules_version < 6 || path.target == before;
+        for path in policy.paths.iter_mut().filter(|path| path.gateway.as_ref() == Some(id) && has_it(path)) {
             path.target = Target::Interface(interface.to_owned());
         }
         self.refuse_errors(&policy)?;

@@ -92,6 +92,7 @@ fn from_dice(mut dice: Dice) -> Policy {
             instance: InstanceId(format!("i-{:017x}", id.0)),
             interface: interface.clone(),
             remediate: dice.flag(),
+            role: None,
         });
         let path = PathId(format!("tunnel-{id}"));
         let target = Target::Interface(interface);
@@ -146,8 +147,7 @@ fn any_route(dice: &mut Dice, table: usize, paths: &[Path]) -> Route {
         paths,
         drift: if dice.flag() { DriftAction::Repair } else { DriftAction::Report },
         importance: dice.next(u32::MAX),
-        host: None,
-        follows: None,
+        ..Route::default()
     }
 }
 

@@ -14,6 +14,7 @@ fn gateway() -> Gateway {
         instance: "i-1".into(),
         interface: "eni-1".to_owned(),
         remediate: true,
+        role: None,
     }
 }
 

@@ -75,8 +75,7 @@ impl Node {
             paths: Vec::new(),
             drift: DriftAction::Repair,
             importance: 100,
-            host: None,
-            follows: None,
+            ..Route::default()
         };
         self.ec2.observe(&Policy { routes: vec![route], ..Policy::default() }, Scope::Routes).await
     }

@@ -1,5 +1,6 @@
 //! Tests this node's permissions with dry runs.
 
+use super::OWN_ROLE;
 use super::targets::without_gateway;
 use crate::failure::read_error;
 use crate::provider::Ec2;
@@ -8,7 +9,7 @@ use arbiter_control::provider::{Observation, ProviderError, ProviderErrorKind};
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::InstanceId;
-use arbiter_core::policy::Policy;
+use arbiter_core::policy::{AddressId, Policy};
 use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
 use std::collections::BTreeSet;
@@ -66,12 +67,36 @@ impl Ec2 {
         let is_safe = replacements.iter().any(Option::is_none);
         let mut findings: Vec<_> = replacements.into_iter().flatten().chain(others).collect();
         let targets = if is_safe { self.try_targets(&paths).await } else { Vec::new() };
-        for finding in targets {
+        for finding in targets.into_iter().chain(self.try_addresses(policy, seen).await) {
             if !findings.contains(&finding) {
                 findings.push(finding);
             }
         }
         findings
+    }
+
+    /// Tries each Elastic IP where it is, and then on the other interface: IAM decides for each. `AssignPrivateIpAddresses` has no dry run.
+    async fn try_addresses(&self, policy: &Policy, seen: &Observation) -> Vec<Alarm> {
+        let mut tried = Vec::new();
+        for (route, _) in policy.addresses() {
+            tried.push(async move {
+                let AddressId::Elastic(id) = route.address_id()? else { return None };
+                let present = policy.path_by_target(route, seen.routes.get(&route.id)?.target.as_ref()?)?;
+                let other = policy.path(route.paths.iter().find(|path| **path != present.id)?)?;
+                for path in [present, other] {
+                    let request =
+                        self.association(&id, &path.target, route.arrives_at(&path.id)).dry_run(true);
+                    let subject = format!("{id}, {}", path.target);
+                    if let Some(finding) =
+                        self.try_dry_run(Api::AssociateAddress, &subject, request.send()).await
+                    {
+                        return Some(finding);
+                    }
+                }
+                None
+            });
+        }
+        futures::future::join_all(tried).await.into_iter().flatten().collect()
     }
 
     /// Checks whether EC2 refuses the stop or the start of an instance, because of the caller or of the instance. Other
@@ -162,11 +187,13 @@ pub(super) fn evaluate(api: Api, subject: &str, tried: &DryRun) -> Option<Alarm>
             let detail = format!("{}: {}", failure.code, normalize_denial(&failure.message));
             match (failure.kind, failure.kind.remedy()) {
                 (ProviderErrorKind::Denied, _) => {
-                    let remedy = format!("allow ec2:{api} on {subject} to the node's role");
+                    let remedy = format!("allow ec2:{api} on {subject} to {OWN_ROLE}");
                     alarm(Code::NotPermitted, &detail).with_remedy(remedy)
                 }
                 (kind, Some(remedy)) => alarm(kind.code(), &detail).with_remedy(remedy),
-                _ if api != Api::ReplaceRoute && UNSTOPPABLE.contains(&failure.code.as_str()) => {
+                _ if matches!(api, Api::StopInstances | Api::StartInstances)
+                    && UNSTOPPABLE.contains(&failure.code.as_str()) =>
+                {
                     alarm(Code::NotStoppable, &detail)
                 }
                 _ => alarm(Code::PermissionUnclear, &detail),

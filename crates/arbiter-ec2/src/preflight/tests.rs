@@ -12,6 +12,7 @@ fn policy() -> Policy {
         instance: "i-1".into(),
         interface: "eni-1".to_owned(),
         remediate: true,
+        role: None,
     };
     let path = Path {
         id: "tunnel-1".into(),
@@ -27,8 +28,7 @@ fn policy() -> Policy {
         paths: vec!["tunnel-1".into()],
         drift: DriftAction::Repair,
         importance: 100,
-        host: None,
-        follows: None,
+        ..Route::default()
     };
     Policy { gateways: vec![gateway], paths: vec![path], routes: vec![route], ..Policy::default() }
 }

@@ -40,6 +40,7 @@ pub fn gateway(name: &str, instance: &str, interface: &str) -> Gateway {
         instance: instance.into(),
         interface: interface.to_owned(),
         remediate: true,
+        role: None,
     }
 }
 
@@ -55,8 +56,7 @@ pub fn route(name: &str, table: &str, destination: &str, paths: &[&str]) -> Rout
         paths: paths.iter().map(|path| (*path).into()).collect(),
         drift: DriftAction::Repair,
         importance: 100,
-        host: None,
-        follows: None,
+        ..Route::default()
     }
 }
 
@@ -64,9 +64,9 @@ pub fn interface(id: &str) -> Target {
     Target::Interface(id.to_owned())
 }
 
-fn call(number: u64, mutation: Mutation) -> Call {
+pub fn call(number: u64, mutation: Mutation) -> Call {
     let intent = IntentId { epoch: Epoch(17), number };
-    Call { cluster: "lab".into(), intent, entry: LogIndex(18), mutation }
+    Call { cluster: "lab".into(), intent, entry: LogIndex(18), mutation, role: None }
 }
 
 pub fn set_route(number: u64, table: &str, destination: &str, target: Target) -> Call {

@@ -253,7 +253,7 @@ async fn after_throttling_no_call_is_sent_for_a_while() {
     let failure = ec2.observe(&policy, Scope::Routes).await.unwrap_err();
     assert_eq!((failure.kind, failure.code.as_str()), (ProviderErrorKind::Throttled, "Paced"));
     assert_eq!(server.arrived().len(), 1);
-    assert_eq!(ec2.allowance(CallKind::Route, 250), 50, "a mutation has its own bucket");
+    assert_eq!(ec2.allowance(CallKind::Route, None, 250), 50, "a mutation has its own bucket");
     eventually("the pause to end", async || ec2.observe(&policy, Scope::Routes).await.ok()).await;
 }
 

@@ -228,7 +228,7 @@ async fn an_instance_that_can_not_be_stopped_is_recognised_without_a_stop() {
         let [alarm] = found.as_slice() else { panic!("{word}: {found:?}") };
         assert_eq!((alarm.code, alarm.subject.as_str()), (Code::NotStoppable, subject), "{alarm}");
         assert!(alarm.detail.contains(word), "{alarm}");
-        let refused = ec2.dry_run_restart(&world::INSTANCE_1.into()).await.unwrap_err();
+        let refused = ec2.dry_run_restart(&world::INSTANCE_1.into(), None).await.unwrap_err();
         assert!(refused.contains("OperationNotPermitted") || refused.contains("UnsupportedOperation"));
         assert_eq!(lab.mutations(), 0);
     }
@@ -268,7 +268,7 @@ async fn a_start_without_capacity_is_refused_and_its_dry_run_is_not() {
     })
     .await;
     let ec2 = connect(settings(&lab.fixture.url)).await;
-    assert_eq!(ec2.dry_run_restart(&world::INSTANCE_1.into()).await, Ok(()));
+    assert_eq!(ec2.dry_run_restart(&world::INSTANCE_1.into(), None).await, Ok(()));
     let (code, _) = refused(mutate(&ec2, start(1, world::INSTANCE_1)).await);
     assert_eq!(code, "InsufficientInstanceCapacity");
 }
@@ -306,12 +306,12 @@ async fn a_mutation_with_a_lost_answer_is_no_answer_although_it_took_effect() {
 async fn a_throttled_mutation_fails_and_the_next_one_is_not_sent_at_once() {
     let lab = Lab::start().await;
     let ec2 = connect(settings(&lab.fixture.url)).await;
-    assert_eq!(ec2.allowance(CallKind::Route, 250), 50);
+    assert_eq!(ec2.allowance(CallKind::Route, None, 250), 50);
     lab.fault("ReplaceRoute", Effect::Throttle);
     let call = set_route(1, world::TABLE_1, ON_PREMISES, interface(world::INTERFACE_2));
     assert_eq!(refused(mutate(&ec2, call.clone()).await).0, "RequestLimitExceeded");
-    assert_eq!(ec2.allowance(CallKind::Route, 250), 0);
-    assert_eq!(ec2.allowance(CallKind::Stop, 250), 50, "each action has its own bucket");
+    assert_eq!(ec2.allowance(CallKind::Route, None, 250), 0);
+    assert_eq!(ec2.allowance(CallKind::Stop, None, 250), 50, "each action has its own bucket");
     let outcome = mutate(&ec2, call).await;
     assert!(matches!(&outcome, Outcome::NotSent { reason } if reason.contains("rate limit")), "{outcome}");
     assert_eq!(lab.mutations(), 1, "what the pace holds back is not sent");
@@ -321,7 +321,7 @@ async fn a_throttled_mutation_fails_and_the_next_one_is_not_sent_at_once() {
 async fn the_rate_limiter_never_exceeds_the_limit_of_ec2() {
     let lab = Lab::start().await;
     let ec2 = connect(settings(&lab.fixture.url)).await;
-    let allowed = ec2.allowance(CallKind::Route, 250);
+    let allowed = ec2.allowance(CallKind::Route, None, 250);
     let calls = (0..u64::from(allowed)).map(|number| {
         let target = interface(if number % 2 == 0 { world::INTERFACE_1 } else { world::INTERFACE_2 });
         mutate(&ec2, set_route(number, world::TABLE_1, ON_PREMISES, target))

@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test's helpers fail the test, as the test itself does")]
 
+mod addresses;
 mod cable;
 mod calls;
 mod environment;

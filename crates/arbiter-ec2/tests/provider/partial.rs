@@ -65,7 +65,7 @@ async fn the_state_of_an_instance_is_known_while_one_of_two_describes_fails() {
     lab.fault("DescribeInstances", unavailable());
     let state = |seen: Observation| seen.instances[&"strongswan-1".into()].state;
     assert_eq!(state(read(&ec2, &policy).await), InstanceState::Running);
-    let doubt = ec2.dry_run_restart(&INSTANCE_1.into()).await.unwrap_err();
+    let doubt = ec2.dry_run_restart(&INSTANCE_1.into(), None).await.unwrap_err();
     assert!(doubt.contains("DescribeInstances") && doubt.contains("Auto Scaling"), "{doubt}");
     assert_eq!(mutate(&ec2, stop(1, INSTANCE_1, true)).await, arbiter_core::command::Outcome::Done);
     eventually("it to be stopped", async || {
@@ -78,7 +78,7 @@ async fn the_state_of_an_instance_is_known_while_one_of_two_describes_fails() {
     assert_eq!(neither.failed.len(), 2);
     lab.repair();
     read(&ec2, &policy).await;
-    assert_eq!(ec2.dry_run_restart(&INSTANCE_1.into()).await, Ok(()));
+    assert_eq!(ec2.dry_run_restart(&INSTANCE_1.into(), None).await, Ok(()));
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use crate::suite;
 use arbiter_control::provider::{Provider, ProviderErrorKind, Scope};
 use arbiter_core::command::Outcome;
 use arbiter_core::health::{Alarm, Code};
-use arbiter_ec2::iam::{Extent, policy_document};
+use arbiter_ec2::iam::{Extent, Extras, policy_document};
 use arbiter_ec2::rate_limit::Api;
 use arbiter_lab::faults::{Effect, Silence};
 use arbiter_lab::iam::{IamPolicy, Role};
@@ -26,7 +26,7 @@ async fn lab_without(missing: Option<Api>) -> Lab {
 
 /// All actions that a node needs. Only an examination asks for volumes, and it can do without an answer.
 fn needed() -> impl Iterator<Item = Api> {
-    Api::ALL.into_iter().filter(|api| *api != Api::DescribeVolumes)
+    Api::ALL.into_iter().filter(|api| *api != Api::DescribeVolumes && !api.is_for_addresses())
 }
 
 fn not_permitted(findings: &[Alarm]) -> Vec<&Alarm> {
@@ -115,7 +115,7 @@ async fn the_dry_run_of_a_restart_names_the_denied_action_and_stops_nothing() {
     for missing in [Some(Api::StopInstances), Some(Api::StartInstances), None] {
         let lab = lab_without(missing).await;
         let ec2 = connect(settings(&lab.fixture().url)).await;
-        let said = ec2.dry_run_restart(&INSTANCE_1.into()).await;
+        let said = ec2.dry_run_restart(&INSTANCE_1.into(), None).await;
         match missing {
             None => assert_eq!(said, Ok(())),
             Some(api) => {
@@ -135,17 +135,17 @@ async fn a_dry_run_that_says_nothing_about_permissions_is_no_refusal() {
         let lab = lab_without(None).await;
         let ec2 = connect(settings(&lab.fixture().url)).await;
         lab.fault("StartInstances", effect.clone());
-        assert_eq!(ec2.dry_run_restart(&INSTANCE_1.into()).await, Ok(()), "{effect:?}");
+        assert_eq!(ec2.dry_run_restart(&INSTANCE_1.into(), None).await, Ok(()), "{effect:?}");
     }
     // A port that was free a moment ago refuses connections.
     let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let nobody = connect(settings(&format!("http://127.0.0.1:{port}"))).await;
-    assert_eq!(nobody.dry_run_restart(&INSTANCE_1.into()).await, Ok(()));
+    assert_eq!(nobody.dry_run_restart(&INSTANCE_1.into(), None).await, Ok(()));
 }
 
 #[tokio::test]
 async fn the_read_only_policy_permits_reads_and_no_changes() {
-    let observe = IamPolicy::parse(&policy_document(Extent::Observe, &[]).unwrap()).unwrap();
+    let observe = IamPolicy::parse(&policy_document(Extent::Observe, Extras::default()).unwrap()).unwrap();
     let lab = Lab::start_with(Role::Only(observe)).await;
     let ec2 = connect(settings(&lab.fixture().url)).await;
     let seen = ec2.observe(&suite::policy(lab.fixture()), Scope::All).await.unwrap();

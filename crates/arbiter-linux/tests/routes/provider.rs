@@ -64,6 +64,7 @@ fn call(tunnel: u8, entry: u64) -> Call {
         intent: IntentId { epoch: Epoch(1), number: 1 },
         entry: LogIndex(entry),
         mutation: Mutation::SetRoute { route: route(1), table, destination, target },
+        role: None,
     }
 }
 
@@ -131,6 +132,6 @@ async fn an_unreachable_host_means_no_answer_and_is_reported() {
     let mutation = Mutation::Stop { instance: "i".into(), force: false, skip_os_shutdown: false };
     let stop = Call { mutation, ..call(1, 7) };
     assert!(matches!(site.provider.mutate(&stop, 1_000).await, Outcome::NotSent { .. }));
-    assert_eq!(site.provider.allowance(CallKind::Stop, 250), 0);
-    assert!(site.provider.allowance(CallKind::Route, 250) > 0);
+    assert_eq!(site.provider.allowance(CallKind::Stop, None, 250), 0);
+    assert!(site.provider.allowance(CallKind::Route, None, 250) > 0);
 }

@@ -28,7 +28,7 @@ pub fn policy() -> Policy {
         drift: DriftAction::Repair,
         importance: 100,
         host: Some(CORE),
-        follows: None,
+        ..Route::default()
     };
     Policy {
         paths: vec![path(1), path(2)],

@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::session::Session;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
+use arbiter_proto::words::resource;
 
 pub(crate) async fn pin(args: &PinArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let name = format!("pin {} {}", args.route, args.path);
@@ -16,9 +17,8 @@ pub(crate) async fn pin(args: &PinArgs, session: &mut Session<'_, '_>) -> Result
     let action = Action {
         command: "pin",
         does: format!(
-            "pin {id} ({} in {}) to {to} until `arbiterctl unpin {id}`{}",
-            route.destination,
-            route.table,
+            "pin {id} ({}) to {to} until `arbiterctl unpin {id}`{}",
+            resource(route),
             why_nothing_moves(&status)
         ),
         then: format!("`arbiterctl explain {id}` shows the progress"),

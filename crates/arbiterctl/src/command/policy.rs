@@ -191,7 +191,7 @@ impl File {
             let what = format!("this arbiterctl can't read the active policy:\n{refused}");
             Failure::new(Exit::Failed, what).hint("use an arbiterctl of the same version as the nodes")
         })?;
-        let changes = difference::between(&old, &self.policy.clone().with_instances_of(&old));
+        let changes = difference::between(&old, &self.policy.clone().completed_by(&old));
         Ok(PolicyDiff {
             answered: current.answered,
             policy_version: current.version,

@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::session::Session;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
+use arbiter_proto::words::resource;
 
 pub(crate) async fn run(args: &SwitchoverArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let name = format!("switchover {} {}", args.route, args.path);
@@ -16,9 +17,8 @@ pub(crate) async fn run(args: &SwitchoverArgs, session: &mut Session<'_, '_>) ->
     let action = Action {
         command: "switchover",
         does: format!(
-            "move {id} ({} in {}) from {} to {to}{}",
-            route.destination,
-            route.table,
+            "move {id} ({}) from {} to {to}{}",
+            resource(route),
             if route.committed.is_empty() { "no path" } else { &route.committed },
             why_nothing_moves(&status)
         ),

@@ -45,7 +45,7 @@ fn render_all(args: &RenderArgs) -> Result<String, Failure> {
         let (tunnel, secret) = (Tunnel::from(config), read_secret(config)?);
         said += &format!("{}\n", config.path);
         for end in tunnel.ends() {
-            let folder = args.out.join(tunnel.name.to_string()).join(end.folder());
+            let folder = args.out.join(TunnelName::of(config.path.as_str()).to_string()).join(end.folder());
             said += &format!("  {:<16} {}\n", end.folder(), folder.display());
             let rendered = render(&tunnel, *end, &secret);
             files.extend(rendered.into_iter().map(|file| (folder.join(&file.path), file)));

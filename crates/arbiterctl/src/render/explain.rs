@@ -12,7 +12,7 @@ use arbiter_proto::report::read_verdict;
 use arbiter_proto::v1::{
     Answered, Event, ExplainedGateway, ExplainedPath, ExplainedRoute, PathStatus, RouteStatus, TrafficState,
 };
-use arbiter_proto::words::{note, observed, or_dash, verdict};
+use arbiter_proto::words::{note, observed, or_dash, resource, verdict};
 
 /// So many reasons are shown; the wide page has all.
 const REASONS: usize = 3;
@@ -119,7 +119,7 @@ fn answer_for_gateway(page: &mut Page, view: &ExplainedGateway) {
 /// Where a route is, whether its traffic flows, why, and what happens next.
 fn answer(page: &mut Page, route: &RouteStatus, reasons: usize) {
     let on = if route.committed.is_empty() { "no path" } else { &route.committed };
-    let text = format!("{} ({} in {}) is on {on}: ", route.id, route.destination, route.table);
+    let text = format!("{} ({}) is on {on}: ", route.id, resource(route));
     page.field("ROUTE", [Span::plain(text), flow(route)]);
     lines(page, "WHY", &route.why, reasons);
     if route.why.is_empty() {

@@ -50,6 +50,7 @@ fn path(number: u64, verdict: Verdict, for_ms: u64) -> PathStatus {
         Verdict::Unknown => "Unknown",
     };
     PathStatus {
+        standby: false,
         id: format!("tunnel-{number}"),
         gateway: format!("strongswan-{number}"),
         target: gateway_of(number).interface.clone(),

@@ -101,7 +101,7 @@ pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<
 pub(super) fn with_known_instances(operation: Operation, in_force: &Policy) -> Operation {
     match operation {
         Operation::ApplyPolicy { version, policy } => {
-            let policy = Box::new(policy.with_instances_of(in_force));
+            let policy = Box::new(policy.completed_by(in_force));
             Operation::ApplyPolicy { version, policy }
         }
         other => other,
@@ -186,6 +186,10 @@ pub(super) fn check_rules(operation: &Operation, rules_version: u32) -> Result<(
         }
         Operation::ApplyPolicy { policy, .. } if rules_version < 5 && !policy.receivers.is_empty() => {
             "`[[notify]]` needs a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
+        }
+        Operation::ApplyPolicy { policy, .. } if rules_version < 6 && policy.needs_rules_6() => {
+            "`[[address]]`, `role`, `table_tags` and the `interface` of a path need a newer version of `arbiterd` on every node: \
+             upgrade them first; nothing was changed"
         }
         Operation::Pin { reason, .. } | Operation::Switchover { reason, .. }
             if rules_version < 6 && !reason.is_empty() =>

@@ -5,6 +5,7 @@ use super::{following, next_failure, pauses};
 use arbiter_control::consensus::Role;
 use arbiter_control::{Examined, Snapshot, Stages};
 use arbiter_core::doctor::Finding;
+use arbiter_core::evidence::Excuse;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::{Alarm, Urgency};
 use arbiter_core::ids::{NodeId, PathId};
@@ -13,7 +14,8 @@ use arbiter_core::policy::{Choice, Gateway, Path, Policy, ProbeKind, Route, Subj
 use arbiter_core::problems::{self, Problem};
 use arbiter_core::state::{Membership, Restart};
 use arbiter_core::time::LogMs;
-use arbiter_ec2::route_command;
+use arbiter_core::verdict::excuse;
+use arbiter_ec2::move_command;
 use arbiter_proto::report::{ending, verdict};
 use arbiter_proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,7 +129,7 @@ fn route_status(snapshot: &Snapshot, route: &Route) -> v1::RouteStatus {
         host: route.host.map(|host| policy.node_name(host)).unwrap_or_default(),
         next: plan::next(&snapshot.situation(), &snapshot.plan, route).unwrap_or_default(),
         by_hand: plan::by_hand(&snapshot.situation(), &snapshot.plan, route)
-            .map(|path| route_command("replace-route", route, &path.target))
+            .map(|path| move_command(route, path))
             .unwrap_or_default(),
         ..v1::RouteStatus::default()
     }
@@ -145,6 +147,7 @@ fn path_status(snapshot: &Snapshot, path: &Path) -> v1::PathStatus {
         reasons: judgement.map(|j| j.reasons.clone()).unwrap_or_default(),
         received_per_s: carries.map(|carries| carries.received),
         sent_per_s: carries.map(|carries| carries.sent),
+        standby: excuse(&snapshot.state.policy, &snapshot.evidence, path) == Some(Excuse::Standby),
     }
 }
 

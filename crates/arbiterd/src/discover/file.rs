@@ -3,7 +3,8 @@
 //! A value that EC2 does not know becomes a text that is no valid value. So `arbiterd check` shows its line with a correction, and the
 //! rest of the file is valid.
 
-use super::found::{Found, Gateway, Route, Witness};
+use super::found::{Found, Gateway, Route, SharedAddress, Witness};
+use arbiter_core::policy::AddressId;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
@@ -71,6 +72,7 @@ pub(super) fn cluster_toml(found: &Found) -> String {
     text += "\n# --- Gateways, and the path through each. ---\n";
     let gateways = || found.gateways.iter().enumerate();
     gateways().for_each(|(i, gateway)| text += &self::gateway(gateway, &path(found, i)));
+    found.address.iter().for_each(|it| text += &address(found, it));
     text += "\n# --- Routes. The first path is the one to which a route returns after a failure. ---\n";
     found.routes.iter().for_each(|route| text += &self::route(found, route));
     text += "\n# --- Probes: each gateway pings through its own path, and the other nodes ping the gateway. ---\n";
@@ -89,6 +91,14 @@ fn missing(found: &Found) -> Vec<String> {
         })
     };
     let mut missing: Vec<String> = found.gateways.iter().enumerate().filter_map(unknown).collect();
+    if let Some(address) = &found.address {
+        if !found.is_nat {
+            missing.push("the connection of the address: its name in `swanctl --list-conns`".to_owned());
+        }
+        if let Some((_, None)) = address.associate_with {
+            missing.push("a secondary private address of the other gateway, in `associate_with`".to_owned());
+        }
+    }
     if let Some(Witness { name, address: None, .. }) = &found.witness {
         missing.push(format!(
             "the address of node {name}, and its zone: no suitable instance runs in a third zone"
@@ -103,6 +113,7 @@ pub(super) fn summary(found: &Found, file: Option<&Path>) -> String {
     for Gateway { name, instance, zone, address, .. } in &found.gateways {
         text += &format!("  gateway  {name}: {instance}, {address}, {zone}\n");
     }
+    found.address.iter().for_each(|it| text += &format!("  address  {}: all routes move with it\n", it.id));
     for Route { name, table, destinations, home } in &found.routes {
         let to: Vec<String> = destinations.iter().map(ToString::to_string).collect();
         let home = found.gateways.get(*home).map_or("", |it| it.name.as_str());
@@ -141,10 +152,30 @@ fn route(found: &Found, route: &Route) -> String {
         [one] => format!("destination = {one}\n"),
         several => format!("destinations = [{}]\n", several.join(", ")),
     };
-    let others = (0..found.gateways.len()).filter(|i| *i != route.home);
-    let paths: Vec<String> =
-        std::iter::once(route.home).chain(others).map(|i| quoted(&path(found, i))).collect();
-    text + &format!("paths = [{}]\n", paths.join(", "))
+    text + &paths(found, route.home)
+}
+
+fn paths(found: &Found, home: usize) -> String {
+    let others = (0..found.gateways.len()).filter(|i| *i != home);
+    let paths: Vec<String> = std::iter::once(home).chain(others).map(|i| quoted(&path(found, i))).collect();
+    format!("paths = [{}]\n", paths.join(", "))
+}
+
+fn address(found: &Found, address: &SharedAddress) -> String {
+    let mut text =
+        "\n# --- The address that the gateways share: docs/addresses.md. ---\n\n[[address]]\n".to_owned();
+    let key = if matches!(address.id, AddressId::Private(_)) { "private_ip" } else { "elastic_ip" };
+    keys(&mut text, &[("name", "shared-address"), (key, &address.id.to_string())]);
+    text += &paths(found, address.home);
+    if let Some((present, other)) = address.associate_with {
+        let other =
+            other.map_or_else(|| "a secondary address of the other gateway".to_owned(), |it| it.to_string());
+        text += &format!("associate_with = [\"{present}\", \"{other}\"]\n");
+    }
+    if !found.is_nat {
+        keys(&mut text, &[("connection", "the name of the connection")]);
+    }
+    text
 }
 
 fn probes(found: &Found, gateway: &Gateway, path: &str) -> String {

@@ -3,6 +3,7 @@
 use super::gateways::{Gateways, list};
 use super::wanted::Wanted;
 use arbiter_core::destination::Destination;
+use arbiter_core::policy::AddressId;
 use arbiter_ec2::{VpcInstance, VpcInterface, VpcTable};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -19,6 +20,7 @@ pub(super) struct Found {
     /// `None` if the gateways are an odd number of nodes without it.
     pub witness: Option<Witness>,
     pub routes: Vec<Route>,
+    pub address: Option<SharedAddress>,
     /// The routes lead everywhere, and not to a data centre.
     pub is_nat: bool,
     /// A script does the same at the moment.
@@ -44,6 +46,16 @@ pub(super) struct Witness {
     pub zone: Option<String>,
     /// `None` if no instance is suitable.
     pub address: Option<IpAddr>,
+}
+
+/// An address that moves between the two gateways.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct SharedAddress {
+    pub id: AddressId,
+    /// The index of the gateway that has it.
+    pub home: usize,
+    /// If an Elastic IP is on a secondary address: this one, and a free one of the other gateway.
+    pub associate_with: Option<(IpAddr, Option<IpAddr>)>,
 }
 
 /// The routes of one table that have the same home.
@@ -85,7 +97,7 @@ pub(super) fn describe(
         }
     }
     let routes = routes((tables, interfaces), &gateways, &homes, wanted, &mut assumed);
-    // An even number of nodes survives no more failures than one node less.
+    // Two nodes survive no failure, and four only one, as three do.
     let is_even = gateways.len().is_multiple_of(2);
     let witness = is_even.then(|| witness(interfaces, instances, &gateways, &mut names, &mut assumed));
     let mut destinations = routes.iter().flat_map(|route| &route.destinations);
@@ -96,6 +108,7 @@ pub(super) fn describe(
         gateways,
         witness,
         routes,
+        address: None,
         assumed,
     }
 }

@@ -208,7 +208,10 @@ fn group<'a>(servers: &Servers<'a>, named: &BTreeSet<&str>, all: bool) -> anyhow
 fn standby<'a>(first: &str, tables: &[VpcTable], interfaces: &'a [VpcInterface]) -> anyhow::Result<&'a str> {
     let targets: BTreeSet<&str> = to_interfaces(tables).map(|route| route.interface).collect();
     let looks_like_one = |it: &&VpcInterface| {
-        it.has_elastic_ip && !it.source_dest_check && it.instance != first && !targets.contains(&*it.id)
+        !it.elastic_ips.is_empty()
+            && !it.source_dest_check
+            && it.instance != first
+            && !targets.contains(&*it.id)
     };
     let found: BTreeSet<&str> =
         interfaces.iter().filter(looks_like_one).map(|it| it.instance.as_str()).collect();

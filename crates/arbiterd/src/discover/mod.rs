@@ -8,6 +8,7 @@
 //!  EC2 ─► route tables ─► vpc_of ─► interfaces ─► choose ─► instances ─► describe ─► Found ─► cluster.toml
 //! ```
 
+mod address;
 mod file;
 mod found;
 mod gateways;
@@ -45,13 +46,15 @@ pub fn discover(options: &DiscoverOptions, out: &mut dyn Write, notes: &mut dyn 
         scripts,
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let found = runtime.context("can't start the async runtime")?.block_on(look(&wanted))?;
+    let found = runtime
+        .context("can't start the async runtime")?
+        .block_on(look(&wanted, options.address.as_deref()))?;
     output::write(&file::cluster_toml(&found), options.out.as_deref(), out)?;
     let summary = file::summary(&found, options.out.as_deref());
     notes.write_all(summary.as_bytes()).context("can't write the summary")
 }
 
-async fn look(wanted: &Wanted) -> anyhow::Result<Found> {
+async fn look(wanted: &Wanted, address: Option<&str>) -> anyhow::Result<Found> {
     let settings = Settings { describe_timeout_ms: READ_TIMEOUT_MS, ..Settings::default() };
     let ec2 = Ec2::connect(settings).await?;
     let mut tables = ec2.tables_in(wanted.vpc.as_deref()).await.map_err(unreadable)?;
@@ -61,7 +64,9 @@ async fn look(wanted: &Wanted) -> anyhow::Result<Found> {
     let chosen = gateways::choose(&tables, &interfaces, wanted)?;
     let ids = chosen.interfaces.iter().map(|interface| interface.instance.clone()).collect();
     let instances = ec2.instances_in(&vpc, &ids).await.map_err(unreadable)?;
-    Ok(found::describe(&tables, &interfaces, &instances, chosen, wanted))
+    let mut found = found::describe(&tables, &interfaces, &instances, chosen, wanted);
+    address::add(&mut found, &interfaces, address)?;
+    Ok(found)
 }
 
 /// The error, with what to do.

@@ -10,7 +10,7 @@ use arbiter_core::command::Mode;
 use arbiter_core::destination::Destination;
 use arbiter_core::policy::Target;
 use arbiter_core::route_table::{Source, TableRoute};
-use arbiter_ec2::{VpcInstance, VpcInterface, VpcTable};
+use arbiter_ec2::{VpcElasticIp, VpcInstance, VpcInterface, VpcTable};
 use std::path::Path;
 
 const DATA_CENTRE: &str = "10.10.0.0/16";
@@ -44,7 +44,7 @@ impl Seen {
         );
         seen.host("witness", "a3", "zone-c", "172.16.5.10");
         seen.interfaces[2].source_dest_check = true;
-        seen.interfaces[2].has_elastic_ip = false;
+        seen.interfaces[2].elastic_ips.clear();
         seen.table("private-1", "b1", &[(DATA_CENTRE, "eni-a1")]).table(
             "private-2",
             "b2",
@@ -62,7 +62,12 @@ impl Seen {
             zone: zone.to_owned(),
             address,
             source_dest_check: false,
-            has_elastic_ip: true,
+            secondary: vec![],
+            elastic_ips: vec![VpcElasticIp {
+                id: format!("eipalloc-{id}"),
+                public: String::new(),
+                private: address,
+            }],
         });
         self.instances.push(VpcInstance {
             id: format!("i-{id}"),
@@ -436,4 +441,31 @@ fn a_gateway_with_two_interfaces_keeps_the_one_that_most_routes_use() {
     assert_eq!(routes_of(&found), expected);
     let [said] = found.assumed.as_slice() else { panic!("{:?}", found.assumed) };
     assert!(said.contains("rtb-b4 points to eni-0, another interface of strongswan-1"), "{said}");
+}
+
+#[test]
+fn a_shared_address_is_suggested_and_written_if_it_is_named() {
+    let mut seen = Seen::reference();
+    seen.tables[0].routes = vec![route(DATA_CENTRE, "eni-a2")];
+    let [free, private] = ["172.16.1.50", "172.16.2.50"].map(|it| it.parse().unwrap());
+    (seen.interfaces[0].secondary, seen.interfaces[1].secondary) = (vec![free], vec![private]);
+    seen.interfaces[1].elastic_ips.push(VpcElasticIp {
+        id: "eipalloc-f".into(),
+        public: "203.0.113.7".into(),
+        private,
+    });
+    let file = |named| {
+        let mut found = seen.found(&Wanted::default())?;
+        super::address::add(&mut found, &seen.interfaces, named).map(|()| cluster_toml(&found))
+    };
+    assert!(file(None).unwrap().contains("`--address eipalloc-f`"));
+    assert!(file(Some("203.0.113.8")).unwrap_err().to_string().contains("neither eni-a1 nor eni-a2"));
+    assert!(file(Some("172.16.2.50")).unwrap().contains("private_ip = \"172.16.2.50\""));
+
+    let text = file(Some("203.0.113.7")).unwrap();
+    assert!(wrong_lines(&text).iter().any(|line| line.starts_with("connection")), "{text}");
+    let policy = load(&filled(&text.replace("the name of the connection", "site"))).unwrap().config.policy;
+    let address = policy.moves_with(&policy.routes[2]).unwrap();
+    assert_eq!((&*address.destination, address.paths[0].as_str()), ("eipalloc-f", "tunnel-2"));
+    assert_eq!(address.arrives_at(&"tunnel-1".into()).map(Into::into), Some(free));
 }

@@ -70,7 +70,7 @@ async fn every_node_reports_a_missing_permission_and_a_missing_elastic_ip() {
 async fn a_cluster_that_observes_needs_only_the_permissions_to_read() {
     let plan = Plan { mode: "observe", ..Plan::default() };
     let mut cluster = Cluster::prepare(&plan).await;
-    let options = IamPolicyOptions { observe: true, cluster: None, volume_keys: vec![], topics: vec![] };
+    let options = IamPolicyOptions { observe: true, ..Default::default() };
     let printed = arbiterd::iam_policy(&options).unwrap();
     let policy = IamPolicy::parse(&printed).unwrap();
     for member in ALL {

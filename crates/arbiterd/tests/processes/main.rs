@@ -3,6 +3,7 @@
 
 // `#[cfg(test)]` marks modules with helper functions, so that lints treat these as test code.
 #[cfg(test)]
+mod accounts;
 mod backup;
 mod by_hand;
 #[cfg(test)]

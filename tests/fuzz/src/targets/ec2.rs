@@ -127,7 +127,7 @@ fn calls(policy: &Policy) -> Vec<(&'static str, Call)> {
         return Vec::new();
     };
     let intent = IntentId { epoch: Epoch(7), number: 1 };
-    let call = |mutation| Call { cluster: "5f3c".into(), intent, entry: LogIndex(9), mutation };
+    let call = |mutation| Call { role: None, cluster: "5f3c".into(), intent, entry: LogIndex(9), mutation };
     let set = Mutation::SetRoute {
         route: route.id.clone(),
         table: route.table.clone(),

@@ -7,7 +7,7 @@ use arbiter_control::provider::{
 };
 use arbiter_core::command::Outcome;
 use arbiter_core::ids::{InstanceId, NodeId};
-use arbiter_core::policy::Policy;
+use arbiter_core::policy::{Policy, Role};
 use arbiter_simulated_ec2::described_call;
 use async_trait::async_trait;
 use std::sync::Arc;
@@ -134,7 +134,7 @@ impl Provider for Handle {
         }
     }
 
-    async fn dry_run_restart(&self, _: &InstanceId) -> Result<(), String> {
+    async fn dry_run_restart(&self, _: &InstanceId, _: Option<&Role>) -> Result<(), String> {
         if self.is_cut() {
             return std::future::pending().await;
         }
@@ -147,7 +147,7 @@ impl Provider for Handle {
         says(denied.starts, "ec2:StartInstances")
     }
 
-    fn allowance(&self, _: CallKind, _within_ms: u64) -> u32 {
+    fn allowance(&self, _: CallKind, _: Option<&Role>, _within_ms: u64) -> u32 {
         50
     }
 }
@@ -182,7 +182,9 @@ impl Handle {
         }
         let (denied, routes_denied_to) = cloud.with(|inner| (inner.denied, inner.routes_denied_to));
         match call.mutation {
-            Mutation::SetRoute { .. } if routes_denied_to == Some(self.node) => {
+            Mutation::SetRoute { .. } | Mutation::SetAddress { .. }
+                if routes_denied_to == Some(self.node) =>
+            {
                 return self.refused("ReplaceRoute").await;
             }
             Mutation::Stop { .. } if denied.stops => return self.refused("StopInstances").await,

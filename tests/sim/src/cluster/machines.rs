@@ -42,6 +42,13 @@ impl Sim {
         self.wanted().gateway_of_node(node).cloned()
     }
 
+    /// The node whose gateway has the address in EC2, in a run with one.
+    pub fn holder(&self) -> Option<NodeId> {
+        let wanted = self.wanted();
+        let target = self.cloud.target(wanted.addresses().next()?.0)?.to_string();
+        wanted.gateways.iter().find(|gateway| gateway.interface == target).map(|gateway| gateway.node)
+    }
+
     /// Replaces the gateway's interface. The old one is gone.
     pub fn replace_interface(&self, node: NodeId) {
         self.wanted.change(node, |gateway, number| gateway.interface = format!("eni-{node}{number:03}"));

@@ -3,7 +3,7 @@
 
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{NodePolicy, Policy, Remediation, Subject, Timing};
-use arbiter_reference::{gateway, probe, tunnel, without_probes};
+use arbiter_reference::{gateway, probe, share_address, tunnel, without_probes};
 use std::net::{IpAddr, Ipv4Addr};
 
 pub const GATEWAYS: [NodeId; 2] = [NodeId(1), NodeId(2)];
@@ -93,6 +93,21 @@ pub fn reference(nodes: Nodes) -> Policy {
         },
         ..without_probes()
     }
+}
+
+/// Every eleventh seed has an address. The first thousand have none, because most planted bugs are looked for there, and need two tunnels.
+pub const fn has_address(seed: u64) -> bool {
+    seed >= 1_000 && seed % 11 == 2
+}
+
+/// The reference case with one address, and one peer for both gateways.
+pub fn with_address(nodes: Nodes) -> Policy {
+    let mut policy = reference(nodes);
+    share_address(&mut policy);
+    for address in policy.routes.iter_mut().filter_map(|route| route.address.as_mut()) {
+        (address.opens_within_ms, address.retry_after_ms) = (4_000, 8_000);
+    }
+    policy
 }
 
 fn node(id: u64, name: &str, zone: char) -> NodePolicy {

@@ -5,7 +5,7 @@ use super::dice::Dice;
 use super::invariants::{self, l1, l2, l4};
 use super::nemesis::{NEMESES, Nemesis};
 use super::planted::{self, Planted};
-use super::policy::{GATEWAYS, Nodes, reference};
+use super::policy::{GATEWAYS, Nodes, has_address, reference, with_address};
 use super::sim::Sim;
 use arbiter_core::command::{Mode, Operation};
 use arbiter_core::evidence::InstanceState;
@@ -34,6 +34,9 @@ const LATEST_CALL: Duration = Duration::from_secs(12);
 /// A recovered cluster starts nothing for 77 s. Then a stop that hangs is repeated by force, and the host boots.
 const STARTED_WITHIN: Duration = Duration::from_secs(120);
 
+/// How long EC2 and strongSwan need after a move of the address. Probes would call a path `Down` much sooner.
+const OPENS_AFTER: Duration = Duration::from_millis(800);
+
 /// The settings of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shape {
@@ -45,6 +48,8 @@ pub struct Shape {
     pub calm_h: u64,
     /// The number of nodes. The seed decides if this is `None`.
     pub nodes: Option<Nodes>,
+    /// The gateways share one address and one tunnel, whatever the seed is.
+    pub address: bool,
     /// The kinds of faults to inject. All if empty.
     pub nemeses: Vec<&'static str>,
     /// Only the faults with these numbers begin, each at its usual time. All if `None`.
@@ -60,6 +65,7 @@ impl Default for Shape {
             pause_s: 5,
             calm_h: 0,
             nodes: None,
+            address: false,
             nemeses: Vec::new(),
             only: None,
             planted: None,
@@ -84,6 +90,9 @@ impl Shape {
         }
         if let Some(nodes) = self.nodes {
             command += &format!(" --nodes {}", nodes.count());
+        }
+        if self.address {
+            command += " --address";
         }
         for name in &self.nemeses {
             command += &format!(" --nemesis {name}");
@@ -135,7 +144,12 @@ pub fn run(seed: u64, shape: &Shape) -> std::io::Result<Run> {
     let nodes = shape.nodes.unwrap_or_else(|| Nodes::of_seed(seed));
     let limit = Duration::from_secs(shape.trouble_s + 3_600 * shape.calm_h) + LIMIT;
     let run = runtime.block_on(async {
-        let sim = Sim::new(seed, Duration::from_secs(shape.pause_s), reference(nodes));
+        let address = shape.address || has_address(seed);
+        let policy = if address { with_address(nodes) } else { reference(nodes) };
+        let sim = Sim::new(seed, Duration::from_secs(shape.pause_s), policy);
+        if address {
+            tokio::spawn(open_with_address(Arc::clone(&sim)));
+        }
         halts_after_check(Some(&sim));
         if seed.is_multiple_of(UNPINGABLE_EVERY) {
             sim.truth.forbid_pings(GATEWAYS[usize::from(seed.is_multiple_of(2))]);
@@ -156,6 +170,20 @@ pub fn run(seed: u64, shape: &Shape) -> std::io::Result<Run> {
     planted::plant(None);
     arbiter_raft::runtime::seed(None);
     Ok(run)
+}
+
+/// The tunnel works on the gateway that has had the address for a moment.
+async fn open_with_address(sim: Arc<Sim>) {
+    let (mut holder, mut since) = (None, Instant::now());
+    loop {
+        if sim.holder() != holder {
+            (holder, since) = (sim.holder(), Instant::now());
+        }
+        for node in GATEWAYS {
+            sim.truth.set_closed(node, holder != Some(node) || since.elapsed() < OPENS_AFTER);
+        }
+        tokio::time::sleep(OPENS_AFTER / 20).await;
+    }
 }
 
 /// Returns as soon as a guarantee is violated.

@@ -12,6 +12,8 @@ struct Inner {
     dead_hosts: BTreeSet<NodeId>,
     down_tunnels: BTreeSet<NodeId>,
     dead_routers: BTreeSet<NodeId>,
+    /// Gateways that don't reach the peer, because they lack the address or have only just got it.
+    closed: BTreeSet<NodeId>,
     /// Hosts whose security group permits no pings.
     unpingable: BTreeSet<NodeId>,
     /// The addresses that have answered each node's probes. A node keeps this on its disk.
@@ -65,6 +67,15 @@ impl Truth {
 
     pub fn set_router_dead(&self, node: NodeId, dead: bool) {
         self.with(|inner| set(&mut inner.dead_routers, node, dead));
+    }
+
+    pub fn set_closed(&self, node: NodeId, closed: bool) {
+        self.with(|inner| set(&mut inner.closed, node, closed));
+    }
+
+    /// Whether the far end answers the probes of this gateway.
+    pub fn reaches_peer(&self, node: NodeId) -> bool {
+        self.with(|inner| inner.carries(node) && !inner.closed.contains(&node))
     }
 
     /// This address has answered a probe of the node.

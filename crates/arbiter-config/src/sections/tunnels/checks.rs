@@ -15,6 +15,9 @@ pub(super) fn problems(tunnels: &[Placed], policy: &Policy) -> Vec<Problem> {
     let mut found = Found(Vec::new());
     for (i, (place, tunnel)) in tunnels.iter().enumerate() {
         path(&mut found, place, tunnel, policy);
+        if !is_only_one_of_address(&mut found, place, &tunnels[..i], tunnel, policy) {
+            continue;
+        }
         ends(&mut found, place, tunnel);
         inside(&mut found, place, tunnel);
         networks(&mut found, place, tunnel);
@@ -60,6 +63,29 @@ fn path(found: &mut Found, place: &str, tunnel: &TunnelConfig, policy: &Policy) 
         let names: Vec<_> = with_gateway.map(|name| format!("`{name}`")).collect();
         found.error(place, "path", message, format!("paths with a gateway: {}", names.join(", ")));
     }
+}
+
+/// The two paths of an address have one tunnel, which the nodes must know by its name.
+fn is_only_one_of_address(
+    found: &mut Found,
+    place: &str,
+    earlier: &[Placed],
+    tunnel: &TunnelConfig,
+    policy: &Policy,
+) -> bool {
+    let Some(address) = policy.address_of(&tunnel.path) else { return true };
+    let name = &address.id;
+    if earlier.iter().any(|(_, other)| address.paths.contains(&other.path)) {
+        let message =
+            format!("the gateways of the address `{name}` share one tunnel, and this is a second one");
+        found.error(place, "path", message, "leave it out: the first one is rendered for both".to_owned());
+        return false;
+    }
+    if tunnel.shared.is_none() {
+        let message = format!("nothing opens this tunnel when the address `{name}` has moved");
+        found.error(place, "path", message, "add `connection = \"site\"` to the `[[address]]`".to_owned());
+    }
+    true
 }
 
 fn ends(found: &mut Found, place: &str, tunnel: &TunnelConfig) {
@@ -146,7 +172,8 @@ fn networks(found: &mut Found, place: &str, tunnel: &TunnelConfig) {
 
 /// The gateway drops or returns traffic that a route sends to it, if it has no network for it.
 fn routes(found: &mut Found, place: &str, tunnel: &TunnelConfig, policy: &Policy) {
-    let on_path = policy.routes.iter().filter(|route| route.paths.contains(&tunnel.path));
+    let on_path =
+        policy.routes.iter().filter(|route| route.address.is_none() && route.paths.contains(&tunnel.path));
     // Nobody but EC2 knows what a prefix list contains.
     for route in on_path.filter(|route| !route.destination.starts_with("pl-")) {
         if !route.destination.parse().is_ok_and(|destination| covers(&tunnel.peer_networks, destination)) {

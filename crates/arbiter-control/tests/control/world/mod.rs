@@ -261,7 +261,7 @@ impl World {
             Mutation::Stop { instance, force: false, .. } => Some(format!("stop {instance}")),
             Mutation::Stop { instance, force: true, .. } => Some(format!("force {instance}")),
             Mutation::Start { instance } => Some(format!("start {instance}")),
-            Mutation::SetRoute { .. } => None,
+            Mutation::SetRoute { .. } | Mutation::SetAddress { .. } => None,
         };
         self.cloud.calls().iter().filter_map(words).collect()
     }

@@ -6,7 +6,7 @@ use arbiter_control::provider::{
 use arbiter_core::command::Outcome;
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::{InstanceId, NodeId};
-use arbiter_core::policy::{Policy, Target};
+use arbiter_core::policy::{Policy, Role, Target};
 use arbiter_simulated_ec2::{Ec2, Transition};
 use async_trait::async_trait;
 use std::collections::BTreeMap;
@@ -245,7 +245,7 @@ impl Provider for Handle {
         })
     }
 
-    async fn dry_run_restart(&self, _instance: &InstanceId) -> Result<(), String> {
+    async fn dry_run_restart(&self, _instance: &InstanceId, _: Option<&Role>) -> Result<(), String> {
         let (panics, refused) =
             self.cloud.with(|inner| (inner.dry_runs_panic, inner.restart_refused.clone()));
         assert!(!panics, "told to");
@@ -307,7 +307,7 @@ impl Provider for Handle {
         }
     }
 
-    fn allowance(&self, kind: CallKind, _within_ms: u64) -> u32 {
+    fn allowance(&self, kind: CallKind, _: Option<&Role>, _within_ms: u64) -> u32 {
         self.cloud.with(|inner| match kind {
             CallKind::Route if inner.is_paused() => 0,
             CallKind::Route => inner.allowance,

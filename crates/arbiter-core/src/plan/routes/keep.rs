@@ -100,7 +100,7 @@ impl Case<'_, '_> {
     /// not help, so the route gets the next best path that is `Up` and whose target was not refused recently.
     fn instead_of_refused(&self, assignment: &Assignment, path: &Path) -> Option<(PathId, Vec<String>)> {
         let Situation { state, now, .. } = *self.situation;
-        if state.rules_version < 2 {
+        if state.rules_version < 2 || self.address().is_some() {
             return None;
         }
         let refused = |target: &Target| {
@@ -150,7 +150,11 @@ impl Case<'_, '_> {
         }
         let ours = recent(assignment, self.situation.now)
             .any(|own| own.after == *seen || own.before.as_ref() == Some(seen));
-        let onto = state.policy.path_by_target(self.route, seen);
+        // A path that stands by carries nothing.
+        let onto = state
+            .policy
+            .path_by_target(self.route, seen)
+            .filter(|path| state.policy.address_of(&path.id).is_none());
         let up =
             onto.and_then(|path| self.plan.paths.get(&path.id)).is_some_and(|j| j.verdict == Verdict::Up);
         if up && !ours && facts.target_for_ms < timing.drift_grace_ms {

@@ -8,6 +8,8 @@
 //!
 //! Messages use the keys of `cluster.toml`, and the place of a problem is a field of [`Policy`].
 
+mod accounts;
+mod addresses;
 mod bfd;
 mod cidr;
 mod detours;
@@ -18,6 +20,7 @@ mod numbers;
 mod own_host;
 mod probes;
 mod receivers;
+mod selections;
 mod site;
 mod topology;
 
@@ -95,14 +98,19 @@ impl Policy {
     fn check(&self, mut findings: Findings) -> Vec<Problem> {
         sizes(self, &mut findings);
         if findings.problems.is_empty() {
-            names::check(self, &mut findings);
-            nodes::check(self, &mut findings);
-            topology::check(self, &mut findings);
-            probes::check(self, &mut findings);
-            detours::check(self, &mut findings);
-            bfd::check(self, &mut findings);
-            numbers::check(self, &mut findings);
-            receivers::check(self, &mut findings);
+            let policy = &*selections::with_samples(self);
+            names::check(policy, &mut findings);
+            nodes::check(policy, &mut findings);
+            topology::check(policy, &mut findings);
+            probes::check(policy, &mut findings);
+            detours::check(policy, &mut findings);
+            bfd::check(policy, &mut findings);
+            numbers::check(policy, &mut findings);
+            receivers::check(policy, &mut findings);
+            addresses::check(policy, &mut findings);
+            accounts::check(policy, &mut findings);
+            selections::check(policy, &mut findings);
+            findings.problems.iter_mut().for_each(|problem| selections::place(self, problem));
         }
         findings.problems
     }
@@ -122,6 +130,7 @@ fn sizes(policy: &Policy, findings: &mut Findings) {
         ("paths", policy.paths.len(), PATHS_MAX),
         ("routes", policy.routes.len(), ROUTES_MAX),
         ("probes", policy.probes.len(), PROBES_MAX),
+        ("selections", policy.selections.len(), selections::SELECTIONS_MAX),
     ];
     for (what, count, most) in sizes {
         if count > most {

@@ -15,7 +15,7 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     }
 }
 
-fn each<T>(place: &str, numbers: &[Number<T>], of: &T, findings: &mut Findings) {
+pub(super) fn each<T>(place: &str, numbers: &[Number<T>], of: &T, findings: &mut Findings) {
     for number in numbers {
         for (message, help) in number.problems(of) {
             findings.error(format!("{place}.{}", number.field), message, help);

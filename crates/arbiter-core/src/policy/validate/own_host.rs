@@ -27,20 +27,25 @@ pub(super) fn ipsec(i: usize, probe: &Probe, child: &str, socket: &str, findings
             format!("write the name from `swanctl.conf`, at most {CHILD_BYTES_MAX} bytes"),
         );
     }
+    self::socket(&place("kind.socket"), socket, findings);
+    no_packet(i, probe, findings);
+}
+
+/// Checks the path of strongSwan's socket.
+pub(super) fn socket(place: &str, socket: &str, findings: &mut Findings) {
     if !socket.starts_with('/') || socket.contains('\0') {
         findings.error(
-            place("kind.socket"),
+            place,
             "the path of the socket is not absolute",
             "write the whole path, for example `/run/charon.vici`",
         );
     } else if socket.len() > SOCKET_BYTES_MAX {
         findings.error(
-            place("kind.socket"),
+            place,
             format!("{} bytes are too long for the path of a socket", socket.len()),
             format!("at most {SOCKET_BYTES_MAX}"),
         );
     }
-    no_packet(i, probe, findings);
 }
 
 /// Checks a probe of the kernel's forwarding. A path without a gateway does not lead through any observer's host.

@@ -146,6 +146,16 @@ fn deciders(
             gateways.keys().map(|id| id.as_str()),
         ),
         Some(_) if policy.linux.is_some() => {}
+        // An instance can have a further interface, in another VPC.
+        Some(_) if !findings.by_first_rules && is_free_interface(policy, &path.target) => {
+            provider_id(
+                findings,
+                &place("target"),
+                "a network interface",
+                &path.target.to_string(),
+                &["eni-"],
+            );
+        }
         Some(gateway) if path.target != Target::Interface(gateway.interface.clone()) => findings.error(
             place("target"),
             format!("path `{}` points at `{}`, not at its gateway's interface", path.id, path.target),
@@ -155,6 +165,11 @@ fn deciders(
     }
 }
 
+/// Whether this is an interface that no gateway names.
+fn is_free_interface(policy: &Policy, target: &Target) -> bool {
+    matches!(target, Target::Interface(id) if policy.gateways.iter().all(|gateway| gateway.interface != *id))
+}
+
 fn check_route(
     policy: &Policy,
     paths: &BTreeMap<&PathId, &Path>,
@@ -162,12 +177,14 @@ fn check_route(
     route: &Route,
     findings: &mut Findings,
 ) {
-    if let Err(bad) = cidr::check(&route.destination) {
+    if route.address.is_none()
+        && let Err(bad) = cidr::check(&route.destination)
+    {
         findings.error(format!("routes[{i}].destination"), bad.message, bad.help);
     }
     if policy.linux.is_some() {
         site::route(policy, i, route, findings);
-    } else {
+    } else if route.address.is_none() {
         provider_id(findings, &format!("routes[{i}].table"), "a route table", &route.table, &["rtb-"]);
         site::not_on_ec2(i, route, findings);
     }

@@ -19,6 +19,7 @@ fn settings(node: u64) -> Settings {
         instance: InstanceId::from("i-1"),
         interface: String::new(),
         remediate: true,
+        role: None,
     };
     let seed_policy = Policy { gateways: vec![gateway(1), gateway(2)], ..Policy::default() };
     Settings {

@@ -2,6 +2,7 @@
 //! grouped by the path that they use, and tunnels by their gateway.
 
 use arbiter_core::evidence::Verdict;
+use arbiter_core::policy::Address;
 use arbiter_core::time::HumanMs;
 use arbiter_proto::report::read_verdict;
 use arbiter_proto::story::{Flow, detour};
@@ -260,6 +261,7 @@ impl Tunnel<'_> {
             [path] => {
                 let since = HumanMs(path.for_ms);
                 let note = match read_verdict(path.verdict) {
+                    Verdict::Up if path.standby && routes == 0 => "stands by".to_owned(),
                     Verdict::Up => used,
                     Verdict::Down => format!("down for {since}"),
                     Verdict::Unknown => format!("unknown for {since}"),
@@ -291,8 +293,13 @@ impl Tunnel<'_> {
 }
 
 fn subnet(routes: &[&v1::RouteStatus], line: Line) -> Place {
-    let destinations: BTreeSet<&str> = routes.iter().map(|route| route.destination.as_str()).collect();
+    let destinations: BTreeSet<&str> = routes
+        .iter()
+        .filter(|it| it.table != Address::TABLE)
+        .map(|route| route.destination.as_str())
+        .collect();
     let to = match destinations.first() {
+        None => "a shared address".to_owned(),
         Some(only) if destinations.len() == 1 => format!("to {only}"),
         _ => format!("to {}", counted(destinations.len(), "network")),
     };

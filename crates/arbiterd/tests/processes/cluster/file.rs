@@ -127,7 +127,7 @@ pub fn cluster_toml(plan: &Plan, addresses: &Addresses) -> String {
     text
 }
 
-fn probe(name: &str, subject: &str, target: SocketAddr) -> String {
+pub fn probe(name: &str, subject: &str, target: SocketAddr) -> String {
     let (ip, port) = (target.ip(), target.port());
     format!("\n[[probe]]\nname = \"{name}\"\n{subject}\ntarget = \"{ip}\"\nport = {port}\n{PATIENCE}")
 }

@@ -13,7 +13,7 @@ mod trust;
 
 pub use ask::{confirmed, has_alarm, is_linearizable, route_of};
 pub use faulty_disk::{DiskFault, FaultyDisk};
-pub use file::{Addresses, Plan, cluster_toml, node_address};
+pub use file::{Addresses, Plan, cluster_toml, node_address, probe};
 pub use links::Links;
 pub use probe_target::ProbeTarget;
 pub use process::{arbiterd, last_error, output, started_by};
@@ -175,6 +175,7 @@ impl Cluster {
         command
             .env("AWS_ENDPOINT_URL_EC2", self.ec2.url())
             .env("AWS_ENDPOINT_URL_SNS", self.ec2.url())
+            .env("AWS_ENDPOINT_URL_STS", self.ec2.url())
             .env("AWS_ACCESS_KEY_ID", member.access_key())
             .arg("--config")
             .arg(file)

@@ -66,7 +66,11 @@ pub fn problem(sim: &Sim) -> Option<String> {
         }
         for route in &wanted.routes {
             let assigned = state.assignments.get(&route.id);
-            if assigned.map(|assigned| &assigned.path) != route.paths.first() {
+            // An address does not return home by itself.
+            let with_address = wanted.addresses().find_map(|(address, _)| state.assignments.get(&address.id));
+            if assigned.map(|assigned| &assigned.path)
+                != with_address.map(|it| &it.path).or(route.paths.first())
+            {
                 return Some(format!(
                     "node {node}: {} is assigned {:?}",
                     route.id,

@@ -1,6 +1,7 @@
 //! L2: a route leaves a `Down` path in bounded time if a majority works and another path is `Up`. This also holds if the gateway's host is
 //! the leader, although a new leader must be elected first. `disturbances.rs` tests the same under permanent disturbances.
 
+mod address;
 pub mod calm;
 mod disturbances;
 
@@ -83,6 +84,11 @@ pub async fn examine(sim: &Sim, gateway: NodeId) {
     }
     // Frozen routes don't move. So this waits until earlier moves no longer count.
     wait_for_freezes(sim).await;
+    let policy = sim.wanted();
+    let first = policy.addresses().next();
+    if let Some((route, address)) = first {
+        return address::examine(sim, route, address).await;
+    }
     check_failover(sim, gateway, Loss::Tunnel, BOUND_MS, "in a cluster at rest").await;
     if routes_return(sim).await {
         check_failover(sim, gateway, Loss::Tunnel, BOUND_MS, "right after the route has come home").await;

@@ -17,7 +17,7 @@ use std::time::Duration;
 const EVERY: Duration = Duration::from_millis(100);
 
 /// The longest way: a leader that can't act is replaced, and the new one waits for an unsettled call. If no node can tell that the path is
-/// dead, `unknown_grace` comes first.
+/// dead, `unknown_grace` comes first. So does `retry_after` of an address.
 const BOUND_MS: u64 = 15_000;
 
 /// A disk with this latency stores an entry within two seconds, even if it must first end the write before it.
@@ -69,11 +69,11 @@ fn look(sim: &Sim, held: &mut BTreeMap<RouteId, Held>) -> Vec<String> {
             *stays = begins();
         }
         let (stays_ms, grace_ms) = (now_ms - stays.since_ms, sim.policy.timing.unknown_grace_ms);
-        let bound_ms = if told { BOUND_MS } else { BOUND_MS + grace_ms };
-        let beyond_ms = stays_ms.saturating_sub(if told { 0 } else { grace_ms });
+        let retry_ms = sim.policy.addresses().next().map_or(0, |(_, address)| address.retry_after_ms);
+        let beyond_ms = stays_ms.saturating_sub(retry_ms + if told { 0 } else { grace_ms });
         sim.tape
             .with(|record| record.longest_on_dead_path_ms = record.longest_on_dead_path_ms.max(beyond_ms));
-        if stays_ms > bound_ms && !std::mem::replace(&mut stays.reported, true) {
+        if beyond_ms > BOUND_MS && !std::mem::replace(&mut stays.reported, true) {
             violations
                 .push(format!("{} has been on a dead path for {stays_ms} ms, and could leave it", route.id));
         }

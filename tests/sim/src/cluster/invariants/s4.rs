@@ -48,7 +48,9 @@ pub fn check(record: &Record) -> Vec<Violation> {
         }
         if accepted.cause == Cause::Failover
             && let Some(left) = &accepted.from
-            && is_outdated(record, policy, *id, evidence, left)
+            // Without its address a path fails, however well its line works.
+&& policy.address_of(left).is_none()
+&& is_outdated(record, policy, *id, evidence, left)
         {
             let says = format!("{id} takes {} off {left}, which has long been working again", route.id);
             found.push(Violation::new("S4", says));

@@ -32,6 +32,7 @@ fn intended(mutation: &Mutation) -> Action {
         }
         Mutation::Stop { instance, force, .. } => Action::Stop { gateway, instance, force },
         Mutation::Start { instance } => Action::Start { gateway, instance },
+        other => panic!("no test here has {other:?}"),
     }
 }
 
@@ -45,7 +46,7 @@ fn record(calls: &[(u64, Mutation, u64)]) -> Record {
         let (at_ms, by, policy) = (*sent_ms, NodeId(1), Arc::clone(&policy));
         record.proposed.insert(id, Proposed { at_ms, by, policy });
         let (cluster, entry) = (ClusterId::default(), LogIndex(1));
-        let call = Call { cluster, intent: id, entry, mutation: mutation.clone() };
+        let call = Call { cluster, intent: id, entry, mutation: mutation.clone(), role: None };
         let mut call = described_call(by, 1, &call, *sent_ms, 2_000);
         call.landed_ms.push(sent_ms + 100);
         record.calls.push(call);

@@ -8,7 +8,7 @@ use arbiter_core::planted::Bug;
 use arbiter_raft::planted::Bug as Store;
 
 const fn bug(name: &'static str, says: &'static str, switches: &'static [Switch], within: u64) -> Planted {
-    Planted { name, says, switches, within, nemesis: None, nodes: None, calm_h: 0 }
+    Planted { name, says, switches, within, nemesis: None, nodes: None, calm_h: 0, address: false }
 }
 
 const fn with_nemesis(nemesis: &'static str, bug: Planted) -> Planted {
@@ -23,6 +23,10 @@ const fn with_nodes(nodes: Nodes, bug: Planted) -> Planted {
 /// With hours first in which the leader does not fail.
 const fn with_calm(calm_h: u64, bug: Planted) -> Planted {
     Planted { calm_h, ..bug }
+}
+
+const fn with_address(bug: Planted) -> Planted {
+    Planted { address: true, ..bug }
 }
 
 pub const PLANTED: &[Planted] = &[
@@ -328,4 +332,28 @@ pub const PLANTED: &[Planted] = &[
             20,
         ),
     ),
+    with_address(bug(
+        "standby-is-down",
+        "the lost probes of the gateway without the address make its path Down",
+        &[Guard(Bug::StandbyIsDown)],
+        3,
+    )),
+    with_address(bug(
+        "no-time-to-open",
+        "an address moves on before its tunnel could open",
+        &[Guard(Bug::NoTimeToOpen)],
+        3,
+    )),
+    with_address(bug(
+        "address-never-rests",
+        "after a failover that has not helped, an address does not wait",
+        &[Guard(Bug::AddressRetriesAtOnce)],
+        3,
+    )),
+    with_address(bug(
+        "routes-ignore-address",
+        "routes select their paths as if there were no address",
+        &[Guard(Bug::RoutesIgnoreAddress)],
+        3,
+    )),
 ];

@@ -77,7 +77,14 @@ pub fn hunt(
 fn shape_for(bug: &'static Planted, shape: &Shape) -> Shape {
     let nemeses = bug.nemesis.map_or_else(|| shape.nemeses.clone(), |name| vec![name]);
     let nodes = bug.nodes.or(shape.nodes);
-    Shape { planted: Some(bug), nemeses, nodes, calm_h: bug.calm_h.max(shape.calm_h), ..shape.clone() }
+    Shape {
+        planted: Some(bug),
+        nemeses,
+        nodes,
+        address: bug.address || shape.address,
+        calm_h: bug.calm_h.max(shape.calm_h),
+        ..shape.clone()
+    }
 }
 
 /// The same seeds with the same faults and without a bug, each once.

@@ -28,6 +28,8 @@ pub struct Planted {
     pub nodes: Option<Nodes>,
     /// Its runs begin with this many hours in which the leader does not fail.
     pub calm_h: u64,
+    /// Its runs have an address.
+    pub address: bool,
 }
 
 /// A place where a bug is planted.

@@ -1,0 +1,97 @@
+//! Decides on a gateway whether its tunnel is open. The tunnel follows the address, and needs no vote of its own.
+//!
+//! EC2 gives the address to one interface, and the peer talks only to that address. So a gateway that errs can't take the tunnel from the
+//! other one. But it could close a tunnel that works. Therefore it opens if it may have the address, and closes only on a clear sign.
+
+use crate::command::{Mode, Outcome};
+use crate::detour::Tunnel;
+use crate::evidence::{READ_STALENESS_MS, RouteFacts};
+use crate::ids::IntentId;
+use crate::policy::{Path, Route};
+use crate::state::{Assignment, ClusterState};
+use crate::time::MonoMs;
+
+/// What strongSwan is told.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Order {
+    /// Open the tunnel, if it is not open.
+    Open,
+    /// The address has just come. Keys from before are of no use, because the peer has made others since.
+    Renew,
+    Close,
+}
+
+/// What a gateway knows.
+#[derive(Debug, Clone, Copy)]
+pub struct Sight<'a> {
+    pub state: &'a ClusterState,
+    pub address: &'a Route,
+    /// The gateway's own path.
+    pub path: &'a Path,
+    /// The address, as this node has last read it from EC2.
+    pub read: Option<&'a RouteFacts>,
+    pub tunnel: Tunnel,
+}
+
+/// What a gateway remembers of one address.
+#[derive(Debug, Clone, Default)]
+pub struct Keeper {
+    /// What the log said at the last decision.
+    last: Option<Logged>,
+    /// When that changed.
+    changed: Option<MonoMs>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Logged {
+    /// The newest call that has ended, and may have moved the address.
+    call: Option<IntentId>,
+    may_be_here: bool,
+}
+
+impl Keeper {
+    /// `None` leaves the tunnel as it is.
+    pub fn decide(&mut self, sight: &Sight<'_>, now: MonoMs) -> Option<Order> {
+        let state = sight.state;
+        let assignment =
+            state.assignments.get(&sight.address.id).filter(|_| state.overrides.mode == Mode::Act)?;
+        let logged = sight.logged(assignment);
+        let is_news = self.last.replace(logged).is_some_and(|last| last != logged);
+        if is_news {
+            self.changed = Some(now);
+        }
+        // A read counts if it is newer than the log. A node without a majority, and a move by hand, depend on it.
+        let counts = |read: &&RouteFacts| {
+            read.age_ms <= state.policy.timing.observation_stale_after_ms()
+                && self.changed.is_none_or(|at| now.since_ms(at) > read.age_ms + READ_STALENESS_MS)
+        };
+        let read_here =
+            sight.read.filter(counts).map(|read| read.target.as_ref() == Some(&sight.path.target));
+        let works = sight.tunnel == Tunnel::Works;
+        match (logged.may_be_here, read_here) {
+            (true, _) if is_news && !works && assignment.path == sight.path.id => Some(Order::Renew),
+            (_, Some(false)) if !works => Some(Order::Close),
+            (true, _) | (_, Some(true)) => Some(Order::Open),
+            (false, _) => (is_news || sight.tunnel == Tunnel::Fails).then_some(Order::Close),
+        }
+    }
+}
+
+impl Sight<'_> {
+    fn logged(&self, assignment: &Assignment) -> Logged {
+        let here = &self.path.target;
+        // Calls from before an adoption say nothing any more.
+        let calls =
+            || assignment.own.iter().filter(|own| assignment.cause.is_some() || own.at >= assignment.since);
+        let at_first = calls().next().map_or(Some(&assignment.target), |own| own.before.as_ref());
+        let mut logged = Logged { call: None, may_be_here: at_first.is_none_or(|target| target == here) };
+        for own in calls().filter(|own| !self.state.unsettled.contains_key(&own.id)) {
+            if own.outcome == Some(Outcome::Done) {
+                logged = Logged { call: Some(own.id), may_be_here: own.after == *here };
+            } else if own.may_stray() {
+                logged = Logged { call: Some(own.id), may_be_here: logged.may_be_here || own.after == *here };
+            }
+        }
+        logged
+    }
+}

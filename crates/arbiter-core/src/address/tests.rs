@@ -1,0 +1,238 @@
+use super::{Keeper, Order, Sight};
+use crate::command::{Action, Cause, Mode, Operation, Outcome};
+use crate::detour::Tunnel::{self, Fails, Unclear, Works};
+use crate::evidence::Verdict::{Down, Unknown};
+use crate::evidence::{Evidence, ProbeFact};
+use crate::fixture::{
+    ADDRESS, Cluster, LONG_MS, eni, failed, no_answer, policy_with, route, set, share_address, tunnel,
+};
+use crate::health::Code;
+use crate::ids::IntentId;
+use crate::policy::Target;
+use crate::rules::proves;
+use crate::time::MonoMs;
+
+/// The address has been on the first gateway for an hour.
+fn cluster() -> Cluster {
+    let mut cluster = Cluster::formed(&policy_with(share_address));
+    assert_eq!(cluster.state.policy.errors(), []);
+    cluster.after(LONG_MS);
+    cluster
+}
+
+/// EC2 shows the address on this gateway, and the routes where they are assigned. The probes of these tunnels have long been lost.
+fn raw(cluster: &Cluster, on: u64, lost: &[u64]) -> Evidence {
+    let mut evidence = Evidence::healthy(&cluster.state.policy).points_at(ADDRESS, on);
+    for n in [1, 2] {
+        evidence = evidence.points_to(n, Some(cluster.state.assignments[&route(n)].target.clone()), LONG_MS);
+    }
+    for n in lost {
+        *fact(&mut evidence, *n) = ProbeFact { not_up_ms: Some(LONG_MS), ..ProbeFact::new(Down, LONG_MS) };
+    }
+    evidence
+}
+
+fn fact(evidence: &mut Evidence, n: u64) -> &mut ProbeFact {
+    evidence.node(n).probes.get_mut(&format!("inner-{n}").as_str().into()).unwrap()
+}
+
+fn explained(cluster: &Cluster, evidence: Evidence) -> Evidence {
+    evidence.with_addresses(&cluster.state, cluster.state.log_now())
+}
+
+fn seen(cluster: &Cluster, on: u64, lost: &[u64]) -> Evidence {
+    explained(cluster, raw(cluster, on, lost))
+}
+
+/// Commits the move of the address to the second gateway: a failover, or a switchover while the first one works.
+fn begins_move(cluster: &mut Cluster, cause: Cause) -> IntentId {
+    if cause == Cause::Switchover {
+        cluster.told(Operation::Switchover { route: route(ADDRESS), path: tunnel(2), reason: String::new() });
+    }
+    let evidence = seen(cluster, 1, if cause == Cause::Switchover { &[2] } else { &[1, 2] });
+    assert_eq!(cluster.action_for(ADDRESS, &evidence), Some((tunnel(2), cause)));
+    cluster.grants(&cluster.only_action(&evidence), &evidence).unwrap()
+}
+
+fn moved(cause: Cause) -> Cluster {
+    let mut cluster = cluster();
+    let id = begins_move(&mut cluster, cause);
+    cluster.ended(id, Outcome::Done);
+    assert_eq!(cluster.does(&seen(&cluster, 2, &[1, 2])).len(), 2);
+    cluster
+}
+
+#[test]
+fn a_standby_raises_no_alarm_unless_its_gateway_fails() {
+    proves("address.standby-can-take-over");
+    let cluster = cluster();
+    let plan = cluster.plan(&seen(&cluster, 1, &[2]));
+    assert_eq!((plan.actions, plan.alarms), (vec![], vec![]));
+    assert!(plan.paths[&tunnel(2)].reasons[0].contains("stands by"));
+    let dead = explained(&cluster, raw(&cluster, 1, &[1, 2]).dead(2, 1_000));
+    assert_eq!(cluster.plan(&dead).actions, []);
+}
+
+#[test]
+fn routes_leave_a_failed_path_while_the_address_is_on_its_way() {
+    proves("address.routes-move-with-it");
+    let mut cluster = cluster();
+    let down = seen(&cluster, 1, &[1, 2]);
+    for cause in [Cause::Failover, Cause::WithAddress] {
+        assert!(cluster.intends(set(1, Some(eni(1)), 2), cause, &down).is_err(), "before the address");
+    }
+    let id = begins_move(&mut cluster, Cause::Failover);
+    cluster.does(&seen(&cluster, 1, &[1, 2]));
+    assert_eq!([cluster.path_of(1), cluster.path_of(2)], [tunnel(2), tunnel(2)]);
+    // EC2 refuses to move the address, and the old tunnel works again.
+    cluster.ended(id, failed());
+    cluster.does(&seen(&cluster, 1, &[2]));
+    assert_eq!(cluster.path_of(1), tunnel(1));
+}
+
+#[test]
+fn a_refused_switchover_leaves_the_routes_on_the_working_path() {
+    let mut cluster = cluster();
+    let id = begins_move(&mut cluster, Cause::Switchover);
+    cluster.ended(id, failed());
+    let evidence = seen(cluster.after(20_000), 1, &[2]);
+    assert_eq!(cluster.only_action(&evidence).cause, Cause::Reissue);
+    assert!(cluster.intends(set(1, Some(eni(1)), 2), Cause::WithAddress, &evidence).is_err());
+}
+
+#[test]
+fn a_tunnel_gets_time_to_open_but_a_dead_gateway_does_not() {
+    proves("address.time-to-open");
+    let mut cluster = moved(Cause::Switchover);
+    let back = Some((tunnel(1), Cause::Failover));
+    let opening = seen(cluster.after(9_999), 2, &[1, 2]);
+    assert_eq!(cluster.action_for(ADDRESS, &opening), None);
+    let dead = explained(&cluster, raw(&cluster, 2, &[1, 2]).dead(2, 1_000));
+    assert_eq!(cluster.action_for(ADDRESS, &dead), back);
+    let late = seen(cluster.after(1), 2, &[1, 2]);
+    assert_eq!(cluster.action_for(ADDRESS, &late), back);
+}
+
+#[test]
+fn while_the_peer_is_dead_the_address_rests_and_an_alarm_says_so() {
+    proves("address.waits-after-a-vain-move");
+    let mut cluster = moved(Cause::Failover);
+    let back = Some((tunnel(1), Cause::Failover));
+    for ms in [0, 29_999] {
+        let evidence = seen(cluster.after(ms), 2, &[1, 2]);
+        let plan = cluster.plan(&evidence);
+        assert_eq!(plan.actions, []);
+        assert!(plan.alarms.iter().any(|alarm| alarm.code == Code::NoBetterPath));
+    }
+    let mut had_worked = raw(&cluster, 2, &[1, 2]);
+    fact(&mut had_worked, 2).not_up_ms = Some(300);
+    assert_eq!(cluster.action_for(ADDRESS, &explained(&cluster, had_worked)), back);
+    let evidence = seen(cluster.after(1), 2, &[1, 2]);
+    assert_eq!(cluster.action_for(ADDRESS, &evidence), back);
+}
+
+#[test]
+fn a_target_that_never_answered_anybody_moves_nothing() {
+    proves("address.one-answer-proves-both");
+    let cluster = cluster();
+    for (unproven, moves) in [(&[1, 2][..], false), (&[1], true)] {
+        let mut evidence = raw(&cluster, 1, &[1, 2]);
+        for n in unproven {
+            let fact = fact(&mut evidence, *n);
+            (fact.state, fact.unproven) = (Unknown, true);
+        }
+        assert_eq!(cluster.action_for(ADDRESS, &explained(&cluster, evidence)).is_some(), moves);
+    }
+}
+
+#[test]
+fn an_address_stays_where_it_works() {
+    proves("address.no-failback");
+    let mut cluster = moved(Cause::Failover);
+    let evidence = seen(cluster.after(LONG_MS), 2, &[1]);
+    assert_eq!(cluster.plan(&evidence).actions, []);
+    let key = Some(cluster.state.policy.routes[0].key());
+    let home =
+        Action::SetRoute { route: route(ADDRESS), before: Some(eni(2)), path: tunnel(1), after: eni(1), key };
+    assert!(cluster.intends(home.clone(), Cause::Failback, &evidence).is_err());
+    cluster.told(Operation::Pin { route: route(ADDRESS), path: tunnel(1), reason: String::new() });
+    assert_eq!(cluster.does(&evidence)[0].action, home);
+    let alone = cluster.asked(Operation::Pin { route: route(1), path: tunnel(2), reason: String::new() });
+    assert!(format!("{alone:?}").contains("moves with the address"), "{alone:?}");
+}
+
+#[test]
+fn people_are_told_of_a_failover_although_both_paths_seem_well() {
+    for (cause, after_ms, is_told) in [
+        (Cause::Failover, 20_000, true),
+        (Cause::Failover, LONG_MS, false),
+        (Cause::Switchover, 20_000, false),
+    ] {
+        let mut cluster = moved(cause);
+        let evidence = seen(cluster.after(after_ms), 2, &[1]);
+        let alarms = cluster.plan(&evidence).alarms;
+        assert_eq!(alarms.iter().any(|alarm| alarm.code == Code::AddressMoved), is_told);
+        assert_eq!(crate::problems::problems(&cluster.state, &alarms).len(), 1, "{alarms:#?}");
+    }
+}
+
+#[test]
+fn a_route_that_somebody_points_at_the_standby_is_repaired_at_once() {
+    let mut cluster = cluster();
+    let evidence = seen(&cluster, 1, &[2]).points_to(1, Some(eni(2)), 100);
+    assert_eq!(cluster.does(&evidence)[0].cause, Cause::DriftRepair);
+}
+
+#[test]
+fn an_address_that_no_gateway_has_goes_to_the_first_one() {
+    let mut cluster = cluster();
+    cluster.state.assignments.remove(&route(ADDRESS));
+    let nowhere = raw(&cluster, 1, &[1, 2]).points_to(ADDRESS, Some(Target::nowhere()), LONG_MS);
+    assert_eq!(cluster.does(&explained(&cluster, nowhere))[0].cause, Cause::Initial);
+    assert_eq!(cluster.path_of(ADDRESS), tunnel(1));
+}
+
+/// What both gateways tell strongSwan, if they have just read the address on this gateway, and see their tunnels so.
+fn orders(
+    keepers: &mut [Keeper; 2],
+    cluster: &Cluster,
+    read: Option<u64>,
+    tunnels: [Tunnel; 2],
+) -> [Option<Order>; 2] {
+    let (state, read) = (&cluster.state, read.map(|on| raw(cluster, on, &[])));
+    let (address, read) = (&state.policy.routes[0], read.as_ref().map(|it| &it.routes[&route(ADDRESS)]));
+    [0, 1].map(|i| {
+        let sight = Sight { state, address, path: &state.policy.paths[i], read, tunnel: tunnels[i] };
+        keepers[i].decide(&sight, MonoMs(state.log_now().0))
+    })
+}
+
+const OPEN: Option<Order> = Some(Order::Open);
+const RENEW: Option<Order> = Some(Order::Renew);
+const CLOSE: Option<Order> = Some(Order::Close);
+
+#[test]
+fn the_tunnel_changes_sides_with_the_outcome_of_the_call() {
+    proves("address.tunnel-follows");
+    for (outcome, then) in
+        [(Outcome::Done, [CLOSE, RENEW]), (failed(), [OPEN, CLOSE]), (no_answer(), [OPEN, RENEW])]
+    {
+        let (mut cluster, keepers) = (cluster(), &mut Default::default());
+        let id = begins_move(&mut cluster, Cause::Switchover);
+        assert_eq!(orders(keepers, &cluster, Some(1), [Works, Fails]), [OPEN, CLOSE]);
+        cluster.ended(id, outcome);
+        // EC2 still shows the old state.
+        assert_eq!(orders(keepers, &cluster, Some(1), [Works, Fails]), then);
+        assert_eq!(orders(keepers, cluster.after(3_000), Some(2), [Fails, Fails]), [CLOSE, OPEN]);
+    }
+}
+
+#[test]
+fn neither_an_old_log_nor_an_old_read_closes_a_tunnel_that_works() {
+    let (mut cluster, keepers) = (cluster(), &mut Default::default());
+    assert_eq!(orders(keepers, &cluster, None, [Unclear, Unclear]), [OPEN, None]);
+    assert_eq!(orders(keepers, &cluster, None, [Fails, Works])[1], None);
+    assert_eq!(orders(keepers, &cluster, Some(2), [Works, Fails])[0], OPEN);
+    cluster.told(Operation::SetMode(Mode::Observe));
+    assert_eq!(orders(keepers, &cluster, Some(1), [Fails, Fails]), [None, None]);
+}

@@ -1,0 +1,135 @@
+//! Route tables in another account, in another VPC, and by their tags.
+
+use crate::cluster::{ALL, Cluster, ONE, Plan, TWO, WITNESS, has_alarm, route_of};
+use arbiter_lab::iam::{IamPolicy, Role, Trust};
+use arbiter_lab::world::{INSTANCE_2, INTERFACE_1, INTERFACE_2, Interface, TABLE_1, TABLE_2, World};
+use arbiter_proto::v1;
+use arbiterd::IamPolicyOptions;
+
+const NETWORK: &str = "444455556666";
+const ROLE: &str = "arn:aws-cn:iam::444455556666:role/route-arbiter";
+
+fn edit(cluster: &Cluster, edit: impl FnOnce(&mut World)) {
+    let edited = cluster.ec2.world().edit(|world, _| {
+        edit(world);
+        Ok(())
+    });
+    edited.unwrap();
+}
+
+fn start_with(cluster: &mut Cluster, change: impl FnOnce(String) -> String) {
+    let file = cluster.folder().join("cluster.toml");
+    std::fs::write(&file, change(std::fs::read_to_string(&file).unwrap())).unwrap();
+    ALL.into_iter().for_each(|member| cluster.start_node(member));
+}
+
+/// The second table and the second gateway belong to another account. Its credentials last this long.
+async fn two_accounts(lifetime_ms: Option<u64>) -> Cluster {
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    edit(&cluster, |world| {
+        [TABLE_2, INSTANCE_2, INTERFACE_2].into_iter().for_each(|id| world.set_owner(id, NETWORK));
+    });
+    let options =
+        IamPolicyOptions { cluster: Some("vpn".into()), roles: vec![ROLE.into()], ..Default::default() };
+    let of_nodes = IamPolicy::parse(&arbiterd::iam_policy(&options).unwrap()).unwrap();
+    let roles = cluster.ec2.roles();
+    ALL.into_iter().for_each(|member| roles.give(&member.access_key(), Role::Only(of_nodes.clone())));
+    let trust = Trust { external_id: Some("x-1".into()), lifetime_ms, ..Trust::default() };
+    roles.offer(ROLE, Role::Only(IamPolicy::of_nodes().unwrap()), trust);
+    let with_role = |text: String, id| {
+        text.replace(&format!("\"{id}\""), &format!("\"{id}\"\nrole = \"{ROLE}\"\nexternal_id = \"x-1\""))
+    };
+    start_with(&mut cluster, |text| [TABLE_2, INSTANCE_2].into_iter().fold(text, with_role));
+    cluster.until_well().await;
+    cluster
+}
+
+fn names_the_role(status: &v1::StatusReply) -> bool {
+    status.alarms.iter().any(|alarm| alarm.detail.contains(ROLE))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_account_that_refuses_stops_no_failover_in_the_other_one() {
+    let mut cluster = two_accounts(Some(4_000)).await;
+    cluster.ec2.roles().set_trusted(ROLE, false);
+    cluster
+        .until_status(ONE, "the end of the credentials", |it| {
+            names_the_role(it) && has_alarm(it, "route-unread", "private-2")
+        })
+        .await;
+    cluster.tunnels[0].fall_silent().await;
+    cluster.until_on(ONE, "private-1", "tunnel-2").await;
+    cluster.tunnels[0].answer();
+    cluster.tunnels[1].fall_silent().await;
+    let is_back = |status: &v1::StatusReply| route_of(status, "private-1").observed == "tunnel-1";
+    cluster
+        .until_status(ONE, "one call made and one denied", |it| {
+            is_back(it) && has_alarm(it, "call-failed", "private-2")
+        })
+        .await;
+    cluster.ec2.roles().set_trusted(ROLE, true);
+    cluster.until_on(ONE, "private-2", "tunnel-1").await;
+    cluster.check_safety().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failover_needs_no_new_credentials_and_doctor_finds_that_there_would_be_none() {
+    let mut cluster = two_accounts(None).await;
+    let found = async |cluster: &Cluster| {
+        let findings =
+            cluster.doctor(ONE, false).await.unwrap().findings.into_iter().filter_map(|it| it.alarm);
+        findings.filter(|it| ["not-permitted", "provider-lacks"].contains(&&*it.code)).collect::<Vec<_>>()
+    };
+    assert_eq!(found(&cluster).await, []);
+    cluster.ec2.roles().set_trusted(ROLE, false);
+    let finding = cluster.until("a finding", async |cluster| found(cluster).await.pop()).await;
+    assert!(finding.subject == "AssumeRole" && finding.remedy.contains(ROLE), "{finding:?}");
+    cluster.tunnels[1].fall_silent().await;
+    cluster.until_on(ONE, "private-2", "tunnel-1").await;
+    assert!(cluster.mutations().iter().all(|call| call.role.as_deref() == Some(ROLE)));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_table_of_another_vpc_is_added_by_its_tags_fails_over_and_is_removed() {
+    let (vpc, table, route) = ("vpc-00000002", "rtb-0000000c", "shop-rtb-0000000c");
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    let mut more = format!(
+        "[[route]]\nname = \"shop\"\nvpc = \"{vpc}\"\ntable_tags = [\"Name=private-*\"]\ndestination = \"10.10.0.0/16\"\npaths = [\"shop-1\", \"shop-2\"]\n"
+    );
+    for (member, first) in [(ONE, INTERFACE_1), (TWO, INTERFACE_2)] {
+        let (n, far_end) = (member.number(), cluster.addresses.tunnels[member.index()]);
+        let id = format!("eni-f000000{n}");
+        more += &format!("[[path]]\nname = \"shop-{n}\"\ngateway = \"{member}\"\ninterface = \"{id}\"\n");
+        more += &crate::cluster::probe(&format!("shop-{n}"), &format!("path = \"shop-{n}\""), far_end);
+        edit(&cluster, |world| {
+            let (private_ip, first) = (format!("172.17.{n}.4"), world.interfaces[first].clone());
+            world
+                .interfaces
+                .insert(id.clone(), Interface { id: id.clone(), private_ip, elastic_ip: None, ..first });
+            world.set_vpc(&id, vpc);
+        });
+    }
+    start_with(&mut cluster, |text| text + &more);
+    cluster.until_well().await;
+
+    edit(&cluster, |world| {
+        let mut new = world.tables[TABLE_1].clone();
+        new.id = table.to_owned();
+        world.tables.insert(table.to_owned(), new);
+        world.set_vpc(table, vpc);
+    });
+    let preview = cluster.command(WITNESS).args(["check", "--tables"]).output().await.unwrap();
+    let preview = String::from_utf8(preview.stdout).unwrap();
+    assert_eq!(preview.matches("  table ").count(), 1, "{preview}");
+    assert!(preview.contains(&format!("shop: {table} (private-1): its route ")), "{preview}");
+    cluster.until_status(ONE, "a third route", |status| status.routes.len() == 3).await;
+    let status = cluster.until_on(ONE, route, "shop-1").await;
+    assert!(status.alarms.iter().all(|alarm| alarm.code != "policy-differs"), "{:?}", status.alarms);
+    cluster.until_logged(ONE, &format!("added {table}")).await;
+
+    cluster.tunnels[0].fall_silent().await;
+    cluster.until_on(ONE, route, "shop-2").await;
+    edit(&cluster, |world| drop(world.tables.remove(table)));
+    cluster.until_status(ONE, "two routes", |status| status.routes.len() == 2).await;
+    cluster.check_safety().await;
+}
