@@ -4,6 +4,7 @@
 #   /usr/share/route-arbiter/boot.sh STACK REGION [TABLE...]
 #
 # After a failure, remove the cause and run the same command again. The witness tags these route tables, so that nodes may change them.
+# It does not tag the tables of another account.
 #
 # Each step begins with a line `== …`. The last line is what `arbiterctl doctor` found.
 set -euo pipefail
@@ -64,11 +65,28 @@ print(mine["id"], mine["name"], mine["address"], *tunnels)
 PYTHON
 }
 
+# setting SECTION KEY: prints this key of the first such section in cluster.toml, if there is one.
+setting() {
+    python3 - "$@" <<'PYTHON'
+import sys, tomllib
+with open("/etc/arbiter/cluster.toml", "rb") as file:
+    print(tomllib.load(file).get(sys.argv[1], [{}])[0].get(sys.argv[2], ""))
+PYTHON
+}
+
 # start_tunnels NAME...
 start_tunnels() {
-    local tunnel
+    local tunnel secret shared=
+    if [[ -n $(setting address connection) ]]; then
+        shared=$(setting tunnel path)
+        # The node opens and closes a shared tunnel. strongSwan reads this file when install.sh starts it.
+        echo "== letting the node use strongSwan's socket"
+        printf 'charon {\n    group = arbiter\n}\n' >"$work/socket.conf"
+        install -D -m 644 "$work/socket.conf" /etc/strongswan.d/route-arbiter.conf
+    fi
     for tunnel in "$@"; do
-        fetch "$tunnel.psk" "$tunnel.psk" 600
+        secret=${shared:-$tunnel}.psk
+        fetch "$secret" "$secret" 600
         echo "== rendering $tunnel"
         arbiterctl tunnels render --tunnel "$tunnel" --out "$work" "$etc/cluster.toml"
         echo "== installing $tunnel"
@@ -81,17 +99,20 @@ start_tunnels() {
 }
 
 # examine ADDRESS: prints the findings of `arbiterctl doctor`. Fails if it has no answer, or if a finding is critical. That no tunnel is up
-# does not count: the routers in the data centre can be configured only when the stack shows the addresses of the gateways.
+# does not count: the routers in the data centre can be configured only when the stack shows the addresses of the gateways. Nor does
+# what the owner of tables in another account has yet to do: the owner needs the stack's roles and interfaces for it.
 examine() {
     ARBITER_ENDPOINT=$1 ARBITER_CA=$etc/ca.crt ARBITER_CERTIFICATE=$etc/viewer.crt ARBITER_KEY=$etc/viewer.key \
         arbiterctl doctor -o json >"$work/doctor" 2>&1 || true
-    python3 - "$work/doctor" <<'PYTHON'
+    python3 - "$work/doctor" "$owner_role" <<'PYTHON'
 import json, sys
 answer = json.load(open(sys.argv[1]))
 if answer["kind"] == "error":
     sys.exit(answer["error"])
 found = [it for it in answer["findings"] if it["urgency"] != "info"]
-critical = [it for it in found if it["urgency"] == "critical" and it["code"] != "no-better-path"]
+role = sys.argv[2]
+of_owner = [it for it in found if role and (it["code"] == "route-missing" or role in json.dumps(it))]
+critical = [it for it in found if it["urgency"] == "critical" and it["code"] != "no-better-path" and it not in of_owner]
 words = "; ".join(f"{it['code']}: {it['subject']}: {it['title']} ({it['detail'] or it['remedy']})" for it in critical or found)
 sys.exit(words) if critical else print(words or "no problem")
 PYTHON
@@ -121,10 +142,11 @@ fetch viewer-boot.crt viewer.crt 644
 fetch viewer-boot.key viewer.key 600
 echo "== checking the configuration"
 runuser -u arbiter -- arbiterd check
+owner_role=$(setting route role)
 if [[ -n $tunnels ]]; then
     # shellcheck disable=SC2086 # one word for each tunnel
     start_tunnels $tunnels
-elif [[ ${#tables[@]} -gt 0 ]]; then
+elif [[ ${#tables[@]} -gt 0 && -z $owner_role ]]; then
     echo "== tagging the route tables"
     aws ec2 create-tags --resources "${tables[@]}" --tags "Key=route-arbiter,Value=$stack"
 fi

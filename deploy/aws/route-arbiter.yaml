@@ -1,6 +1,6 @@
 # Two VPN gateways and a witness with Route Arbiter, in an existing VPC. docs/deploying.md has the steps.
 #
-# Two texts are copies of files. A comment beside each names its file: change the file, and run `scripts/templates --write`.
+# Some texts are copies of files. A comment beside each names its file: change the file, and run `scripts/templates --write`.
 AWSTemplateFormatVersion: "2010-09-09"
 Description: Route Arbiter - two VPN gateways and a witness, which keep the routes to a data centre on a working tunnel
 
@@ -18,12 +18,20 @@ Parameters:
     AllowedPattern: '^(rtb-[0-9a-f]+)?$', ConstraintDescription: 'must be the id of a route table, such as rtb-4b8f522f, or empty'}
   Routes: {Type: String, Default: create, AllowedValues: [create, existing],
     Description: 'Whether the stack creates the routes to DataCentreNetwork, or the tables have them already'}
+  OwnerRole: {Type: String, Default: "",
+    Description: 'If the route tables belong to another account, the ARN of the role there. Their owner creates it after this stack',
+    AllowedPattern: '^(arn:[a-z-]+:iam::[0-9]{12}:role/[A-Za-z0-9_+=,.@/-]{1,256})?$',
+    ConstraintDescription: 'must be the ARN of a role, or empty'}
+  ExternalId: {Type: String, Default: "", Description: 'The external id that OwnerRole asks for, if any',
+    AllowedPattern: '^([A-Za-z0-9_+=,.@:/-]{2,256})?$',
+    ConstraintDescription: 'must have 2 to 256 letters, digits and _+=,.@:/-, or be empty'}
   DataCentreNetwork: {Type: String, Description: The IPv4 network of the data centre,
     AllowedPattern: '^([0-9]{1,3}\.){3}[0-9]{1,3}/[0-9]{1,2}$', ConstraintDescription: 'must be an IPv4 network, such as 10.10.0.0/16'}
   Router1: {Type: String, Description: The public address of the router at the far end of the first tunnel,
     AllowedPattern: '^([0-9]{1,3}\.){3}[0-9]{1,3}$', ConstraintDescription: 'must be an IPv4 address, such as 52.50.130.77'}
-  Router2: {Type: String, Description: The same for the second tunnel. It can be the same router,
-    AllowedPattern: '^([0-9]{1,3}\.){3}[0-9]{1,3}$', ConstraintDescription: 'must be an IPv4 address, such as 52.50.130.77'}
+  Router2: {Type: String, Default: "",
+    Description: 'The same for the second tunnel. It can be the same router. If empty, the gateways share one tunnel and one address',
+    AllowedPattern: '^(([0-9]{1,3}\.){3}[0-9]{1,3})?$', ConstraintDescription: 'must be an IPv4 address, such as 52.50.130.77, or empty'}
   Inside1: {Type: String, Default: 169.254.100,
     Description: 'The addresses in the first tunnel without their last number, which is 1 for the router and 2 for the gateway',
     AllowedPattern: '^([0-9]{1,3}\.){2}[0-9]{1,3}$', ConstraintDescription: 'must be three numbers, such as 169.254.100'}
@@ -32,7 +40,7 @@ Parameters:
   LegacyRouters: {Type: String, Default: "false", AllowedValues: ["false", "true"],
     Description: Whether the routers know only IKEv1 with weak algorithms}
   Detours: {Type: String, Default: "true", AllowedValues: ["true", "false"],
-    Description: Whether a gateway sends its packets through the other one at once while its own tunnel fails}
+    Description: Whether a gateway sends its packets through the other one at once while its own tunnel fails. Only with two tunnels}
   Package: {Type: String, Description: The address of the Debian package of Route Arbiter,
     AllowedPattern: '^(https|s3)://[A-Za-z0-9._~:/?=&%+@-]+$',
     ConstraintDescription: 'must begin with https:// or s3://, and have no spaces'}
@@ -70,12 +78,21 @@ Rules:
         AssertDescription: VpcNetwork and DataCentreNetwork are the same
       - Assert: !Not [!Equals [!Ref RouteTable1, !Ref RouteTable2]]
         AssertDescription: RouteTable1 and RouteTable2 are the same. Leave RouteTable2 empty if there is only one
+  Owner:
+    Assertions:
+      - Assert: !Or [!Equals [!Ref OwnerRole, ""], !Equals [!Ref Routes, existing]]
+        AssertDescription: OwnerRole needs Routes=existing. Only the owner of the tables can create routes
+      - Assert: !Or [!Equals [!Ref ExternalId, ""], !Not [!Equals [!Ref OwnerRole, ""]]]
+        AssertDescription: ExternalId needs OwnerRole
 
 Conditions:
+  OneTunnel: !Equals [!Ref Router2, ""]
+  HasOwner: !Not [!Equals [!Ref OwnerRole, ""]]
+  HasExternalId: !Not [!Equals [!Ref ExternalId, ""]]
   HasTable2: !Not [!Equals [!Ref RouteTable2, ""]]
   CreatesRoute1: !Equals [!Ref Routes, create]
   CreatesRoute2: !And [!Condition HasTable2, !Condition CreatesRoute1]
-  HasDetours: !Equals [!Ref Detours, "true"]
+  HasDetours: !And [!Equals [!Ref Detours, "true"], !Not [!Condition OneTunnel]]
   HasKey: !Not [!Equals [!Ref KeyName, ""]]
   HasVolumeKey: !Not [!Equals [!Ref VolumeKey, ""]]
   HasType1: !Not [!Equals [!Ref Gateway1Type, ""]]
@@ -92,13 +109,15 @@ Resources:
         Statement:
           - Sid: Look
             Effect: Allow
-            Action: [ec2:DescribeRouteTables, ec2:DescribeInstances, ec2:DescribeInstanceStatus, ec2:DescribeNetworkInterfaces, ec2:DescribeVolumes]
+            Action: [ec2:DescribeRouteTables, ec2:DescribeInstances, ec2:DescribeInstanceStatus, ec2:DescribeNetworkInterfaces,
+              ec2:DescribeVolumes, ec2:DescribeAddresses]
             Resource: "*"
           - Sid: MoveRoutesAndRestartGateways
             Effect: Allow
-            Action: [ec2:ReplaceRoute, ec2:StopInstances, ec2:StartInstances]
+            Action: [ec2:ReplaceRoute, ec2:AssociateAddress, ec2:AssignPrivateIpAddresses, ec2:StopInstances, ec2:StartInstances]
             Resource: "*"
             Condition: {StringEquals: {aws:ResourceTag/route-arbiter: !Ref AWS::StackName}}
+          - !If [HasOwner, {Sid: UseOtherAccounts, Effect: Allow, Action: [sts:AssumeRole], Resource: [!Ref OwnerRole]}, !Ref AWS::NoValue]
   # EC2 refuses to start an instance for a node that may not use the key of its volume.
   VolumeKeyPolicy:
     Type: AWS::IAM::Policy
@@ -174,9 +193,19 @@ Resources:
       VpcId: !Ref Vpc
       SecurityGroupIngress:
         - {IpProtocol: "-1", CidrIp: !Ref VpcNetwork, Description: from the VPC to the data centre}
-        - {IpProtocol: udp, FromPort: 500, ToPort: 500, CidrIp: !Sub "${Router2}/32", Description: IKE}
-        - {IpProtocol: udp, FromPort: 4500, ToPort: 4500, CidrIp: !Sub "${Router2}/32", Description: IKE and ESP in UDP}
-        - {IpProtocol: "50", CidrIp: !Sub "${Router2}/32", Description: ESP}
+        - {IpProtocol: udp, FromPort: 500, ToPort: 500,
+          CidrIp: !If [OneTunnel, !Sub "${Router1}/32", !Sub "${Router2}/32"], Description: IKE}
+        - {IpProtocol: udp, FromPort: 4500, ToPort: 4500,
+          CidrIp: !If [OneTunnel, !Sub "${Router1}/32", !Sub "${Router2}/32"], Description: IKE and ESP in UDP}
+        - {IpProtocol: "50",
+          CidrIp: !If [OneTunnel, !Sub "${Router1}/32", !Sub "${Router2}/32"], Description: ESP}
+
+  # Only the cluster associates it. A tag of each gateway's interface names it, so CloudFormation deletes the gateways and their interfaces
+  # first. Otherwise the cluster could associate it again while CloudFormation tries to release it.
+  SharedAddress:
+    Type: AWS::EC2::EIP
+    Condition: OneTunnel
+    Properties: {Domain: vpc, Tags: [{Key: route-arbiter, Value: !Ref AWS::StackName}]}
 
   # The instances keep the first version of this template. So an update of the stack does not replace them if there is a newer image.
   Launch:
@@ -287,7 +316,15 @@ Resources:
   Gateway1Profile: {Type: AWS::IAM::InstanceProfile, Properties: {Roles: [!Ref Gateway1Role]}}
   Gateway1Interface:
     Type: AWS::EC2::NetworkInterface
-    Properties: {SubnetId: !Ref Gateway1Subnet, GroupSet: [!Ref NodeGroup, !Ref Gateway1Group], SourceDestCheck: false}
+    Properties:
+      SubnetId: !Ref Gateway1Subnet
+      GroupSet: [!Ref NodeGroup, !Ref Gateway1Group]
+      SourceDestCheck: false
+      SecondaryPrivateIpAddressCount: !If [OneTunnel, 1, !Ref AWS::NoValue]
+      Tags: !If
+        - OneTunnel
+        - [{Key: route-arbiter, Value: !Ref AWS::StackName}, {Key: shared-address, Value: !Ref SharedAddress}]
+        - !Ref AWS::NoValue
   Gateway1Address: {Type: AWS::EC2::EIP, Properties: {Domain: vpc}}
   Gateway1AddressOfInterface:
     Type: AWS::EC2::EIPAssociation
@@ -321,11 +358,21 @@ Resources:
                 Action: ssm:GetParameter
                 Resource:
                   - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/node-2.*
-                  - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/tunnel-2.psk
+                  - !Sub
+                    - arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/${Tunnel}.psk
+                    - Tunnel: !If [OneTunnel, tunnel-1, tunnel-2]
   Gateway2Profile: {Type: AWS::IAM::InstanceProfile, Properties: {Roles: [!Ref Gateway2Role]}}
   Gateway2Interface:
     Type: AWS::EC2::NetworkInterface
-    Properties: {SubnetId: !Ref Gateway2Subnet, GroupSet: [!Ref NodeGroup, !Ref Gateway2Group], SourceDestCheck: false}
+    Properties:
+      SubnetId: !Ref Gateway2Subnet
+      GroupSet: [!Ref NodeGroup, !Ref Gateway2Group]
+      SourceDestCheck: false
+      SecondaryPrivateIpAddressCount: !If [OneTunnel, 1, !Ref AWS::NoValue]
+      Tags: !If
+        - OneTunnel
+        - [{Key: route-arbiter, Value: !Ref AWS::StackName}, {Key: shared-address, Value: !Ref SharedAddress}]
+        - !Ref AWS::NoValue
   Gateway2Address: {Type: AWS::EC2::EIP, Properties: {Domain: vpc}}
   Gateway2AddressOfInterface:
     Type: AWS::EC2::EIPAssociation
@@ -396,7 +443,10 @@ Resources:
   ToDataCentre2:
     Type: AWS::EC2::Route
     Condition: CreatesRoute2
-    Properties: {RouteTableId: !Ref RouteTable2, DestinationCidrBlock: !Ref DataCentreNetwork, NetworkInterfaceId: !Ref Gateway2Interface}
+    Properties:
+      RouteTableId: !Ref RouteTable2
+      DestinationCidrBlock: !Ref DataCentreNetwork
+      NetworkInterfaceId: !If [OneTunnel, !Ref Gateway1Interface, !Ref Gateway2Interface]
 
   # It has the zones of the instances, so it can't be part of their user data. They wait for it.
   Configuration:
@@ -425,12 +475,12 @@ Resources:
             {name = "tunnel-2", gateway = "gateway-2"},
           ]
           route = [
-            {name = "private-1", table = "${RouteTable1}", destination = "${DataCentreNetwork}", paths = ["tunnel-1", "tunnel-2"]},
+            {name = "private-1", table = "${RouteTable1}", destination = "${DataCentreNetwork}", paths = ["tunnel-1", "tunnel-2"]${Role}},
             ${Route2}
           ]
           probe = [
             {name = "tunnel-1", path = "tunnel-1", target = "${Inside1}.1"},
-            {name = "tunnel-2", path = "tunnel-2", target = "${Inside2}.1"},
+            {name = "tunnel-2", path = "tunnel-2", target = "${Probed2}.1"},
             {name = "gateway-1", gateway = "gateway-1", target = "${Address1}"},
             {name = "gateway-2", gateway = "gateway-2", target = "${Address2}"},
           ]
@@ -444,17 +494,7 @@ Resources:
           peer_networks = ["${DataCentreNetwork}"]
           secret = "tunnel-1.psk"
           legacy = ${LegacyRouters}
-          [[tunnel]]
-          path = "tunnel-2"
-          public = "${Public2}"
-          inside = "${Inside2}.2/30"
-          networks = ["${VpcNetwork}"]
-          peer = "${Router2}"
-          peer_inside = "${Inside2}.1"
-          peer_networks = ["${DataCentreNetwork}"]
-          if_id = 2
-          secret = "tunnel-2.psk"
-          legacy = ${LegacyRouters}
+          ${AddressOrTunnel2}
         - Stack: !Ref AWS::StackName
           Detour: !If [HasDetours, "detour = {}", ""]
           Zone1: !GetAtt Gateway1.AvailabilityZone
@@ -465,12 +505,49 @@ Resources:
           Address3: !GetAtt WitnessInterface.PrimaryPrivateIpAddress
           Interface1: !Ref Gateway1Interface
           Interface2: !Ref Gateway2Interface
-          Public1: !Ref Gateway1Address
-          Public2: !Ref Gateway2Address
+          Public1: !If [OneTunnel, !Ref SharedAddress, !Ref Gateway1Address]
+          Probed2: !If [OneTunnel, !Ref Inside1, !Ref Inside2]
+          Role: !If
+            - HasExternalId
+            - !Sub ', role = "${OwnerRole}", external_id = "${ExternalId}"'
+            - !If [HasOwner, !Sub ', role = "${OwnerRole}"', ""]
           Route2: !If
             - HasTable2
-            - !Sub '{name = "private-2", table = "${RouteTable2}", destination = "${DataCentreNetwork}", paths = ["tunnel-2", "tunnel-1"]},'
+            - !Sub
+              - '{name = "private-2", table = "${RouteTable2}", destination = "${DataCentreNetwork}", paths = ${Paths}${Role}},'
+              - Paths: !If [OneTunnel, '["tunnel-1", "tunnel-2"]', '["tunnel-2", "tunnel-1"]']
+                Role: !If
+                  - HasExternalId
+                  - !Sub ', role = "${OwnerRole}", external_id = "${ExternalId}"'
+                  - !If [HasOwner, !Sub ', role = "${OwnerRole}"', ""]
             - ""
+          AddressOrTunnel2: !If
+            - OneTunnel
+            - !Sub
+              - |- # address.toml.in
+                [[address]]
+                name = "public"
+                elastic_ip = "${Allocation}"
+                paths = ["tunnel-1", "tunnel-2"]
+                associate_with = ["${Secondary1}", "${Secondary2}"]
+                connection = "site"
+              - Allocation: !GetAtt SharedAddress.AllocationId
+                Secondary1: !Select [0, !GetAtt Gateway1Interface.SecondaryPrivateIpAddresses]
+                Secondary2: !Select [0, !GetAtt Gateway2Interface.SecondaryPrivateIpAddresses]
+            - !Sub
+              - |- # tunnel-2.toml.in
+                [[tunnel]]
+                path = "tunnel-2"
+                public = "${Public2}"
+                inside = "${Inside2}.2/30"
+                networks = ["${VpcNetwork}"]
+                peer = "${Router2}"
+                peer_inside = "${Inside2}.1"
+                peer_networks = ["${DataCentreNetwork}"]
+                if_id = 2
+                secret = "tunnel-2.psk"
+                legacy = ${LegacyRouters}
+              - Public2: !Ref Gateway2Address
 
   Signal: {Type: AWS::CloudFormation::WaitConditionHandle}
   # Each node reports that `arbiterctl doctor` finds nothing critical, or why its boot has failed.
@@ -483,6 +560,18 @@ Outputs:
   Endpoint:
     Description: The nodes, as ARBITER_ENDPOINT for arbiterctl
     Value: !Sub ${Gateway1Address}:7400,${Gateway2Address}:7400,${WitnessAddress}:7400
+  TunnelAddress:
+    Condition: OneTunnel
+    Description: The public address that the gateways share, for the router
+    Value: !Ref SharedAddress
+  NodeRoles:
+    Condition: HasOwner
+    Description: The roles of the nodes, which OwnerRole must trust
+    Value: !Sub ${Gateway1Role.Arn},${Gateway2Role.Arn},${WitnessRole.Arn}
+  RouteTarget:
+    Condition: HasOwner
+    Description: The interface of the first gateway, for the routes that the owner of the tables creates
+    Value: !Ref Gateway1Interface
   Findings:
     Description: What arbiterctl doctor found on each node at the end of the first boot
     Value: !GetAtt Ready.Data

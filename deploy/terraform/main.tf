@@ -1,17 +1,28 @@
 # The nodes: their instances, interfaces and addresses, and the configuration that they share.
 
 locals {
+  one_tunnel = var.router_2 == ""
+  router_2   = local.one_tunnel ? var.router_1 : var.router_2
+
   nodes = {
     gateway-1 = {
       id = 1, subnet = var.gateway_1_subnet, type = coalesce(var.gateway_1_type, var.gateway_type), router = var.router_1, table = var.route_table_1
     }
     gateway-2 = {
-      id = 2, subnet = var.gateway_2_subnet, type = coalesce(var.gateway_2_type, var.gateway_type), router = var.router_2, table = var.route_table_2
+      id = 2, subnet = var.gateway_2_subnet, type = coalesce(var.gateway_2_type, var.gateway_type), router = local.router_2, table = var.route_table_2
     }
     witness = { id = 3, subnet = var.witness_subnet, type = var.witness_type, router = null, table = "" }
   }
   gateways = { for name, node in local.nodes : name => node if node.router != null }
   tables   = { for name, gateway in local.gateways : name => gateway.table if gateway.table != "" }
+  # The gateways that share an address.
+  sharing = local.one_tunnel ? keys(local.gateways) : []
+
+  # What each route in cluster.toml gets if its table belongs to another account.
+  role = join("", [
+    var.owner_role == "" ? "" : ", role = \"${var.owner_role}\"",
+    var.external_id == "" ? "" : ", external_id = \"${var.external_id}\"",
+  ])
 
   # Two networks overlap if they are the same with the shorter of both prefixes.
   networks = [split("/", var.vpc_network), split("/", var.data_centre_network)]
@@ -41,7 +52,17 @@ resource "aws_network_interface" "of" {
   security_groups = concat(
     [aws_security_group.nodes.id], [for name, group in aws_security_group.gateway : group.id if name == each.key]
   )
-  tags = { Name = "${var.name} ${each.key}" }
+  private_ips_count = contains(local.sharing, each.key) ? 1 : null
+  tags              = merge({ Name = "${var.name} ${each.key}" }, contains(local.sharing, each.key) ? { route-arbiter = var.name } : {})
+  # So Terraform destroys the nodes first. Otherwise the cluster could associate the address again while Terraform tries to release it.
+  depends_on = [aws_eip.shared]
+}
+
+# Only the cluster associates it.
+resource "aws_eip" "shared" {
+  count  = local.one_tunnel ? 1 : 0
+  domain = "vpc"
+  tags   = { Name = "${var.name} shared", route-arbiter = var.name }
 }
 
 resource "aws_eip" "of" {
@@ -94,13 +115,30 @@ resource "aws_instance" "of" {
   }
 }
 
+locals {
+  secondary = { for name, it in aws_network_interface.of : name => setsubtract(it.private_ips, [it.private_ip]) }
+  address = !local.one_tunnel ? "" : templatefile("${path.module}/../aws/address.toml.in", {
+    Allocation = aws_eip.shared[0].id
+    Secondary1 = one(local.secondary["gateway-1"])
+    Secondary2 = one(local.secondary["gateway-2"])
+  })
+  tunnel_2 = templatefile("${path.module}/../aws/tunnel-2.toml.in", {
+    Public2           = aws_eip.of["gateway-2"].public_ip
+    Inside2           = var.inside_2
+    Router2           = var.router_2
+    LegacyRouters     = var.legacy_routers
+    VpcNetwork        = var.vpc_network
+    DataCentreNetwork = var.data_centre_network
+  })
+}
+
 # The instances read it at their first boot.
 resource "aws_ssm_parameter" "configuration" {
   name = "/route-arbiter/${var.name}/cluster.toml"
   type = "String"
   value = templatefile("${path.module}/../aws/cluster.toml.in", {
     Stack             = var.name
-    Detour            = var.detours ? "detour = {}" : ""
+    Detour            = var.detours && !local.one_tunnel ? "detour = {}" : ""
     Zone1             = data.aws_subnet.of["gateway-1"].availability_zone
     Zone2             = data.aws_subnet.of["gateway-2"].availability_zone
     Zone3             = data.aws_subnet.of["witness"].availability_zone
@@ -109,19 +147,21 @@ resource "aws_ssm_parameter" "configuration" {
     Address3          = aws_network_interface.of["witness"].private_ip
     Interface1        = aws_network_interface.of["gateway-1"].id
     Interface2        = aws_network_interface.of["gateway-2"].id
-    Public1           = aws_eip.of["gateway-1"].public_ip
-    Public2           = aws_eip.of["gateway-2"].public_ip
+    Public1           = local.one_tunnel ? aws_eip.shared[0].public_ip : aws_eip.of["gateway-1"].public_ip
     Inside1           = var.inside_1
-    Inside2           = var.inside_2
+    Probed2           = local.one_tunnel ? var.inside_1 : var.inside_2
     Router1           = var.router_1
-    Router2           = var.router_2
     LegacyRouters     = var.legacy_routers
     RouteTable1       = var.route_table_1
     VpcNetwork        = var.vpc_network
     DataCentreNetwork = var.data_centre_network
+    Role              = local.role
+    AddressOrTunnel2  = chomp(local.one_tunnel ? local.address : local.tunnel_2)
     Route2 = var.route_table_2 == "" ? "" : join("", [
       "{name = \"private-2\", table = \"${var.route_table_2}\", destination = \"${var.data_centre_network}\", ",
-      "paths = [\"tunnel-2\", \"tunnel-1\"]},",
+      local.one_tunnel ? "paths = [\"tunnel-1\", \"tunnel-2\"]" : "paths = [\"tunnel-2\", \"tunnel-1\"]",
+      local.role,
+      "},",
     ])
   })
 }

@@ -4,7 +4,7 @@ resource "aws_route" "to_data_centre" {
   for_each               = var.create_routes ? local.tables : {}
   route_table_id         = each.value
   destination_cidr_block = var.data_centre_network
-  network_interface_id   = aws_network_interface.of[each.key].id
+  network_interface_id   = aws_network_interface.of[local.one_tunnel ? "gateway-1" : each.key].id
   lifecycle {
     # Route Arbiter decides where the route points. Without this, the next `terraform apply` after a failover would reverse it.
     ignore_changes = [
@@ -13,9 +13,9 @@ resource "aws_route" "to_data_centre" {
   }
 }
 
-# Nodes may change only what has this tag.
+# Nodes may change only what has this tag. In another account, the owner sets it.
 resource "aws_ec2_tag" "managed" {
-  for_each    = local.tables
+  for_each    = var.owner_role == "" ? local.tables : {}
   resource_id = each.value
   key         = "route-arbiter"
   value       = var.name

@@ -8,6 +8,11 @@ locals {
   region = local.arn[3]
   # The SSM parameters of this cluster.
   secrets = "${join(":", [local.arn[0], local.arn[1], "ssm", local.region, local.arn[4]])}:parameter/route-arbiter/${var.name}"
+  # What `arbiterd iam-policy --role` adds.
+  other_accounts = {
+    Version   = "2012-10-17"
+    Statement = [{ Sid = "UseOtherAccounts", Effect = "Allow", Action = ["sts:AssumeRole"], Resource = [var.owner_role] }]
+  }
 }
 
 resource "aws_cloudwatch_log_group" "boot" {
@@ -22,6 +27,14 @@ resource "aws_cloudwatch_log_group" "boot" {
     precondition {
       condition     = !local.overlap
       error_message = "vpc_network and data_centre_network overlap."
+    }
+    precondition {
+      condition     = var.owner_role == "" || !var.create_routes
+      error_message = "owner_role needs create_routes = false. Only the owner of the tables can create routes."
+    }
+    precondition {
+      condition     = var.external_id == "" || var.owner_role != ""
+      error_message = "external_id needs owner_role."
     }
   }
 }
@@ -51,6 +64,13 @@ resource "aws_iam_role_policy" "node" {
   role     = aws_iam_role.of[each.key].id
   # The file is for a cluster with the name `vpn`.
   policy = replace(file("${path.module}/../iam-policy.json"), "\"vpn\"", jsonencode(var.name))
+}
+
+resource "aws_iam_role_policy" "other_accounts" {
+  for_each = { for name, node in local.nodes : name => node if var.owner_role != "" }
+  name     = "other-accounts"
+  role     = aws_iam_role.of[each.key].id
+  policy   = jsonencode(local.other_accounts)
 }
 
 # EC2 refuses to start an instance for a node that may not use the key of its volume.
@@ -84,7 +104,7 @@ resource "aws_iam_role_policy" "boot" {
           Action = ["ssm:GetParameter"]
           Resource = concat(
             [for name in ["cluster.toml", "ca.crt", "viewer-boot.*", "node-${each.value.id}.*"] : "${local.secrets}/${name}"],
-            each.value.router == null ? [] : ["${local.secrets}/tunnel-${each.value.id}.psk"],
+            each.value.router == null ? [] : ["${local.secrets}/tunnel-${local.one_tunnel ? 1 : each.value.id}.psk"],
           )
         },
         {

@@ -63,6 +63,26 @@ variable "create_routes" {
   description = "Whether the module creates the routes to data_centre_network, or the tables have them already"
 }
 
+variable "owner_role" {
+  type        = string
+  default     = ""
+  description = "If the route tables belong to another account, the ARN of the role there. Their owner creates it after this module"
+  validation {
+    condition     = can(regex("^(arn:[a-z-]+:iam::[0-9]{12}:role/[A-Za-z0-9_+=,.@/-]{1,256})?$", var.owner_role))
+    error_message = "It must be the ARN of a role, or empty."
+  }
+}
+
+variable "external_id" {
+  type        = string
+  default     = ""
+  description = "The external id that owner_role asks for, if any"
+  validation {
+    condition     = can(regex("^([A-Za-z0-9_+=,.@:/-]{2,256})?$", var.external_id))
+    error_message = "It must have 2 to 256 letters, digits and _+=,.@:/-, or be empty."
+  }
+}
+
 variable "data_centre_network" {
   type        = string
   description = "The IPv4 network of the data centre"
@@ -83,10 +103,11 @@ variable "router_1" {
 
 variable "router_2" {
   type        = string
-  description = "The same for the second tunnel. It can be the same router"
+  default     = ""
+  description = "The same for the second tunnel. It can be the same router. If empty, the gateways share one tunnel and one address"
   validation {
-    condition     = can(cidrnetmask("${var.router_2}/32"))
-    error_message = "It must be an IPv4 address, such as 52.50.130.77."
+    condition     = var.router_2 == "" || can(cidrnetmask("${var.router_2}/32"))
+    error_message = "It must be an IPv4 address, such as 52.50.130.77, or empty."
   }
 }
 
@@ -119,7 +140,7 @@ variable "legacy_routers" {
 variable "detours" {
   type        = bool
   default     = true
-  description = "Whether a gateway sends its packets through the other one at once while its own tunnel fails"
+  description = "Whether a gateway sends its packets through the other one at once while its own tunnel fails. Only with two tunnels"
 }
 
 variable "package" {

@@ -11,9 +11,10 @@ import yaml
 
 AWS = Path(__file__).resolve().parent.parent / "aws"
 FILE = AWS / "route-arbiter.yaml"
+OWNER = AWS / "owner.yaml"
 
 # The begin of a copied text: `- | # user-data.sh`.
-COPY = re.compile(r"^( *)- \| # (\S+)$")
+COPY = re.compile(r"^( *)- \|-? # (\S+)$")
 
 
 def with_copies(text: str) -> str:
@@ -51,8 +52,8 @@ def function(loader: Loader, suffix: str, node: yaml.Node):
 Loader.add_multi_constructor("!", function)
 
 
-def load() -> dict:
-    return yaml.load(FILE.read_text(), Loader)
+def load(file: Path = FILE) -> dict:
+    return yaml.load(file.read_text(), Loader)
 
 
 if __name__ == "__main__":
