@@ -3,33 +3,40 @@
     python deploy/tests/moto_stack.py URL NAME FILE [SIGNAL_URL]
 
 URL is a moto server, NAME the name of the stack, and FILE has its parameters as a JSON object. `Image` must name an SSM parameter that
-exists. The first boots report their results to SIGNAL_URL, by PUT. Prints what came out as JSON: the ids of all resources, and the
-nodes with their addresses and user data.
+exists. The first boots report their results to SIGNAL_URL, by PUT. Prints what came out as JSON: the ids of all resources, the
+nodes with their addresses and user data, the outputs, and cluster.toml.
 """
 
 import base64
+import contextlib
 import ipaddress
 import json
+import logging
 import os
 import sys
 
 import boto3
 import template
+from moto.server import ThreadedMotoServer
+from rules import decided
 
 # Of the stack: the instances, and the names of their nodes.
 NODES = {"Gateway1": "gateway-1", "Gateway2": "gateway-2", "Witness": "witness"}
 
+# moto's CloudFormation gives an interface no secondary address. These are in the subnets of `surroundings` for 172.16.0.0/16.
+SECONDARY = {"Gateway1Interface": "172.16.1.50", "Gateway2Interface": "172.16.2.50"}
+
 
 def for_moto(parameters: dict, signal_url: str = "") -> dict:
     """The template without what moto does not know."""
-    body = template.load()
+    # moto keeps the empty place of a part that a condition leaves out. It looks up the image by itself.
+    text = json.dumps(decided(template.load(), {name: it for name, it in parameters.items() if name != "Image"}))
+    for name, address in SECONDARY.items():
+        text = text.replace(json.dumps({"Fn::GetAtt": [name, "SecondaryPrivateIpAddresses"]}), json.dumps([address]))
+    body = json.loads(text)
     resources = body["Resources"]
     # moto reads the default parameter even if another one is given.
     del body["Parameters"]["Image"]["Default"]
-    # It keeps the empty place of a part that a condition leaves out.
-    if not parameters["Package"].startswith("s3://"):
-        document = resources["BootPolicy"]["Properties"]["PolicyDocument"]
-        document["Statement"] = [it for it in document["Statement"] if "Fn::If" not in it]
     # It wants ports for protocols that have none.
     for resource in resources.values():
         for rule in resource["Properties"].get("SecurityGroupIngress", []) if "Properties" in resource else []:
@@ -48,6 +55,18 @@ def for_moto(parameters: dict, signal_url: str = "") -> dict:
     return body
 
 
+@contextlib.contextmanager
+def server():
+    """Runs moto on loopback, and yields its URL."""
+    logging.getLogger("werkzeug").setLevel(logging.ERROR)
+    moto = ThreadedMotoServer(ip_address="127.0.0.1", port=0, verbose=False)
+    moto.start()
+    try:
+        yield "http://{}:{}".format(*moto.get_host_and_port())
+    finally:
+        moto.stop()
+
+
 def client(service: str, url: str):
     """A client that never looks for another endpoint, credentials or the instance metadata."""
     os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
@@ -62,7 +81,7 @@ def surroundings(url: str, network: str) -> dict:
     ec2 = client("ec2", url)
     vpc = ec2.create_vpc(CidrBlock=network)["Vpc"]["VpcId"]
     found = {"Vpc": vpc, "VpcNetwork": network, "Image": "/image"}
-    client("ssm", url).put_parameter(Name="/image", Type="String", Value="ami-12345678")
+    client("ssm", url).put_parameter(Name="/image", Type="String", Value="ami-12345678", Overwrite=True)
     subnets = ipaddress.ip_network(network).subnets(new_prefix=24)
     next(subnets)
     for name, subnet, zone in zip(("Gateway1Subnet", "Gateway2Subnet", "WitnessSubnet"), subnets, "abc"):
@@ -101,7 +120,10 @@ def create(url: str, name: str, parameters: dict, signal_url: str = "") -> dict:
             "public": address["PublicIp"],
             "user_data": base64.b64decode(data).decode(),
         }
-    return {"resources": ids, "nodes": found}
+    [stack] = cloudformation.describe_stacks(StackName=name)["Stacks"]
+    outputs = {it["OutputKey"]: it["OutputValue"] for it in stack["Outputs"]}
+    configuration = client("ssm", url).get_parameter(Name=f"/route-arbiter/{name}/cluster.toml")["Parameter"]["Value"]
+    return {"resources": ids, "nodes": found, "outputs": outputs, "configuration": configuration}
 
 
 if __name__ == "__main__":

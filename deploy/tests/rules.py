@@ -1,6 +1,8 @@
-"""What CloudFormation checks before it creates anything: the patterns of the parameters, and the section `Rules`."""
+"""What CloudFormation does before it creates anything: it checks the patterns of the parameters and the `Rules`, and decides the conditions."""
 
 import re
+
+NO_VALUE = {"Ref": "AWS::NoValue"}
 
 
 def refusals(body: dict, given: dict, subnets: dict) -> list[str]:
@@ -20,13 +22,34 @@ def refusals(body: dict, given: dict, subnets: dict) -> list[str]:
     return [it["AssertDescription"] for it in assertions if not value_of(it["Assert"], values, types, subnets)]
 
 
+def decided(body: dict, given: dict) -> dict:
+    """The template with the chosen side of each `Fn::If`, and with the values of the given parameters where a `Ref` names them."""
+    values = {name: it.get("Default") for name, it in body["Parameters"].items()} | given
+    for name, term in body["Conditions"].items():
+        values[name] = value_of(term, values, {}, {})
+
+    def decide(term):
+        match term:
+            case {"Fn::If": [condition, yes, no]}:
+                return decide(yes if values[condition] else no)
+            case {"Ref": name} if name in given:
+                return given[name]
+            case dict():
+                return {key: it for key, it in zip(term, map(decide, term.values())) if it != NO_VALUE}
+            case list():
+                return [it for it in map(decide, term) if it != NO_VALUE]
+        return term
+
+    return body | {"Resources": decide(body["Resources"])}
+
+
 def value_of(term, values: dict, types: dict, subnets: dict):
     """The functions that the template uses, as the reference of CloudFormation describes them."""
     if not isinstance(term, dict):
         return term
     [(function, terms)] = term.items()
     match function:
-        case "Ref":
+        case "Ref" | "Condition":
             return values[terms]
         case "Fn::ValueOf":
             return subnets[values[terms[0]]][terms[1]]
@@ -36,6 +59,14 @@ def value_of(term, values: dict, types: dict, subnets: dict):
     match function:
         case "Fn::Not":
             return not parts[0]
+        case "Fn::And":
+            return all(parts)
+        case "Fn::Or":
+            return any(parts)
+        case "Fn::Split":
+            return parts[1].split(parts[0])
+        case "Fn::Select":
+            return parts[1][parts[0]]
         case "Fn::Equals":
             return parts[0] == parts[1]
         case "Fn::EachMemberEquals":

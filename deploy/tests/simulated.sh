@@ -6,6 +6,9 @@
 #   package        what PACKAGE names; beside it `architecture` and, if apt refuses it, `apt-says`
 #   doctor         the answer of `arbiterctl doctor`
 #   check-says     what `arbiterd check` prints, if it refuses the configuration
+#   stack          the name of the stack
+#   address        the address of the host
+#   real/          the real programs, if they are to check and to render. Then no install.sh runs, and installed/ gets what it would find
 #   calls          all calls; signal and events: what the stack and the log group got
 cd /simulated || exit
 program=$(basename "$0")
@@ -21,8 +24,17 @@ after() {
 
 refuse() { echo "$1" >&2; exit "$2"; }
 
+if [[ -e real/arbiterd ]]; then
+    case "$program $*" in
+        runuser*) cd real && exec setpriv --reuid "$2" --regid "$2" --clear-groups "./$4" "${@:5}" ;;
+        "arbiterctl tunnels render"*) exec real/arbiterctl "$@" ;;
+        "sh "*/install.sh) exec cp -r "$(dirname "$1")" /etc/strongswan.d/route-arbiter.conf installed ;;
+    esac
+fi
+
 case "$program $*" in
-    "hostname -I") echo "10.0.1.5 169.254.100.2 " ;;
+    "sh "*) exec /bin/sh "$@" ;;
+    "hostname -I") echo "$(<address) 169.254.100.2 " ;;
     hostname*) echo ip-10-0-1-5 ;;
     apt-get*.deb) [[ ! -e apt-says ]] || refuse "$(<apt-says)" 100 ;;
     dpkg-deb*) cat architecture ;;
@@ -30,10 +42,10 @@ case "$program $*" in
     "aws s3 cp"*) cp package "$5" ;;
     "aws ssm"*)
         name=$(after --name "$@")
-        [[ -e parameters/${name#/route-arbiter/vpn/} ]] ||
+        [[ -e parameters/${name#/route-arbiter/"$(<stack)"/} ]] ||
             refuse $'\nAn error occurred (ParameterNotFound) when calling the GetParameter operation: ' 254
-        cat "parameters/${name#/route-arbiter/vpn/}"
-        [[ ! -e parameters/${name#/route-arbiter/vpn/}.next ]] || mv "parameters/${name#/route-arbiter/vpn/}"{.next,}
+        cat "parameters/${name#/route-arbiter/"$(<stack)"/}"
+        [[ ! -e parameters/${name#/route-arbiter/"$(<stack)"/}.next ]] || mv "parameters/${name#/route-arbiter/"$(<stack)"/}"{.next,}
         ;;
     "aws logs put-log-events"*)
         events=$(after --log-events "$@")

@@ -13,14 +13,17 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import moto_stack
+import programs
 import template
+from test_template import GOOD, OWNED, OWNER_ROLE
 
 HERE = Path(__file__).resolve().parent
 
-SIMULATED = "apt-get aws arbiterctl arbiterd curl dpkg dpkg-deb hostname runuser sleep systemctl".split()
+SIMULATED = "apt-get aws arbiterctl arbiterd curl dpkg dpkg-deb hostname runuser sh sleep systemctl".split()
 
-# $1 is an empty folder, $2 the folder with what is simulated, and $3 the PATH of the scripts. The files of this machine are the lower layer
-# of the new root.
+# $1 is an empty folder, $2 the folder with what is simulated, $3 the PATH of the scripts, and $4 the folder with the real programs, or
+# empty. The files of this machine are the lower layer of the new root.
 IN_A_COPY = """
 mount --make-rprivate /
 mount -t tmpfs none "$1"
@@ -28,6 +31,7 @@ mkdir "$1/upper" "$1/work" "$1/all"
 mount -t overlay -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" none "$1/all"
 mkdir -p "$1/all/simulated"
 mount --bind "$2" "$1/all/simulated"
+[ -z "$4" ] || { mkdir "$2/real" "$2/installed"; mount --bind -o ro "$4" "$1/all/simulated/real"; }
 mount --bind /dev "$1/all/dev"
 mount -t proc proc "$1/all/proc"
 exec chroot "$1/all" /bin/bash -ec '
@@ -62,16 +66,15 @@ def doctor(*findings: dict) -> str:
 class FirstBoot(unittest.TestCase):
     def setUp(self):
         self.world = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        programs = self.world / "programs"
-        programs.mkdir()
+        (self.world / "programs").mkdir()
         for name in SIMULATED:
-            shutil.copy(HERE / "simulated.sh", programs / name)
+            shutil.copy(HERE / "simulated.sh", self.world / "programs" / name)
         (self.world / "share").mkdir()
         shutil.copy(template.AWS / "boot.sh", self.world / "share")
         names = "ca.crt node-1.crt node-1.key node-3.crt node-3.key viewer-boot.crt viewer-boot.key tunnel-1.psk".split()
         self.write({f"parameters/{name}": f"the text of {name}\n" for name in names})
         self.write({"parameters/cluster.toml": CONFIGURATION, "package": "a package", "architecture": "amd64\n", "patience": "0"})
-        self.write({"os-release": 'ID=debian\nVERSION_ID="12"\nPRETTY_NAME="Debian 12"\n', "doctor": doctor()})
+        self.write({"os-release": 'ID=debian\nVERSION_ID="12"\nPRETTY_NAME="Debian 12"\n', "doctor": doctor(), "address": "10.0.1.5"})
         self.settings = {
             "STACK": "vpn",
             "REGION": "eu-west-1",
@@ -88,15 +91,16 @@ class FirstBoot(unittest.TestCase):
             path.parent.mkdir(exist_ok=True)
             path.write_text(text)
 
-    def boot(self) -> dict:
+    def boot(self, real: str = "") -> dict:
         """Runs the user data, and returns what the stack was told."""
         settings = "".join(f"{name}='{value}'\n" for name, value in self.settings.items())
         self.write({"user-data": f"#!/bin/bash\n{settings}{(template.AWS / 'user-data.sh').read_text()}"})
+        self.write({"stack": self.settings["STACK"]})
         # This Python has `tomllib`.
         path = f"/simulated/programs:{sys.base_prefix}/bin:/usr/sbin:/usr/bin:/sbin:/bin"
         with tempfile.TemporaryDirectory() as scratch:
             command = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "bash", "-ec", IN_A_COPY, "-"]
-            subprocess.run([*command, scratch, self.world, path], check=True, timeout=60)
+            subprocess.run([*command, scratch, self.world, path, real], check=True, timeout=60)
         return json.loads((self.world / "signal").read_text())
 
     def read(self, name: str) -> str:
@@ -115,6 +119,7 @@ class FirstBoot(unittest.TestCase):
         ]:
             self.assertIn(expected, files)
         self.assertNotIn("tunnel-2", files)
+        self.assertNotIn("strongswan.d", files, "only a shared tunnel needs the socket")
         calls = self.read("calls").splitlines()
         for expected in ["install.sh of tunnel-1/gateway", "install.sh of link/gateway-1", "systemctl enable --now arbiterd"]:
             self.assertIn(expected, calls)
@@ -136,6 +141,38 @@ class FirstBoot(unittest.TestCase):
         calls = self.read("calls")
         self.assertIn("aws ec2 create-tags --resources rtb-1 rtb-2 --tags Key=route-arbiter,Value=vpn\n", calls)
         self.assertNotIn("install.sh", calls)
+
+    def test_what_the_owner_of_the_tables_has_yet_to_do_is_no_failure(self):
+        waits = [finding("not-permitted", "critical", detail=f"on {OWNER_ROLE}: AccessDenied"), finding("route-missing", "critical")]
+        owned = f'{CONFIGURATION}route = [{{role = "{OWNER_ROLE}"}}]'
+        self.write({"parameters/cluster.toml": owned, "address": "10.0.3.5", "doctor": doctor(*waits)})
+        told = self.boot()
+        self.assertEqual((told["Status"], told["UniqueId"]), ("SUCCESS", "witness"))
+        self.assertIn(OWNER_ROLE, told["Data"])
+        self.assertNotIn("create-tags", self.read("calls"))
+        self.write({"doctor": doctor(*waits, finding("not-permitted", "critical", subject="StopInstances"))})
+        self.assertIn("nothing critical: not-permitted: StopInstances", self.boot()["Reason"])
+
+    @programs.needed
+    def test_with_the_real_programs_both_gateways_get_the_one_tunnel_of_a_stack(self):
+        with moto_stack.server() as url:
+            parameters = GOOD | moto_stack.surroundings(url, GOOD["VpcNetwork"]) | OWNED | {"Router2": ""}
+            made = moto_stack.create(url, "real", parameters)
+        pki = self.world / "pki"
+        issue = [f"pki issue {who}" for who in ("node/1", "node/2")]
+        for command in ["pki init --cluster real", *issue, "tunnels secret pki/tunnel-1.psk"]:
+            programs.run(f"arbiterctl {command}", cwd=self.world)
+        for node, secondary in zip(("gateway-1", "gateway-2"), moto_stack.SECONDARY.values()):
+            self.setUp()
+            self.settings["STACK"] = "real"
+            shutil.copytree(pki, self.world / "parameters", dirs_exist_ok=True)
+            self.write({"parameters/cluster.toml": made["configuration"], "address": made["nodes"][node]["private"]})
+            told = self.boot(programs.FOLDER)
+            self.assertEqual((told["Reason"], told["UniqueId"]), ("no problem", node))
+            connection = self.read("installed/gateway/etc/swanctl/conf.d/site.conf")
+            for line in [f"local_addrs = {secondary}", f"id = {made['outputs']['TunnelAddress']}", "start_action = none"]:
+                self.assertIn(f" {line}\n", connection)
+            self.assertIn("group = arbiter", self.read("installed/route-arbiter.conf"))
 
     def test_a_package_in_a_bucket_is_installed_too(self):
         self.settings["PACKAGE"] = "s3://releases/a.deb"

@@ -1,27 +1,19 @@
 """The stack in moto, an AWS that is simulated on loopback."""
 
 import ipaddress
-import logging
 import subprocess
 import tomllib
 import unittest
 
 import moto_stack
 import template
-from moto.server import ThreadedMotoServer
-from test_template import GOOD, PARAMETER_BYTES_MAX, USER_DATA_BYTES_MAX
-
-logging.getLogger("werkzeug").setLevel(logging.ERROR)
+from test_template import GOOD, OWNED, PARAMETER_BYTES_MAX, USER_DATA_BYTES_MAX
 
 
 class Stack(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        server = ThreadedMotoServer(ip_address="127.0.0.1", port=0, verbose=False)
-        server.start()
-        cls.addClassCleanup(server.stop)
-        host, port = server.get_host_and_port()
-        cls.url = f"http://{host}:{port}"
+        cls.url = cls.enterClassContext(moto_stack.server())
         cls.ec2, cls.iam = cls.client("ec2"), cls.client("iam")
         cls.parameters = GOOD | moto_stack.surroundings(cls.url, GOOD["VpcNetwork"])
         cls.tables = [cls.parameters["RouteTable1"], cls.parameters["RouteTable2"]]
@@ -32,19 +24,20 @@ class Stack(unittest.TestCase):
     def client(cls, service: str):
         return moto_stack.client(service, cls.url)
 
-    def configuration(self) -> dict:
-        parameter = self.client("ssm").get_parameter(Name="/route-arbiter/vpn/cluster.toml")["Parameter"]
-        self.assertLess(len(parameter["Value"].encode()), PARAMETER_BYTES_MAX)
-        return tomllib.loads(parameter["Value"])
+    def configuration(self, made: dict) -> dict:
+        self.assertLess(len(made["configuration"].encode()), PARAMETER_BYTES_MAX)
+        return tomllib.loads(made["configuration"])
+
+    def targets(self, destination: str) -> list[str]:
+        """The interface to which each table sends these packets."""
+        tables = [self.ec2.describe_route_tables(RouteTableIds=[it])["RouteTables"][0] for it in self.tables]
+        return [it["NetworkInterfaceId"] for table in tables for it in table["Routes"] if it["DestinationCidrBlock"] == destination]
 
     def test_each_route_points_to_the_gateway_of_its_table(self):
-        for table, gateway in zip(self.tables, ("gateway-1", "gateway-2")):
-            routes = self.ec2.describe_route_tables(RouteTableIds=[table])["RouteTables"][0]["Routes"]
-            targets = {it["DestinationCidrBlock"]: it.get("NetworkInterfaceId") for it in routes}
-            self.assertEqual(targets[GOOD["DataCentreNetwork"]], self.nodes[gateway]["interface"])
+        self.assertEqual(self.targets(GOOD["DataCentreNetwork"]), [self.nodes[it]["interface"] for it in ("gateway-1", "gateway-2")])
 
     def test_the_configuration_has_what_was_created(self):
-        cluster = self.configuration()
+        cluster = self.configuration(self.made)
         self.assertEqual((cluster["cluster"]["name"], cluster["cluster"]["mode"]), ("vpn", "observe"))
         self.assertEqual(cluster["detour"], {})
         for number, node in enumerate(cluster["node"], 1):
@@ -105,7 +98,7 @@ class Stack(unittest.TestCase):
 
     def rules(self, group: str) -> set:
         """Protocol, first port or ICMP type, and source of what the security group lets in."""
-        [found] = self.ec2.describe_security_groups(GroupIds=[self.resources[group]])["SecurityGroups"]
+        [found] = self.ec2.describe_security_groups(GroupIds=[group])["SecurityGroups"]
         return {
             (rule["IpProtocol"], rule.get("FromPort"), source.get("CidrIp") or source["GroupId"])
             for rule in found["IpPermissions"]
@@ -115,12 +108,12 @@ class Stack(unittest.TestCase):
     def test_gateways_accept_tunnels_only_from_their_own_router(self):
         router = f"{GOOD['Router1']}/32"
         expected = {("-1", None, "172.16.0.0/16"), ("udp", 500, router), ("udp", 4500, router), ("50", -1, router)}
-        self.assertEqual(self.rules("Gateway1Group"), expected)
+        self.assertEqual(self.rules(self.resources["Gateway1Group"]), expected)
 
     def test_nodes_reach_each_other_and_learn_the_path_mtu(self):
         nodes = self.resources["NodeGroup"]
         expected = {("tcp", 7400, nodes), ("tcp", 7400, GOOD["OperatorNetwork"]), ("icmp", 8, nodes), ("icmp", 3, "0.0.0.0/0")}
-        self.assertEqual(self.rules("NodeGroup"), expected)
+        self.assertEqual(self.rules(nodes), expected)
         resource = template.load()["Resources"]["NodeGroup"]["Properties"]["SecurityGroupIngress"]
         self.assertIn((3, 4), [(rule["FromPort"], rule["ToPort"]) for rule in resource], "fragmentation needed")
 
@@ -133,10 +126,34 @@ class Stack(unittest.TestCase):
         less |= {"Routes": "existing", "Detours": "false"}
         made = moto_stack.create(self.url, "small", less)
         self.assertNotIn("ToDataCentre1", made["resources"])
-        value = self.client("ssm").get_parameter(Name="/route-arbiter/small/cluster.toml")["Parameter"]["Value"]
-        cluster = tomllib.loads(value)
+        cluster = self.configuration(made)
         self.assertEqual([route["name"] for route in cluster["route"]], ["private-1"])
         self.assertNotIn("detour", cluster)
+
+    def test_with_one_router_the_gateways_share_an_address_that_nobody_has_yet(self):
+        self.assertNotIn("SharedAddress", self.resources)
+        made = moto_stack.create(self.url, "branch", self.parameters | {"Router2": "", "DataCentreNetwork": "10.20.0.0/16"})
+        cluster, ids = self.configuration(made), made["resources"]
+        [address], [tunnel] = cluster["address"], cluster["tunnel"]
+        [found] = self.ec2.describe_addresses(AllocationIds=[address["elastic_ip"]])["Addresses"]
+        self.assertFalse(found.get("AssociationId"))
+        self.assertEqual([tunnel["public"], made["outputs"]["TunnelAddress"]], [found["PublicIp"]] * 2)
+        self.assertEqual([it["target"] for it in cluster["probe"] if "path" in it], [tunnel["peer_inside"]] * 2)
+        self.assertEqual([it["paths"] for it in cluster["route"]], [address["paths"]] * 2)
+        self.assertNotIn("detour", cluster)
+        self.assertEqual(self.targets("10.20.0.0/16"), [ids["Gateway1Interface"]] * 2)
+        self.assertEqual(self.rules(ids["Gateway2Group"]), self.rules(ids["Gateway1Group"]))
+        policy = self.iam.get_role_policy(RoleName=ids["Gateway2Role"], PolicyName="first-boot")
+        self.assertIn(f"/branch/{tunnel['secret']}", str(policy))
+
+    def test_tables_of_another_account_get_its_role_and_the_owner_learns_what_to_trust(self):
+        # As long as the parameters may be.
+        role, external_id = "arn:aws:iam::444455556666:role/" + "r" * 256, "x" * 256
+        made = moto_stack.create(self.url, "participant", self.parameters | OWNED | {"OwnerRole": role, "ExternalId": external_id})
+        self.assertEqual([(it["role"], it["external_id"]) for it in self.configuration(made)["route"]], [(role, external_id)] * 2)
+        roles = [self.iam.get_role(RoleName=made["resources"][f"{it}Role"])["Role"]["Arn"] for it in moto_stack.NODES]
+        self.assertEqual(made["outputs"]["NodeRoles"].split(","), roles)
+        self.assertEqual(made["outputs"]["RouteTarget"], made["nodes"]["gateway-1"]["interface"])
 
 
 if __name__ == "__main__":

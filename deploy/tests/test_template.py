@@ -6,9 +6,10 @@ import subprocess
 import unittest
 
 import hcl2
+import programs
 import template
 from cfnlint.schema.manager import PROVIDER_SCHEMA_MANAGER
-from rules import refusals
+from rules import decided, refusals
 
 DEPLOY = template.AWS.parent
 
@@ -32,6 +33,8 @@ GOOD = {
     "PackageSha256": "0" * 64,
     "OperatorNetwork": "198.51.100.7/32",
 }
+OWNER_ROLE = "arn:aws:iam::444455556666:role/route-arbiter"
+OWNED = {"Routes": "existing", "OwnerRole": OWNER_ROLE}
 SUBNETS = {f"subnet-{zone}": {"VpcId": "vpc-1", "AvailabilityZone": f"eu-west-1{zone}"} for zone in "abc"}
 SUBNETS |= {"subnet-a2": SUBNETS["subnet-a"], "subnet-x": {"VpcId": "vpc-2", "AvailabilityZone": "eu-west-1b"}}
 
@@ -39,6 +42,12 @@ SUBNETS |= {"subnet-a2": SUBNETS["subnet-a"], "subnet-x": {"VpcId": "vpc-2", "Av
 def text_of(value: str) -> str:
     """python-hcl2 leaves the quotes around strings."""
     return value.strip('"')
+
+
+def node_policy(parameters: dict) -> dict:
+    """For a cluster with the name `vpn`, as in iam-policy.json."""
+    resources = decided(template.load(), parameters | {"AWS::StackName": "vpn"})["Resources"]
+    return resources["NodePolicy"]["Properties"]["PolicyDocument"]
 
 
 class Template(unittest.TestCase):
@@ -52,14 +61,11 @@ class Template(unittest.TestCase):
 
     def test_the_copied_texts_are_those_of_the_files(self):
         text = template.FILE.read_text()
-        self.assertEqual(len([line for line in text.splitlines() if template.COPY.match(line)]), 2)
+        self.assertEqual(len([line for line in text.splitlines() if template.COPY.match(line)]), 4)
         self.assertEqual(text, template.with_copies(text), "run `scripts/templates --write`")
 
     def test_a_node_may_do_what_the_program_calls_and_no_more(self):
-        # The file is for a cluster with the name `vpn`.
-        text = json.dumps(self.body["Resources"]["NodePolicy"]["Properties"]["PolicyDocument"])
-        policy = json.loads(text.replace('{"Ref": "AWS::StackName"}', '"vpn"'))
-        self.assertEqual(policy, json.loads((DEPLOY / "iam-policy.json").read_text()))
+        self.assertEqual(node_policy(GOOD), json.loads((DEPLOY / "iam-policy.json").read_text()))
 
         roles = [it for it in self.body["Resources"].values() if it["Type"] == "AWS::IAM::Role"]
         both = [{"Ref": "NodePolicy"}, {"Ref": "BootPolicy"}]
@@ -68,10 +74,11 @@ class Template(unittest.TestCase):
     def test_at_most_twelve_parameters_are_required(self):
         required = {name for name, parameter in self.body["Parameters"].items() if "Default" not in parameter}
         self.assertLessEqual(len(required), 12)
-        self.assertEqual(required, set(GOOD))
+        self.assertEqual(required, set(GOOD) - {"Router2"})
 
     def test_bad_parameters_end_in_one_clear_line(self):
         self.assertEqual(self.refused(), [])
+        self.assertEqual(self.refused(Router2=None, ExternalId="x-1", **OWNED), [])
         for name, value, words in [
             ("Router1", None, "Parameters: [Router1] must have values"),
             ("VpcNetwork", "172.16.0.0", "VpcNetwork: must be an IPv4 network, such as 172.16.0.0/16"),
@@ -85,6 +92,12 @@ class Template(unittest.TestCase):
             ("Package", "http://example.org/a.deb", "Package: must begin with https:// or s3://"),
             ("Package", "https://example.org/'$(reboot)'", "Package: must begin with https:// or s3://"),
             ("PackageSha256", "0" * 63, "PackageSha256: must have 64 digits"),
+            ("Router2", "none", "Router2: must be an IPv4 address, such as 52.50.130.77, or empty"),
+            ("OwnerRole", OWNER_ROLE, "OwnerRole needs Routes=existing"),
+            ("OwnerRole", f"{OWNER_ROLE}*", "OwnerRole: must be the ARN of a role"),
+            ("OwnerRole", f'{OWNER_ROLE}"', "OwnerRole: must be the ARN of a role"),
+            ("ExternalId", "x-1", "ExternalId needs OwnerRole"),
+            ("ExternalId", 'x",drift="adopt', "ExternalId: must have 2 to 256 letters"),
             ("RootDevice", "sda1", "RootDevice: must be the name of a device, such as /dev/xvda"),
             ("VolumeKey", "alias/ebs", "VolumeKey: must be the ARN of a key, and not of an alias, or empty"),
         ]:
@@ -104,6 +117,18 @@ class Template(unittest.TestCase):
         for name, forwards in [("Gateway1", True), ("Gateway2", True), ("Witness", False)]:
             interface = self.body["Resources"][f"{name}Interface"]["Properties"]
             self.assertEqual(interface["SourceDestCheck"], not forwards)
+
+    def test_the_shared_address_is_left_to_the_cluster_and_outlives_the_interfaces(self):
+        one, two = (decided(self.body, GOOD | it)["Resources"] for it in ({"Router2": ""}, {}))
+        tag = {"Key": "route-arbiter", "Value": {"Ref": "AWS::StackName"}}
+        self.assertEqual(one["SharedAddress"]["Properties"], {"Domain": "vpc", "Tags": [tag]})
+        interfaces = ["Gateway1Interface", "Gateway2Interface"]
+        # CloudFormation deletes a resource after all that name it.
+        self.assertEqual([name for name, it in one.items() if "SharedAddress" in str(it)], [*interfaces, "Configuration"])
+        for name in interfaces:
+            self.assertIn(tag, one[name]["Properties"]["Tags"])
+            self.assertEqual(one[name]["Properties"]["SecondaryPrivateIpAddressCount"], 1)
+            self.assertEqual(set(two[name]["Properties"]), {"SubnetId", "GroupSet", "SourceDestCheck"})
 
     def replacing(self, value) -> set[str]:
         """The parameters on which a value depends. Of other resources it has the ids, which change if they are replaced."""
@@ -135,7 +160,7 @@ class Template(unittest.TestCase):
         self.assertIn("A change restarts both at once", said)
 
     def test_no_name_of_a_partition_or_region_is_in_the_template(self):
-        text = re.sub(r"(?m)^ *#.*$", "", template.FILE.read_text())
+        text = re.sub(r"(?m)^ *#.*$", "", template.FILE.read_text() + template.OWNER.read_text())
         self.assertNotRegex(text, r"arn:aws|amazonaws|[a-z]{2}-(north|south|east|west)")
 
 
@@ -170,8 +195,9 @@ class Module(unittest.TestCase):
         [_, values] = body["Resources"]["Configuration"]["Properties"]["Value"]["Fn::Sub"]
         self.assertEqual(names - set(body["Parameters"]), set(values))
         main = (DEPLOY / "terraform" / "main.tf").read_text()
-        [filled] = re.findall(r'(?s)cluster\.toml\.in", \{\n(.*?)\n  \}\)', main)
-        self.assertEqual(names, set(re.findall(r"(?m)^    (\w+) +=", filled)))
+        for file in template.AWS.glob("*.toml.in"):
+            [filled] = re.findall(rf'(?s)/{file.name}", \{{\n(.*?)\n  \}}\)', main)
+            self.assertEqual(set(re.findall(r"\$\{(\w+)\}", file.read_text())), set(re.findall(r"(?m)^    (\w+) +=", filled)))
 
     def test_a_failover_is_no_drift(self):
         [route] = [it['"aws_route"'] for it in self.files["network.tf"]["resource"] if '"aws_route"' in it]
@@ -194,6 +220,44 @@ class Module(unittest.TestCase):
         self.assertRegex(text, rf'key +=\s"route-arbiter"\n +value += {named}\n')
         self.assertIn(f'replace(file("${{path.module}}/../iam-policy.json"), "\\"vpn\\"", jsonencode({named}))', text)
         self.assertEqual((DEPLOY / "iam-policy.json").read_text().count('"vpn"'), 1)
+
+
+@programs.needed
+class TwoAccounts(unittest.TestCase):
+    """Templates and modules have the documents that `arbiterd iam-policy` prints."""
+
+    NODES = ["arn:aws:iam::111122223333:role/one", "arn:aws:iam::111122223333:role/two"]
+    TRUST = " ".join(f"--trust {it}" for it in NODES)
+
+    def printed(self, options: str) -> dict:
+        return json.loads(programs.run(f"arbiterd iam-policy {options}"))
+
+    def local(self, file: str, name: str, **variables) -> dict:
+        """A local value of a module, which has only constants and variables."""
+        [values] = hcl2.loads((DEPLOY / "terraform" / file).read_text())["locals"]
+        text = json.dumps(values[name]).replace('\\"', "")
+        return json.loads(re.sub(r'"\$\{var\.(\w+)\}"', lambda it: json.dumps(variables[it[1]]), text))
+
+    def test_the_nodes_may_assume_the_role(self):
+        wanted = self.printed(f"--cluster vpn --role {OWNER_ROLE}")
+        self.assertEqual(node_policy(GOOD | OWNED), wanted)
+        self.assertEqual(self.local("permissions.tf", "other_accounts", owner_role=OWNER_ROLE)["Statement"], wanted["Statement"][2:])
+
+    def test_the_template_of_the_owner(self):
+        for external_id, option in [("", ""), ("x-1", "--external-id x-1")]:
+            given = {"Cluster": "shop", "NodeRoles": self.NODES, "ExternalId": external_id}
+            role = decided(template.load(template.OWNER), given)["Resources"]["Role"]["Properties"]
+            self.assertEqual(role["AssumeRolePolicyDocument"], self.printed(f"{self.TRUST} {option}"))
+            self.assertEqual([it["PolicyDocument"] for it in role["Policies"]], [self.printed("--cluster shop")])
+
+    def test_the_module_of_the_owner(self):
+        trust = self.local("owner/main.tf", "trust", node_roles=self.NODES)
+        condition = self.local("owner/main.tf", "condition", external_id="x-1")
+        self.assertEqual([trust], self.printed(self.TRUST)["Statement"])
+        self.assertEqual([trust | condition], self.printed(f"{self.TRUST} --external-id x-1")["Statement"])
+        text = (DEPLOY / "terraform/owner/main.tf").read_text()
+        self.assertIn('[merge(local.trust, var.external_id == "" ? {} : local.condition)]', text)
+        self.assertIn(r'replace(file("${path.module}/../../iam-policy.json"), "\"vpn\"", jsonencode(var.cluster))', text)
 
 
 class UserData(unittest.TestCase):
