@@ -40,11 +40,11 @@ Resources:
               - Sid: Look
                 Effect: Allow
                 Action: [ec2:DescribeRouteTables, ec2:DescribeInstances, ec2:DescribeInstanceStatus, ec2:DescribeNetworkInterfaces,
-                  ec2:DescribeVolumes, ec2:DescribeAddresses]
+                  ec2:DescribeVolumes]
                 Resource: "*"
               - Sid: MoveRoutesAndRestartGateways
                 Effect: Allow
-                Action: [ec2:ReplaceRoute, ec2:AssociateAddress, ec2:AssignPrivateIpAddresses, ec2:StopInstances, ec2:StartInstances]
+                Action: [ec2:ReplaceRoute, ec2:StopInstances, ec2:StartInstances]
                 Resource: "*"
                 Condition: {StringEquals: {aws:ResourceTag/route-arbiter: !Ref Cluster}}
 

@@ -100,7 +100,7 @@ Conditions:
   HasBucket: !Equals [!Select [0, !Split [":", !Ref Package]], s3]
 
 Resources:
-  # What a node may do: the same as deploy/iam-policy.json, with the name of this cluster.
+  # What a node may do: the same as `arbiterd iam-policy` prints for this cluster.
   NodePolicy:
     Type: AWS::IAM::ManagedPolicy
     Properties:
@@ -110,11 +110,14 @@ Resources:
           - Sid: Look
             Effect: Allow
             Action: [ec2:DescribeRouteTables, ec2:DescribeInstances, ec2:DescribeInstanceStatus, ec2:DescribeNetworkInterfaces,
-              ec2:DescribeVolumes, ec2:DescribeAddresses]
+              ec2:DescribeVolumes, !If [OneTunnel, ec2:DescribeAddresses, !Ref AWS::NoValue]]
             Resource: "*"
           - Sid: MoveRoutesAndRestartGateways
             Effect: Allow
-            Action: [ec2:ReplaceRoute, ec2:AssociateAddress, ec2:AssignPrivateIpAddresses, ec2:StopInstances, ec2:StartInstances]
+            Action: !If
+              - OneTunnel
+              - [ec2:ReplaceRoute, ec2:AssociateAddress, ec2:AssignPrivateIpAddresses, ec2:StopInstances, ec2:StartInstances]
+              - [ec2:ReplaceRoute, ec2:StopInstances, ec2:StartInstances]
             Resource: "*"
             Condition: {StringEquals: {aws:ResourceTag/route-arbiter: !Ref AWS::StackName}}
           - !If [HasOwner, {Sid: UseOtherAccounts, Effect: Allow, Action: [sts:AssumeRole], Resource: [!Ref OwnerRole]}, !Ref AWS::NoValue]

@@ -8,6 +8,8 @@ locals {
   region = local.arn[3]
   # The SSM parameters of this cluster.
   secrets = "${join(":", [local.arn[0], local.arn[1], "ssm", local.region, local.arn[4]])}:parameter/route-arbiter/${var.name}"
+  # Only gateways that share an address need to move one.
+  policy_file = local.one_tunnel ? "iam-policy-addresses.json" : "iam-policy.json"
   # What `arbiterd iam-policy --role` adds.
   other_accounts = {
     Version   = "2012-10-17"
@@ -63,7 +65,7 @@ resource "aws_iam_role_policy" "node" {
   name     = "route-arbiter"
   role     = aws_iam_role.of[each.key].id
   # The file is for a cluster with the name `vpn`.
-  policy = replace(file("${path.module}/../iam-policy.json"), "\"vpn\"", jsonencode(var.name))
+  policy = replace(file("${path.module}/../${local.policy_file}"), "\"vpn\"", jsonencode(var.name))
 }
 
 resource "aws_iam_role_policy" "other_accounts" {

@@ -159,7 +159,7 @@ class FirstBoot(unittest.TestCase):
             parameters = GOOD | moto_stack.surroundings(url, GOOD["VpcNetwork"]) | OWNED | {"Router2": ""}
             made = moto_stack.create(url, "real", parameters)
         pki = self.world / "pki"
-        issue = [f"pki issue {who}" for who in ("node/1", "node/2")]
+        issue = [f"pki issue {who}" for who in ("node/1", "node/2", "viewer/boot")]
         for command in ["pki init --cluster real", *issue, "tunnels secret pki/tunnel-1.psk"]:
             programs.run(f"arbiterctl {command}", cwd=self.world)
         for node, secondary in zip(("gateway-1", "gateway-2"), moto_stack.SECONDARY.values()):

@@ -66,6 +66,7 @@ class Template(unittest.TestCase):
 
     def test_a_node_may_do_what_the_program_calls_and_no_more(self):
         self.assertEqual(node_policy(GOOD), json.loads((DEPLOY / "iam-policy.json").read_text()))
+        self.assertEqual(node_policy(GOOD | {"Router2": ""}), json.loads((DEPLOY / "iam-policy-addresses.json").read_text()))
 
         roles = [it for it in self.body["Resources"].values() if it["Type"] == "AWS::IAM::Role"]
         both = [{"Ref": "NodePolicy"}, {"Ref": "BootPolicy"}]
@@ -218,8 +219,9 @@ class Module(unittest.TestCase):
         text = "".join(path.read_text() for path in (DEPLOY / "terraform").glob("*.tf"))
         self.assertIn(f"route-arbiter = {named} }}", text)
         self.assertRegex(text, rf'key +=\s"route-arbiter"\n +value += {named}\n')
-        self.assertIn(f'replace(file("${{path.module}}/../iam-policy.json"), "\\"vpn\\"", jsonencode({named}))', text)
-        self.assertEqual((DEPLOY / "iam-policy.json").read_text().count('"vpn"'), 1)
+        self.assertIn(f'replace(file("${{path.module}}/../${{local.policy_file}}"), "\\"vpn\\"", jsonencode({named}))', text)
+        for file in ("iam-policy.json", "iam-policy-addresses.json"):
+            self.assertEqual((DEPLOY / file).read_text().count('"vpn"'), 1)
 
 
 @programs.needed
