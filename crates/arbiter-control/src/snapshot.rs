@@ -180,7 +180,7 @@ pub fn alarms_about_nodes(snapshot: &Snapshot, lease_ms: u64) -> Vec<Alarm> {
     }
     for error in &snapshot.provider_failed {
         let alarm = Alarm::new(error.kind.code_of_part(), me.clone(), error.to_string());
-        alarms.push(Alarm { remedy: error.kind.remedy().map(str::to_owned), ..alarm });
+        alarms.push(Alarm { remedy: error.remedy().map(str::to_owned), ..alarm });
     }
     for problem in &snapshot.provider_problems {
         alarms.push(match policy.linux.is_some() {
@@ -307,7 +307,7 @@ fn unreadable(policy: &Policy, error: &ProviderError, seen_by: String) -> Alarm 
         kind => kind.code(),
     };
     let alarm = Alarm::new(code, seen_by, error.to_string());
-    Alarm { remedy: error.kind.remedy().map(str::to_owned), ..alarm }
+    Alarm { remedy: error.remedy().map(str::to_owned), ..alarm }
 }
 
 /// The alarm for a node that reports a missing permission. `clocks_apart_ms` is the difference between its clock and this node's.

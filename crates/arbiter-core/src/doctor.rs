@@ -6,7 +6,7 @@
 use crate::destination::Destination;
 use crate::health::{Alarm, Code, Urgency};
 use crate::ids::NodeId;
-use crate::policy::{Policy, Probe};
+use crate::policy::{Policy, Probe, Role};
 use crate::report::Report;
 use crate::route_table::{Source, TableRoute, Tables, routes_to};
 use std::cmp::Reverse;
@@ -137,9 +137,11 @@ pub fn gather(
 }
 
 /// Whether an alarm is about a permission that only a change needs. Its subject is the call to the EC2 API, or the node that
-/// may not set the kernel routes of its host. Every call that only reads is named `Describe…`.
+/// may not set the kernel routes of its host. Every call that only reads is named `Describe…`. Reads need their role, too.
 pub fn is_for_changes(alarm: &Alarm) -> bool {
-    alarm.code == Code::NotPermitted && !alarm.subject.starts_with("Describe")
+    alarm.code == Code::NotPermitted
+        && !alarm.subject.starts_with("Describe")
+        && alarm.subject != Role::ASSUME
 }
 
 /// The findings for a cluster that changes nothing: all missing permissions that only a change needs are one finding, for

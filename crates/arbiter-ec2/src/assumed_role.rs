@@ -124,7 +124,7 @@ fn refusal(error: &CredentialsError) -> ProviderError {
                 (ProviderErrorKind::Unreachable, "NoCredentials", format!("STS gives no credentials: {said}"))
             }
         };
-    ProviderError { kind, operation: "AssumeRole".to_owned(), code: code.to_owned(), message }
+    ProviderError { kind, operation: Role::ASSUME.to_owned(), code: code.to_owned(), message }
 }
 
 impl ProvideCredentials for AssumedRole {

@@ -45,20 +45,16 @@ impl Ec2 {
         let Some(assumed) = &self.assumed else { return self.check_resources(part).await };
         let arn = &assumed.role.arn;
         if let Err(failure) = assumed.renew().await {
-            let (code, remedy) = match failure.kind {
-                ProviderErrorKind::Denied => (
-                    Code::NotPermitted,
-                    format!(
-                        "allow it in both accounts (`arbiterd iam-policy --role {arn}` here, and `--trust` there), and check `external_id`"
-                    ),
-                ),
-                _ => (
-                    Code::ProviderFailing,
-                    "check the connection to STS; it must not use the routes that are moved".to_owned(),
-                ),
+            let code = if failure.kind == ProviderErrorKind::Denied {
+                Code::NotPermitted
+            } else {
+                Code::ProviderFailing
             };
             let detail = format!("on {arn}: {}: {}", failure.code, failure.message);
-            return vec![Alarm::new(code, failure.operation, detail).with_remedy(remedy)];
+            return vec![
+                Alarm::new(code, &failure.operation, detail)
+                    .with_remedy(failure.remedy().unwrap_or_default()),
+            ];
         }
         let of_role = |mut finding: Alarm| {
             if finding.subject.starts_with("Describe") {

@@ -162,6 +162,19 @@ pub struct ProviderError {
     pub message: String,
 }
 
+impl ProviderError {
+    /// What to do, if the remedy of the alarm's code does not fit.
+    pub fn remedy(&self) -> Option<&'static str> {
+        match self.kind {
+            _ if !self.operation.starts_with(Role::ASSUME) => self.kind.remedy(),
+            ProviderErrorKind::Denied => Some(
+                "check `external_id`, and that both accounts allow the role: `arbiterd iam-policy` with `--role` here, and `--trust` there",
+            ),
+            _ => Some("check the connection to STS; it must not use the routes that are moved"),
+        }
+    }
+}
+
 /// One mutation, with everything that the provider needs to send and tag it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {

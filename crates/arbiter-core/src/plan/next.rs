@@ -12,7 +12,10 @@ use crate::verdict;
 
 /// What happens to a route next, and when; `None` if it is where it belongs.
 pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<String> {
-    let case = Case::of(situation, plan, route)?;
+    let Some(case) = Case::of(situation, plan, route) else {
+        let hindrance = situation.hindrance_of(&route.id).filter(|_| route.address.is_some())?;
+        return Some(format!("no gateway gets it now: {hindrance}"));
+    };
     if case.is_well() {
         return None;
     }

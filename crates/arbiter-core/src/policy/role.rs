@@ -12,6 +12,9 @@ pub struct Role {
 }
 
 impl Role {
+    /// The action of STS that gives credentials for a role.
+    pub const ASSUME: &str = "AssumeRole";
+
     /// Whether this is the ARN of a role, in any partition.
     pub fn is_arn(text: &str) -> bool {
         let parts: Vec<&str> = text.split(':').collect();

@@ -83,7 +83,7 @@ async fn a_failover_needs_no_new_credentials_and_doctor_finds_that_there_would_b
     assert_eq!(found(&cluster).await, []);
     cluster.ec2.roles().set_trusted(ROLE, false);
     let finding = cluster.until("a finding", async |cluster| found(cluster).await.pop()).await;
-    assert!(finding.subject == "AssumeRole" && finding.remedy.contains(ROLE), "{finding:?}");
+    assert!(finding.subject == "AssumeRole" && finding.detail.contains(ROLE), "{finding:?}");
     cluster.tunnels[1].fall_silent().await;
     cluster.until_on(ONE, "private-2", "tunnel-1").await;
     assert!(cluster.mutations().iter().all(|call| call.role.as_deref() == Some(ROLE)));
