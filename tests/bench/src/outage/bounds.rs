@@ -9,13 +9,16 @@ const MAX_DIFFERENCE_PERCENT: u64 = 30;
 
 /// The highest allowed median of the outages there and back, in milliseconds. The router with BFD notices a cut tunnel after 230 ms on
 /// average, or after 180 ms with `fast` (`arbiter_core::probe::bfd`), and then the other routers must learn it. If a gateway dies, the
-/// route in EC2 must move.
+/// route in EC2 must move. Three intervals of 300 ms end within a second, and IP SLA needs up to 3.5 s (`docs/tunnels.md`).
 pub(super) fn most_round_trip_ms(cell: Cell) -> Option<u64> {
     match (cell.peer.name, cell.router.name, cell.fault.name) {
         (OURS, "bfd-50", "tunnel-cut" | SILENT_EC2) => Some(250),
         (OURS_FAST, "bfd-50", "tunnel-cut" | SILENT_EC2) => Some(200),
-        (OURS, "bfd-50", "gateway-crash") => Some(500),
-        (OURS_FAST, "bfd-50", "gateway-crash") => Some(290),
+        (OURS, "bfd-50", "gateway-crash") => Some(450),
+        (OURS_FAST, "bfd-50", "gateway-crash") => Some(280),
+        (OURS, "bfd-300-fall-3", _) => Some(1_000),
+        (OURS, "ip-sla", "planned-changes") => Some(0),
+        (OURS, "ip-sla", _) => Some(3_500),
         (OURS, "bfd-50" | "bfd-300", "reboot" | "planned-changes") => Some(0),
         _ => None,
     }
@@ -81,7 +84,7 @@ mod tests {
     fn all_names_exist() {
         let cells = chosen(&[], &[], &[]);
         assert_eq!(cells.iter().filter(|cell| most_ms(**cell).is_some()).count(), 6);
-        assert_eq!(cells.iter().filter(|cell| most_round_trip_ms(**cell).is_some()).count(), 10);
+        assert_eq!(cells.iter().filter(|cell| most_round_trip_ms(**cell).is_some()).count(), 18);
         assert_eq!(cells.iter().filter(|cell| elsewhere_ms(**cell).is_some()).count(), 10);
     }
 

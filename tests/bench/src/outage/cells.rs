@@ -32,9 +32,11 @@ pub(super) const PEERS: [Named; 7] = [
 /// The routers with which Route Arbiter is measured as users should set it up: with detours.
 ///
 /// `plain`: no detours, and routers with IP SLA. So it is compared with other tools.
-pub(super) const ROUTERS: [Named; 4] = [
+pub(super) const ROUTERS: [Named; 6] = [
     named("bfd-50", "routers with BFD at 50 ms"),
     named("bfd-300", "routers with BFD at 300 ms"),
+    named("bfd-300-fall-3", "routers with BFD at 300 ms, `fall = 3`"),
+    named("ip-sla", "routers with IP SLA"),
     named("cluster", "a second cluster on premises"),
     named(PLAIN, "without detours"),
 ];
@@ -125,8 +127,8 @@ impl Cell {
             (OURS | OURS_FAST, PLAIN) => !has_detours,
             (BY_HAND, PLAIN) => is_compared || fault == "gateway-cut-off",
             (_, PLAIN) => !has_detours && fault != "leader-crash",
+            (OURS_FAST, "bfd-50") | (OURS, "bfd-300-fall-3") => is_compared || fault == SILENT_EC2,
             (OURS, _) => is_compared || has_detours,
-            (OURS_FAST, "bfd-50") => is_compared || fault == SILENT_EC2,
             _ => false,
         }
     }
@@ -140,7 +142,7 @@ mod tests {
     fn only_useful_combinations_are_chosen() {
         assert_eq!(chosen(&[], &[PLAIN], &[]).len(), 2 * 7 + 4 * 6 + 3);
         assert_eq!(chosen(&[], &["bfd-50"], &[]).len(), 5 + 3);
-        assert_eq!(chosen(&[], &[], &[]).len(), 41 + 8 + 2 * 5);
+        assert_eq!(chosen(&[], &[], &[]).len(), 41 + 8 + 3 + 3 * 5);
         assert_eq!(chosen(&[OURS, BY_HAND], &[], &["line-cut"]).len(), 1);
         assert!(peer("pacemaker").unwrap_err().contains("keepalived-best"));
         assert_eq!((fault("line-cut"), router("bfd-300")), (Ok("line-cut"), Ok("bfd-300")));

@@ -14,7 +14,7 @@ use super::routers;
 use super::site::{self, ReturnRoutes, SiteSide};
 use super::site_cluster;
 use super::small_disk;
-use super::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT, Host};
+use super::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT, Host, SIDES};
 use super::vpc::{self, VpcRouter};
 use super::wall_clock;
 use crate::demo::cluster::{GATEWAYS, Node};
@@ -40,6 +40,9 @@ const EC2_LATENCY_MS: u64 = 150;
 
 /// How long a node may take to end when its host shuts down. systemd waits as long (`TimeoutStopSec`).
 const LEAVING_MAX: Duration = Duration::from_secs(20);
+
+/// How long a host that reboots stays off at most: about the time that a real instance needs.
+const BOOT_MAX: Duration = Duration::from_secs(20);
 
 /// The settings of a lab.
 #[derive(Debug, Clone)]
@@ -126,7 +129,7 @@ impl Lab {
         let endpoint = start_endpoint(&settings.folder).await?;
         let config = settings.folder.join("cluster.toml");
         let detours = if settings.detours { detour::SECTION } else { "" };
-        let bfd = settings.site.bfd_ms().map_or_else(String::new, |_| routers::probes(settings.pace));
+        let bfd = settings.site.bfd_ms().map_or_else(String::new, |_| routers::probes(&settings));
         std::fs::write(&config, cluster::cluster_toml(settings.pace, settings.nodes) + detours + &bfd)
             .with_context(|| format!("{} can't be written", config.display()))?;
         let site = settings.folder.join("site.toml");
@@ -283,9 +286,14 @@ impl Lab {
                 process.end(LEAVING_MAX).await?;
             }
         }
-        let mut inner = self.lock().await;
-        self.switch_off(&mut inner, host, true).await?;
-        self.boot(&mut inner, host).await
+        self.switch_off(&mut *self.lock().await, host, true).await?;
+        // A real boot takes longer than the routers need to notice it. A boot at once would hide a part of their outage.
+        let own = SIDES.iter().find(|side| side.gateway == host).map(|side| side.letter);
+        let mut return_routes = self.return_routes.subscribe();
+        let have_left = return_routes.wait_for(|routes| routes.values().all(|letter| Some(*letter) != own));
+        // Routers that notice nothing lose packets for all this time, and the meter shows it.
+        drop(tokio::time::timeout(BOOT_MAX, have_left).await);
+        self.boot(&mut *self.lock().await, host).await
     }
 
     async fn program(&self, inner: &mut Inner) -> anyhow::Result<()> {
@@ -413,7 +421,7 @@ fn secret() -> anyhow::Result<String> {
 impl Lab {
     /// Whether the far end of a gateway's tunnel answers a ping.
     pub async fn tunnel_answers(&self, gateway: Host) -> bool {
-        let Some(side) = super::topology::SIDES.iter().find(|side| side.gateway == gateway) else {
+        let Some(side) = SIDES.iter().find(|side| side.gateway == gateway) else {
             return false;
         };
         let Some(pid) = self.pids.of(gateway) else { return false };

@@ -11,6 +11,7 @@ use super::charon::Esp;
 use super::cluster::{Pace, host_of};
 use super::lab::Settings;
 use super::machine::{Machine, Service};
+use super::site::SiteSide;
 use super::topology::{Host, SIDES, Side};
 use crate::demo::cluster::{GATEWAYS, Gateway};
 use crate::programs;
@@ -43,8 +44,8 @@ pub(super) fn check() -> anyhow::Result<()> {
 }
 
 /// The probes of the gateways, for `cluster.toml`.
-pub(super) fn probes(pace: Pace) -> String {
-    let (fall, _) = pace.of_bfd();
+pub(super) fn probes(settings: &Settings) -> String {
+    let fall = if settings.site == SiteSide::Bfd300Fall3 { "fall = 3\n" } else { settings.pace.of_bfd().0 };
     let probe = |(gateway, side): (Gateway, Side)| {
         format!(
             "\n[[probe]]\nname = \"bfd-{}\"\npath = \"{}\"\nkind = \"bfd\"\ntarget = \"{}\"\nsource = \"{}\"\n{fall}",

@@ -28,6 +28,9 @@ pub(super) enum SiteSide {
     /// The same every 300 ms
     #[value(name = "bfd-300")]
     Bfd300,
+    /// The same with `fall = 3` on the gateways
+    #[value(name = "bfd-300-fall-3")]
+    Bfd300Fall3,
     /// A cluster of three nodes, on both routers and on the core router, which follows the cloud's cluster
     Cluster,
     /// Nothing: each subnet uses its own router until you change the routing table of `core`
@@ -44,7 +47,7 @@ impl SiteSide {
     pub const fn bfd_ms(self) -> Option<u16> {
         match self {
             Self::Bfd50 => Some(50),
-            Self::Bfd300 => Some(300),
+            Self::Bfd300 | Self::Bfd300Fall3 => Some(300),
             Self::IpSla | Self::Cluster | Self::None => None,
         }
     }
@@ -53,7 +56,7 @@ impl SiteSide {
     pub const fn protocol(self) -> Option<&'static str> {
         match self {
             Self::Cluster => Some("90"),
-            Self::Bfd50 | Self::Bfd300 => Some("12"),
+            Self::Bfd50 | Self::Bfd300 | Self::Bfd300Fall3 => Some("12"),
             Self::IpSla | Self::None => None,
         }
     }

@@ -263,6 +263,28 @@ fn packet_loss_of_3_percent_is_no_fault_at_the_usual_times() {
     assert!(false_alarms(short, short) > 0, "the test notices multipliers that are too small");
 }
 
+/// The table of times in `docs/bfd.md` rests on these numbers.
+#[test]
+fn with_a_slow_router_fall_decides_how_soon_it_notices_and_how_many_packets_must_be_lost() {
+    for (multiplier, notices_ms, packets) in [(3, 900, 3), (4, 1_200, 5), (5, 1_500, 6)] {
+        let mut line = Line::up(Times { multiplier, ..USUAL }, Times { interval_ms: 300, multiplier: 6 });
+        line.run(10_000);
+        assert_eq!(line.ends[1].status().window_ms, notices_ms);
+        assert_eq!(line.gaps(0).iter().map(|gap| notices_ms / gap).min(), Some(packets));
+    }
+}
+
+#[test]
+fn a_router_that_sends_slowly_and_receives_quickly_gets_packets_quickly() {
+    let mut line = Line::up(USUAL, Times { interval_ms: 300, multiplier: 6 });
+    line.cut = [true; 2];
+    line.run(DELAY_MS);
+    let (now, quick) = (line.now, Packet { min_rx_us: 50_000, ..line.ends[1].packet() });
+    line.ends[0].receive(now, &quick);
+    line.run(1_000);
+    assert!(line.sent[0].len() >= 25, "{:?}", line.gaps(0));
+}
+
 #[test]
 fn packets_that_no_peer_sends_are_refused() {
     let good = Session::new(7, USUAL, MonoMs(0)).packet().encode();

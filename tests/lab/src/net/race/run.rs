@@ -29,6 +29,8 @@ const SPLIT_FOR: Duration = Duration::from_secs(8);
 const REPAIRED_FOR: Duration = Duration::from_secs(6);
 /// How long hosts stay off before they boot at the same time.
 const OFF_FOR: Duration = Duration::from_secs(1);
+/// The longest interval of a probe on either side: that of IP SLA.
+const PROBE_CYCLE: Duration = Duration::from_secs(1);
 
 /// One tool with one fault.
 pub(super) struct Race<'a> {
@@ -52,6 +54,10 @@ impl Race<'_> {
         self.prepare().await?;
         if self.order.fault == RaceFault::LeaderCrash {
             self.lead_from_gateway().await?;
+        }
+        if self.order.runs > 1 {
+            // The preparation ends at a fixed time after a probe. Without this, all runs would hit the same moment between two probes.
+            sleep(PROBE_CYCLE.mul_f64(rand::random())).await;
         }
         let mark = self.lab.endpoint.calls().last_seq();
         let began = Instant::now();
