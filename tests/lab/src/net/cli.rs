@@ -57,7 +57,7 @@ enum NetCommand {
         /// The zone: a (strongswan-1, router-1, private-1) or b (strongswan-2, router-2, private-2)
         #[arg(long, default_value = "a")]
         zone: Zone,
-        /// The packet loss in percent, for `loss`
+        /// The packet loss in percent, for `loss` and `private-line-loss`
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=100))]
         percent: u8,
     },
@@ -65,8 +65,8 @@ enum NetCommand {
     Heal,
     /// Open a shell on a host, or run a command there
     Shell {
-        /// The host: vpc, private-1, private-2, strongswan-1, strongswan-2, witness, internet, router-1, router-2, core or
-        /// on-premises
+        /// The host: vpc, private-1, private-2, strongswan-1, strongswan-2, witness, internet, router-1, router-2, core,
+        /// on-premises, or with Direct Connect vgw
         #[arg(value_parser = host_named)]
         host: Host,
         /// The command (default: a shell)
@@ -76,7 +76,7 @@ enum NetCommand {
     /// Run a scenario in a lab of its own. The exit code is 0 only if every expected result was observed
     Run {
         /// `all`, `goals` (the cases that need no cluster in the data centre), `slice` (the five goals and `line-cut`), `following`
-        /// (the cases about the cluster in the data centre), `detours`, `bfd`, or one case
+        /// (the cases about the cluster in the data centre), `detours`, `bfd`, `direct-connect`, or one case
         #[arg(value_parser = scenario_named)]
         scenario: String,
         #[command(flatten)]
@@ -219,6 +219,11 @@ impl BuildArgs {
         if let Some((case, needed)) = needed.filter(|(_, needed)| *needed != site) {
             anyhow::bail!("{} needs `--site {}`", case.name(), needed.name());
         }
+        anyhow::ensure!(
+            site != SiteSide::DirectConnect
+                || cases.iter().all(|case| case.site() == Some(site) && self.pace == Pace::Default),
+            "with Direct Connect, only the cases of `direct-connect` can run, and only with `--pace default`"
+        );
         if site.bfd_ms().is_some() {
             routers::check()?;
         }
@@ -250,7 +255,8 @@ pub async fn run(args: NetArgs) -> anyhow::Result<ExitCode> {
         NetCommand::Down => down().await,
         NetCommand::Status { json } => status(json).await,
         NetCommand::Fault { name, zone, percent } => {
-            let percent = if name == FaultName::Loss { percent } else { 0 };
+            let percent =
+                if matches!(name, FaultName::Loss | FaultName::PrivateLineLoss) { percent } else { 0 };
             order(&Request::Fault(FaultOrder { name, zone, percent })).await
         }
         NetCommand::Heal => order(&Request::Heal).await,

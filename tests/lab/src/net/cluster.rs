@@ -71,7 +71,7 @@ impl Pace {
 }
 
 /// Shorter waits. All other times have their defaults.
-pub(super) const TIMES: &str = r#"
+const TIMES: &str = r#"
 [timing]
 failback_after = "3s"              # shortened
 failback_max = "5s"                # shortened: `net race` checks within 12 s whether routes have returned
@@ -108,7 +108,7 @@ pub(super) fn node_of(host: Host) -> Option<Node> {
 }
 
 /// TLS is off: nobody else can reach these networks.
-pub(super) const WITHOUT_TLS: &str = "\n[tls]\ninsecure_without_tls = true\n";
+const WITHOUT_TLS: &str = "\n[tls]\ninsecure_without_tls = true\n";
 
 /// The addresses of these nodes.
 pub(super) fn addresses(nodes: &[Node]) -> BTreeMap<Node, SocketAddr> {
@@ -138,6 +138,38 @@ pub(super) fn cluster_toml(pace: Pace, nodes: &[Node]) -> String {
     text += &topology_toml();
     text += &scenarios::section();
     text + &probes(pace)
+}
+
+/// An example file for operators, with the lab's folders and shorter waits, and without TLS.
+pub(super) fn of_example(example: &str, pace: Pace) -> String {
+    let mut text = String::new();
+    let (mut section, mut node) = ("", "");
+    for line in example.lines() {
+        if line.starts_with('[') {
+            section = line;
+        }
+        // The lab's nodes use `WITHOUT_TLS` instead.
+        if section == "[tls]" {
+            continue;
+        }
+        if let Some(name) = line.strip_prefix("name = \"").and_then(|rest| rest.strip_suffix('"')) {
+            node = name;
+        }
+        text += line;
+        text += "\n";
+        if section == "[[node]]" && line.starts_with("address = ") {
+            text += &format!("data_dir = \"hosts/{node}/data\"\n");
+        }
+        if section == "[[probe]]" && line.starts_with("target = ") {
+            text += pace.of_probes();
+        }
+    }
+    text.replace("[cluster]\n", &format!("[cluster]\nprofile = \"{}\"\n", pace.profile()))
+        + "\n"
+        + pace.of_raft()
+        + TIMES
+        + pace.of_reports()
+        + WITHOUT_TLS
 }
 
 /// Four required probes for each tunnel: to its far end, to its far end with a packet that almost fills the tunnel, to the network

@@ -7,6 +7,7 @@ use super::charon::CHILD;
 use super::cluster::{PORT, host_of, node_of};
 use super::lab::{Inner, Lab};
 use super::machine::Service;
+use super::private_line::Transfer;
 use super::site_cluster;
 use super::topology::{Host, SIDES, Side, VPC_NET};
 use crate::demo::cluster::GATEWAYS;
@@ -55,6 +56,14 @@ pub(super) enum FaultName {
     ChildTerminated,
     /// An on-premises router's own pings through its tunnel are lost; everything else works
     SiteProbeBlind,
+    /// The private line loses all packets. Only with `--site direct-connect`, like the next three
+    PrivateLineCut,
+    /// The private line loses random packets, in each direction
+    PrivateLineLoss,
+    /// Packets over the private line reach the data centre 40 to 80 ms late
+    PrivateLineSlow,
+    /// The same, 200 to 400 ms late
+    PrivateLineCongested,
 }
 
 impl FaultName {
@@ -88,7 +97,7 @@ impl Zone {
 pub(super) struct FaultOrder {
     pub name: FaultName,
     pub zone: Zone,
-    /// The packet loss, for `loss` only.
+    /// The packet loss, for `loss` and `private-line-loss` only.
     pub percent: u8,
 }
 
@@ -100,6 +109,8 @@ pub(super) struct ActiveFaults {
     tables: BTreeSet<(Host, String)>,
     /// Gateways whose kernel does not forward.
     not_forwarding: BTreeSet<Host>,
+    /// What slows the private line down.
+    transfer: Option<Transfer>,
 }
 
 impl ActiveFaults {
@@ -117,6 +128,7 @@ impl Lab {
         let mut inner = self.lock().await;
         inner.active_faults.orders.insert(order);
         let inner = &mut *inner;
+        let chance = format!("numgen random mod 100 < {percent} counter drop");
         match name {
             FaultName::TunnelCut => {
                 inner.drop_at(Host::Internet, "tunnel_cut", &Rules::of_tunnel(side, "drop")).await
@@ -152,10 +164,7 @@ impl Lab {
                 inner.drop_at(Host::Internet, "mtu_black_hole", &rules).await
             }
             FaultName::ArbiterdKilled => inner.machine(side.gateway)?.kill(Service::Arbiterd).await,
-            FaultName::Loss => {
-                let chance = format!("numgen random mod 100 < {percent} counter drop");
-                inner.drop_at(Host::Internet, "loss", &Rules::of_both_tunnels(&chance)).await
-            }
+            FaultName::Loss => inner.drop_at(Host::Internet, "loss", &Rules::of_both_tunnels(&chance)).await,
             FaultName::SiteCutOff => {
                 for host in site_cluster::HOSTS {
                     inner.drop_at(host, "site_cut_off", &Rules::to_cloud_nodes()).await?;
@@ -169,7 +178,19 @@ impl Lab {
             FaultName::SiteProbeBlind => {
                 inner.drop_at(side.router, "site_probe_blind", &Rules::pings_to(side.inner_gateway)).await
             }
+            FaultName::PrivateLineCut => inner.drop_at(Host::Vgw, "cut", &Rules::all_of(Host::Core)).await,
+            FaultName::PrivateLineLoss => {
+                inner.drop_at(Host::Vgw, "loss", &Rules::at_link_of(Host::Core, &[&chance])).await
+            }
+            FaultName::PrivateLineSlow => self.slow_down(inner, "8mbit").await,
+            FaultName::PrivateLineCongested => self.slow_down(inner, "1800kbit").await,
         }
+    }
+
+    async fn slow_down(&self, inner: &mut Inner, rate: &str) -> anyhow::Result<()> {
+        inner.active_faults.transfer =
+            Some(Transfer::start(inner.machine(Host::Vgw)?, &self.pids, rate).await?);
+        Ok(())
     }
 
     /// Repairs everything. Hosts that EC2 has stopped come back when EC2 starts them.
@@ -180,6 +201,9 @@ impl Lab {
             if let Some(machine) = inner.machines.get(&host) {
                 machine.nft(&format!("table inet {table}\ndelete table inet {table}\n")).await?;
             }
+        }
+        if let Some(transfer) = inner.active_faults.transfer.take() {
+            transfer.end(inner.machine(Host::Vgw)?).await?;
         }
         for host in std::mem::take(&mut inner.active_faults.not_forwarding) {
             if let Some(machine) = inner.machines.get(&host) {

@@ -10,6 +10,7 @@ use super::machine::{Machine, Pids, Service};
 use super::meter::Meter;
 use super::nat;
 use super::peers::{self, Peer};
+use super::private_line;
 use super::routers;
 use super::site::{self, ReturnRoutes, SiteSide};
 use super::site_cluster;
@@ -80,7 +81,28 @@ impl Settings {
     pub fn hosts(&self) -> impl Iterator<Item = Host> {
         let more = Host::OF_FIVE.into_iter();
         let is_node = |host: &Host| cluster::node_of(*host).is_some_and(|node| self.nodes.contains(&node));
-        Host::ALL.into_iter().chain(more.filter(is_node))
+        let vgw = (self.site == SiteSide::DirectConnect).then_some(Host::Vgw);
+        Host::ALL.into_iter().chain(more.filter(is_node)).chain(vgw)
+    }
+
+    /// What EC2 has when the lab starts.
+    fn world(&self) -> anyhow::Result<World> {
+        match self.site {
+            SiteSide::DirectConnect => {
+                private_line::world().map_err(|refusal| anyhow::anyhow!("{refusal:?}"))
+            }
+            _ => Ok(World::reference()),
+        }
+    }
+
+    /// The configuration of the cloud's cluster.
+    fn cluster_toml(&self) -> String {
+        let detours = if self.detours { detour::SECTION } else { "" };
+        if self.site == SiteSide::DirectConnect {
+            return private_line::cluster_toml(self.pace) + detours;
+        }
+        let bfd = self.site.bfd_ms().map_or_else(String::new, |_| routers::probes(self));
+        cluster::cluster_toml(self.pace, self.nodes) + detours + &bfd
     }
 }
 
@@ -126,11 +148,9 @@ impl Lab {
     /// Builds the lab. When this returns, all hosts are on, and charon and the nodes are starting.
     pub async fn build(settings: Settings) -> anyhow::Result<Self> {
         links::settle_lab().await?;
-        let endpoint = start_endpoint(&settings.folder).await?;
+        let endpoint = start_endpoint(&settings.folder, settings.world()?).await?;
         let config = settings.folder.join("cluster.toml");
-        let detours = if settings.detours { detour::SECTION } else { "" };
-        let bfd = settings.site.bfd_ms().map_or_else(String::new, |_| routers::probes(&settings));
-        std::fs::write(&config, cluster::cluster_toml(settings.pace, settings.nodes) + detours + &bfd)
+        std::fs::write(&config, settings.cluster_toml())
             .with_context(|| format!("{} can't be written", config.display()))?;
         let site = settings.folder.join("site.toml");
         std::fs::write(&site, site_cluster::site_toml(settings.pace))
@@ -164,6 +184,9 @@ impl Lab {
         inner.machine(Host::Vpc)?.ip(&vpc::rules(&world)).await?;
         inner.machine(Host::Internet)?.nft(&nat::of_site()).await?;
         inner.vpc.program(&inner.machines, &world).await?;
+        if settings.site == SiteSide::DirectConnect {
+            private_line::prepare(inner.machine(Host::Core)?).await?;
+        }
         let has_cluster = settings.site == SiteSide::Cluster;
         let return_routes = watch::Sender::new(match settings.site.protocol() {
             Some(_) => ReturnRoutes::new(),
@@ -399,11 +422,11 @@ fn roles() -> anyhow::Result<Roles> {
     Ok(roles)
 }
 
-async fn start_endpoint(folder: &Path) -> anyhow::Result<EndpointHandle> {
+async fn start_endpoint(folder: &Path, world: World) -> anyhow::Result<EndpointHandle> {
     let listen: SocketAddr = format!("{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}").parse()?;
     let log_file = Some(folder.join("calls.jsonl"));
     let roles = roles()?;
-    let settings = EndpointSettings { listen, world: World::reference(), log_file, throttling: true, roles };
+    let settings = EndpointSettings { listen, world, log_file, throttling: true, roles };
     let endpoint = Endpoint::start(settings).await?;
     // A change takes effect together with its answer, at the end of the latency. So outages don't look shorter than they are.
     let latency = Effect::Latency { before_ms: EC2_LATENCY_MS, after_ms: 0 };

@@ -28,6 +28,7 @@ mod partition;
 mod partition_cli;
 mod partition_test;
 mod peers;
+mod private_line;
 mod race;
 mod race_cli;
 mod routers;

@@ -49,6 +49,10 @@ impl RaceArgs {
             word(&self.fault),
             word(&self.peer)
         );
+        anyhow::ensure!(
+            self.site != SiteSide::DirectConnect,
+            "`scripts/lab run direct-connect` measures Direct Connect"
+        );
         for program in self.peer.programs() {
             anyhow::ensure!(
                 Path::new(program).is_file(),

@@ -8,11 +8,11 @@
 //! ```
 
 use super::charon::Esp;
-use super::cluster::{Pace, host_of};
+use super::cluster::host_of;
 use super::lab::Settings;
 use super::machine::{Machine, Service};
 use super::site::SiteSide;
-use super::topology::{Host, SIDES, Side};
+use super::topology::{End, Host, LINE, SIDES, Side, VPC_NET};
 use crate::demo::cluster::{GATEWAYS, Gateway};
 use crate::programs;
 use anyhow::Context;
@@ -24,6 +24,8 @@ const BIRD: &str = "/usr/sbin/bird";
 /// Private numbers of BGP: that of the core router, and that of both routers.
 const CORE_AS: u32 = 65_000;
 const ROUTER_AS: u32 = 65_001;
+/// The default number of a virtual private gateway.
+const VGW_AS: u32 = 64_512;
 
 /// BIRD finds the gateway only behind an interface with an address of the tunnel. If charon does ESP, it makes this interface.
 const START: &str = r#"
@@ -78,7 +80,12 @@ pub(super) fn start(
     let side = SIDES.iter().find(|side| side.router == host);
     let interface = if esp == Esp::Kernel { "wan" } else { "ipsec0" };
     let text = match side {
-        Some(side) => of_router(side, interface, interval_ms, settings.pace),
+        Some(side) => of_router(side, interface, interval_ms, settings),
+        None if host == Host::Vgw => of_vgw(),
+        None if host == Host::Core && settings.site == SiteSide::DirectConnect => {
+            let preferred = "import filter { preference = 300; accept; }; export none;";
+            of_core() + &over_line((LINE.1, CORE_AS), (LINE.0, VGW_AS), preferred)
+        }
         None if host == Host::Core => of_core(),
         None => return Ok(()),
     };
@@ -100,11 +107,15 @@ pub(super) async fn session(machine: &Machine, side: &Side) -> anyhow::Result<St
 }
 
 /// The configuration of BIRD on a router.
-fn of_router(side: &Side, interface: &str, interval_ms: u16, pace: Pace) -> String {
-    let (_, multiplier) = pace.of_bfd();
+fn of_router(side: &Side, interface: &str, interval_ms: u16, settings: &Settings) -> String {
+    let (_, multiplier) = settings.pace.of_bfd();
     let Side { router_address, inner_gateway, behind, .. } = side;
-    let route = |to: &Side| format!("    route {} via {inner_gateway} bfd;\n", to.private_net);
-    let routes: String = SIDES.iter().map(route).collect();
+    let route = |to: &str| format!("    route {to} via {inner_gateway} bfd;\n");
+    let routes: String = match settings.site {
+        // More specific routes than that of the line would take the way back from it.
+        SiteSide::DirectConnect => route(VPC_NET),
+        _ => SIDES.iter().map(|to| route(to.private_net)).collect(),
+    };
     format!(
         "\
 router id {router_address};
@@ -120,6 +131,36 @@ protocol bgp {{
     neighbor {behind} as {CORE_AS};
     connect delay time 1;
     ipv4 {{ import none; export all; next hop self; }};
+}}
+"
+    )
+}
+
+/// The configuration of BIRD on the virtual private gateway, which announces the whole VPC.
+fn of_vgw() -> String {
+    let (id, line) =
+        (LINE.0.ip(), over_line((LINE.0, VGW_AS), (LINE.1, CORE_AS), "import none; export all;"));
+    format!(
+        "router id {id};\nprotocol device {{}}\nprotocol static {{ ipv4; route {VPC_NET} blackhole; }}\n{line}"
+    )
+}
+
+/// BGP over the private line, with the shortest times of BFD that AWS accepts.
+fn over_line((own, own_as): (End, u32), (other, other_as): (End, u32), routes: &str) -> String {
+    let (interface, own, other) = (own.interface, own.ip(), other.ip());
+    format!(
+        "\
+protocol bfd {{
+    interface \"{interface}\" {{ interval 300 ms; multiplier 3; }};
+}}
+protocol bgp {{
+    local {own} as {own_as};
+    neighbor {other} as {other_as};
+    bfd on;
+    connect delay time 1;
+    connect retry time 2;
+    error wait time 1, 2;
+    ipv4 {{ {routes} }};
 }}
 "
     )

@@ -4,7 +4,7 @@
 use super::exec;
 use super::lab::Lab;
 use super::machine::Pids;
-use super::topology::{Host, SIDES, Side};
+use super::topology::{Host, SIDES, Side, VPC_NET};
 use anyhow::Context;
 use clap::ValueEnum;
 use std::collections::BTreeMap;
@@ -31,6 +31,8 @@ pub(super) enum SiteSide {
     /// The same with `fall = 3` on the gateways
     #[value(name = "bfd-300-fall-3")]
     Bfd300Fall3,
+    /// A private line with BGP, which both directions prefer, and routers as with `bfd-50` as its backup
+    DirectConnect,
     /// A cluster of three nodes, on both routers and on the core router, which follows the cloud's cluster
     Cluster,
     /// Nothing: each subnet uses its own router until you change the routing table of `core`
@@ -46,9 +48,17 @@ impl SiteSide {
     /// The interval of BFD packets in milliseconds, if the routers have BFD.
     pub const fn bfd_ms(self) -> Option<u16> {
         match self {
-            Self::Bfd50 => Some(50),
+            Self::Bfd50 | Self::DirectConnect => Some(50),
             Self::Bfd300 | Self::Bfd300Fall3 => Some(300),
             Self::IpSla | Self::Cluster | Self::None => None,
+        }
+    }
+
+    /// The return routes while nothing has failed.
+    pub fn home(self) -> ReturnRoutes {
+        match self {
+            Self::DirectConnect => SIDES.iter().map(|side| (side.private_net, OVER_LINE)).collect(),
+            _ => at_home(),
         }
     }
 
@@ -56,7 +66,7 @@ impl SiteSide {
     pub const fn protocol(self) -> Option<&'static str> {
         match self {
             Self::Cluster => Some("90"),
-            Self::Bfd50 | Self::Bfd300 | Self::Bfd300Fall3 => Some("12"),
+            Self::Bfd50 | Self::Bfd300 | Self::Bfd300Fall3 | Self::DirectConnect => Some("12"),
             Self::IpSla | Self::None => None,
         }
     }
@@ -64,6 +74,9 @@ impl SiteSide {
 
 /// The router for each private subnet, as the letter of its side.
 pub(super) type ReturnRoutes = BTreeMap<&'static str, &'static str>;
+
+/// Stands for the private line in place of a letter.
+const OVER_LINE: &str = "line";
 
 /// Each subnet uses its own router.
 pub(super) fn at_home() -> ReturnRoutes {
@@ -78,7 +91,12 @@ pub(super) fn line(net: &str, letter: &str) -> Option<String> {
 
 /// The router of a side.
 pub(super) fn router(letter: &str) -> Option<Host> {
-    SIDES.iter().find(|side| side.letter == letter).map(|side| side.router)
+    routers().find(|(of, _)| *of == letter).map(|(_, router)| router)
+}
+
+/// The routers over which the core router can reach the VPC, with their letters.
+fn routers() -> impl Iterator<Item = (&'static str, Host)> {
+    SIDES.iter().map(|side| (side.letter, side.router)).chain([(OVER_LINE, Host::Vgw)])
 }
 
 /// How often a router pings the other end of its tunnel, how long it waits for the answer, how often it reads the result, and how long it
@@ -217,10 +235,9 @@ fn of_table(table: &str) -> ReturnRoutes {
     for line in table.lines() {
         let mut words = line.split_whitespace();
         let (net, via) = (words.next(), words.nth(1));
-        let of = SIDES.iter().find(|side| Some(side.private_net) == net);
-        let over = SIDES.iter().find(|side| Some(side.router_address) == via);
-        if let (Some(of), Some(over)) = (of, over) {
-            return_routes.entry(of.private_net).or_insert(over.letter);
+        let Some((letter, _)) = routers().find(|(_, router)| Some(router.address()) == via) else { continue };
+        for of in SIDES.iter().filter(|side| net == Some(side.private_net) || net == Some(VPC_NET)) {
+            return_routes.entry(of.private_net).or_insert(letter);
         }
     }
     return_routes

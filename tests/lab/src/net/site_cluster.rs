@@ -3,7 +3,7 @@
 //!
 //! The configuration is `deploy/site.example.toml` with the lab's folders and shorter timeouts.
 
-use super::cluster::{Pace, TIMES, WITHOUT_TLS};
+use super::cluster::{Pace, of_example};
 use super::machine::{Machine, Service};
 use super::topology::Host;
 use crate::programs;
@@ -21,35 +21,7 @@ const PORT: u16 = 7_400;
 
 /// The configuration of all nodes. Their data folders are below `hosts`, beside the file.
 pub(super) fn site_toml(pace: Pace) -> String {
-    let mut text = String::new();
-    let (mut section, mut node) = ("", "");
-    for line in EXAMPLE.lines() {
-        if line.starts_with('[') {
-            section = line;
-        }
-        // The lab's nodes use `WITHOUT_TLS` instead.
-        if section == "[tls]" {
-            continue;
-        }
-        if let Some(name) = line.strip_prefix("name = \"").and_then(|rest| rest.strip_suffix('"')) {
-            node = name;
-        }
-        text += line;
-        text += "\n";
-        if section == "[[node]]" && line.starts_with("address = ") {
-            text += &format!("data_dir = \"hosts/{node}/data\"\n");
-        }
-        if section == "[[probe]]" && line.starts_with("target = ") {
-            text += pace.of_probes();
-        }
-    }
-    text.replace("cluster = \"vpn\" ", "cluster = \"lab\" ")
-        .replace("[cluster]\n", &format!("[cluster]\nprofile = \"{}\"\n", pace.profile()))
-        + "\n"
-        + pace.of_raft()
-        + TIMES
-        + pace.of_reports()
-        + WITHOUT_TLS
+    of_example(EXAMPLE, pace).replace("cluster = \"vpn\" ", "cluster = \"lab\" ")
 }
 
 /// The addresses of the nodes.

@@ -52,6 +52,8 @@ pub(super) enum Host {
     Core,
     /// A host in the data centre.
     OnPremises,
+    /// The virtual private gateway. Only with Direct Connect.
+    Vgw,
 }
 
 impl Host {
@@ -73,6 +75,11 @@ impl Host {
     /// The additional hosts of a cluster of five nodes.
     pub const OF_FIVE: [Self; 2] = [Self::Witness2, Self::Witness3];
 
+    /// The hosts that any lab can have.
+    pub fn every() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().chain(Self::OF_FIVE).chain([Self::Vgw])
+    }
+
     /// The name on the command line. The host's processes also see it as the host name.
     pub const fn name(self) -> &'static str {
         match self {
@@ -89,11 +96,12 @@ impl Host {
             Self::Router2 => "router-2",
             Self::Core => "core",
             Self::OnPremises => "on-premises",
+            Self::Vgw => "vgw",
         }
     }
 
     pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().chain(Self::OF_FIVE).find(|host| host.name() == name)
+        Self::every().find(|host| host.name() == name)
     }
 
     /// Whether the host forwards packets.
@@ -101,6 +109,7 @@ impl Host {
         matches!(
             self,
             Self::Vpc
+                | Self::Vgw
                 | Self::Internet
                 | Self::Core
                 | Self::Router1
@@ -117,6 +126,8 @@ impl Host {
             // that is down, unencrypted.
             Self::Vpc => &[
                 "default via 198.51.100.2",
+                // The nodes probe the private line, if there is one.
+                "10.255.0.1 via 169.254.95.2",
                 "blackhole 10.0.0.0/8",
                 "blackhole 169.254.0.0/16",
                 "blackhole 172.16.0.0/12",
@@ -147,6 +158,7 @@ impl Host {
             // Answers to a gateway's probes must return through the same tunnel.
             Self::Core => &["172.16.1.0/24 via 10.10.1.100", "172.16.2.0/24 via 10.10.2.100"],
             Self::OnPremises => &["default via 10.10.3.1"],
+            Self::Vgw => &["172.16.0.0/16 via 169.254.95.1", "10.0.0.0/8 via 169.254.96.2"],
         }
     }
 
@@ -224,8 +236,14 @@ const fn end(host: Host, interface: &'static str, address: &'static str) -> End 
     End { host, interface, address }
 }
 
+/// The private line.
+pub(super) const LINE: Link =
+    Link(end(Host::Vgw, "core", "169.254.96.1/30"), end(Host::Core, "vgw", "169.254.96.2/30"));
+/// An address of the core router that only the private line reaches.
+pub(super) const LINE_PROBE: &str = "10.255.0.1";
+
 /// All links. A router's interface has the name of the host at the other end.
-pub(super) const LINKS: [Link; 13] = [
+pub(super) const LINKS: [Link; 15] = [
     Link(end(Host::Private1, "eth0", "172.16.3.10/24"), end(Host::Vpc, "private-1", "172.16.3.1/24")),
     Link(end(Host::Private2, "eth0", "172.16.4.10/24"), end(Host::Vpc, "private-2", "172.16.4.1/24")),
     Link(end(Host::Strongswan1, "eth0", "172.16.1.157/24"), end(Host::Vpc, "strongswan-1", "172.16.1.1/24")),
@@ -239,6 +257,8 @@ pub(super) const LINKS: [Link; 13] = [
     Link(end(Host::Router1, "lan", "10.10.1.100/24"), end(Host::Core, "router-1", "10.10.1.1/24")),
     Link(end(Host::Router2, "lan", "10.10.2.100/24"), end(Host::Core, "router-2", "10.10.2.1/24")),
     Link(end(Host::OnPremises, "eth0", "10.10.3.10/24"), end(Host::Core, "on-premises", "10.10.3.1/24")),
+    LINE,
+    Link(end(Host::Vpc, "vgw", "169.254.95.1/30"), end(Host::Vgw, "vpc", "169.254.95.2/30")),
 ];
 
 /// One of the two paths between the VPC and the data centre.
@@ -304,7 +324,7 @@ mod tests {
 
     #[test]
     fn every_host_has_a_unique_name_and_a_link() {
-        let all = || Host::ALL.into_iter().chain(Host::OF_FIVE);
+        let all = Host::every;
         let names: BTreeSet<_> = all().map(Host::name).collect();
         assert_eq!(names.len(), all().count());
         for host in all() {

@@ -5,6 +5,7 @@
 
 use super::links::Machines;
 use super::nat;
+use super::private_line;
 use super::topology::{Host, LINKS, VPC_NET};
 use crate::world::{Destination, RouteTable, Target, World};
 use anyhow::Context;
@@ -83,8 +84,12 @@ fn routes(world: &World, alive: impl Fn(Host) -> bool) -> InKernel {
     lines
 }
 
-/// The host behind an interface and its address, if the interface is attached and its instance runs.
+/// The host behind a target and its address. An interface must be attached.
 fn hop(world: &World, target: &Target) -> Option<(Host, String)> {
+    if target.id() == private_line::VGW {
+        let link = LINKS.iter().find(|link| (link.0.host, link.1.host) == (Host::Vpc, Host::Vgw))?;
+        return Some((Host::Vgw, link.1.ip().to_owned()));
+    }
     let Target::Interface(id) = target else { return None };
     let interface = world.interfaces.get(id)?;
     interface.attached_to.as_ref()?;

@@ -149,7 +149,12 @@ fn now_us() -> u64 {
 
 /// Opens a socket inside a host's network namespace. A separate thread enters the namespace and ends there. The socket stays in the
 /// namespace, whichever thread uses it.
-fn socket_in(pids: &Pids, host: Host, at: SocketAddr, to: SocketAddr) -> anyhow::Result<UdpSocket> {
+pub(super) fn socket_in(
+    pids: &Pids,
+    host: Host,
+    at: SocketAddr,
+    to: SocketAddr,
+) -> anyhow::Result<UdpSocket> {
     let pid = pids.of(host).with_context(|| format!("{host} is off"))?;
     let make = move || -> anyhow::Result<std::net::UdpSocket> {
         let namespace = File::open(format!("/proc/{pid}/ns/net"))?;

@@ -69,6 +69,20 @@ pub(in crate::net) enum Case {
     BfdLoss,
     /// The node of a gateway restarts 20 times. No BFD session ends, and no packet is lost.
     BfdRestarts,
+    /// Both tunnels fail while the private line works. No packet is lost.
+    PrivateLinePreferred,
+    /// The private line is cut. Both directions use the tunnels, and return.
+    PrivateLineCut,
+    /// The private line is cut, and then a tunnel. The other tunnel carries everything.
+    PrivateLineAndTunnelCut,
+    /// The private line is slow. No route moves.
+    PrivateLineSlow,
+    /// The private line is suddenly very slow. The routes stay on the tunnels until that is over.
+    PrivateLineCongested,
+    /// The private line loses 5 % of its packets in each direction. Only an operator moves a route.
+    PrivateLineLoss,
+    /// A more specific propagated route takes packets from the tunnels. An alarm says so.
+    PrivateLinePropagation,
 }
 
 impl Case {
@@ -89,6 +103,17 @@ impl Case {
 
     /// The cases in which the routers on premises speak BFD.
     pub const BFD: [Self; 2] = [Self::BfdLoss, Self::BfdRestarts];
+
+    /// The cases with a private line beside the tunnels.
+    pub const DIRECT_CONNECT: [Self; 7] = [
+        Self::PrivateLinePreferred,
+        Self::PrivateLineCut,
+        Self::PrivateLineAndTunnelCut,
+        Self::PrivateLineSlow,
+        Self::PrivateLineCongested,
+        Self::PrivateLineLoss,
+        Self::PrivateLinePropagation,
+    ];
 
     /// All cases without an on-premises cluster, in the order in which they run.
     pub const ALL: [Self; 20] = [
@@ -146,6 +171,13 @@ impl Case {
             Self::DetourLinkCut => "detour-link-cut",
             Self::BfdLoss => "bfd-loss",
             Self::BfdRestarts => "bfd-restarts",
+            Self::PrivateLinePreferred => "private-line-preferred",
+            Self::PrivateLineCut => "private-line-cut",
+            Self::PrivateLineAndTunnelCut => "private-line-and-tunnel-cut",
+            Self::PrivateLineSlow => "private-line-slow",
+            Self::PrivateLineCongested => "private-line-congested",
+            Self::PrivateLineLoss => "private-line-loss",
+            Self::PrivateLinePropagation => "private-line-propagation",
         }
     }
 
@@ -165,7 +197,9 @@ impl Case {
             Self::SiteTunnel => (FaultName::TunnelCut, Zone::B, 0),
             Self::SiteRouter => (FaultName::RouterDead, Zone::B, 0),
             Self::LineCut | Self::DetourLinkCut => (FaultName::LineCut, Zone::A, 0),
-            Self::BothTunnels | Self::DetoursWrong => (FaultName::BothTunnelsCut, Zone::A, 0),
+            Self::BothTunnels | Self::DetoursWrong | Self::PrivateLinePreferred => {
+                (FaultName::BothTunnelsCut, Zone::A, 0)
+            }
             Self::ChildTerminated => (FaultName::ChildTerminated, Zone::A, 0),
             Self::RemoteDead => (FaultName::RemoteDead, Zone::A, 0),
             Self::MtuBlackHole => (FaultName::MtuBlackHole, Zone::A, 0),
@@ -177,6 +211,12 @@ impl Case {
             Self::Loss | Self::BfdLoss => (FaultName::Loss, Zone::A, 3),
             Self::SiteCutOff => (FaultName::SiteCutOff, Zone::A, 0),
             Self::SiteVeto => (FaultName::SiteProbeBlind, Zone::B, 0),
+            Self::PrivateLineCut | Self::PrivateLineAndTunnelCut | Self::PrivateLinePropagation => {
+                (FaultName::PrivateLineCut, Zone::A, 0)
+            }
+            Self::PrivateLineSlow => (FaultName::PrivateLineSlow, Zone::A, 0),
+            Self::PrivateLineCongested => (FaultName::PrivateLineCongested, Zone::A, 0),
+            Self::PrivateLineLoss => (FaultName::PrivateLineLoss, Zone::A, 5),
         };
         Some(FaultOrder { name, zone, percent })
     }
@@ -187,6 +227,8 @@ impl Case {
             Some(SiteSide::Cluster)
         } else if Self::BFD.contains(&self) {
             Some(SiteSide::Bfd50)
+        } else if Self::DIRECT_CONNECT.contains(&self) {
+            Some(SiteSide::DirectConnect)
         } else {
             None
         }
@@ -198,12 +240,17 @@ impl Case {
     }
 
     fn every() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().chain(Self::FOLLOWING).chain(Self::DETOURS).chain(Self::BFD)
+        Self::ALL
+            .into_iter()
+            .chain(Self::FOLLOWING)
+            .chain(Self::DETOURS)
+            .chain(Self::BFD)
+            .chain(Self::DIRECT_CONNECT)
     }
 
     /// The cases of a scenario on the command line: `all`, `goals` (all without an on-premises cluster), `slice` (the five goals and
     /// `line-cut`), `following` (those with an on-premises cluster, and failures that both sides detect), `detours`, `bfd` (those with
-    /// BFD, and a failure that both sides detect), or the name of one case.
+    /// BFD, and a failure that both sides detect), `direct-connect`, or the name of one case.
     pub fn scenario(name: &str) -> Result<Vec<Self>, String> {
         match name {
             "all" => Ok(Self::ALL.into_iter().chain(Self::FOLLOWING).collect()),
@@ -214,12 +261,13 @@ impl Case {
             }
             "detours" => Ok(Self::DETOURS.to_vec()),
             "bfd" => Ok([Self::CloudTunnel].into_iter().chain(Self::BFD).collect()),
+            "direct-connect" => Ok(Self::DIRECT_CONNECT.to_vec()),
             name => match Self::every().find(|case| case.name() == name) {
                 Some(case) => Ok(vec![case]),
                 None => {
                     let names: Vec<_> = Self::every().map(Self::name).collect();
                     Err(format!(
-                        "unknown scenario `{name}`. Known are: all, goals, slice, following, detours, bfd, {}",
+                        "unknown scenario `{name}`. Known are: all, goals, slice, following, detours, bfd, direct-connect, {}",
                         names.join(", ")
                     ))
                 }

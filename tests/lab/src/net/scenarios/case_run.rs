@@ -1,6 +1,7 @@
 //! The run of one case: waits until the lab is healthy, injects the fault, measures, repairs, and checks the calls.
 
 use super::case::Case;
+use super::direct_connect;
 use crate::calllog::{CallRecord, Outcome};
 use crate::demo::cluster::{GATEWAYS, Gateway, Node};
 use crate::demo::snapshot::{Snapshot, Unmet};
@@ -206,7 +207,7 @@ impl<'a> CaseRun<'a> {
 
     pub async fn return_routes_home(&self) -> anyhow::Result<()> {
         self.until("both return routes are at home", |lab, _| {
-            if *lab.return_routes.borrow() == site::at_home() {
+            if *lab.return_routes.borrow() == lab.settings.site.home() {
                 Ok(())
             } else {
                 Err("one of them is not".into())
@@ -367,8 +368,11 @@ pub(in crate::net) struct Carried {
 }
 
 /// Fails also while the cluster is new: it then waits before its first change, in case a call of an earlier cluster is still under way.
-fn check_cluster(_: &Lab, snapshot: &Snapshot) -> Result<Node, Unmet> {
-    let leader = snapshot.check_healthy()?;
+fn check_cluster(lab: &Lab, snapshot: &Snapshot) -> Result<Node, Unmet> {
+    let leader = match lab.settings.site {
+        SiteSide::DirectConnect => direct_connect::check_healthy(snapshot)?,
+        _ => snapshot.check_healthy()?,
+    };
     let new = snapshot.status(leader)?.alarms.iter().find(|alarm| alarm.code == NEW_CLUSTER);
     new.map_or(Ok(leader), |alarm| Err(format!("{}: {}", alarm.title, alarm.detail).into()))
 }

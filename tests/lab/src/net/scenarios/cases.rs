@@ -5,6 +5,7 @@ use super::case::Case;
 use super::case_run::{CaseRun, failback_change, failover_change, gateways, restart_changes};
 use super::child;
 use super::detours;
+use super::direct_connect;
 use super::follow;
 use super::keys;
 use super::notified;
@@ -51,6 +52,13 @@ pub(super) async fn run_case(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
         Case::DetourLinkCut => detours::link_fails(run).await,
         Case::BfdLoss => bfd::sessions_survive_loss(run).await,
         Case::BfdRestarts => bfd::sessions_survive_restarts(run).await,
+        Case::PrivateLinePreferred => direct_connect::line_is_preferred(run).await,
+        Case::PrivateLineCut => direct_connect::line_is_cut(run).await,
+        Case::PrivateLineAndTunnelCut => direct_connect::a_tunnel_is_cut_too(run).await,
+        Case::PrivateLineSlow => direct_connect::line_is_slow(run).await,
+        Case::PrivateLineCongested => direct_connect::line_is_congested(run).await,
+        Case::PrivateLineLoss => direct_connect::line_is_lossy(run).await,
+        Case::PrivateLinePropagation => direct_connect::more_specific_route_is_propagated(run).await,
     }
 }
 

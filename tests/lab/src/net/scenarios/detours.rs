@@ -95,7 +95,7 @@ fn interruption_ms(run: &CaseRun<'_>) -> anyhow::Result<u64> {
     Ok(outage.ok_or_else(|| anyhow::anyhow!("the meter has no such stream"))?.longest_ms)
 }
 
-async fn until_alarm(run: &mut CaseRun<'_>, code: &str) -> anyhow::Result<()> {
+pub(super) async fn until_alarm(run: &mut CaseRun<'_>, code: &str) -> anyhow::Result<()> {
     let seen = run
         .until(&format!("there is the alarm {code}"), |_, snapshot| {
             let (_, status) = snapshot.leader_status()?;

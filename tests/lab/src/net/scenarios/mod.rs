@@ -7,6 +7,7 @@ mod case_run;
 mod cases;
 mod child;
 mod detours;
+mod direct_connect;
 mod follow;
 mod keys;
 mod lossy;

@@ -23,7 +23,8 @@ impl Case {
         Some(match self {
             Self::DetoursWrong => return None,
             // No route and no gateway is worse off.
-            Self::LineCut | Self::Loss | Self::BfdLoss => 0,
+            Self::LineCut | Self::Loss | Self::BfdLoss | Self::PrivateLineSlow | Self::PrivateLineLoss => 0,
+            Self::PrivateLinePreferred | Self::PrivateLineAndTunnelCut | Self::PrivateLinePropagation => 2,
             Self::BothTunnels | Self::DetourLinkCut | Self::LeaderLostToo => 2,
             _ if self.fault().is_none() => 0,
             _ => 1,
@@ -46,12 +47,14 @@ fn told(received: &[Received]) -> Told {
 
 impl CaseRun<'_> {
     /// The notifications since the case began. A new leader may repeat one from before, and a problem from before may end now. Those about
-    /// routes that move often are left out, because the lab lets them do that.
+    /// routes that move often are left out, because the lab lets them do that. So are those about long round trips: only an
+    /// examination finds them, if it happens to run during the fault.
     fn received(&self) -> Vec<Received> {
         let mut before = self.lab.endpoint.inbox().to(RECEIVER);
         let mut received = before.split_off(self.received_before);
         let is_repeated = |message: &Received| before.iter().any(|old| old.text("id") == message.text("id"));
-        received.retain(|message| !is_repeated(message) && !message.text("key").starts_with("moves "));
+        let is_left_out = |key: &str| key.starts_with("moves ") || key.starts_with("rtt-high ");
+        received.retain(|message| !is_repeated(message) && !is_left_out(message.text("key")));
         for (key, [_, over]) in told(&before) {
             let ends = |message: &Received| message.text("key") == key && message.text("state") == "over";
             if over.is_empty()
