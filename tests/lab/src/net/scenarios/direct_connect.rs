@@ -92,9 +92,10 @@ pub(super) async fn line_is_congested(run: &mut CaseRun<'_>) -> anyhow::Result<(
 /// The line loses packets. The status shows it, and no route moves. An operator's switchover ends the loss towards the data centre.
 pub(super) async fn line_is_lossy(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.inject_fault().await?;
-    until_probe(run, "loses packets", |probe| probe.loss_permille >= LOSSY_PERMILLE).await?;
     run.no_change(LONG_ENOUGH).await?;
     run.measure().await;
+    anyhow::ensure!(run.total_lost() > 0, "no packet was lost");
+    until_probe(run, "loses packets", |probe| probe.loss_permille >= LOSSY_PERMILLE).await?;
     let [first, _] = GATEWAYS;
     run.ask(switchover(first.route, first.tunnel)).await?;
     routes_use(run, [first.tunnel, PATH]).await?;
