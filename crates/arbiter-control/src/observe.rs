@@ -7,6 +7,7 @@ use crate::ports::consensus::{Role, View};
 use crate::ports::prober::Prober;
 use crate::provider_view::{ProviderView, Reads};
 use crate::tasks::Tasks;
+use arbiter_core::command::Note;
 use arbiter_core::evidence::{Ending, Evidence};
 use arbiter_core::follow;
 use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId, Resource};
@@ -315,6 +316,17 @@ impl Observed {
         } else {
             Lack::Nothing
         }
+    }
+
+    /// The detours that gateways report, as notes for the history. Older nodes could not read them.
+    pub fn detours(&self, now: MonoMs) -> Vec<(NodeId, Note)> {
+        let gateways = self.policy().gateways.iter().filter(|_| self.state.rules_version >= 6);
+        let detours = gateways.filter_map(|gateway| {
+            let through = self.picture.report(gateway.node)?.detour.through.clone()?;
+            self.hears(gateway.node, now)
+                .then(|| (gateway.node, Note::Detour { gateway: gateway.id.clone(), through }))
+        });
+        detours.collect()
     }
 
     /// The evidence for all decisions of this step.

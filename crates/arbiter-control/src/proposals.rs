@@ -51,7 +51,7 @@ pub(crate) struct Proposals {
 
 /// Whether there is one of this kind for each route.
 const fn is_small(kind: &EntryKind) -> bool {
-    matches!(kind, EntryKind::Adopt(_) | EntryKind::Drift(_) | EntryKind::Advice(_))
+    matches!(kind, EntryKind::Adopt(_) | EntryKind::Drift(_) | EntryKind::Detour(_) | EntryKind::Advice(_))
 }
 
 /// The reasons of an advice change all the time.
@@ -144,6 +144,7 @@ impl Proposals {
         plan: &Plan,
         advised: &[PlannedAction],
         evidence: &Evidence,
+        detours: Vec<(NodeId, Note)>,
         by: &mut Proposer<'_>,
     ) {
         let (stamp, now) = (by.stamp(), by.now);
@@ -181,11 +182,17 @@ impl Proposals {
                 Command::CloseSlot { stamp, gateway, ending, evidence: Box::new(evidence) }
             });
         }
-        self.note(plan, advised, by);
+        self.note(plan, advised, detours, by);
     }
 
-    /// Writes drift and advice into the history, once as long as they stay the same.
-    fn note(&mut self, plan: &Plan, advised: &[PlannedAction], by: &mut Proposer<'_>) {
+    /// Writes drift, advice and detours into the history, once as long as they stay the same.
+    fn note(
+        &mut self,
+        plan: &Plan,
+        advised: &[PlannedAction],
+        detours: Vec<(NodeId, Note)>,
+        by: &mut Proposer<'_>,
+    ) {
         let drift = plan.drift.iter().map(|(route, seen)| {
             (EntryKind::Drift(route.clone()), Note::Drift { route: route.clone(), seen: seen.clone() })
         });
@@ -193,7 +200,8 @@ impl Proposals {
             let note = Note::Advice { action: action.clone(), cause: *cause, reasons: reasons.clone() };
             (EntryKind::Advice(action.resource()), note)
         });
-        let notes: Vec<_> = drift.chain(advice).collect();
+        let detours = detours.into_iter().map(|(node, note)| (EntryKind::Detour(node), note));
+        let notes: Vec<_> = drift.chain(advice).chain(detours).collect();
         let current: BTreeSet<_> = notes.iter().map(|(kind, _)| kind).collect();
         self.noted.retain(|kind, _| current.contains(kind));
         let stamp = by.stamp();

@@ -92,6 +92,7 @@ pub(crate) enum EntryKind {
     RaiseRules,
     Adopt(RouteId),
     Drift(RouteId),
+    Detour(NodeId),
     Advice(Resource),
 }
 

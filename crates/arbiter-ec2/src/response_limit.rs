@@ -65,6 +65,7 @@ mod tests {
     #[tokio::test]
     async fn a_mutation_with_a_too_long_answer_is_no_answer() {
         let call = Call {
+            role: None,
             cluster: "5f3c".into(),
             intent: IntentId { epoch: Epoch(7), number: 1 },
             entry: LogIndex(9),

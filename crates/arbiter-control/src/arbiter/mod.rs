@@ -201,7 +201,7 @@ impl Arbiter {
         let Some(tenure) = &mut self.leadership.tenure else { return };
         tenure.planned = Some(now);
         let mut by = Proposer { state: &self.observed.state, tenure, tasks: &mut self.tasks, now };
-        self.proposals.record(&plan, &advised, &evidence, &mut by);
+        self.proposals.record(&plan, &advised, &evidence, self.observed.detours(now), &mut by);
         self.calls.propose(made, &evidence, &mut self.observed.provider, &mut by);
         self.calls.counters.planned();
     }

@@ -4,6 +4,7 @@ use crate::world::{ALL, ONE, WITNESS, World, reference};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::Code;
 use arbiter_core::report::Detour;
+use arbiter_core::state::Event;
 
 #[tokio::test(start_paused = true)]
 async fn every_node_names_a_detour_while_a_route_needs_it_and_a_link_that_fails() {
@@ -31,6 +32,8 @@ async fn every_node_names_a_detour_while_a_route_needs_it_and_a_link_that_fails(
     world.until("the route leaves", 5_000, |w| w.target("private-1") == "eni-2").await;
     world.pass(2 * world.policy.timing.reconcile_interval_ms).await;
     assert_eq!(shown().await, vec![vec![]; 3], "the gateway gets no more packets");
+    let events = world.state().history.iter().filter(|it| matches!(it.event, Event::Detour { .. })).count();
+    assert_eq!(events, 1);
 
     report(None, Some("no link"));
     world.pass(200).await;

@@ -277,4 +277,6 @@ pub enum Note {
     Advice { action: Action, cause: Cause, reasons: Vec<String> },
     /// The route was observed on another target than its assigned one.
     Drift { route: RouteId, seen: Option<Target> },
+    /// A gateway reports that it sends packets through another one. Since rules version 6.
+    Detour { gateway: GatewayId, through: String },
 }

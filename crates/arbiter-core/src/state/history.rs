@@ -137,6 +137,11 @@ pub enum Event {
         route: RouteId,
         seen: Option<Target>,
     },
+    /// A gateway sends the packets for these destinations through another one.
+    Detour {
+        gateway: GatewayId,
+        through: String,
+    },
     /// An operator's command took effect.
     Operated {
         by: String,

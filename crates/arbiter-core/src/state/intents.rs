@@ -407,6 +407,7 @@ impl ClusterState {
         let event = match note.clone() {
             Note::Advice { action, cause, reasons } => Event::Advised { action, cause, reasons },
             Note::Drift { route, seen } => Event::DriftSeen { route, seen },
+            Note::Detour { gateway, through } => Event::Detour { gateway, through },
         };
         self.remember(at, wall_ms, event);
         Ok(Applied::Accepted)

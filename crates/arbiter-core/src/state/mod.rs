@@ -56,6 +56,7 @@ use std::sync::Arc;
 /// * 5: the leader records problems, and who was told of them. A policy may have receivers of notifications. In a full history, what
 ///   people did and what went wrong keep their places.
 /// * 6: a pin and a switchover may have a reason. A policy may have addresses, roles, tables by their tags, and further interfaces.
+///   The history has detours.
 pub const RULES_VERSION: u32 = 6;
 
 /// How long the cluster's own intents on a route are remembered, so that a late call is recognised: ten minutes.

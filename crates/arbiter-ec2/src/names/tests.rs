@@ -135,6 +135,7 @@ async fn a_call_to_an_unknown_host_is_not_sent() {
     let node = Node::new().await;
     node.resolver.knows_nothing.store(true, Ordering::SeqCst);
     let call = Call {
+        role: None,
         cluster: "lab".into(),
         intent: IntentId { epoch: Epoch(1), number: 1 },
         entry: LogIndex(1),

@@ -206,6 +206,9 @@ impl Script {
         self.operator_command(Operation::SetMode(Mode::Act));
         // When the cluster acts again, it adopts the routes where they are.
         self.adopt();
+        let note =
+            Note::Detour { gateway: gateway.clone(), through: "10.10.0.0/16 through another one".to_owned() };
+        self.accept(Command::Note { stamp: self.stamp(), note });
         let note = Note::Drift { route: route(2), seen: Some(world::eni(9)) };
         self.accept(Command::Note { stamp: self.stamp(), note });
         self.operator_command(Operation::Drain { gateway: gateway.clone(), reason: reason.clone() });

@@ -59,7 +59,7 @@ pub fn start(n: u64) -> Action {
 }
 
 /// All causes.
-pub const CAUSES: [Cause; 16] = [
+pub const CAUSES: [Cause; 17] = [
     Cause::Initial,
     Cause::Failover,
     Cause::UnknownGrace,
@@ -72,6 +72,7 @@ pub const CAUSES: [Cause; 16] = [
     Cause::DriftRepair,
     Cause::Reissue,
     Cause::TargetRefused,
+    Cause::WithAddress,
     Cause::Remediate,
     Cause::OperatorRestart,
     Cause::ForceStop,

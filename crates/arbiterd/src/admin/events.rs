@@ -367,6 +367,9 @@ fn happening(policy: &Policy, event: &Event) -> Parts {
             let summary = format!("{route} points to {seen}, not to its committed path");
             simple("drift-seen", route.0.clone(), summary)
         }
+        Event::Detour { gateway, through } => {
+            simple("detour", gateway.0.clone(), format!("{gateway} sends {through}"))
+        }
         Event::PauseExpired { reason } => {
             simple("pause-expired", String::new(), format!("the pause has expired: {reason}"))
         }

@@ -145,6 +145,7 @@ mod tests {
     #[test]
     fn an_instance_that_is_not_in_the_answer_is_absent() {
         let gateway = Gateway {
+            role: None,
             id: "strongswan-2".into(),
             node: NodeId(2),
             zone: "zone-2".to_owned(),

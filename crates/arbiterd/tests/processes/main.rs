@@ -4,6 +4,7 @@
 // `#[cfg(test)]` marks modules with helper functions, so that lints treat these as test code.
 #[cfg(test)]
 mod accounts;
+#[cfg(test)]
 mod backup;
 mod by_hand;
 #[cfg(test)]

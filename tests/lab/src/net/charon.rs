@@ -73,6 +73,7 @@ fn tunnel(side: &Side, ikev1: bool) -> anyhow::Result<Tunnel> {
         mtu: 1_400,
         legacy: ikev1 && side.gateway == Host::Strongswan2,
         policy_based: true,
+        shared: None,
     })
 }
 
