@@ -51,6 +51,27 @@ groups:
         annotations:
           summary: "a gateway is Down"
           description: "wait: it is stopped and started automatically. `arbiterctl explain GATEWAY` says when, or why not"
+      - alert: RouteArbiterAddressMoved
+        expr: max by (job) (arbiter_alarms{code="address-moved"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "an address has moved to the other gateway, because its path failed"
+          description: "check the gateway that had it: the next failover needs that one"
+      - alert: RouteArbiterAddressUnready
+        expr: max by (job) (arbiter_alarms{code="address-unready"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "a gateway is not ready to take an address"
+          description: "start strongSwan on that gateway, with the same connection as on the other one"
+      - alert: RouteArbiterTablesUnselected
+        expr: max by (job) (arbiter_alarms{code="tables-unselected"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the tags of a route select no tables, or these can't be added"
+          description: "check `table_tags`, `vpc` and `role` of the route with `arbiterd check --tables`"
       - alert: RouteArbiterHeldByPause
         expr: max by (job) (arbiter_alarms{code="held-by-pause"}) > 0
         for: 1m

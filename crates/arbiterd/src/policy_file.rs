@@ -181,7 +181,8 @@ pub(crate) fn pass_on(
     data_dir: PathBuf,
     mut states: watch::Receiver<Arc<ClusterState>>,
 ) -> impl Future<Output = ()> {
-    let mut known = states.borrow().policy_version.0.max(1);
+    let mut known = states.borrow().policy_version.0;
+    let mut before = arbiter_config::render_policy(&states.borrow().policy);
     async move {
         let (path, new) = (data_dir.join(NEWEST), data_dir.join(NEWEST).with_added_extension("new"));
         loop {
@@ -189,8 +190,13 @@ pub(crate) fn pass_on(
                 states.wait_for(|state| state.policy_version.0 > known).await.map(|state| Arc::clone(&state));
             let Ok(state) = next else { return };
             known = state.policy_version.0;
+            let text = arbiter_config::render_policy(&state.policy);
+            // A table that was found by its tags changes nothing in a file.
+            if std::mem::replace(&mut before, text.clone()) == text || known == 1 {
+                continue;
+            }
             let write = async {
-                tokio::fs::write(&new, arbiter_config::render_policy(&state.policy)).await?;
+                tokio::fs::write(&new, text).await?;
                 tokio::fs::rename(&new, &path).await
             };
             if let Err(error) = write.await {

@@ -46,7 +46,7 @@ pub(super) fn read(
         let observers = table.texts(OBSERVERS).unwrap_or_default();
         let observers = names.resolve_all(&mut table, OBSERVERS.field, &observers);
         let follows = table.text(FOLLOWS).map(PathId::from);
-        if (on_premises || !has_gateway) && table.has(INTERFACE) {
+        if (on_premises || !has_gateway) && table.text(INTERFACE).is_some() {
             table.error(INTERFACE.field, "`interface` is for the path of a gateway in EC2", "leave it out");
         }
         if on_premises {

@@ -5,7 +5,7 @@ use arbiter_core::bad_days::bad_day;
 use arbiter_core::command::{Action, Command, Intent, Outcome};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::Code;
-use arbiter_core::policy::Policy;
+use arbiter_core::policy::{Policy, Role};
 use arbiter_core::rules::proves;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -127,4 +127,16 @@ async fn a_failover_that_is_throttled_half_way_backs_off_keeps_the_order_and_end
     let alarms = world.snapshot(WITNESS).await.alarms;
     assert!(!alarms.iter().any(|alarm| alarm.code == Code::ProviderThrottled), "{alarms:?}");
     world.check_safety();
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_account_without_tokens_delays_no_route_of_another_one() {
+    let mut policy = many(2);
+    policy.routes[1].role =
+        Some(Role { arn: "arn:aws:iam::444455556666:role/vpn".into(), external_id: None });
+    let world = World::settled(policy, WITNESS).await;
+    world.cloud.allow(1);
+    world.tunnel(ONE, Verdict::Down);
+    world.until("the less important route has moved", 1_000, |w| w.target("private-1") == "eni-2").await;
+    assert_eq!(world.cloud.calls().len(), 1);
 }

@@ -4,13 +4,14 @@ use crate::detour::Tunnel::{self, Fails, Unclear, Works};
 use crate::evidence::Verdict::{Down, Unknown};
 use crate::evidence::{Evidence, ProbeFact};
 use crate::fixture::{
-    ADDRESS, Cluster, LONG_MS, eni, failed, no_answer, policy_with, route, set, share_address, tunnel,
+    ADDRESS, Cluster, LONG_MS, dice, eni, failed, no_answer, policy_with, route, set, share_address, tunnel,
 };
 use crate::health::Code;
 use crate::ids::IntentId;
 use crate::policy::Target;
 use crate::rules::proves;
 use crate::time::MonoMs;
+use proptest::test_runner::Config as ProptestConfig;
 
 /// The address has been on the first gateway for an hour.
 fn cluster() -> Cluster {
@@ -190,6 +191,28 @@ fn an_address_that_no_gateway_has_goes_to_the_first_one() {
     let nowhere = raw(&cluster, 1, &[1, 2]).points_to(ADDRESS, Some(Target::nowhere()), LONG_MS);
     assert_eq!(cluster.does(&explained(&cluster, nowhere))[0].cause, Cause::Initial);
     assert_eq!(cluster.path_of(ADDRESS), tunnel(1));
+}
+
+proptest::proptest! {
+    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn the_check_accepts_every_planned_move(mut dice in dice()) {
+        let mut cluster = cluster();
+        for _ in 0..20 {
+            cluster.after(dice.pick(&[100, 5_000, 40_000]));
+            let evidence = explained(&cluster, dice.evidence(&cluster.state.policy));
+            let before = cluster.clone();
+            for planned in before.plan(&evidence).actions {
+                let granted = before.clone().grants(&planned, &evidence);
+                proptest::prop_assert!(granted.is_ok(), "{granted:?}: {planned:#?}");
+                // After an earlier action of the same plan, this one may be outdated.
+                if let Ok(id) = cluster.grants(&planned, &evidence) {
+                    cluster.ended(id, dice.outcome());
+                }
+            }
+        }
+    }
 }
 
 /// What both gateways tell strongSwan, if they have just read the address on this gateway, and see their tunnels so.

@@ -113,9 +113,8 @@ impl ClusterState {
             && !planted(Bug::SlotLostWithInterface)
             && slot.is_some_and(|slot| slot.instance == *instance);
         gateway.instance = instance.clone();
-        let before = Target::Interface(std::mem::replace(&mut gateway.interface, interface.to_owned()));
-        // A path with a further interface keeps it.
-        let has_it = |path: &Path| self.rules_version < 6 || path.target == before;
+        gateway.interface = interface.to_owned();
+        let has_it = |path: &Path| self.policy.further_interface(path).is_none();
         for path in policy.paths.iter_mut().filter(|path| path.gateway.as_ref() == Some(id) && has_it(path)) {
             path.target = Target::Interface(interface.to_owned());
         }

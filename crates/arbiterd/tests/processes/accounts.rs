@@ -1,6 +1,7 @@
 //! Route tables in another account, in another VPC, and by their tags.
 
 use crate::cluster::{ALL, Cluster, ONE, Plan, TWO, WITNESS, has_alarm, route_of};
+use arbiter_core::health::Code;
 use arbiter_lab::iam::{IamPolicy, Role, Trust};
 use arbiter_lab::world::{INSTANCE_2, INTERFACE_1, INTERFACE_2, Interface, TABLE_1, TABLE_2, World};
 use arbiter_proto::v1;
@@ -111,6 +112,7 @@ async fn a_new_table_of_another_vpc_is_added_by_its_tags_fails_over_and_is_remov
     }
     start_with(&mut cluster, |text| text + &more);
     cluster.until_well().await;
+    cluster.until_logged(ONE, Code::TablesUnselected.name()).await;
 
     edit(&cluster, |world| {
         let mut new = world.tables[TABLE_1].clone();
@@ -131,5 +133,6 @@ async fn a_new_table_of_another_vpc_is_added_by_its_tags_fails_over_and_is_remov
     cluster.until_on(ONE, route, "shop-2").await;
     edit(&cluster, |world| drop(world.tables.remove(table)));
     cluster.until_status(ONE, "two routes", |status| status.routes.len() == 2).await;
+    assert!(!cluster.data_dir(ONE).join("policy.toml").exists(), "the file of the host is left alone");
     cluster.check_safety().await;
 }

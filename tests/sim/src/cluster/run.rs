@@ -298,6 +298,8 @@ async fn heal(sim: &Sim) {
     sim.commit_faults.set(None);
     for node in sim.nodes() {
         sim.net.freeze(node, Instant::now());
+        // A process that stays down is a fault, too. Without a majority, the operators below would give up.
+        sim.with(node, |host| host.not_before_ms = 0);
         if let Some(disk) = sim.disk(node) {
             disk.set_sync_latency(Duration::ZERO);
             disk.spare();

@@ -307,9 +307,10 @@ impl Provider for Handle {
         }
     }
 
-    fn allowance(&self, kind: CallKind, _: Option<&Role>, _within_ms: u64) -> u32 {
+    fn allowance(&self, kind: CallKind, role: Option<&Role>, _within_ms: u64) -> u32 {
         self.cloud.with(|inner| match kind {
-            CallKind::Route if inner.is_paused() => 0,
+            // Other accounts never have a token here.
+            CallKind::Route if inner.is_paused() || role.is_some() => 0,
             CallKind::Route => inner.allowance,
             CallKind::Stop | CallKind::Start => 5,
         })

@@ -8,7 +8,7 @@ use crate::fixture::{
     route, set, start, stop, tunnel,
 };
 use crate::ids::{PolicyVersion, RouteId};
-use crate::policy::{Gateway, Path, Policy, Target};
+use crate::policy::{Gateway, Path, Policy, Role, Target};
 use crate::rules::proves;
 use crate::time::LogMs;
 
@@ -346,4 +346,30 @@ fn a_refused_stop_frees_the_slot_for_the_next_gateway() {
     assert_eq!(cluster.closes(1, SlotEnding::NotStopped, &dead), Applied::Accepted);
     assert_eq!(cluster.state.slot, None);
     assert_eq!(cluster.state.instances[&instance(1)].last_stop, None::<LogMs>);
+}
+
+#[test]
+fn a_further_interface_stays_when_its_gateway_is_replaced() {
+    let mut cluster = Cluster::formed(&policy_with(|it| it.paths[0].target = eni(5)));
+    cluster.told(Operation::ReplaceGateway {
+        gateway: gateway(1),
+        instance: instance(7),
+        interface: eni(7).to_string(),
+    });
+    assert_eq!(cluster.state.policy.paths[0].target, eni(5));
+}
+
+#[test]
+fn a_policy_can_not_drop_the_role_of_a_gateway_that_must_still_be_started() {
+    let role = Role { arn: "arn:aws:iam::444455556666:role/vpn".into(), external_id: None };
+    let mut policy = policy_with(|it| it.gateways[0].role = Some(role));
+    let mut cluster = Cluster::formed(&policy);
+    let dead = Evidence::healthy(&policy).dead(1, 600_000);
+    cluster.does(&dead);
+    cluster.does(&dead.points_at(1, 2));
+    assert!(cluster.state.slot.is_some());
+    policy.gateways[0].instance = instance(7);
+    let answer =
+        cluster.asked(Operation::ApplyPolicy { version: PolicyVersion(2), policy: Box::new(policy) });
+    assert!(format!("{answer:?}").contains("must still be started"), "{answer:?}");
 }
