@@ -198,7 +198,7 @@ sim_holds() {
     "${build_proofs[@]}" --model && "${build_proofs[@]}" || return 1
     timeout --foreground --kill-after=20 "$proof_limit_s" "${prove[@]}" --seeds 6 --from 1 --twice --json >"$log" || status=$?
     timeout --foreground --kill-after=20 "$proof_limit_s" "${prove[@]}" --planted no-takeover-wait --planted sends-before-commit \
-        --planted held-down --json >"$log.planted" || status=$?
+        --planted held-down --planted no-time-to-open --json >"$log.planted" || status=$?
     judge simulation "$log" '
 if said["ok"] is not True or said["repeated_alike"] != 6 or said["decisions"] < 100:
     sys.exit(f"test: a promise is broken, two runs differ, or too little happened: " +
@@ -207,7 +207,7 @@ if said["ok"] is not True or said["repeated_alike"] != 6 or said["decisions"] < 
     judge simulation "$log.planted" '
 status = int(sys.argv[1])
 found = [bug["name"] for bug in said["planted"] if bug["broke"]]
-if said["ok"] is not True or len(found) != 3 or status != 0:
+if said["ok"] is not True or len(found) != 4 or status != 0:
     sys.exit(f"test: only these bugs were found, and the end was {status}: {found}")
 ' "$status"
 }

@@ -184,9 +184,9 @@ pub fn home(route: &v1::RouteStatus) -> Span {
 
 /// The paths of a route, each with its verdict.
 pub fn paths(route: &v1::RouteStatus) -> Span {
-    let path = |path: &v1::PathStatus| match read_verdict(path.verdict) {
-        Verdict::Up if path.standby => format!("{} standby", path.id),
-        verdict => format!("{} {verdict}", path.id),
+    let path = |path: &v1::PathStatus| match path.standby {
+        true => format!("{} standby", path.id),
+        false => format!("{} {}", path.id, read_verdict(path.verdict)),
     };
     Span::plain(route.paths.iter().map(path).collect::<Vec<_>>().join(", "))
 }
@@ -200,6 +200,7 @@ pub fn note(gateway: &v1::GatewayStatus) -> Span {
             let left = HumanMs(*left_ms);
             Span::new(Style::Warn, format!("waits for its restart ({reason}, by {by}, {left} left){waits}"))
         }
+        None if gateway.drained.is_empty() && gateway.standby => Span::plain("standby, untested"),
         None if gateway.drained.is_empty() => or_dash(""),
         None if gateway.carries > 0 => {
             let routes = counted(gateway.carries as usize, "route");

@@ -235,7 +235,9 @@ impl Case<'_, '_> {
             && failed
             && now.since_ms(assignment.since) < state.policy.timing.flap_decay_ms
         {
-            self.alarm(Code::AddressMoved, format!("it is on {} now", assignment.path));
+            let left =
+                self.route.paths.iter().find(|path| **path != assignment.path).map_or("", PathId::as_str);
+            self.alarm(Code::AddressMoved, format!("{left} failed, and it is on {} now", assignment.path));
         }
         self.away_from_home(assignment);
     }

@@ -107,6 +107,7 @@ fn gateway(number: u64) -> GatewayStatus {
         remediating: false,
         restart: None,
         carries: 1,
+        standby: false,
     }
 }
 

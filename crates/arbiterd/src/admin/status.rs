@@ -147,8 +147,13 @@ fn path_status(snapshot: &Snapshot, path: &Path) -> v1::PathStatus {
         reasons: judgement.map(|j| j.reasons.clone()).unwrap_or_default(),
         received_per_s: carries.map(|carries| carries.received),
         sent_per_s: carries.map(|carries| carries.sent),
-        standby: excuse(&snapshot.state.policy, &snapshot.evidence, path) == Some(Excuse::Standby),
+        standby: stands_by(snapshot, path),
     }
+}
+
+fn stands_by(snapshot: &Snapshot, path: &Path) -> bool {
+    excuse(&snapshot.state.policy, &snapshot.evidence, path) == Some(Excuse::Standby)
+        && snapshot.plan.paths.get(&path.id).is_some_and(|it| it.verdict == Verdict::Up)
 }
 
 fn gateway_status(snapshot: &Snapshot, gateway: &Gateway) -> v1::GatewayStatus {
@@ -174,6 +179,7 @@ fn gateway_status(snapshot: &Snapshot, gateway: &Gateway) -> v1::GatewayStatus {
         drained: state.overrides.drains.get(&gateway.id).cloned().unwrap_or_default(),
         remediating: state.slot.as_ref().is_some_and(|slot| slot.gateway == gateway.id),
         restart: state.restart_of(&gateway.id).map(|asked| restart_status(snapshot, asked)),
+        standby: state.policy.paths.iter().any(|path| over.contains(&path.id) && stands_by(snapshot, path)),
         carries: count(state.assignments.values().filter(|assigned| over.contains(&assigned.path)).count()),
     }
 }
