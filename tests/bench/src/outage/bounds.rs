@@ -56,6 +56,7 @@ pub(super) fn least_ms(cell: Cell) -> Option<u64> {
 /// scripts. For a call by hand it has 175 to 190.
 fn elsewhere_ms(cell: Cell) -> Option<u64> {
     Some(match (cell.peer.name, cell.fault.name) {
+        _ if cell.has_one_tunnel() => return None,
         ("mutual-pings", "tunnel-cut") => 6_400,
         ("mutual-pings", "gateway-crash") => 7_500,
         ("keepalived-default", "tunnel-cut") => 2_600,

@@ -32,21 +32,27 @@ pub(super) const PEERS: [Named; 7] = [
 /// The routers with which Route Arbiter is measured as users should set it up: with detours.
 ///
 /// `plain`: no detours, and routers with IP SLA. So it is compared with other tools.
-pub(super) const ROUTERS: [Named; 6] = [
+pub(super) const ROUTERS: [Named; 8] = [
     named("bfd-50", "routers with BFD at 50 ms"),
     named("bfd-300", "routers with BFD at 300 ms"),
     named("bfd-300-fall-3", "routers with BFD at 300 ms, `fall = 3`"),
     named("ip-sla", "routers with IP SLA"),
     named("cluster", "a second cluster on premises"),
     named(PLAIN, "without detours"),
+    named(ONE_TUNNEL, "packets follow at once"),
+    named(ONE_TUNNEL_LATE, "packets follow after 1 s"),
 ];
+/// One router, and an Elastic IP that the gateways share.
+const ONE_TUNNEL: &str = "one-tunnel";
+const ONE_TUNNEL_LATE: &str = "one-tunnel-late";
+const SWITCHOVER: &str = "switchover";
 pub(super) const PLAIN: &str = "plain";
 
 pub(super) const SILENT_EC2: &str = "silent-ec2";
 /// What operators plan. No packet should be lost.
 pub(super) const PLANNED: [&str; 2] = ["reboot", "planned-changes"];
 
-pub(super) const FAULTS: [Named; 10] = [
+pub(super) const FAULTS: [Named; 11] = [
     named("tunnel-cut", "A tunnel is cut"),
     named("gateway-crash", "A gateway loses its power"),
     named(SILENT_EC2, "A tunnel is cut while EC2 answers nothing"),
@@ -57,6 +63,7 @@ pub(super) const FAULTS: [Named; 10] = [
     named("gateway-cut-off", "A gateway is cut off from the VPC, not from EC2"),
     named("split-heal-crash", "The line is cut and mended, then a gateway loses its power"),
     named("boot-together", "Both gateways boot at once"),
+    named(SWITCHOVER, "An operator moves the address"),
 ];
 
 /// A tool and a router with a fault.
@@ -111,9 +118,17 @@ impl Cell {
         self.router.name == PLAIN
     }
 
+    pub fn has_one_tunnel(self) -> bool {
+        [ONE_TUNNEL, ONE_TUNNEL_LATE].contains(&self.router.name)
+    }
+
     /// For example `Route Arbiter, routers with BFD at 50 ms`.
     pub fn title(self) -> String {
-        let router = if self.is_ours() { format!(", {}", self.router.title) } else { String::new() };
+        let router = if self.is_ours() || self.has_one_tunnel() {
+            format!(", {}", self.router.title)
+        } else {
+            String::new()
+        };
         format!("{}{router}", self.peer.title)
     }
 
@@ -124,6 +139,11 @@ impl Cell {
         let is_compared = COMPARED_FAULTS.contains(&fault);
         let has_detours = fault == SILENT_EC2 || PLANNED.contains(&fault);
         match (self.peer.name, self.router.name) {
+            (OURS | "keepalived-best", ONE_TUNNEL) => {
+                is_compared || [SWITCHOVER, "line-cut"].contains(&fault)
+            }
+            (OURS, ONE_TUNNEL_LATE) => is_compared || fault == SWITCHOVER,
+            _ if fault == SWITCHOVER => false,
             (OURS | OURS_FAST, PLAIN) => !has_detours,
             (BY_HAND, PLAIN) => is_compared || fault == "gateway-cut-off",
             (_, PLAIN) => !has_detours && fault != "leader-crash",
@@ -142,8 +162,8 @@ mod tests {
     fn only_useful_combinations_are_chosen() {
         assert_eq!(chosen(&[], &[PLAIN], &[]).len(), 2 * 7 + 4 * 6 + 3);
         assert_eq!(chosen(&[], &["bfd-50"], &[]).len(), 5 + 3);
-        assert_eq!(chosen(&[], &[], &[]).len(), 41 + 8 + 3 + 3 * 5);
-        assert_eq!(chosen(&[OURS, BY_HAND], &[], &["line-cut"]).len(), 1);
+        assert_eq!(chosen(&[], &[], &[]).len(), 41 + 8 + 3 + 3 * 5 + 11);
+        assert_eq!(chosen(&[OURS, BY_HAND], &[PLAIN], &["line-cut"]).len(), 1);
         assert!(peer("pacemaker").unwrap_err().contains("keepalived-best"));
         assert_eq!((fault("line-cut"), router("bfd-300")), (Ok("line-cut"), Ok("bfd-300")));
     }

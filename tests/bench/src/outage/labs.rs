@@ -99,7 +99,8 @@ async fn run_races(settings: &RunSettings, job: &Job, done: &mut u32) -> anyhow:
     let mut command = Command::new(&program);
     command
         .args(["net", "race", "--peer", peer, "--fault", fault, "--runs", &job.runs.to_string()])
-        .args((!job.cell.is_plain()).then_some(["--detours", "--site", router]).into_iter().flatten())
+        .args((!job.cell.is_plain()).then_some(["--site", router]).into_iter().flatten())
+        .args((!job.cell.is_plain() && !job.cell.has_one_tunnel()).then_some("--detours"))
         .args(settings.skip_faults.then_some("--skip-faults"))
         .arg("--bin-dir")
         .arg(&settings.bin_dir)

@@ -33,6 +33,8 @@ pub(super) struct Run {
     pub healthy_stopped: u64,
     pub writers_at_once: u64,
     pub away_at_end: u64,
+    #[serde(default)]
+    pub both_had_keys: bool,
     pub calls: Vec<String>,
 }
 
@@ -104,6 +106,7 @@ pub(super) fn example(peer: &str, fault: &str, to_site_ms: u64) -> Run {
         healthy_stopped: 0,
         writers_at_once: 1,
         away_at_end: 1,
+        both_had_keys: false,
         calls: Vec::new(),
     }
 }

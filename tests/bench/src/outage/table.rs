@@ -39,6 +39,8 @@ pub(super) struct Line {
     pub healthy_stopped: u64,
     /// The highest number in any run.
     pub writers_at_once: u64,
+    /// With one tunnel: the runs in which both gateways had keys at the same time.
+    pub runs_with_keys_on_both: usize,
 }
 
 /// The median, the minimum and the maximum in milliseconds.
@@ -101,6 +103,7 @@ impl Line {
             moved_after_ms: median(some(|run| run.moved_after_ms)),
             wrong_moves: all(|run| run.wrong_moves).iter().sum(),
             runs_with_wrong_moves: runs.iter().filter(|run| run.wrong_moves > 0).count(),
+            runs_with_keys_on_both: runs.iter().filter(|run| run.both_had_keys).count(),
             healthy_stopped: all(|run| run.healthy_stopped).iter().sum(),
             writers_at_once: all(|run| run.writers_at_once).into_iter().max().unwrap_or(0),
         }
@@ -115,6 +118,11 @@ impl Line {
             0 => String::new(),
             open => format!(", {open} not ended"),
         };
+        if self.cell.has_one_tunnel() {
+            let Self { cell, runs, wrong_moves, runs_with_keys_on_both: both, .. } = self;
+            let (fault, title, outage) = (cell.fault.title, cell.title(), spread(self.round_trip_ms));
+            return format!("| {fault} | {title} | {runs} | {outage}{open} | {wrong_moves} | {both} |\n");
+        }
         let least = self.least_ms.map_or(String::new(), |least| format!(", floor {least}"));
         let most = |most: Option<u64>| most.map_or(String::new(), |most| format!(", at most {most}"));
         format!(
@@ -185,7 +193,9 @@ impl Report {
     pub fn markdown(&self) -> String {
         let mut text = String::new();
         let mut fault = "";
-        for line in &self.cells {
+        let (shared, others): (Vec<_>, Vec<_>) =
+            self.cells.iter().partition(|line| line.cell.has_one_tunnel());
+        for line in others {
             if line.fault != fault {
                 fault = line.fault;
                 text += &format!(
@@ -197,6 +207,12 @@ impl Report {
                 );
             }
             text += &line.row();
+        }
+        if !shared.is_empty() {
+            text += "\n**One tunnel and one Elastic IP** (`one-tunnel`, `one-tunnel-late`)\n\n\
+                     | | | runs | there and back, ms | needless moves | runs with keys on both gateways |\n\
+                     |---|---|---:|---:|---:|---:|\n";
+            text.extend(shared.into_iter().map(Line::row));
         }
         let apart =
             self.cells.iter().filter_map(|line| Some((line, line.to_site_ms?.median, line.elsewhere_ms?)));
@@ -218,8 +234,8 @@ impl Report {
             | | a tunnel is cut | the same while EC2 answers nothing | a gateway dies | a gateway reboots | drain, switchover and back |\n\
             |---|---:|---:|---:|---:|---:|\n"
             .to_owned();
-        for first in self.cells.iter().filter(|line| line.fault == faults[0] && line.round_trip_ms.is_some())
-        {
+        let with_two_tunnels = self.cells.iter().filter(|line| !line.cell.has_one_tunnel());
+        for first in with_two_tunnels.filter(|line| line.fault == faults[0] && line.round_trip_ms.is_some()) {
             let cell = |fault: &&str| {
                 let line =
                     |line: &&Line| (line.peer, line.router, line.fault) == (first.peer, first.router, *fault);
@@ -265,7 +281,7 @@ impl Report {
 fn behind(lines: &[Line]) -> (usize, Vec<String>) {
     let (mut compared, mut trouble) = (0, Vec::new());
     for fault in COMPARED_FAULTS {
-        let of_fault = || lines.iter().filter(|line| line.fault == fault);
+        let of_fault = || lines.iter().filter(|line| line.fault == fault && !line.cell.has_one_tunnel());
         let Some(ours) = of_fault().find(|line| line.peer == OURS).and_then(|line| line.to_site_ms) else {
             continue;
         };

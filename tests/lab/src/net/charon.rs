@@ -86,12 +86,12 @@ fn end(public: &str, private: &str, inside: &str, network: &str) -> anyhow::Resu
 }
 
 /// Writes the configuration of a gateway or router into its folder; does nothing for other hosts. Must be called before the host is
-/// switched on.
+/// switched on. Without a secret, it writes no tunnel.
 pub(super) fn configure(
     host: Host,
     folder: &Path,
     esp: Esp,
-    secret: &str,
+    secret: Option<&str>,
     ikev1: bool,
 ) -> anyhow::Result<()> {
     let Some(side) = SIDES.iter().find(|side| side.gateway == host || side.router == host) else {
@@ -105,6 +105,7 @@ pub(super) fn configure(
     write("strongswan.conf", daemon(esp, &folder.join("charon.log")))?;
     // The same content as in strongSwan's package.
     write("swanctl/swanctl.conf", "include conf.d/*.conf\n".to_owned())?;
+    let Some(secret) = secret else { return Ok(()) };
     let end = if side.gateway == host { End::Gateway } else { End::StrongSwan };
     for file in render(&tunnel(side, ikev1)?, end, &Secret::parse(secret)?) {
         // The lab sets up interfaces and the kernel itself.
@@ -227,9 +228,9 @@ mod tests {
     fn only_gateways_and_routers_have_a_configuration() {
         let folder = tempfile::tempdir().unwrap();
         let secret = "a-key-for-tests-only";
-        configure(Host::Witness, folder.path(), Esp::Kernel, secret, false).unwrap();
+        configure(Host::Witness, folder.path(), Esp::Kernel, Some(secret), false).unwrap();
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
-        configure(Host::Router2, folder.path(), Esp::Kernel, secret, true).unwrap();
+        configure(Host::Router2, folder.path(), Esp::Kernel, Some(secret), true).unwrap();
         let read = |name: &str| std::fs::read_to_string(folder.path().join(name)).unwrap();
         let text = read("swanctl/conf.d/tunnel.conf");
         assert!(text.contains("remote_addrs = 54.222.191.34") && text.contains("version = 1"), "{text}");

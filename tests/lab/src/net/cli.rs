@@ -76,7 +76,7 @@ enum NetCommand {
     /// Run a scenario in a lab of its own. The exit code is 0 only if every expected result was observed
     Run {
         /// `all`, `goals` (the cases that need no cluster in the data centre), `slice` (the five goals and `line-cut`), `following`
-        /// (the cases about the cluster in the data centre), `detours`, `bfd`, `direct-connect`, or one case
+        /// (the cases about the cluster in the data centre), `detours`, `bfd`, `direct-connect`, `one-tunnel`, `accounts`, or one case
         #[arg(value_parser = scenario_named)]
         scenario: String,
         #[command(flatten)]
@@ -175,6 +175,9 @@ struct BuildArgs {
     /// Give the gateways a link, over which one sends its packets through the other one while its tunnel fails
     #[arg(long)]
     detours: bool,
+    /// Give the route table of private-2 to another account
+    #[arg(long)]
+    accounts: bool,
 }
 
 fn host_named(name: &str) -> Result<Host, String> {
@@ -209,6 +212,7 @@ impl BuildArgs {
         if self.detours {
             words.push("--detours".to_owned());
         }
+        words.extend(self.accounts.then(|| "--accounts".to_owned()));
         Ok(words)
     }
 
@@ -216,13 +220,24 @@ impl BuildArgs {
     fn settings(&self, folder: &Path, cases: &[Case]) -> anyhow::Result<Settings> {
         let needed = cases.iter().find_map(|case| Some((case, case.site()?)));
         let site = self.site.or(needed.map(|(_, site)| site)).unwrap_or_default();
-        if let Some((case, needed)) = needed.filter(|(_, needed)| *needed != site) {
+        if let Some((case, needed)) = needed
+            .filter(|(_, needed)| *needed != site && !(needed.has_one_tunnel() && site.has_one_tunnel()))
+        {
             anyhow::bail!("{} needs `--site {}`", case.name(), needed.name());
         }
         anyhow::ensure!(
             site != SiteSide::DirectConnect
                 || cases.iter().all(|case| case.site() == Some(site) && self.pace == Pace::Default),
             "with Direct Connect, only the cases of `direct-connect` can run, and only with `--pace default`"
+        );
+        anyhow::ensure!(
+            !site.shares_address() || cases.iter().all(|case| case.site().is_some()),
+            "these cases need two tunnels"
+        );
+        let accounts = self.accounts || cases.iter().any(|case| Case::ACCOUNTS.contains(case));
+        anyhow::ensure!(
+            !accounts || !site.shares_address() && site != SiteSide::DirectConnect,
+            "a second account needs the reference topology"
         );
         if site.bfd_ms().is_some() {
             routers::check()?;
@@ -239,6 +254,7 @@ impl BuildArgs {
             pace: self.pace,
             site,
             ikev1: self.ikev1,
+            accounts,
             detours: self.detours || cases.iter().any(|case| case.makes_detours()),
             extra_faults: ExtraFaults::default(),
         })
@@ -283,7 +299,9 @@ pub async fn run(args: NetArgs) -> anyhow::Result<ExitCode> {
 async fn up(build: &BuildArgs) -> anyhow::Result<ExitCode> {
     let up = sandbox::folder_of_up()?;
     anyhow::ensure!(sandbox::owner(&up).is_none(), "the lab is running already; `scripts/lab down` stops it");
-    build.settings(&up, &[])?;
+    let site = build.settings(&up, &[])?.site;
+    let tunnels =
+        if site.shares_address() { usize::from(site.has_one_tunnel() && !build.no_cluster) } else { 2 };
     let rights = Rights::of_this_machine()?;
     let folder = sandbox::new_folder_of_up()?;
     let mut words = inside(&folder);
@@ -297,7 +315,7 @@ async fn up(build: &BuildArgs) -> anyhow::Result<ExitCode> {
             anyhow::bail!("the lab could not start ({status}):\n{log}");
         }
         if let Ok(Answer::Status(status)) = control::ask(&folder, &Request::Status).await
-            && status.tunnels.values().all(|up| *up)
+            && status.tunnels.values().filter(|up| **up).count() == tunnels
         {
             print(&format!("{status}\nThe lab is running. Its folder is {}", folder.display()))?;
             return Ok(ExitCode::SUCCESS);

@@ -3,6 +3,7 @@
 //! Packets are dropped by nftables: each fault has its own table, on the router where it happens. Hosts and processes are killed. The
 //! lab records all active faults, so that `heal` repairs exactly these.
 
+use super::accounts;
 use super::charon::CHILD;
 use super::cluster::{PORT, host_of, node_of};
 use super::lab::{Inner, Lab};
@@ -38,6 +39,8 @@ pub(super) enum FaultName {
     LineCut,
     /// A gateway is cut off from the VPC, and so loses its tunnel, but still reaches the EC2 API
     GatewayCutOff,
+    /// No packet passes between a gateway and the two other nodes; everything else works
+    NodesCutOff,
     /// A gateway loses power and can't be started; its private subnet is cut off
     ZoneLost,
     /// The witness loses power
@@ -131,7 +134,11 @@ impl Lab {
         let chance = format!("numgen random mod 100 < {percent} counter drop");
         match name {
             FaultName::TunnelCut => {
-                inner.drop_at(Host::Internet, "tunnel_cut", &Rules::of_tunnel(side, "drop")).await
+                // A shared tunnel is cut at one gateway, so that the other one can open it.
+                let shared = self.settings.site.shares_address();
+                let (at, end) =
+                    if shared { (Host::Vpc, side.gateway) } else { (Host::Internet, side.router) };
+                inner.drop_at(at, "tunnel_cut", &Rules::of_tunnel(end, "drop")).await
             }
             FaultName::BothTunnelsCut => {
                 inner.drop_at(Host::Internet, "both_tunnels_cut", &Rules::of_both_tunnels("drop")).await
@@ -145,11 +152,10 @@ impl Lab {
             FaultName::GatewayCutOff => {
                 inner.drop_at(Host::Vpc, "gateway_cut_off", &Rules::all_of(side.gateway)).await
             }
+            FaultName::NodesCutOff => inner.drop_at(Host::Vpc, "nodes", &Rules::to_other_nodes(side)).await,
             FaultName::ZoneLost => {
-                self.edit(|world| {
-                    let instance = instance_of(side.gateway);
-                    world.set_boot_behaviour(instance, BootBehaviour::FallsBack)
-                })?;
+                let instance = instance_of(side.gateway);
+                self.edit(|world| world.set_boot_behaviour(instance, BootBehaviour::FallsBack))?;
                 self.crash_gateway(inner, side.gateway).await?;
                 inner.drop_at(Host::Vpc, "zone_lost", &Rules::all_of(side.private)).await
             }
@@ -160,7 +166,7 @@ impl Lab {
                 Ok(())
             }
             FaultName::MtuBlackHole => {
-                let rules = Rules::of_tunnel(side, &format!("ip length > {BLACK_HOLE_BYTES} drop"));
+                let rules = Rules::of_tunnel(side.router, &format!("ip length > {BLACK_HOLE_BYTES} drop"));
                 inner.drop_at(Host::Internet, "mtu_black_hole", &rules).await
             }
             FaultName::ArbiterdKilled => inner.machine(side.gateway)?.kill(Service::Arbiterd).await,
@@ -252,6 +258,7 @@ impl Lab {
 /// Repairs the EC2 endpoint, also after changes through its control paths: removes faults of calls, and lets instances stop and boot.
 fn repair_ec2(endpoint: &EndpointHandle) -> anyhow::Result<()> {
     endpoint.faults().clear();
+    endpoint.roles().set_refusing(accounts::OTHER, false);
     let repaired = endpoint.world().edit(|world, act| {
         GATEWAYS.iter().try_for_each(|gateway| {
             world.set_stop_behaviour(act, gateway.instance, StopBehaviour::Normal)?;
@@ -292,16 +299,16 @@ impl Rules {
         Self::at_link_of(neighbour, &["drop"])
     }
 
-    /// Applies a verdict to the IKE and ESP packets of a tunnel, on the internet router. Both ends use the same ports, so one rule for each
+    /// Applies a verdict to the IKE and ESP packets of a tunnel, on the link to one end. Both ends use the same ports, so one rule for each
     /// packet is enough.
-    fn of_tunnel(side: &Side, verdict: &str) -> Self {
+    fn of_tunnel(end: Host, verdict: &str) -> Self {
         let udp = format!("udp dport {{ 500, 4500 }} {verdict}");
         let esp = format!("ip protocol esp {verdict}");
-        Self::at_link_of(side.router, &[&udp, &esp])
+        Self::at_link_of(end, &[&udp, &esp])
     }
 
     fn of_both_tunnels(verdict: &str) -> Self {
-        let [a, b] = SIDES.map(|side| Self::of_tunnel(&side, verdict));
+        let [a, b] = SIDES.map(|side| Self::of_tunnel(side.router, verdict));
         Self { inward: a.inward + &b.inward, outward: a.outward + &b.outward }
     }
 
@@ -310,6 +317,11 @@ impl Rules {
         let inward =
             format!("        ip saddr {a} ip daddr {b} drop\n        ip saddr {b} ip daddr {a} drop\n");
         Self { inward, outward: String::new() }
+    }
+
+    fn to_other_nodes(side: &Side) -> Self {
+        let nodes = [Host::Strongswan1, Host::Strongswan2, Host::Witness].map(Host::address).join(", ");
+        Self::at_link_of(side.gateway, &[&format!("ip saddr {{ {nodes} }} ip daddr {{ {nodes} }} drop")])
     }
 
     /// Drops packets to the nodes in the VPC.
@@ -364,7 +376,7 @@ mod tests {
 
     #[test]
     fn a_cut_affects_both_directions_of_one_tunnel_only() {
-        let table = Rules::of_tunnel(Zone::A.side(), "drop").table("tunnel_cut");
+        let table = Rules::of_tunnel(Host::Router1, "drop").table("tunnel_cut");
         assert!(table.contains("iifname \"router-1\" udp dport { 500, 4500 } drop"), "{table}");
         assert!(table.contains("oifname \"router-1\" udp dport { 500, 4500 } drop"), "{table}");
         assert!(!table.contains("router-2"), "{table}");

@@ -1,10 +1,12 @@
 //! The lab: all hosts, the EC2 endpoint, and how hosts follow EC2's state.
 
+use super::accounts;
 use super::asymmetry::PathHistory;
 use super::charon::{self, Esp};
 use super::cluster::{self, Pace};
 use super::detour;
 use super::faults::ActiveFaults;
+use super::holders::{self, Holders};
 use super::links::{self, Machines};
 use super::machine::{Machine, Pids, Service};
 use super::meter::Meter;
@@ -12,6 +14,7 @@ use super::nat;
 use super::peers::{self, Peer};
 use super::private_line;
 use super::routers;
+use super::shared_address;
 use super::site::{self, ReturnRoutes, SiteSide};
 use super::site_cluster;
 use super::small_disk;
@@ -23,8 +26,7 @@ use crate::demo::snapshot::Snapshot;
 use crate::demo::watch::Watch;
 use crate::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use crate::faults::{Effect, Fault};
-use crate::iam::{IamPolicy, Role, Roles};
-use crate::world::{Change, InstanceState, What, World};
+use crate::world::{Change, InstanceState, TABLE_2, What, World};
 use anyhow::Context;
 use rustix::process::Signal;
 use std::collections::BTreeSet;
@@ -64,6 +66,8 @@ pub(super) struct Settings {
     pub ikev1: bool,
     /// Whether the gateways have a link for detours.
     pub detours: bool,
+    /// Whether the table of `private-2` belongs to another account.
+    pub accounts: bool,
     /// Whether the nodes' wall clocks can be set, and whether their disks can be filled.
     pub extra_faults: ExtraFaults,
 }
@@ -82,17 +86,22 @@ impl Settings {
         let more = Host::OF_FIVE.into_iter();
         let is_node = |host: &Host| cluster::node_of(*host).is_some_and(|node| self.nodes.contains(&node));
         let vgw = (self.site == SiteSide::DirectConnect).then_some(Host::Vgw);
-        Host::ALL.into_iter().chain(more.filter(is_node)).chain(vgw)
+        let is_used = |host: &Host| *host != Host::Router2 || !self.site.shares_address();
+        Host::ALL.into_iter().filter(is_used).chain(more.filter(is_node)).chain(vgw)
     }
 
     /// What EC2 has when the lab starts.
     fn world(&self) -> anyhow::Result<World> {
-        match self.site {
-            SiteSide::DirectConnect => {
-                private_line::world().map_err(|refusal| anyhow::anyhow!("{refusal:?}"))
-            }
+        let world = match self.site {
+            SiteSide::DirectConnect => private_line::world(),
+            site if site.shares_address() => shared_address::world(site),
             _ => Ok(World::reference()),
+        };
+        let mut world = world.map_err(|refusal| anyhow::anyhow!("{refusal:?}"))?;
+        if self.accounts {
+            world.set_owner(TABLE_2, accounts::OTHER);
         }
+        Ok(world)
     }
 
     /// The configuration of the cloud's cluster.
@@ -101,8 +110,26 @@ impl Settings {
         if self.site == SiteSide::DirectConnect {
             return private_line::cluster_toml(self.pace) + detours;
         }
+        if self.site.shares_address() {
+            return shared_address::cluster_toml(self) + detours;
+        }
         let bfd = self.site.bfd_ms().map_or_else(String::new, |_| routers::probes(self));
-        cluster::cluster_toml(self.pace, self.nodes) + detours + &bfd
+        let text = cluster::cluster_toml(self.pace, self.nodes) + detours + &bfd;
+        if self.accounts { accounts::with_role(&text) } else { text }
+    }
+
+    /// Writes the configuration of both clusters, and what is rendered from it.
+    async fn write(&self, secret: &str) -> anyhow::Result<()> {
+        for (name, text) in
+            [("cluster.toml", self.cluster_toml()), ("site.toml", site_cluster::site_toml(self.pace))]
+        {
+            let path = self.folder.join(name);
+            std::fs::write(&path, text).with_context(|| format!("{} can't be written", path.display()))?;
+        }
+        if self.site.has_one_tunnel() {
+            shared_address::render(self, secret).await?;
+        }
+        Ok(())
     }
 }
 
@@ -123,7 +150,10 @@ pub(super) struct Lab {
     pub path_history: PathHistory,
     /// Whether a gateway starts the tool when it boots. Off while the lab is being prepared.
     pub with_peer: AtomicBool,
-    secret: String,
+    /// Which gateways have the tunnel, if they share one.
+    pub holders: watch::Sender<Holders>,
+    /// The key of the two tunnels of the reference topology, if the lab has them.
+    secret: Option<String>,
     inner: Mutex<Inner>,
 }
 
@@ -148,23 +178,20 @@ impl Lab {
     /// Builds the lab. When this returns, all hosts are on, and charon and the nodes are starting.
     pub async fn build(settings: Settings) -> anyhow::Result<Self> {
         links::settle_lab().await?;
-        let endpoint = start_endpoint(&settings.folder, settings.world()?).await?;
-        let config = settings.folder.join("cluster.toml");
-        std::fs::write(&config, settings.cluster_toml())
-            .with_context(|| format!("{} can't be written", config.display()))?;
-        let site = settings.folder.join("site.toml");
-        std::fs::write(&site, site_cluster::site_toml(settings.pace))
-            .with_context(|| format!("{} can't be written", site.display()))?;
+        let endpoint = start_endpoint(&settings).await?;
+        let secret = secret()?;
+        settings.write(&secret).await?;
+        let secret = (!settings.site.shares_address()).then_some(secret);
 
         let pids = Pids::default();
         let mut machines = Machines::new();
         let folder_of = |host: Host| settings.folder.join("hosts").join(host.name());
         let vpc = Machine::switch_on(Host::Vpc, &folder_of(Host::Vpc)).await?;
-        let (esp, secret) = (Esp::of(&vpc).await, secret()?);
+        let esp = Esp::of(&vpc).await;
         pids.set(Host::Vpc, Some(vpc.pid()));
         machines.insert(Host::Vpc, vpc);
         for host in settings.hosts().filter(|host| *host != Host::Vpc) {
-            charon::configure(host, &folder_of(host), esp, &secret, settings.ikev1)?;
+            charon::configure(host, &folder_of(host), esp, secret.as_deref(), settings.ikev1)?;
             if cluster::node_of(host).is_some() {
                 settings.extra_faults.prepare(&folder_of(host)).await?;
             }
@@ -190,7 +217,7 @@ impl Lab {
         let has_cluster = settings.site == SiteSide::Cluster;
         let return_routes = watch::Sender::new(match settings.site.protocol() {
             Some(_) => ReturnRoutes::new(),
-            None => site::at_home(),
+            None => settings.site.home(),
         });
         let lines: Vec<_> =
             return_routes.borrow().iter().filter_map(|(net, letter)| site::line(net, letter)).collect();
@@ -211,6 +238,7 @@ impl Lab {
             return_routes,
             path_history,
             with_peer: AtomicBool::new(false),
+            holders: watch::Sender::default(),
             secret,
             inner: Mutex::new(inner),
         };
@@ -237,11 +265,14 @@ impl Lab {
         if self.settings.detours {
             detour::prepare(host, machine).await?;
         }
+        if self.settings.site.shares_address() {
+            shared_address::prepare(host, machine, self.settings.site).await?;
+        }
         charon::start(host, machine, self.esp).await?;
         if let Some(peer) = self.settings.peer
             && self.with_peer.load(Ordering::Relaxed)
         {
-            peers::start(peer, host, machine, &self.folder_of(host))?;
+            peers::start(peer, self.settings.site, host, machine, &self.folder_of(host))?;
         }
         routers::start(host, machine, &self.folder_of(host), self.esp, &self.settings)?;
         let Some(arbiterd) = &self.settings.arbiterd else { return Ok(()) };
@@ -257,7 +288,13 @@ impl Lab {
         if inner.machines.contains_key(&host) {
             return Ok(());
         }
-        charon::configure(host, &self.folder_of(host), self.esp, &self.secret, self.settings.ikev1)?;
+        charon::configure(
+            host,
+            &self.folder_of(host),
+            self.esp,
+            self.secret.as_deref(),
+            self.settings.ikev1,
+        )?;
         let machine = Machine::switch_on(host, &self.folder_of(host)).await?;
         self.pids.set(host, Some(machine.pid()));
         inner.machines.insert(host, machine);
@@ -329,6 +366,8 @@ impl Lab {
 
     /// Lets the hosts and the VPC's router follow EC2's state. Runs until an error occurs.
     pub async fn follow(&self, mut changes: broadcast::Receiver<Change>) -> anyhow::Result<Infallible> {
+        // An address may have arrived while the lab was built.
+        self.program(&mut *self.lock().await).await?;
         loop {
             let change = match changes.recv().await {
                 Ok(change) => change,
@@ -359,7 +398,7 @@ impl Lab {
         }
     }
 
-    /// Controls the return routes as the settings say, or records them. Runs until an error occurs.
+    /// Controls the return routes as the settings say, or records them. With one tunnel, counts its holders. Runs until an error occurs.
     pub async fn run_site(&self) -> anyhow::Result<Infallible> {
         if let Some(protocol) = self.settings.site.protocol() {
             return site::watch(self, protocol).await;
@@ -372,6 +411,7 @@ impl Lab {
                 turned(&self.return_routes.borrow());
                 site::track(&self.pids, &self.return_routes, turned).await
             }
+            site if site.has_one_tunnel() => Ok(holders::count(&self.pids, &self.holders).await),
             _ => std::future::pending().await,
         }
     }
@@ -414,23 +454,19 @@ impl ExtraFaults {
     }
 }
 
-/// The nodes have exactly the permissions that operators give them. Other tools use the keys of the nodes that they replace. Calls by
-/// hand have all permissions.
-fn roles() -> anyhow::Result<Roles> {
-    let roles = Roles::of_callers(Node::FIVE.map(Node::access_key), &IamPolicy::of_nodes()?);
-    roles.give(peers::KEY_OF_HAND, Role::Everything);
-    Ok(roles)
-}
-
-async fn start_endpoint(folder: &Path, world: World) -> anyhow::Result<EndpointHandle> {
+async fn start_endpoint(settings: &Settings) -> anyhow::Result<EndpointHandle> {
     let listen: SocketAddr = format!("{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}").parse()?;
-    let log_file = Some(folder.join("calls.jsonl"));
-    let roles = roles()?;
+    let log_file = Some(settings.folder.join("calls.jsonl"));
+    let (world, roles, site) = (settings.world()?, accounts::roles(settings)?, settings.site);
     let settings = EndpointSettings { listen, world, log_file, throttling: true, roles };
     let endpoint = Endpoint::start(settings).await?;
     // A change takes effect together with its answer, at the end of the latency. So outages don't look shorter than they are.
     let latency = Effect::Latency { before_ms: EC2_LATENCY_MS, after_ms: 0 };
     endpoint.faults().set_permanent(Fault::on("*", latency))?;
+    if site.shares_address() {
+        let later = Effect::Latency { before_ms: 0, after_ms: shared_address::ANSWER_LATER_MS };
+        endpoint.faults().set_permanent(Fault::on(shared_address::MOVE, later))?;
+    }
     Ok(endpoint)
 }
 
@@ -444,26 +480,8 @@ fn secret() -> anyhow::Result<String> {
 impl Lab {
     /// Whether the far end of a gateway's tunnel answers a ping.
     pub async fn tunnel_answers(&self, gateway: Host) -> bool {
-        let Some(side) = SIDES.iter().find(|side| side.gateway == gateway) else {
-            return false;
-        };
-        let Some(pid) = self.pids.of(gateway) else { return false };
-        let pid = pid.to_string();
-        let words = [
-            "nsenter",
-            "--target",
-            &pid,
-            "--net",
-            "--",
-            "ping",
-            "-n",
-            "-q",
-            "-c",
-            "1",
-            "-W",
-            "1",
-            side.inner_router,
-        ];
-        super::exec::run(&words, "").await.is_ok()
+        let side = SIDES.iter().find(|side| side.gateway == gateway || self.settings.site.shares_address());
+        let (Some(side), Some(pid)) = (side, self.pids.of(gateway)) else { return false };
+        site::ping(pid, &[side.inner_router]).await
     }
 }

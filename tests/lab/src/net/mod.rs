@@ -11,6 +11,7 @@
 //!  shell ──► sandbox ──► a host's namespaces                  └──► endpoint, watch, meter ◄── scenarios
 //! ```
 
+mod accounts;
 mod asymmetry;
 mod charon;
 mod cli;
@@ -19,6 +20,7 @@ mod control;
 mod detour;
 mod exec;
 mod faults;
+mod holders;
 mod lab;
 mod links;
 mod machine;
@@ -35,6 +37,7 @@ mod routers;
 mod sandbox;
 mod scenarios;
 mod serve;
+mod shared_address;
 mod site;
 mod site_cluster;
 mod small_disk;

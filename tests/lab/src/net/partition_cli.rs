@@ -75,6 +75,7 @@ impl PartitionArgs {
             pace: self.pace,
             site: SiteSide::IpSla,
             ikev1: false,
+            accounts: false,
             detours: false,
             extra_faults: self.extra_faults()?,
         })

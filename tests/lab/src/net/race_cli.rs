@@ -44,10 +44,11 @@ pub(super) struct RaceArgs {
 impl RaceArgs {
     fn settings(&self, folder: &Path) -> anyhow::Result<Settings> {
         anyhow::ensure!(
-            self.fault.is_for(self.peer),
-            "the fault {} does not apply to {}",
+            self.fault.is_for(self.peer, self.site),
+            "the fault {} does not apply to {} with `--site {}`",
             word(&self.fault),
-            word(&self.peer)
+            word(&self.peer),
+            self.site.name()
         );
         anyhow::ensure!(
             self.site != SiteSide::DirectConnect,
@@ -81,6 +82,7 @@ impl RaceArgs {
             pace: self.peer.pace().unwrap_or(Pace::Default),
             site: self.site,
             ikev1: false,
+            accounts: false,
             detours: self.detours,
             extra_faults: ExtraFaults::default(),
         })

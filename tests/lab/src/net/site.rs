@@ -33,6 +33,12 @@ pub(super) enum SiteSide {
     Bfd300Fall3,
     /// A private line with BGP, which both directions prefer, and routers as with `bfd-50` as its backup
     DirectConnect,
+    /// One router with one tunnel. The gateways share an Elastic IP, whose packets have moved when EC2 answers
+    OneTunnel,
+    /// The same, but the packets move a second after the answer
+    OneTunnelLate,
+    /// No tunnel: the gateways share an Elastic IP as NAT instances
+    NatInstances,
     /// A cluster of three nodes, on both routers and on the core router, which follows the cloud's cluster
     Cluster,
     /// Nothing: each subnet uses its own router until you change the routing table of `core`
@@ -45,12 +51,20 @@ impl SiteSide {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
     }
 
+    pub const fn has_one_tunnel(self) -> bool {
+        matches!(self, Self::OneTunnel | Self::OneTunnelLate)
+    }
+
+    pub const fn shares_address(self) -> bool {
+        self.has_one_tunnel() || matches!(self, Self::NatInstances)
+    }
+
     /// The interval of BFD packets in milliseconds, if the routers have BFD.
     pub const fn bfd_ms(self) -> Option<u16> {
         match self {
             Self::Bfd50 | Self::DirectConnect => Some(50),
             Self::Bfd300 | Self::Bfd300Fall3 => Some(300),
-            Self::IpSla | Self::Cluster | Self::None => None,
+            _ => None,
         }
     }
 
@@ -58,6 +72,9 @@ impl SiteSide {
     pub fn home(self) -> ReturnRoutes {
         match self {
             Self::DirectConnect => SIDES.iter().map(|side| (side.private_net, OVER_LINE)).collect(),
+            _ if self.shares_address() => {
+                SIDES.iter().map(|side| (side.private_net, SIDES[0].letter)).collect()
+            }
             _ => at_home(),
         }
     }
@@ -67,7 +84,7 @@ impl SiteSide {
         match self {
             Self::Cluster => Some("90"),
             Self::Bfd50 | Self::Bfd300 | Self::Bfd300Fall3 | Self::DirectConnect => Some("12"),
-            Self::IpSla | Self::None => None,
+            _ => None,
         }
     }
 }
@@ -159,7 +176,7 @@ async fn answers(pids: &Pids, side: &Side) -> bool {
 }
 
 /// Whether a ping from the network namespace of that process is answered.
-async fn ping(pid: u32, to: &[&str]) -> bool {
+pub(super) async fn ping(pid: u32, to: &[&str]) -> bool {
     let (pid, wait) = (pid.to_string(), SLA_TIMEOUT.as_secs_f32().to_string());
     let ping = ["nsenter", "--target", &pid, "--net", "--", "ping", "-n", "-q", "-c", "1", "-W", &wait];
     let words: Vec<_> = ping.into_iter().chain(to.iter().copied()).collect();

@@ -6,6 +6,7 @@
 use super::links::Machines;
 use super::nat;
 use super::private_line;
+use super::shared_address;
 use super::topology::{Host, LINKS, VPC_NET};
 use crate::world::{Destination, RouteTable, Target, World};
 use anyhow::Context;
@@ -35,7 +36,7 @@ impl VpcRouter {
             lines.push(format!("route del blackhole {destination} table {table}"));
         }
         machine.ip(&lines).await?;
-        machine.nft(&(nat::of_vpc(world) + &checks(world))).await?;
+        machine.nft(&(nat::of_vpc(world) + &shared_address::nat(world) + &checks(world))).await?;
         self.programmed = wanted.into_keys().collect();
         Ok(())
     }

@@ -2,15 +2,15 @@
 //!
 //! VRRP uses unicast, because a VPC has no multicast. keepalived needs a virtual address, so it gets one that no network uses.
 
-use super::{Ends, Peer, TAKE};
+use super::{Ends, HOLD, Peer, TAKE};
 use std::path::Path;
 
 pub(super) const PROGRAM: &str = "/usr/sbin/keepalived";
 pub(super) const ARGUMENTS: [&str; 5] =
     ["--dont-fork", "--log-console", "--vrrp", "--pid=/run/keepalived.pid", "--vrrp_pid=/run/vrrp.pid"];
 
-/// The configuration of one gateway.
-pub(super) fn config(peer: Peer, own: Ends, other: Ends, folder: &Path) -> String {
+/// The configuration of one gateway. A `shared` address has one instance, which does not return to a repaired gateway.
+pub(super) fn config(peer: Peer, own: Ends, other: Ends, folder: &Path, shared: bool) -> String {
     let (gateway, side) = own;
     let name = gateway.node.name();
     let folder = folder.display();
@@ -30,16 +30,28 @@ pub(super) fn config(peer: Peer, own: Ends, other: Ends, folder: &Path) -> Strin
     };
     let mut text = format!("global_defs {{\n    router_id {name}\n    script_user root\n{global}}}\n{check}");
     let addresses = (side.gateway_address, other.1.gateway_address);
-    for (of_route, state, priority) in [(own, "MASTER", 150), (other, "BACKUP", 100)] {
+    let first = if gateway.node < other.0.node { own } else { other };
+    // A high priority shortens the wait of a backup.
+    let instances = if shared {
+        vec![(first, "BACKUP\n    nopreempt", 254)]
+    } else {
+        vec![(own, "MASTER", 150), (other, "BACKUP", 100)]
+    };
+    for (of_route, state, priority) in instances {
         let table = of_route.0.table;
+        let notify = if shared {
+            format!("notify \"{folder}/{HOLD}\"")
+        } else {
+            format!("notify_master \"{folder}/{TAKE} {table} {}\"", gateway.interface)
+        };
         let number = 50 + of_route.0.node.number();
         text += &format!(
             "vrrp_instance {} {{\n    state {state}\n    interface eth0\n    virtual_router_id {number}\n\
              \x20   priority {priority}\n{advert}    unicast_src_ip {}\n    unicast_peer {{\n        {}\n    }}\n\
              \x20   virtual_ipaddress {{\n        10.255.0.{number}/32 dev lo\n    }}\n\
              \x20   {track} {{\n        tunnel\n    }}\n\
-             \x20   notify_master \"{folder}/{TAKE} {table} {}\"\n}}\n",
-            of_route.0.route, addresses.0, addresses.1, gateway.interface,
+             \x20   {notify}\n}}\n",
+            of_route.0.route, addresses.0, addresses.1,
         );
     }
     text
@@ -58,12 +70,12 @@ mod tests {
     #[test]
     fn a_gateway_is_master_of_its_own_route_and_takes_the_other_to_itself() {
         let (own, other) = pair(Host::Strongswan2).unwrap();
-        let text = config(Peer::KeepalivedDefault, own, other, Path::new("/x"));
+        let text = config(Peer::KeepalivedDefault, own, other, Path::new("/x"), false);
         assert!(text.contains("vrrp_instance private-2 {\n    state MASTER\n"), "{text}");
         assert!(text.contains("notify_master \"/x/take.sh rtb-4b8f522f eni-2d75e606\""), "{text}");
         assert!(text.contains("notify_master \"/x/take.sh rtb-468f5222 eni-2d75e606\""), "{text}");
         assert!(!text.contains("advert_int"), "{text}");
-        let best = config(Peer::KeepalivedBest, own, other, Path::new("/x"));
+        let best = config(Peer::KeepalivedBest, own, other, Path::new("/x"), false);
         assert!(best.contains("track_file tunnel {\n    file \"/x/tunnel\"\n    weight 0"), "{best}");
         assert!(best.contains("advert_int 0.1") && best.contains("vrrp_version 3"), "{best}");
     }

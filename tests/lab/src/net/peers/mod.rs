@@ -7,6 +7,8 @@ mod keepalived;
 
 use super::cluster::{Pace, node_of};
 use super::machine::{Machine, Service};
+use super::shared_address::{ALLOCATION, SECONDARY};
+use super::site::SiteSide;
 use super::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT, Host, SIDES, Side};
 use crate::demo::cluster::{GATEWAYS, Gateway};
 use crate::world::ON_PREMISES;
@@ -19,6 +21,7 @@ use std::path::{Path, PathBuf};
 /// Debian's AWS command line. There may be another one in the user's PATH.
 const AWS: &str = "/usr/bin/aws";
 const SETTINGS: &str = "settings";
+const HOLD: &str = "hold.sh";
 const TAKE: &str = "take.sh";
 
 /// keepalived refuses executable configuration files.
@@ -86,11 +89,22 @@ impl Peer {
 }
 
 /// Starts the tool on a gateway, as its boot does. Does nothing on other hosts.
-pub(super) fn start(peer: Peer, host: Host, machine: &mut Machine, home: &Path) -> anyhow::Result<()> {
+pub(super) fn start(
+    peer: Peer,
+    site: SiteSide,
+    host: Host,
+    machine: &mut Machine,
+    home: &Path,
+) -> anyhow::Result<()> {
     let Some((own, other)) = pair(host) else { return Ok(()) };
     let folder = home.join("peer");
     std::fs::create_dir_all(&folder).with_context(|| format!("{} can't be made", folder.display()))?;
-    write(&folder.join(SETTINGS), &settings(own, other), DATA)?;
+    let (mut settings, shared) = (settings(own, other), site.has_one_tunnel());
+    if shared {
+        let (secondary, far_end) = (SECONDARY[usize::from(host == Host::Strongswan2)], SIDES[0].inner_router);
+        settings += &format!("ALLOCATION={ALLOCATION}\nSECONDARY={secondary}\nFAR_END={far_end}\n");
+    }
+    write(&folder.join(SETTINGS), &settings, DATA)?;
     let bash = Path::new("/bin/bash");
     match peer {
         Peer::Ours | Peer::OursFast | Peer::ByHand => Ok(()),
@@ -105,20 +119,29 @@ pub(super) fn start(peer: Peer, host: Host, machine: &mut Machine, home: &Path) 
         Peer::KeepalivedDefault | Peer::KeepalivedTuned | Peer::KeepalivedBest => {
             let best = peer == Peer::KeepalivedBest;
             write(&folder.join(TAKE), if best { TAKE_SIGNED } else { TAKE_BY_CLI }, SCRIPT)?;
-            let config = keepalived::config(peer, own, other, &folder);
+            let config = keepalived::config(peer, own, other, &folder, shared);
             let config = write(&folder.join("keepalived.conf"), &config, DATA)?;
             if best {
                 write(&folder.join("tunnel"), "0\n", DATA)?;
                 let pinger = write(&folder.join("pinger.sh"), PINGER, SCRIPT)?;
-                machine.start(Service::Pinger, bash, |command| {
-                    clean(command).arg(pinger);
-                })?;
+                if shared {
+                    write(&folder.join(HOLD), include_str!("hold.sh"), SCRIPT)?;
+                } else {
+                    machine.start(Service::Pinger, bash, |command| {
+                        clean(command).arg(pinger);
+                    })?;
+                }
             }
             machine.start(Service::Peer, Path::new(keepalived::PROGRAM), |command| {
                 clean(command).args(keepalived::ARGUMENTS).arg(format!("--use-file={}", config.display()));
             })
         }
     }
+}
+
+/// Makes keepalived on a gateway give up the shared address, as an operator would.
+pub(super) fn resign(home: &Path) -> anyhow::Result<()> {
+    write(&home.join("peer/tunnel"), "1\n", DATA).map(drop)
 }
 
 /// The access key for calls that are made by hand.

@@ -1,6 +1,7 @@
 //! The faults that all tools get.
 
 use super::super::peers::Peer;
+use super::super::site::SiteSide;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -29,6 +30,8 @@ pub(in crate::net) enum RaceFault {
     SplitHealCrash,
     /// Both gateways lose power and boot at the same moment
     BootTogether,
+    /// An operator moves the address; only with one tunnel
+    Switchover,
 }
 
 impl RaceFault {
@@ -36,7 +39,7 @@ impl RaceFault {
     /// so the crash may have no further effect.
     pub fn must_interrupt(self, peer: Peer) -> bool {
         match self {
-            Self::LineCut | Self::Reboot | Self::PlannedChanges => false,
+            Self::LineCut | Self::Reboot | Self::PlannedChanges | Self::Switchover => false,
             Self::SplitHealCrash => peer.pace().is_some(),
             _ => true,
         }
@@ -49,7 +52,7 @@ impl RaceFault {
             Self::TunnelCut | Self::SilentEc2 | Self::GatewayCrash | Self::LeaderCrash => {
                 Duration::from_secs(5)
             }
-            Self::Reboot | Self::PlannedChanges => Duration::from_secs(2),
+            Self::Reboot | Self::PlannedChanges | Self::Switchover => Duration::from_secs(2),
             Self::GatewayCutOff | Self::SplitHealCrash | Self::BootTogether => Duration::from_secs(12),
             // By then, the scripts with mutual pings have stopped both gateways, one after the other.
             Self::LineCut => Duration::from_secs(20),
@@ -57,8 +60,12 @@ impl RaceFault {
     }
 
     /// Whether the fault applies to this tool.
-    pub const fn is_for(self, peer: Peer) -> bool {
+    pub const fn is_for(self, peer: Peer, site: SiteSide) -> bool {
         match peer {
+            Peer::Ours | Peer::OursFast | Peer::KeepalivedBest if site.has_one_tunnel() => {
+                matches!(self, Self::TunnelCut | Self::GatewayCrash | Self::LineCut | Self::Switchover)
+            }
+            _ if site.shares_address() || matches!(self, Self::Switchover) => false,
             Peer::Ours | Peer::OursFast => true,
             Peer::ByHand => matches!(self, Self::TunnelCut | Self::GatewayCrash | Self::GatewayCutOff),
             _ => !matches!(self, Self::SilentEc2 | Self::Reboot | Self::PlannedChanges | Self::LeaderCrash),

@@ -48,6 +48,8 @@ pub(super) struct RunResult {
     pub healthy_stopped: usize,
     pub writers_at_once: usize,
     pub away_at_end: usize,
+    /// With one tunnel: whether both gateways had an installed child SA at the same time.
+    pub both_had_keys: bool,
     /// Every call that changes something, as text.
     pub calls: Vec<String>,
 }

@@ -9,10 +9,12 @@ use crate::demo::cluster::{GATEWAYS, Node};
 use crate::faults::{Effect, Fault, Silence};
 use crate::net::exec;
 use crate::net::faults::{FaultName, FaultOrder, Zone};
+use crate::net::holders::Holders;
 use crate::net::lab::Lab;
 use crate::net::meter::Direction;
 use crate::net::peers::{self, Peer};
 use crate::net::scenarios::{Case, CaseRun, move_routes};
+use crate::net::shared_address::MOVE;
 use crate::net::topology::Host;
 use crate::waiting::{self, LOOK_EVERY};
 use std::time::Duration;
@@ -60,6 +62,7 @@ impl Race<'_> {
             sleep(PROBE_CYCLE.mul_f64(rand::random())).await;
         }
         let mark = self.lab.endpoint.calls().last_seq();
+        self.lab.holders.send_replace(Holders::default());
         let began = Instant::now();
         let made = self.make().await?;
         let made_at = Instant::now();
@@ -103,6 +106,7 @@ impl Race<'_> {
                 self.kill(&mut made, FaultName::GatewayCrash).await?;
             }
             RaceFault::GatewayCutOff => self.kill(&mut made, FaultName::GatewayCutOff).await?,
+            RaceFault::Switchover => self.switch_over().await?,
             RaceFault::LineCut => self.fault(FaultName::LineCut).await?,
             RaceFault::SplitHealCrash => {
                 self.fault(FaultName::LineCut).await?;
@@ -126,6 +130,17 @@ impl Race<'_> {
             }
         }
         Ok(made)
+    }
+
+    async fn switch_over(&self) -> anyhow::Result<()> {
+        match self.order.peer.pace() {
+            Some(_) => {
+                CaseRun::new(self.lab, Case::AddressSwitchover, true, self.say)
+                    .switch_address(GATEWAYS[1])
+                    .await
+            }
+            None => peers::resign(&self.lab.folder_of(Host::Strongswan1)),
+        }
     }
 
     fn now(&self, dead: bool) -> Made {
@@ -164,8 +179,14 @@ impl Race<'_> {
         let (round_trip_ms, round_trip_open) = worst(false, false);
         let (to_site_ms, to_site_open) = worst(true, false);
         let (to_vpc_ms, to_vpc_open) = worst(false, true);
-        let Evaluation { wrong_moves, healthy_stopped, writers_at_once } =
+        let Evaluation { mut wrong_moves, healthy_stopped, writers_at_once } =
             evaluation::evaluate(&snapshot.mutations, &made.affected);
+        if self.lab.settings.site.has_one_tunnel() {
+            let moved = snapshot.mutations.iter().filter(|call| call.action == MOVE).count();
+            let needed = usize::from(self.order.fault != RaceFault::LineCut);
+            anyhow::ensure!(moved >= needed, "the address has not moved, so nothing was measured");
+            wrong_moves = moved - needed;
+        }
         let moves = |call: &&CallRecord| call.action == "ReplaceRoute" && call.arrived_ms >= made.at_ms;
         let first = snapshot.mutations.iter().find(moves);
         let after = |at_ms: u64| at_ms.saturating_sub(made.at_ms);
@@ -184,6 +205,7 @@ impl Race<'_> {
             healthy_stopped,
             writers_at_once,
             away_at_end: away(&snapshot),
+            both_had_keys: self.lab.holders.borrow().both_with_keys > 0,
             calls: snapshot.mutations.iter().map(CallRecord::line).collect(),
         };
         anyhow::ensure!(

@@ -3,7 +3,7 @@
 use super::run::Race;
 use crate::calllog::CallRecord;
 use crate::demo::cluster::{GATEWAYS, Node};
-use crate::demo::snapshot::{Snapshot, Unmet};
+use crate::demo::snapshot::{Snapshot, Unmet, require};
 use crate::net::cluster::host_of;
 use crate::net::lab::Lab;
 use crate::net::scenarios::{Case, CaseRun};
@@ -32,6 +32,9 @@ impl Race<'_> {
         self.lab.with_peer.store(false, Ordering::Relaxed);
         self.power_cycle().await?;
         self.lab.heal().await?;
+        if self.lab.settings.site.has_one_tunnel() {
+            return self.start_with_one_tunnel().await;
+        }
         self.bring_routes_home()?;
         self.until("all traffic uses its own side", |lab, snapshot| {
             require_home(snapshot)?;
@@ -57,6 +60,23 @@ impl Race<'_> {
             sleep(ROUND.mul_f64(rand::random())).await;
         }
         Ok(())
+    }
+
+    /// The gateway that starts first takes the address and opens the tunnel.
+    async fn start_with_one_tunnel(&self) -> anyhow::Result<()> {
+        let mark = self.lab.endpoint.calls().last_seq();
+        self.lab.with_peer.store(true, Ordering::Relaxed);
+        for node in Node::GATEWAYS {
+            self.lab.start_services(&mut *self.lab.lock().await, host_of(node)).await?;
+            self.settles(mark, 1).await?;
+        }
+        self.until("the first gateway carries all traffic", |lab, _| {
+            require(lab.holders.borrow().with_keys == [true, false], || {
+                "it is not the only holder".to_owned()
+            })?;
+            Ok(lab.meter.check(|_| true)?)
+        })
+        .await
     }
 
     /// Switches both gateways off and on, so that nothing of the last run continues.

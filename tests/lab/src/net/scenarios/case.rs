@@ -83,6 +83,26 @@ pub(in crate::net) enum Case {
     PrivateLineLoss,
     /// A more specific propagated route takes packets from the tunnels. An alarm says so.
     PrivateLinePropagation,
+    /// The shared tunnel is cut at the gateway with the address. The other one takes over.
+    HolderTunnelCut,
+    /// The gateway with the address loses power. The other one takes over.
+    HolderDead,
+    /// The gateways that share an address can't reach each other. Nothing moves.
+    HolderLineCut,
+    /// An operator moves the address.
+    AddressSwitchover,
+    /// The gateway with the address reaches no other node. It loses the address, and closes its tunnel by itself.
+    HolderCutOff,
+    /// The only router dies, and comes back.
+    PeerDead,
+    /// EC2 refuses a switchover of the address. No packet is lost.
+    AddressRefused,
+    /// A NAT instance dies. The public address stays the same.
+    NatInstances,
+    /// The routes of two accounts fail over.
+    AccountsFailover,
+    /// One of two accounts refuses for a while.
+    AccountRefuses,
 }
 
 impl Case {
@@ -114,6 +134,20 @@ impl Case {
         Self::PrivateLineLoss,
         Self::PrivateLinePropagation,
     ];
+
+    /// The cases with one tunnel for both gateways.
+    pub const ONE_TUNNEL: [Self; 7] = [
+        Self::HolderTunnelCut,
+        Self::HolderDead,
+        Self::HolderLineCut,
+        Self::AddressSwitchover,
+        Self::HolderCutOff,
+        Self::PeerDead,
+        Self::AddressRefused,
+    ];
+
+    /// The cases with a route table in another account.
+    pub const ACCOUNTS: [Self; 2] = [Self::AccountsFailover, Self::AccountRefuses];
 
     /// All cases without an on-premises cluster, in the order in which they run.
     pub const ALL: [Self; 20] = [
@@ -178,6 +212,16 @@ impl Case {
             Self::PrivateLineCongested => "private-line-congested",
             Self::PrivateLineLoss => "private-line-loss",
             Self::PrivateLinePropagation => "private-line-propagation",
+            Self::HolderTunnelCut => "holder-tunnel-cut",
+            Self::HolderDead => "holder-dead",
+            Self::HolderLineCut => "holder-line-cut",
+            Self::AddressSwitchover => "address-switchover",
+            Self::HolderCutOff => "holder-cut-off",
+            Self::PeerDead => "peer-dead",
+            Self::AddressRefused => "address-refused",
+            Self::NatInstances => "nat-instances",
+            Self::AccountsFailover => "accounts-failover",
+            Self::AccountRefuses => "account-refuses",
         }
     }
 
@@ -191,12 +235,21 @@ impl Case {
             | Self::PlannedRestart
             | Self::WayBackFollows
             | Self::RoutesWithdrawn
-            | Self::BfdRestarts => return None,
+            | Self::BfdRestarts
+            | Self::AddressSwitchover
+            | Self::AddressRefused => return None,
+            Self::HolderTunnelCut | Self::AccountsFailover | Self::AccountRefuses => {
+                (FaultName::TunnelCut, Zone::A, 0)
+            }
+            Self::HolderCutOff => (FaultName::NodesCutOff, Zone::A, 0),
+            Self::PeerDead => (FaultName::RouterDead, Zone::A, 0),
             Self::CloudTunnel | Self::LeaderLostToo | Self::Detour => (FaultName::TunnelCut, Zone::A, 0),
-            Self::CloudGateway => (FaultName::GatewayCrash, Zone::A, 0),
+            Self::HolderDead | Self::NatInstances | Self::CloudGateway => {
+                (FaultName::GatewayCrash, Zone::A, 0)
+            }
             Self::SiteTunnel => (FaultName::TunnelCut, Zone::B, 0),
             Self::SiteRouter => (FaultName::RouterDead, Zone::B, 0),
-            Self::LineCut | Self::DetourLinkCut => (FaultName::LineCut, Zone::A, 0),
+            Self::LineCut | Self::HolderLineCut | Self::DetourLinkCut => (FaultName::LineCut, Zone::A, 0),
             Self::BothTunnels | Self::DetoursWrong | Self::PrivateLinePreferred => {
                 (FaultName::BothTunnelsCut, Zone::A, 0)
             }
@@ -229,8 +282,10 @@ impl Case {
             Some(SiteSide::Bfd50)
         } else if Self::DIRECT_CONNECT.contains(&self) {
             Some(SiteSide::DirectConnect)
+        } else if Self::ONE_TUNNEL.contains(&self) {
+            Some(SiteSide::OneTunnel)
         } else {
-            None
+            (self == Self::NatInstances).then_some(SiteSide::NatInstances)
         }
     }
 
@@ -246,11 +301,14 @@ impl Case {
             .chain(Self::DETOURS)
             .chain(Self::BFD)
             .chain(Self::DIRECT_CONNECT)
+            .chain(Self::ONE_TUNNEL)
+            .chain([Self::NatInstances])
+            .chain(Self::ACCOUNTS)
     }
 
     /// The cases of a scenario on the command line: `all`, `goals` (all without an on-premises cluster), `slice` (the five goals and
     /// `line-cut`), `following` (those with an on-premises cluster, and failures that both sides detect), `detours`, `bfd` (those with
-    /// BFD, and a failure that both sides detect), `direct-connect`, or the name of one case.
+    /// BFD, and a failure that both sides detect), `direct-connect`, `one-tunnel`, `accounts`, or the name of one case.
     pub fn scenario(name: &str) -> Result<Vec<Self>, String> {
         match name {
             "all" => Ok(Self::ALL.into_iter().chain(Self::FOLLOWING).collect()),
@@ -262,12 +320,14 @@ impl Case {
             "detours" => Ok(Self::DETOURS.to_vec()),
             "bfd" => Ok([Self::CloudTunnel].into_iter().chain(Self::BFD).collect()),
             "direct-connect" => Ok(Self::DIRECT_CONNECT.to_vec()),
+            "one-tunnel" => Ok(Self::ONE_TUNNEL.to_vec()),
+            "accounts" => Ok(Self::ACCOUNTS.to_vec()),
             name => match Self::every().find(|case| case.name() == name) {
                 Some(case) => Ok(vec![case]),
                 None => {
                     let names: Vec<_> = Self::every().map(Self::name).collect();
                     Err(format!(
-                        "unknown scenario `{name}`. Known are: all, goals, slice, following, detours, bfd, direct-connect, {}",
+                        "unknown scenario `{name}`. Known are: all, goals, slice, following, detours, bfd, direct-connect, one-tunnel, accounts, {}",
                         names.join(", ")
                     ))
                 }

@@ -2,11 +2,13 @@
 
 use super::case::Case;
 use super::direct_connect;
+use super::one_tunnel;
 use crate::calllog::{CallRecord, Outcome};
 use crate::demo::cluster::{GATEWAYS, Gateway, Node};
 use crate::demo::snapshot::{Snapshot, Unmet};
 use crate::judge;
 use crate::net::faults::Zone;
+use crate::net::holders::Holders;
 use crate::net::lab::Lab;
 use crate::net::meter::Outages;
 use crate::net::site::{self, SiteSide};
@@ -80,6 +82,13 @@ impl<'a> CaseRun<'a> {
                 sleep(LOOK_EVERY).await;
             }
         }
+        if self.lab.settings.site.shares_address() {
+            self.bring_address_home().await?;
+        }
+        // NAT instances don't reach the data centre.
+        if self.lab.settings.site == SiteSide::NatInstances {
+            return Ok(());
+        }
         self.return_routes_home().await?;
         self.until_site_healthy().await?;
         self.until_connected(&Host::ALL).await
@@ -100,6 +109,7 @@ impl<'a> CaseRun<'a> {
     pub fn begin(&mut self) {
         self.mark = self.lab.endpoint.calls().last_seq();
         self.fault_us = self.lab.meter.now_us();
+        self.lab.holders.send_replace(Holders::default());
         self.received_before = self.count_received();
     }
 
@@ -114,7 +124,12 @@ impl<'a> CaseRun<'a> {
     }
 
     fn limit(&self) -> Duration {
-        if self.faults { TIMEOUT } else { TIMEOUT_WITHOUT_FAULT }
+        // Before the case begins, the lab needs its usual time to become healthy.
+        if self.faults || self.fault_us == 0 && self.lab.settings.site.shares_address() {
+            TIMEOUT
+        } else {
+            TIMEOUT_WITHOUT_FAULT
+        }
     }
 
     /// Repeats `seen` until it succeeds.
@@ -371,6 +386,7 @@ pub(in crate::net) struct Carried {
 fn check_cluster(lab: &Lab, snapshot: &Snapshot) -> Result<Node, Unmet> {
     let leader = match lab.settings.site {
         SiteSide::DirectConnect => direct_connect::check_healthy(snapshot)?,
+        site if site.shares_address() => one_tunnel::check_healthy(snapshot)?,
         _ => snapshot.check_healthy()?,
     };
     let new = snapshot.status(leader)?.alarms.iter().find(|alarm| alarm.code == NEW_CLUSTER);

@@ -1,5 +1,6 @@
 //! What each case does and expects.
 
+use super::accounts;
 use super::bfd;
 use super::case::Case;
 use super::case_run::{CaseRun, failback_change, failover_change, gateways, restart_changes};
@@ -9,6 +10,7 @@ use super::direct_connect;
 use super::follow;
 use super::keys;
 use super::notified;
+use super::one_tunnel;
 use super::planned;
 use super::withdraw;
 use crate::calllog::{CallRecord, Outcome, Reply};
@@ -59,6 +61,15 @@ pub(super) async fn run_case(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
         Case::PrivateLineCongested => direct_connect::line_is_congested(run).await,
         Case::PrivateLineLoss => direct_connect::line_is_lossy(run).await,
         Case::PrivateLinePropagation => direct_connect::more_specific_route_is_propagated(run).await,
+        Case::HolderTunnelCut | Case::HolderDead | Case::HolderCutOff | Case::AddressSwitchover => {
+            one_tunnel::moves(run).await
+        }
+        Case::HolderLineCut => one_tunnel::line_is_cut(run).await,
+        Case::PeerDead => one_tunnel::peer_dies(run).await,
+        Case::AddressRefused => one_tunnel::switchover_is_refused(run).await,
+        Case::NatInstances => one_tunnel::nat_instance_dies(run).await,
+        Case::AccountsFailover => accounts::both_fail_over(run).await,
+        Case::AccountRefuses => accounts::one_refuses(run).await,
     }
 }
 

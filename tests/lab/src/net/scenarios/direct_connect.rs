@@ -185,7 +185,7 @@ async fn until_probe(run: &mut CaseRun<'_>, what: &str, is: fn(&ProbeStatus) -> 
 }
 
 /// Both routes move at the same time, so the order of the calls is open.
-fn check_moves(run: &mut CaseRun<'_>, expected: usize) -> anyhow::Result<()> {
+pub(super) fn check_moves(run: &mut CaseRun<'_>, expected: usize) -> anyhow::Result<()> {
     let calls = run.calls()?.len();
     anyhow::ensure!(calls == expected, "there were {calls} calls instead of {expected}");
     run.check_writers()

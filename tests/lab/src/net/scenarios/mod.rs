@@ -1,6 +1,7 @@
 //! Scenarios: lists of cases that run one after the other. Each is checked against EC2's route tables and call log, the status of the
 //! nodes, the return routes, and the packets.
 
+mod accounts;
 mod bfd;
 mod case;
 mod case_run;
@@ -12,6 +13,7 @@ mod follow;
 mod keys;
 mod lossy;
 mod notified;
+mod one_tunnel;
 mod outcome;
 mod planned;
 mod withdraw;

@@ -5,6 +5,7 @@ use super::case_run::{CaseRun, failback_change, failover_change};
 use super::cases::all_moves;
 use crate::endpoint::Received;
 use crate::net::faults::{FaultName, FaultOrder, Zone};
+use crate::net::site::SiteSide;
 use crate::net::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,9 +20,13 @@ pub(in crate::net) fn section() -> String {
 
 impl Case {
     /// The number of problems of which people are told. `None` if there is no majority meanwhile: then nobody can tell them.
-    const fn problems(self) -> Option<usize> {
+    fn problems(self) -> Option<usize> {
         Some(match self {
             Self::DetoursWrong => return None,
+            // Its problems begin at different steps of the case.
+            Self::AccountRefuses => return None,
+            // These labs have no receiver.
+            _ if self.site().is_some_and(SiteSide::shares_address) => 0,
             // No route and no gateway is worse off.
             Self::LineCut | Self::Loss | Self::BfdLoss | Self::PrivateLineSlow | Self::PrivateLineLoss => 0,
             Self::PrivateLinePreferred | Self::PrivateLineAndTunnelCut | Self::PrivateLinePropagation => 2,
