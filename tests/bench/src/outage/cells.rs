@@ -142,7 +142,7 @@ impl Cell {
             (OURS | "keepalived-best", ONE_TUNNEL) => {
                 is_compared || [SWITCHOVER, "line-cut"].contains(&fault)
             }
-            (OURS, ONE_TUNNEL_LATE) => is_compared || fault == SWITCHOVER,
+            (OURS | "keepalived-best", ONE_TUNNEL_LATE) => is_compared || fault == SWITCHOVER,
             _ if fault == SWITCHOVER => false,
             (OURS | OURS_FAST, PLAIN) => !has_detours,
             (BY_HAND, PLAIN) => is_compared || fault == "gateway-cut-off",
@@ -162,7 +162,7 @@ mod tests {
     fn only_useful_combinations_are_chosen() {
         assert_eq!(chosen(&[], &[PLAIN], &[]).len(), 2 * 7 + 4 * 6 + 3);
         assert_eq!(chosen(&[], &["bfd-50"], &[]).len(), 5 + 3);
-        assert_eq!(chosen(&[], &[], &[]).len(), 41 + 8 + 3 + 3 * 5 + 11);
+        assert_eq!(chosen(&[], &[], &[]).len(), 41 + 8 + 3 + 3 * 5 + 14);
         assert_eq!(chosen(&[OURS, BY_HAND], &[PLAIN], &["line-cut"]).len(), 1);
         assert!(peer("pacemaker").unwrap_err().contains("keepalived-best"));
         assert_eq!((fault("line-cut"), router("bfd-300")), (Ok("line-cut"), Ok("bfd-300")));

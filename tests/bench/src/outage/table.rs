@@ -266,8 +266,8 @@ impl Report {
             format!("{how}, not evaluated.")
         } else if self.ok {
             let ahead = match self.compared {
-                0 => "nobody was there to be ahead of".to_owned(),
-                peers => format!("it was ahead in each of {peers} comparisons"),
+                0 => "no other tool ran with two tunnels".to_owned(),
+                peers => format!("it was ahead in each of {peers} comparisons with two tunnels"),
             };
             format!("{how}: Route Arbiter moved nothing wrongly; {ahead}.")
         } else {

@@ -7,6 +7,7 @@ use crate::demo::snapshot::{Snapshot, Unmet, require};
 use crate::net::cluster::host_of;
 use crate::net::lab::Lab;
 use crate::net::scenarios::{Case, CaseRun};
+use crate::net::shared_address::ALLOCATION;
 use crate::net::site;
 use crate::waiting::{self, LOOK_EVERY, WaitLimits};
 use crate::world::{Destination, InstanceState, ON_PREMISES, Target};
@@ -174,5 +175,7 @@ pub(super) fn require_home(snapshot: &Snapshot) -> Result<(), Unmet> {
 }
 
 pub(super) fn away(snapshot: &Snapshot) -> usize {
-    GATEWAYS.iter().filter(|it| snapshot.points_at(it.table).map(|at| at.node) != Some(it.node)).count()
+    let is_shared = snapshot.world.place_of(ALLOCATION).is_some();
+    let home = |own| if is_shared { Node::One } else { own };
+    GATEWAYS.iter().filter(|it| snapshot.points_at(it.table).map(|at| at.node) != Some(home(it.node))).count()
 }

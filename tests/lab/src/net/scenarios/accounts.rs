@@ -8,7 +8,10 @@ use crate::net::accounts::{OTHER, ROLE};
 use crate::net::faults::{FaultName, FaultOrder, Zone};
 use crate::net::topology::Host;
 use crate::world::{TABLE_1, TABLE_2};
+use std::time::Duration;
 
+/// Long enough for several refused calls.
+const REFUSES_FOR: Duration = Duration::from_secs(6);
 const SECOND_CUT: FaultOrder = FaultOrder { name: FaultName::TunnelCut, zone: Zone::B, percent: 0 };
 
 /// Each route fails over and returns. Only the calls for the other account use the role.
@@ -47,6 +50,11 @@ pub(super) async fn one_refuses(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.begin();
     run.lab.make(SECOND_CUT).await?;
     until_alarm(run, "call-failed").await?;
+    run.hold(REFUSES_FOR, |snapshot| match snapshot.points_at(TABLE_2) {
+        Some(gateway) if gateway.table == TABLE_2 => Ok(()),
+        _ => Err("private-2 has moved, although its account refuses".to_owned()),
+    })
+    .await?;
     run.measure().await;
     let is_cut = |from| run.outages().between(from, Host::OnPremises).map(|outage| outage.open);
     let cut = [Host::Private1, Host::Private2].map(is_cut);
