@@ -55,8 +55,8 @@ pub(super) async fn count(pids: &Pids, seen: &watch::Sender<Holders>) -> Infalli
 
 /// This SPI of each installed child SA.
 async fn installed(pids: &Pids, host: Host, key: &str) -> Option<Vec<String>> {
-    let mut socket =
-        UnixStream::connect(format!("/proc/{}/root/run/charon.vici", pids.of(host)?)).await.ok()?;
+    let files_of_host = format!("/proc/{}/root", pids.of(host)?);
+    let mut socket = UnixStream::connect(format!("{files_of_host}/run/charon.vici")).await.ok()?;
     socket.write_all(LIST_SAS).await.ok()?;
     let mut spis = Vec::new();
     loop {

@@ -125,11 +125,7 @@ impl<'a> CaseRun<'a> {
 
     fn limit(&self) -> Duration {
         // Before the case begins, the lab needs its usual time to become healthy.
-        if self.faults || self.fault_us == 0 && self.lab.settings.site.shares_address() {
-            TIMEOUT
-        } else {
-            TIMEOUT_WITHOUT_FAULT
-        }
+        if self.faults || self.fault_us == 0 { TIMEOUT } else { TIMEOUT_WITHOUT_FAULT }
     }
 
     /// Repeats `seen` until it succeeds.
