@@ -12,7 +12,7 @@ pub const BAD_DAYS: &[(&str, &str)] = &[
     ("duplicate-id", "Two nodes with one id, or two things with one name, are refused."),
     (
         "even-number-of-nodes",
-        "A warning says that an even number of nodes survives no more failures than one node less.",
+        "A warning recommends an odd number of nodes: four survive one failure, and so do three.",
     ),
     ("majority-in-one-zone", "A warning says that failover stops when that zone fails."),
     ("route-without-paths", "The file is refused, with an example of a list."),

@@ -42,7 +42,7 @@ impl Problem {
 
 /// What two alarms must have in common to belong to one problem.
 #[derive(Debug, Clone, Copy)]
-enum Place {
+enum GroupedBy {
     /// The gateway. Its node, its paths, their probes, and the routes that use them belong to it. So does a path without a gateway, or a
     /// node without one.
     Gateway,
@@ -53,12 +53,12 @@ enum Place {
 }
 
 /// The codes of each kind of fault, with its name in the key. The cause is the alarm whose code comes first.
-const FAULTS: &[(&str, Place, &[Code])] = &[
-    ("gateway", Place::Gateway, OF_GATEWAYS),
-    ("permissions", Place::Cluster, &[Code::NotPermitted, Code::ProviderDenied]),
+const FAULTS: &[(&str, GroupedBy, &[Code])] = &[
+    ("gateway", GroupedBy::Gateway, OF_GATEWAYS),
+    ("permissions", GroupedBy::Cluster, &[Code::NotPermitted, Code::ProviderDenied]),
     (
         "provider",
-        Place::Cluster,
+        GroupedBy::Cluster,
         &[
             Code::ProviderUnreachable,
             Code::NamesSlow,
@@ -67,16 +67,16 @@ const FAULTS: &[(&str, Place, &[Code])] = &[
             Code::RouteUnread,
         ],
     ),
-    ("throttling", Place::Cluster, &[Code::ProviderThrottled]),
-    ("majority", Place::Cluster, &[Code::NoLeader, Code::NotInOffice, Code::QuorumAtRisk]),
-    ("slowness", Place::Subject, &[Code::DiskSlow, Code::ProcessorShort]),
-    ("moves", Place::Subject, &[Code::Frozen, Code::Flapping]),
-    ("drift", Place::Subject, &[Code::DriftWar, Code::Drift]),
-    ("certificate", Place::Subject, &[Code::CertificateOver, Code::CertificateEnds]),
-    ("clocks", Place::Cluster, &[Code::ClocksDiffer]),
+    ("throttling", GroupedBy::Cluster, &[Code::ProviderThrottled]),
+    ("majority", GroupedBy::Cluster, &[Code::NoLeader, Code::NotInOffice, Code::QuorumAtRisk]),
+    ("slowness", GroupedBy::Subject, &[Code::DiskSlow, Code::ProcessorShort]),
+    ("moves", GroupedBy::Subject, &[Code::Frozen, Code::Flapping]),
+    ("drift", GroupedBy::Subject, &[Code::DriftWar, Code::Drift]),
+    ("certificate", GroupedBy::Subject, &[Code::CertificateOver, Code::CertificateEnds]),
+    ("clocks", GroupedBy::Cluster, &[Code::ClocksDiffer]),
     // A link has two ends.
-    ("detours", Place::Cluster, &[Code::DetourUnready]),
-    ("files", Place::Cluster, &[Code::PolicyDiffers]),
+    ("detours", GroupedBy::Cluster, &[Code::DetourUnready]),
+    ("files", GroupedBy::Cluster, &[Code::PolicyDiffers]),
 ];
 
 /// What can be wrong with a gateway, and what this does to its routes.
@@ -187,9 +187,9 @@ impl Raised<'_> {
             return place;
         }
         match FAULTS.iter().find(|(_, _, codes)| codes.contains(&code)) {
-            Some((_, Place::Gateway, _)) => self.place(alarm),
-            Some((fault, Place::Subject, _)) => format!("{fault} {}", alarm.subject),
-            Some((fault, Place::Cluster, _)) => (*fault).to_owned(),
+            Some((_, GroupedBy::Gateway, _)) => self.place(alarm),
+            Some((fault, GroupedBy::Subject, _)) => format!("{fault} {}", alarm.subject),
+            Some((fault, GroupedBy::Cluster, _)) => (*fault).to_owned(),
             None => format!("{code} {}", alarm.subject),
         }
     }

@@ -5,7 +5,7 @@ mod pem;
 
 use crate::identity::{Identity, Who};
 use crate::refusal::RefusalReason;
-use crate::verify::{self, Purpose};
+use crate::verify::{self, TlsSide};
 use pem::Wanted;
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
@@ -212,15 +212,15 @@ impl Material {
             return found.fail();
         };
         // A node accepts connections as well as opening them.
-        let called = matches!(identity.who, Who::Node(_)).then_some(Purpose::Server);
-        let mut purposes = called.into_iter().chain([Purpose::Client]);
-        let warning = purposes.find_map(|purpose| verify::chain(&roots.roots, &chain, purpose, now).err());
+        let called = matches!(identity.who, Who::Node(_)).then_some(TlsSide::Server);
+        let mut purposes = called.into_iter().chain([TlsSide::Client]);
+        let warning = purposes.find_map(|side| verify::chain(&roots.roots, &chain, side, now).err());
         if let Some((why, help)) = warning.as_ref().and_then(|why| Some((why, help_against(why)?))) {
             found.add(&files.certificate, why.to_string(), help);
             return found.fail();
         }
         let vouching = roots.roots.iter().zip(&authorities_end).filter_map(|(authority, end)| {
-            let verified = verify::chain(std::slice::from_ref(authority), &chain, Purpose::Client, now);
+            let verified = verify::chain(std::slice::from_ref(authority), &chain, TlsSide::Client, now);
             verified.is_ok().then_some(*end)
         });
         let issuer_end = vouching.max();
@@ -231,7 +231,7 @@ impl Material {
     /// Whether others accept this side's certificate at this time.
     pub fn is_valid(&self, now: UnixTime) -> bool {
         !self.own.cert.is_empty()
-            && verify::chain(&self.roots.roots, &self.own.cert, Purpose::Client, now).is_ok()
+            && verify::chain(&self.roots.roots, &self.own.cert, TlsSide::Client, now).is_ok()
     }
 }
 

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use webpki::{EndEntityCert, KeyUsage};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum TlsSide {
     /// To accept connections.
     Server,
     /// To open connections.
@@ -52,20 +52,20 @@ pub(crate) fn identity(certificate: &CertificateDer<'_>) -> Result<Identity, Ref
     }
 }
 
-/// Verifies a certificate chain at a time and for a purpose. The certificate itself comes first.
+/// Verifies a certificate chain at a time and for a side. The certificate itself comes first.
 ///
 /// The authorities may have expired: webpki does not check that. So a forgotten date does not cut the nodes off from each
 /// other.
 pub(crate) fn chain(
     authorities: &[TrustAnchor<'_>],
     chain: &[CertificateDer<'_>],
-    purpose: Purpose,
+    side: TlsSide,
     now: UnixTime,
 ) -> Result<(), RefusalReason> {
     let (first, between) = chain.split_first().ok_or(RefusalReason::NoIdentity)?;
-    let usage = match purpose {
-        Purpose::Server => KeyUsage::server_auth(),
-        Purpose::Client => KeyUsage::client_auth(),
+    let usage = match side {
+        TlsSide::Server => KeyUsage::server_auth(),
+        TlsSide::Client => KeyUsage::client_auth(),
     };
     let parsed = EndEntityCert::try_from(first)?;
     parsed.verify_for_usage(algorithms().all, authorities, between, now, usage, None, None)?;
@@ -95,7 +95,7 @@ pub(crate) struct ClientVerifier {
 
 impl ClientVerifier {
     pub fn verify(&self, chain_shown: &[CertificateDer<'_>], now: UnixTime) -> Result<Identity, Refused> {
-        let identity = verified_identity(&self.roots, chain_shown, Purpose::Client, now)?;
+        let identity = verified_identity(&self.roots, chain_shown, TlsSide::Client, now)?;
         let follows = matches!(identity.who, Who::Node(_)) && self.followers.contains(&identity.cluster);
         if identity.cluster == self.cluster || follows {
             return Ok(identity);
@@ -114,7 +114,7 @@ pub(crate) struct ServerVerifier {
 
 impl ServerVerifier {
     pub fn verify(&self, chain_shown: &[CertificateDer<'_>], now: UnixTime) -> Result<Identity, Refused> {
-        let identity = verified_identity(&self.roots, chain_shown, Purpose::Server, now)?;
+        let identity = verified_identity(&self.roots, chain_shown, TlsSide::Server, now)?;
         let meant = &self.meant;
         let why = match &identity.who {
             _ if identity.cluster != meant.cluster => {
@@ -134,12 +134,12 @@ impl ServerVerifier {
 fn verified_identity(
     roots: &RootCertStore,
     chain_shown: &[CertificateDer<'_>],
-    purpose: Purpose,
+    side: TlsSide,
     now: UnixTime,
 ) -> Result<Identity, Refused> {
     let first = chain_shown.first().ok_or(Refused { claims: None, why: RefusalReason::NoIdentity })?;
     let claims = identity(first);
-    if let Err(why) = chain(&roots.roots, chain_shown, purpose, now) {
+    if let Err(why) = chain(&roots.roots, chain_shown, side, now) {
         return Err(Refused { claims: claims.ok(), why });
     }
     claims.map_err(|why| Refused { claims: None, why })

@@ -38,13 +38,13 @@ struct Secondary {
 struct Move {
     due_ms: u64,
     address: String,
-    before: Option<Place>,
-    after: Option<Place>,
+    before: Option<AddressHolder>,
+    after: Option<AddressHolder>,
 }
 
 /// Where an address is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Place {
+pub struct AddressHolder {
     pub interface: String,
     pub private_ip: String,
 }
@@ -55,7 +55,7 @@ pub struct Allocation {
     pub id: String,
     pub public_ip: String,
     pub association: Option<String>,
-    pub place: Option<Place>,
+    pub place: Option<AddressHolder>,
 }
 
 impl World {
@@ -78,7 +78,10 @@ impl World {
                     id: it.allocation,
                     public_ip: it.public_ip,
                     association: Some(it.association),
-                    place: Some(Place { interface: interface.id.clone(), private_ip: private_ip.to_owned() }),
+                    place: Some(AddressHolder {
+                        interface: interface.id.clone(),
+                        private_ip: private_ip.to_owned(),
+                    }),
                 }));
             }
         }
@@ -96,15 +99,17 @@ impl World {
     }
 
     /// Where describes show an address.
-    pub fn place_of(&self, address: &str) -> Option<Place> {
+    pub fn place_of(&self, address: &str) -> Option<AddressHolder> {
         match self.addresses.secondary.get(address) {
-            Some(it) => Some(Place { interface: it.interface.clone(), private_ip: address.to_owned() }),
+            Some(it) => {
+                Some(AddressHolder { interface: it.interface.clone(), private_ip: address.to_owned() })
+            }
             None => self.allocation(address).ok()?.place,
         }
     }
 
     /// Where packets to an address arrive. For `address_ms` after a move, this is still the old place.
-    pub fn place_for_packets(&self, address: &str) -> Option<Place> {
+    pub fn place_for_packets(&self, address: &str) -> Option<AddressHolder> {
         let pending = self.addresses.moves.iter().find(|it| it.address == address);
         pending.map_or_else(|| self.place_of(address), |it| it.before.clone())
     }
@@ -130,7 +135,7 @@ impl World {
         if !self.private_ips(row).any(|(ip, _)| ip == private_ip) {
             return Err(Refusal::invalid_value(format!("{private_ip} is not an address of {interface}.")));
         }
-        let place = Place { interface: interface.to_owned(), private_ip };
+        let place = AddressHolder { interface: interface.to_owned(), private_ip };
         if let (Some(association), Some(before)) = (old.association, &old.place) {
             if *before == place {
                 return Ok(association);
@@ -155,7 +160,7 @@ impl World {
     }
 
     /// Returns the Elastic IP that the place had.
-    fn replace_elastic_ip(&mut self, place: &Place, new: Option<ElasticIp>) -> Option<ElasticIp> {
+    fn replace_elastic_ip(&mut self, place: &AddressHolder, new: Option<ElasticIp>) -> Option<ElasticIp> {
         if let Some(secondary) = self.addresses.secondary.get_mut(&place.private_ip) {
             return std::mem::replace(&mut secondary.elastic_ip, new);
         }
@@ -210,7 +215,7 @@ impl World {
         Ok(())
     }
 
-    fn note_move(&mut self, act: Act, address: &str, before: Option<Place>) {
+    fn note_move(&mut self, act: Act, address: &str, before: Option<AddressHolder>) {
         let after = self.place_of(address);
         if before == after {
             return;
@@ -237,7 +242,7 @@ impl World {
         while self.next_move_ms().is_some_and(|due_ms| due_ms <= now_ms)
             && let Some(Move { due_ms, before, after, .. }) = self.addresses.moves.pop_front()
         {
-            for Place { interface, .. } in before.into_iter().chain(after) {
+            for AddressHolder { interface, .. } in before.into_iter().chain(after) {
                 self.note(Act { now_ms: due_ms, cause: Cause::Time }, What::Interface { interface });
             }
         }

@@ -17,7 +17,7 @@ mod refusal;
 mod route;
 mod routing;
 
-pub use addresses::{ADDRESS_TABLE, Allocation, Place};
+pub use addresses::{ADDRESS_TABLE, AddressHolder, Allocation};
 pub use change::{Act, Cause, Change, What};
 pub use events::{EventCode, ScheduledEvent};
 pub use instance::{

@@ -1,7 +1,7 @@
 //! The picture of the network, as SVG in the page: subnets → gateways → tunnels → routers. It shows what carries traffic, and what is down.
 
 use super::html::Html;
-use super::topology::{Line, Link, Picture, Place};
+use super::topology::{LabelledBox, Line, Link, Picture};
 use std::borrow::Cow;
 
 /// Where the columns are, in the units of the drawing, which are pixels on a screen of that width.
@@ -101,9 +101,9 @@ impl<'a> Drawing<'a> {
             self.boxes(html, 2, &self.tunnels, &picture.tunnels);
             self.boxes(html, 3, &self.tunnels, &picture.routers);
         } else {
-            let with_router = |(tunnel, router): (&Place, &Place)| {
+            let with_router = |(tunnel, router): (&LabelledBox, &LabelledBox)| {
                 let notes = std::iter::once(&router.name).chain(&tunnel.notes).cloned().collect();
-                Place { notes, ..tunnel.clone() }
+                LabelledBox { notes, ..tunnel.clone() }
             };
             let tunnels: Vec<_> = picture.tunnels.iter().zip(&picture.routers).map(with_router).collect();
             self.boxes(html, 2, &self.tunnels, &tunnels);
@@ -150,7 +150,7 @@ impl<'a> Drawing<'a> {
         html.raw("\n");
     }
 
-    fn boxes(&self, html: &mut Html, column: usize, middles: &[i32], boxes: &[Place]) {
+    fn boxes(&self, html: &mut Html, column: usize, middles: &[i32], boxes: &[LabelledBox]) {
         let (x, width) = self.layout.columns[column];
         let Layout { names, notes, .. } = self.layout;
         for (one, middle) in boxes.iter().zip(middles) {

@@ -57,13 +57,13 @@ impl Line {
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Place {
+pub(super) struct LabelledBox {
     pub name: String,
     pub notes: Vec<String>,
     pub line: Line,
 }
 
-impl Place {
+impl LabelledBox {
     pub fn in_words(&self) -> String {
         std::iter::once(&self.name).chain(&self.notes).cloned().collect::<Vec<_>>().join(", ")
     }
@@ -77,11 +77,11 @@ pub(super) struct Link {
 }
 
 pub(super) struct Picture {
-    pub subnets: Vec<Place>,
-    pub gateways: Vec<Place>,
-    pub tunnels: Vec<Place>,
+    pub subnets: Vec<LabelledBox>,
+    pub gateways: Vec<LabelledBox>,
+    pub tunnels: Vec<LabelledBox>,
     /// The far end of each tunnel.
-    pub routers: Vec<Place>,
+    pub routers: Vec<LabelledBox>,
     pub links: Vec<Link>,
     /// The gateway of each tunnel, and the line to it.
     pub tunnel_gateways: Vec<usize>,
@@ -135,7 +135,7 @@ impl Picture {
             line: Line::of(*flow),
         });
         let links = links.collect();
-        let mut subnets: Vec<Place> =
+        let mut subnets: Vec<LabelledBox> =
             groups.iter().map(|((_, flow, _), routes)| subnet(routes, Line::of(*flow))).collect();
         if !nowhere.is_empty() {
             subnets.push(subnet(&nowhere, Line::Broken));
@@ -164,7 +164,8 @@ impl Picture {
 
     /// The picture for people who don't see it.
     pub fn in_words(&self) -> String {
-        let each = |boxes: &[Place]| boxes.iter().map(Place::in_words).collect::<Vec<_>>().join("; ");
+        let each =
+            |boxes: &[LabelledBox]| boxes.iter().map(LabelledBox::in_words).collect::<Vec<_>>().join("; ");
         format!(
             "Subnets: {}. Gateways: {}. Tunnels: {}.",
             each(&self.subnets),
@@ -254,7 +255,7 @@ impl Tunnel<'_> {
         }
     }
 
-    fn shown(&self, routes: usize) -> Place {
+    fn shown(&self, routes: usize) -> LabelledBox {
         let used =
             if routes == 0 { "ready".to_owned() } else { format!("carries {}", counted(routes, "route")) };
         let (name, notes) = match *self.paths {
@@ -274,11 +275,11 @@ impl Tunnel<'_> {
                 (counted(self.paths.len(), "tunnel"), vec![note])
             }
         };
-        Place { name, notes, line: self.line(routes > 0) }
+        LabelledBox { name, notes, line: self.line(routes > 0) }
     }
 
     /// The address that a probe of the tunnel checks: that is its far end.
-    fn router(&self, status: &v1::StatusReply, line: Line) -> Place {
+    fn router(&self, status: &v1::StatusReply, line: Line) -> LabelledBox {
         let target = |path: &&v1::PathStatus| {
             let subject = format!("path {}", path.id);
             let of_path = |probe: &&v1::ProbeStatus| probe.subject == subject && probe.role == "required";
@@ -288,11 +289,11 @@ impl Tunnel<'_> {
             [path] => target(path).unwrap_or_else(|| path.target.clone()),
             paths => counted(paths.len(), "router"),
         };
-        Place { name, notes: vec![], line }
+        LabelledBox { name, notes: vec![], line }
     }
 }
 
-fn subnet(routes: &[&v1::RouteStatus], line: Line) -> Place {
+fn subnet(routes: &[&v1::RouteStatus], line: Line) -> LabelledBox {
     let destinations: BTreeSet<&str> = routes
         .iter()
         .filter(|it| it.table != Address::TABLE)
@@ -314,13 +315,13 @@ fn subnet(routes: &[&v1::RouteStatus], line: Line) -> Place {
         Line::Detour => Some("over a detour".to_owned()),
         Line::Flows | Line::Idle => None,
     });
-    Place { name, notes, line }
+    LabelledBox { name, notes, line }
 }
 
-fn gateway(status: &v1::StatusReply, name: &str, carries: bool) -> Place {
+fn gateway(status: &v1::StatusReply, name: &str, carries: bool) -> LabelledBox {
     let works = if carries { Line::Flows } else { Line::Idle };
     let Some(gateway) = status.gateways.iter().find(|gateway| gateway.id == name) else {
-        return Place { name: name.to_owned(), notes: vec![], line: works };
+        return LabelledBox { name: name.to_owned(), notes: vec![], line: works };
     };
     let since = HumanMs(gateway.for_ms);
     let (note, line) = match read_verdict(gateway.verdict) {
@@ -330,5 +331,5 @@ fn gateway(status: &v1::StatusReply, name: &str, carries: bool) -> Place {
         Verdict::Up if !gateway.drained.is_empty() => ("drained".to_owned(), Line::Unseen),
         Verdict::Up => ("up".to_owned(), works),
     };
-    Place { name: name.to_owned(), notes: vec![note, gateway.zone.clone()], line }
+    LabelledBox { name: name.to_owned(), notes: vec![note, gateway.zone.clone()], line }
 }
