@@ -262,7 +262,7 @@ codes! {
         "check DNS, security groups and the path to the API. The path must not use a route that Route \
          Arbiter moves";
     /// Also check that the instance has a role, and that the route table or instance has the tag `route-arbiter`. If the reason is a wrong
-    /// clock, the alarm says so.
+    /// clock, the alarm says so. If it names a role of another account, check the permissions and the trust policy of that role.
     ProviderDenied = "provider-denied", Critical, "EC2 denies a call",
         "grant the action to the role of every node. `arbiterctl doctor` shows which action is missing";
     /// The alarm names the id. The node may also use the wrong region.

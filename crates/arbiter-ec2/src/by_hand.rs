@@ -2,8 +2,16 @@
 
 use arbiter_core::policy::{AddressId, Path, Route, Target};
 
-/// The command that moves a route or an address to this path.
+/// The command that moves a route or an address to this path. The AWS CLI has no option for a role, so a comment names it.
 pub fn move_command(route: &Route, path: &Path) -> String {
+    let command = command_in_its_account(route, path);
+    match &route.role {
+        Some(role) => format!("{command} # as {}", role.arn),
+        None => command,
+    }
+}
+
+fn command_in_its_account(route: &Route, path: &Path) -> String {
     let to = format!("--network-interface-id {}", path.target);
     match route.address_id() {
         None => route_command("replace-route", route, &path.target),

@@ -213,8 +213,8 @@ impl Material {
         };
         // A node accepts connections as well as opening them.
         let called = matches!(identity.who, Who::Node(_)).then_some(TlsSide::Server);
-        let mut purposes = called.into_iter().chain([TlsSide::Client]);
-        let warning = purposes.find_map(|side| verify::chain(&roots.roots, &chain, side, now).err());
+        let mut sides = called.into_iter().chain([TlsSide::Client]);
+        let warning = sides.find_map(|side| verify::chain(&roots.roots, &chain, side, now).err());
         if let Some((why, help)) = warning.as_ref().and_then(|why| Some((why, help_against(why)?))) {
             found.add(&files.certificate, why.to_string(), help);
             return found.fail();

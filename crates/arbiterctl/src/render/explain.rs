@@ -85,9 +85,8 @@ fn answer_for_path(
     page.field("PATH", [Span::plain(name), verdict(path.verdict), Span::plain(lasts)]);
     lines(&mut page, "BECAUSE", &path.reasons, most);
     let place = |route: &RouteStatus| {
-        let on = if route.committed.is_empty() { "no path" } else { &route.committed };
         let next = if route.next.is_empty() { String::new() } else { format!("; {}", route.next) };
-        format!("{} is on {on}: {}{next}", route.id, flow(route).text)
+        format!("{} {}: {}{next}", route.id, position(route), flow(route).text)
     };
     lines(&mut page, "ROUTES", &view.routes.iter().map(place).collect::<Vec<_>>(), most);
     by_hand(&mut page, &view.routes);
@@ -116,10 +115,18 @@ fn answer_for_gateway(page: &mut Page, view: &ExplainedGateway) {
     page.blank();
 }
 
+/// A committed move says where a route should be. Only a read says that it is there.
+fn position(route: &RouteStatus) -> String {
+    match &route.committed {
+        path if path.is_empty() => "is on no path".to_owned(),
+        path if *path == route.observed => format!("is on {path}"),
+        path => format!("should be on {path}"),
+    }
+}
+
 /// Where a route is, whether its traffic flows, why, and what happens next.
 fn answer(page: &mut Page, route: &RouteStatus, reasons: usize) {
-    let on = if route.committed.is_empty() { "no path" } else { &route.committed };
-    let text = format!("{} ({}) is on {on}: ", route.id, resource(route));
+    let text = format!("{} ({}) {}: ", route.id, resource(route), position(route));
     page.field("ROUTE", [Span::plain(text), flow(route)]);
     lines(page, "WHY", &route.why, reasons);
     if route.why.is_empty() {

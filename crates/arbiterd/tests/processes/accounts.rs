@@ -68,6 +68,8 @@ async fn an_account_that_refuses_stops_no_failover_in_the_other_one() {
             is_back(it) && has_alarm(it, "call-failed", "private-2")
         })
         .await;
+    let names_it = |status: &v1::StatusReply| route_of(status, "private-2").by_hand.ends_with(ROLE);
+    cluster.until_status(ONE, "a command that names the role", names_it).await;
     cluster.ec2.roles().set_trusted(ROLE, true);
     cluster.until_on(ONE, "private-2", "tunnel-1").await;
     cluster.check_safety().await;
