@@ -16,6 +16,7 @@
 //! every disk that ever votes is recorded. A disk that was wiped at any time, even during the formation, is recognized as a
 //! different disk. [`crate::founding`] says which node founds the cluster.
 
+use crate::admission::AdmissionControl;
 use crate::excluded::{exclude, exclude_removed};
 use crate::founding::{self, Answers, NewDisks};
 use crate::members::complete_unfinished_change;
@@ -27,6 +28,7 @@ use crate::settings::QUESTION_TIMEOUT;
 use crate::superseded::{find_successor, leave_superseded_cluster, refuse_superseded};
 use crate::view::Standing;
 use arbiter_core::ids::{ClusterId, NodeId};
+use arbiter_core::state::ClusterState;
 use arbiter_proto::v1::{
     Admission, AdmitReply, AdmitRequest, FormationReply, FormationRequest, FormationState,
 };
@@ -47,6 +49,21 @@ pub(crate) const REFUSED_EVERY: Duration = Duration::from_secs(1);
 pub(crate) const NO_LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a member checks whether its disk was replaced.
 pub(crate) const MEMBER_CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// What the disk itself says. The messages of a member stay blocked until it has asked its peers.
+pub(crate) fn standing_at_start(
+    admission: &AdmissionControl,
+    state: &ClusterState,
+    needed: usize,
+) -> Standing {
+    let identity = admission.identity();
+    let recorded = state.members.get(&identity.node).and_then(|member| member.incarnation);
+    if recorded == Some(identity.incarnation) && !state.was_removed(identity.node) && !admission.is_excluded()
+    {
+        return Standing::Member;
+    }
+    Standing::Waiting { reached: 0, needed, obstacle: format!("0 of {needed} required nodes are present") }
+}
 
 /// Forms or joins a cluster. After that it checks repeatedly whether this disk is still the recorded one.
 pub(crate) async fn run(node: Weak<Inner>) {
@@ -99,10 +116,6 @@ async fn step(node: &Inner, watch: &mut ApplyWatch) -> Duration {
         return exclude(node, &why);
     }
     if node.admission.must_ask_peers() {
-        if formed && recorded == Some(identity.incarnation) && !was_removed {
-            // The node is a member as far as it knows. Its messages stay blocked until it has asked the peers.
-            node.set_standing(Standing::Member);
-        }
         if let Some(successor) = find_successor(node).await {
             return leave_superseded_cluster(node, successor).await;
         }

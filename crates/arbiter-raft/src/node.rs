@@ -253,8 +253,8 @@ impl RaftNode {
             drop(raft.shutdown().await);
             return Err(unusable(&settings)(error));
         }
-        let needed = settings.majority();
-        let (standing, standings) = watch::channel(Standing::at_start(needed));
+        let at_start = formation::standing_at_start(&admission, &state.borrow(), settings.majority());
+        let (standing, standings) = watch::channel(at_start);
         let failures = Failures { folder: settings.data_dir.clone(), disk: disk.failed() };
         let (views, view_task) = watch_view(&raft, &admission, standings, failures, log.committed());
         let slow_disk_task = tokio::spawn(disk.probe_while_slow());

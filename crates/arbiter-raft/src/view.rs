@@ -52,13 +52,6 @@ pub enum Standing {
     },
 }
 
-impl Standing {
-    /// Before this node has asked its peers.
-    pub(crate) fn at_start(needed: usize) -> Self {
-        Self::Waiting { reached: 0, needed, obstacle: format!("0 of {needed} required nodes are present") }
-    }
-}
-
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RaftView {
     pub id: NodeId,

@@ -34,6 +34,17 @@ async fn three_nodes_form_a_cluster_by_themselves() {
     assert_formed_once(&cluster).await;
 }
 
+/// With one thread, no task of the node runs between its start and the assertion.
+#[tokio::test]
+async fn a_member_that_restarts_never_says_that_the_cluster_is_not_formed() {
+    let mut cluster = Cluster::new(3).await;
+    cluster.start_all().await;
+    assert_formed_once(&cluster).await;
+    cluster.stop(2).await;
+    cluster.start(2).await;
+    assert_eq!(cluster.view(2).standing, Standing::Member);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_order_of_the_nodes_in_a_file_makes_no_difference() {
     let mut cluster = Cluster::new(3).await;

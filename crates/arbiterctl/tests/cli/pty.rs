@@ -17,6 +17,8 @@ const GIVE_BACK: &str = "\x1b[?25h\x1b[?1049l";
 struct Seat {
     master: File,
     slave: File,
+    /// The modes of the terminal before the program started.
+    before: LocalModes,
     child: Child,
     seen: String,
 }
@@ -30,6 +32,8 @@ impl Seat {
         let slave = File::options().read(true).write(true).open(name).unwrap();
         let size = Winsize { ws_col: 90, ws_row: 30, ws_xpixel: 0, ws_ypixel: 0 };
         tcsetwinsize(&slave, size).unwrap();
+        let before = tcgetattr(&slave).unwrap().local_modes;
+        assert!(before.contains(LocalModes::ICANON | LocalModes::ECHO));
         let end = || Stdio::from(slave.try_clone().unwrap());
         let child = command(&["watch", "--interval", "200ms"])
             .env("ARBITER_ENDPOINT", &fake.address)
@@ -38,7 +42,7 @@ impl Seat {
             .stderr(end())
             .spawn()
             .unwrap();
-        Self { master: File::from(master), slave, child, seen: String::new() }
+        Self { master: File::from(master), slave, before, child, seen: String::new() }
     }
 
     /// Reads the output until it contains these words.
@@ -59,10 +63,10 @@ impl Seat {
     }
 
     /// Checks that the program ends and restores the screen and the keys.
-    fn ends(mut self, before: LocalModes) {
+    fn ends(mut self) {
         self.until(GIVE_BACK);
         assert_eq!(self.child.wait().unwrap().code(), Some(0), "{}", self.seen);
-        assert_eq!(self.modes(), before);
+        assert_eq!(self.modes(), self.before);
         assert_eq!(self.seen.matches(TAKE).count(), 1);
         let (_, after) = self.seen.split_once(GIVE_BACK).unwrap();
         assert_eq!(after, "", "nothing more is written to the screen that was there before");
@@ -88,14 +92,12 @@ fn the_screen_is_restored_after_q_and_after_signals() {
     ];
     for end in endings {
         let mut seat = Seat::start(&fake);
-        let before = seat.modes();
-        assert!(before.contains(LocalModes::ICANON | LocalModes::ECHO));
         seat.until("linearizable\x1b[K\x1b[J");
         assert!(seat.seen.starts_with(TAKE), "{:?}", seat.seen);
         assert!(seat.seen.contains("\x1b[H"), "{:?}", seat.seen);
         assert!(!seat.modes().intersects(LocalModes::ICANON | LocalModes::ECHO), "keys are taken");
         end(&mut seat);
-        seat.ends(before);
+        seat.ends();
     }
 }
 
@@ -103,7 +105,6 @@ fn the_screen_is_restored_after_q_and_after_signals() {
 fn a_resized_screen_is_drawn_again() {
     let fake = healthy();
     let mut seat = Seat::start(&fake);
-    let before = seat.modes();
     seat.until("linearizable");
     let longest = |text: &str| text.lines().map(|line| line.chars().count()).max().unwrap_or(0);
     assert!(longest(&seat.seen) > 60, "{:?}", seat.seen);
@@ -113,7 +114,7 @@ fn a_resized_screen_is_drawn_again() {
     let (_, narrow) = seat.seen.rsplit_once("\x1b[H").unwrap();
     assert!(narrow.lines().count() <= 12, "{narrow:?}");
     kill_process(seat.pid(), Signal::INT).unwrap();
-    seat.ends(before);
+    seat.ends();
 }
 
 #[test]
