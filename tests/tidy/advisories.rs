@@ -1,12 +1,12 @@
 //! No version in Cargo.lock has an advisory in the RustSec database, except for those that `deny.toml` waives.
 //!
 //! The database is a Git repository, and some machines reach only package registries. So `advisories.toml` has an extract for the crates in
-//! Cargo.lock. `scripts/advisories` updates it. Only `cargo deny` knows newer advisories: `scripts/verify` runs it if it is installed, and
-//! reports if it is not.
+//! Cargo.lock. `scripts/advisories` updates it. Only `cargo deny` knows newer advisories: `scripts/verify --online` asks it.
 
-use crate::repository;
-use crate::sources::{self, Locked};
+use crate::repository::{self, field};
+use crate::sources;
 use semver::{Version, VersionReq};
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 struct Advisory {
@@ -36,12 +36,12 @@ fn read_extract(text: &str) -> Extract {
     Extract { advisories: advisories.collect(), screened: texts(&table["screened"]).into_iter().collect() }
 }
 
-fn findings(packages: &[Locked], advisories: &[Advisory], waived: &BTreeSet<String>) -> Vec<String> {
+fn findings(packages: &[&Value], advisories: &[Advisory], waived: &BTreeSet<String>) -> Vec<String> {
     let mut findings = Vec::new();
     let mut hit = BTreeSet::new();
     for Advisory { id, name, safe } in advisories {
-        for package in packages.iter().filter(|package| package.name == *name) {
-            let version: Version = package.version.parse().expect("Cargo.lock holds whole versions");
+        for package in packages.iter().filter(|package| field(package, "name") == name) {
+            let version: Version = field(package, "version").parse().expect("cargo prints whole versions");
             if safe.iter().any(|req| req.matches(&version)) {
                 continue;
             }
@@ -59,7 +59,8 @@ fn findings(packages: &[Locked], advisories: &[Advisory], waived: &BTreeSet<Stri
 }
 
 fn waived_by_deny_toml() -> BTreeSet<String> {
-    let deny = repository::deny_toml();
+    let text = std::fs::read_to_string(repository::top().join("deny.toml")).expect("deny.toml can be read");
+    let deny: toml::Table = text.parse().expect("deny.toml is TOML");
     let list = deny["advisories"]["ignore"].as_array().expect("deny.toml lists the waived advisories");
     list.iter().map(|entry| entry["id"].as_str().expect("a waiver has an id").to_string()).collect()
 }
@@ -68,11 +69,12 @@ fn waived_by_deny_toml() -> BTreeSet<String> {
 fn no_pinned_version_has_a_known_advisory() {
     let file = repository::top().join("tests/tidy/advisories.toml");
     let extract = read_extract(&std::fs::read_to_string(file).expect("advisories.toml can be read"));
-    let packages = sources::locked();
+    let metadata = repository::metadata();
+    let packages = sources::foreign(&metadata);
     crate::expect_none("advisories", &findings(&packages, &extract.advisories, &waived_by_deny_toml()));
-    let foreign = packages.iter().filter(|package| !sources::is_ours(&package.name));
-    let unscreened: BTreeSet<_> = foreign
-        .map(|package| package.name.as_str())
+    let unscreened: BTreeSet<_> = packages
+        .iter()
+        .map(|package| field(package, "name"))
         .filter(|name| !extract.screened.contains(*name))
         .collect();
     if !unscreened.is_empty() {
@@ -93,8 +95,8 @@ fn unsafe_versions_and_needless_waivers_are_found() {
         "#,
     );
     let with = |name: &str, version: &str, waived: &[&str]| {
-        let package = Locked { name: name.into(), version: version.into(), source: None, has_checksum: true };
-        findings(&[package], &extract.advisories, &waived.iter().map(|id| (*id).to_string()).collect())
+        let package = json!({"name": name, "version": version});
+        findings(&[&package], &extract.advisories, &waived.iter().map(|id| (*id).to_string()).collect())
     };
     assert!(with("x", "1.2.3", &[]).is_empty());
     assert!(with("x", "2.5.0", &[]).is_empty());

@@ -71,11 +71,6 @@ pub fn metadata() -> Value {
     serde_json::from_slice(&made.stdout).expect("cargo metadata prints JSON")
 }
 
-pub fn deny_toml() -> toml::Table {
-    let text = std::fs::read_to_string(top().join("deny.toml")).expect("deny.toml can be read");
-    text.parse().expect("deny.toml is TOML")
-}
-
 /// The packages in the output of `cargo metadata`: all, or only those of this workspace.
 pub fn packages(metadata: &Value, own_only: bool) -> Vec<&Value> {
     let all = metadata["packages"].as_array().expect("metadata lists packages");
