@@ -240,6 +240,13 @@ groups:
         annotations:
           summary: "a node is not heard"
           description: "check that arbiterd runs on its host, and that the nodes reach each other's TCP port 7400"
+      - alert: RouteArbiterNodeCrashes
+        expr: max by (job) (arbiter_alarms{code="node-crashes"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "arbiterd on a node crashes again and again"
+          description: "read on its host why it ends: `journalctl -u arbiterd -e`"
       - alert: RouteArbiterNotStoring
         expr: max by (job) (arbiter_alarms{code="not-storing"}) > 0
         for: 15m

@@ -8,7 +8,7 @@ use arbiter_core::health::{Code, Urgency};
 use std::collections::BTreeMap;
 
 const PAGE: &str = "docs/alarms.md";
-const SOURCE: &str = "crates/arbiter-core/src/health.rs";
+const SOURCE: &str = "crates/arbiter-core/src/health/codes.rs";
 
 /// The doc comment of each variant in `codes! { … }`, in one line. Empty if there is none.
 fn notes(source: &str) -> BTreeMap<String, String> {

@@ -86,6 +86,7 @@ const OF_GATEWAYS: &[Code] = &[
     Code::NotForwarding,
     Code::StartFails,
     Code::GatewayDown,
+    Code::NodeCrashes,
     Code::NodeSilent,
     Code::NotStoring,
     Code::PathDown,

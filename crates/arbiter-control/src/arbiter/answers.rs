@@ -8,7 +8,7 @@ use crate::snapshot::{Snapshot, alarm_for_denied, alarms_about_nodes, clocks_apa
 use crate::tasks::{Answer, AnswerTo, AskError, Found, Proposed, REQUESTS_LIMIT, Reply, answer};
 use arbiter_core::command::{Applied, Command, EntryId, Operation, Proposal, Refusal};
 use arbiter_core::doctor;
-use arbiter_core::health::{self, Alarm};
+use arbiter_core::health::{self, Alarm, Code};
 use arbiter_core::ids::{LogIndex, NodeId};
 use arbiter_core::plan::{self, plan};
 use arbiter_core::time::MonoMs;
@@ -116,6 +116,14 @@ impl Arbiter {
         let me = self.observed.policy().node_name(settings.me);
         snapshot.alarms.extend(self.leadership.alarm(me, settings.lease_ms, now));
         snapshot.alarms.extend(self.denials(now));
+        snapshot.alarms.extend(self.observed.picture.crashing(now).map(|(node, times)| {
+            let node = self.observed.policy().node_name(node);
+            Alarm::new(
+                Code::NodeCrashes,
+                node,
+                format!("it has ended {times} times in a row, soon after its start"),
+            )
+        }));
         health::sort(&mut snapshot.alarms);
         snapshot
     }

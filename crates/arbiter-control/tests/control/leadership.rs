@@ -118,7 +118,7 @@ async fn throttling_or_a_denial_for_all_nodes_causes_no_transfer_and_no_extra_re
 }
 
 /// These nodes may not change routes. Their examinations find it, and EC2 refuses their calls.
-fn may_change_no_route(world: &World, nodes: &'static [NodeId]) {
+pub fn may_change_no_route(world: &World, nodes: &'static [NodeId]) {
     let missing = Alarm::new(Code::NotPermitted, "ReplaceRoute", "told to");
     nodes.iter().for_each(|node| world.examiners.set(*node, Examination::Finds(vec![missing.clone()])));
     world.cloud.decide(|node, call| {

@@ -9,6 +9,7 @@ mod endings;
 mod examinations;
 mod following;
 mod gateways;
+mod half_bad;
 mod held;
 mod leadership;
 mod lines;

@@ -4,6 +4,7 @@
 //! had received. The receiver computes the age of the report as its own time now, minus its own stamp in the report. So a report
 //! that was buffered on the way is old when it arrives.
 
+mod crashes;
 mod halts;
 mod picture;
 mod probes;

@@ -1,5 +1,6 @@
 //! The newest report of every node, and the age of each.
 
+use super::crashes::Crashes;
 use super::halts::Halts;
 use super::probes::ProbeMemory;
 use super::{Echo, Parcel, Report};
@@ -40,6 +41,7 @@ pub struct Picture {
     echoed: BTreeMap<NodeId, MonoMs>,
     /// What is known of each node's probes, over all runs of its process.
     known: ProbeMemory,
+    crashes: BTreeMap<NodeId, Crashes>,
     halts: Halts,
     stale_after_ms: u64,
 }
@@ -49,9 +51,21 @@ impl Picture {
     pub fn new(me: NodeId, boot: u64, now: MonoMs) -> Self {
         let own = Report { node: me, boot, stamp: now, ..Report::default() };
         let stale_after_ms = Timing::default().report_stale_after_ms;
-        let (held, unbroken, echoed) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (known, halts) = (ProbeMemory::default(), Halts::default());
-        Self { me, boot, started: now, seq: 0, own, held, unbroken, echoed, known, halts, stale_after_ms }
+        let (held, unbroken, echoed, known, crashes, halts) = Default::default();
+        Self {
+            me,
+            boot,
+            started: now,
+            seq: 0,
+            own,
+            held,
+            unbroken,
+            echoed,
+            known,
+            crashes,
+            halts,
+            stale_after_ms,
+        }
     }
 
     /// Sets how long two reports may be apart before this counts as a gap.
@@ -109,6 +123,7 @@ impl Picture {
             if let Some(since) = self.my_echo(&report) {
                 self.unbroken.insert(report.node, since);
             }
+            self.crashes.insert(report.node, Crashes::new(self.own.stamp));
             self.held.insert(report.node, report);
             return Change::Transition;
         };
@@ -123,6 +138,9 @@ impl Picture {
             return Change::Nothing;
         }
         let changed = differs(held, &report);
+        if let Some(crashes) = self.crashes.get_mut(&report.node).filter(|_| held.boot != report.boot) {
+            crashes.next_run(held.ending != Ending::None, self.own.stamp);
+        }
         // This node's stamps in two reports are at least as far apart as the silence between the reports.
         let gap = match (self.my_echo(held), self.my_echo(&report)) {
             (Some(before), Some(after)) => self.halts.awake_ms(before, after) > self.stale_after_ms,
@@ -222,11 +240,17 @@ impl Picture {
         std::iter::once(&self.own).chain(self.held.values())
     }
 
+    /// The other nodes whose process crashes again and again, and how often it has done so in a row.
+    pub fn crashing(&self, now: MonoMs) -> impl Iterator<Item = (NodeId, u32)> {
+        self.crashes.iter().filter_map(move |(node, crashes)| Some((*node, crashes.in_a_row(now)?)))
+    }
+
     /// Forgets nodes that have left the cluster.
     pub fn retain(&mut self, keep: impl Fn(NodeId) -> bool) {
         self.held.retain(|node, _| keep(*node));
         self.unbroken.retain(|node, _| keep(*node));
         self.echoed.retain(|node, _| keep(*node));
+        self.crashes.retain(|node, _| keep(*node));
         self.known.retain(|node| keep(node) || node == self.me);
     }
 

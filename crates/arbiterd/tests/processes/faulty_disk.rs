@@ -143,6 +143,7 @@ async fn a_route_moves_although_the_leaders_disk_needs_600_ms_for_each_write() {
         cluster.until_on(ONE, "private-1", path).await;
         cluster.tunnels[silent].answer();
     }
+    cluster.until_status(ONE, "whose disk is slow", |it| has_alarm(it, "disk-slow", WITNESS.name())).await;
     fault.heal().await;
     cluster.until_well().await;
     cluster.check_safety().await;

@@ -1,0 +1,369 @@
+//! The list of all alarm codes.
+
+use super::Urgency;
+use serde::{Deserialize, Serialize};
+
+/// Each code has a name, an urgency, a title (what is wrong) and a remedy (what to do).
+///
+/// Its doc comment says where to look and what else to know. It goes into docs/alarms.md and not into the programs: the macro
+/// drops it, and `tests/tidy/alarm_page.rs` reads it from this file.
+macro_rules! codes {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal, $urgency:ident, $title:literal, $remedy:literal;)*) => {
+        /// What can be wrong.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        pub enum Code {
+            $(#[doc = $title] $variant,)*
+        }
+
+        impl Code {
+            /// All codes.
+            pub const ALL: &[Self] = &[$(Self::$variant,)*];
+
+            /// The stable name.
+            pub const fn name(self) -> &'static str {
+                match self { $(Self::$variant => $name,)* }
+            }
+
+            /// What it means, in one line.
+            pub const fn title(self) -> &'static str {
+                match self { $(Self::$variant => $title,)* }
+            }
+
+            /// How urgent it is.
+            pub const fn urgency(self) -> Urgency {
+                match self { $(Self::$variant => Urgency::$urgency,)* }
+            }
+
+            /// What to do.
+            pub const fn remedy(self) -> &'static str {
+                match self { $(Self::$variant => $remedy,)* }
+            }
+        }
+    };
+}
+
+codes! {
+    /// If both tunnels failed at the same moment, the cause is where they meet: the router, its line or the key exchange. The route moves
+    /// as soon as one of its paths is `Up`.
+    NoBetterPath = "no-better-path", Critical,
+        "a route stays on a path that is Down: no other path is better",
+        "check the on-premises router and its line. `arbiterctl probes` shows since when each probe fails";
+    /// `arbiterctl members` shows which nodes are heard. After `unknown_grace` the route moves to a path that is `Up`, if there is one.
+    PathUnknown = "path-unknown", Warning,
+        "a route is on a path that is Unknown: no report says whether it works",
+        "check that arbiterd runs on the path's gateway: `systemctl status arbiterd`";
+    /// On the gateway, `swanctl --list-sas` shows the state of the tunnel. Check the router at the other end, too.
+    PathDown = "path-down", Warning, "a path is Down",
+        "see which probe fails, and since when: `arbiterctl probes`. Then repair the tunnel";
+    /// The probes come back, so the tunnel works, and no route moves. `swanctl --list-sas` on the gateway shows the selectors and the bytes
+    /// in both directions. If the hosts only send, for example logs over UDP, all is well.
+    NothingReturns = "nothing-returns", Warning, "packets are sent through a tunnel, and nothing comes back",
+        "on the far router, check the route back to the VPC, the firewall, and the traffic selectors of the tunnel";
+    /// The alarm names the destinations and the other gateway. It ends when no route points at the gateway any more. If it stays, another
+    /// alarm says why the routes don't move. [detour.md](detour.md) describes detours.
+    Detour = "detour", Warning, "a gateway sends its packets through another gateway: traffic flows",
+        "repair its tunnel: `arbiterctl probes` shows which probe fails. The routes move if EC2 can be reached";
+    /// The alarm names the cause. Nothing else depends on it: routes in EC2 move as always.
+    DetourUnready = "detour-unready", Warning,
+        "a gateway could not send its packets through another gateway if its tunnel failed",
+        "run `systemctl restart detour` on this gateway and on the others, and allow UDP port 4789 between them";
+    /// `arbiterctl history --subject GATEWAY` and EC2's status checks may show the cause. If the alarm `remediation-held` shows too, follow
+    /// its advice. Gateways on premises are not restarted.
+    GatewayDown = "gateway-down", Warning, "a gateway is Down",
+        "wait: it is stopped and started automatically. `arbiterctl explain GATEWAY` says when, or why not";
+    /// The alarm names the node, and `arbiterctl probes` shows its probes. No route is moved and no gateway is stopped for this: one node
+    /// alone can't make a gateway `Down`.
+    ObserversDisagree = "observers-disagree", Info, "a gateway is Up, but a node can't reach it",
+        "repair the network between the two: check security groups, network ACLs and routes";
+    /// After a pin, a switchover or a drain, the alarm names the command that ends it. An advisory probe that is not `Up` delays the
+    /// return.
+    AwayFromHome = "away-from-home", Info, "a route is not on its home path",
+        "wait: it returns automatically. `arbiterctl explain ROUTE` says when, or what it waits for";
+    /// Nothing can test the path that it has left. `arbiterctl explain` shows the reason. The alarm ends after `flap_decay`.
+    AddressMoved = "address-moved", Warning, "an address has moved to the other gateway, because its path failed",
+        "check the gateway that had it: the next failover needs that one";
+    /// The alarm says what is missing: a private address in EC2, or the connection in strongSwan.
+    AddressUnready = "address-unready", Warning, "a gateway is not ready to take an address",
+        "start strongSwan on that gateway, with the same connection as on the other one";
+    /// Routes that were found before stay, and fail over as always.
+    TablesUnselected = "tables-unselected", Warning, "the tags of a route select no tables, or these can't be added",
+        "check `table_tags`, `vpc` and `role` of the route with `arbiterd check --tables`";
+    /// The route moves as soon as the pause ends.
+    HeldByPause = "held-by-pause", Critical,
+        "a route stays on a path that does not work, because the cluster is paused",
+        "end the pause: `arbiterctl resume`. `arbiterctl status` shows who paused the cluster, why and until \
+         when";
+    /// Often each path fails soon after the route moves there, because the traffic overloads it. The freeze ends `freeze_for` after the
+    /// last move. It does not hold back a switchover or a drain.
+    Frozen = "frozen", Critical, "a route has moved too often and is frozen",
+        "find out why its paths keep failing: `arbiterctl history --subject ROUTE`. To move it now: \
+         `arbiterctl switchover ROUTE PATH`";
+    /// Common causes are an overloaded line and expired keys. Each failover lengthens the time until the route returns home.
+    Flapping = "flapping", Warning, "a route keeps failing over",
+        "find out why its paths keep failing: `arbiterctl history --subject ROUTE`";
+    /// Route Arbiter replaces routes in EC2, but never creates them. `DeleteRoute` in CloudTrail shows who deleted it.
+    RouteMissing = "route-missing", Critical, "a route does not exist in its table",
+        "create it, with the target of its first path. `arbiterctl doctor` prints the command";
+    /// `EC2 OK` in `arbiterctl members` shows when EC2 last answered each node. The alarm `provider-unreachable` or `provider-denied` says
+    /// more.
+    RouteUnread = "route-unread", Warning, "a route could not be read recently",
+        "check that the leader reaches the EC2 API, and has permission to describe route tables";
+    /// `explain` says whether a move is under way or held back. If the route stays, its target is stopped or gone, and no other path is
+    /// better. Then start the instance, or name a new one with `arbiterctl gateway replace`.
+    Blackhole = "blackhole", Critical, "EC2 reports a route as a blackhole: its target is not available",
+        "if the route does not move soon, see why: `arbiterctl explain ROUTE`";
+    /// The alarm names the other route. EC2 always prefers the more specific one, wherever the managed route points. If the other route is
+    /// propagated, disable the propagation into this route table. Beside a default route, only propagated routes raise the alarm.
+    Shadowed = "shadowed", Warning, "a more specific route takes part of a route's traffic",
+        "remove the more specific route, or add it to the policy";
+    /// The user agent of Route Arbiter's own calls contains `arbiter/`. `arbiterctl explain ROUTE` shows where the route points and where
+    /// it should point. The change is reverted, unless the policy says `drift = "report"`.
+    Drift = "drift", Warning, "a route was changed outside Route Arbiter",
+        "find out who did it: look for `ReplaceRoute` in CloudTrail. If it was Terraform, let it ignore this \
+         route";
+    /// Often it is an old script or Terraform. In CloudTrail, its `ReplaceRoute` calls have no `arbiter/` in the user agent. Without a
+    /// switchover, repairs start again after `drift_window`.
+    DriftWar = "drift-war", Critical, "somebody keeps changing a route: Route Arbiter no longer repairs it",
+        "stop the program that changes it. Then run `arbiterctl switchover ROUTE PATH`";
+    /// `UNSETTLED` in `arbiterctl status` lists these calls.
+    Unsettled = "unsettled", Info, "a call is under way, or its outcome is not known yet",
+        "wait: this ends within seconds";
+    /// Often the node's role lacks the permission, the route table lacks the tag `route-arbiter`, or an id in the policy is wrong. A kernel
+    /// route is refused by its host, and not by EC2.
+    CallFailed = "call-failed", Critical, "the newest call to change a route was refused",
+        "read the reason in the alarm, or in `arbiterctl history --subject ROUTE`";
+    /// The alarm says why. A call is sent only within `dispatch_window` after the decision. If disks or processors are slower than that, the
+    /// leadership moves to a better node; if all are, no call is ever sent. The alarm `disk-slow` names a slow disk.
+    CallNotSent = "call-not-sent", Critical, "a call to change a route was not sent in time",
+        "it is repeated. If the alarm stays, make the disks and processors of the nodes faster, or increase \
+         `dispatch_window`: `arbiterctl policy apply`";
+    /// Meanwhile, don't stop or start the instance by hand.
+    Remediating = "remediating", Info, "a gateway is being stopped and started",
+        "wait. `arbiterctl history --subject GATEWAY` shows the progress";
+    /// The alarm says when. `arbiterctl pause` prevents it too, but also stops all failover.
+    RemediationDue = "remediation-due", Info, "a gateway that is Down will be stopped and started soon",
+        "wait, or prevent it: `arbiterctl drain GATEWAY --reason TEXT`";
+    /// If the gateway has no Elastic IP or no attempts left, stop and start it by hand. If it belongs to an Auto Scaling group, detach it
+    /// first. If another node in its zone is silent too, wait until the zone is back.
+    RemediationHeld = "remediation-held", Warning, "a gateway that is Down can't be stopped and started",
+        "see the reason in the alarm. If the instance is gone, name the new one: \
+         `arbiterctl gateway replace`";
+    /// `Client.InternalError` mostly means that the nodes' role may not use the key of an encrypted volume. If AWS has no capacity for the
+    /// instance type, wait, or choose another type. The start is repeated, after a while once a minute.
+    StartFails = "start-fails", Warning, "EC2 does not start a gateway's instance",
+        "remove the cause that the alarm names. For `Client.InternalError`, allow `kms:CreateGrant` on the key \
+         of its volumes to the nodes' role, with the condition `kms:GrantIsForAWSResource`. The instance is then \
+         started automatically";
+    /// The alarm says the date. A restart by hand first moves the gateway's routes. Without one, AWS stops or reboots the instance at that
+    /// date. An instance that AWS has stopped is started automatically, unless it is drained or has `remediate = false`.
+    EventScheduled = "event-scheduled", Warning, "AWS has scheduled an event for a gateway's instance",
+        "move the instance to another host before that date: \
+         `arbiterctl gateway restart GATEWAY --reason TEXT`";
+    /// The alarm says what the restart waits for, or what you must repair first.
+    RestartWaits = "restart-waits", Info, "a requested restart of a gateway has not begun",
+        "wait, or withdraw the request: `arbiterctl gateway restart GATEWAY --cancel`";
+    /// While it is on, EC2 drops the traffic that the gateway forwards, and the paths over the gateway are `Down`. CloudTrail shows who
+    /// turned it on. It may have been Terraform.
+    SourceDestCheck = "source-dest-check", Critical,
+        "the source/destination check of a gateway's interface is on",
+        "turn it off: \
+         `aws ec2 modify-network-interface-attribute --network-interface-id ENI --no-source-dest-check`";
+    /// Without the file, the setting is lost at the next boot. An examination finds this: once an hour, or by `arbiterctl doctor`. A
+    /// [probe](configuration.md#probe) of kind `forwarding` checks all the time, and takes the path down. Neither sees the rules of the
+    /// [firewall](operating.md#1-hosts).
+    NotForwarding = "not-forwarding", Critical, "a gateway's host does not forward packets",
+        "turn on the setting that the alarm names, as in `sysctl -w net.ipv4.ip_forward=1`. Write it into a \
+         file in /etc/sysctl.d, too";
+    /// The paths over the gateway are `Down` until then. `aws ec2 describe-instances` shows the interfaces of the instance.
+    InterfaceDetached = "interface-detached", Critical,
+        "a gateway's interface is not attached to its instance",
+        "attach it, or name the interface that the gateway has now: `arbiterctl gateway replace`";
+    /// `FOLLOWING` in `arbiterctl status` shows which node heard it last, and when. Routes keep what it assigned last, and this cluster's
+    /// own probes still decide.
+    FollowLost = "follow-lost", Warning, "the followed cluster is not heard",
+        "check the tunnels, and that the nodes reach TCP port 7400 of the followed cluster's nodes";
+    /// The alarm says which name does not match.
+    FollowUnmatched = "follow-unmatched", Warning,
+        "a route can't follow: its names don't match those of the followed cluster",
+        "correct `follows` of the route or of its paths: `arbiterctl policy apply`";
+    /// The alarm names the other route, and `ip route show` on the host lists it. See [kernel routes](following.md#kernel-routes).
+    RouteConflict = "route-conflict", Critical, "another kernel route takes traffic from a managed route",
+        "remove it, or give the managed route another `metric` or `table`: `arbiterctl policy apply`";
+    /// `arbiterctl members` shows whether the node is heard. Meanwhile the host keeps the routes that it has set.
+    HostUnread = "host-unread", Warning, "the kernel routes of a host can't be read",
+        "check that arbiterd runs on the host, and that the nodes reach its TCP port 7400";
+    /// `arbiterctl status` shows who paused the cluster, why and until when. Ask them first.
+    Paused = "paused", Warning, "the cluster is paused: there is no failover",
+        "end the pause when the work is done: `arbiterctl resume`";
+    /// `arbiterctl history --subject GATEWAY` shows who drained it, and why. A drain with `--for` ends automatically and raises no alarm.
+    DrainLasts = "drain-lasts", Warning,
+        "a gateway has been drained for over an hour: its routes have one path less",
+        "end the drain when the work is done: `arbiterctl undrain GATEWAY`";
+    Observing = "observing", Info, "the cluster is in observe mode: nothing is changed",
+        "see what it would have done: `arbiterctl history --would-have`. To let it act: \
+         `arbiterctl mode act`";
+    NewCluster = "new-cluster", Info, "a new cluster waits before its first change",
+        "wait: this takes some seconds";
+    /// On the host, `journalctl -u arbiterd` shows the log. With each silent node, the cluster survives one failure less.
+    NodeSilent = "node-silent", Warning, "a node is not heard",
+        "check that arbiterd runs on its host, and that the nodes reach each other's TCP port 7400";
+    /// Common causes are too little memory and a failing disk. A restart by an operator does not count. The alarm ends 12 s after
+    /// the last start.
+    NodeCrashes = "node-crashes", Warning, "arbiterd on a node crashes again and again",
+        "read on its host why it ends: `journalctl -u arbiterd -e`";
+    /// Small messages reach the node, and large ones do not: then the MTU on the way is too small, and no router says so. Also check the
+    /// disk of the node. It does not count for a majority, so with each such node the cluster survives one failure less.
+    NotStoring = "not-storing", Warning, "a node is heard, but does not store log entries",
+        "test with `ping -M do -s 1232 ADDRESS` whether large packets pass between the node and the leader";
+    QuorumAtRisk = "quorum-at-risk", Warning, "if one more node fails, all failover stops",
+        "bring the silent node back before any other work. `arbiterctl members` shows which one it is";
+    /// Follow the steps in [without a quorum](operating.md#without-a-quorum). An election takes a second or two: let your monitoring alert
+    /// only if the alarm stays.
+    NoLeader = "no-leader", Critical, "the cluster has no leader: no route can be moved",
+        "make sure that a majority of the nodes run and reach each other. `arbiterctl status --stale` shows \
+         what one node hears";
+    /// The alarm names the node, and says for how long it has led. Its log may show the cause.
+    NotInOffice = "not-in-office", Critical, "the leader can't begin its epoch: no route can be moved",
+        "wait: after two seconds it transfers the leadership. If the alarm comes again on the same node, \
+         restart arbiterd there";
+    /// `EC2 OK` in `arbiterctl members` shows which nodes still reach it. Follow the steps in [when EC2 can't be
+    /// reached](operating.md#when-ec2-cant-be-reached).
+    ProviderUnreachable = "provider-unreachable", Critical, "the EC2 API can't be reached",
+        "check DNS, security groups and the path to the API. The path must not use a route that Route \
+         Arbiter moves";
+    /// Also check that the instance has a role, and that the route table or instance has the tag `route-arbiter`. If the reason is a wrong
+    /// clock, the alarm says so. If it names a role of another account, check the permissions and the trust policy of that role.
+    ProviderDenied = "provider-denied", Critical, "EC2 denies a call",
+        "grant the action to the role of every node. `arbiterctl doctor` shows which action is missing";
+    /// The alarm names the id. The node may also use the wrong region.
+    ProviderLacks = "provider-lacks", Critical, "EC2 does not have something that the policy names",
+        "correct the id in the policy, or create what is missing";
+    /// Route Arbiter waits, and makes the most important calls first.
+    ProviderThrottled = "provider-throttled", Warning, "EC2 throttles the calls of Route Arbiter",
+        "find out what else calls EC2 so often in this account and region, and let it call less";
+    /// The alarm names the action that fails, and says what counts meanwhile. Often a zone of the region is disrupted: the AWS Health
+    /// Dashboard says so. Routes still move, because a failover needs none of these answers.
+    ProviderFailing = "provider-failing", Warning, "EC2 does not answer a part of the questions",
+        "wait: it is asked again all the time. If it lasts, see the AWS Health Dashboard";
+    /// The alarm names the name servers that don't answer. Meanwhile the node uses the last known addresses of EC2, so that it can still
+    /// move routes. `/etc/resolv.conf` lists the name servers of the host.
+    NamesSlow = "names-slow", Warning, "the name servers of a node are slow or don't answer",
+        "repair the name server that the alarm names, or remove it from /etc/resolv.conf";
+    /// For ICMP, the setting `net.ipv4.ping_group_range` is enough, too. For `ipsec`, see [strongSwan's
+    /// socket](strongswan.md). If strongSwan has no child SA, its log says why. If the host does not have the address or
+    /// interface of the probe, correct the policy. [BFD](bfd.md) needs a service of its own.
+    ProbeBroken = "probe-broken", Warning, "a probe can't be sent or received",
+        "read the error in the alarm. ICMP probes need `CAP_NET_RAW`, `ipsec` probes need access to strongSwan's \
+         socket, and `bfd` probes need the service `arbiterd-bfd`";
+    /// The alarm names the node that sends it. Until its first answer, a probe counts neither for nor against its path or gateway, as long as
+    /// there are others. Mostly a security group or firewall does not let the packets pass.
+    ProbeUnanswered = "probe-unanswered", Warning, "a probe has never had an answer: it says nothing",
+        "let its packets pass, correct its target, or remove it from the policy";
+    /// `chronyc tracking` shows how far a clock is off. Certificates are checked against the clock, too. Failover decisions do not compare
+    /// clocks.
+    ClocksDiffer = "clocks-differ", Warning, "the clocks of two nodes differ by more than a second",
+        "run chrony or the Amazon Time Sync Service on both. EC2 refuses the calls of a node whose clock is \
+         minutes off";
+    /// One write of a second counts as slow, and so do two of 300 ms within ten seconds. The alarm ends ten seconds later. The node leads only
+    /// if no other node can, and the others do not wait for it.
+    DiskSlow = "disk-slow", Warning, "the disk of a node is slow",
+        "check the node's volume: `iostat -x 1`, `dmesg`, and its queue and credits in CloudWatch";
+    /// The alarm names the folder. Mostly logs or core files fill the disk. With a full one, the node ends, and starts again as soon as there is
+    /// space.
+    DiskFills = "disk-fills", Warning, "the disk of a node is almost full",
+        "free space on the file system with the node's data folder: `df -h` and `du -xh --max-depth=2 /`";
+    /// The host is overloaded, or its burstable instance type has no CPU credits left. The node leads only if no other node can.
+    ProcessorShort = "processor-short", Warning, "a node gets too little processor time",
+        "see what else runs on its host: `top`. For a burstable instance type, see its CPU credits in CloudWatch";
+    /// The alarm says which certificate it is, and `arbiterctl pki show FILE` shows its dates. If it is an authority in `ca`, [replace the
+    /// authority](security.md#replace-an-authority): nodes still accept its certificates when it has expired, but other TLS programs
+    /// refuse them.
+    CertificateEnds = "certificate-ends", Warning,
+        "a certificate expires within 30 days, or an authority has expired",
+        "renew it with `arbiterctl pki renew` or with your own authority. No restart is needed";
+    /// A node whose certificate has expired is cut off from the others. No restart is needed.
+    CertificateOver = "certificate-over", Critical, "a certificate has expired, or expires within 3 days",
+        "renew it now: `arbiterctl pki renew`. Nodes refuse an expired certificate";
+    /// `arbiterctl policy show` prints the policy in force. If you apply an old file, you bring back an old policy. The alarm ends some
+    /// seconds after the file is right. `journalctl -u arbiterd-policy` on the host says why a new policy was not written into the file.
+    PolicyDiffers = "policy-differs", Warning, "a node's configuration file differs from the policy in force",
+        "copy the node's /etc/arbiter/cluster.toml to your machine: `arbiterctl policy diff cluster.toml` \
+         lists the differences. Then correct the file on the node, or apply it if it is newer";
+    /// The alarm says what the receiver answered. Messages are repeated for an hour. A test that succeeds ends the alarm:
+    /// `arbiterctl notify test NAME`.
+    NotifyFails = "notify-fails", Warning, "a receiver of notifications does not accept its messages",
+        "correct its secret on the nodes, or its `[[notify]]` in the policy. Check that the leader reaches it";
+    /// The mode in the file counts only when a cluster forms. Nobody sees the difference until all data folders are lost.
+    ModeDiffers = "mode-differs", Info, "a cluster that is built anew from a node's file would only observe",
+        "write `mode = \"act\"` in `[cluster]` of cluster.toml on all nodes. No restart is needed";
+    /// The alarm names the action and the resource. [iam-policy.json](../deploy/iam-policy.json) has all actions. The tag `route-arbiter`
+    /// on the route table or instance may be missing, or have another value than the policy.
+    NotPermitted = "not-permitted", Critical,
+        "a node lacks a permission that failover or a gateway restart needs",
+        "grant the action to the node's role. Then check with `arbiterctl doctor`";
+    /// Only in observe mode. The alarm names the actions and the resources. [Migrating](migrating.md#5-switch-over) says when to grant
+    /// them.
+    MissingToAct = "missing-to-act", Info,
+        "the nodes lack permissions that they need when the cluster acts",
+        "grant them before `arbiterctl mode act`: `arbiterd iam-policy` prints the whole policy";
+    PermissionUnclear = "permission-unclear", Warning, "a permission of a node could not be tested",
+        "run `arbiterctl doctor` again a little later. If the alarm stays, read the answer of EC2 in it";
+    /// `endpoint` in `[ec2]` or the AWS environment of the node says which endpoint it uses.
+    DryRunIgnored = "dry-run-ignored", Warning,
+        "the EC2 endpoint ignores dry runs: permissions can't be tested",
+        "do nothing if you chose this endpoint. To test the permissions, make a switchover";
+    /// The alarm names the target and repeats what EC2 says. Only paths without a gateway are tested, by dry runs. AWS does not promise
+    /// that a dry run finds every wrong target: only a switchover proves that a path works.
+    TargetRefused = "target-refused", Warning, "EC2 refuses the target of a path: no route can move there",
+        "correct `target` of the path: `arbiterctl policy apply`. Or create the target, and attach it to the VPC";
+    /// `arbiterctl gateway restart GATEWAY --reason TEXT` moves the instance to another host. If the gateway goes `Down`, it is stopped and
+    /// started automatically.
+    InstanceImpaired = "instance-impaired", Warning,
+        "EC2's status checks report a gateway's instance as impaired",
+        "see the checks: `aws ec2 describe-instance-status`. Repair the instance while it still works";
+    /// A stop would change the address, and the tunnel could not come back.
+    NoElasticIp = "no-elastic-ip", Warning,
+        "a gateway's public address is not an Elastic IP: it is never stopped and started",
+        "associate an Elastic IP, or set `remediate = false` for this gateway";
+    /// The alarm names the group, which would terminate the instance after a stop.
+    AutoScalingMember = "auto-scaling-member", Warning,
+        "a gateway belongs to an Auto Scaling group: it is never stopped and started",
+        "detach it from the group, or set `remediate = false` for this gateway";
+    /// The alarm names the cause: stop protection, a root volume in the instance store, or a one-time Spot request.
+    NotStoppable = "not-stoppable", Warning,
+        "EC2 refuses to stop a gateway's instance: it is never stopped and started",
+        "remove the cause that the alarm names, or set `remediate = false` for this gateway";
+    /// If the nodes' role may not use the key, each start falls back to `stopped`. No dry run can show this. The default key of AWS needs
+    /// no permission. [Keys of volumes](../deploy/README.md#keys-of-volumes) has the statement for a key of your own.
+    VolumeKey = "volume-key", Info,
+        "a gateway's volume is encrypted: with a key of your own, its start needs another permission",
+        "if it is your own key, allow `kms:CreateGrant` on it to the nodes' role, with the condition \
+         `kms:GrantIsForAWSResource`. `arbiterctl gateway restart` proves it";
+    /// The alarm names the address and the route.
+    ApiPath = "api-path", Warning,
+        "the EC2 API's address is in a route's destination: a failover could cut off the API",
+        "create an interface endpoint for EC2 in the VPC, unless the nodes' subnets have other route tables";
+    /// The alarm names the [proxy](configuration.md#proxy). If it delivers a call after another leader has moved the route, [the cluster
+    /// repairs this](safety.md#what-cant-be-proved).
+    ApiProxy = "api-proxy", Warning,
+        "calls to EC2 go through a proxy, which may deliver them too late",
+        "create an interface endpoint for EC2 in the VPC, and add its name to `NO_PROXY` on each node";
+    /// The alarm lists the voters in that zone. The zones are those in the policy.
+    ZoneMajority = "zone-majority", Warning,
+        "one zone has a majority of the voters: if it fails, all failover stops",
+        "spread the nodes over three zones";
+    /// `RTT` in `arbiterctl probes` shows the round trips.
+    RttHigh = "rtt-high", Warning, "a probe's round trip takes more than half of timeout_max",
+        "find the cause on the network path. If the time is normal there, raise `timeout_max` in the policy";
+    /// The alarm names a connection. [strongswan.md](strongswan.md#reauthentication) has the settings. The
+    /// other end can interrupt the tunnel too, which is not visible here. Only nodes with a probe of kind `ipsec` check this.
+    /// strongSwan 5 does not report `make_before_break`, so the alarm also shows when that is on.
+    Reauthentication = "reauthentication", Warning,
+        "strongSwan interrupts a tunnel each time it reauthenticates the other end",
+        "in swanctl.conf, set `reauth_time = 0` and `rekey_time = 4h`. In ipsec.conf, set `reauth=no`";
+    /// `arbiterctl members` shows whether the node is heard.
+    NotExamined = "not-examined", Warning, "a node could not be examined",
+        "check that arbiterd runs there, that all nodes have the same version, and that they reach each \
+         other's TCP port 7400. Then run `arbiterctl doctor` again";
+}
