@@ -14,23 +14,7 @@ use std::process::ExitCode;
 async fn main() -> ExitCode {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
-        Err(error) => {
-            // A closed pipe is not an error: `arbiterctl --help | head`.
-            drop(error.print());
-            if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) {
-                let inner = cli::inner_commands(name).into_iter().map(|command| format!("`{command}`"));
-                let inner = inner.collect::<Vec<_>>().join(" or ");
-                if !inner.is_empty() {
-                    drop(writeln!(std::io::stderr(), "hint: write {inner}"));
-                }
-            }
-            let arguments = std::env::args_os().skip(1);
-            for flag in arguments.filter_map(|argument| arbiter_config::meant_flag(argument.to_str()?)) {
-                let hint = "its hyphens became a dash in a web page or a word processor";
-                drop(writeln!(std::io::stderr(), "hint: write `{flag}`: {hint}"));
-            }
-            return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
-        }
+        Err(error) => return show_usage(error),
     };
     let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
     let path = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
@@ -65,4 +49,28 @@ async fn main() -> ExitCode {
         Err(failure) => arbiterctl::fail(&cli, &mut terminal, &failure),
     };
     ExitCode::from(exit.code())
+}
+
+/// Prints the help, or what is wrong with the command line and what was probably meant.
+fn show_usage(mut error: clap::Error) -> ExitCode {
+    let inner = match error.get(ContextKind::InvalidSubcommand) {
+        Some(ContextValue::String(name)) => cli::inner_commands(name),
+        _ => Vec::new(),
+    };
+    let mut hints = Vec::new();
+    if !inner.is_empty() {
+        // For `restart`, clap would suggest `restore`.
+        error.remove(ContextKind::SuggestedSubcommand);
+        hints.push(inner.iter().map(|command| format!("`{command}`")).collect::<Vec<_>>().join(" or "));
+    }
+    let arguments = std::env::args_os().skip(1);
+    for flag in arguments.filter_map(|argument| arbiter_config::meant_flag(argument.to_str()?)) {
+        hints.push(format!("`{flag}`: its hyphens became a dash in a web page or a word processor"));
+    }
+    // A closed pipe is not an error: `arbiterctl --help | head`.
+    drop(error.print());
+    for hint in hints {
+        drop(writeln!(std::io::stderr(), "hint: write {hint}"));
+    }
+    ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2))
 }

@@ -190,7 +190,7 @@ impl CallError {
                 let failure = Failure { places: vec![AskedNode { why: "refused the request".into(), ..place }], ..failure };
                 match code {
                     Code::ResourceExhausted => failure.hint("all clients with the same certificate, or from the same address, share this limit"),
-                    Code::NotFound => failure.hint("`arbiterctl status` lists routes and gateways, `arbiterctl members` lists nodes"),
+                    Code::NotFound => failure.hint("`arbiterctl policy show` has all names, and `arbiterctl members` lists the nodes"),
                     _ => failure,
                 }
             }

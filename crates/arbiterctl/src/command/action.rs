@@ -28,11 +28,13 @@ pub(super) struct Action {
 /// Describes what is not done yet; `None` when all is done. The number is the log index of the command.
 pub(super) type Pending = dyn Fn(&StatusReply, u64) -> Option<String>;
 
+/// Says what rules the result out for this long, unless somebody acts.
+pub(super) type Obstacle = dyn Fn(&StatusReply, Duration) -> Option<String>;
+
 /// The result that a command waits for, as `status` shows it.
 pub(super) struct Goal {
     pub pending: Box<Pending>,
-    /// Only moves of routes lead to it.
-    pub by_moving: bool,
+    pub obstacle: Box<Obstacle>,
     /// The message when all is done.
     pub says: String,
     /// The hint if the time runs out.
@@ -92,9 +94,9 @@ impl Goal {
                     Some(words) => pending = words,
                 }
                 still = why_nothing_moves(&status);
-                if self.by_moving && is_ruled_out(&status, session.left()) {
+                if let Some(why) = (self.obstacle)(&status, session.left()) {
                     let what = format!(
-                        "`{name}` is committed at log index {index}, but can't finish now: {pending}{still}"
+                        "`{name}` is committed at log index {index}, but can't finish now: {pending}{why}"
                     );
                     return Err(Failure::new(Exit::Unknown, what).hint(self.hint));
                 }
@@ -118,19 +120,38 @@ pub(super) fn until_route_on(id: &str, path: &str) -> Goal {
         let seen = route(status, &route_id).ok()?;
         (seen.committed != to || seen.observed != to).then(|| format!("{route_id} is not on {to} yet"))
     };
+    let (route_id, to) = (id.to_owned(), path.to_owned());
+    let obstacle = move |status: &StatusReply, within| {
+        let seen = route(status, &route_id).ok()?;
+        let wanted = seen.paths.iter().filter(|path| path.id == to && seen.committed != to);
+        no_moves(status, within).or_else(|| all_drained(status, wanted))
+    };
     Goal {
         pending: Box::new(pending),
-        by_moving: true,
+        obstacle: Box::new(obstacle),
         says: format!("{id} is on {path}: committed, and EC2 shows it there"),
         hint: format!("`arbiterctl explain {id}` shows where the route is, and why"),
     }
 }
 
-/// Whether nothing will move within this time: the cluster is paused for longer, only observes, or has lost its majority.
-fn is_ruled_out(status: &StatusReply, within: Duration) -> bool {
+/// A note if nothing will move within this time: the cluster is paused for longer, only observes, or has lost its majority.
+pub(super) fn no_moves(status: &StatusReply, within: Duration) -> Option<String> {
     let is_longer = |pause: &Pause| pause.left_ms.is_none_or(|left| Duration::from_millis(left) > within);
     let alone = !who(&status.answered).linearizable && !Quorum::of(status).reached;
-    status.pause.as_ref().is_some_and(is_longer) || status.mode == "observe" || alone
+    let is_held = status.pause.as_ref().is_some_and(is_longer) || status.mode == "observe" || alone;
+    is_held.then(|| why_nothing_moves(status))
+}
+
+/// A note if each of these paths is on a drained gateway. No route moves there while its own path works.
+pub(super) fn all_drained<'a>(
+    status: &StatusReply,
+    paths: impl Iterator<Item = &'a PathStatus>,
+) -> Option<String> {
+    let drained =
+        |path: &PathStatus| status.gateways.iter().find(|it| it.id == path.gateway && !it.drained.is_empty());
+    let gateways: Vec<_> = paths.map(drained).collect::<Option<_>>()?;
+    let GatewayStatus { id, drained, .. } = gateways.first()?;
+    Some(format!("; {id} is drained ({drained}). `arbiterctl undrain {id}` ends that"))
 }
 
 /// A note that nothing moves now, and why; empty if routes can move.

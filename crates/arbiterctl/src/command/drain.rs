@@ -1,6 +1,6 @@
 //! `drain GATEWAY` and `undrain GATEWAY`: keep routes off a gateway, and let them return.
 
-use super::action::{Action, Goal, gateway, why_nothing_moves};
+use super::action::{Action, Goal, all_drained, gateway, no_moves, why_nothing_moves};
 use crate::cli::{DrainArgs, UndrainArgs};
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -61,9 +61,20 @@ fn until_unused(id: &str) -> Goal {
         let still: Vec<&str> = status.routes.iter().filter(over).map(|route| route.id.as_str()).collect();
         (!still.is_empty()).then(|| format!("{gateway} still has {}", still.join(", ")))
     };
+    let gateway = id.to_owned();
+    let obstacle = move |status: &StatusReply, within| {
+        // A route that is committed elsewhere already still gets there.
+        let stays = |route: &RouteStatus| {
+            let (own, others): (Vec<_>, Vec<_>) =
+                route.paths.iter().partition(|path| path.gateway == gateway);
+            all_drained(status, others.into_iter())
+                .filter(|_| own.iter().any(|path| path.id == route.committed))
+        };
+        no_moves(status, within).or_else(|| status.routes.iter().find_map(stays))
+    };
     Goal {
         pending: Box::new(pending),
-        by_moving: true,
+        obstacle: Box::new(obstacle),
         says: format!("no route uses {id}: none is committed to it, and EC2 shows none on it"),
         hint: "`arbiterctl explain ROUTE` shows what a route waits for".to_owned(),
     }

@@ -112,7 +112,7 @@ fn applied_everywhere(version: u64) -> Goal {
     };
     Goal {
         pending: Box::new(pending),
-        by_moving: false,
+        obstacle: Box::new(|_, _| None),
         says: format!("every node has applied policy version {version}"),
         hint: "`arbiterctl members` shows who is heard, and how far each node has applied the log".to_owned(),
     }

@@ -14,14 +14,15 @@ pub(crate) async fn run(args: &SwitchoverArgs, session: &mut Session<'_, '_>) ->
     let status = session.status(&name).await?;
     let route = route(&status, &args.route)?;
     let (id, to) = (&route.id, &path(route, &args.path)?.id);
+    let resource = resource(route);
+    let does = match route.committed.as_str() {
+        from if from == to => format!("keep {id} ({resource}) on {to}"),
+        "" => format!("move {id} ({resource}) from no path to {to}"),
+        from => format!("move {id} ({resource}) from {from} to {to}"),
+    };
     let action = Action {
         command: "switchover",
-        does: format!(
-            "move {id} ({}) from {} to {to}{}",
-            resource(route),
-            if route.committed.is_empty() { "no path" } else { &route.committed },
-            why_nothing_moves(&status)
-        ),
+        does: does + &why_nothing_moves(&status),
         then: format!("`arbiterctl explain {id}` shows the progress"),
         operation: Operation::Switchover(v1::Switchover {
             route: id.clone(),

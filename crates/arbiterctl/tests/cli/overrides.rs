@@ -168,3 +168,15 @@ fn a_readmission_that_may_have_arrived_is_not_sent_to_another_node() {
     assert_eq!(ran.code, 5, "{ran:?}");
     other.asked(|asked| assert!(asked.operate.is_empty()));
 }
+
+#[test]
+fn no_command_waits_for_a_route_to_move_to_a_drained_gateway() {
+    let mut status = scenes::healthy();
+    status.gateways[1].drained = "new disk".into();
+    let fake = fake(status);
+    for command in [&DRAIN[..], &["pin", "private-1", "tunnel-2"]] {
+        let ran = against(&[&fake], &[command, &["--yes", "--wait", "--timeout", "20s"]].concat());
+        let why = "; strongswan-2 is drained (new disk). `arbiterctl undrain strongswan-2` ends that";
+        assert!(ran.code == 5 && ran.err.contains("can't finish now") && ran.err.contains(why), "{ran:?}");
+    }
+}

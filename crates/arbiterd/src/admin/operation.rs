@@ -135,7 +135,8 @@ pub(super) fn name(what: &str, name: String) -> Result<String, Status> {
 /// The error for a name that the policy doesn't have. It lists the names that exist, up to a limit.
 pub(super) fn unknown<'a>(what: &str, name: &str, known: impl ExactSizeIterator<Item = &'a str>) -> Status {
     let name: String = name.chars().take(NAME_LIMIT).collect();
-    Status::not_found(format!("no {what} `{name}`; the policy has: {}", name_list(known, NAMES_SHOWN)))
+    let known = if known.len() == 0 { "none".to_owned() } else { name_list(known, NAMES_SHOWN) };
+    Status::not_found(format!("no {what} `{name}`; the policy has: {known}"))
 }
 
 /// Checks the reason of an operation.
@@ -274,5 +275,11 @@ mod tests {
         let names: Vec<_> = (0..1_000).map(|i| format!("route-{i}")).collect();
         let error = unknown("route", &"x".repeat(100_000), names.iter().map(String::as_str));
         assert!(error.message().len() < 1_000 && error.message().contains("and 988 more"), "{error}");
+    }
+
+    #[test]
+    fn an_empty_list_of_names_is_said_in_words() {
+        let error = unknown("receiver", "on-call", std::iter::empty());
+        assert_eq!(error.message(), "no receiver `on-call`; the policy has: none");
     }
 }
