@@ -16,6 +16,8 @@ const RESTARTS: usize = 20;
 const LOSSY_FOR: Duration = Duration::from_secs(60);
 /// How long a node may take to end: it transfers the leadership first.
 const END_MAX: Duration = Duration::from_secs(10);
+/// BIRD calculates the time of day from two clocks for each answer, so it varies by some milliseconds. A new session would be seconds younger.
+const SAME_MOMENT_S: f64 = 0.1;
 
 /// Both tunnels lose packets, and no session ends.
 pub(super) async fn sessions_survive_loss(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
@@ -24,8 +26,7 @@ pub(super) async fn sessions_survive_loss(run: &mut CaseRun<'_>) -> anyhow::Resu
     run.no_change(LOSSY_FOR).await?;
     run.measure().await;
     anyhow::ensure!(run.total_lost() > 0, "no packet was lost");
-    let after = sessions(run).await?;
-    anyhow::ensure!(after == before, "a session has ended. Before:\n{before}\nAfter:\n{after}");
+    let after = same_sessions(run, &before).await?;
     run.note(format!("the sessions of the routers go on:\n{after}"));
     run.repair().await?;
     run.check_calls(&[])
@@ -52,8 +53,7 @@ pub(super) async fn sessions_survive_restarts(run: &mut CaseRun<'_>) -> anyhow::
         })
         .await?;
     }
-    let after = sessions(run).await?;
-    anyhow::ensure!(after == before, "a session has ended. Before:\n{before}\nAfter:\n{after}");
+    let after = same_sessions(run, &before).await?;
     run.note(format!("{RESTARTS} restarts of the node, and the sessions of the routers go on:\n{after}"));
     run.until_healthy().await?;
     run.measure_no_loss().await?;
@@ -70,4 +70,36 @@ async fn sessions(run: &CaseRun<'_>) -> anyhow::Result<String> {
         all.push(format!("{}: {session}", side.router));
     }
     Ok(all.join("\n"))
+}
+
+/// The sessions now. Fails if one has ended since `before`.
+async fn same_sessions(run: &CaseRun<'_>, before: &str) -> anyhow::Result<String> {
+    let after = sessions(run).await?;
+    anyhow::ensure!(are_same(before, &after), "a session has ended. Before:\n{before}\nAfter:\n{after}");
+    Ok(after)
+}
+
+fn are_same(before: &str, after: &str) -> bool {
+    before.lines().zip(after.lines()).all(|(before, after)| {
+        up_since_s(before).zip(up_since_s(after)).is_some_and(|(a, b)| (a - b).abs() < SAME_MOMENT_S)
+    })
+}
+
+/// The second of the day at which the session of this line came up.
+fn up_since_s(line: &str) -> Option<f64> {
+    let time = line.split_whitespace().skip_while(|word| *word != "Up").nth(1)?;
+    time.split(':').try_fold(0.0, |sum, part| Some(sum * 60.0 + part.parse::<f64>().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_millisecond_is_no_new_session_and_a_second_is_one() {
+        let line = |since| format!("router-1: 169.254.100.2 ipsec0 Up {since} 0.050 0.250");
+        assert!(are_same(&line("19:27:59.999"), &line("19:28:00.000")));
+        assert!(!are_same(&line("19:27:59.999"), &line("19:28:00.999")));
+        assert!(!are_same(&line("yesterday"), &line("yesterday")));
+    }
 }
