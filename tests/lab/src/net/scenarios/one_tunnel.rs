@@ -21,6 +21,9 @@ use std::time::Duration;
 const LONG_ENOUGH: Duration = Duration::from_millis(OPENS_WITHIN_MS + 1_000);
 /// One for the address, and one for each route.
 const CALLS_OF_MOVE: usize = 3;
+/// Each gateway learns of a move from its own log, so the new one can open the tunnel just before the old one removes its dead keys. This is
+/// half a second: less than a gateway would need if it waited for its next round.
+const LOOKS_WITH_DEAD_KEYS: u64 = 25;
 
 /// Returns the leader. Fails unless one gateway has the address and the routes, its probe is Up, and the other one could take over.
 pub(super) fn check_healthy(snapshot: &Snapshot) -> Result<Node, Unmet> {
@@ -157,13 +160,14 @@ async fn seen_from_outside(run: &mut CaseRun<'_>, port: u16) -> anyhow::Result<(
     Ok(())
 }
 
-/// Repairs the lab. Fails if there were two holders since the case began. Only a gateway that is cut off may have kept dead keys.
+/// Repairs the lab. Fails if there were two holders since the case began. Only a gateway that is cut off may have kept dead keys for long.
 async fn finish(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.repair().await?;
     let Holders { looks, both_with_keys, most, .. } = *run.lab.holders.borrow();
     let seen =
         format!("holders at once: {most}; both gateways had keys at {both_with_keys} of {looks} looks");
-    anyhow::ensure!(most == 1 && (both_with_keys == 0 || run.case == Case::HolderCutOff), "{seen}");
+    let closed_in_time = both_with_keys <= LOOKS_WITH_DEAD_KEYS || run.case == Case::HolderCutOff;
+    anyhow::ensure!(most == 1 && closed_in_time, "{seen}");
     run.note(seen);
     Ok(())
 }
