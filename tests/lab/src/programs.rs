@@ -2,6 +2,7 @@
 
 use crate::demo::cluster::Node;
 use anyhow::Context;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use tokio::process::Command;
 
@@ -32,14 +33,25 @@ pub fn isolate(command: &mut Command, home: &Path) {
 /// Configures the command of a node of an on-premises cluster, which does not use EC2.
 pub(crate) fn be_site_node(command: &mut Command, name: &str, home: &Path, config: &Path) {
     isolate(command, home);
-    command.env("RUST_BACKTRACE", "1").arg("--config").arg(config).args(["--node", name]);
+    command.env("RUST_BACKTRACE", "1");
+    run_as(command, name, config);
 }
 
 /// Configures the command of a node that uses the lab's EC2 endpoint.
 pub(crate) fn be_node(command: &mut Command, node: Node, home: &Path, endpoint_url: &str, config: &Path) {
     be_site_node(command, node.name(), home, config);
-    command
-        .env("AWS_ENDPOINT_URL_EC2", endpoint_url)
-        .env("AWS_ENDPOINT_URL_SNS", endpoint_url)
-        .env("AWS_ACCESS_KEY_ID", node.access_key());
+    use_endpoint(command, endpoint_url, node.access_key());
+}
+
+/// Lets an `arbiterd` run as this node of the file.
+pub fn run_as(command: &mut Command, name: &str, config: &Path) {
+    command.arg("--config").arg(config).args(["--node", name]);
+}
+
+/// Sends the calls of an `arbiterd` to the lab's endpoint, for every service of AWS that it uses.
+pub fn use_endpoint(command: &mut Command, url: &str, access_key: impl AsRef<OsStr>) {
+    for service in ["EC2", "SNS", "STS"] {
+        command.env(format!("AWS_ENDPOINT_URL_{service}"), url);
+    }
+    command.env("AWS_ACCESS_KEY_ID", access_key);
 }

@@ -3,6 +3,7 @@
 use crate::cluster::{
     ALL, Cluster, Member, ONE, PATIENCE, Plan, Process, TWO, WITNESS, arbiterd, node_address,
 };
+use arbiter_lab::programs;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use std::cell::Cell;
@@ -35,10 +36,8 @@ impl Later {
 
     fn start(&self, cluster: &Cluster, file: &str) -> Process {
         let mut command = arbiterd(cluster.folder());
-        command
-            .env("AWS_ENDPOINT_URL_EC2", cluster.ec2.url())
-            .env("AWS_ACCESS_KEY_ID", format!("AKIDNODE{}", self.id));
-        command.arg("--config").arg(cluster.folder().join(file)).args(["--node", self.name]);
+        programs::use_endpoint(&mut command, &cluster.ec2.url(), format!("AKIDNODE{}", self.id));
+        programs::run_as(&mut command, self.name, &cluster.folder().join(file));
         Process::start(&mut command, &cluster.folder().join(format!("{}.log", self.name))).unwrap()
     }
 

@@ -213,7 +213,6 @@ pub(super) fn start(
     let endpoint_url = format!("http://{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}");
     machine.start(Service::Arbiterd, arbiterd, |command| {
         programs::be_node(command, node, &home, &endpoint_url, &folder.join("cluster.toml"));
-        command.env("AWS_ENDPOINT_URL_STS", &endpoint_url);
         if let Some(library) = clocks {
             wall_clock::make_settable(command, library, &home);
         }

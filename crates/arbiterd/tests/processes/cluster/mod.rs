@@ -27,6 +27,7 @@ use arbiter_lab::demo::cluster::Node;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use arbiter_lab::iam::{IamPolicy, Roles};
 pub use arbiter_lab::process::Process;
+use arbiter_lab::programs;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_tls::{Line, Meant};
 use rustix::process::{Pid, Signal};
@@ -172,14 +173,8 @@ impl Cluster {
     /// The same with another file.
     pub fn command_with(&self, member: Member, file: &Path) -> Command {
         let mut command = arbiterd(self.folder());
-        command
-            .env("AWS_ENDPOINT_URL_EC2", self.ec2.url())
-            .env("AWS_ENDPOINT_URL_SNS", self.ec2.url())
-            .env("AWS_ENDPOINT_URL_STS", self.ec2.url())
-            .env("AWS_ACCESS_KEY_ID", member.access_key())
-            .arg("--config")
-            .arg(file)
-            .args(["--node", member.name()]);
+        programs::use_endpoint(&mut command, &self.ec2.url(), member.access_key());
+        programs::run_as(&mut command, member.name(), file);
         command
     }
 
