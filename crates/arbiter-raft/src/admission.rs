@@ -339,4 +339,4 @@ fn is_recorded_disk(identity: &Identity, state: &ClusterState, header: &PeerHead
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

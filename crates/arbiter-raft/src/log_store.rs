@@ -38,6 +38,7 @@ pub struct LogStore {
     disk: Disk,
     log: Arc<Mutex<Log>>,
     committed: watch::Sender<LogIndex>,
+    vote: watch::Sender<Option<Vote>>,
 }
 
 /// The state of the log in memory.
@@ -98,10 +99,10 @@ impl LogStore {
     pub fn open(disk: Disk) -> Result<Self, StoreError> {
         let (purged, last) = read_whole(disk.store(), &mut |_| ())?;
         // Raft reads these first, and its own error would not say what is wrong with them.
-        let _: Option<Vote> = read_meta(disk.store(), "vote")?;
+        let vote = watch::Sender::new(read_meta(disk.store(), "vote")?);
         let _: Option<Option<LogId>> = read_meta(disk.store(), "committed")?;
         let log = Log { purged, purged_on_disk: purged, last, ..Log::default() };
-        Ok(Self { disk, log: Arc::new(Mutex::new(log)), committed: watch::Sender::default() })
+        Ok(Self { disk, log: Arc::new(Mutex::new(log)), committed: watch::Sender::default(), vote })
     }
 
     pub fn disk(&self) -> Disk {
@@ -111,6 +112,11 @@ impl LogStore {
     /// The newest committed index that Raft has reported since the start, or zero.
     pub fn committed(&self) -> watch::Receiver<LogIndex> {
         self.committed.subscribe()
+    }
+
+    /// The newest vote, even if it is not durable yet.
+    pub fn vote(&self) -> watch::Receiver<Option<Vote>> {
+        self.vote.subscribe()
     }
 
     /// The last entry of the log, even if it is purged.
@@ -335,6 +341,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), RaftStorageError> {
+        self.vote.send_replace(Some(*vote));
         let written = self.put_meta("vote", vote).await;
         written.map_err(|error| StorageIOError::write_vote(AnyError::new(&error)).into())
     }

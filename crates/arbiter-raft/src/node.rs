@@ -71,6 +71,7 @@ pub enum OpenError {
 pub(crate) struct Inner {
     pub(crate) settings: Settings,
     pub(crate) wire: Arc<dyn Wire>,
+    pub(crate) network: Network,
     pub(crate) draw: Arc<dyn Fn() -> u64 + Send + Sync>,
     pub(crate) wall_ms: Arc<dyn Fn() -> UnixMs + Send + Sync>,
     pub(crate) admission: AdmissionControl,
@@ -243,8 +244,8 @@ impl RaftNode {
         }
         let last_log_at_start = log.last();
         let last_contact = LastContact::default();
-        let network = Network::new(wire.clone(), admission.clone(), last_contact.clone());
-        let raft = Raft::new(settings.node.0, Arc::new(config), network, log.clone(), machine)
+        let network = Network::new(wire.clone(), admission.clone(), last_contact.clone(), log.vote());
+        let raft = Raft::new(settings.node.0, Arc::new(config), network.clone(), log.clone(), machine)
             .await
             .map_err(|fatal| OpenError::Raft(fatal.to_string()))?;
         // Nothing has been sent yet: messages are blocked until the peers were asked or the disk is admitted.
@@ -267,6 +268,7 @@ impl RaftNode {
             last_election: Mutex::new(None),
             settings,
             wire,
+            network,
             draw,
             wall_ms,
             raft: GuardedRaft::new(raft, admission.clone(), Arc::clone(&disk)),

@@ -5,7 +5,6 @@
 //! which renews nothing. Reads then neither wait for the transfer nor delay it.
 
 use crate::leadership::Leadership;
-use crate::network::Network;
 use crate::node::Inner;
 use crate::planted::{Bug, planted};
 use crate::types::{Raft, TypeConfig, Vote};
@@ -114,7 +113,7 @@ async fn confirm_by_votes(node: &Inner) -> Option<LogIndex> {
     };
     let members = node.raft.with_raft_state(state).await.ok()??;
     let last = node.disk().ok()?.1.last().map_or(0, |last| last.index);
-    let mut network = Network::new(node.wire.clone(), node.admission.clone(), node.last_contact.clone());
+    let mut network = node.network.clone();
     let timeout = Duration::from_millis(node.settings.timings.election_timeout_min_ms);
     let mut asked = FuturesUnordered::new();
     for voter in members.voter_ids().filter(|voter| *voter != node.settings.node.0) {

@@ -4,7 +4,7 @@ use arbiter_core::ids::LogIndex;
 use arbiter_core::state::Member;
 use arbiter_proto::v1::DiskProgress;
 
-fn identity(cluster: Option<&str>) -> Identity {
+pub fn identity(cluster: Option<&str>) -> Identity {
     Identity {
         cluster_name: "blue".to_owned(),
         node: NodeId(1),
@@ -33,7 +33,7 @@ fn header(sender: u64, incarnation: u64) -> PeerHeader {
     }
 }
 
-fn admission(identity: Identity, state: ClusterState) -> AdmissionControl {
+pub fn admission(identity: Identity, state: ClusterState) -> AdmissionControl {
     let disk_history = DiskHistory::of_new_disk(identity.incarnation);
     AdmissionControl::new(identity, watch::channel(Arc::new(state)).1, Arc::new(disk_history))
 }

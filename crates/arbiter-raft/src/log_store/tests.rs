@@ -25,6 +25,7 @@ async fn votes_entries_and_truncations_are_durable() {
     let store = MemStore::new();
     let mut log = open(&store);
     log.save_vote(&Vote::new(3, 1)).await.unwrap();
+    assert_eq!(*log.vote().borrow(), Some(Vote::new(3, 1)));
     log.blocking_append((0..5).map(|index| blank(1, index))).await.unwrap();
     log.truncate(blank(1, 3).log_id).await.unwrap();
     let store = store.crash(0);

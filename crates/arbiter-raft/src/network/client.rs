@@ -1,10 +1,11 @@
 //! openraft's client side: sends Raft messages to the peers over a [`Wire`].
 
 use super::last_contact::LastContact;
+use super::replaced_log::check_still_leads;
 use super::transfer::{AppendResult, SHORT_BYTES, Transfer, heartbeat, last_of, timeout_for};
 use super::{Answer, Call, Wire, WireError, payload};
 use crate::admission::AdmissionControl;
-use crate::types::TypeConfig;
+use crate::types::{TypeConfig, Vote};
 use arbiter_core::ids::NodeId;
 use arbiter_proto::v1::{PeerReply, PeerRequest};
 use futures::FutureExt;
@@ -19,6 +20,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// How long to wait after a peer could not be reached or refused a message. It is short, because the peer gets no
 /// heartbeats meanwhile, and long enough to avoid a busy loop on a closed port.
@@ -32,12 +34,18 @@ pub struct Network {
     wire: Arc<dyn Wire>,
     admission: AdmissionControl,
     last_contact: LastContact,
+    vote: watch::Receiver<Option<Vote>>,
 }
 
 impl Network {
-    /// Messages are sent over `wire` if `admission` allows it. `last_contact` records which peers answer.
-    pub fn new(wire: Arc<dyn Wire>, admission: AdmissionControl, last_contact: LastContact) -> Self {
-        Self { wire, admission, last_contact }
+    /// Messages are sent over `wire` if `admission` allows it. `last_contact` records which peers answer. `vote` is this node's newest one.
+    pub fn new(
+        wire: Arc<dyn Wire>,
+        admission: AdmissionControl,
+        last_contact: LastContact,
+        vote: watch::Receiver<Option<Vote>>,
+    ) -> Self {
+        Self { wire, admission, last_contact, vote }
     }
 }
 
@@ -157,6 +165,8 @@ impl RaftNetwork<TypeConfig> for PeerNetwork {
         if rpc.entries.is_empty() {
             return self.connection.call(kind, &rpc, Vec::new(), deadline).await;
         }
+        let newest = *self.connection.network.vote.borrow();
+        check_still_leads(&rpc, newest).map_err(|why| Unreachable::from(AnyError::error(why)))?;
         let transfer = self.transfer.get_mut().unwrap_or_else(PoisonError::into_inner);
         transfer.take_if(|transfer| !transfer.has_same_start(&rpc));
         let under_way = match transfer {

@@ -4,6 +4,7 @@ mod client;
 mod grpc;
 mod last_contact;
 mod payload;
+mod replaced_log;
 mod service;
 mod transfer;
 

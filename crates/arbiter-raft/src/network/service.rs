@@ -1,5 +1,6 @@
 //! The server side: answers the calls of peers.
 
+use super::replaced_log::check_no_gap;
 use super::{Answer, Call, WireError, payload};
 use crate::admission::Refused;
 use crate::handover::repeat_election;
@@ -103,6 +104,7 @@ async fn answer(node: &Arc<Inner>, call: Call) -> Result<Answer, WireError> {
     match call {
         Call::AppendEntries(request) => {
             let (from, message): (_, AppendEntriesRequest<TypeConfig>) = decode_request(node, &request)?;
+            check_no_gap(&message).map_err(WireError::Refused)?;
             let reply = node.raft.append_entries(message).await.map_err(raft_error)?;
             if !matches!(reply, AppendEntriesResponse::HigherVote(_)) {
                 node.note_leader_contact();

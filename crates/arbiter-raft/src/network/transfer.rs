@@ -81,22 +81,11 @@ pub(super) fn heartbeat(request: &AppendEntriesRequest<TypeConfig>) -> AppendEnt
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::Entry;
+    use crate::network::replaced_log::tests::{self, at};
     use futures::FutureExt;
-    use openraft::{CommittedLeaderId, EntryPayload};
-
-    fn at(index: u64) -> LogId {
-        LogId::new(CommittedLeaderId::new(2, 1), index)
-    }
 
     fn request(after: u64, last: u64) -> AppendEntriesRequest<TypeConfig> {
-        let entry = |index| Entry { log_id: at(index), payload: EntryPayload::Blank };
-        AppendEntriesRequest {
-            vote: Vote::new_committed(2, 1),
-            prev_log_id: Some(at(after)),
-            entries: (after + 1..=last).map(entry).collect(),
-            leader_commit: None,
-        }
+        tests::request(after, after + 1..=last)
     }
 
     #[test]

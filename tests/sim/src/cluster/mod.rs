@@ -25,6 +25,7 @@ mod nemesis;
 mod net;
 mod notify;
 mod operators;
+mod panics;
 mod planted;
 mod policy;
 mod prober;

@@ -4,6 +4,7 @@ use super::commit_faults::CommitFaults;
 use super::dice::Dice;
 use super::invariants::{self, l1, l2, l4};
 use super::nemesis::{NEMESES, Nemesis};
+use super::panics;
 use super::planted::{self, Planted};
 use super::policy::{GATEWAYS, Nodes, has_address, reference, with_address};
 use super::sim::Sim;
@@ -141,6 +142,7 @@ pub fn run(seed: u64, shape: &Shape) -> std::io::Result<Run> {
     builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes()));
     let runtime = builder.build()?;
     planted::plant(shape.planted);
+    panics::take();
     let nodes = shape.nodes.unwrap_or_else(|| Nodes::of_seed(seed));
     let limit = Duration::from_secs(shape.trouble_s + 3_600 * shape.calm_h) + LIMIT;
     let run = runtime.block_on(async {
@@ -163,6 +165,10 @@ pub fn run(seed: u64, shape: &Shape) -> std::io::Result<Run> {
                 }
                 invariants::check(&sim);
             }
+        }
+        // A planted bug must be found by the guarantee that it breaks.
+        if let Some(panic) = panics::take().filter(|_| shape.planted.is_none()) {
+            sim.tape.violation("panic", panic);
         }
         result(&sim, seed)
     });
