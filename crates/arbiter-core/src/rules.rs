@@ -354,6 +354,8 @@ rules! {
         "After three repairs in ten minutes, drift is only reported, with an alarm."
     "reconcile.repeats-without-a-read":
         "The cluster's own call that was not acknowledged is repeated even if the route can't be read."
+    "reconcile.repairs-without-a-read":
+        "If a route can't be read, and was last seen on another of its paths that is not `Up` now, this drift is repaired."
     "reconcile.reissue-is-no-repair":
         "Repeating the cluster's own failed or unanswered call counts neither as a repair nor as a move."
 

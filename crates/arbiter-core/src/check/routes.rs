@@ -147,8 +147,9 @@ impl<'a> Case<'a> {
                 require(self.route.drift == DriftAction::Repair, || {
                     "drift of this route is only reported".to_owned()
                 })?;
-                self.restores()?;
-                self.changed_by_others()
+                let seen = self.seen().or_else(|unread| self.last_seen_on_failed_path().ok_or(unread))?;
+                self.restores(seen)?;
+                self.changed_by_others(seen)
             }
             Cause::Reissue if self.state.rules_version >= 3 && self.seen().is_err() => {
                 let assigned = self.assigned.ok_or("the route has no assignment")?;
@@ -162,7 +163,7 @@ impl<'a> Case<'a> {
             }
             Cause::Reissue => {
                 self.ours()?;
-                self.restores()
+                self.restores(self.seen()?)
             }
             Cause::TargetRefused => {
                 let from = self.moves()?;
@@ -305,6 +306,15 @@ impl<'a> Case<'a> {
         facts.filter(|facts| facts.age_ms <= limit_ms).ok_or_else(|| "nobody has read the route".to_owned())
     }
 
+    /// What the provider last showed of the route, at any age, if that was a path that is not `Up` now.
+    fn last_seen_on_failed_path(&self) -> Option<&'a RouteFacts> {
+        let facts =
+            self.observed.evidence.routes.get(&self.route.id).filter(|_| self.state.rules_version >= 6)?;
+        let mut paths = self.route.paths.iter().filter_map(|id| self.observed.policy.path(id));
+        let is_there = |path: &Path| Some(&path.target) == facts.target.as_ref();
+        paths.any(|path| is_there(path) && !self.observed.path_is_up(path, 0)).then_some(facts)
+    }
+
     fn own_calls(&self) -> Result<&'a VecDeque<OwnIntent>, String> {
         self.assigned.map(|assigned| &assigned.own).ok_or_else(|| "the route has no assignment".to_owned())
     }
@@ -341,14 +351,14 @@ impl<'a> Case<'a> {
 
     /// Somebody else changed the route after the cluster's newest call, and the change has been left alone for long
     /// enough.
-    fn changed_by_others(&self) -> Result<(), String> {
-        let facts = self.seen()?;
+    fn changed_by_others(&self, facts: &RouteFacts) -> Result<(), String> {
         let own = self.own_calls()?;
         let timing = &self.observed.policy.timing;
         if let Some(newest) = own.back() {
             let call_ms = timing.dispatch_window_ms.saturating_add(timing.call_timeout_ms);
-            let lag_ms =
-                if newest.before == facts.target { call_ms.saturating_add(READ_STALENESS_MS) } else { 0 };
+            // While reads fail, no later one shows whether this one had old data.
+            let may_lag = newest.before == facts.target && self.seen().is_ok();
+            let lag_ms = if may_lag { call_ms.saturating_add(READ_STALENESS_MS) } else { 0 };
             let since_ms = self.now.since_ms(newest.at);
             require(since_ms > facts.age_ms.saturating_add(lag_ms), || {
                 "what was read may be older than our own newest call".to_owned()
@@ -371,10 +381,9 @@ impl<'a> Case<'a> {
     }
 
     /// The route returns to its assigned path.
-    fn restores(&self) -> Result<(), String> {
+    fn restores(&self, seen: &RouteFacts) -> Result<(), String> {
         let assigned = self.assigned.ok_or("the route has no assignment")?;
         require(assigned.path == self.to.id, || format!("the route is assigned to {}", assigned.path))?;
-        let seen = self.seen()?;
         require(seen.target.as_ref() != Some(&self.to.target), || {
             "the route points there already".to_owned()
         })?;

@@ -102,6 +102,8 @@ impl Provider for Handle {
         if refused.routes {
             seen.routes.clear();
             seen.failed.push(unavailable("DescribeRouteTables"));
+        } else if !stale {
+            self.cloud.with(|inner| inner.unread_edits.clear());
         }
         if refused.instances {
             seen.instances.clear();

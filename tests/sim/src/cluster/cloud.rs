@@ -66,6 +66,8 @@ pub(super) struct Inner {
     pub(super) unreachable_from: BTreeSet<NodeId>,
     /// The describe calls that fail, on all nodes.
     pub(super) refused_reads: RefusedReads,
+    /// Where people have pointed the routes of these tables since EC2 last showed routes.
+    pub(super) unread_edits: BTreeMap<String, Target>,
     booted: Vec<InstanceId>,
 }
 
@@ -89,6 +91,7 @@ impl Cloud {
             failing: BTreeMap::new(),
             unreachable_from: BTreeSet::new(),
             refused_reads: RefusedReads::default(),
+            unread_edits: BTreeMap::new(),
             booted: Vec::new(),
         };
         Self { inner: Arc::new(Mutex::new(inner)), tape, sent: Notifier::new() }
@@ -221,7 +224,13 @@ impl Cloud {
 
     /// Somebody else changes the route.
     pub fn set_by_hand(&self, route: &Route, target: Target) {
+        self.with(|inner| inner.unread_edits.insert(route.table.clone(), target.clone()));
         self.with(|inner| inner.ec2.set_target(&route.table, &route.destination, target));
+    }
+
+    /// Whether somebody has pointed the route at this target, and EC2 refuses to show it. No node can know of that.
+    pub fn hides_edit(&self, route: &Route, target: &Target) -> bool {
+        self.with(|inner| inner.refused_reads.routes && inner.unread_edits.get(&route.table) == Some(target))
     }
 
     pub fn instance(&self, id: &InstanceId) -> InstanceState {

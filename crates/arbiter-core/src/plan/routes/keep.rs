@@ -29,7 +29,8 @@ impl Case<'_, '_> {
         }
         let Some(facts) = self.read else {
             self.tell_of_last_call(assignment, &path);
-            return self.repeat_unread(assignment, &path);
+            self.repeat_unread(assignment, &path);
+            return self.repair_unread(assignment, &path);
         };
         let Some(seen) = facts.target.clone() else { return };
         if seen == path.target {
@@ -93,6 +94,27 @@ impl Case<'_, '_> {
         if may_repeat && works && now.since_ms(last.at) >= wait_ms {
             let why = "the last call was not acknowledged, and the route can't be read".to_owned();
             self.plan_move(&path.id, Cause::Reissue, vec![why]);
+        }
+    }
+
+    /// Nobody can read the route. When it was last read, somebody had moved it to a path that does not work now. If it is back meanwhile, the
+    /// repair does no harm.
+    fn repair_unread(&mut self, assignment: &Assignment, path: &Path) {
+        let Situation { state, now, .. } = *self.situation;
+        let Some(facts) = self.facts.filter(|_| state.rules_version >= 6) else { return };
+        let Some(seen) = facts.target.as_ref().filter(|seen| **seen != path.target) else { return };
+        let verdict = |path: &Path| self.plan.paths.get(&path.id).map(|judgement| judgement.verdict);
+        let fails = state
+            .policy
+            .path_by_target(self.route, seen)
+            .and_then(verdict)
+            .is_some_and(|it| it != Verdict::Up);
+        let works = verdict(path).is_some_and(|it| it != Verdict::Down);
+        // A call that was not acknowledged is repeated instead. A read soon after a call may show old data, but no later read will tell.
+        let was_read =
+            |own: &OwnIntent| own.outcome == Some(Outcome::Done) && now.since_ms(own.at) > facts.age_ms;
+        if fails && assignment.own.back().is_none_or(was_read) {
+            self.drifted(assignment, path, seen, facts, works);
         }
     }
 

@@ -42,6 +42,34 @@ fn drift_is_not_repaired_onto_a_path_that_is_down() {
 }
 
 #[test]
+fn a_manual_move_onto_a_path_that_fails_is_repaired_although_the_route_can_not_be_read() {
+    proves("reconcile.repairs-without-a-read");
+    let (mut cluster, healthy) = reference();
+    let mut unread = healthy.points_to(1, Some(eni(2)), LONG_MS);
+    unread.routes.get_mut(&route(1)).unwrap().age_ms = LONG_MS;
+    let back = || set(1, Some(eni(2)), 1);
+    assert_eq!(cluster.action_for(1, &unread), None, "that path works");
+    assert!(cluster.intends(back(), Cause::DriftRepair, &unread).is_err());
+
+    let fails = unread.tunnel_down(2, 9);
+    let mut older = cluster.clone();
+    older.state.rules_version = 5;
+    assert_eq!(older.action_for(1, &fails), None);
+    assert!(older.intends(back(), Cause::DriftRepair, &fails).is_err());
+
+    assert_eq!(cluster.action_for(1, &fails), repair());
+    cluster.does(&fails);
+    assert_eq!(cluster.state.repairs(&route(1), cluster.state.log_now()), 1);
+    assert_eq!(cluster.action_for(1, &fails), None, "the read is older than the repair");
+    assert!(cluster.intends(back(), Cause::DriftRepair, &fails).is_err());
+
+    // Somebody has reverted the repair at once, and the last read came just after that.
+    cluster.after(LONG_MS + 1_000);
+    assert_eq!(cluster.action_for(1, &fails), repair());
+    assert!(cluster.intends(back(), Cause::DriftRepair, &fails).is_ok());
+}
+
+#[test]
 fn where_drift_is_only_reported_nothing_is_put_back() {
     proves("reconcile.report-only");
     let policy = policy_with(|policy| policy.routes[0].drift = DriftAction::Report);

@@ -151,7 +151,7 @@ fn the_situations_reach_every_cause() {
     let mut counts = std::collections::BTreeMap::new();
     let mut accepted = std::collections::BTreeMap::new();
     let mut closed = 0;
-    for _ in 0..2_000 {
+    for _ in 0..4_000 {
         let mut dice = dice().new_tree(&mut runner).unwrap().current();
         let cluster = cluster(&mut dice);
         let evidence = dice.evidence(&cluster.state.policy);

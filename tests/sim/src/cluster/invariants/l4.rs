@@ -121,7 +121,7 @@ fn works(sim: &Sim, node: NodeId) -> bool {
 /// is dead.
 fn could_move(sim: &Sim, majority: &[NodeId], route: &Route) -> Option<bool> {
     let now_ms = sim.tape.now_ms();
-    let target = sim.cloud.target(route)?;
+    let target = sim.cloud.target(route).filter(|target| !sim.cloud.hides_edit(route, target))?;
     let owner = |node: &NodeId| sim.gateway(*node).is_some_and(|it| it.interface == target.to_string());
     let here = GATEWAYS.into_iter().find(owner)?;
     let works = |node: &NodeId| {
