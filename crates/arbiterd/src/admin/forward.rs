@@ -19,8 +19,9 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
 /// A read must be confirmed by a majority. If the leader has not answered by then, this node answers itself.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// An examination of nine nodes, one after the other, with at most ten seconds each.
-const EXAMINATION_TIMEOUT: Duration = Duration::from_secs(90);
+/// For requests that take long. The longest is an examination of nine nodes, one after the other, with at most ten seconds each. The
+/// time limit of the client ends a request earlier.
+const LONG_TIMEOUT: Duration = Duration::from_secs(90);
 
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -45,7 +46,7 @@ pub(crate) struct Peers {
 #[derive(Clone)]
 struct Channels {
     usual: Channel,
-    /// With the longer timeout of an examination.
+    /// For requests that take long.
     patient: Channel,
 }
 
@@ -65,7 +66,7 @@ impl Peers {
             .keep_alive_timeout(KEEPALIVE_TIMEOUT)
             .tcp_nodelay(true);
         let line = self.trust.line(endpoint, CONNECT_TIMEOUT, node);
-        let patient = line.clone().with_timeout(EXAMINATION_TIMEOUT).connect_lazy();
+        let patient = line.clone().with_timeout(LONG_TIMEOUT).connect_lazy();
         let channels = Channels { usual: line.with_timeout(WRITE_TIMEOUT).connect_lazy(), patient };
         let mut all = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
         all.insert(node, (address.to_owned(), channels.clone()));
@@ -93,7 +94,7 @@ impl Peers {
         self.channels(node).map(|channels| HandClient::new(channels.usual))
     }
 
-    /// With a longer timeout, for examinations.
+    /// With a longer timeout: for examinations, and for work that a busy leader does with a low priority (`long_work.rs`).
     pub fn patient_client(&self, node: NodeId) -> Result<AdminClient<Channel>, Status> {
         self.channels(node).map(|channels| admin_client(channels.patient))
     }

@@ -277,8 +277,12 @@ impl Admin for AdminService {
         let request = v1::OperateRequest { by, ..from_person(request, |it| it.asking)? };
         let asking = v1::Asking { stale: false, ..request.asking.unwrap_or_default() };
         if let Some(leader) = self.other_leader(&asking) {
+            let mut client = match request.operation {
+                Some(Wire::ApplyPolicy(_)) => self.peers.patient_client(leader)?,
+                _ => self.peers.client(leader)?,
+            };
             let message = v1::OperateRequest { asking: forwarded(request.asking), ..request };
-            return self.peers.client(leader)?.operate(message).await.map_err(forward::write_error);
+            return client.operate(message).await.map_err(forward::write_error);
         }
         let (id, by) = (request.request_id, request.by);
         if id.is_empty() || id.len() > NAME_LIMIT || by.len() > NAME_LIMIT {
@@ -331,8 +335,8 @@ impl Admin for AdminService {
         let asking = v1::Asking { stale: false, ..request.asking.unwrap_or_default() };
         if let Some(leader) = self.other_leader(&asking) {
             let message = v1::PreviewRequest { asking: forwarded(request.asking), ..request };
-            // No other node can answer, so it may take as long as a command: a large policy needs some seconds.
-            return self.peers.client(leader)?.preview(message).await.map_err(|error| match error.code() {
+            let previewed = self.peers.patient_client(leader)?.preview(message).await;
+            return previewed.map_err(|error| match error.code() {
                 // An older leader does not know the call: it is there, and says its version.
                 Code::NotFound
                 | Code::InvalidArgument

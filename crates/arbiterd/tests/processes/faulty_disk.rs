@@ -1,7 +1,7 @@
 //! Disks that can't sync, become read-only, or are slow.
 
 use crate::cluster::{
-    ALL, Cluster, DiskFault, FaultyDisk, Member, ONE, Plan, SmallDisk, TWO, WITNESS, has_alarm, output,
+    ALL, Cluster, FaultyHost, HostFault, Member, ONE, Plan, SmallDisk, TWO, WITNESS, has_alarm, output,
 };
 use arbiter_core::bad_days::bad_day;
 use arbiter_proto::v1;
@@ -9,10 +9,10 @@ use arbiter_proto::v1::operate_request::Operation;
 use std::time::Duration;
 
 /// Longer than any election timeout.
-const SECONDS: DiskFault = DiskFault::Slow(Duration::from_secs(3));
+const SECONDS: HostFault = HostFault::SlowSync(Duration::from_secs(3));
 
 /// Longer than a heartbeat, and than the time in which votes arrive from a fast disk.
-const MOMENTS: DiskFault = DiskFault::Slow(Duration::from_millis(600));
+const MOMENTS: HostFault = HostFault::SlowSync(Duration::from_millis(600));
 
 fn switchover(path: &str) -> Operation {
     Operation::Switchover(v1::Switchover {
@@ -45,7 +45,7 @@ async fn a_leader_whose_disk_can_t_sync_ends_and_the_others_continue() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     cluster.until_well().await;
     let first = cluster.until_led_by(ONE, WITNESS).await;
-    let Some(fault) = FaultyDisk::of(cluster.pid(WITNESS), DiskFault::SyncFails).await else { return };
+    let Some(fault) = FaultyHost::of(cluster.pid(WITNESS), HostFault::SyncFails).await else { return };
     // A write. The answer is accepted or unknown.
     let answer = cluster.operate(WITNESS, switchover("tunnel-2")).await;
     println!("{answer:?}");
@@ -72,7 +72,7 @@ async fn a_follower_with_a_read_only_disk_ends_and_returns_when_it_is_writable()
     cluster.start_on(TWO, &disk);
     cluster.until_well().await;
     let first = cluster.until_led_by(ONE, WITNESS).await;
-    let Some(fault) = FaultyDisk::of(cluster.pid(TWO), DiskFault::ReadOnly).await else { return };
+    let Some(fault) = FaultyHost::of(cluster.pid(TWO), HostFault::ReadOnly).await else { return };
     cluster.accepted(WITNESS, switchover("tunnel-2")).await;
     ended_because(&mut cluster, TWO, ["Read-only file system", "read-only filesystem"]).await;
     drop(fault);
@@ -100,7 +100,7 @@ async fn a_leader_with_a_slow_disk_transfers_the_leadership() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     cluster.until_well().await;
     let first = cluster.until_led_by(ONE, WITNESS).await;
-    let Some(fault) = FaultyDisk::of(cluster.pid(WITNESS), SECONDS).await else { return };
+    let Some(fault) = FaultyHost::of(cluster.pid(WITNESS), SECONDS).await else { return };
     // A write. The answer is done or unknown.
     let answer = cluster.operate(WITNESS, switchover("tunnel-2")).await;
     println!("{answer:?}");
@@ -136,7 +136,7 @@ async fn a_route_moves_although_the_leaders_disk_needs_600_ms_for_each_write() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     cluster.until_well().await;
     cluster.until_led_by(ONE, WITNESS).await;
-    let Some(fault) = FaultyDisk::of(cluster.pid(WITNESS), MOMENTS).await else { return };
+    let Some(fault) = FaultyHost::of(cluster.pid(WITNESS), MOMENTS).await else { return };
     // Each of these moves needs a leader, a commit, and a call that leaves in time.
     for (silent, path) in [(0, "tunnel-2"), (1, "tunnel-1")] {
         cluster.tunnels[silent].fall_silent().await;
@@ -154,7 +154,7 @@ async fn a_follower_with_a_slow_disk_delays_no_failover() {
     bad_day("slow-disk");
     let mut cluster = Cluster::start(&Plan::default()).await;
     let first = cluster.until_well().await;
-    let Some(fault) = FaultyDisk::of(cluster.pid(TWO), SECONDS).await else { return };
+    let Some(fault) = FaultyHost::of(cluster.pid(TWO), SECONDS).await else { return };
     cluster.accepted(WITNESS, switchover("tunnel-2")).await;
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
     cluster.tunnels[1].fall_silent().await;

@@ -1,6 +1,6 @@
 //! Previews of changes. The leader answers them, and nothing is written.
 
-use crate::cluster::{ALL, Cluster, ONE, Plan, TWO, WITNESS, is_linearizable};
+use crate::cluster::{ALL, Cluster, FaultyHost, HostFault, ONE, Plan, TWO, WITNESS, is_linearizable};
 use arbiter_proto::v1;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::operate_request::Operation;
@@ -105,7 +105,21 @@ fn memory_kib(pid: rustix::process::Pid) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_largest_policy_has_a_preview_from_every_node() {
+async fn a_follower_waits_for_a_busy_leader_that_reads_a_policy() {
+    let cluster = Cluster::start(&Plan::default()).await;
+    let (version, toml) = cluster.policy(ONE).await;
+    // Longer than a follower waits for other commands.
+    let busy = HostFault::Busy(Duration::from_secs(9));
+    let Some(fault) = FaultyHost::of(cluster.pid(WITNESS), busy).await else { return };
+    let change = apply(version + 1, toml);
+    let (previewed, _) = tokio::join!(cluster.preview(ONE, change.clone()), cluster.accepted(TWO, change));
+    previewed.unwrap();
+    fault.heal().await;
+    assert_eq!(cluster.policy(ONE).await.0, version + 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_largest_policy_has_a_preview_from_a_follower() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     let (version, toml) = cluster.policy(ONE).await;
     let before = cluster.until_well().await;

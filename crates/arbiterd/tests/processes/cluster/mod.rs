@@ -1,7 +1,7 @@
 //! A cluster of real processes. Tests start it, send requests, cause faults, and wait for the result.
 
 mod ask;
-mod faulty_disk;
+mod faulty_host;
 mod file;
 mod links;
 mod probe_target;
@@ -12,7 +12,7 @@ mod small_disk;
 mod trust;
 
 pub use ask::{confirmed, has_alarm, is_linearizable, route_of};
-pub use faulty_disk::{DiskFault, FaultyDisk};
+pub use faulty_host::{FaultyHost, HostFault};
 pub use file::{Addresses, Plan, cluster_toml, node_address, probe};
 pub use links::Links;
 pub use probe_target::ProbeTarget;

@@ -1,4 +1,4 @@
-//! Disk faults during a test: `strace` changes the results of the system calls of a process, as a kernel with a faulty disk does.
+//! Faults of a host during a test: `strace` fails or delays the system calls of a process, as a faulty disk or a busy processor does.
 
 use super::PATIENCE;
 use rustix::process::{Pid, Signal, geteuid, kill_process};
@@ -9,39 +9,42 @@ use tokio::process::{Child, Command};
 
 /// The faults.
 #[derive(Debug, Clone, Copy)]
-pub enum DiskFault {
+pub enum HostFault {
     /// Writes reach the page cache, but not the disk.
     SyncFails,
     /// The file system is read-only, as after a disk error.
     ReadOnly,
     /// Each sync takes this much longer.
-    Slow(Duration),
+    SlowSync(Duration),
+    /// A thread that lowers its priority gets no processor for this long.
+    Busy(Duration),
 }
 
-impl DiskFault {
+impl HostFault {
     /// The arguments for `strace`: system calls, and how to change them.
     fn injection(self) -> String {
         match self {
             Self::SyncFails => "fdatasync,fsync,sync_file_range:error=EIO".to_owned(),
             Self::ReadOnly => "pwrite64:error=EROFS".to_owned(),
-            Self::Slow(by) => format!("fdatasync:delay_enter={}", by.as_micros()),
+            Self::SlowSync(by) => format!("fdatasync:delay_enter={}", by.as_micros()),
+            Self::Busy(time) => format!("setpriority:delay_exit={}", time.as_micros()),
         }
     }
 }
 
-/// The disk is faulty until this is dropped.
-pub struct FaultyDisk {
+/// The fault lasts until this is dropped.
+pub struct FaultyHost {
     strace: Child,
 }
 
-impl FaultyDisk {
+impl FaultyHost {
     /// Starts the fault for a process. `None` if the test can't do that here and `ARBITER_TEST_WITHOUT_NAMESPACES` allows to skip it.
-    pub async fn of(pid: Pid, illness: DiskFault) -> Option<Self> {
+    pub async fn of(pid: Pid, fault: HostFault) -> Option<Self> {
         if std::env::var_os("ARBITER_TEST_WITHOUT_NAMESPACES").is_some() {
-            eprintln!("not tested here, as requested: a faulty disk");
+            eprintln!("not tested here, as requested: {fault:?}");
             return None;
         }
-        let injection = illness.injection();
+        let injection = fault.injection();
         let (calls, _) = injection.split_once(':').unwrap();
         let mut strace = Command::new("strace")
             .args(["-f", "-p", &pid.as_raw_nonzero().to_string(), "-o", "/dev/null"])
@@ -55,7 +58,7 @@ impl FaultyDisk {
         let mut words = BufReader::new(strace.stderr.take().unwrap());
         tokio::time::timeout(PATIENCE, words.read_line(&mut said)).await.unwrap().unwrap();
         if said.contains("Operation not permitted") && !geteuid().is_root() {
-            eprintln!("not tested here: a faulty disk; only root may change the system calls of a node");
+            eprintln!("not tested here: {fault:?}; only root may change the system calls of a node");
             return None;
         }
         assert!(said.contains(" attached"), "{said}");
