@@ -113,7 +113,7 @@ fn check(args: &CheckArgs) -> anyhow::Result<ExitCode> {
 async fn record_and_check(args: &CheckArgs, scratch: &Scratch) -> anyhow::Result<Report> {
     let parts_scope = Scope { stride: args.every, stride_of_many: 1 };
     // A recording of the processes has several times as many moments, and larger disks.
-    let programs_scope = Scope { stride: args.every * 4, stride_of_many: 4 };
+    let programs_scope = Scope { stride: args.every * 4, stride_of_many: args.every.max(4) };
     let home = |recorded: Recorded| {
         let home = scratch.homes.path().join(recorded.name());
         std::fs::create_dir(&home).context("can't create a folder for the nodes")?;
