@@ -10,11 +10,12 @@ use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 use tonic::Status;
 
-/// How long a request waits for the ones before it. The largest preview takes about this long, and a client waits for five seconds.
+/// How long a request waits for the ones before it. The largest preview takes about this long on a busy host.
 const WAIT: Duration = Duration::from_secs(3);
 
-/// The priority of the thread, as `nice` has it. All other threads of the node have 0, and get ten times as much of a busy processor.
-const NICE: i32 = 10;
+/// The priority of the thread, as `nice` has it. All other threads of the node have 0, and each gets three times as much of a busy
+/// processor: more than both of these threads together. With a lower priority, operators would wait long on a busy host.
+const NICE: i32 = 5;
 
 /// Does one piece of work at a time. Clones share the place.
 #[derive(Clone)]

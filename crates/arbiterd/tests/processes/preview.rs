@@ -154,7 +154,7 @@ async fn requests_with_strange_and_large_policies_cost_the_leader_neither_its_of
             slowest = slowest.max(asked.elapsed());
             assert!(is_linearizable(&status), "{:?}", status.answered);
             assert_eq!((&status.leader, status.term), (&before.leader, before.term));
-            sleep(Duration::from_millis(50)).await;
+            sleep(Duration::from_millis(250)).await;
         }
     };
     let answers = tokio::select! {

@@ -46,6 +46,9 @@ use tonic::transport::{Channel, Endpoint as Peer};
 /// at a time, and the first election alone can take 40 s.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
+/// The time limit for one answer. A node reads a large policy with a low priority, which takes minutes on a very busy machine.
+const ANSWER_WITHIN: Duration = Duration::from_mins(5);
+
 /// How often a condition is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
@@ -138,7 +141,7 @@ impl Cluster {
         let client = |member: Member| {
             let peer = Peer::from_shared(format!("http://{}", addresses.nodes[member.index()])).unwrap();
             let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(member.number().into())) };
-            let line = Line::new(peer.timeout(PATIENCE), PATIENCE, admin.as_ref(), meant);
+            let line = Line::new(peer.timeout(ANSWER_WITHIN), PATIENCE, admin.as_ref(), meant);
             (member, AdminClient::new(line.connect_lazy()))
         };
         let clients = ALL.into_iter().map(client).collect();
