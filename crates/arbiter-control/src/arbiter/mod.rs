@@ -21,6 +21,7 @@ use crate::lead::Leadership;
 use crate::observe::{Observed, Settings};
 use crate::planted::{Bug, planted};
 use crate::ports::Ports;
+use crate::ports::consensus::ProposeError;
 use crate::proposals::{Proposals, Proposer};
 use crate::snapshot::PlanInputs;
 use crate::tasks::{AnswerTo, AskError, EntryKind, Event, Proposed, Tasks, answer};
@@ -313,7 +314,9 @@ impl Arbiter {
             tenure.stamped = tenure.stamped.max(at.mono);
         }
         match to {
-            AnswerTo::Calls(ids) if planted(Bug::ProposesAgain) && result.is_err() => {
+            AnswerTo::Calls(ids)
+                if planted(Bug::ProposesAgain) && matches!(result, Err(ProposeError::Unknown(_))) =>
+            {
                 let evidence = self.observed.evidence(now, self.log_now(now));
                 let Some(tenure) = &mut self.leadership.tenure else { return };
                 let mut by = Proposer { state: &self.observed.state, tenure, tasks: &mut self.tasks, now };

@@ -33,6 +33,7 @@ mod processes;
 mod recovery;
 mod run;
 mod sim;
+mod standstill;
 mod tape;
 mod truth;
 mod workers;

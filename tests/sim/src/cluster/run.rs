@@ -8,6 +8,7 @@ use super::panics;
 use super::planted::{self, Planted};
 use super::policy::{GATEWAYS, Nodes, has_address, reference, with_address};
 use super::sim::Sim;
+use super::standstill;
 use arbiter_core::command::{Mode, Operation};
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::policy::Gateway;
@@ -140,12 +141,11 @@ pub fn run(seed: u64, shape: &Shape) -> std::io::Result<Run> {
     // tokio makes random choices too: which branch of a `select!` is polled first, and which of several waiting tasks wakes first.
     #[cfg(tokio_unstable)]
     builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes()));
-    let runtime = builder.build()?;
     planted::plant(shape.planted);
     panics::take();
     let nodes = shape.nodes.unwrap_or_else(|| Nodes::of_seed(seed));
     let limit = Duration::from_secs(shape.trouble_s + 3_600 * shape.calm_h) + LIMIT;
-    let run = runtime.block_on(async {
+    let run = standstill::block_on(builder, async {
         let address = shape.address || has_address(seed);
         let policy = if address { with_address(nodes) } else { reference(nodes) };
         let sim = Sim::new(seed, Duration::from_secs(shape.pause_s), policy);
@@ -175,7 +175,7 @@ pub fn run(seed: u64, shape: &Shape) -> std::io::Result<Run> {
     halts_after_check(None);
     planted::plant(None);
     arbiter_raft::runtime::seed(None);
-    Ok(run)
+    run.map_err(|error| std::io::Error::other(format!("{error}: {}", shape.repeat(seed))))
 }
 
 /// The tunnel works on the gateway that has had the address for a moment.
