@@ -260,11 +260,14 @@ pub const PLANTED: &[Planted] = &[
         &[Storage(Store::AppliedApart)],
         10,
     ),
-    bug(
-        "wiped-disk-votes",
-        "a wiped disk is admitted in place of the recorded one",
-        &[Storage(Store::OtherDiskAdmitted)],
-        20,
+    with_nemesis(
+        "wiped-disk",
+        bug(
+            "wiped-disk-votes",
+            "a wiped disk is admitted in place of the recorded one",
+            &[Storage(Store::OtherDiskAdmitted)],
+            20,
+        ),
     ),
     bug(
         "half-change-left",
