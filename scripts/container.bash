@@ -1,6 +1,14 @@
 # Boots a Debian that is in a folder, in a container. `scripts/installed-test`, `scripts/production-test` and `scripts/tunnel-test` load this
 # file.
 
+# lock_systems FOLDER: only one run at a time uses the systems in this folder. The lock is file descriptor 9, until the script ends.
+lock_systems() {
+    exec 9>"$1/lock"
+    flock --nonblock 9 && return 0
+    say "waiting for another run, which holds $1/lock"
+    flock -w 600 9 || { say "another run has held $1/lock for ten minutes"; exit 1; }
+}
+
 # apt ARGUMENT...: the package manager of the Debian in `root`.
 apt() { chroot root env DEBIAN_FRONTEND=noninteractive apt-get -qy "$@"; }
 

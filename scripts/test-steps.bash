@@ -2,6 +2,9 @@
 # output, with the part that is judged in `*.out`. `beside` has the processes that run beside the steps, and `build_all` builds all programs
 # once.
 
+# Ends a command after the seconds that follow, and says so in its log.
+limited=(timeout --verbose --kill-after=20)
+
 # A run of the demo takes less than two minutes. One that hangs is ended, and has failed.
 demo_limit_s=300
 # What the demo does to the cluster, step by step. Left out, each of these steps must fail.
@@ -9,7 +12,7 @@ faults=(tunnel-cut tunnel-heal gateway-dead leader-killed line-cut line-cut-old)
 # The slice of the lab takes a minute and a half; on a busy machine some more.
 lab_limit_s=300
 # Of the partition tests five minutes and a half are trouble; two more may pass twice until all is well on a busy machine.
-partition_test=(timeout --kill-after=20 780 scripts/partition-test --built --json --pace patient --any-coverage --minutes 5
+partition_test=("${limited[@]}" 780 scripts/partition-test --built --json --pace patient --any-coverage --minutes 5
     --old-minutes 0.4 --old keepalived-best --old-nemesis bridge)
 
 # judge WHAT LOG CHECKS [ARGUMENT]...: runs CHECKS, which is Python, on `said`: the JSON in the last line of the log.
@@ -37,7 +40,7 @@ demo_says() {
     done
     # The limit is for the demo, not for a first build.
     build_all || return 1
-    timeout --kill-after=20 "$demo_limit_s" scripts/demo --built --json "${skip[@]}" >"$log" || status=$?
+    "${limited[@]}" "$demo_limit_s" scripts/demo --built --json "${skip[@]}" >"$log" || status=$?
     judge demo "$log" '
 ok, status, skipped = sys.argv[1] == "true", int(sys.argv[2]), sys.argv[3:]
 wanted = ["start", "tunnel-cut", "tunnel-heal", "gateway-dead", "gateway-restart", "gateway-home", "leader-killed",
@@ -63,7 +66,7 @@ lab_says() {
     log=$logs/lab-$ok.out
     build_all || return 1
     scripts/lab packages || return 1
-    timeout --kill-after=20 "$lab_limit_s" scripts/lab --built run slice --json --pace patient "$@" >"$log" ||
+    "${limited[@]}" "$lab_limit_s" scripts/lab --built run slice --json --pace patient "$@" >"$log" ||
         status=$?
     if [ "$status" -ne 0 ] && [ ! -s "$log" ]; then
         echo "test: the lab could not be built (above is why). A machine that can't: scripts/test --without-lab"
@@ -125,13 +128,13 @@ if len(landed) < 18 or ours["accepted"] < 50 or ours["readings"] < 100:
 ' "$status"
 }
 
-# The checks take less than a minute on an idle machine. The clean Debian is made once, and its download can take longer.
+# The checks take about a minute on an idle machine. The clean Debian is made once, and its download can take longer.
 installed_limit_s=180
 installed_package_works() {
     local suite
     for suite in bookworm trixie; do
         scripts/installed-test --suite "$suite" --prepare >&2 || return 1
-        timeout --foreground --kill-after=20 "$installed_limit_s" scripts/installed-test --suite "$suite" --built >&2 || return 1
+        "${limited[@]}" --foreground "$installed_limit_s" scripts/installed-test --suite "$suite" --built >&2 || return 1
     done
 }
 
@@ -143,19 +146,25 @@ bench_limit_s=240
 bench_measures() {
     local results=$logs/bench.out
     build_all || return 1
-    timeout --kill-after=20 "$bench_limit_s" scripts/bench core --quick --built --json >"$results" || return 1
-    if scripts/bench core --quick --built --from "$results" --bound rest.memory=0 >/dev/null; then
-        echo "test: a node of no memory at all would have passed the benchmarks"
-        return 1
-    fi
+    "${limited[@]}" "$bench_limit_s" scripts/bench core --quick --built --json >"$results" || return 1
+    fails_with "rest.memory exceeds its bound" scripts/bench core --quick --built --from "$results" --bound rest.memory=0 || return 1
     # Virtual time: this one is judged here too.
-    timeout --kill-after=20 "$bench_limit_s" scripts/bench loss --quick --built || return 1
+    "${limited[@]}" "$bench_limit_s" scripts/bench loss --quick --built || return 1
     [ "$lab" = yes ] || return 0
-    timeout --kill-after=20 "$bench_limit_s" scripts/bench outage --quick --built || return 1
-    if timeout --kill-after=20 "$bench_limit_s" scripts/bench outage --quick --built --skip-faults --peer ours; then
-        echo "test: an outage was measured where there was no fault"
-        return 1
+    "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built || return 1
+    fails_with "there was no outage" \
+        "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built --skip-faults --peer ours
+}
+
+# fails_with TEXT COMMAND...: the command must fail, and for this reason. One that hangs or can't start shows nothing.
+fails_with() {
+    local said
+    if ! said=$("${@:2}" 2>&1) && [[ $said == *"$1"* ]]; then
+        return 0
     fi
+    echo "$said"
+    echo "test: this command should have failed with \"$1\": ${*:2}"
+    return 1
 }
 
 # The slices of the model and of the simulation take a minute or two each, after their build, if they have a processor. One that
@@ -172,7 +181,7 @@ model_states_least=5000000
 model_holds() {
     local log=$logs/model.judged status=0
     "${build_proofs[@]}" --model || return 1
-    timeout --foreground --kill-after=20 "$proof_limit_s" "${prove[@]}" --model --json >"$log" || status=$?
+    "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --model --json >"$log" || status=$?
     judge model "$log" '
 import re
 status, least = int(sys.argv[1]), int(sys.argv[2])
@@ -196,8 +205,8 @@ if said["states"] < least:
 sim_holds() {
     local log=$logs/sim.judged status=0
     "${build_proofs[@]}" --model && "${build_proofs[@]}" || return 1
-    timeout --foreground --kill-after=20 "$proof_limit_s" "${prove[@]}" --seeds 6 --from 1 --twice --json >"$log" || status=$?
-    timeout --foreground --kill-after=20 "$proof_limit_s" "${prove[@]}" --planted no-takeover-wait --planted sends-before-commit \
+    "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --seeds 6 --from 1 --twice --json >"$log" || status=$?
+    "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --planted no-takeover-wait --planted sends-before-commit \
         --planted held-down --planted no-time-to-open --json >"$log.planted" || status=$?
     judge simulation "$log" '
 if said["ok"] is not True or said["repeated_alike"] != 6 or said["decisions"] < 100:
@@ -220,7 +229,7 @@ disk_holds() {
     local log=$logs/disk.out status=0
     scripts/lab packages || return 1
     build_all || return 1
-    timeout --kill-after=20 "$disk_limit_s" scripts/disk --quick --built --json >"$log" || status=$?
+    "${limited[@]}" "$disk_limit_s" scripts/disk --quick --built --json >"$log" || status=$?
     judge disk "$log" '
 status = int(sys.argv[1])
 ours = said["arbiterd"]
