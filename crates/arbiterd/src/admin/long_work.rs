@@ -10,7 +10,7 @@ use tokio::sync::{Semaphore, oneshot};
 use tokio::time::timeout;
 use tonic::Status;
 
-/// How long a request waits for the ones before it. The largest preview takes about this long on a busy host.
+/// How long a request waits for the ones before it. The largest preview takes less than a second on an idle host.
 const WAIT: Duration = Duration::from_secs(3);
 
 /// The priority of the thread, as `nice` has it. All other threads of the node have 0, and each gets three times as much of a busy
