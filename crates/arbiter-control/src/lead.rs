@@ -132,6 +132,7 @@ impl Leadership {
             silence_ms: observed.settings.lease_ms,
             vote_lease_ms: observed.settings.vote_lease_ms,
             leader_heard_ms: observed.view.leader.and(observed.view.leader_heard_ms),
+            voted_ms: observed.view.voted_ms,
             last_log: observed.view.last_log,
             leads: observed.leads(),
             unanswered_ms: observed.provider.unanswered_ms(now).unwrap_or(0),

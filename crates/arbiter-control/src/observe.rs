@@ -227,7 +227,11 @@ impl Observed {
             self.compare_file();
         }
         let leader = match self.leads() {
-            true => Some((self.settings.me, 0)),
+            true => {
+                // Before the first answer: since its election, or since its start if it goes on leading after a restart.
+                let answered_ms = self.view.quorum_acked_ms.or(self.view.voted_ms);
+                Some((self.settings.me, answered_ms.unwrap_or_else(|| self.picture.listened_ms(now))))
+            }
             false => self.view.leader.zip(self.view.leader_heard_ms),
         };
         let forgotten = planted(Bug::StandsAgainstSuccessor);

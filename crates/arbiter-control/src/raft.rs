@@ -88,6 +88,7 @@ impl Consensus for RaftConsensus {
             term: view.term,
             leader: view.leader,
             leader_heard_ms: self.raft.leader_heard().map(millis),
+            voted_ms: self.raft.voted().map(millis),
             quorum_acked_ms: if alone { Some(0) } else { acked_ms },
             last_log: self.raft.last_log(),
             not_admitted: matches!(view.standing, Standing::Waiting { .. } | Standing::Refused { .. }),

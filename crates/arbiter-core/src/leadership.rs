@@ -5,7 +5,8 @@
 //! a slow disk or too little processor time is silent for seconds.
 //!
 //! openraft 0.9 has no pre-vote, so a node that calls an election because it alone hears no leader disturbs a healthy cluster. So a
-//! node calls an election only if fresh reports of a majority say that the leader is silent.
+//! node calls an election only if fresh reports of a majority say that the leader is silent, or if the leader says that no majority
+//! answers it.
 
 mod witnesses;
 
@@ -65,11 +66,15 @@ pub const UNFIT_AFTER_MS: u64 = 2_000;
 /// and the read after that call the rest: it shows whether only the call was lost.
 pub const UNANSWERED_AFTER_MS: u64 = 2_500;
 
-/// How long a voter with a slow disk needs for its vote, in relation to its slowest write: it may have to end another write first.
-const VOTE_WRITES: u64 = 2;
+/// How many writes of a slow disk an election can take. A voter stores its vote. A winner stores its victory and its first entry before
+/// anybody hears it. Each may have to end another write first.
+const VOTE_WRITES: u64 = 3;
 
 /// The longest time for one election: after this, the candidate no longer waits for votes.
 const ELECTION_ENDS_MS: u64 = 2_500;
+
+/// A leader that no majority has answered for this long is replaced. Voters that store entries within two seconds answer sooner.
+const WITHOUT_MAJORITY_MS: u64 = 3_000;
 
 /// A leader whose calls are denied transfers the leadership after this time. By then it has asked the provider again,
 /// and the other nodes have examined themselves, because they may be denied the same.
@@ -97,6 +102,8 @@ pub struct Standing<'a> {
     pub vote_lease_ms: u64,
     /// How long ago this node heard the leader. Its own report can be one report interval older.
     pub leader_heard_ms: Option<u64>,
+    /// How long ago this node has stored a vote, for itself or for another node. 0 while it stores one.
+    pub voted_ms: Option<u64>,
     /// The last entry of this node's log.
     pub last_log: LogEnd,
     /// Whether this node is the leader.
@@ -197,6 +204,19 @@ impl Standing<'_> {
         self.voters.iter().filter(says_silent).count() >= self.majority()
     }
 
+    /// Whether the leader says that no majority answers it, while a majority could elect this node. openraft 0.9 lets such a leader go on.
+    /// The voters that still hear it would then vote for nobody else.
+    fn leader_is_in_a_minority(&self, now: MonoMs) -> bool {
+        let unanswered = self.living_leader(now).and_then(|report| report.leader);
+        unanswered.is_some_and(|(_, ms)| ms > WITHOUT_MAJORITY_MS) && self.can_be_elected(now)
+    }
+
+    /// Whether this node has voted within this time, and has heard no leader since. A new election would depose the winner.
+    fn awaits_a_winner(&self, within_ms: u64) -> bool {
+        let unheard = |voted_ms| self.leader_heard_ms.is_none_or(|heard_ms| heard_ms > voted_ms);
+        self.voted_ms.is_some_and(|ms| ms < within_ms && unheard(ms))
+    }
+
     /// The report of a voter that can vote for this node. Voters with a longer log refuse, and those that are not heard don't answer.
     fn can_vote(&self, voter: NodeId, now: MonoMs) -> Option<&Report> {
         self.fresh(voter, now).filter(|report| report.last_log <= self.last_log)
@@ -209,18 +229,18 @@ impl Standing<'_> {
 
     /// How long an election takes in addition, because a voter with a slow disk must store its vote. Without need for such a voter, nobody
     /// waits for it: the other candidate might have a shorter log, and always be ahead by one term.
-    fn votes_take_ms(&self, now: MonoMs) -> u64 {
-        let can_vote = |voter: &NodeId| {
-            // Its reports are heard, but Raft's messages don't come through: neither would its vote.
-            let believes_to_lead = |report: &&Report| report.leader.is_some_and(|(it, _)| it == *voter);
-            self.can_vote(*voter, now).filter(|report| !believes_to_lead(report))
-        };
-        let (slow, fast): (Vec<&Report>, Vec<&Report>) =
-            self.voters.iter().filter_map(can_vote).partition(|report| report.disk_slow_ms.is_some());
-        if fast.len() >= self.majority() {
+    ///
+    /// Reports are passed on, so a fast voter may be heard although no request reaches it. So when the leader has been silent for longer
+    /// than an election takes, the slow voters count as needed.
+    fn votes_take_ms(&self, silent_ms: u64, now: MonoMs) -> u64 {
+        let voters = || self.voters.iter().filter_map(|voter| self.can_vote(*voter, now));
+        // Its reports are heard, but Raft's messages don't come through: neither would its vote.
+        let believes_to_lead = |report: &Report| report.leader.is_some_and(|(it, _)| it == report.node);
+        let fast = voters().filter(|report| report.disk_slow_ms.is_none() && !believes_to_lead(report));
+        if fast.count() >= self.majority() && silent_ms < ELECTION_ENDS_MS {
             return 0;
         }
-        let slow_ms = slow.iter().filter_map(|report| report.disk_slow_ms).max();
+        let slow_ms = voters().filter_map(|report| report.disk_slow_ms).max();
         slow_ms.map_or(0, |ms| ms.saturating_mul(VOTE_WRITES).min(ELECTION_ENDS_MS))
     }
 
@@ -250,8 +270,7 @@ impl Standing<'_> {
         self.voters.iter().find_map(|voter| self.fresh(*voter, now)?.handing_over_to)
     }
 
-    /// The fresh report of the leader that this node knows, if that node still says that it leads, although Raft does
-    /// not hear it.
+    /// The fresh report of the leader that this node knows, if that node still says that it leads.
     fn living_leader(&self, now: MonoMs) -> Option<&Report> {
         let (believed, _) = self.fresh(self.me, now)?.leader?;
         self.fresh(believed, now).filter(|report| report.leader.is_some_and(|(it, _)| it == believed))
@@ -292,18 +311,22 @@ impl Candidacy {
             return self.decide_as_leader(standing, now);
         }
         (self.unfit_since, self.denied_since) = (None, None);
-        if !standing.voters.contains(&standing.me) || !standing.leader_is_silent(now) {
+        if !standing.voters.contains(&standing.me)
+            || !(standing.leader_is_silent(now) || standing.leader_is_in_a_minority(now))
+        {
             (self.silent_since, self.tries, self.deposed) = (None, 0, false);
             return Move::Stay;
         }
         // A leader loses the leadership to a candidate, perhaps its successor, whose election takes a little longer.
         let delay_ms = standing.delay_ms(now) + if self.deposed { RANK_STEP_MS } else { 0 };
         let since = *self.silent_since.get_or_insert(now);
+        let votes_take_ms = standing.votes_take_ms(now.since_ms(since), now);
         let again_ms = match self.tries % 2 {
             1 => SECOND_TRY_MS,
             _ => standing.silence_ms + delay_ms,
-        } + standing.votes_take_ms(now);
-        let lately = self.campaigned.is_some_and(|at| now.since_ms(at) < again_ms);
+        } + votes_take_ms;
+        let lately = self.campaigned.is_some_and(|at| now.since_ms(at) < again_ms)
+            || standing.awaits_a_winner(SECOND_TRY_MS + votes_take_ms);
         if now.since_ms(since) < delay_ms || lately || !standing.can_be_elected(now) {
             return Move::Stay;
         }

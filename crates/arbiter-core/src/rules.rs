@@ -220,11 +220,13 @@ rules! {
 
     // Leadership.
     "lead.pre-vote":
-        "A node calls an election only if fresh reports of a majority say that the leader is silent."
+        "A node calls an election only if fresh reports of a majority say that the leader is silent, or the leader that it has no majority."
     "lead.never-with-a-shorter-log":
         "A node calls no election without fresh reports of a majority whose logs are not longer, because the others would not vote for it."
     "lead.awaits-slow-votes":
         "A node that needs the vote of a slow disk calls no further election before that vote can be there."
+    "lead.awaits-the-winner":
+        "A node calls no election while it stores a vote, or while the election in which it has voted may still be won."
     "lead.witness-first":
         "The witness calls an election first, gateways a little later, and every other node that hears a majority after some seconds."
     "lead.dead-host-at-once":

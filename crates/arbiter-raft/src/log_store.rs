@@ -16,6 +16,7 @@ use std::ops::{Bound, ControlFlow, RangeBounds};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 /// How many of the newest entries stay in memory, so that replicating and applying them needs no disk reads.
 const RECENT_ENTRIES: usize = 64;
@@ -53,6 +54,14 @@ struct Log {
     /// The newest entries, without a gap. An entry that is not written yet is always here.
     recent: BTreeMap<u64, Recent>,
     recent_bytes: usize,
+    vote_write: Option<VoteWrite>,
+}
+
+/// The newest write of a vote.
+#[derive(Clone, Copy)]
+enum VoteWrite {
+    UnderWay,
+    Ended(Instant),
 }
 
 struct Recent {
@@ -122,6 +131,14 @@ impl LogStore {
     /// The last entry of the log, even if it is purged.
     pub fn last(&self) -> Option<LogId> {
         self.lock().last
+    }
+
+    /// How long ago this process has stored a vote, for itself or for another node. Zero while it stores one.
+    pub fn voted(&self) -> Option<Duration> {
+        self.lock().vote_write.map(|write| match write {
+            VoteWrite::UnderWay => Duration::ZERO,
+            VoteWrite::Ended(at) => at.elapsed(),
+        })
     }
 
     /// Whether no vote and no entry was ever stored.
@@ -342,7 +359,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), RaftStorageError> {
         self.vote.send_replace(Some(*vote));
+        self.lock().vote_write = Some(VoteWrite::UnderWay);
         let written = self.put_meta("vote", vote).await;
+        self.lock().vote_write = Some(VoteWrite::Ended(Instant::now()));
         written.map_err(|error| StorageIOError::write_vote(AnyError::new(&error)).into())
     }
 

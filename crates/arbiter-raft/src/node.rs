@@ -7,7 +7,9 @@ use crate::formation;
 use crate::identity::{Identity, IdentityError};
 use crate::log_store::LogStore;
 use crate::machine::StateMachine;
-use crate::network::{Dial, GrpcService, GrpcWire, LastContact, Network, PeerService, Wire, plain};
+use crate::network::{
+    Dial, GrpcService, GrpcWire, LastContact, Network, PeerService, VoteQueue, Wire, plain,
+};
 use crate::propose::PROPOSALS_LIMIT;
 use crate::read_index::{NotConfirmed, read_index};
 use crate::rollback::{self, DiskHistory};
@@ -84,6 +86,7 @@ pub(crate) struct Inner {
     /// One permit, for the current membership change.
     pub(crate) member_change: Arc<Semaphore>,
     pub(crate) last_contact: LastContact,
+    pub(crate) votes: VoteQueue,
     /// True during a leadership transfer: nothing is proposed.
     pub(crate) quiesced: watch::Sender<bool>,
     /// Held while the identity changes, so that forming a cluster and joining one exclude each other.
@@ -95,8 +98,6 @@ pub(crate) struct Inner {
     leader_heard: Mutex<Option<tokio::time::Instant>>,
     /// When this process started.
     pub(crate) started: tokio::time::Instant,
-    /// When this node last started an election because there was no leader.
-    pub(crate) last_election: Mutex<Option<tokio::time::Instant>>,
     view: watch::Receiver<RaftView>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -115,6 +116,10 @@ impl Inner {
     pub(crate) fn leader_heard(&self) -> Option<Duration> {
         let last_contact = *self.leader_heard.lock().unwrap_or_else(PoisonError::into_inner);
         last_contact.map(|at| at.elapsed())
+    }
+
+    pub(crate) fn voted(&self) -> Option<Duration> {
+        self.disk().ok()?.1.voted()
     }
 
     /// The address of a peer: from the configuration, or else from the membership.
@@ -263,9 +268,9 @@ impl RaftNode {
         let disk: OpenDisk = Arc::new(Mutex::new(Some((disk, log))));
         let inner = Arc::new(Inner {
             elections: AtomicBool::new(settings.elections),
+            votes: VoteQueue::default(),
             leader_heard: Mutex::new(None),
             started: tokio::time::Instant::now(),
-            last_election: Mutex::new(None),
             settings,
             wire,
             network,
@@ -318,6 +323,11 @@ impl RaftNode {
     /// The time since the last Raft message of a leader; `None` if there was none since the start.
     pub fn leader_heard(&self) -> Option<Duration> {
         self.inner.leader_heard()
+    }
+
+    /// How long ago this node has stored a vote. Zero while it stores one; `None` if it has stored none since the start.
+    pub fn voted(&self) -> Option<Duration> {
+        self.inner.voted()
     }
 
     /// The last entry of this node's log.

@@ -17,12 +17,11 @@ use arbiter_proto::v1::FormationReply;
 use futures::future::join_all;
 use openraft::{CommittedLeaderId, ServerState};
 use std::collections::BTreeSet;
-use std::sync::PoisonError;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-/// The interval between two elections of one node. Each node waits longer by [`DELAY_PER_VOTER`] for every voter with a
-/// lower id.
+/// The time from a node's last vote to its next election: with a slow disk, the winner is heard only seconds after the vote. Each node
+/// waits longer by [`DELAY_PER_VOTER`] for every voter with a lower id.
 const ELECTION_EVERY: Duration = Duration::from_secs(3);
 const DELAY_PER_VOTER: Duration = Duration::from_millis(500);
 
@@ -62,20 +61,20 @@ pub(crate) async fn start_election_if_no_leader(node: &Inner) {
     let shorter = answers.iter().filter(|(_, reply)| last_log_id(reply) <= last).map(|(voter, _)| *voter);
     let agreeing: BTreeSet<u64> = shorter.chain([me]).collect();
     let majority = |config: &BTreeSet<u64>| config.intersection(&agreeing).count() > config.len() / 2;
-    if !configs.iter().all(majority) || !hears_no_leader(node) {
+    if !configs.iter().all(majority) || !hears_no_leader(node) || !is_our_turn(node) {
         return;
     }
     tracing::warn!(
         voters = ?agreeing,
         "a majority has heard no leader for {NO_LEADER_TIMEOUT:?}: starting an election"
     );
-    *node.last_election.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     for _ in 0..2 {
         if node.raft.trigger().elect().await.is_err() {
             return;
         }
         sleep(SECOND_ELECTION_AFTER).await;
-        if !hears_no_leader(node) {
+        // While the vote is being stored, the election has not even begun.
+        if !hears_no_leader(node) || node.voted() == Some(Duration::ZERO) {
             return;
         }
     }
@@ -84,8 +83,7 @@ pub(crate) async fn start_election_if_no_leader(node: &Inner) {
 fn is_our_turn(node: &Inner) -> bool {
     let before_us = node.view().borrow().voters.range(..node.settings.node).count();
     let wait = ELECTION_EVERY + DELAY_PER_VOTER * u32::try_from(before_us).unwrap_or(u32::MAX);
-    let last_election = *node.last_election.lock().unwrap_or_else(PoisonError::into_inner);
-    last_election.is_none_or(|at| at.elapsed() >= wait)
+    node.voted().is_none_or(|ago| ago >= wait)
 }
 
 /// Asks a voter of this cluster what its disk holds.

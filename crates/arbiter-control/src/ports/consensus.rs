@@ -30,6 +30,8 @@ pub struct View {
     pub leader: Option<NodeId>,
     /// If this node does not lead: milliseconds since a Raft message of the leader arrived.
     pub leader_heard_ms: Option<u64>,
+    /// Milliseconds since this node has stored a vote; 0 while it stores one.
+    pub voted_ms: Option<u64>,
     /// If this node leads: milliseconds since a majority last acknowledged it.
     pub quorum_acked_ms: Option<u64>,
     /// The last entry of its log.

@@ -1,5 +1,6 @@
 //! Which node calls an election, and which one gets the leadership.
 
+mod slow_votes;
 mod witnesses;
 
 use super::*;
@@ -28,6 +29,8 @@ struct Cluster {
     without_epoch: bool,
     /// How long ago each node has heard a leader, whatever its reports say.
     hears_ms: Option<u64>,
+    /// How long ago each node has stored a vote.
+    voted_ms: Option<u64>,
     /// The time from the arrival of reports to a decision.
     late_ms: u64,
     now: MonoMs,
@@ -63,6 +66,7 @@ impl Cluster {
             chosen: false,
             without_epoch: false,
             hears_ms: None,
+            voted_ms: None,
             late_ms: 0,
             now: MonoMs(0),
         }
@@ -101,6 +105,7 @@ impl Cluster {
                     silence_ms: SILENCE_MS,
                     vote_lease_ms: VOTE_LEASE_MS,
                     leader_heard_ms: self.hears_ms,
+                    voted_ms: self.voted_ms,
                     last_log: self.views[&NodeId(id)].last_log,
                     leads: leader == Some(id),
                     unanswered_ms: 0,
@@ -221,22 +226,20 @@ fn a_node_that_a_majority_would_refuse_calls_no_election() {
 }
 
 #[test]
-fn elections_leave_a_slow_disk_the_time_for_its_vote() {
-    proves("lead.awaits-slow-votes");
-    let slow_ms = 600;
-    // The reports of the old leader are heard, but Raft's messages are not. Its vote can't be had, whatever log it has.
-    for index in [8, 9] {
-        let mut cluster = Cluster::new().led_by(3, SILENCE_MS * 10);
-        for (node, index) in [(1, 8), (2, 8), (3, index)] {
-            cluster.view(node).last_log.index = LogIndex(index);
+fn a_leader_that_no_majority_answers_is_replaced_although_it_is_heard() {
+    proves("lead.pre-vote");
+    let moves = |unanswered_ms, cut: &[u64]| {
+        let mut cluster = Cluster { hears_ms: Some(50), ..Cluster::new().led_by(3, 50) };
+        cluster.view(3).leader = Some((NodeId(3), unanswered_ms));
+        for node in [1, 2, 3] {
+            cluster.view(node).last_log.index = LogIndex(if node == 3 { 9 } else { 8 });
         }
-        cluster.view(3).leader = Some((NodeId(3), 0));
-        cluster.view(2).disk_slow_ms = Some(slow_ms);
-        let calls = |_| cluster.run(100, None).get(&1).map(|(at_ms, _)| *at_ms);
-        let calls: Vec<u64> = (0..150).filter_map(calls).collect();
-        assert!(calls.len() > 2, "{calls:?}");
-        assert!(calls.windows(2).all(|pair| pair[1] - pair[0] > slow_ms * VOTE_WRITES), "{calls:?}");
-    }
+        cluster.cut.extend(cut.iter().copied().map(NodeId));
+        cluster.run(5_000, Some(3)).remove(&1).map(|(_, decided)| decided)
+    };
+    assert_eq!(moves(WITHOUT_MAJORITY_MS, &[]), None);
+    assert_eq!(moves(WITHOUT_MAJORITY_MS + 1, &[]), Some(Move::Campaign));
+    assert_eq!(moves(WITHOUT_MAJORITY_MS + 1, &[2]), None, "nobody else has a majority either");
 }
 
 #[test]
@@ -407,6 +410,7 @@ fn a_leader_that_mostly_stands_still_finds_a_successor_although_it_handles_repor
 fn a_node_that_hears_a_new_leader_calls_no_election() {
     proves("lead.pre-vote");
     let mut cluster = Cluster::new().led_by(1, 10_000);
+    cluster.view(1).leader = None;
     cluster.hears_ms = Some(VOTE_LEASE_MS);
     assert_eq!(cluster.run(5_000, None), BTreeMap::new());
     cluster.hears_ms = Some(VOTE_LEASE_MS + 1);

@@ -7,12 +7,14 @@ mod payload;
 mod replaced_log;
 mod service;
 mod transfer;
+mod vote_queue;
 
 pub use client::{Network, PeerNetwork};
 pub use grpc::{CertifiedNode, Dial, GrpcService, GrpcWire, MESSAGE_LIMIT_BYTES, plain};
 pub use last_contact::LastContact;
 pub use payload::Payload;
 pub use service::PeerService;
+pub(crate) use vote_queue::VoteQueue;
 
 use arbiter_core::ids::NodeId;
 use arbiter_proto::v1;

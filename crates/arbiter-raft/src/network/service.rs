@@ -113,7 +113,10 @@ async fn answer(node: &Arc<Inner>, call: Call) -> Result<Answer, WireError> {
         }
         Call::Vote(request) => {
             let (from, message): (_, VoteRequest<u64>) = decode_request(node, &request)?;
-            let reply = node.raft.vote(message).await.map_err(raft_error)?;
+            let term = message.vote.leader_id.term;
+            let reply = node.votes.in_turn(from, term, node.raft.vote(message)).await;
+            let given_up = || WireError::Unreachable("the candidate has called a later election".to_owned());
+            let reply = reply.ok_or_else(given_up)?.map_err(raft_error)?;
             encode_reply(node, from, &reply)
         }
         Call::InstallSnapshot(request) => {

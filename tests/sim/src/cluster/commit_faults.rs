@@ -264,6 +264,7 @@ impl Consensus for FaultyConsensus {
     }
 
     fn campaign(&self) {
+        self.faults.tape.say(format!("node {} calls an election", self.node));
         self.real.campaign();
     }
 
