@@ -310,6 +310,13 @@ groups:
         annotations:
           summary: "EC2 does not answer a part of the questions"
           description: "wait: it is asked again all the time. If it lasts, see the AWS Health Dashboard"
+      - alert: RouteArbiterNodeWithoutProvider
+        expr: max by (job) (arbiter_alarms{code="node-without-provider"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "a node can't reach the EC2 API, but others can"
+          description: "on this node, check DNS, security groups and the path to the API"
       - alert: RouteArbiterNamesSlow
         expr: max by (job) (arbiter_alarms{code="names-slow"}) > 0
         for: 15m

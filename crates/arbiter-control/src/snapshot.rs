@@ -188,6 +188,7 @@ pub fn alarms_about_nodes(snapshot: &Snapshot, lease_ms: u64) -> Vec<Alarm> {
             false => Alarm::new(Code::ProviderLacks, &me, problem.to_string()),
         });
     }
+    alarms.extend(without_provider(snapshot));
     alarms.extend(not_storing(snapshot));
     alarms.extend(unanswered(snapshot));
     for (report, age_ms) in &snapshot.reports {
@@ -225,6 +226,22 @@ pub fn alarms_about_nodes(snapshot: &Snapshot, lease_ms: u64) -> Vec<Alarm> {
         }
     }
     alarms
+}
+
+/// Alarms for other nodes that get no answer from EC2. If this node gets none either, its own alarm says so for all.
+fn without_provider(snapshot: &Snapshot) -> Vec<Alarm> {
+    let policy = &snapshot.state.policy;
+    let reports = snapshot.reports.iter().map(|(report, _)| report);
+    let cut_off: Vec<_> =
+        reports.filter(|it| it.provider_unreachable && snapshot.is_fresh(it.node)).collect();
+    if policy.linux.is_some() || cut_off.iter().any(|report| report.node == snapshot.me) {
+        return Vec::new();
+    }
+    let detail = format!("{} reaches it", policy.node_name(snapshot.me));
+    cut_off
+        .iter()
+        .map(|it| Alarm::new(Code::NodeWithoutProvider, policy.node_name(it.node), &detail))
+        .collect()
 }
 
 /// Alarms for paths that send packets and get nothing back, although their probes are `Up`. They never move a route: the cause can be a host

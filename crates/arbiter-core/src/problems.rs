@@ -62,6 +62,7 @@ const FAULTS: &[(&str, GroupedBy, &[Code])] = &[
         &[
             Code::ProviderUnreachable,
             Code::NamesSlow,
+            Code::NodeWithoutProvider,
             Code::ProviderFailing,
             Code::HostUnread,
             Code::RouteUnread,

@@ -211,6 +211,8 @@ pub fn gateway(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Judge
         return Judgement::new(Verdict::Unknown, 0, reasons);
     };
     if let Some(down_ms) = poll.majority_down_for_ms() {
+        // A probe that never had an answer is not `Down`.
+        reasons.push("these probes had answers before".to_owned());
         return Judgement::new(Verdict::Down, silent_ms.min(down_ms), reasons);
     }
     if let Some(facts) = fresh_instance(policy, evidence, gateway) {

@@ -36,6 +36,18 @@ async fn a_leader_whose_call_gets_no_answer_hands_over_before_it_calls_again_and
     world.until("the route moves", 1_000, |w| w.target("private-1") == "eni-2").await;
     let calls = world.cloud.calls();
     assert!(calls.iter().filter(|call| call.by == WITNESS).count() <= 2, "{calls:?}");
+    let named = async || {
+        let alarms = world.snapshot(world.state().tenure.node).await.alarms.into_iter();
+        alarms.filter(|it| it.code == Code::NodeWithoutProvider).map(|it| it.subject).collect::<Vec<_>>()
+    };
+    assert_eq!(named().await, ["witness"]);
+    // If all nodes are cut off, one alarm says so.
+    ALL.iter().for_each(|node| world.cloud.refuse(*node, Some(ProviderErrorKind::Unreachable)));
+    world.pass(10_000).await;
+    assert!(named().await.is_empty());
+    ALL.iter().for_each(|node| world.cloud.refuse(*node, None));
+    world.pass(30_000).await;
+    assert!(named().await.is_empty());
     world.check_safety();
 }
 
@@ -76,8 +88,8 @@ async fn a_voter_that_is_heard_and_stores_nothing_is_named_and_does_not_count() 
 async fn a_leader_with_a_slow_disk_transfers_the_leadership_and_all_nodes_name_it() {
     proves("lead.slow-disk-last");
     let world = World::settled(reference(), WITNESS).await;
-    world.log.set_disk(WITNESS, Some(3_000));
-    world.until("it hands over", 20_000, |w| !w.log.handovers().is_empty()).await;
+    world.log.set_disk(WITNESS, Some(600));
+    world.until("it hands over", 3_000, |w| !w.log.handovers().is_empty()).await;
     let (from, to) = world.log.handovers()[0];
     assert_eq!(from, WITNESS);
     world.until("the successor leads", 1_000, |w| w.state().tenure.node == to).await;
@@ -87,7 +99,7 @@ async fn a_leader_with_a_slow_disk_transfers_the_leadership_and_all_nodes_name_i
         slow.map(|alarm| (alarm.subject, alarm.detail)).collect::<Vec<_>>()
     };
     for node in ALL {
-        let whose = ("witness".to_owned(), "the slowest recent write took 3.0s".to_owned());
+        let whose = ("witness".to_owned(), "the slowest recent write took 600ms".to_owned());
         assert_eq!(slow(node).await, [whose], "as {node:?} sees it");
     }
     world.log.set_disk(WITNESS, None);

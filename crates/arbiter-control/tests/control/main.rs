@@ -1,5 +1,6 @@
 //! Tests of the control loop with a simulated log, EC2 and network. They cover the rules for calls, and whole incidents.
 
+mod announced;
 mod batches;
 mod clocks;
 mod detours;

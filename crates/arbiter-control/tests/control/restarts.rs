@@ -140,3 +140,19 @@ async fn a_gateway_is_not_restarted_while_the_other_one_stores_nothing() {
     asked(&world, WITNESS, restart(false)).await;
     world.until("it is stopped", 10_000, |w| w.instance_calls() == ["stop i-1"]).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_gateway_is_not_restarted_while_the_witness_is_down() {
+    proves("remediate.leaves-a-majority");
+    let mut world = World::settled(reference(), TWO).await;
+    world.kill(WITNESS);
+    world.pass(5_000).await;
+    let alarms = world.snapshot(TWO).await.alarms;
+    assert!(alarms.iter().any(|it| it.code == Code::NodeSilent && it.subject == "witness"), "{alarms:?}");
+    for force in [false, true] {
+        let refused = world.operate(TWO, restart(force)).await;
+        assert!(format!("{refused:?}").contains("witness must come back first"), "{refused:?}");
+    }
+    world.pass(30_000).await;
+    assert!(world.instance_calls().is_empty(), "{}", world.dump());
+}

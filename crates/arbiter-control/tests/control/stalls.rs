@@ -103,5 +103,7 @@ async fn a_leader_that_mostly_stands_still_hands_over_and_an_alarm_names_it() {
     let alarms = world.snapshot(ONE).await.alarms;
     let short: Vec<_> = alarms.iter().filter(|alarm| alarm.code == Code::ProcessorShort).collect();
     assert!(short.len() == 1 && short[0].subject == "witness", "{alarms:?}");
+    world.tunnel(ONE, Verdict::Down);
+    world.until("the route moves", 1_000, |w| w.target("private-1") == "eni-2").await;
     world.check_safety();
 }

@@ -246,6 +246,9 @@ codes! {
     /// Dashboard says so. Routes still move, because a failover needs none of these answers.
     ProviderFailing = "provider-failing", Warning, "EC2 does not answer a part of the questions",
         "wait: it is asked again all the time. If it lasts, see the AWS Health Dashboard";
+    /// Failover works, because a node that reaches EC2 leads. `arbiterctl status --stale` on the named node shows the error.
+    NodeWithoutProvider = "node-without-provider", Warning, "a node can't reach the EC2 API, but others can",
+        "on this node, check DNS, security groups and the path to the API";
     /// The alarm names the name servers that don't answer. Meanwhile the node uses the last known addresses of EC2, so that it can still
     /// move routes. `/etc/resolv.conf` lists the name servers of the host.
     NamesSlow = "names-slow", Warning, "the name servers of a node are slow or don't answer",

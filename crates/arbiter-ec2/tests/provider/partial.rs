@@ -78,6 +78,9 @@ async fn the_state_of_an_instance_is_known_while_one_of_two_describes_fails() {
     assert_eq!(neither.failed.len(), 2);
     lab.repair();
     read(&ec2, &policy).await;
+    // One answer is enough for all later restarts.
+    lab.fault("DescribeInstances", unavailable());
+    read(&ec2, &policy).await;
     assert_eq!(ec2.dry_run_restart(&INSTANCE_1.into(), None).await, Ok(()));
 }
 

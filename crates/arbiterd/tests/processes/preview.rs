@@ -164,7 +164,12 @@ async fn requests_with_strange_and_large_policies_cost_the_leader_neither_its_of
         never = looks => never,
     };
     for error in answers.0.iter().chain(answers.1.iter().map(|it| it.as_ref().unwrap_err())) {
-        assert!(matches!(error.code(), Code::InvalidArgument | Code::ResourceExhausted), "{error}");
+        let causes: &[&str] = match error.code() {
+            Code::InvalidArgument => &["unknown_0", "more lines, values and comments than"],
+            Code::ResourceExhausted => &["busy", "already handles a large request"],
+            _ => &[],
+        };
+        assert!(causes.iter().any(|cause| error.message().contains(cause)), "{error}");
     }
     let memory = memory_kib(cluster.pid(WITNESS));
     eprintln!("the slowest status took {slowest:?}, and the leader used up to {memory} KiB");

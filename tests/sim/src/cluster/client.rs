@@ -109,6 +109,10 @@ impl Provider for Handle {
             seen.instances.clear();
             seen.failed.push(unavailable("DescribeInstances"));
         }
+        if let Some(gateway) = refused.zone_of.and_then(|node| policy.gateway_of_node(node)) {
+            seen.instances.remove(&gateway.id);
+            seen.failed.push(unavailable("DescribeInstances"));
+        }
         if refused.routes && refused.instances {
             return Err(unavailable("DescribeRouteTables"));
         }

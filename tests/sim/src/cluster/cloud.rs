@@ -52,6 +52,8 @@ pub struct Denied {
 pub struct RefusedReads {
     pub routes: bool,
     pub instances: bool,
+    /// The zone of this gateway is disrupted: EC2 shows all instances but its own.
+    pub zone_of: Option<NodeId>,
 }
 
 pub(super) struct Inner {

@@ -2,10 +2,11 @@
 
 use super::reference;
 use crate::command::{Action, Cause, Refusal};
-use crate::evidence::Verdict::{Unknown, Up};
+use crate::evidence::Verdict::{Down, Unknown, Up};
 use crate::evidence::{Ending, Evidence, InstanceState};
 use crate::fixture::{Cluster, LONG_MS, gateway, policy_with, stop};
 use crate::health::Code;
+use crate::ids::NodeId;
 use crate::rules::proves;
 
 /// Gateway 1 has been dead for this long, and its route has moved.
@@ -118,39 +119,54 @@ fn a_gateway_is_not_stopped_while_another_host_of_its_zone_is_also_silent() {
     const SILENT_MS: u64 = 600_000;
     let policy = policy_with(|policy| {
         let mut beside = policy.nodes[2].clone();
-        (beside.id, beside.name, beside.zone) =
-            (crate::ids::NodeId(4), "beside".into(), "cn-north-1a".into());
+        (beside.id, beside.name, beside.zone) = (NodeId(4), "beside".into(), "cn-north-1a".into());
         policy.nodes.push(beside);
-        policy.probes[4].observers.push(crate::ids::NodeId(4));
+        policy.probes[4].observers.push(NodeId(4));
     });
     let mut cluster = Cluster::formed(&policy);
-    let evidence = Evidence::healthy(&policy).dead(1, SILENT_MS).says(
-        4,
-        "gateway-1",
-        crate::evidence::Verdict::Down,
-        SILENT_MS,
-    );
+    let evidence = Evidence::healthy(&policy).dead(1, SILENT_MS).says(4, "gateway-1", Down, SILENT_MS);
     cluster.does(&evidence);
     let evidence = evidence.points_at(1, 2);
-    let zone =
-        evidence.clone().silent(4, SILENT_MS).says(2, "gateway-1", crate::evidence::Verdict::Down, SILENT_MS);
+    let zone = evidence.clone().silent(4, SILENT_MS).says(2, "gateway-1", Down, SILENT_MS);
     // With four voters, two of the other three find the gateway Down. But its whole zone may have failed.
     held(&mut cluster, &zone, "beside in the same zone is silent too");
     // A node that was switched off long before says nothing about the zone, and a dead gateway does not wait for its zone for ever.
     let mut other = zone.clone();
-    other.voters.remove(&crate::ids::NodeId(4));
+    other.voters.remove(&NodeId(4));
     assert!(!plans_stop(&cluster, &other));
     assert!(plans_stop(&cluster, &other.clone().silent(4, SILENT_MS + 300_000)));
     let later = other.dead(1, 900_000).silent(4, 900_000);
-    assert!(plans_stop(&cluster, &later.says(2, "gateway-1", crate::evidence::Verdict::Down, 900_000)));
+    assert!(plans_stop(&cluster, &later.says(2, "gateway-1", Down, 900_000)));
     assert!(plans_stop(&cluster, &evidence));
     // A silent node in another zone says nothing about this zone. But without it, two of four voters would remain.
     let mut evidence = evidence.silent(2, SILENT_MS);
     held(&mut cluster, &evidence, "the cluster has no majority");
     // If it is no voter, it prevents nothing, and neither does the gateway's own node.
-    evidence.voters.remove(&crate::ids::NodeId(2));
+    evidence.voters.remove(&NodeId(2));
     assert!(plans_stop(&cluster, &evidence));
     assert!(cluster.intends(stop(1), Cause::Remediate, &evidence).is_ok());
+}
+
+#[test]
+fn a_dead_gateway_is_stopped_although_the_witness_of_its_zone_was_switched_off_long_ago() {
+    proves("remediate.not-with-its-zone");
+    const DEAD_MS: u64 = 600_000;
+    let policy = policy_with(|policy| {
+        for (id, zone) in [(NodeId(4), "cn-north-1a"), (NodeId(5), "cn-north-1b")] {
+            let mut witness = policy.nodes[2].clone();
+            (witness.id, witness.name, witness.zone) = (id, format!("witness-{id}"), zone.into());
+            policy.nodes.push(witness);
+            policy.probes[4].observers.push(id);
+        }
+    });
+    let mut cluster = Cluster::formed(&policy);
+    let dead = Evidence::healthy(&policy).dead(1, DEAD_MS).says(5, "gateway-1", Down, DEAD_MS);
+    cluster.does(&dead.clone().silent(4, DEAD_MS));
+    let dead = dead.points_at(1, 2);
+    held(&mut cluster, &dead.clone().silent(4, DEAD_MS), "witness-4 in the same zone is silent too");
+    let switched_off = dead.silent(4, DEAD_MS + 3_600_000);
+    assert!(plans_stop(&cluster, &switched_off));
+    assert!(cluster.intends(stop(1), Cause::Remediate, &switched_off).is_ok());
 }
 
 #[test]

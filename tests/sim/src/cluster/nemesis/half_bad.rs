@@ -33,11 +33,14 @@ async fn tunnel_fails(sim: &Sim, dice: &mut Dice) {
     sim.truth.set_tunnel_down(node, false);
 }
 
-/// EC2 refuses one kind of describe call, or both. Sometimes the leader dies with a call in progress.
+/// EC2 refuses one kind of describe call, or both; for instances, sometimes in one zone only.
+/// Sometimes the leader dies with a call in progress.
 pub(super) async fn reads_refused(sim: Arc<Sim>, mut dice: Dice) {
     let (routes, instances) =
         dice.pick(&[(true, false), (false, true), (true, true)]).unwrap_or((true, true));
-    sim.cloud.refuse_reads(RefusedReads { routes, instances });
+    let mut zones = Dice::new(sim.seed, 11);
+    let zone_of = zones.pick(&GATEWAYS).filter(|_| instances && zones.chance(500));
+    sim.cloud.refuse_reads(RefusedReads { routes, instances: instances && zone_of.is_none(), zone_of });
     if dice.chance(500) {
         let mut sent = sim.cloud.sent();
         sim.cloud.call_faults(|it| it.last_moment = 1_000);
