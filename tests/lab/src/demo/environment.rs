@@ -53,7 +53,12 @@ impl Environment {
     }
 
     /// Sets everything up in `folder`, without starting a node. Both routes are wrong: each points at the other zone's gateway.
-    pub async fn set_up(bin_dir: &Path, folder: &Path, bless: Option<PathBuf>) -> anyhow::Result<Self> {
+    pub async fn set_up(
+        bin_dir: &Path,
+        folder: &Path,
+        bless: Option<PathBuf>,
+        save_pages: Option<PathBuf>,
+    ) -> anyhow::Result<Self> {
         let mut world = World::reference();
         let destination =
             Destination::parse(ON_PREMISES).map_err(|refusal| anyhow::anyhow!("{refusal:?}"))?;
@@ -101,7 +106,7 @@ impl Environment {
         let config = folder.join("cluster.toml");
         std::fs::write(&config, cluster_toml(&addresses))
             .with_context(|| format!("{} can't be written", config.display()))?;
-        let golden = GoldenOutput::new(bin_dir, &addresses, bless)?;
+        let golden = GoldenOutput::new(bin_dir, &addresses, bless, save_pages)?;
         let watch = Watch::start(&addresses.listen)?;
         let faults = Mutex::default();
         Ok(Self { endpoint, allowed, processes, watch, addresses, golden, relays, gateways, tunnels, faults })

@@ -1,13 +1,16 @@
-//! Compares the output of `arbiterctl status` and `arbiterctl explain private-1` in each step with the files in `golden/steps`.
+//! Compares the output of `arbiterctl status` and `arbiterctl explain private-1`, and the words of the status page, in each step with the
+//! files in `golden/steps`.
 //!
 //! From this output alone, an operator must be able to see whether traffic flows, which node leads, what happened, why, and what to
 //! do. So check every change of these files. `scripts/demo --bless tests/lab/golden/steps` writes them.
 
 use super::cluster::{Addresses, GATEWAY_1, Node};
 use super::outcome::Step;
+use super::page;
 use super::redact::{redacted, without_leader};
 use crate::waiting::LOOK_EVERY;
 use anyhow::Context;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -44,30 +47,40 @@ const fn expected(step: Step) -> Option<&'static str> {
 pub(super) struct GoldenOutput {
     program: PathBuf,
     endpoints: String,
+    /// The status page of strongswan-2, the only node that runs in all steps.
+    page: SocketAddr,
+    /// If set, the page of each step is saved in this folder.
+    save_pages: Option<PathBuf>,
     /// If set, the output is written to this folder, and not compared.
     bless: Option<PathBuf>,
 }
 
 impl GoldenOutput {
-    pub fn new(bin_dir: &Path, addresses: &Addresses, bless: Option<PathBuf>) -> anyhow::Result<Self> {
+    pub fn new(
+        bin_dir: &Path,
+        addresses: &Addresses,
+        bless: Option<PathBuf>,
+        save_pages: Option<PathBuf>,
+    ) -> anyhow::Result<Self> {
         let program = bin_dir.join("arbiterctl");
         anyhow::ensure!(program.is_file(), "{} is not there; `scripts/demo` builds it", program.display());
         let endpoints: Vec<_> = addresses.listen.values().map(ToString::to_string).collect();
-        Ok(Self { program, endpoints: endpoints.join(","), bless })
+        let page = addresses.pages[&Node::Two];
+        Ok(Self { program, endpoints: endpoints.join(","), page, save_pages, bless })
     }
 
     /// Runs the commands until their output is as expected. `elected` is the leader if it can differ from run to run.
     pub async fn check(&self, step: Step, elected: Option<Node>) -> anyhow::Result<()> {
         let known = expected(step).with_context(|| format!("{} has no expected output", step.name()))?;
         if let Some(folder) = &self.bless {
-            let text = self.steady(elected).await?;
+            let text = self.steady(step, elected).await?;
             let path = folder.join(format!("{}.txt", step.name()));
             return std::fs::write(&path, text)
                 .with_context(|| format!("{} can't be written", path.display()));
         }
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            let text = self.page(elected).await?;
+            let text = self.output(step, elected).await?;
             if text == known {
                 return Ok(());
             }
@@ -82,12 +95,12 @@ impl GoldenOutput {
     }
 
     /// The output, as soon as it has stayed the same for a while.
-    async fn steady(&self, elected: Option<Node>) -> anyhow::Result<String> {
+    async fn steady(&self, step: Step, elected: Option<Node>) -> anyhow::Result<String> {
         let deadline = Instant::now() + TIMEOUT;
         let (mut newest, mut looks) = (String::new(), 0);
         while looks < STEADY_LOOKS {
             anyhow::ensure!(Instant::now() < deadline, "the output of arbiterctl keeps changing:\n{newest}");
-            let text = self.page(elected).await?;
+            let text = self.output(step, elected).await?;
             looks = if text == newest { looks + 1 } else { 0 };
             newest = text;
             sleep(LOOK_EVERY).await;
@@ -96,8 +109,12 @@ impl GoldenOutput {
     }
 
     /// The output and the exit codes of all commands, without the parts that differ from run to run.
-    async fn page(&self, elected: Option<Node>) -> anyhow::Result<String> {
-        let mut page = String::new();
+    async fn output(&self, step: Step, elected: Option<Node>) -> anyhow::Result<String> {
+        let comparable = |text: &str| {
+            let text = redacted(text);
+            elected.map_or_else(|| text.clone(), |leader| without_leader(&text, leader.name()))
+        };
+        let mut output = String::new();
         for words in COMMANDS {
             let asked = tokio::time::timeout(COMMAND_TIMEOUT, self.command(words).output());
             let name = words.join(" ");
@@ -106,11 +123,16 @@ impl GoldenOutput {
                 .with_context(|| format!("arbiterctl {name} does not end within {COMMAND_TIMEOUT:?}"))?;
             let said = said.with_context(|| format!("{} can't be run", self.program.display()))?;
             let code = said.status.code().with_context(|| format!("arbiterctl {name} was killed"))?;
-            let text = redacted(&String::from_utf8_lossy(&said.stdout));
-            let text = elected.map_or_else(|| text.clone(), |leader| without_leader(&text, leader.name()));
-            page += &format!("$ arbiterctl {name}      # exit code {code}\n\n{text}\n");
+            let text = comparable(&String::from_utf8_lossy(&said.stdout));
+            output += &format!("$ arbiterctl {name}      # exit code {code}\n\n{text}\n");
         }
-        Ok(page)
+        let html = page::fetch(self.page).await?;
+        if let Some(folder) = &self.save_pages {
+            let path = folder.join(format!("page-{}.html", step.name()));
+            let saved = std::fs::create_dir_all(folder).and_then(|()| std::fs::write(&path, &html));
+            saved.with_context(|| format!("{} can't be written", path.display()))?;
+        }
+        Ok(format!("{output}# the status page\n\n{}", comparable(&page::words(&html)?)))
     }
 
     fn command(&self, words: &[&str]) -> Command {
@@ -155,6 +177,7 @@ mod tests {
                 ("why", "WHY"),
                 ("what comes next", "NEXT"),
                 ("which node reports this", "VIEW"),
+                ("what does the picture show", "PICTURE"),
             ] {
                 assert!(says(word), "{}: {question}?\n{page}", step.name());
             }

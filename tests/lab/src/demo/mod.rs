@@ -20,6 +20,7 @@ mod golden;
 mod keep;
 mod mutual_pings;
 mod outcome;
+mod page;
 pub mod processes;
 mod redact;
 mod relay;
@@ -67,6 +68,9 @@ pub struct DemoArgs {
     /// Write the output of `arbiterctl` in each step to this folder, instead of comparing it with the expected output
     #[arg(long, value_name = "DIR")]
     bless: Option<PathBuf>,
+    /// Save the status page of each step in this folder
+    #[arg(long, value_name = "DIR")]
+    pages: Option<PathBuf>,
     /// The folder with `arbiterd` and `arbiterctl` (default: the folder of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
@@ -81,7 +85,7 @@ pub async fn run(args: DemoArgs) -> anyhow::Result<ExitCode> {
     let mut ended = Signals::new()?;
     let mut folder = Folder::new("demo")?;
     let bin_dir = programs::folder(args.bin_dir.as_deref())?;
-    let env = Environment::set_up(&bin_dir, folder.path(), args.bless.clone()).await?;
+    let env = Environment::set_up(&bin_dir, folder.path(), args.bless.clone(), args.pages.clone()).await?;
     let demo =
         DemoRun { args: &args, env: &env, screen: &screen, heading: Mutex::default(), code: OnceCell::new() };
     let code = tokio::select! {

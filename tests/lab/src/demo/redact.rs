@@ -42,7 +42,7 @@ pub(super) fn redacted(page: &str) -> String {
 
 /// Replaces the leader's name where it stands for the leader. Used if any node can have been elected.
 pub(super) fn without_leader(page: &str, leader: &str) -> String {
-    let named = [("LEADER  ", ","), ("of ", " at WHEN")];
+    let named = [("LEADER  ", ","), ("of ", " at WHEN"), ("Leader: ", ".")];
     named.into_iter().fold(page.to_owned(), |text, (before, after)| {
         text.replace(&format!("{before}{leader}{after}"), &format!("{before}THE-LEADER{after}"))
     })

@@ -47,6 +47,7 @@ pub(super) fn write(data: &PageData) -> String {
     problems(&mut html, status);
     html.raw("<section class=\"picture\">\n<h2>Now</h2>\n");
     picture::draw(&mut html, &Picture::of(status));
+    nodes(&mut html, status);
     html.raw("</section>\n");
     timeline::draw(&mut html, today);
     html.raw("<section>\n<h2>Details</h2>\n");
@@ -77,6 +78,16 @@ fn banner(html: &mut Html, status: &v1::StatusReply, wall: UnixMs) {
     html.text(&format!(", seen by {} at {}", answered.by, Utc(wall.0)));
     if let Some(stale) = tables::stale(status) {
         html.raw(": ").span(&stale);
+    }
+    html.raw("</p>\n");
+}
+
+/// A line below the picture, which has no place for witnesses: who decides, and who is missing.
+fn nodes(html: &mut Html, status: &v1::StatusReply) {
+    let leader = if status.leader.is_empty() { "none" } else { &status.leader };
+    html.raw("<p class=\"faint\">Leader: ").text(leader).raw(".");
+    for silent in status.members.iter().filter(|member| !member.fresh) {
+        html.raw(" <b class=\"warn\">").text(&silent.name).raw(" is not heard.</b>");
     }
     html.raw("</p>\n");
 }

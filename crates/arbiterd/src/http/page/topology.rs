@@ -331,5 +331,14 @@ fn gateway(status: &v1::StatusReply, name: &str, carries: bool) -> LabelledBox {
         Verdict::Up if !gateway.drained.is_empty() => ("drained".to_owned(), Line::Unseen),
         Verdict::Up => ("up".to_owned(), works),
     };
-    LabelledBox { name: name.to_owned(), notes: vec![note, gateway.zone.clone()], line }
+    let subject = format!("gateway {name}");
+    let is_up = read_verdict(gateway.verdict) == Verdict::Up;
+    let is_heard = |node: &str| status.members.iter().any(|member| member.name == node && member.fresh);
+    let is_cut = |probe: &&v1::ProbeStatus| {
+        let is_down = read_verdict(probe.state) == Verdict::Down;
+        is_up && is_down && probe.subject == subject && is_heard(&probe.observer)
+    };
+    let cut = status.probes.iter().find(is_cut).map(|probe| format!("cut off from {}", probe.observer));
+    let notes = [note, gateway.zone.clone()].into_iter().chain(cut).collect();
+    LabelledBox { name: name.to_owned(), notes, line }
 }

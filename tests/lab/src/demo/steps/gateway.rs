@@ -41,7 +41,14 @@ pub(super) async fn dies(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()>
 }
 
 pub(super) async fn restarts(runner: &Runner<'_>) -> anyhow::Result<()> {
-    let read = runner.env.golden.check(Step::GatewayRestart, None).await;
+    let stopping = runner.until("EC2 stops strongswan-1", true, |snapshot| {
+        let state = snapshot.world.instances.get(GATEWAY_1.instance).map(|instance| instance.state);
+        require(state == Some(InstanceState::Stopping), || "it is not stopping".to_owned())
+    });
+    let read = match stopping.await {
+        Ok(()) => runner.env.golden.check(Step::GatewayRestart, None).await,
+        failed => failed,
+    };
     runner.env.hold_stop(GATEWAY_1, false)?;
     read?;
     let back =
