@@ -88,6 +88,17 @@ if not ok and any(cases[name] for name in cases if name != "private-hosts-reach-
 ' "$ok" "$status"
 }
 
+# All scenarios of the lab but its slice.
+scenarios=(goals following detours bfd direct-connect one-tunnel nat-instances accounts)
+
+scenario_passes() {
+    build_all && scripts/lab packages --routers && scripts/lab --built run "$1"
+}
+
+completion_works() {
+    build_all && scripts/completion-test "$(target_folder)/debug/arbiterctl"
+}
+
 # What is killed without a word leaves nothing behind but its folder, and `down` takes that away.
 lab_leaves_nothing() {
     local folder pid left

@@ -180,3 +180,16 @@ fn no_command_waits_for_a_route_to_move_to_a_drained_gateway() {
         assert!(ran.code == 5 && ran.err.contains("can't finish now") && ran.err.contains(why), "{ran:?}");
     }
 }
+
+#[test]
+fn no_command_waits_for_a_move_during_a_pause_or_in_observe_mode() {
+    let commands = [&DRAIN[..], &["pin", "private-1", "tunnel-2"], &["switchover", "private-1", "tunnel-2"]];
+    for (status, why) in [(scenes::paused(), "pause"), (scenes::observing(), "observe")] {
+        let fake = fake(status);
+        for command in commands {
+            let ran = against(&[&fake], &[command, &["--yes", "--wait", "--timeout", "20s"]].concat());
+            let said = ran.err.split_once("can't finish now").map(|(_, said)| said);
+            assert!(ran.code == 5 && said.is_some_and(|said| said.contains(why)), "{ran:?}");
+        }
+    }
+}

@@ -128,3 +128,24 @@ async fn send_all(receiver: &Receiver, messages: Vec<Message>, folder: PathBuf, 
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use arbiter_core::policy::{Policy, ReceiverKind};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_message_that_is_never_accepted_is_repeated_each_minute_and_given_up_after_an_hour() {
+        let folder = tempfile::tempdir().unwrap();
+        let receiver = arbiter_reference::receiver("chat", ReceiverKind::Slack);
+        let receiver = Receiver { secret: Some("missing".to_owned()), ..receiver };
+        let message = Message::test(&Policy::default(), "1".to_owned(), 0);
+        let (results, began) = (Results::default(), Instant::now());
+        send_all(&receiver, vec![message], folder.path().to_owned(), &results).await;
+        let last_minute = GIVE_UP_AFTER.saturating_sub(RETRY_AFTER_MAX)..=GIVE_UP_AFTER;
+        assert!(last_minute.contains(&began.elapsed()), "{:?}", began.elapsed());
+        let mut alarms = Vec::new();
+        results.add_to(&mut alarms);
+        assert_eq!(alarms.iter().map(|alarm| alarm.code).collect::<Vec<_>>(), [Code::NotifyFails]);
+    }
+}

@@ -3,7 +3,9 @@
 use crate::cluster::{ALL, Cluster, ONE, Plan, TWO, WITNESS, has_alarm, route_of};
 use arbiter_core::health::Code;
 use arbiter_lab::iam::{IamPolicy, Role, Trust};
-use arbiter_lab::world::{INSTANCE_2, INTERFACE_1, INTERFACE_2, Interface, TABLE_1, TABLE_2, World};
+use arbiter_lab::world::{
+    INSTANCE_1, INSTANCE_2, INTERFACE_1, INTERFACE_2, Interface, TABLE_1, TABLE_2, World,
+};
 use arbiter_proto::v1;
 use arbiterd::IamPolicyOptions;
 
@@ -24,12 +26,8 @@ fn start_with(cluster: &mut Cluster, change: impl FnOnce(String) -> String) {
     ALL.into_iter().for_each(|member| cluster.start_node(member));
 }
 
-/// The second table and the second gateway belong to another account. Its credentials last this long.
-async fn two_accounts(lifetime_ms: Option<u64>) -> Cluster {
-    let mut cluster = Cluster::prepare(&Plan::default()).await;
-    edit(&cluster, |world| {
-        [TABLE_2, INSTANCE_2, INTERFACE_2].into_iter().for_each(|id| world.set_owner(id, NETWORK));
-    });
+/// The nodes may assume the role of the other account. Its credentials last this long.
+fn offer_role(cluster: &Cluster, lifetime_ms: Option<u64>) {
     let options =
         IamPolicyOptions { cluster: Some("vpn".into()), roles: vec![ROLE.into()], ..Default::default() };
     let of_nodes = IamPolicy::parse(&arbiterd::iam_policy(&options).unwrap()).unwrap();
@@ -37,9 +35,21 @@ async fn two_accounts(lifetime_ms: Option<u64>) -> Cluster {
     ALL.into_iter().for_each(|member| roles.give(&member.access_key(), Role::Only(of_nodes.clone())));
     let trust = Trust { external_id: Some("x-1".into()), lifetime_ms, ..Trust::default() };
     roles.offer(ROLE, Role::Only(IamPolicy::of_nodes().unwrap()), trust);
-    let with_role = |text: String, id| {
-        text.replace(&format!("\"{id}\""), &format!("\"{id}\"\nrole = \"{ROLE}\"\nexternal_id = \"x-1\""))
-    };
+}
+
+/// Writes the role beside this id in a configuration.
+fn with_role(text: impl AsRef<str>, id: &str) -> String {
+    let with_role = format!("\"{id}\"\nrole = \"{ROLE}\"\nexternal_id = \"x-1\"");
+    text.as_ref().replace(&format!("\"{id}\""), &with_role)
+}
+
+/// The second table and the second gateway belong to another account. Its credentials last this long.
+async fn two_accounts(lifetime_ms: Option<u64>) -> Cluster {
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    edit(&cluster, |world| {
+        [TABLE_2, INSTANCE_2, INTERFACE_2].into_iter().for_each(|id| world.set_owner(id, NETWORK));
+    });
+    offer_role(&cluster, lifetime_ms);
     start_with(&mut cluster, |text| [TABLE_2, INSTANCE_2].into_iter().fold(text, with_role));
     cluster.until_well().await;
     cluster
@@ -89,6 +99,48 @@ async fn a_failover_needs_no_new_credentials_and_doctor_finds_that_there_would_b
     assert!(finding.subject == "AssumeRole" && finding.detail.contains(ROLE), "{finding:?}");
     cluster.tunnels[1].fall_silent().await;
     cluster.until_on(ONE, "private-2", "tunnel-1").await;
+    assert!(cluster.mutations().iter().all(|call| call.role.as_deref() == Some(ROLE)));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_participant_of_a_shared_vpc_moves_routes_by_the_role_and_doctor_finds_a_route_without_one() {
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    edit(&cluster, |world| {
+        [TABLE_1, TABLE_2].into_iter().for_each(|id| world.set_owner(id, NETWORK));
+        world.share_vpc(&world.vpc.clone(), &world.account.clone());
+    });
+    offer_role(&cluster, None);
+    start_with(&mut cluster, |text| with_role(text, TABLE_1));
+    cluster.until_well().await;
+    let findings = cluster.doctor(ONE, false).await.unwrap().findings.into_iter().filter_map(|it| it.alarm);
+    let denied: String = findings.filter(|it| it.code == "not-permitted").map(|it| it.detail).collect();
+    assert!(denied.contains(TABLE_2) && !denied.contains(TABLE_1), "{denied}");
+    cluster.tunnels[0].fall_silent().await;
+    cluster.until_on(ONE, "private-1", "tunnel-2").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_address_of_another_account_moves_by_its_role() {
+    let address = "eipalloc-0000000f";
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    let of_gateways = [INSTANCE_1, INSTANCE_2, TABLE_1, TABLE_2, address];
+    edit(&cluster, |world| {
+        world.allocate_address(address, "203.0.113.7");
+        of_gateways.into_iter().chain([INTERFACE_1, INTERFACE_2]).for_each(|id| world.set_owner(id, NETWORK));
+    });
+    offer_role(&cluster, None);
+    cluster.ec2.roles().offer(ROLE, Role::Everything, Trust::default());
+    let more = format!(
+        "[[address]]\nname = \"public\"\nelastic_ip = \"{address}\"\npaths = [\"tunnel-1\", \"tunnel-2\"]\n"
+    );
+    start_with(&mut cluster, |text| {
+        let text = text.replace(r#"["tunnel-2", "tunnel-1"]"#, r#"["tunnel-1", "tunnel-2"]"#);
+        of_gateways.into_iter().fold(text + &more, with_role)
+    });
+    cluster.until_status(ONE, "the policy", |status| !status.routes.is_empty()).await;
+    cluster.until_on(ONE, "public", "tunnel-1").await;
+    cluster.accepted(ONE, crate::operating::switchover("public", "tunnel-2")).await;
+    cluster.until_on(ONE, "public", "tunnel-2").await;
     assert!(cluster.mutations().iter().all(|call| call.role.as_deref() == Some(ROLE)));
 }
 

@@ -1,6 +1,6 @@
 //! A full disk.
 
-use crate::cluster::{Cluster, ONE, PATIENCE, Plan, SmallDisk, TWO, WITNESS};
+use crate::cluster::{Cluster, ONE, PATIENCE, Plan, SmallDisk, TWO, WITNESS, has_alarm};
 use arbiter_core::bad_days::bad_day;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
@@ -16,6 +16,8 @@ async fn a_leader_with_a_full_disk_ends_and_returns_when_there_is_space_again() 
     cluster.until_well().await;
     let first = cluster.until_led_by(ONE, WITNESS).await;
 
+    disk.fill_nearly();
+    cluster.until_status(WITNESS, "a warning", |it| has_alarm(it, "disk-fills", WITNESS.name())).await;
     disk.fill();
     // A write. The majority may commit it without the leader's disk, so the answer is accepted or unknown.
     let there =

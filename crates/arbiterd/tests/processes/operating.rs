@@ -154,3 +154,17 @@ async fn drains_pins_handovers_and_observe_mode() {
     }
     cluster.check_safety().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn explain_shows_the_reason_of_a_switchover_and_of_a_pin() {
+    let cluster = Cluster::start(&Plan::default()).await;
+    for (command, route, path, shown) in [
+        ("switchover", "private-1", "tunnel-2", "switched to tunnel-2"),
+        ("pin", "private-2", "tunnel-1", "pinned to tunnel-1"),
+    ] {
+        let words = [command, route, path, "--reason", "ticket 7", "--yes"];
+        let (_, answer) = crate::backup::arbiterctl(&cluster, &words).await;
+        let (_, said) = crate::backup::arbiterctl(&cluster, &["explain", route]).await;
+        assert!(said.lines().any(|it| it.contains(shown) && it.contains("ticket 7")), "{answer}{said}");
+    }
+}

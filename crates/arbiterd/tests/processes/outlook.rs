@@ -118,6 +118,9 @@ async fn a_route_stays_as_announced_until_its_hindrance_ends_and_then_moves() {
         let by_hand = says_that_nothing_moves(&mut cluster, TWO, "private-1", TABLE_1, case).await;
         let (_, said) = crate::backup::arbiterctl(&cluster, &["explain", "tunnel-1"]).await;
         assert!(said.contains("tunnel-1 (over strongswan-1) is D") && said.contains(case), "{said}");
+        let words = ["switchover", "private-1", "tunnel-2", "--dry-run"];
+        let (_, said) = crate::backup::arbiterctl(&cluster, &words).await;
+        assert!(said.contains("no route moves now") && said.contains(case), "{said}");
         // Whoever has paused the cluster resumes it instead.
         assert_eq!(by_hand.ends_with(INTERFACE_2), case != "paused", "{case}: `{by_hand}`");
         match case {

@@ -70,6 +70,13 @@ impl SmallDisk {
         assert!(output.status.success(), "{output:?}");
     }
 
+    /// Leaves a twentieth of the space.
+    pub fn fill_nearly(&self) {
+        let system = rustix::fs::statvfs(self.files()).unwrap();
+        let bytes = (system.f_bavail - system.f_blocks / 20) * system.f_frsize;
+        std::fs::write(self.filler(), vec![0; usize::try_from(bytes).unwrap()]).unwrap();
+    }
+
     fn filler(&self) -> PathBuf {
         self.files().join("filler")
     }

@@ -84,6 +84,13 @@ async fn reach(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
         alike(a.to_site, b.to_site) && alike(a.to_vpc, b.to_vpc),
         "each router should carry the packets of one subnet"
     );
+    run.until("the status shows traffic both ways on each tunnel", |_, snapshot| {
+        let (_, status) = snapshot.leader_status()?;
+        let mut paths = status.routes.iter().flat_map(|route| &route.paths);
+        let idle = paths.find(|path| path.sent_per_s.min(path.received_per_s).unwrap_or(0) == 0);
+        idle.map_or(Ok(()), |path| Err(format!("{} shows none", path.id).into()))
+    })
+    .await?;
     run.no_change(LONG_ENOUGH).await?;
     run.measure_no_loss().await?;
     run.check_calls(&[])
