@@ -328,7 +328,7 @@ fn is_recorded_disk(identity: &Identity, state: &ClusterState, header: &PeerHead
     if state.cluster_id.is_some() {
         // A node that has not applied the entry that admitted the sender can't decide. It must not refuse: the sender
         // may be the leader that brings this entry.
-        let recorded = state.members.get(&sender).and_then(|member| member.incarnation);
+        let recorded = state.recorded_disk(sender);
         recorded == shown || state.applied.index.0 < header.admitted_at
     } else {
         // A founding disk knows the other founding disks. A disk that joined later learns about all members from the log.

@@ -57,7 +57,7 @@ pub(crate) fn standing_at_start(
     needed: usize,
 ) -> Standing {
     let identity = admission.identity();
-    let recorded = state.members.get(&identity.node).and_then(|member| member.incarnation);
+    let recorded = state.recorded_disk(identity.node);
     if recorded == Some(identity.incarnation) && !state.was_removed(identity.node) && !admission.is_excluded()
     {
         return Standing::Member;
@@ -101,7 +101,7 @@ async fn step(node: &Inner, watch: &mut ApplyWatch) -> Duration {
     let identity = node.admission.identity();
     let (formed, recorded, applied, was_removed) = {
         let state = node.state.borrow();
-        let recorded = state.members.get(&identity.node).and_then(|member| member.incarnation);
+        let recorded = state.recorded_disk(identity.node);
         let was_removed = state.was_removed(identity.node);
         (state.cluster_id.is_some(), recorded, state.applied.index.0, was_removed)
     };

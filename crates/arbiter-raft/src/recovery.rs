@@ -152,7 +152,7 @@ impl Survivor {
         if self.state.was_removed(node) {
             return Err(RecoverError::Removed(node));
         }
-        let recorded = self.state.members.get(&node).and_then(|member| member.incarnation);
+        let recorded = self.state.recorded_disk(node);
         // A disk that was admitted recently may not have the entry that says so yet.
         if recorded != Some(identity.incarnation) && self.last.index >= identity.admitted_at {
             return Err(RecoverError::OtherDisk(node));

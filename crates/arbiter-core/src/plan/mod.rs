@@ -117,6 +117,21 @@ pub struct Plan {
     pub alarms: Vec<Alarm>,
 }
 
+impl Plan {
+    fn path_verdict(&self, path: &PathId) -> Option<Verdict> {
+        self.paths.get(path).map(|judgement| judgement.verdict)
+    }
+
+    fn is_up(&self, path: &PathId) -> bool {
+        self.path_verdict(path) == Some(Verdict::Up)
+    }
+
+    /// Whether the path is `Up` or `Unknown`.
+    fn may_work(&self, path: &PathId) -> bool {
+        self.path_verdict(path).is_some_and(|verdict| verdict != Verdict::Down)
+    }
+}
+
 pub fn plan(situation: &Situation<'_>) -> Plan {
     let policy = &*situation.state.policy;
     let follow = follow::news(situation.state, situation.evidence.followed.as_ref());

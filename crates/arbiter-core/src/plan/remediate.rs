@@ -234,10 +234,11 @@ fn held_route(situation: &Situation<'_>, gateway: &Gateway, plan: &Plan) -> Opti
     let on = |path: &crate::ids::PathId| {
         policy.path(path).is_some_and(|p| p.gateway.as_ref() == Some(&gateway.id))
     };
-    let works = |path: &crate::ids::PathId| plan.paths.get(path).is_some_and(|j| j.verdict != Verdict::Down);
     let held = |(id, assignment): &(&RouteId, &crate::state::Assignment)| {
         on(&assignment.path)
-            && policy.route(id).is_some_and(|route| route.paths.iter().any(|path| !on(path) && works(path)))
+            && policy
+                .route(id)
+                .is_some_and(|route| route.paths.iter().any(|path| !on(path) && plan.may_work(path)))
     };
     situation.state.assignments.iter().find(held).map(|(id, _)| id.clone())
 }

@@ -143,7 +143,7 @@ struct Case<'a> {
 
 impl Case<'_> {
     fn verdict(&self, path: &PathId) -> Verdict {
-        self.plan.paths.get(path).map_or(Verdict::Unknown, |judgement| judgement.verdict)
+        self.plan.path_verdict(path).unwrap_or(Verdict::Unknown)
     }
 
     /// Another path that the route can use now.

@@ -218,8 +218,7 @@ impl Case<'_, '_> {
     /// Alarms of a route that stays.
     fn standing(&mut self, assignment: &Assignment) {
         let ours = self.route.paths.contains(&assignment.path);
-        let verdict =
-            self.plan.paths.get(&assignment.path).filter(|_| ours).map(|judgement| judgement.verdict);
+        let verdict = self.plan.path_verdict(&assignment.path).filter(|_| ours);
         match verdict {
             None => {
                 let detail = format!("{} is no longer one of its paths", assignment.path);
@@ -258,7 +257,7 @@ impl Case<'_, '_> {
 
     /// Says why nothing moves now, if the route may wait for a move.
     fn say_what_holds_it(&mut self, assignment: &Assignment) {
-        let works = self.plan.paths.get(&assignment.path).is_some_and(|it| it.verdict == Verdict::Up);
+        let works = self.plan.is_up(&assignment.path);
         let at_home = self.situation.state.home(self.route) == Some(&assignment.path);
         if !works || !at_home {
             self.say_it_is_held();

@@ -18,7 +18,7 @@ pub(super) fn choose(situation: &Situation<'_>, plan: &Plan, address: &Route, cu
             "it moves with the address {name}, which is on none of its paths yet"
         )]);
     };
-    let is = |path: &PathId, verdict| plan.paths.get(path).is_some_and(|it| it.verdict == verdict);
+    let is = |path: &PathId, verdict| plan.path_verdict(path) == Some(verdict);
     let other = address.paths.iter().find(|path| **path != assignment.path);
     let still_there =
         other.filter(|other| is(other, Verdict::Up) && !has_arrived(address, assignment, situation.evidence));

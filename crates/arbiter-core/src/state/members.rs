@@ -40,6 +40,11 @@ impl ClusterState {
         self.members.get(&node).is_some_and(|member| member.place == Membership::Removed)
     }
 
+    /// The disk with which the node was admitted.
+    pub fn recorded_disk(&self, node: NodeId) -> Option<Incarnation> {
+        self.members.get(&node)?.incarnation
+    }
+
     /// The recorded nodes that were not removed.
     pub fn remaining(&self) -> impl Iterator<Item = NodeId> + '_ {
         let remains = |(_, member): &(&NodeId, &Member)| member.place != Membership::Removed;

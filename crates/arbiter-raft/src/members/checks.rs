@@ -159,7 +159,7 @@ impl MemberCheck<'_> {
         if !self.view.learners.contains(&node) {
             return Err(MemberError::Unknown(node));
         }
-        if self.state.members.get(&node).and_then(|member| member.incarnation).is_none() {
+        if self.state.recorded_disk(node).is_none() {
             return Err(MemberError::NoDisk(node));
         }
         match self.view.lag.get(&node).copied().flatten() {

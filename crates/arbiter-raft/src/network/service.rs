@@ -325,7 +325,7 @@ async fn decide_admission(node: &Inner, sender: NodeId, shown: Incarnation) -> (
         );
     }
     let other_disk = || (Admission::OtherDisk, 0, format!("another disk is recorded for node {sender}"));
-    match state.members.get(&sender).and_then(|member| member.incarnation) {
+    match state.recorded_disk(sender) {
         // The applied state is committed, and so is this record.
         Some(recorded) if recorded == shown => (Admission::Admitted, state.applied.index.0, String::new()),
         Some(_) if planted(Bug::OtherDiskAdmitted) => {

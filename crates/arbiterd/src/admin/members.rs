@@ -144,7 +144,7 @@ fn cautions(snapshot: &Snapshot, change: &Change) -> Vec<String> {
     let name = |node: &NodeId| snapshot.state.policy.node_name(*node);
     match change {
         Change::Readmit(node) => {
-            let recorded = snapshot.state.members.get(node).and_then(|member| member.incarnation);
+            let recorded = snapshot.state.recorded_disk(*node);
             vec![match recorded {
                 Some(_) => format!(
                     "the recorded disk of {0} is removed from the cluster for good, and can never return",

@@ -37,7 +37,6 @@ impl Case<'_, '_> {
             return;
         }
         let now = self.situation.now;
-        let works = self.plan.paths.get(&path.id).is_some_and(|judgement| judgement.verdict != Verdict::Down);
         let last = assignment.own.back().filter(|own| own.after == path.target);
         let unacknowledged = last.is_some_and(|own| own.outcome != Some(Outcome::Done));
         self.tell_of_last_call(assignment, &path);
@@ -50,7 +49,7 @@ impl Case<'_, '_> {
             let wait_ms =
                 reissue_wait_ms(assignment, &path.target, state.policy.timing.reconcile_interval_ms);
             let since_ms = last.map_or(u64::MAX, |own| now.since_ms(own.at));
-            if works && since_ms >= wait_ms {
+            if self.plan.may_work(&path.id) && since_ms >= wait_ms {
                 let what = if unacknowledged {
                     "the last call was not acknowledged"
                 } else {
@@ -64,7 +63,7 @@ impl Case<'_, '_> {
             self.why(["the newest read may be older than the last call".to_owned()]);
             return;
         }
-        self.drifted(assignment, &path, &seen, facts, works);
+        self.drifted(assignment, &path, &seen, facts);
     }
 
     /// Raises an alarm if the newest call that has ended did not point the route at this path.
@@ -89,9 +88,8 @@ impl Case<'_, '_> {
         let last = assignment.own.back().filter(|own| own.after == path.target);
         let Some(last) = last.filter(|own| own.outcome != Some(Outcome::Done)) else { return };
         let wait_ms = reissue_wait_ms(assignment, &path.target, state.policy.timing.reconcile_interval_ms);
-        let works = self.plan.paths.get(&path.id).is_some_and(|judgement| judgement.verdict != Verdict::Down);
         let may_repeat = state.rules_version >= 3 && !planted(Bug::RepeatsWaitForReads);
-        if may_repeat && works && now.since_ms(last.at) >= wait_ms {
+        if may_repeat && self.plan.may_work(&path.id) && now.since_ms(last.at) >= wait_ms {
             let why = "the last call was not acknowledged, and the route can't be read".to_owned();
             self.plan_move(&path.id, Cause::Reissue, vec![why]);
         }
@@ -103,18 +101,16 @@ impl Case<'_, '_> {
         let Situation { state, now, .. } = *self.situation;
         let Some(facts) = self.facts.filter(|_| state.rules_version >= 6) else { return };
         let Some(seen) = facts.target.as_ref().filter(|seen| **seen != path.target) else { return };
-        let verdict = |path: &Path| self.plan.paths.get(&path.id).map(|judgement| judgement.verdict);
         let fails = state
             .policy
             .path_by_target(self.route, seen)
-            .and_then(verdict)
+            .and_then(|path| self.plan.path_verdict(&path.id))
             .is_some_and(|it| it != Verdict::Up);
-        let works = verdict(path).is_some_and(|it| it != Verdict::Down);
         // A call that was not acknowledged is repeated instead. A read soon after a call may show old data, but no later read will tell.
         let was_read =
             |own: &OwnIntent| own.outcome == Some(Outcome::Done) && now.since_ms(own.at) > facts.age_ms;
         if fails && assignment.own.back().is_none_or(was_read) {
-            self.drifted(assignment, path, seen, facts, works);
+            self.drifted(assignment, path, seen, facts);
         }
     }
 
@@ -136,8 +132,9 @@ impl Case<'_, '_> {
                 return false;
             };
             let kept_off = |gateway| state.is_blocked(gateway) || state.is_drained(gateway);
-            let up = self.plan.paths.get(*id).is_some_and(|judgement| judgement.verdict == Verdict::Up);
-            up && !other.gateway.as_ref().is_some_and(kept_off) && refused(&other.target).is_none()
+            self.plan.is_up(id)
+                && !other.gateway.as_ref().is_some_and(kept_off)
+                && refused(&other.target).is_none()
         };
         let to = self.route.paths.iter().find(takes)?;
         let why = format!("pointing it at {} {outcome}", path.target);
@@ -145,14 +142,7 @@ impl Case<'_, '_> {
     }
 
     /// Somebody else has changed the route.
-    fn drifted(
-        &mut self,
-        assignment: &Assignment,
-        path: &Path,
-        seen: &Target,
-        facts: &RouteFacts,
-        works: bool,
-    ) {
+    fn drifted(&mut self, assignment: &Assignment, path: &Path, seen: &Target, facts: &RouteFacts) {
         let state = self.situation.state;
         let timing = &state.policy.timing;
         self.plan.drift.insert(self.route.id.clone(), Some(seen.clone()));
@@ -177,8 +167,7 @@ impl Case<'_, '_> {
             .policy
             .path_by_target(self.route, seen)
             .filter(|path| state.policy.address_of(&path.id).is_none());
-        let up =
-            onto.and_then(|path| self.plan.paths.get(&path.id)).is_some_and(|j| j.verdict == Verdict::Up);
+        let up = onto.is_some_and(|path| self.plan.is_up(&path.id));
         if up && !ours && facts.target_for_ms < timing.drift_grace_ms {
             let stays = match self.situation.hindrance_of(&self.route.id) {
                 None => format!("so it stays there for {}", HumanMs(timing.drift_grace_ms)),
@@ -188,7 +177,7 @@ impl Case<'_, '_> {
             return;
         }
         self.alarm(Code::Drift, detail.clone());
-        if works {
+        if self.plan.may_work(&path.id) {
             self.plan_move(&path.id, Cause::DriftRepair, vec![detail]);
         }
     }
