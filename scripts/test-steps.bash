@@ -92,7 +92,7 @@ if not ok and any(cases[name] for name in cases if name != "private-hosts-reach-
 scenarios=(goals following detours bfd direct-connect one-tunnel nat-instances accounts)
 
 scenario_passes() {
-    build_all && scripts/lab packages --routers && scripts/lab --built run "$1"
+    build_all && scripts/lab packages --routers && scripts/lab --built run "$@"
 }
 
 completion_works() {

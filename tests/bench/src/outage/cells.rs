@@ -32,7 +32,7 @@ pub(super) const PEERS: [Named; 7] = [
 /// The routers with which Route Arbiter is measured as users should set it up: with detours.
 ///
 /// `plain`: no detours, and routers with IP SLA. So it is compared with other tools.
-pub(super) const ROUTERS: [Named; 8] = [
+pub(super) const ROUTERS: [Named; 9] = [
     named("bfd-50", "routers with BFD at 50 ms"),
     named("bfd-300", "routers with BFD at 300 ms"),
     named("bfd-300-fall-3", "routers with BFD at 300 ms, `fall = 3`"),
@@ -41,10 +41,12 @@ pub(super) const ROUTERS: [Named; 8] = [
     named(PLAIN, "without detours"),
     named(ONE_TUNNEL, "packets follow at once"),
     named(ONE_TUNNEL_LATE, "packets follow after 1 s"),
+    named(ONE_TUNNEL_PRIVATE, "a private address, packets follow after 1 s"),
 ];
-/// One router, and an Elastic IP that the gateways share.
+/// One router, and an address that the gateways share.
 const ONE_TUNNEL: &str = "one-tunnel";
 const ONE_TUNNEL_LATE: &str = "one-tunnel-late";
+const ONE_TUNNEL_PRIVATE: &str = "one-tunnel-private";
 const SWITCHOVER: &str = "switchover";
 pub(super) const PLAIN: &str = "plain";
 
@@ -119,7 +121,7 @@ impl Cell {
     }
 
     pub fn has_one_tunnel(self) -> bool {
-        [ONE_TUNNEL, ONE_TUNNEL_LATE].contains(&self.router.name)
+        [ONE_TUNNEL, ONE_TUNNEL_LATE, ONE_TUNNEL_PRIVATE].contains(&self.router.name)
     }
 
     /// For example `Route Arbiter, routers with BFD at 50 ms`.
@@ -142,7 +144,9 @@ impl Cell {
             (OURS | "keepalived-best", ONE_TUNNEL) => {
                 is_compared || [SWITCHOVER, "line-cut"].contains(&fault)
             }
-            (OURS | "keepalived-best", ONE_TUNNEL_LATE) => is_compared || fault == SWITCHOVER,
+            (OURS | "keepalived-best", ONE_TUNNEL_LATE) | (OURS, ONE_TUNNEL_PRIVATE) => {
+                is_compared || fault == SWITCHOVER
+            }
             _ if fault == SWITCHOVER => false,
             (OURS | OURS_FAST, PLAIN) => !has_detours,
             (BY_HAND, PLAIN) => is_compared || fault == "gateway-cut-off",
@@ -162,7 +166,7 @@ mod tests {
     fn only_useful_combinations_are_chosen() {
         assert_eq!(chosen(&[], &[PLAIN], &[]).len(), 2 * 7 + 4 * 6 + 3);
         assert_eq!(chosen(&[], &["bfd-50"], &[]).len(), 5 + 3);
-        assert_eq!(chosen(&[], &[], &[]).len(), 41 + 8 + 3 + 3 * 5 + 14);
+        assert_eq!(chosen(&[], &[], &[]).len(), 41 + 8 + 3 + 3 * 5 + 17);
         assert_eq!(chosen(&[OURS, BY_HAND], &[PLAIN], &["line-cut"]).len(), 1);
         assert!(peer("pacemaker").unwrap_err().contains("keepalived-best"));
         assert_eq!((fault("line-cut"), router("bfd-300")), (Ok("line-cut"), Ok("bfd-300")));

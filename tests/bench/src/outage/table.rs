@@ -209,7 +209,7 @@ impl Report {
             text += &line.row();
         }
         if !shared.is_empty() {
-            text += "\n**One tunnel and one Elastic IP** (`one-tunnel`, `one-tunnel-late`)\n\n\
+            text += "\n**One tunnel and one address** (`one-tunnel`, `one-tunnel-late`, `one-tunnel-private`)\n\n\
                      | | | runs | there and back, ms | needless moves | runs with keys on both gateways |\n\
                      |---|---|---:|---:|---:|---:|\n";
             text.extend(shared.into_iter().map(Line::row));

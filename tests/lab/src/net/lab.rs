@@ -465,7 +465,7 @@ async fn start_endpoint(settings: &Settings) -> anyhow::Result<EndpointHandle> {
     endpoint.faults().set_permanent(Fault::on("*", latency))?;
     if site.shares_address() {
         let later = Effect::Latency { before_ms: 0, after_ms: shared_address::ANSWER_LATER_MS };
-        endpoint.faults().set_permanent(Fault::on(shared_address::MOVE, later))?;
+        endpoint.faults().set_permanent(Fault::on(shared_address::move_action(site), later))?;
     }
     Ok(endpoint)
 }

@@ -1,4 +1,4 @@
-//! Both gateways share an Elastic IP: for one tunnel to one router, or as NAT instances.
+//! Both gateways share an address: for one tunnel to one router, or as NAT instances.
 //!
 //! The cluster's configuration is `deploy/one-tunnel.example.toml`. `arbiterctl` renders strongSwan's files from it.
 
@@ -10,7 +10,9 @@ use super::site::SiteSide;
 use super::topology::{Host, SIDES, SITE_NET, VPC_NET};
 use crate::demo::cluster::{GATEWAYS, Gateway, gateway_of_interface};
 use crate::programs;
-use crate::world::{Act, Destination, ELASTIC_IP_1, INTERFACE_1, INTERFACE_2, Refusal, TAG, Target, World};
+use crate::world::{
+    Act, Destination, ELASTIC_IP_1, INTERFACE_1, INTERFACE_2, Interface, Refusal, TAG, Target, World,
+};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
@@ -22,16 +24,19 @@ pub(super) const IAM_POLICY: &str = include_str!("../../../../deploy/iam-policy-
 pub(super) const NAME: &str = "public";
 pub(super) const ALLOCATION: &str = "eipalloc-0a1b2c3d";
 pub(super) const SECONDARY: [&str; 2] = ["172.16.1.50", "172.16.2.50"];
-/// The call that moves it.
-pub(super) const MOVE: &str = "AssociateAddress";
-/// The answer to that call comes this much later than others. The VPC's router needs up to this time to follow.
+/// The answer to the call that moves it comes this much later than others. The VPC's router needs up to this time to follow.
 pub(super) const ANSWER_LATER_MS: u64 = 50;
 /// Shorter than in the example, but longer than the lab's tunnel needs to open.
 pub(super) const OPENS_WITHIN_MS: u64 = 5_000;
 /// Shorter than in the example, but long enough to see that the address rests.
 pub(super) const RETRY_AFTER_MS: u64 = 15_000;
 
-/// The configuration of all nodes. For NAT instances, it has the changes of `docs/addresses.md`.
+/// The call that moves the address.
+pub(super) fn move_action(site: SiteSide) -> &'static str {
+    if site == SiteSide::OneTunnelPrivate { "AssignPrivateIpAddresses" } else { "AssociateAddress" }
+}
+
+/// The configuration of all nodes. For NAT instances and for a private address, it has the changes of `docs/addresses.md`.
 pub(super) fn cluster_toml(settings: &Settings) -> String {
     let mut text = EXAMPLE
         .replace("opens_within = \"10s\"", &format!("opens_within = \"{OPENS_WITHIN_MS}ms\""))
@@ -39,6 +44,10 @@ pub(super) fn cluster_toml(settings: &Settings) -> String {
         // charon can't use an xfrm interface if it does ESP itself.
         .replace("\"/etc/arbiter/site.psk\"", "\"site.psk\"\npolicy_based = true")
         .replace("peer_inside", &format!("peer_private = \"{}\"\npeer_inside", SIDES[0].router_address));
+    if settings.site == SiteSide::OneTunnelPrivate {
+        text = text.replace("\nelastic_ip =", "\n#").replace("\nassociate_with =", "\n#");
+        text = text.replace("# private_ip =", "private_ip =").replace("cn-north-1b", "cn-north-1a");
+    }
     if settings.site == SiteSide::NatInstances {
         text.truncate(text.find("[[tunnel]]").unwrap_or(text.len()));
         text = text.replace("\nconnection =", "\n#").replace("\nvici =", "\n#");
@@ -73,9 +82,25 @@ pub(super) fn world(site: SiteSide) -> Result<World, Refusal> {
             Target::of_id(INTERFACE_1),
         )?;
     }
-    world.timings.address_ms = if site == SiteSide::OneTunnelLate { ANSWER_LATER_MS + 1_000 } else { 0 };
+    if site == SiteSide::OneTunnelPrivate {
+        put_into_one_subnet(&mut world)?;
+    }
+    let is_late = matches!(site, SiteSide::OneTunnelLate | SiteSide::OneTunnelPrivate);
+    world.timings.address_ms = if is_late { ANSWER_LATER_MS + 1_000 } else { 0 };
     world.associate_address(act, ALLOCATION, INTERFACE_1, Some(SECONDARY[0]), true)?;
     Ok(world)
+}
+
+/// Puts the second gateway into the subnet of the first one.
+fn put_into_one_subnet(world: &mut World) -> Result<(), Refusal> {
+    let Interface { subnet, zone, .. } = world.interface(INTERFACE_1)?.clone();
+    world.interfaces.entry(INTERFACE_2.to_owned()).and_modify(|it| {
+        (it.subnet, it.zone) = (subnet.clone(), zone.clone());
+    });
+    world.instances.entry(GATEWAYS[1].instance.to_owned()).and_modify(|it| {
+        (it.subnet, it.zone) = (subnet, zone);
+    });
+    Ok(())
 }
 
 /// The gateway that gets the packets of the address, if all routes point at it too.
@@ -112,6 +137,7 @@ pub(super) async fn prepare(host: Host, machine: &Machine, site: SiteSide) -> an
     let Some((_, secondary)) = SIDES.iter().zip(SECONDARY).find(|(side, _)| side.gateway == host) else {
         return Ok(());
     };
+    let secondary = if site == SiteSide::OneTunnelPrivate { SECONDARY[0] } else { secondary };
     machine
         .ip(&[secondary, SIDES[0].inner_gateway].map(|ip| format!("address replace {ip}/32 dev lo")))
         .await?;
@@ -129,11 +155,12 @@ pub(super) async fn prepare(host: Host, machine: &Machine, site: SiteSide) -> an
 /// A private address without a public one does not reach the internet.
 pub(super) fn nat(world: &World) -> String {
     let Some(place) = world.place_for_packets(ALLOCATION) else { return String::new() };
+    let holder = gateway_of_interface(&place.interface).map_or("none", |it| it.node.name());
     let (private, both) = (place.private_ip, SECONDARY.join(", "));
     format!(
         "table ip shared\ndelete table ip shared\ntable ip shared {{\nchain both {{\ntype filter hook prerouting priority -250\n\
          ip daddr {ELASTIC_IP_1} ip daddr set {private} notrack\n\
-         ip saddr {private} ip daddr != {VPC_NET} ip saddr set {ELASTIC_IP_1} notrack\n\
+         iifname \"{holder}\" ip saddr {private} ip daddr != {VPC_NET} ip saddr set {ELASTIC_IP_1} notrack\n\
          ip saddr {{ {both} }} ip daddr != {VPC_NET} drop\n}}\n}}\n"
     )
 }

@@ -37,6 +37,8 @@ pub(super) enum SiteSide {
     OneTunnel,
     /// The same, but the packets move a second after the answer
     OneTunnelLate,
+    /// The same, but the gateways are in one subnet, and share a private address. The Elastic IP moves with it
+    OneTunnelPrivate,
     /// No tunnel: the gateways share an Elastic IP as NAT instances
     NatInstances,
     /// A cluster of three nodes, on both routers and on the core router, which follows the cloud's cluster
@@ -52,7 +54,7 @@ impl SiteSide {
     }
 
     pub const fn has_one_tunnel(self) -> bool {
-        matches!(self, Self::OneTunnel | Self::OneTunnelLate)
+        matches!(self, Self::OneTunnel | Self::OneTunnelLate | Self::OneTunnelPrivate)
     }
 
     pub const fn shares_address(self) -> bool {

@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of the first kernel table. Any free range is good.
 const FIRST_TABLE: usize = 1_000;
+/// The kernel's main table, which has the VPC's own addresses.
+const MAIN_TABLE: usize = 254;
 
 /// The line for `ip` of each route, by table number and destination.
 type InKernel = BTreeMap<(usize, String), String>;
@@ -66,20 +68,25 @@ fn interface_of(table: &RouteTable) -> Option<&'static str> {
 /// The routes that the kernel's tables must have.
 fn routes(world: &World, alive: impl Fn(Host) -> bool) -> InKernel {
     let mut lines = InKernel::new();
+    let mut add = |kernel: usize, destination: &str, target: &Target| {
+        let line = match hop(world, target).filter(|(host, _)| alive(*host)) {
+            Some((host, address)) => {
+                format!("route replace {destination} via {address} dev {host} table {kernel}")
+            }
+            // EC2 does the same if the target is stopped or detached.
+            None => format!("route replace blackhole {destination} table {kernel}"),
+        };
+        lines.insert((kernel, destination.to_owned()), line);
+    };
+    if let Some(place) = world.place_for_packets(shared_address::ALLOCATION) {
+        add(MAIN_TABLE, &place.private_ip, &Target::Interface(place.interface));
+    }
     for (number, table) in world.tables.values().enumerate() {
-        let kernel = FIRST_TABLE + number;
         for route in table.routes.iter().filter(|route| route.target != Target::Local) {
             let Destination::V4(destination) = &route.destination else { continue };
             // A static route takes precedence over a propagated one to the same destination.
             let target = table.static_route(&route.destination).map_or(&route.target, |it| &it.target);
-            let line = match hop(world, target).filter(|(host, _)| alive(*host)) {
-                Some((host, address)) => {
-                    format!("route replace {destination} via {address} dev {host} table {kernel}")
-                }
-                // EC2 does the same if the target is stopped or detached.
-                None => format!("route replace blackhole {destination} table {kernel}"),
-            };
-            lines.insert((kernel, destination.clone()), line);
+            add(FIRST_TABLE + number, destination, target);
         }
     }
     lines

@@ -197,12 +197,13 @@ impl World {
         Ok(())
     }
 
-    /// The range of a subnet is the /24 of its interfaces. AWS reserves its first four addresses and the last one.
+    /// The range of a subnet is the /24 of each of its interfaces. AWS reserves its first four addresses and the last one.
     fn check_assignment(&self, to: &Interface, ip: &str, may_move: bool) -> Result<(), Refusal> {
         let octets = |text: &str| text.parse::<Ipv4Addr>().ok().map(|ip| ip.octets());
-        let in_range = octets(ip)
-            .zip(octets(&to.private_ip))
-            .is_some_and(|(new, own)| new[..3] == own[..3] && (4..255).contains(&new[3]));
+        let in_range = self.interfaces.values().filter(|it| it.subnet == to.subnet).any(|it| {
+            let both = octets(ip).zip(octets(&it.private_ip));
+            both.is_some_and(|(new, own)| new[..3] == own[..3] && (4..255).contains(&new[3]))
+        });
         let holder = self.interfaces.values().find(|it| self.private_ips(it).any(|(held, _)| held == ip));
         if !in_range || holder.is_some_and(|it| it.subnet != to.subnet) {
             return Err(Refusal::invalid_value("Address does not fall within the subnet's address range"));

@@ -62,6 +62,8 @@ impl RaceFault {
     /// Whether the fault applies to this tool.
     pub const fn is_for(self, peer: Peer, site: SiteSide) -> bool {
         match peer {
+            // Its script moves only an Elastic IP.
+            Peer::KeepalivedBest if matches!(site, SiteSide::OneTunnelPrivate) => false,
             Peer::Ours | Peer::OursFast | Peer::KeepalivedBest if site.has_one_tunnel() => {
                 matches!(self, Self::TunnelCut | Self::GatewayCrash | Self::LineCut | Self::Switchover)
             }

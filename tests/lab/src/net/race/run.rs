@@ -14,7 +14,7 @@ use crate::net::lab::Lab;
 use crate::net::meter::Direction;
 use crate::net::peers::{self, Peer};
 use crate::net::scenarios::{Case, CaseRun, move_routes};
-use crate::net::shared_address::MOVE;
+use crate::net::shared_address::move_action;
 use crate::net::topology::Host;
 use crate::waiting::{self, LOOK_EVERY};
 use std::time::Duration;
@@ -182,7 +182,8 @@ impl Race<'_> {
         let Evaluation { mut wrong_moves, healthy_stopped, writers_at_once } =
             evaluation::evaluate(&snapshot.mutations, &made.affected);
         if self.lab.settings.site.has_one_tunnel() {
-            let moved = snapshot.mutations.iter().filter(|call| call.action == MOVE).count();
+            let action = move_action(self.lab.settings.site);
+            let moved = snapshot.mutations.iter().filter(|call| call.action == action).count();
             let needed = usize::from(self.order.fault != RaceFault::LineCut);
             anyhow::ensure!(moved >= needed, "the address has not moved, so nothing was measured");
             wrong_moves = moved - needed;

@@ -11,7 +11,7 @@ use crate::faults::{Effect, Fault};
 use crate::net::holders::Holders;
 use crate::net::lab::Lab;
 use crate::net::meter::socket_in;
-use crate::net::shared_address::{MOVE, NAME, OPENS_WITHIN_MS, holder};
+use crate::net::shared_address::{NAME, OPENS_WITHIN_MS, holder, move_action};
 use crate::net::topology::Host;
 use crate::world::ELASTIC_IP_1;
 use arbiter_proto::v1::Verdict;
@@ -117,14 +117,15 @@ pub(super) async fn peer_dies(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
 
 /// EC2 refuses to move the address. No route moves, and no packet is lost.
 pub(super) async fn switchover_is_refused(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
+    let action = move_action(run.lab.settings.site);
     run.begin();
     if run.faults() {
-        run.lab.endpoint.faults().set(Fault::on(MOVE, Effect::Deny))?;
+        run.lab.endpoint.faults().set(Fault::on(action, Effect::Deny))?;
         run.ask(switchover(NAME, GATEWAYS[1].tunnel)).await?;
     }
     until_alarm(run, "call-failed").await?;
     run.hold(LONG_ENOUGH, |snapshot| {
-        let other = snapshot.mutations.iter().find(|call| call.action != MOVE);
+        let other = snapshot.mutations.iter().find(|call| call.action != action);
         other.map_or(Ok(()), |call| Err(format!("a route was moved: {}", call.line())))
     })
     .await?;
