@@ -95,8 +95,12 @@ scenario_passes() {
     build_all && scripts/lab packages --routers && scripts/lab --built run "$@"
 }
 
+page_fits() {
+    scripts/lab packages --clients && scripts/page-test
+}
+
 completion_works() {
-    build_all && scripts/completion-test "$(target_folder)/debug/arbiterctl"
+    build_all && scripts/lab packages --clients && scripts/completion-test "$(target_folder)/debug/arbiterctl"
 }
 
 # What is killed without a word leaves nothing behind but its folder, and `down` takes that away.

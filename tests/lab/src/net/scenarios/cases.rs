@@ -108,7 +108,7 @@ pub(super) async fn all_moves(run: &mut CaseRun<'_>, zone: Zone) -> anyhow::Resu
     run.return_route_moves(zone).await?;
     run.until_connected(&Host::ALL).await?;
     run.measure().await;
-    run.check_symmetry(zone)
+    run.check_symmetry(zone).await
 }
 
 /// Like `fails_over`. All packets then use the other zone. After the repair, both routes return home.

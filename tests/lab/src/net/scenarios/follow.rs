@@ -2,7 +2,7 @@
 
 use super::case_run::{CaseRun, failback_change, failover_change, gateways};
 use super::planned::switchover;
-use crate::demo::snapshot::Unmet;
+use crate::demo::snapshot::{Unmet, require};
 use crate::net::faults::{FaultName, FaultOrder, Zone};
 use crate::net::lab::Lab;
 use crate::net::site::SiteSide;
@@ -29,12 +29,12 @@ pub(super) async fn way_back_follows(run: &mut CaseRun<'_>) -> anyhow::Result<()
     run.return_route_moves(zone).await?;
     run.until_connected(&Host::ALL).await?;
     run.measure().await;
-    run.check_symmetry(zone)?;
+    run.check_symmetry(zone).await?;
     run.check_other_path(zone).await?;
     run.check_calls(&[failover_change(zone)])?;
     run.switch(zone, false).await?;
     run.until_healthy().await?;
-    run.check_symmetry(zone)?;
+    run.check_symmetry(zone).await?;
     run.note("switched back: all routes are at home in both directions, and all packets arrive".to_owned());
     run.check_calls(&[failover_change(zone), failback_change(zone)])
 }
@@ -125,9 +125,16 @@ impl CaseRun<'_> {
 
     /// Records for how long the two directions of the zone's subnet used different tunnels since the case began. With an on-premises
     /// cluster, fails if this was too long.
-    pub fn check_symmetry(&mut self, zone: Zone) -> anyhow::Result<()> {
+    pub async fn check_symmetry(&mut self, zone: Zone) -> anyhow::Result<()> {
         let net = zone.side().private_net;
-        let asymmetry = self.lab.path_history.asymmetry(net, self.fault_us(), self.lab.meter.now_us());
+        // A change is in the history a moment after the routes show it.
+        let asymmetry = self
+            .until("both directions use one tunnel", |lab, _| {
+                let so_far = lab.path_history.asymmetry(net, self.fault_us(), lab.meter.now_us());
+                require(!so_far.open || so_far.longest_ms > MAX_ASYMMETRY_MS, || "they differ".to_owned())?;
+                Ok(so_far)
+            })
+            .await?;
         let open = if asymmetry.open { ", not over yet" } else { "" };
         self.note(format!(
             "the two directions of {net} used different tunnels for {} ms{open}",
@@ -135,7 +142,7 @@ impl CaseRun<'_> {
         ));
         let follows = self.lab.settings.site == SiteSide::Cluster;
         anyhow::ensure!(
-            !follows || (!asymmetry.open && asymmetry.longest_ms <= MAX_ASYMMETRY_MS),
+            !follows || asymmetry.longest_ms <= MAX_ASYMMETRY_MS,
             "the two directions may differ for at most {MAX_ASYMMETRY_MS} ms"
         );
         Ok(())

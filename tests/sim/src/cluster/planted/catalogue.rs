@@ -148,11 +148,15 @@ pub const PLANTED: &[Planted] = &[
         &[Acting(Act::DenialIgnored)],
         10,
     ),
-    bug(
-        "reads-renew-leases",
-        "reads renew the voters' leases during a leadership transfer, and the old leader stands against its successor",
-        &[Storage(Store::ReadsRenewLeases), Acting(Act::StandsAgainstSuccessor)],
-        10,
+    // Among three voters, the old leader's own vote is enough for its successor.
+    with_nodes(
+        Nodes::Five,
+        bug(
+            "reads-renew-leases",
+            "reads renew the voters' leases during a leadership transfer, and the old leader stands against its successor",
+            &[Storage(Store::ReadsRenewLeases), Acting(Act::StandsAgainstSuccessor)],
+            10,
+        ),
     ),
     with_nemesis(
         "epoch-answer-lost",
@@ -332,7 +336,7 @@ pub const PLANTED: &[Planted] = &[
             "votes-hurried",
             "a voter gets no more time for its vote than openraft allows",
             &[Storage(Store::VotesHurried)],
-            20,
+            80,
         ),
     ),
     with_address(bug(

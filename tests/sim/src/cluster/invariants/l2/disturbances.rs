@@ -26,8 +26,9 @@ const HALTS_ADD_MS: u64 = 3_000;
 const READ_EVERY: Duration = Duration::from_millis(100);
 const READ_WAITS: Duration = Duration::from_millis(800);
 
-/// The limit of a leadership transfer, with and without readers: the voters' leases expire, and there is one election.
-const HANDOVER_MS: u64 = 3_000;
+/// The limit of a leadership transfer, with and without readers: the voters' leases expire, and there is one election. That takes
+/// about 320 ms. A second election adds 200.
+const HANDOVER_MS: u64 = 450;
 
 /// A refused call, a leadership transfer, and the failover by the new leader.
 const DENIED_BOUND_MS: u64 = 5_000;
@@ -36,7 +37,8 @@ const DENIED_BOUND_MS: u64 = 5_000;
 pub(super) async fn examine(sim: &Sim) {
     let Some(leader) = sim.leader() else { return };
     let Some(gateway) = GATEWAYS.into_iter().find(|gateway| *gateway != leader) else { return };
-    match sim.seed % 4 {
+    // The size of the cluster follows from `seed % 16`. Each size must meet each disturbance.
+    match (sim.seed % 4 + sim.seed / 16) % 4 {
         0 => {
             let bound_ms = sim.policy.timing.unknown_grace_ms + HALTS_ADD_MS;
             let failover = check_failover(sim, gateway, Loss::Observer, bound_ms, "on hosts that halt");
