@@ -5,7 +5,9 @@ use crate::control::Message;
 use crate::examinations::{self, Examined};
 use crate::ports::consensus::ProposeError;
 use crate::snapshot::{Snapshot, alarm_for_denied, alarms_about_nodes, clocks_apart_ms};
-use crate::tasks::{Answer, AnswerTo, AskError, Found, Proposed, REQUESTS_LIMIT, Reply, answer};
+use crate::tasks::{
+    Answer, AnswerTo, AskError, Found, Proposed, REQUESTS_LIMIT, REQUESTS_ON_SLOW_DISK, Reply, answer,
+};
 use arbiter_core::command::{Applied, Command, EntryId, Operation, Proposal, Refusal};
 use arbiter_core::doctor;
 use arbiter_core::health::{self, Alarm, Code};
@@ -63,8 +65,12 @@ impl Arbiter {
             let leader = self.observed.view.leader.filter(|leader| *leader != self.observed.settings.me);
             return answer(reply, Err(AskError::NotLeader { leader }));
         };
-        if self.requests >= REQUESTS_LIMIT {
-            let why = format!("{REQUESTS_LIMIT} commands are under way already: there may be no quorum");
+        let (limit, cause) = match self.observed.view.disk_slow_ms {
+            Some(_) => (REQUESTS_ON_SLOW_DISK, "the leader's disk is slow"),
+            None => (REQUESTS_LIMIT, "there may be no quorum"),
+        };
+        if self.requests >= limit {
+            let why = format!("{} commands are under way already: {cause}", self.requests);
             return answer(reply, Err(AskError::Unavailable(why)));
         }
         let command = Command::Operator { stamp: tenure.stamp(now), request, by, operation };

@@ -74,6 +74,18 @@ async fn commands_without_a_majority_are_unknown_and_too_many_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn commands_do_not_queue_up_before_a_slow_disk() {
+    let world = World::settled(reference(), WITNESS).await;
+    world.log.set_disk(WITNESS, Some(800));
+    world.pass(200).await;
+    world.log.decide(|_, _| Some(crate::world::Fate::Lost));
+    let answers = futures::future::join_all((0..20).map(|_| world.operate(WITNESS, pause(None)))).await;
+    let refusal =
+        Err(AskError::Unavailable("2 commands are under way already: the leader's disk is slow".into()));
+    assert_eq!(answers.iter().filter(|answer| **answer == refusal).count(), 18, "{answers:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn while_observing_decisions_become_advice() {
     proves("intent.paused-or-observing");
     proves("decision.carries-reasons");

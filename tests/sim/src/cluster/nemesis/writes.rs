@@ -99,10 +99,13 @@ fn nothing() -> Proposal {
 /// Commits this many entries, if there is a leader.
 pub(super) async fn entries(sim: &Sim, count: usize) {
     for _ in 0..count {
-        match sim.leader().and_then(|leader| sim.raft(leader)) {
-            Some(raft) => drop(raft.propose(nothing(), Duration::from_millis(500)).await),
-            None => tokio::time::sleep(Duration::from_millis(50)).await,
-        }
+        let Some((leader, raft)) = sim.leader().and_then(|leader| Some((leader, sim.raft(leader)?))) else {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+            continue;
+        };
+        // Entries that come faster than the disk writes them would queue up, and the node would not store within the time that L4 assumes.
+        let write = sim.with(leader, |host| host.disk.sync_latency()).unwrap_or_default();
+        drop(raft.propose(nothing(), Duration::from_millis(500).max(4 * write)).await);
     }
 }
 
