@@ -123,12 +123,13 @@ impl Leadership {
         if knows_nobody || observed.leads() && self.is_transferring(now) {
             return;
         }
-        let at_rest = observed.state.is_quiet() && idle && !observed.view.changing;
+        let at_rest = observed.state.is_quiet() && idle && observed.view.joint.is_none();
         let standing = Standing {
             me: observed.settings.me,
             policy: &observed.state.policy,
             picture: &observed.picture,
             voters: &observed.view.voters,
+            joint: observed.view.joint.as_ref(),
             silence_ms: observed.settings.lease_ms,
             vote_lease_ms: observed.settings.vote_lease_ms,
             leader_heard_ms: observed.view.leader.and(observed.view.leader_heard_ms),

@@ -96,7 +96,7 @@ impl Consensus for RaftConsensus {
             voters: view.voters,
             learners: view.learners,
             members,
-            changing: view.joint,
+            joint: view.joint,
             disk_slow_ms: self.raft.disk_slow().map(millis),
             fatal: view.fatal,
         }

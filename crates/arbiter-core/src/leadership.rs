@@ -96,6 +96,8 @@ pub struct Standing<'a> {
     /// The reports of all nodes.
     pub picture: &'a Picture,
     pub voters: &'a BTreeSet<NodeId>,
+    /// The old and the new voters, while a change of them is in progress.
+    pub joint: Option<&'a [BTreeSet<NodeId>; 2]>,
     /// A leader that was not heard for this long counts as silent.
     pub silence_ms: u64,
     /// A voter that has heard the leader votes for no other node for this long. It is shorter than `silence_ms`.
@@ -141,8 +143,11 @@ impl Standing<'_> {
         self.picture.report(node).filter(|report| age_ms <= limit_ms && !report.not_admitted)
     }
 
-    fn majority(&self) -> usize {
-        self.voters.len() / 2 + 1
+    /// Whether the voters that pass the test are a majority. During a change, they must be one of both the old and the new voters.
+    fn is_majority(&self, passes: impl Fn(NodeId) -> bool) -> bool {
+        let of =
+            |voters: &BTreeSet<NodeId>| voters.iter().filter(|it| passes(**it)).count() > voters.len() / 2;
+        of(self.voters) && self.joint.into_iter().flatten().all(of)
     }
 
     /// Whether the node has recently read from the provider.
@@ -189,19 +194,19 @@ impl Standing<'_> {
             return false;
         }
         let limit_ms = self.silence_limit_ms(now);
-        let says_silent = |node: &&NodeId| {
-            let Some(report) = self.fresh(**node, now) else { return false };
-            let age_ms = self.picture.age_ms(**node, now).unwrap_or(0);
+        let says_silent = |node: NodeId| {
+            let Some(report) = self.fresh(node, now) else { return false };
+            let age_ms = self.picture.age_ms(node, now).unwrap_or(0);
             match report.leader {
                 None => true,
-                Some((leader, _)) if leader == **node => false,
+                Some((leader, _)) if leader == node => false,
                 Some((_, heard_ms)) => heard_ms.saturating_add(age_ms) > limit_ms,
             }
         };
         if planted(Bug::OwnEarsOnly) {
-            return says_silent(&&self.me);
+            return says_silent(self.me);
         }
-        self.voters.iter().filter(says_silent).count() >= self.majority()
+        self.is_majority(says_silent)
     }
 
     /// Whether the leader says that no majority answers it, while a majority could elect this node. openraft 0.9 lets such a leader go on.
@@ -224,7 +229,7 @@ impl Standing<'_> {
 
     /// Whether a majority can vote for this node. Without these votes, it would only disturb the election of another node.
     fn can_be_elected(&self, now: MonoMs) -> bool {
-        self.voters.iter().filter_map(|voter| self.can_vote(*voter, now)).count() >= self.majority()
+        self.is_majority(|voter| self.can_vote(voter, now).is_some())
     }
 
     /// How long an election takes in addition, because a voter with a slow disk must store its vote. Without need for such a voter, nobody
@@ -233,14 +238,15 @@ impl Standing<'_> {
     /// Reports are passed on, so a fast voter may be heard although no request reaches it. So when the leader has been silent for longer
     /// than an election takes, the slow voters count as needed.
     fn votes_take_ms(&self, silent_ms: u64, now: MonoMs) -> u64 {
-        let voters = || self.voters.iter().filter_map(|voter| self.can_vote(*voter, now));
         // Its reports are heard, but Raft's messages don't come through: neither would its vote.
         let believes_to_lead = |report: &Report| report.leader.is_some_and(|(it, _)| it == report.node);
-        let fast = voters().filter(|report| report.disk_slow_ms.is_none() && !believes_to_lead(report));
-        if fast.count() >= self.majority() && silent_ms < ELECTION_ENDS_MS {
+        let is_fast = |report: &Report| report.disk_slow_ms.is_none() && !believes_to_lead(report);
+        if self.is_majority(|voter| self.can_vote(voter, now).is_some_and(is_fast))
+            && silent_ms < ELECTION_ENDS_MS
+        {
             return 0;
         }
-        let slow_ms = voters().filter_map(|report| report.disk_slow_ms).max();
+        let slow_ms = self.voters.iter().filter_map(|voter| self.can_vote(*voter, now)?.disk_slow_ms).max();
         slow_ms.map_or(0, |ms| ms.saturating_mul(VOTE_WRITES).min(ELECTION_ENDS_MS))
     }
 

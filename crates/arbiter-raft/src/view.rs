@@ -74,9 +74,8 @@ pub struct RaftView {
     pub learners: BTreeSet<NodeId>,
     /// The address of each member in the membership: `host:port`.
     pub addresses: BTreeMap<NodeId, String>,
-    /// The membership is joint: a change of the voters is in progress, and a majority of both the old and the new
-    /// voters is needed.
-    pub joint: bool,
+    /// The old and the new voters, while a change of them is in progress. Then a majority of both is needed.
+    pub joint: Option<[BTreeSet<NodeId>; 2]>,
     /// Only on a leader: the milliseconds since a majority last acknowledged it, when this view was made.
     pub millis_since_quorum_ack: Option<u64>,
     /// Only on a leader: how many entries each peer lacks; `None` if it has not answered yet.
@@ -139,7 +138,10 @@ fn view_of(
         voters,
         learners,
         addresses: membership.nodes().map(|(id, node)| (NodeId(*id), node.addr.clone())).collect(),
-        joint: membership.get_joint_config().len() > 1,
+        joint: match membership.get_joint_config().as_slice() {
+            [old, new] => Some([old, new].map(|voters| voters.iter().copied().map(NodeId).collect())),
+            _ => None,
+        },
         millis_since_quorum_ack: metrics.millis_since_quorum_ack,
         lag: lag.filter(|(id, _)| id.0 != metrics.id).collect(),
         lacking: BTreeMap::new(),

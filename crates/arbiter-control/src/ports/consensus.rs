@@ -44,8 +44,8 @@ pub struct View {
     pub learners: BTreeSet<NodeId>,
     /// The Raft state of each member, this node included.
     pub members: BTreeMap<NodeId, Peer>,
-    /// A change of the voters has begun and is not complete.
-    pub changing: bool,
+    /// The old and the new voters, while a change of them is in progress.
+    pub joint: Option<[BTreeSet<NodeId>; 2]>,
     /// The duration in milliseconds of the slowest recent write to this node's disk, also of one that has not ended. `None` if all were
     /// fast.
     pub disk_slow_ms: Option<u64>,

@@ -17,6 +17,7 @@ const VOTE_LEASE_MS: u64 = 300;
 struct Cluster {
     policy: Policy,
     voters: BTreeSet<NodeId>,
+    joint: Option<[BTreeSet<NodeId>; 2]>,
     views: BTreeMap<NodeId, Report>,
     cut: BTreeSet<NodeId>,
     pictures: BTreeMap<NodeId, Picture>,
@@ -58,6 +59,7 @@ impl Cluster {
         Self {
             policy,
             voters: ids.into(),
+            joint: None,
             views: ids.map(|id| (id, view.clone())).into(),
             cut: BTreeSet::new(),
             pictures: ids.map(|id| (id, Picture::new(id, id.0, MonoMs(0)))).into(),
@@ -102,6 +104,7 @@ impl Cluster {
                     policy: &self.policy,
                     picture: &self.pictures[&NodeId(id)],
                     voters: &self.voters,
+                    joint: self.joint.as_ref(),
                     silence_ms: SILENCE_MS,
                     vote_lease_ms: VOTE_LEASE_MS,
                     leader_heard_ms: self.hears_ms,
@@ -223,6 +226,10 @@ fn a_node_that_a_majority_would_refuse_calls_no_election() {
     let mut cluster = with_lost_disk();
     cluster.cut.insert(NodeId(1));
     assert_eq!(candidates(cluster), [0; 0], "there is no majority");
+    // The witness is being removed. Node 2 would get a majority of the old voters, but not of the new ones.
+    let mut cluster = log_ends([(4, 1, 9), (4, 1, 8), (4, 1, 8)]);
+    cluster.joint = Some([cluster.voters.clone(), [NodeId(1), NodeId(2)].into()]);
+    assert_eq!(candidates(cluster), [1]);
 }
 
 #[test]

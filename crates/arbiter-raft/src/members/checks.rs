@@ -131,7 +131,7 @@ impl MemberCheck<'_> {
         if place == Membership::Removed {
             return Err(MemberError::Refused(Refusal::Removed { node }));
         }
-        if self.view.joint {
+        if self.view.joint.is_some() {
             return Err(MemberError::UnderWay);
         }
         match step {

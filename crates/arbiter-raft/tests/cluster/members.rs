@@ -88,7 +88,7 @@ async fn until_silent(cluster: &Cluster, leader: u64, id: u64) {
 
 fn votes(cluster: &Cluster, at: u64, ids: &[u64]) -> bool {
     let view = cluster.view(at);
-    !view.joint && view.voters == ids.iter().copied().map(NodeId).collect()
+    view.joint.is_none() && view.voters == ids.iter().copied().map(NodeId).collect()
 }
 
 fn step_of(event: &Event) -> Option<(NodeId, MemberStep, &str)> {

@@ -154,7 +154,7 @@ impl Sim {
     async fn add_step(&self, node: NodeId) -> bool {
         let Some(raft) = self.leader().and_then(|leader| self.raft(leader)) else { return false };
         let view = raft.view().borrow().clone();
-        if view.voters.contains(&node) && !view.joint {
+        if view.voters.contains(&node) && view.joint.is_none() {
             return true;
         }
         if view.learners.contains(&node) {

@@ -26,7 +26,7 @@ fn view() -> RaftView {
         voters: ids([1, 2, 3]),
         learners: ids([4]),
         addresses: BTreeMap::new(),
-        joint: false,
+        joint: None,
         millis_since_quorum_ack: None,
         lag: BTreeMap::from([(NodeId(2), Some(0)), (NodeId(3), Some(0)), (NodeId(4), Some(7))]),
         lacking: BTreeMap::new(),
@@ -133,7 +133,7 @@ fn a_change_that_would_lose_the_majority_is_refused_and_names_the_silent_voters(
 #[test]
 fn only_one_change_at_a_time_is_allowed() {
     let mut joint = view();
-    joint.joint = true;
+    joint.joint = Some([ids([1, 2, 3]), ids([1, 2, 3, 4])]);
     for (node, step) in [(5, MemberStep::Add), (4, MemberStep::Promote), (3, MemberStep::Remove)] {
         assert!(checked(&joint, &state(), ids([2, 3, 4]), node, step).contains("is in progress"));
     }

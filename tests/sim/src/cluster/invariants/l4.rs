@@ -81,21 +81,25 @@ fn look(sim: &Sim, held: &mut BTreeMap<RouteId, Held>) -> Vec<String> {
     violations
 }
 
-/// The largest set of voters that all work and hear each other, if it is a majority.
+/// The largest set of voters that all work and hear each other, if it is a majority. During a change: of the old and of the new voters.
 fn working_majority(sim: &Sim) -> Option<Vec<NodeId>> {
     if sim.commit_faults.is_set() {
         return None;
     }
     let views = sim.nodes().into_iter().filter_map(|node| Some(sim.raft(node)?.view().borrow().clone()));
-    let voters: Vec<NodeId> = views.max_by_key(|view| view.committed)?.voters.into_iter().collect();
-    let working: Vec<NodeId> = voters.iter().copied().filter(|node| works(sim, *node)).collect();
+    let view = views.max_by_key(|view| view.committed)?;
+    let working: Vec<NodeId> = view.voters.iter().copied().filter(|node| works(sim, *node)).collect();
     let sets = (1_u32..1 << working.len()).map(|bits| {
         let is_in = |(place, _): &(usize, &NodeId)| bits & (1 << place) != 0;
         working.iter().enumerate().filter(is_in).map(|(_, node)| *node).collect::<Vec<_>>()
     });
     let connected =
         |set: &Vec<NodeId>| set.iter().all(|a| set.iter().all(|b| a == b || sim.net.is_sound(*a, *b, LOSES)));
-    sets.filter(|set| set.len() * 2 > voters.len()).filter(connected).max_by_key(Vec::len)
+    let is_majority = |set: &Vec<NodeId>| {
+        let mut electorates = view.joint.iter().flatten().chain([&view.voters]);
+        electorates.all(|voters| set.iter().filter(|it| voters.contains(it)).count() * 2 > voters.len())
+    };
+    sets.filter(is_majority).filter(connected).max_by_key(Vec::len)
 }
 
 /// Whether the node's process runs, gets its processor time, and stores entries in time.

@@ -55,7 +55,9 @@ impl Change {
             Self::Goes(node) => (node, Membership::Leaving, true),
         };
         let recorded = raft.state().borrow().members.get(&node).is_some_and(|member| member.place == place);
-        recorded && !view.joint && listed == (view.voters.contains(&node) || view.learners.contains(&node))
+        recorded
+            && view.joint.is_none()
+            && listed == (view.voters.contains(&node) || view.learners.contains(&node))
     }
 }
 
@@ -89,7 +91,7 @@ pub(super) async fn crash_after_record(sim: Arc<Sim>, mut dice: Dice) {
 pub(super) async fn crash_in_joint(sim: Arc<Sim>, mut dice: Dice) {
     let Some(change) = Change::drawn(&sim, &mut dice) else { return };
     let killed = async {
-        let is_joint = || led_by(&sim).is_some_and(|(_, raft)| raft.view().borrow().joint);
+        let is_joint = || led_by(&sim).is_some_and(|(_, raft)| raft.view().borrow().joint.is_some());
         if let (true, Some((leader, _))) = (until(5_000, 1, is_joint).await, led_by(&sim)) {
             sim.tape.landed("crash-in-joint-membership");
             let survivors = usize::try_from(dice.between(0, 3)).unwrap_or(0);
