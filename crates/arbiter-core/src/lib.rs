@@ -22,6 +22,7 @@ pub mod follow;
 pub mod health;
 pub mod ids;
 pub mod leadership;
+pub mod majority;
 pub mod plan;
 pub mod planted;
 pub mod policy;

@@ -62,6 +62,21 @@ impl RaftNode {
         self.change(node, MemberStep::Remove, change, by).await
     }
 
+    /// Lets the cluster admit the next disk that this node shows. Waits for another change that is in progress: each alone may leave a
+    /// majority, but both together may not.
+    ///
+    /// # Errors
+    /// As [`RaftNode::add_learner`].
+    pub async fn replace_disk(&self, node: NodeId, by: &str) -> Result<EntryId, MemberError> {
+        let inner = self.inner();
+        let permit = tokio::time::timeout(CHANGE_TIMEOUT, inner.member_change.acquire()).await;
+        let Ok(Ok(_permit)) = permit else { return Err(MemberError::UnderWay) };
+        catch_up(inner).await?;
+        self.may_replace(node)?;
+        let command = Command::Readmit { node, incarnation: None, by: by.to_owned() };
+        outcome(self.propose(Proposal { wall_ms: (inner.wall_ms)(), command }, CHANGE_TIMEOUT).await)
+    }
+
     /// Checks whether this step is allowed now, as far as this node knows.
     ///
     /// # Errors
@@ -111,11 +126,7 @@ impl RaftNode {
             let permit =
                 inner.member_change.clone().try_acquire_owned().map_err(|_| MemberError::UnderWay)?;
             let leadership = Leadership::of(&inner.raft).map_err(not_proposed)?;
-            // After this the checks below use everything that a majority has committed.
-            read_index(&inner, QUESTION_TIMEOUT).await.map_err(|error| match error {
-                NotConfirmed::NotLeader { leader } => MemberError::NotLeader { leader },
-                NotConfirmed::NoQuorum(reason) => MemberError::NoQuorum(reason),
-            })?;
+            catch_up(&inner).await?;
             check_step(&inner, node, step)?;
             let by = by.to_owned();
             // The change continues if the caller stops waiting. It ends with the leadership, because Raft may never answer
@@ -132,6 +143,14 @@ impl RaftNode {
             }
         })
     }
+}
+
+/// After this, checks use everything that a majority has committed.
+async fn catch_up(inner: &Inner) -> Result<(), MemberError> {
+    read_index(inner, QUESTION_TIMEOUT).await.map(drop).map_err(|error| match error {
+        NotConfirmed::NotLeader { leader } => MemberError::NotLeader { leader },
+        NotConfirmed::NoQuorum(reason) => MemberError::NoQuorum(reason),
+    })
 }
 
 fn check_step(inner: &Inner, node: NodeId, step: MemberStep) -> Result<(), MemberError> {
@@ -165,27 +184,26 @@ async fn apply_step(
     by: String,
     _permit: OwnedSemaphorePermit,
 ) -> Result<EntryId, MemberError> {
-    let at = propose_step(inner, node, step, by.clone()).await?;
+    let at = propose(inner, Command::Member { node, step, by: by.clone() }).await?;
     let listed = inner.raft.metrics().borrow().membership_config.membership().get_node(&node.0).is_some();
     // Raft may have removed the node already, in an earlier removal that was not finished.
     if step != MemberStep::Remove || listed {
         inner.raft.change_membership(change, false).await.map_err(not_changed)?;
     }
     if step == MemberStep::Remove {
-        propose_step(inner, node, MemberStep::Removed, by).await?;
+        propose(inner, Command::Member { node, step: MemberStep::Removed, by }).await?;
     }
     tracing::info!(%node, ?step, "the membership has changed");
     Ok(at)
 }
 
-async fn propose_step(
-    inner: &Inner,
-    node: NodeId,
-    step: MemberStep,
-    by: String,
-) -> Result<EntryId, MemberError> {
-    let proposal = Proposal { wall_ms: (inner.wall_ms)(), command: Command::Member { node, step, by } };
-    match propose_on(&inner.raft, &inner.proposals, proposal, CHANGE_TIMEOUT).await {
+async fn propose(inner: &Inner, command: Command) -> Result<EntryId, MemberError> {
+    let proposal = Proposal { wall_ms: (inner.wall_ms)(), command };
+    outcome(propose_on(&inner.raft, &inner.proposals, proposal, CHANGE_TIMEOUT).await)
+}
+
+fn outcome(proposed: Result<(EntryId, Applied), ProposeError>) -> Result<EntryId, MemberError> {
+    match proposed {
         Ok((_, Applied::Refused(refusal))) => Err(MemberError::Refused(refusal)),
         Ok((at, _)) => Ok(at),
         Err(error) => Err(not_proposed(error)),
@@ -242,7 +260,8 @@ pub(crate) async fn complete_unfinished_change(inner: &Inner) {
         return;
     }
     for node in unfinished {
-        if let Err(error) = propose_step(inner, node, MemberStep::Removed, String::new()).await {
+        let removed = Command::Member { node, step: MemberStep::Removed, by: String::new() };
+        if let Err(error) = propose(inner, removed).await {
             tracing::info!(%node, %error, "a removal can't be completed yet");
         }
     }

@@ -3,6 +3,7 @@
 use crate::view::RaftView;
 use arbiter_core::command::{MemberStep, Refusal};
 use arbiter_core::ids::NodeId;
+use arbiter_core::majority::majority_of;
 use arbiter_core::state::{ClusterState, Membership};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -45,6 +46,8 @@ pub enum MemberError {
     /// There would be no voter left.
     Last(NodeId),
     Leads(NodeId),
+    /// There are only one or two voters, so there is no majority without this one.
+    Needed(NodeId),
     /// `apply` refused the change.
     Refused(Refusal),
     /// It is unknown whether the membership has changed or will change.
@@ -96,6 +99,11 @@ impl MemberError {
                     name(*node)
                 )
             }
+            Self::Needed(node) => format!(
+                "the other voters are no majority without {}, so they could not admit its new disk: add voters until there are \
+                 three (`arbiterctl member add`)",
+                name(*node)
+            ),
             Self::Refused(refusal) => refusal.to_string(),
             Self::Doubt(reason) => format!(
                 "it is unknown whether the membership has changed: {reason}. Check it with `arbiterctl members`, and \
@@ -199,34 +207,32 @@ impl MemberCheck<'_> {
         if !self.votes(node) {
             return Ok(());
         }
-        let missing = self.missing(&self.view.voters);
-        let others = missing.iter().filter(|voter| **voter != node).copied().collect();
-        self.quorum_without(&self.view.voters, others, 1)
-    }
-
-    /// Checks that a majority of the given voters stores what the leader sends. The leader counts itself.
-    fn keeps_quorum(&self, voters: &BTreeSet<NodeId>) -> Result<(), MemberError> {
-        self.quorum_without(voters, self.missing(voters), 0)
-    }
-
-    fn missing(&self, voters: &BTreeSet<NodeId>) -> Vec<NodeId> {
-        let is_missing = |voter: &&NodeId| **voter != self.view.id && !self.storing.contains(*voter);
-        voters.iter().filter(is_missing).copied().collect()
-    }
-
-    /// `leaving`: how many others will not vote.
-    fn quorum_without(
-        &self,
-        voters: &BTreeSet<NodeId>,
-        missing: Vec<NodeId>,
-        leaving: usize,
-    ) -> Result<(), MemberError> {
-        let (voters, needed) = (voters.len(), voters.len() / 2 + 1);
-        // Without a missing one, nobody can be brought back: a cluster of one or two voters can't wait for more.
-        if missing.is_empty() || voters.saturating_sub(missing.len() + leaving) >= needed {
-            return Ok(());
+        if self.view.joint.is_some() {
+            return Err(MemberError::UnderWay);
         }
-        Err(MemberError::Quorum { voters, needed, missing })
+        let voters = &self.view.voters;
+        // A majority must commit the admission of the new disk.
+        if voters.len() - 1 < majority_of(voters.len()) {
+            return Err(MemberError::Needed(node));
+        }
+        self.quorum_without(voters, Some(node))
+    }
+
+    /// Checks that a majority of the given voters stores what the leader sends.
+    fn keeps_quorum(&self, voters: &BTreeSet<NodeId>) -> Result<(), MemberError> {
+        self.quorum_without(voters, None)
+    }
+
+    /// The leader counts itself. A voter whose disk was replaced a moment ago may still answer, but it will soon stop.
+    fn works(&self, voter: NodeId) -> bool {
+        (voter == self.view.id || self.storing.contains(&voter)) && self.state.recorded_disk(voter).is_some()
+    }
+
+    fn quorum_without(&self, voters: &BTreeSet<NodeId>, leaving: Option<NodeId>) -> Result<(), MemberError> {
+        let staying = voters.iter().copied().filter(|voter| Some(*voter) != leaving);
+        let (working, missing): (Vec<_>, _) = staying.partition(|voter| self.works(*voter));
+        let (voters, needed) = (voters.len(), majority_of(voters.len()));
+        if working.len() >= needed { Ok(()) } else { Err(MemberError::Quorum { voters, needed, missing }) }
     }
 }
 

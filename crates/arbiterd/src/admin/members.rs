@@ -40,24 +40,10 @@ impl AdminService {
     ) -> Result<Response<v1::OperateReply>, Status> {
         let snapshot = self.control.snapshot().await.map_err(unavailable)?;
         let (at, applied) = match read(&snapshot, operation)? {
-            Ok(Change::Readmit(node)) => self.readmit(&snapshot, node, by).await?,
-            Ok(Change::Step(node, step, address)) => self.step(&snapshot, node, step, &address, &by).await?,
+            Ok(change) => self.change(&snapshot, change, &by).await?,
             Err(refusal) => (EntryId::default(), Applied::Refused(Refusal::Other(refusal))),
         };
         Ok(Response::new(self.operate_reply(snapshot.wall_ms.0, at.index.0, at.index.0, &applied)))
-    }
-
-    async fn readmit(
-        &self,
-        snapshot: &Snapshot,
-        node: NodeId,
-        by: String,
-    ) -> Result<(EntryId, Applied), Status> {
-        if let Err(error) = self.raft.may_replace(node) {
-            let refusal = error.words(&|node| snapshot.state.policy.node_name(node));
-            return Ok((EntryId::default(), Applied::Refused(Refusal::Other(refusal))));
-        }
-        self.propose(snapshot, Command::Readmit { node, incarnation: None, by }).await
     }
 
     /// Writes a command to the log that is not an operation of the control loop.
@@ -74,18 +60,19 @@ impl AdminService {
         })
     }
 
-    async fn step(
+    async fn change(
         &self,
         snapshot: &Snapshot,
-        node: NodeId,
-        step: MemberStep,
-        address: &str,
+        change: Change,
         by: &str,
     ) -> Result<(EntryId, Applied), Status> {
-        let changed = match step {
-            MemberStep::Add => self.raft.add_learner(node, address, by).await,
-            MemberStep::Promote => self.raft.promote(node, by).await,
-            MemberStep::Remove | MemberStep::Removed => self.raft.remove(node, by).await,
+        let changed = match change {
+            Change::Readmit(node) => self.raft.replace_disk(node, by).await,
+            Change::Step(node, MemberStep::Add, address) => self.raft.add_learner(node, &address, by).await,
+            Change::Step(node, MemberStep::Promote, _) => self.raft.promote(node, by).await,
+            Change::Step(node, MemberStep::Remove | MemberStep::Removed, _) => {
+                self.raft.remove(node, by).await
+            }
         };
         let name = |node| snapshot.state.policy.node_name(node);
         match changed {

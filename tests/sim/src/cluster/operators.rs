@@ -2,10 +2,9 @@
 
 use super::sim::Sim;
 use arbiter_control::Answer;
-use arbiter_core::command::{Applied, Command, Operation, Proposal, Refusal};
+use arbiter_core::command::{Applied, Operation, Refusal};
 use arbiter_core::ids::{NodeId, PolicyVersion};
 use arbiter_core::policy::Policy;
-use arbiter_core::time::UnixMs;
 use std::time::Duration;
 
 /// How long an operator waits for an answer.
@@ -129,14 +128,12 @@ impl Sim {
     pub async fn readmit(&self, node: NodeId) -> bool {
         for _ in 0..TRIES {
             let raft = self.leader().filter(|leader| *leader != node).and_then(|leader| self.raft(leader));
-            if let Some(raft) = raft {
-                let command = Command::Readmit { node, incarnation: None, by: "somebody".to_owned() };
-                let proposal = Proposal { wall_ms: UnixMs(0), command };
-                if let Ok((_, Applied::Accepted)) = raft.propose(proposal, PATIENCE).await {
-                    self.tape.say(format!("node {node} may come back with another disk"));
-                    self.net.admitted(node);
-                    return true;
-                }
+            if let Some(raft) = raft
+                && raft.replace_disk(node, "somebody").await.is_ok()
+            {
+                self.tape.say(format!("node {node} may come back with another disk"));
+                self.net.admitted(node);
+                return true;
             }
             tokio::time::sleep(Duration::from_millis(500)).await;
         }

@@ -165,3 +165,25 @@ fn a_disk_is_not_replaced_if_the_others_are_no_majority() {
         "{said}"
     );
 }
+
+fn replaced(view: &RaftView, state: &ClusterState, node: u64) -> Result<(), MemberError> {
+    MemberCheck { view, state, heard: ids([2, 3]), storing: ids([2, 3]), max_lag: 200 }.replace(NodeId(node))
+}
+
+#[test]
+fn no_disk_of_one_or_two_voters_is_replaced() {
+    for (voters, node) in [(ids([1]), 1), (ids([1, 2]), 1), (ids([1, 2]), 2)] {
+        let view = RaftView { voters, ..view() };
+        assert_eq!(replaced(&view, &state(), node), Err(MemberError::Needed(NodeId(node))));
+    }
+}
+
+#[test]
+fn a_voter_without_a_recorded_disk_does_not_count_although_it_still_answers() {
+    let mut state = state();
+    state.members.insert(NodeId(3), Member::default());
+    let missing = vec![NodeId(3)];
+    assert_eq!(replaced(&view(), &state, 2), Err(MemberError::Quorum { voters: 3, needed: 2, missing }));
+    assert!(checked(&view(), &state, ids([2, 3]), 2, MemberStep::Remove).contains("Bring back node 3 first"));
+    assert_eq!(replaced(&view(), &state, 3), Ok(()), "the command can be repeated");
+}
