@@ -82,6 +82,8 @@ fn routes_leave_a_failed_path_while_the_address_is_on_its_way() {
     for cause in [Cause::Failover, Cause::WithAddress] {
         assert!(cluster.intends(set(1, Some(eni(1)), 2), cause, &down).is_err(), "before the address");
     }
+    let alarms = cluster.plan(&down).alarms;
+    assert!(alarms.iter().all(|alarm| alarm.code != Code::NoBetterPath), "{alarms:?}");
     let id = begins_move(&mut cluster, Cause::Failover);
     cluster.does(&seen(&cluster, 1, &[1, 2]));
     assert_eq!([cluster.path_of(1), cluster.path_of(2)], [tunnel(2), tunnel(2)]);

@@ -28,6 +28,7 @@ use crate::evidence::{Evidence, ScheduledEvent, Verdict};
 use crate::follow::{self, Preference};
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, NodeId, PathId, Resource, RouteId};
+use crate::majority::majority_of;
 use crate::policy::{Gateway, Policy, Target};
 use crate::state::ClusterState;
 use crate::time::{HumanMs, LogMs};
@@ -144,7 +145,8 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
         plan.paths.insert(path.id.clone(), verdict::path(policy, situation.evidence, path));
     }
     let mut order: Vec<_> = policy.routes.iter().collect();
-    order.sort_by(|a, b| (a.importance, &a.id).cmp(&(b.importance, &b.id)));
+    // An address has the importance 0. It comes before its routes, because they look at its plan.
+    order.sort_by_key(|route| (route.importance, route.address.is_none(), &route.id));
     for route in order {
         routes::plan(situation, route, &mut plan);
     }
@@ -259,7 +261,7 @@ fn standing_alarms(situation: &Situation<'_>, policy: &Policy, plan: &mut Plan) 
     }
     let voters = voters.len();
     let heard = voters.saturating_sub(silent.len());
-    let needed = voters / 2 + 1;
+    let needed = majority_of(voters);
     // With fewer there is no quorum any more, and `no-leader` says so.
     if heard == needed {
         let detail = format!("{heard} of {voters} voters are heard, {needed} are needed");

@@ -58,6 +58,12 @@ impl Case<'_, '_> {
         self.situation.state.policy.moves_with(self.route)
     }
 
+    /// Whether the address with which the route moves has a better path. If something keeps it from moving, its own alarm says so.
+    fn address_wants_to_move(&self) -> bool {
+        let view = self.address().and_then(|address| self.plan.routes.get(&address.id));
+        view.is_some_and(|view| view.desired != view.committed)
+    }
+
     fn alarm(&mut self, code: Code, detail: impl Into<String>) {
         self.plan.alarms.push(Alarm::new(code, &self.route.id, detail));
     }
@@ -224,6 +230,7 @@ impl Case<'_, '_> {
                 let detail = format!("{} is no longer one of its paths", assignment.path);
                 self.alarm(Code::NoBetterPath, detail);
             }
+            Some(Verdict::Down) if self.address_wants_to_move() => {}
             Some(Verdict::Down) => self.alarm(Code::NoBetterPath, assignment.path.to_string()),
             Some(Verdict::Unknown) => self.alarm(Code::PathUnknown, assignment.path.to_string()),
             _ => {}

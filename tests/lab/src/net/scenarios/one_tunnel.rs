@@ -106,6 +106,11 @@ pub(super) async fn line_is_cut(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
 /// The router dies. The address moves once, and rests. When the router is back, the tunnel opens without an operator.
 pub(super) async fn peer_dies(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.inject_fault().await?;
+    run.until("the address and the routes have moved", |_, snapshot| {
+        let has_moved = holder(&snapshot.world).is_some_and(|it| it.node == Node::Two);
+        require(has_moved, || "EC2 does not show that".to_owned())
+    })
+    .await?;
     until_alarm(run, "no-better-path").await?;
     run.no_more_changes(LONG_ENOUGH).await?;
     check_moves(run, CALLS_OF_MOVE)?;
