@@ -11,6 +11,7 @@ use arbiter_core::command::Note;
 use arbiter_core::evidence::{Ending, Evidence};
 use arbiter_core::follow;
 use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId, Resource};
+use arbiter_core::majority::{is_majority, majority_of};
 use arbiter_core::plan::Lack;
 use arbiter_core::policy::{Policy, Probe};
 use arbiter_core::report::{Carries, Change, Denied, Detour, Parcel, Picture, Report, ReportedProbe};
@@ -258,6 +259,8 @@ impl Observed {
         };
         (self.urgent, self.reported) = (false, Some(now));
         self.picture.compose(own, now);
+        let unanswered = self.picture.reports().filter(|report| report.provider_unreachable);
+        self.provider.note_unanswered_nodes(unanswered.map(|report| report.node), now);
         for peer in self.peers() {
             ports.transport.offer(peer, self.picture.parcel_for(peer));
         }
@@ -295,8 +298,7 @@ impl Observed {
     /// Whether a majority has sent reports since the start of this process and since its last stall.
     pub fn has_heard_majority(&self) -> bool {
         // This condition stays true: reports only become newer.
-        let since = |voter: &&NodeId| self.picture.reported_since(**voter, self.stalls.woke);
-        self.view.voters.iter().filter(since).count() > self.view.voters.len() / 2
+        is_majority([&self.view.voters], |voter| self.picture.reported_since(*voter, self.stalls.woke))
     }
 
     /// What keeps the cluster from acting, apart from its state. No decision depends on it.
@@ -304,7 +306,7 @@ impl Observed {
         let (voters, lagging) = (&self.view.voters, self.view.lagging_voters());
         let works = |voter: &&NodeId| self.hears(**voter, now) && !lagging.contains(voter);
         let working: Vec<NodeId> = voters.iter().filter(works).copied().collect();
-        if !self.view.has_leader(self.settings.lease_ms) || working.len() <= voters.len() / 2 {
+        if !self.view.has_leader(self.settings.lease_ms) || working.len() < majority_of(voters.len()) {
             return Lack::Majority { working: working.len(), voters: voters.len() };
         }
         // One node that can act is enough: it becomes the leader.

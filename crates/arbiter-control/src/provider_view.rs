@@ -12,7 +12,7 @@ use crate::ports::provider::{InstanceSeen, Observation, ProviderError, ProviderE
 use crate::tasks::Tasks;
 use arbiter_core::command::{Action, Cause, Outcome};
 use arbiter_core::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, RouteFacts};
-use arbiter_core::ids::{GatewayId, InstanceId, Resource, RouteId};
+use arbiter_core::ids::{GatewayId, InstanceId, NodeId, Resource, RouteId};
 use arbiter_core::plan::PlannedAction;
 use arbiter_core::policy::{Policy, Target};
 use arbiter_core::time::MonoMs;
@@ -71,6 +71,8 @@ pub(crate) struct ProviderView {
     last_answer: Option<MonoMs>,
     /// Since the provider's last answer, the first question without one began at this time.
     unanswered_since: Option<MonoMs>,
+    /// The other nodes that get no answers, and since when this node has known that without lacking an answer itself.
+    others_unanswered: BTreeMap<NodeId, MonoMs>,
     /// Why the newest read has shown nothing.
     last_error: Option<ProviderError>,
     /// The parts of the newest read that failed, if it has shown something.
@@ -206,6 +208,19 @@ impl ProviderView {
         if self.last_answer.is_none_or(|at| at < sent) {
             self.unanswered_since.get_or_insert(sent);
         }
+    }
+
+    /// Notes which nodes now report that they get no answers.
+    pub fn note_unanswered_nodes(&mut self, nodes: impl Iterator<Item = NodeId>, now: MonoMs) {
+        let since = |node| (node, self.others_unanswered.get(&node).copied().unwrap_or(now));
+        self.others_unanswered = nodes.filter(|_| !self.unreachable()).map(since).collect();
+    }
+
+    /// The nodes that got no answers when this node asked and got one. When the provider fails for all nodes, or works again, each notices
+    /// that at another time. That alone proves nothing about a node.
+    pub fn nodes_without_answers(&self) -> Vec<NodeId> {
+        let is_proven = |since: &MonoMs| !self.unreachable() && self.last_answer > Some(*since);
+        self.others_unanswered.iter().filter(|(_, since)| is_proven(since)).map(|(node, _)| *node).collect()
     }
 
     /// For how long the provider has answered nothing, although it was asked.

@@ -10,6 +10,7 @@ use arbiter_core::command::{Command, EntryId, Operation, Proposal, Stamp};
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{Epoch, GatewayId, IntentId, LogIndex, NodeId, ProbeId, Resource, RouteId};
+use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Lack, Plan, Preview, Situation};
 use arbiter_core::policy::{Path, Policy, Route};
 use arbiter_core::report::{Carries, Denied, Report};
@@ -85,6 +86,8 @@ pub struct Snapshot {
     pub provider_failed: Vec<ProviderError>,
     /// Things that the policy names and the provider doesn't have.
     pub provider_problems: Vec<ProviderError>,
+    /// Other nodes that get no answers from the provider, although this node does.
+    pub without_provider: Vec<NodeId>,
     /// The timing of its newest intents.
     pub stages: Vec<Stages>,
     /// The counters of its process.
@@ -229,19 +232,12 @@ pub fn alarms_about_nodes(snapshot: &Snapshot, lease_ms: u64) -> Vec<Alarm> {
 }
 
 /// Alarms for other nodes that get no answer from EC2. If this node gets none either, its own alarm says so for all.
-fn without_provider(snapshot: &Snapshot) -> Vec<Alarm> {
+fn without_provider(snapshot: &Snapshot) -> impl Iterator<Item = Alarm> + '_ {
     let policy = &snapshot.state.policy;
-    let reports = snapshot.reports.iter().map(|(report, _)| report);
-    let cut_off: Vec<_> =
-        reports.filter(|it| it.provider_unreachable && snapshot.is_fresh(it.node)).collect();
-    if policy.linux.is_some() || cut_off.iter().any(|report| report.node == snapshot.me) {
-        return Vec::new();
-    }
     let detail = format!("{} reaches it", policy.node_name(snapshot.me));
-    cut_off
-        .iter()
-        .map(|it| Alarm::new(Code::NodeWithoutProvider, policy.node_name(it.node), &detail))
-        .collect()
+    let nodes = snapshot.without_provider.iter().filter(|node| snapshot.is_fresh(**node));
+    let nodes = nodes.filter(|_| policy.linux.is_none());
+    nodes.map(move |node| Alarm::new(Code::NodeWithoutProvider, policy.node_name(*node), &detail))
 }
 
 /// Alarms for paths that send packets and get nothing back, although their probes are `Up`. They never move a route: the cause can be a host
@@ -302,7 +298,7 @@ fn not_storing(snapshot: &Snapshot) -> Vec<Alarm> {
     };
     let mut alarms: Vec<_> = stuck.iter().map(alarm).collect();
     let (voters, working) = (view.voters.len(), snapshot.working_voters().len());
-    let needed = voters / 2 + 1;
+    let needed = majority_of(voters);
     if !stuck.is_empty() && working == needed {
         let detail = format!("{working} of {voters} voters store log entries, {needed} are needed");
         let names: Vec<_> = stuck.iter().map(|voter| policy.node_name(**voter)).collect();

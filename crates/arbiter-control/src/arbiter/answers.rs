@@ -151,6 +151,7 @@ impl Arbiter {
             provider_error: observed.provider.last_error().cloned(),
             provider_failed: observed.provider.failed().to_vec(),
             provider_problems: observed.provider.problems().to_vec(),
+            without_provider: observed.provider.nodes_without_answers(),
             stages: self.calls.newest(),
             counters: self.calls.counters.clone(),
             plan_age_ms: tenure.and_then(|tenure| tenure.planned).map(|at| now.since_ms(at)),

@@ -41,14 +41,26 @@ async fn a_leader_whose_call_gets_no_answer_hands_over_before_it_calls_again_and
         alarms.filter(|it| it.code == Code::NodeWithoutProvider).map(|it| it.subject).collect::<Vec<_>>()
     };
     assert_eq!(named().await, ["witness"]);
-    // If all nodes are cut off, one alarm says so.
-    ALL.iter().for_each(|node| world.cloud.refuse(*node, Some(ProviderErrorKind::Unreachable)));
-    world.pass(10_000).await;
-    assert!(named().await.is_empty());
-    ALL.iter().for_each(|node| world.cloud.refuse(*node, None));
-    world.pass(30_000).await;
+    world.cloud.refuse(WITNESS, None);
+    world.pass(5_000).await;
     assert!(named().await.is_empty());
     world.check_safety();
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_node_is_named_when_the_provider_fails_for_all_and_comes_back() {
+    // A new leader reads at another time than the other nodes.
+    let world = World::settled(reference(), ONE).await;
+    for fault in [Some(ProviderErrorKind::Unreachable), None].repeat(3) {
+        ALL.iter().for_each(|node| world.cloud.refuse(*node, fault));
+        for _ in 0..70 {
+            world.pass(200).await;
+            for node in ALL {
+                let alarms = world.snapshot(node).await.alarms;
+                assert!(alarms.iter().all(|it| it.code != Code::NodeWithoutProvider), "{alarms:?}");
+            }
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

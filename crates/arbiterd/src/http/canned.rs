@@ -129,6 +129,7 @@ pub(super) fn snapshot_with(
         provider_error: None,
         provider_failed: vec![],
         provider_problems: vec![],
+        without_provider: vec![],
         stages: vec![],
         counters: Counters::default(),
         inputs,

@@ -107,10 +107,15 @@ impl<'a> CaseRun<'a> {
 
     /// Starts the measurements and checks.
     pub fn begin(&mut self) {
+        self.received_before = self.count_received();
+        self.measure_anew();
+    }
+
+    /// Starts the measurements again. The notifications so far still belong to the case.
+    pub fn measure_anew(&mut self) {
         self.mark = self.lab.endpoint.calls().last_seq();
         self.fault_us = self.lab.meter.now_us();
         self.lab.holders.send_replace(Holders::default());
-        self.received_before = self.count_received();
     }
 
     /// Whether the case injects its faults.

@@ -34,8 +34,9 @@ pub(super) async fn bridges_a_silent_ec2(run: &mut CaseRun<'_>) -> anyhow::Resul
     })
     .await?;
     run.measure().await;
+    run.until_told().await?;
 
-    run.begin();
+    run.measure_anew();
     run.lab.endpoint.faults().clear();
     run.route_moves(zone).await?;
     run.repair().await?;

@@ -31,6 +31,8 @@ impl Case {
             Self::LineCut | Self::Loss | Self::BfdLoss | Self::PrivateLineSlow | Self::PrivateLineLoss => 0,
             Self::PrivateLinePreferred | Self::PrivateLineAndTunnelCut | Self::PrivateLinePropagation => 2,
             Self::BothTunnels | Self::DetourLinkCut | Self::LeaderLostToo => 2,
+            // The tunnel, and EC2.
+            Self::Detour => 2,
             // Only the cluster on premises has the problem, and it has no receiver.
             Self::SiteVeto => 0,
             _ if self.fault().is_none() => 0,
