@@ -6,6 +6,7 @@
 use crate::destination::Destination;
 use crate::health::{Alarm, Code, Urgency};
 use crate::ids::NodeId;
+use crate::majority::majority_of;
 use crate::policy::{Policy, Probe, Role};
 use crate::report::Report;
 use crate::route_table::{Source, TableRoute, Tables, routes_to};
@@ -79,7 +80,7 @@ pub fn judge_zones(policy: &Policy, voters: &BTreeSet<NodeId>) -> Option<Alarm> 
     for node in policy.nodes.iter().filter(|node| voters.contains(&node.id)) {
         zones.entry(&node.zone).or_default().push(&node.name);
     }
-    let (zone, names) = zones.into_iter().find(|(_, names)| names.len() > voters.len() / 2)?;
+    let (zone, names) = zones.into_iter().find(|(_, names)| names.len() >= majority_of(voters.len()))?;
     let detail = format!("{} of {} voters: {}", names.len(), voters.len(), names.join(", "));
     Some(Alarm::new(Code::ZoneMajority, format!("zone {zone}"), detail))
 }

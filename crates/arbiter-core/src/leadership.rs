@@ -12,6 +12,7 @@ mod witnesses;
 
 use crate::evidence::{Evidence, Verdict};
 use crate::ids::NodeId;
+use crate::majority::is_majority;
 use crate::planted::{Bug, planted};
 use crate::policy::Policy;
 use crate::report::{Denied, LogEnd, Picture, Report};
@@ -145,9 +146,7 @@ impl Standing<'_> {
 
     /// Whether the voters that pass the test are a majority. During a change, they must be one of both the old and the new voters.
     fn is_majority(&self, passes: impl Fn(NodeId) -> bool) -> bool {
-        let of =
-            |voters: &BTreeSet<NodeId>| voters.iter().filter(|it| passes(**it)).count() > voters.len() / 2;
-        of(self.voters) && self.joint.into_iter().flatten().all(of)
+        is_majority(self.joint.into_iter().flatten().chain([self.voters]), |voter| passes(*voter))
     }
 
     /// Whether the node has recently read from the provider.

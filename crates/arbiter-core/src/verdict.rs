@@ -13,6 +13,7 @@ use crate::evidence::{
     Ending, Evidence, Excuse, InstanceFacts, InstanceState, NodeFacts, ProbeFact, Verdict,
 };
 use crate::ids::NodeId;
+use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Path, Policy, Probe, ProbeRole, Subject};
 use crate::time::HumanMs;
@@ -152,7 +153,7 @@ struct Poll {
 
 impl Poll {
     const fn majority(&self) -> usize {
-        self.voters / 2 + 1
+        majority_of(self.voters)
     }
 
     /// How long a majority has reported down, if it does. At least two voters must report it: in a cluster of one or
@@ -358,7 +359,7 @@ fn combine(name: &str, states: Vec<(String, Verdict, u64)>) -> Judgement {
 
 /// The verdict on a path without a gateway: that of a majority of the observers that the policy names.
 fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement {
-    let majority = path.observers.len() / 2 + 1;
+    let majority = majority_of(path.observers.len());
     let mut reasons = Vec::new();
     let (mut up_ms, mut down_ms) = (Vec::new(), Vec::new());
     // The verdict of the majority can't change while no observer changes its report.

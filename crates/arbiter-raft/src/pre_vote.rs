@@ -13,6 +13,7 @@ use crate::formation::{NO_LEADER_TIMEOUT, query_disk};
 use crate::node::Inner;
 use crate::types::LogId;
 use arbiter_core::ids::NodeId;
+use arbiter_core::majority::is_majority;
 use arbiter_proto::v1::FormationReply;
 use futures::future::join_all;
 use openraft::{CommittedLeaderId, ServerState};
@@ -60,8 +61,10 @@ pub(crate) async fn start_election_if_no_leader(node: &Inner) {
     }
     let shorter = answers.iter().filter(|(_, reply)| last_log_id(reply) <= last).map(|(voter, _)| *voter);
     let agreeing: BTreeSet<u64> = shorter.chain([me]).collect();
-    let majority = |config: &BTreeSet<u64>| config.intersection(&agreeing).count() > config.len() / 2;
-    if !configs.iter().all(majority) || !hears_no_leader(node) || !is_our_turn(node) {
+    if !is_majority(&configs, |voter| agreeing.contains(voter))
+        || !hears_no_leader(node)
+        || !is_our_turn(node)
+    {
         return;
     }
     tracing::warn!(

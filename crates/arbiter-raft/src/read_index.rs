@@ -9,6 +9,7 @@ use crate::node::Inner;
 use crate::planted::{Bug, planted};
 use crate::types::{Raft, TypeConfig, Vote};
 use arbiter_core::ids::{LogIndex, NodeId};
+use arbiter_core::majority::is_majority;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
@@ -64,7 +65,7 @@ fn majority_answered_lately(node: &Inner) -> bool {
     let lately = Duration::from_millis(node.settings.timings.election_timeout_min_ms);
     let answered = |voter: &NodeId| *voter == node.settings.node || node.last_contact.within(*voter, lately);
     let view = node.view().borrow();
-    view.voters.iter().filter(|voter| answered(voter)).count() > view.voters.len() / 2
+    is_majority([&view.voters], answered)
 }
 
 /// Uses openraft's own check, which sends heartbeats.
@@ -127,11 +128,7 @@ async fn confirm_by_votes(node: &Inner) -> Option<LogIndex> {
         });
     }
     let mut agreeing = BTreeSet::from([node.settings.node.0]);
-    let is_majority = |agreeing: &BTreeSet<u64>| {
-        let agrees = |config: &BTreeSet<u64>| config.intersection(agreeing).count() > config.len() / 2;
-        members.membership().get_joint_config().iter().all(agrees)
-    };
-    while !is_majority(&agreeing) {
+    while !is_majority(members.membership().get_joint_config(), |voter| agreeing.contains(voter)) {
         if let Some((voter, vote)) = asked.next().await?
             && vote <= ours
         {

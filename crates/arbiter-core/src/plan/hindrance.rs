@@ -5,6 +5,7 @@ use super::Situation;
 use crate::command::{Action, Mode};
 use crate::health::{Alarm, Code};
 use crate::ids::RouteId;
+use crate::majority::majority_of;
 use crate::policy::Route;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -119,7 +120,7 @@ impl Situation<'_> {
 }
 
 fn without_majority(working: usize, voters: usize) -> Hindrance {
-    let needed = voters / 2 + 1;
+    let needed = majority_of(voters);
     let why = match working {
         _ if voters == 0 => "the cluster is not formed".to_owned(),
         _ if working >= needed => "the cluster has no leader".to_owned(),

@@ -6,6 +6,7 @@ use crate::command::{Action, Cause, Mode, SlotEnding};
 use crate::evidence::{InstanceFacts, InstanceState, Verdict};
 use crate::health::{Alarm, Code};
 use crate::ids::{NodeId, Resource, RouteId};
+use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
 use crate::policy::Gateway;
 use crate::state::{ClusterState, Slot, StopEnd, stop_guards};
@@ -194,7 +195,7 @@ pub(super) fn costs_majority(situation: &Situation<'_>, gateway: &Gateway) -> Op
     };
     let others = evidence.voters.iter().copied().filter(|voter| *voter != gateway.node);
     let (working, missing): (Vec<NodeId>, Vec<NodeId>) = others.partition(helps);
-    let enough = working.len() > evidence.voters.len() / 2 || planted(Bug::MajoritySpent);
+    let enough = working.len() >= majority_of(evidence.voters.len()) || planted(Bug::MajoritySpent);
     if state.rules_version < 3 || enough {
         return None;
     }

@@ -3,6 +3,7 @@
 use arbiter_control::Snapshot;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{PathId, RouteId};
+use arbiter_core::majority::majority_of;
 use arbiter_core::plan::Act;
 use arbiter_proto::words::name_list;
 use std::collections::BTreeMap;
@@ -46,7 +47,7 @@ fn last_paths<'a>(
 }
 
 fn voters_left(voters: usize, heard: usize) -> String {
-    let quorum = voters / 2 + 1;
+    let quorum = majority_of(voters);
     match heard.saturating_sub(quorum) {
         0 => "the loss of one more node stops all failover".to_owned(),
         1 => "one more node can be lost; the one after that stops all failover".to_owned(),

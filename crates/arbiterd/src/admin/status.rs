@@ -9,6 +9,7 @@ use arbiter_core::evidence::Excuse;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::{Alarm, Urgency};
 use arbiter_core::ids::{NodeId, PathId};
+use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Act, Readiness, RouteView};
 use arbiter_core::policy::{Choice, Gateway, Path, Policy, ProbeKind, Route, Subject};
 use arbiter_core::problems::{self, Problem};
@@ -38,7 +39,7 @@ pub(crate) fn reply(snapshot: &Snapshot, answered: v1::Answered) -> v1::StatusRe
         epoch: snapshot.epoch.unwrap_or(state.tenure.epoch).0,
         voters_heard: count(heard),
         voters: count(voters),
-        quorum: count(voters / 2 + 1),
+        quorum: count(majority_of(voters)),
         mode: state.overrides.mode.word().to_owned(),
         pause: state.overrides.pause.as_ref().map(|pause| pauses::to_wire(pause, log_now(snapshot))),
         routes: routes.into_iter().map(|route| route_status(snapshot, route)).collect(),

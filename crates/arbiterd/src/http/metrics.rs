@@ -9,6 +9,7 @@ use arbiter_control::{BOUNDS_MS, Counters, Examined, Histogram, Snapshot, Stage}
 use arbiter_core::command::Mode;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::{Code, Urgency};
+use arbiter_core::majority::majority_of;
 use arbiter_core::report::{Carries, ReportedProbe};
 use arbiter_core::verdict::Judgement;
 use std::collections::BTreeMap;
@@ -44,7 +45,7 @@ pub(super) fn certificate(days_left: Option<u64>) -> String {
 fn consensus(text: &mut Exposition, snapshot: &Snapshot, lease_ms: u64) {
     let (state, view) = (&snapshot.state, &snapshot.view);
     let voters = view.voters.len();
-    let needed = if voters == 0 { 0 } else { voters / 2 + 1 };
+    let needed = if voters == 0 { 0 } else { majority_of(voters) };
     let heard = snapshot.working_voters().len();
     let epoch = snapshot.epoch.unwrap_or(state.tenure.epoch).0;
     text.gauge(

@@ -3,6 +3,7 @@
 use super::super::Policy;
 use super::Findings;
 use crate::ids::NodeId;
+use crate::majority::majority_of;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One of two nodes can't tell a failure of the other from a failure of the connection.
@@ -50,7 +51,7 @@ fn zones(policy: &Policy, findings: &mut Findings) {
     for (i, node) in policy.nodes.iter().enumerate() {
         members.entry(&node.zone).or_default().push(i);
     }
-    let majority = policy.nodes.len() / 2 + 1;
+    let majority = majority_of(policy.nodes.len());
     for (zone, members) in members {
         if members.len() < majority || policy.nodes.len() < NODES_MIN {
             continue;
