@@ -13,8 +13,6 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::{Channel, Endpoint as Peer};
 
@@ -136,19 +134,10 @@ impl Cluster {
     /// # Errors
     /// The node does not answer, or has no such metric.
     pub async fn metric(&self, node: &str, name: &str) -> anyhow::Result<f64> {
-        let text = timeout(TIMEOUT, self.metrics(node)).await.context("no answer in time")??;
+        let metrics = arbiter_lab::status_port::get(self.case.status_port(node), "/metrics");
+        let (_, text) = timeout(TIMEOUT, metrics).await.context("no answer in time")??;
         let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         Ok(line.with_context(|| format!("{node} has no metric {name}"))?.trim().parse()?)
-    }
-
-    async fn metrics(&self, node: &str) -> anyhow::Result<String> {
-        let address = self.case.status_port(node);
-        let mut stream = TcpStream::connect(address).await.context("can't connect to the status port")?;
-        let request = format!("GET /metrics HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await?;
-        let mut text = String::new();
-        stream.read_to_string(&mut text).await?;
-        Ok(text)
     }
 
     /// The mutating calls with a higher number.

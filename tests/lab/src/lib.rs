@@ -19,6 +19,7 @@ pub mod output;
 pub mod process;
 pub mod programs;
 pub mod signals;
+pub mod status_port;
 pub mod targets;
 mod waiting;
 pub mod world;

@@ -2,21 +2,11 @@
 
 use crate::cluster::{ALL, Cluster, Member, ONE, PATIENCE, Plan, TWO, WITNESS};
 use arbiter_pki::Validity;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
 
 /// The status code and the body of one answer. `None` if nothing listens there.
 async fn asked(cluster: &Cluster, member: Member, path: &str) -> Option<(u16, String)> {
-    let ask = async {
-        let mut stream = TcpStream::connect(cluster.addresses.status_port(member)).await.ok()?;
-        let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.ok()?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.ok()?;
-        let (head, body) = answer.split_once("\r\n\r\n")?;
-        Some((head.split(' ').nth(1)?.parse().ok()?, body.to_owned()))
-    };
-    tokio::time::timeout(PATIENCE, ask).await.expect("an answer, or none")
+    let ask = arbiter_lab::status_port::get(cluster.addresses.status_port(member), path);
+    tokio::time::timeout(PATIENCE, ask).await.expect("an answer, or none").ok()
 }
 
 async fn is(cluster: &Cluster, member: Member, path: &str) -> bool {

@@ -1,26 +1,17 @@
 //! Reads the status page of a node.
 
+use crate::status_port;
 use anyhow::Context;
 use regex_lite::Regex;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 /// The page normally takes milliseconds. This leaves time for a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) async fn fetch(address: SocketAddr) -> anyhow::Result<String> {
-    let ask = async {
-        let mut stream = TcpStream::connect(address).await?;
-        stream.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").await?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.map(|_| answer)
-    };
-    let answer = tokio::time::timeout(TIMEOUT, ask).await.unwrap_or_else(|late| Err(late.into()));
-    let answer = answer.with_context(|| format!("the page at {address} can't be read"))?;
-    let (_, html) = answer.split_once("\r\n\r\n").with_context(|| format!("{address} sends no page"))?;
-    Ok(html.to_owned())
+    let answer = tokio::time::timeout(TIMEOUT, status_port::get(address, "/")).await;
+    Ok(answer.with_context(|| format!("the page at {address} does not come in time"))??.1)
 }
 
 /// The lines of the banner, the description of the picture for screen readers, and the line below the picture.
