@@ -9,12 +9,8 @@ use arbiter_core::policy::{NodePolicy, Policy};
 use arbiter_core::state::ClusterState;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation as Wire;
-use arbiter_raft::{MemberError, ProposeError, RaftNode};
-use std::time::Duration;
+use arbiter_raft::{MemberError, RaftNode};
 use tonic::{Response, Status};
-
-/// How long an entry may take to be committed.
-const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The requested change.
 enum Change {
@@ -44,20 +40,6 @@ impl AdminService {
             Err(refusal) => (EntryId::default(), Applied::Refused(Refusal::Other(refusal))),
         };
         Ok(Response::new(self.operate_reply(snapshot.wall_ms.0, at.index.0, at.index.0, &applied)))
-    }
-
-    /// Writes a command to the log that is not an operation of the control loop.
-    pub(super) async fn propose(
-        &self,
-        snapshot: &Snapshot,
-        command: Command,
-    ) -> Result<(EntryId, Applied), Status> {
-        let proposal = Proposal { wall_ms: snapshot.wall_ms, command };
-        self.raft.propose(proposal, PROPOSE_TIMEOUT).await.map_err(|error| match error {
-            ProposeError::NotLeader { .. } => self.no_leader(),
-            ProposeError::Unknown(_) => Status::deadline_exceeded(error.to_string()),
-            other => Status::unavailable(other.to_string()),
-        })
     }
 
     async fn change(

@@ -5,6 +5,7 @@ pub(crate) mod events;
 mod explain;
 mod following;
 pub(crate) mod forward;
+mod handover;
 mod long_work;
 mod members;
 mod next_failure;
@@ -23,7 +24,7 @@ use crate::own_alarms::OwnAlarms;
 use crate::rights::{author, author_name, from_person};
 use arbiter_config::LocalConfig;
 use arbiter_control::{AskError, Control, Snapshot};
-use arbiter_core::command::{Applied, Command, Operation};
+use arbiter_core::command::{Applied, Operation};
 use arbiter_core::ids::{LogIndex, NodeId};
 use arbiter_core::policy::Gateway;
 use arbiter_proto::v1;
@@ -432,13 +433,7 @@ impl Admin for AdminService {
         let policy = &snapshot.state.policy;
         let to = members::node_of(policy, &request.to)?;
         if to.id != snapshot.me || snapshot.view.leader != Some(snapshot.me) {
-            self.require_majority().await?;
-            self.propose(&snapshot, Command::HandOver { to: to.id, by: request.by }).await?;
-            match self.control.hand_over(to.id).await {
-                Ok(()) => {}
-                Err(AskError::NotLeader { .. }) => return Err(self.no_leader()),
-                Err(other) => return Err(unavailable(other)),
-            }
+            self.transfer_leadership(&snapshot, to.id, request.by).await?;
         }
         let answered = v1::Answered {
             by: self.me.clone(),
