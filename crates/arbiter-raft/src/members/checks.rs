@@ -179,7 +179,7 @@ impl MemberCheck<'_> {
         }
         let mut voters = self.view.voters.clone();
         voters.insert(node);
-        self.keeps_quorum(&voters)
+        self.keeps_quorum(&voters, None)
     }
 
     fn remove(&self, node: NodeId, place: Membership) -> Result<(), MemberError> {
@@ -199,7 +199,7 @@ impl MemberCheck<'_> {
         }
         let mut voters = self.view.voters.clone();
         voters.remove(&node);
-        self.keeps_quorum(&voters)
+        self.keeps_quorum(&voters, None)
     }
 
     /// Checks a node whose disk is to be replaced. It stays a voter, but does not vote until its new disk has joined.
@@ -215,12 +215,7 @@ impl MemberCheck<'_> {
         if voters.len() - 1 < majority_of(voters.len()) {
             return Err(MemberError::Needed(node));
         }
-        self.quorum_without(voters, Some(node))
-    }
-
-    /// Checks that a majority of the given voters stores what the leader sends.
-    fn keeps_quorum(&self, voters: &BTreeSet<NodeId>) -> Result<(), MemberError> {
-        self.quorum_without(voters, None)
+        self.keeps_quorum(voters, Some(node))
     }
 
     /// The leader counts itself. A voter whose disk was replaced a moment ago may still answer, but it will soon stop.
@@ -228,8 +223,9 @@ impl MemberCheck<'_> {
         (voter == self.view.id || self.storing.contains(&voter)) && self.state.recorded_disk(voter).is_some()
     }
 
-    fn quorum_without(&self, voters: &BTreeSet<NodeId>, leaving: Option<NodeId>) -> Result<(), MemberError> {
-        let staying = voters.iter().copied().filter(|voter| Some(*voter) != leaving);
+    /// Checks that a majority of the given voters works, not counting the one that is `absent`.
+    fn keeps_quorum(&self, voters: &BTreeSet<NodeId>, absent: Option<NodeId>) -> Result<(), MemberError> {
+        let staying = voters.iter().copied().filter(|voter| Some(*voter) != absent);
         let (working, missing): (Vec<_>, _) = staying.partition(|voter| self.works(*voter));
         let (voters, needed) = (voters.len(), majority_of(voters.len()));
         if working.len() >= needed { Ok(()) } else { Err(MemberError::Quorum { voters, needed, missing }) }

@@ -1,12 +1,11 @@
 //! S7: a node that lost its disk does not vote until it is admitted again.
 
 use crate::harness::{Cluster, DEADLINE, ask_for_vote, header_of};
-use arbiter_core::command::{Applied, Command, Proposal};
 use arbiter_core::ids::NodeId;
-use arbiter_core::time::UnixMs;
 use arbiter_proto::v1::PeerHeader;
 use arbiter_raft::Standing;
 use arbiter_raft::network::WireError;
+use std::time::Duration;
 
 async fn formed() -> (Cluster, u64, u64) {
     let mut cluster = Cluster::new(3).await;
@@ -24,12 +23,14 @@ fn refused(cluster: &Cluster, id: u64) -> Option<String> {
     }
 }
 
-/// Does the same as `arbiterctl member replace`.
+/// Repeats `arbiterctl member replace` until it is accepted. It is refused while another voter is late.
 async fn readmit(cluster: &Cluster, leader: u64, node: u64) {
-    let command = Command::Readmit { node: NodeId(node), incarnation: None, by: "test".to_owned() };
-    let proposal = Proposal { wall_ms: UnixMs(1), command };
-    let (_, applied) = cluster.node(leader).propose(proposal, DEADLINE).await.unwrap();
-    assert_eq!(applied, Applied::Accepted);
+    let accepted = async {
+        while cluster.node(leader).replace_disk(NodeId(node), "test").await.is_err() {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(DEADLINE, accepted).await.expect("the command is accepted");
 }
 
 /// Whether the leader has recorded the node's current disk.
@@ -100,6 +101,17 @@ async fn a_disk_that_is_replaced_before_the_log_reaches_it_asks_again() {
     cluster.remember(leader, 1).await.unwrap();
     cluster.until("it is back", |cluster| cluster.is_member(victim) && cluster.remembers(victim, 1)).await;
     assert!(is_recorded(&cluster, leader, victim));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn two_disks_that_are_replaced_at_once_do_not_cost_the_majority() {
+    let (cluster, leader, victim) = formed().await;
+    let third = [1, 2, 3].into_iter().find(|id| ![leader, victim].contains(id)).unwrap();
+    tokio::join!(readmit(&cluster, leader, victim), readmit(&cluster, leader, third));
+    for node in [victim, third] {
+        cluster.until("it is recorded again", |cluster| is_recorded(cluster, leader, node)).await;
+    }
+    cluster.remember(leader, 1).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -149,32 +149,37 @@ fn a_voter_that_answers_but_stores_nothing_does_not_count_for_the_majority() {
     assert_eq!(with(ids([2, 4])).check(NodeId(3), MemberStep::Remove), Ok(()));
 }
 
+fn replaced(
+    view: &RaftView,
+    state: &ClusterState,
+    storing: BTreeSet<NodeId>,
+    node: u64,
+) -> Result<(), MemberError> {
+    MemberCheck { view, state, heard: storing.clone(), storing, max_lag: 200 }.replace(NodeId(node))
+}
+
 #[test]
 fn a_disk_is_not_replaced_if_the_others_are_no_majority() {
     let (view, state) = (view(), state());
-    let replace = |node, storing: BTreeSet<NodeId>| {
-        let check = MemberCheck { view: &view, state: &state, heard: storing.clone(), storing, max_lag: 200 };
-        check.replace(NodeId(node)).map_err(|error| error.to_string())
-    };
-    assert_eq!(replace(2, ids([2, 3])), Ok(()));
-    assert_eq!(replace(3, ids([2])), Ok(()), "its disk is lost, and the others are a majority");
-    assert_eq!(replace(4, ids([2])), Ok(()), "a learner does not vote");
-    let said = replace(2, ids([2])).unwrap_err();
+    assert_eq!(replaced(&view, &state, ids([2, 3]), 2), Ok(()));
+    assert_eq!(
+        replaced(&view, &state, ids([2]), 3),
+        Ok(()),
+        "its disk is lost, and the others are a majority"
+    );
+    assert_eq!(replaced(&view, &state, ids([2]), 4), Ok(()), "a learner does not vote");
+    let said = replaced(&view, &state, ids([2]), 2).unwrap_err().to_string();
     assert!(
         said.contains("2 of 3 voters would be needed") && said.contains("Bring back node 3 first"),
         "{said}"
     );
 }
 
-fn replaced(view: &RaftView, state: &ClusterState, node: u64) -> Result<(), MemberError> {
-    MemberCheck { view, state, heard: ids([2, 3]), storing: ids([2, 3]), max_lag: 200 }.replace(NodeId(node))
-}
-
 #[test]
 fn no_disk_of_one_or_two_voters_is_replaced() {
     for (voters, node) in [(ids([1]), 1), (ids([1, 2]), 1), (ids([1, 2]), 2)] {
         let view = RaftView { voters, ..view() };
-        assert_eq!(replaced(&view, &state(), node), Err(MemberError::Needed(NodeId(node))));
+        assert_eq!(replaced(&view, &state(), ids([2, 3]), node), Err(MemberError::Needed(NodeId(node))));
     }
 }
 
@@ -183,7 +188,10 @@ fn a_voter_without_a_recorded_disk_does_not_count_although_it_still_answers() {
     let mut state = state();
     state.members.insert(NodeId(3), Member::default());
     let missing = vec![NodeId(3)];
-    assert_eq!(replaced(&view(), &state, 2), Err(MemberError::Quorum { voters: 3, needed: 2, missing }));
+    assert_eq!(
+        replaced(&view(), &state, ids([2, 3]), 2),
+        Err(MemberError::Quorum { voters: 3, needed: 2, missing })
+    );
     assert!(checked(&view(), &state, ids([2, 3]), 2, MemberStep::Remove).contains("Bring back node 3 first"));
-    assert_eq!(replaced(&view(), &state, 3), Ok(()), "the command can be repeated");
+    assert_eq!(replaced(&view(), &state, ids([2, 3]), 3), Ok(()), "the command can be repeated");
 }
