@@ -44,6 +44,13 @@ async fn a_leader_whose_call_gets_no_answer_hands_over_before_it_calls_again_and
     world.cloud.refuse(WITNESS, None);
     world.pass(5_000).await;
     assert!(named().await.is_empty());
+    // If the other nodes are cut off too, the first one is no longer named.
+    world.cloud.refuse(WITNESS, Some(ProviderErrorKind::Unreachable));
+    world.pass(30_000).await;
+    assert_eq!(named().await, ["witness"]);
+    ALL.iter().for_each(|node| world.cloud.refuse(*node, Some(ProviderErrorKind::Unreachable)));
+    world.pass(10_000).await;
+    assert!(named().await.is_empty());
     world.check_safety();
 }
 
