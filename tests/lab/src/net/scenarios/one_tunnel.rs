@@ -37,6 +37,12 @@ pub(super) fn check_healthy(snapshot: &Snapshot) -> Result<Node, Unmet> {
     require(is_known && status.unsettled.is_empty(), || "a move is under way".to_owned()).map(|()| leader)
 }
 
+/// Fails unless this node has the address and the routes.
+fn check_held_by(snapshot: &Snapshot, node: Node) -> Result<(), Unmet> {
+    let there = holder(&snapshot.world).map(|it| it.node);
+    require(there == Some(node), || "EC2 does not show that".to_owned())
+}
+
 impl CaseRun<'_> {
     /// Switches the address over to the first gateway, because it does not return by itself. Waits until lost probes count again.
     pub(super) async fn bring_address_home(&self) -> anyhow::Result<()> {
@@ -60,8 +66,7 @@ impl CaseRun<'_> {
 
     async fn until_held_by(&self, node: Node) -> anyhow::Result<()> {
         self.until(&format!("only {node} has the address, the routes and the tunnel"), |lab, snapshot| {
-            let there = holder(&snapshot.world).map(|it| it.node);
-            require(there == Some(node), || "EC2 does not show that".to_owned())?;
+            check_held_by(snapshot, node)?;
             let keys = lab.holders.borrow().with_keys;
             let expected = Node::GATEWAYS.map(|it| it == node && lab.settings.site.has_one_tunnel());
             require(keys == expected, || format!("these gateways have keys: {keys:?}"))
@@ -106,11 +111,8 @@ pub(super) async fn line_is_cut(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
 /// The router dies. The address moves once, and rests. When the router is back, the tunnel opens without an operator.
 pub(super) async fn peer_dies(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.inject_fault().await?;
-    run.until("the address and the routes have moved", |_, snapshot| {
-        let has_moved = holder(&snapshot.world).is_some_and(|it| it.node == Node::Two);
-        require(has_moved, || "EC2 does not show that".to_owned())
-    })
-    .await?;
+    run.until("the address and the routes have moved", |_, snapshot| check_held_by(snapshot, Node::Two))
+        .await?;
     until_alarm(run, "no-better-path").await?;
     run.no_more_changes(LONG_ENOUGH).await?;
     check_moves(run, CALLS_OF_MOVE)?;
