@@ -155,8 +155,9 @@ async fn measured(args: &CoreArgs) -> anyhow::Result<(bool, Machine, Measurement
     let scratch = scratch.with_context(|| format!("can't create a folder in {}", bin_dir.display()))?;
     let icmp = reference::icmp_is_allowed();
     let probes = if icmp { "ICMP at rest, TCP in the failovers" } else { "TCP (no permission to send ICMP)" };
-    let build = if cfg!(debug_assertions) { "debug" } else { "release" };
-    let mut machine = Machine::read(scratch.path(), build, probes);
+    // Cargo names the folder of the programs after their profile.
+    let build = bin_dir.file_name().unwrap_or_default().to_string_lossy();
+    let mut machine = Machine::read(scratch.path(), &build, probes);
     let run = Run { quick: args.quick, bin_dir, scratch: scratch.path().to_owned(), icmp };
     let measurements = measure::all(&run).await?;
     machine.read_load_after();
