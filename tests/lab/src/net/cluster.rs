@@ -11,6 +11,7 @@ use clap::ValueEnum;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::time::Duration;
 
 /// The port of every node.
 pub(super) const PORT: u16 = 7_400;
@@ -24,7 +25,7 @@ pub(super) enum Pace {
     #[default]
     Default,
     /// More time, for small and busy machines: a probe is Down after 600 ms (default 200 ms), a report is stale after 1 s (300 ms), a
-    /// leader counts as failed after 1.5 s (0.9 s)
+    /// leader counts as failed after 1.5 s (0.9 s). Outages are measured with a packet every 20 ms (5 ms)
     Patient,
     /// `profile = "fast"`
     Fast,
@@ -35,6 +36,14 @@ impl Pace {
         match self {
             Self::Default | Self::Patient => "normal",
             Self::Fast => "fast",
+        }
+    }
+
+    /// The time between two packets of the outage meter. At 5 ms, the tunnels can take a third of a processor.
+    pub const fn packet_interval(self) -> Duration {
+        match self {
+            Self::Default | Self::Fast => Duration::from_millis(5),
+            Self::Patient => Duration::from_millis(20),
         }
     }
 

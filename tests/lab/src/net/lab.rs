@@ -222,7 +222,7 @@ impl Lab {
         let lines: Vec<_> =
             return_routes.borrow().iter().filter_map(|(net, letter)| site::line(net, letter)).collect();
         inner.machine(Host::Core)?.ip(&lines).await?;
-        let meter = Meter::start(&pids)?;
+        let meter = Meter::start(&pids, settings.pace.packet_interval())?;
         let watch = Watch::start(&cluster::addresses(settings.nodes))?;
         let site_watch = has_cluster.then(|| Watch::start(&site_cluster::addresses())).transpose()?;
         let path_history = PathHistory::default();

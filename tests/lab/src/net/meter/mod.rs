@@ -1,5 +1,5 @@
-//! The outage meter: a packet every 5 ms in both directions between each private host and the on-premises host. The on-premises host also
-//! sends each packet back, because people notice only whether a packet gets there *and* back.
+//! The outage meter: a steady stream of packets in both directions between each private host and the on-premises host. The on-premises host
+//! also sends each packet back, because people notice only whether a packet gets there *and* back.
 //!
 //! The lab itself opens all sockets, inside the hosts' namespaces, so sender and receiver share one clock. An interruption is measured by
 //! the times at which packets were *sent*. So a busy machine, which delays the meter, doesn't count as packet loss.
@@ -25,7 +25,6 @@ use tokio::net::UdpSocket;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
-const EVERY: Duration = Duration::from_millis(5);
 /// A packet that has not arrived after this time is lost. Packets take a few milliseconds, and tens of them on a busy machine.
 const SETTLED: Duration = Duration::from_millis(300);
 /// A stream is healthy if it lost no packet for this long.
@@ -71,8 +70,8 @@ pub(super) struct Meter {
 }
 
 impl Meter {
-    /// Starts the streams. All their hosts must be on.
-    pub fn start(pids: &Pids) -> anyhow::Result<Self> {
+    /// Starts the streams, with this time between two packets. All their hosts must be on.
+    pub fn start(pids: &Pids, every: Duration) -> anyhow::Result<Self> {
         let (mut streams, mut tasks) = (BTreeMap::new(), JoinSet::new());
         for (port, side) in (PORT..).zip(&SIDES) {
             let (private, site) = (side.private, Host::OnPremises);
@@ -87,8 +86,8 @@ impl Meter {
                     let direction = Direction { from: from.name(), to: to.name() };
                     Arc::clone(streams.entry(direction).or_default())
                 });
-            tasks.spawn(send(Arc::clone(&near_socket), vec![Arc::clone(&there), Arc::clone(&both)]));
-            tasks.spawn(send(Arc::clone(&far_socket), vec![Arc::clone(&back)]));
+            tasks.spawn(send(Arc::clone(&near_socket), vec![Arc::clone(&there), Arc::clone(&both)], every));
+            tasks.spawn(send(Arc::clone(&far_socket), vec![Arc::clone(&back)], every));
             tasks.spawn(receive(far_socket, there, None));
             tasks.spawn(receive(near_socket, back, Some(both)));
         }
@@ -172,8 +171,8 @@ pub(super) fn socket_in(
 }
 
 /// Sends numbers. Each ledger gives the packets the same numbers.
-async fn send(socket: Arc<UdpSocket>, ledgers: Vec<SharedLedger>) {
-    let mut ticks = interval(EVERY);
+async fn send(socket: Arc<UdpSocket>, ledgers: Vec<SharedLedger>, every: Duration) {
+    let mut ticks = interval(every);
     // All packets of a stall at once would overflow a queue.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {

@@ -22,8 +22,8 @@ use std::time::Duration;
 
 /// Longer than it takes to detect a failed gateway or tunnel and to move its route.
 const LONG_ENOUGH: Duration = Duration::from_secs(6);
-/// More packets per second than probes cause. A stream sends 200 per second.
-const PROBE_PACKETS: u64 = 80;
+/// A router that carries a stream sees at least the packets of this time in each second, also on a busy machine. Probes alone are fewer.
+const CARRIED_MS: u128 = 400;
 
 pub(super) async fn run_case(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.until_healthy().await?;
@@ -77,9 +77,8 @@ pub(super) async fn run_case(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
 async fn reach(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.begin();
     let [a, b] = run.count_packets().await?;
-    let alike = |one: u64, other: u64| {
-        one > PROBE_PACKETS && other > PROBE_PACKETS && one < 2 * other && other < 2 * one
-    };
+    let least = u64::try_from(CARRIED_MS / run.lab.settings.pace.packet_interval().as_millis())?;
+    let alike = |one: u64, other: u64| one > least && other > least && one < 2 * other && other < 2 * one;
     anyhow::ensure!(
         alike(a.to_site, b.to_site) && alike(a.to_vpc, b.to_vpc),
         "each router should carry the packets of one subnet"

@@ -9,7 +9,7 @@ use arbiter_proto::v1::{Asking, DoctorRequest};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The number of packets that a rekey may lose. A stream sends one every 5 ms.
+/// The number of packets that a rekey may lose. At the default pace, a stream sends one every 5 ms.
 const MAX_REKEY_LOSS: u64 = 40;
 
 const CONNECTION: &str = "/etc/swanctl/conf.d/tunnel.conf";
