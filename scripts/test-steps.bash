@@ -187,7 +187,7 @@ fails_with() {
 proof_limit_s=3600
 prove=(nice -n 19 scripts/sim --built)
 # Left to what others leave over, the compiler would end long after them. The model is built first: it runs during the other build.
-build_proofs=(nice -n 5 scripts/sim --build)
+build_proofs=(nice -n 10 scripts/sim --build)
 # Fewer worlds than this, and the bounds have been cut: the slice has more than five million.
 model_states_least=5000000
 
