@@ -9,7 +9,8 @@ use arbiter_proto::v1::{PeerHeader, PeerRequest};
 use arbiter_raft::network::{Answer, Call, GrpcWire, Wire, WireError, plain};
 use arbiter_raft::store::SledStore;
 use arbiter_raft::{
-    Environment, LogBounds, MemberSettings, ProposeError, RaftNode, RaftView, Settings, Standing, Timings,
+    Environment, LogBounds, MemberError, MemberSettings, ProposeError, RaftNode, RaftView, Settings,
+    Standing, Timings,
 };
 use async_trait::async_trait;
 use openraft::raft::VoteRequest;
@@ -350,6 +351,24 @@ impl Cluster {
     pub fn remembers(&self, id: u64, number: u64) -> bool {
         remembers(&self.state(id), number)
     }
+}
+
+/// The two nodes that don't lead a cluster of three.
+pub fn others(leader: u64) -> [u64; 2] {
+    let mut rest = [1, 2, 3].into_iter().filter(|id| *id != leader);
+    [rest.next().unwrap(), rest.next().unwrap()]
+}
+
+/// Repeats a change of the members until it is accepted. It is refused while a voter is late. On a timeout it prints the last error.
+pub async fn until_accepted<T>(what: &str, change: impl AsyncFn() -> Result<T, MemberError>) {
+    let mut last = None;
+    let waited = tokio::time::timeout(DEADLINE, async {
+        while let Err(error) = change().await {
+            last = Some(error);
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    });
+    assert!(waited.await.is_ok(), "{what} was not accepted in time; the last error: {last:?}");
 }
 
 /// A command that is visible in the state and needs no epoch: it admits a disk of an unknown node.

@@ -1,6 +1,6 @@
 //! Tests elections, proposals, catching up and the leadership transfer.
 
-use crate::harness::{Cluster, DEADLINE, remember};
+use crate::harness::{Cluster, DEADLINE, others, remember};
 use arbiter_core::command::Applied;
 use arbiter_core::ids::NodeId;
 use arbiter_raft::{LogBounds, NotConfirmed, ProposeError};
@@ -13,11 +13,6 @@ async fn formed(bounds: LogBounds) -> (Cluster, u64) {
     cluster.until_formed().await;
     let leader = cluster.until_leader().await;
     (cluster, leader)
-}
-
-fn others(leader: u64) -> [u64; 2] {
-    let mut rest = [1, 2, 3].into_iter().filter(|id| *id != leader);
-    [rest.next().unwrap(), rest.next().unwrap()]
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,6 +1,6 @@
 //! Tests membership changes.
 
-use crate::harness::{Cluster, DEADLINE, remember, remembers};
+use crate::harness::{Cluster, DEADLINE, others, remember, remembers, until_accepted};
 use arbiter_core::command::{Applied, Command, MemberStep, Proposal, Refusal};
 use arbiter_core::ids::NodeId;
 use arbiter_core::state::Event;
@@ -67,17 +67,15 @@ async fn grow(cluster: &mut Cluster, id: u64) {
 }
 
 async fn promote(cluster: &Cluster, id: u64) {
-    let promoted = tokio::time::timeout(DEADLINE, async {
-        loop {
-            let leader = cluster.until_leader().await;
-            match cluster.node(leader).promote(NodeId(id), "ops").await {
-                Ok(_) | Err(MemberError::There { votes: true, .. }) => return,
-                Err(MemberError::Unknown(node)) => panic!("{node} is no learner"),
-                Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
-            }
+    until_accepted("the promotion", async || {
+        let leader = cluster.until_leader().await;
+        match cluster.node(leader).promote(NodeId(id), "ops").await {
+            Err(MemberError::There { votes: true, .. }) => Ok(()),
+            Err(MemberError::Unknown(node)) => panic!("{node} is no learner"),
+            answer => answer.map(drop),
         }
-    });
-    promoted.await.unwrap();
+    })
+    .await;
 }
 
 /// Waits until a node has not answered the leader for more than two election timeouts.
@@ -134,16 +132,13 @@ async fn a_cluster_grows_to_five_and_shrinks_to_three_under_load_with_a_leader_k
     for _ in 0..2 {
         let leader = cluster.until_leader().await;
         let leaving = left.iter().copied().find(|id| *id != leader).unwrap();
-        let removed = tokio::time::timeout(DEADLINE, async {
-            loop {
-                match cluster.node(leader).remove(NodeId(leaving), "ops").await {
-                    Ok(_) => return,
-                    Err(MemberError::Refused(Refusal::Removed { .. })) => return,
-                    Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
-                }
+        until_accepted("the removal", async || {
+            match cluster.node(leader).remove(NodeId(leaving), "ops").await {
+                Err(MemberError::Refused(Refusal::Removed { .. })) => Ok(()),
+                answer => answer.map(drop),
             }
-        });
-        removed.await.unwrap();
+        })
+        .await;
         left.remove(&leaving);
         cluster.until("the removed node reports its removal", |cluster| was_removed(cluster, leaving)).await;
         assert!(!cluster.view(leaving).leads());
@@ -198,7 +193,7 @@ async fn a_node_that_was_removed_while_it_was_down_reports_it_and_stays_excluded
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_change_that_is_not_allowed_is_refused_with_the_reason() {
     let (mut cluster, leader) = Cluster::growing(5).await;
-    let others: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
+    let others = others(leader);
     let at = |id: u64| cluster.node(id).clone();
     cluster.until("it knows the leader", |cluster| cluster.view(others[0]).leader.is_some()).await;
     let follower = at(others[0]).remove(NodeId(others[1]), "ops").await.unwrap_err();

@@ -1,6 +1,6 @@
 //! The majority is lost for good and one node is recovered: tests this node and the nodes that were left out.
 
-use crate::harness::{Cluster, DEADLINE, ask_for_vote, header_of};
+use crate::harness::{Cluster, DEADLINE, ask_for_vote, header_of, until_accepted};
 use arbiter_core::ids::{LogIndex, NodeId};
 use arbiter_core::rules::proves;
 use arbiter_core::state::{Entry, Event};
@@ -10,7 +10,6 @@ use arbiter_raft::store::SledStore;
 use arbiter_raft::{MemberError, ProposeError, Standing};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 fn recover(cluster: &Cluster, id: u64) {
     let store = SledStore::open(&cluster.data_dir(id)).unwrap();
@@ -78,14 +77,13 @@ async fn a_recovered_node_keeps_the_committed_state_and_accepts_new_members() {
         cluster.node(1).add_learner(NodeId(id), &address, "anna").await.unwrap();
         cluster.start(id).await;
         cluster.until("it is admitted", |cluster| cluster.is_member(id) && cluster.remembers(id, 2)).await;
-        let promoted = async {
-            while let Err(error) = cluster.node(1).promote(NodeId(id), "anna").await {
+        until_accepted("the promotion", async || {
+            cluster.node(1).promote(NodeId(id), "anna").await.inspect_err(|error| {
                 let waits = matches!(error, MemberError::Behind { .. } | MemberError::Silent(_));
                 assert!(waits || matches!(error, MemberError::NoDisk(_)), "{error}");
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        };
-        tokio::time::timeout(DEADLINE, promoted).await.expect("it is promoted");
+            })
+        })
+        .await;
     }
     cluster.until("three vote", |cluster| cluster.view(3).voters.len() == 3).await;
     // The two new nodes are a majority without the recovered one.

@@ -1,6 +1,6 @@
 //! S7: a node whose data folder was restored from a copy does not vote until it is admitted again, and no node panics.
 
-use crate::harness::{Cluster, DEADLINE, ask_for_vote, header_of};
+use crate::harness::{Cluster, DEADLINE, ask_for_vote, header_of, others};
 use arbiter_core::command::{Applied, Command, Operation, Proposal, Stamp};
 use arbiter_core::ids::NodeId;
 use arbiter_core::time::UnixMs;
@@ -21,8 +21,7 @@ async fn formed() -> (Cluster, Roles) {
     cluster.start_all().await;
     cluster.until_formed().await;
     let leader = cluster.until_leader().await;
-    let mut others = (1..=3).filter(|id| *id != leader);
-    let (victim, third) = (others.next().unwrap(), others.next().unwrap());
+    let [victim, third] = others(leader);
     propose(&cluster, leader, Command::BeginEpoch { node: NodeId(leader) }).await;
     cluster.until("all have the epoch", |cluster| has_all_of(cluster, leader, &[victim, third])).await;
     (cluster, Roles { leader, victim, third })

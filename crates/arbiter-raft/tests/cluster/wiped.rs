@@ -1,18 +1,17 @@
 //! S7: a node that lost its disk does not vote until it is admitted again.
 
-use crate::harness::{Cluster, DEADLINE, ask_for_vote, header_of};
+use crate::harness::{Cluster, ask_for_vote, header_of, others, until_accepted};
 use arbiter_core::ids::NodeId;
 use arbiter_proto::v1::PeerHeader;
 use arbiter_raft::Standing;
 use arbiter_raft::network::WireError;
-use std::time::Duration;
 
 async fn formed() -> (Cluster, u64, u64) {
     let mut cluster = Cluster::new(3).await;
     cluster.start_all().await;
     cluster.until_formed().await;
     let leader = cluster.until_leader().await;
-    let victim = if leader == 3 { 2 } else { 3 };
+    let [_, victim] = others(leader);
     (cluster, leader, victim)
 }
 
@@ -23,14 +22,10 @@ fn refused(cluster: &Cluster, id: u64) -> Option<String> {
     }
 }
 
-/// Repeats `arbiterctl member replace` until it is accepted. It is refused while another voter is late.
+/// What `arbiterctl member replace` does.
 async fn readmit(cluster: &Cluster, leader: u64, node: u64) {
-    let accepted = async {
-        while cluster.node(leader).replace_disk(NodeId(node), "test").await.is_err() {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(DEADLINE, accepted).await.expect("the command is accepted");
+    until_accepted("the new disk", async || cluster.node(leader).replace_disk(NodeId(node), "test").await)
+        .await;
 }
 
 /// Whether the leader has recorded the node's current disk.
@@ -74,7 +69,7 @@ async fn s7_a_wiped_node_is_refused_until_it_is_readmitted() {
     }
 
     // The node is a full voter again: without the old leader the two remaining nodes elect a leader and commit.
-    let third = [1, 2, 3].into_iter().find(|id| ![leader, victim].contains(id)).unwrap();
+    let [third, _] = others(leader);
     cluster.stop(leader).await;
     cluster.elections(true);
     let next = cluster.until_leader().await;
@@ -106,7 +101,7 @@ async fn a_disk_that_is_replaced_before_the_log_reaches_it_asks_again() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_disks_that_are_replaced_at_once_do_not_cost_the_majority() {
     let (cluster, leader, victim) = formed().await;
-    let third = [1, 2, 3].into_iter().find(|id| ![leader, victim].contains(id)).unwrap();
+    let [third, _] = others(leader);
     tokio::join!(readmit(&cluster, leader, victim), readmit(&cluster, leader, third));
     for node in [victim, third] {
         cluster.until("it is recorded again", |cluster| is_recorded(cluster, leader, node)).await;
