@@ -47,6 +47,11 @@ impl Pace {
         }
     }
 
+    /// The number of packets that one stream of the outage meter sends in this time.
+    pub fn packets_in(self, time: Duration) -> u64 {
+        u64::try_from(time.as_millis() / self.packet_interval().as_millis()).unwrap_or(u64::MAX)
+    }
+
     pub const fn of_raft(self) -> &'static str {
         match self {
             Self::Default | Self::Fast => "",

@@ -23,7 +23,7 @@ use std::time::Duration;
 /// Longer than it takes to detect a failed gateway or tunnel and to move its route.
 const LONG_ENOUGH: Duration = Duration::from_secs(6);
 /// A router that carries a stream sees at least the packets of this time in each second, also on a busy machine. Probes alone are fewer.
-const CARRIED_MS: u128 = 400;
+const CARRIED: Duration = Duration::from_millis(400);
 
 pub(super) async fn run_case(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.until_healthy().await?;
@@ -77,7 +77,7 @@ pub(super) async fn run_case(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
 async fn reach(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.begin();
     let [a, b] = run.count_packets().await?;
-    let least = u64::try_from(CARRIED_MS / run.lab.settings.pace.packet_interval().as_millis())?;
+    let least = run.lab.settings.pace.packets_in(CARRIED);
     let alike = |one: u64, other: u64| one > least && other > least && one < 2 * other && other < 2 * one;
     anyhow::ensure!(
         alike(a.to_site, b.to_site) && alike(a.to_vpc, b.to_vpc),

@@ -9,8 +9,8 @@ use arbiter_proto::v1::{Asking, DoctorRequest};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// The number of packets that a rekey may lose. At the default pace, a stream sends one every 5 ms.
-const MAX_REKEY_LOSS: u64 = 40;
+/// A rekey may lose as many packets as one stream sends in this time.
+const MAX_REKEY_LOSS: Duration = Duration::from_millis(200);
 
 const CONNECTION: &str = "/etc/swanctl/conf.d/tunnel.conf";
 
@@ -29,7 +29,8 @@ pub(super) async fn are_renewed(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
         run.no_change(Duration::from_secs(3)).await?;
     }
     run.measure().await;
-    anyhow::ensure!(run.total_lost() <= MAX_REKEY_LOSS, "{} packets were lost", run.total_lost());
+    let most = run.lab.settings.pace.packets_in(MAX_REKEY_LOSS);
+    anyhow::ensure!(run.total_lost() <= most, "{} packets were lost", run.total_lost());
     run.check_calls(&[])
 }
 
