@@ -14,8 +14,9 @@ pub enum Size {
 const SLICE: &[Bounds] = &[
     // Three epochs, two intents, uncommitted ends of logs, stalls.
     Bounds::routes(2, 0, 2),
-    // Stops because of old reports, across an election.
-    Bounds::instances(1, 0, 2, 1),
+    // Across an election: two stops because of old reports, and a stop with its start.
+    Bounds::instances(1, 0, 2, 0),
+    Bounds::instances(1, 0, 1, 1),
     // A restart in the same term, and another leader.
     Bounds::routes(1, 1, 2),
     // An operator changes the policy, pauses the cluster, or switches to observe mode.
@@ -35,6 +36,7 @@ const MORE: &[Bounds] = &[
     Bounds::routes(2, 0, 3),
     Bounds::routes(3, 0, 2),
     Bounds::routes(2, 1, 2),
+    Bounds::instances(1, 0, 2, 1),
     Bounds::instances(1, 0, 3, 1),
     Bounds::instances(1, 1, 2, 1),
     Bounds { halts: 4, ..Bounds::routes(1, 0, 3) },

@@ -146,6 +146,9 @@ impl World {
         }
         for act in ACTS {
             let newest = self.initiated[act.place()];
+            if newest == 0 {
+                continue;
+            }
             let older = |other: Act, index: u8| other.contrary() == act.place() && index < newest;
             let to_send = self.nodes.iter().flat_map(|node| node.pending.iter());
             let matters =
