@@ -11,7 +11,7 @@ demo_limit_s=300
 faults=(tunnel-cut tunnel-heal gateway-dead leader-killed line-cut line-cut-old)
 # The slice of the lab takes a minute and a half; on a busy machine some more.
 lab_limit_s=300
-# Of the partition tests five minutes and a half are trouble; two more may pass twice until all is well on a busy machine.
+# In five minutes each kind of fault has an effect. After each of the two runs, a busy machine may need two more until all is well.
 partition_test=("${limited[@]}" 780 scripts/partition-test --built --json --pace patient --any-coverage --minutes 5
     --old-minutes 0.4 --old keepalived-best --old-nemesis bridge)
 
@@ -187,7 +187,7 @@ fails_with() {
 proof_limit_s=3600
 prove=(nice -n 19 scripts/sim --built)
 # Left to what others leave over, the compiler would end long after them. The model is built first: it runs during the other build.
-build_proofs=(nice -n 10 scripts/sim --build)
+build_proofs=(nice -n 10 scripts/sim --build --quick-build)
 # Fewer worlds than this, and the bounds have been cut: the slice has more than five million.
 model_states_least=5000000
 
