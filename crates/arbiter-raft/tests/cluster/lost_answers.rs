@@ -1,7 +1,7 @@
 //! A snapshot replaces the log of an isolated leader, so Raft never answers its pending proposals. The callers must
 //! still get an answer, and the permits must be released.
 
-use crate::harness::{Cluster, DEADLINE, remember};
+use crate::harness::{Cluster, DEADLINE, others, remember};
 use arbiter_core::ids::NodeId;
 use arbiter_raft::{LogBounds, MemberError, ProposeError};
 use futures::future::join_all;
@@ -26,7 +26,7 @@ async fn formed() -> (Cluster, u64) {
 async fn replace_log_of(cluster: &Cluster, old: u64) -> u64 {
     cluster.links.isolate(old, &[1, 2, 3]);
     cluster.links.lose_entries_with(None);
-    let others: Vec<u64> = (1..=3).filter(|id| *id != old).collect();
+    let others = others(old);
     for id in &others {
         cluster.node(*id).elections(true);
     }

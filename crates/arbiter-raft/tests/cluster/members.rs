@@ -169,7 +169,7 @@ async fn a_cluster_grows_to_five_and_shrinks_to_three_under_load_with_a_leader_k
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_was_removed_while_it_was_down_reports_it_and_stays_excluded() {
     let (mut cluster, leader) = Cluster::growing(3).await;
-    let victim = if leader == 3 { 2 } else { 3 };
+    let [_, victim] = others(leader);
     cluster.stop(victim).await;
     cluster.node(leader).remove(NodeId(victim), "ops").await.unwrap();
     let state = cluster.state(leader);

@@ -1,6 +1,6 @@
 //! Tests that nodes without a leader elect one by themselves, when the control loop starts no election.
 
-use crate::harness::Cluster;
+use crate::harness::{Cluster, others};
 
 async fn formed() -> (Cluster, u64) {
     let mut cluster = Cluster::new(3).await;
@@ -21,7 +21,7 @@ async fn voters_without_a_leader_ask_each_other_and_elect_one() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_voter_that_alone_hears_no_leader_starts_no_election() {
     let (cluster, leader) = formed().await;
-    let follower = (1..=3).find(|id| *id != leader).unwrap();
+    let [follower, _] = others(leader);
     let term = cluster.view(leader).term;
     cluster.until("it follows", |cluster| cluster.view(follower).term == term).await;
     cluster.links.isolate(follower, &[leader]);
