@@ -11,12 +11,15 @@ require_cargo() {
 }
 
 # share_builds: what all builds for development have in common, so that they share what they compile. Release builds don't call this.
-# - clippy compiles the workspace's own crates, if it is installed. So one build also lints.
+# - scripts/rustc-wrapper compiles the workspace's own crates, if clippy is installed.
 # - Only with `tokio_unstable` can the simulation set the seed of tokio's random choices. None of our other code uses this flag.
 # - The compiler's allocator uses huge pages where the kernel has them, which makes it faster.
 share_builds() {
-    RUSTC_WORKSPACE_WRAPPER=$(rustup which clippy-driver 2>/dev/null || command -v clippy-driver || true)
-    export RUSTC_WORKSPACE_WRAPPER MALLOC_CONF=${MALLOC_CONF:-thp:always,metadata_thp:always}
+    if clippy-driver --version >/dev/null 2>&1; then
+        RUSTC_WORKSPACE_WRAPPER=$(realpath "$(dirname "${BASH_SOURCE[0]}")/rustc-wrapper")
+        export RUSTC_WORKSPACE_WRAPPER
+    fi
+    export MALLOC_CONF=${MALLOC_CONF:-thp:always,metadata_thp:always}
     # A script can call another one that also calls this.
     [[ ${RUSTFLAGS:-} == *tokio_unstable* ]] || export RUSTFLAGS="${RUSTFLAGS:-} --cfg tokio_unstable"
 }
