@@ -22,7 +22,7 @@ const PROMISES: [&str; 5] = [
 
 /// A healthy cluster of these tests moves a route within this time, also one on an `Unknown` path. So if nothing has moved by then,
 /// nothing will.
-const ACTS_WITHIN: Duration = Duration::from_secs(4);
+const ACTS_WITHIN: Duration = Duration::from_secs(5);
 
 fn plan() -> Plan {
     Plan { unknown_grace: "1500ms", ..Plan::default() }

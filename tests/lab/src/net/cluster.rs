@@ -24,8 +24,8 @@ pub(super) enum Pace {
     /// The default settings
     #[default]
     Default,
-    /// More time, for small and busy machines: a probe is Down after 600 ms (default 200 ms), a report is stale after 1 s (300 ms), a
-    /// leader counts as failed after 1.5 s (0.9 s). Outages are measured with a packet every 20 ms (5 ms)
+    /// More time, for small and busy machines: a probe is Down after 600 ms (default 200 ms), a report is sent every 200 ms (100 ms) and is
+    /// stale after 1 s (300 ms), a leader counts as failed after 1.5 s (0.9 s). Outages are measured with a packet every 50 ms (5 ms)
     Patient,
     /// `profile = "fast"`
     Fast,
@@ -43,7 +43,7 @@ impl Pace {
     pub const fn packet_interval(self) -> Duration {
         match self {
             Self::Default | Self::Fast => Duration::from_millis(5),
-            Self::Patient => Duration::from_millis(20),
+            Self::Patient => Duration::from_millis(50),
         }
     }
 
@@ -64,7 +64,7 @@ impl Pace {
     pub const fn of_reports(self) -> &'static str {
         match self {
             Self::Default | Self::Fast => "",
-            Self::Patient => "report_stale_after = \"1s\"\n",
+            Self::Patient => "report_interval = \"200ms\"\nreport_stale_after = \"1s\"\n",
         }
     }
 

@@ -12,15 +12,16 @@ const PORT: u16 = 7_400;
 /// The same for their status ports.
 const STATUS_PORT: u16 = 7_480;
 
-/// Shorter than the defaults, except for the time after which a node counts as silent: that is longer, because test machines are
-/// small and busy.
+/// Shorter than the defaults, except for the times of the reports: these are longer, because test machines are small and busy. Reading EC2
+/// every second would take a quarter more processor time.
 const TIMES: &str = r#"
 [timing]
+report_interval = "200ms"
 report_stale_after = "1s"
 failback_after = "1s"
 failback_max = "2s"
 flap_decay = "5s"
-reconcile_interval = "1s"
+reconcile_interval = "2s"
 drift_grace = "2s"
 call_timeout = "1s"
 stall_allowance = "100ms"
