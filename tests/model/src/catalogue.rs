@@ -39,7 +39,7 @@ pub const CLAUSES: &[Clause] = &[
         "intent.once-per-id",
         "An intent is proposed once, and its id is never used again.",
         Habit::ProposesAgain,
-        TWICE,
+        TAKEOVER,
     ),
     guard(
         "intent.current-epoch",
@@ -203,7 +203,7 @@ pub const CLAUSES: &[Clause] = &[
         "ending.read-back-never-settles",
         "Reading the route table never settles an intent.",
         Habit::ReadBackSettles,
-        Bounds::routes(2, 0, 3),
+        Bounds::routes(1, 0, 3),
     ),
     habit("takeover.wait", "A new epoch settles an older intent only after W.", Habit::NoWait, TAKEOVER),
     habit(
