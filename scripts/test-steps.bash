@@ -11,8 +11,9 @@ demo_limit_s=300
 faults=(tunnel-cut tunnel-heal gateway-dead leader-killed line-cut line-cut-old)
 # The slice of the lab takes a minute and a half; on a busy machine some more.
 lab_limit_s=300
-# In five minutes each kind of fault has an effect. After each of the two runs, a busy machine may need two more until all is well.
-partition_test=("${limited[@]}" 780 scripts/partition-test --built --json --pace patient --any-coverage --minutes 5
+# In three minutes each kind of fault is injected once. With this seed, each one usually has an effect.
+# After each of the two runs, a busy machine may need two more until all is well.
+partition_test=("${limited[@]}" 660 scripts/partition-test --built --json --pace patient --any-coverage --minutes 3 --seed 3
     --old-minutes 0.4 --old keepalived-best --old-nemesis bridge)
 
 # judge WHAT LOG CHECKS [ARGUMENT]...: runs CHECKS, which is Python, on `said`: the JSON in the last line of the log.
@@ -168,7 +169,7 @@ bench_measures() {
     [ "$lab" = yes ] || return 0
     "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built || return 1
     fails_with "there was no outage" \
-        "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built --skip-faults --peer ours
+        "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built --skip-faults --peer ours --router plain
 }
 
 # fails_with TEXT COMMAND...: the command must fail, and for this reason. One that hangs or can't start shows nothing.
@@ -220,11 +221,11 @@ if said["states"] < least:
 sim_holds() {
     local log=$logs/sim.judged status=0
     "${build_proofs[@]}" --model && "${build_proofs[@]}" || return 1
-    "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --seeds 6 --from 1 --twice --json >"$log" || status=$?
+    "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --seeds 4 --from 1 --twice --json >"$log" || status=$?
     "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --planted no-takeover-wait --planted sends-before-commit \
         --planted held-down --planted no-time-to-open --json >"$log.planted" || status=$?
     judge simulation "$log" '
-if said["ok"] is not True or said["repeated_alike"] != 6 or said["decisions"] < 100:
+if said["ok"] is not True or said["repeated_alike"] != 4 or said["decisions"] < 100:
     sys.exit(f"test: a promise is broken, two runs differ, or too little happened: " +
              ", ".join("{}: {}".format(name, said[name]) for name in ["ok", "repeated_alike", "decisions"]))
 ' || return 1

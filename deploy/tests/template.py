@@ -33,7 +33,7 @@ def with_copies(text: str) -> str:
     return "\n".join(lines) + "\n"
 
 
-class Loader(yaml.SafeLoader):
+class Loader(yaml.CSafeLoader):
     """Reads the short forms of functions, such as `!Ref`, as their long forms."""
 
 
