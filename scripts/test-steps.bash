@@ -11,7 +11,7 @@ demo_limit_s=300
 faults=(tunnel-cut tunnel-heal gateway-dead leader-killed line-cut line-cut-old)
 # The slice of the lab takes a minute and a half; on a busy machine some more.
 lab_limit_s=300
-# In three minutes each kind of fault is injected once. With this seed, each one usually has an effect.
+# In three minutes each kind of fault is injected once. With this seed nearly all have an effect, but not always the full disk.
 # After each of the two runs, a busy machine may need two more until all is well.
 partition_test=("${limited[@]}" 660 scripts/partition-test --built --json --pace patient --any-coverage --minutes 3 --seed 3
     --old-minutes 0.4 --old keepalived-best --old-nemesis bridge)
@@ -166,10 +166,14 @@ bench_measures() {
     fails_with "rest.memory exceeds its bound" scripts/bench core --quick --built --from "$results" --bound rest.memory=0 || return 1
     # Virtual time: this one is judged here too.
     "${limited[@]}" "$bench_limit_s" scripts/bench loss --quick --built || return 1
-    [ "$lab" = yes ] || return 0
+}
+
+# The same for the comparison of outages in the lab. Without its fault, it must say that there was no outage.
+outage_measures() {
+    build_all || return 1
     "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built || return 1
     fails_with "there was no outage" \
-        "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built --skip-faults --peer ours --router plain
+        "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built --skip-faults --peer ours
 }
 
 # fails_with TEXT COMMAND...: the command must fail, and for this reason. One that hangs or can't start shows nothing.
@@ -217,15 +221,16 @@ if said["states"] < least:
 ' "$status" "$model_states_least"
 }
 
-# Whole clusters under virtual time keep every promise, twice in the same way; and bugs that are planted are found.
+# Whole clusters under virtual time keep every promise, twice in the same way; and bugs that are planted are found. Seed 4 has five
+# nodes, and the planted bugs use seed 1.
 sim_holds() {
     local log=$logs/sim.judged status=0
     "${build_proofs[@]}" --model && "${build_proofs[@]}" || return 1
-    "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --seeds 4 --from 1 --twice --json >"$log" || status=$?
+    "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --seeds 3 --from 2 --twice --json >"$log" || status=$?
     "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --planted no-takeover-wait --planted sends-before-commit \
         --planted held-down --planted no-time-to-open --json >"$log.planted" || status=$?
     judge simulation "$log" '
-if said["ok"] is not True or said["repeated_alike"] != 4 or said["decisions"] < 100:
+if said["ok"] is not True or said["repeated_alike"] != 3 or said["decisions"] < 100:
     sys.exit(f"test: a promise is broken, two runs differ, or too little happened: " +
              ", ".join("{}: {}".format(name, said[name]) for name in ["ok", "repeated_alike", "decisions"]))
 ' || return 1

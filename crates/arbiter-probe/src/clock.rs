@@ -10,12 +10,6 @@ use rustix::time::{ClockId, Timespec, clock_gettime};
 use std::time::SystemTime;
 
 /// CLOCK_BOOTTIME, and CLOCK_REALTIME for display.
-///
-/// ```
-/// use arbiter_control::clock::Clock;
-/// let clock = arbiter_probe::BoottimeClock;
-/// assert!(clock.now() <= clock.now());
-/// ```
 #[derive(Debug, Clone, Copy, Default)]
 pub struct BoottimeClock;
 
@@ -58,5 +52,6 @@ mod tests {
         let clock = BoottimeClock;
         assert!(clock.wall_ms() > UnixMs(946_684_800_000));
         assert!(clock.now() > MonoMs(0));
+        assert!(clock.now() <= clock.now());
     }
 }

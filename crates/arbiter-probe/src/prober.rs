@@ -48,19 +48,6 @@ pub struct Counters {
 }
 
 /// Sends probes over real sockets. Dropping it ends all probes.
-///
-/// ```no_run
-/// # async fn example(probes: Vec<arbiter_core::policy::Probe>) -> std::io::Result<()> {
-/// use arbiter_control::prober::Prober;
-/// let prober = arbiter_probe::SocketProber::start_on_own_thread(std::sync::Arc::new(arbiter_probe::BoottimeClock))?;
-/// prober.set_probes(probes);
-/// let mut transitions = prober.transitions();
-/// while transitions.changed().await.is_ok() {
-///     println!("{:#?}", prober.snapshot());
-/// }
-/// # Ok(())
-/// # }
-/// ```
 pub struct SocketProber {
     shared: Arc<Shared>,
     _stop: oneshot::Sender<()>,
