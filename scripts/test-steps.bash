@@ -165,7 +165,7 @@ bench_measures() {
     "${limited[@]}" "$bench_limit_s" scripts/bench core --quick --built --json >"$results" || return 1
     fails_with "rest.memory exceeds its bound" scripts/bench core --quick --built --from "$results" --bound rest.memory=0 || return 1
     # Virtual time: this one is judged here too.
-    "${limited[@]}" "$bench_limit_s" scripts/bench loss --quick --built || return 1
+    "${limited[@]}" "$bench_limit_s" scripts/bench loss --quick --built
 }
 
 # The same for the comparison of outages in the lab. Without its fault, it must say that there was no outage.

@@ -151,7 +151,6 @@ fn the_situations_reach_every_cause() {
     let mut counts = std::collections::BTreeMap::new();
     let mut accepted = std::collections::BTreeMap::new();
     let mut closed = 0;
-    let causes = || Dice::CAUSES.into_iter().filter(|cause| *cause != Cause::PolicyChange);
     for _ in 0..4_000 {
         let mut dice = dice().new_tree(&mut runner).unwrap().current();
         let cluster = cluster(&mut dice);
@@ -167,7 +166,8 @@ fn the_situations_reach_every_cause() {
                 *accepted.entry(cause).or_insert(0) += 1;
             }
         }
-        let all_planned = causes().all(|cause| counts.get(&cause).is_some_and(|n| *n >= 3));
+        let mut causes = Dice::CAUSES.into_iter().filter(|cause| *cause != Cause::PolicyChange);
+        let all_planned = causes.all(|cause| counts.get(&cause).is_some_and(|n| *n >= 3));
         if all_planned && closed >= 5 && accepted.len() >= 9 {
             return;
         }
