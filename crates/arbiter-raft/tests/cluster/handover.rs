@@ -38,10 +38,8 @@ impl Reader {
 /// Returns the leader and a voter with a complete log.
 async fn formed(size: u64) -> (Cluster, u64, u64) {
     let mut cluster = Cluster::new(size).await;
-    cluster.start_all().await;
-    cluster.until_formed().await;
+    let leader = cluster.form().await;
     cluster.elections(false);
-    let leader = cluster.until_leader().await;
     let successor = (1..=size).rev().find(|id| *id != leader).unwrap();
     let lag = |cluster: &Cluster| cluster.view(leader).lag.get(&NodeId(successor)).copied().flatten();
     cluster.until("it has caught up", |cluster| lag(cluster) == Some(0)).await;

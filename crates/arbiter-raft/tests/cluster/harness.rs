@@ -270,6 +270,13 @@ impl Cluster {
         }
     }
 
+    /// Starts all nodes, and returns the leader when all are members.
+    pub async fn form(&mut self) -> u64 {
+        self.start_all().await;
+        self.until_formed().await;
+        self.until_leader().await
+    }
+
     /// Stops a node like a process that ends: its connections break.
     pub async fn stop(&mut self, id: u64) {
         let live = self.live.remove(&id).unwrap();

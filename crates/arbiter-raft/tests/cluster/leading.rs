@@ -9,9 +9,7 @@ use std::time::Duration;
 async fn formed(bounds: LogBounds) -> (Cluster, u64) {
     let mut cluster = Cluster::new(3).await;
     cluster.bounds = bounds;
-    cluster.start_all().await;
-    cluster.until_formed().await;
-    let leader = cluster.until_leader().await;
+    let leader = cluster.form().await;
     (cluster, leader)
 }
 

@@ -14,10 +14,8 @@ const MANY: u64 = 160;
 async fn formed() -> (Cluster, u64) {
     let mut cluster = Cluster::new(3).await;
     cluster.bounds = LogBounds { snapshot_every: 20, keep: 5 };
-    cluster.start_all().await;
-    cluster.until_formed().await;
+    let leader = cluster.form().await;
     cluster.elections(false);
-    let leader = cluster.until_leader().await;
     (cluster, leader)
 }
 

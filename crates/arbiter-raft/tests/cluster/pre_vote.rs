@@ -4,10 +4,8 @@ use crate::harness::{Cluster, others};
 
 async fn formed() -> (Cluster, u64) {
     let mut cluster = Cluster::new(3).await;
-    cluster.start_all().await;
-    cluster.until_formed().await;
+    let leader = cluster.form().await;
     cluster.elections(false);
-    let leader = cluster.until_leader().await;
     (cluster, leader)
 }
 

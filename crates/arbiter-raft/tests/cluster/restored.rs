@@ -18,9 +18,7 @@ struct Roles {
 
 async fn formed() -> (Cluster, Roles) {
     let mut cluster = Cluster::new(3).await;
-    cluster.start_all().await;
-    cluster.until_formed().await;
-    let leader = cluster.until_leader().await;
+    let leader = cluster.form().await;
     let [victim, third] = others(leader);
     propose(&cluster, leader, Command::BeginEpoch { node: NodeId(leader) }).await;
     cluster.until("all have the epoch", |cluster| has_all_of(cluster, leader, &[victim, third])).await;

@@ -69,10 +69,8 @@ async fn an_entry_that_takes_several_heartbeat_intervals_is_committed() {
         let link = SlowLink::to(cluster.address(id), 2 * 1024).await;
         cluster.reach_over(id, link);
     }
-    cluster.start_all().await;
-    cluster.until_formed().await;
+    let leader = cluster.form().await;
     cluster.elections(false);
-    let leader = cluster.until_leader().await;
     let term = cluster.view(leader).term;
 
     let node = cluster.node(leader).clone();

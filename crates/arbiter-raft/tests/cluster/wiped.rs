@@ -8,9 +8,7 @@ use arbiter_raft::network::WireError;
 
 async fn formed() -> (Cluster, u64, u64) {
     let mut cluster = Cluster::new(3).await;
-    cluster.start_all().await;
-    cluster.until_formed().await;
-    let leader = cluster.until_leader().await;
+    let leader = cluster.form().await;
     let [_, victim] = others(leader);
     (cluster, leader, victim)
 }
