@@ -20,10 +20,6 @@ const PROMISES: [&str; 5] = [
     "automatically",
 ];
 
-/// A healthy cluster of these tests moves a route within this time, also one on an `Unknown` path. So if nothing has moved by then,
-/// nothing will.
-const ACTS_WITHIN: Duration = Duration::from_secs(5);
-
 fn plan() -> Plan {
     Plan { unknown_grace: "1500ms", ..Plan::default() }
 }
@@ -72,7 +68,9 @@ async fn says_that_nothing_moves(
         assert!(!PROMISES.iter().any(|promise| text.contains(promise)), "{why}: `{text}`");
     }
     let before = target(cluster, table);
-    tokio::time::sleep(ACTS_WITHIN).await;
+    // A healthy cluster moves a route within two reads and a call, also one on an `Unknown` path. So if nothing has moved by then,
+    // nothing will.
+    tokio::time::sleep(Duration::from_millis(cluster.timing().observation_stale_after_ms())).await;
     assert_eq!(target(cluster, table), before, "{why}");
     let status = cluster.status(asked, false).await.unwrap();
     route_of(&status, route).by_hand.clone()

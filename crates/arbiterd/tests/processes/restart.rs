@@ -79,8 +79,9 @@ async fn a_restart_that_cuts_off_a_route_is_refused_and_a_waiting_one_can_be_wit
     cluster.accepted(ONE, Operation::Resume(v1::ResumeCluster {})).await;
     // A gateway is not stopped while its state in EC2 is unknown.
     let fault = cluster.ec2.faults().set(Fault::on("Describe*", Effect::Deny)).unwrap();
-    // After two reads and a call timeout the last answer of EC2 is too old.
-    let stale = |status: &v1::StatusReply| status.routes[0].observed_age_ms.is_some_and(|ms| ms > 5_500);
+    // After this time, which includes a margin, the last answer of EC2 is too old.
+    let old_ms = cluster.timing().observation_stale_after_ms() + 500;
+    let stale = |status: &v1::StatusReply| status.routes[0].observed_age_ms.is_some_and(|ms| ms > old_ms);
     cluster.until_status(ONE, "EC2 says nothing", stale).await;
     cluster.accepted(ONE, restart(TWO.name(), false)).await;
     let status = cluster

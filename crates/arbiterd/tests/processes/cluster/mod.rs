@@ -22,6 +22,7 @@ pub use small_disk::SmallDisk;
 pub use trust::Pki;
 
 use arbiter_core::ids::NodeId;
+use arbiter_core::policy::Timing;
 use arbiter_lab::calllog::CallRecord;
 use arbiter_lab::demo::cluster::Node;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
@@ -161,6 +162,11 @@ impl Cluster {
 
     pub fn folder(&self) -> &Path {
         self.folder.path()
+    }
+
+    /// The times in the cluster's file.
+    pub fn timing(&self) -> Timing {
+        arbiter_config::load(&self.folder().join("cluster.toml"), ONE.name()).unwrap().config.policy.timing
     }
 
     pub fn data_dir(&self, member: Member) -> PathBuf {
