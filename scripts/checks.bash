@@ -68,6 +68,17 @@ check() {
     fi
 }
 
+# fails_with TEXT COMMAND...: the command must fail, and for this reason. One that hangs or can't start shows nothing.
+fails_with() {
+    local said
+    if ! said=$("${@:2}" 2>&1) && [[ $said == *"$1"* ]]; then
+        return 0
+    fi
+    echo "$said"
+    echo "this command should have failed with \"$1\": ${*:2}"
+    return 1
+}
+
 # took NAME START: the seconds since START, or those that a process beside the checks has noted.
 took() {
     if [ -f "$logs/$1.took" ]; then cat "$logs/$1.took"; else echo $((SECONDS - $2)); fi

@@ -176,23 +176,9 @@ outage_measures() {
         "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built --skip-faults --peer ours
 }
 
-# fails_with TEXT COMMAND...: the command must fail, and for this reason. One that hangs or can't start shows nothing.
-fails_with() {
-    local said
-    if ! said=$("${@:2}" 2>&1) && [[ $said == *"$1"* ]]; then
-        return 0
-    fi
-    echo "$said"
-    echo "test: this command should have failed with \"$1\": ${*:2}"
-    return 1
-}
-
-# The slices of the model and of the simulation take a minute or two each, after their build, if they have a processor. One that
-# does not end has failed.
+# The slices of the model and of the simulation take a minute or two each, if they have a processor. One that does not end has failed.
 proof_limit_s=3600
 prove=(nice -n 19 scripts/sim --built)
-# Left to what others leave over, the compiler would end long after them. The model is built first: it runs during the other build.
-build_proofs=(nice -n 10 scripts/sim --build --quick-build)
 # Fewer worlds than this, and the bounds have been cut: the slice has more than five million.
 model_states_least=5000000
 
@@ -200,7 +186,6 @@ model_states_least=5000000
 # read here from its source: a clause that the program forgets must not go unnoticed.
 model_holds() {
     local log=$logs/model.judged status=0
-    "${build_proofs[@]}" --model || return 1
     "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --model --json >"$log" || status=$?
     judge model "$log" '
 import re
@@ -225,7 +210,6 @@ if said["states"] < least:
 # nodes, and the planted bugs use seed 1.
 sim_holds() {
     local log=$logs/sim.judged status=0
-    "${build_proofs[@]}" --model && "${build_proofs[@]}" || return 1
     "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --seeds 3 --from 2 --twice --json >"$log" || status=$?
     "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --planted no-takeover-wait --planted sends-before-commit \
         --planted held-down --planted no-time-to-open --json >"$log.planted" || status=$?

@@ -1,16 +1,15 @@
 //! Bugs of the process that makes calls. They are planted to check that the model and the simulation find them. [`arbiter_core::planted`]
 //! does the same for the rules of `apply`.
 //!
-//! Without the feature `planted`, every function here returns a constant `false` or nothing, and `arbiterd` can't be compiled with the
-//! feature. Bugs of a port are not planted here, but in the simulation's own ports (`tests/sim/src/cluster/planted/mod.rs`).
+//! Bugs of a port are not planted here, but in the simulation's own ports (`tests/sim/src/cluster/planted/mod.rs`).
 
-#[cfg(not(feature = "planted"))]
 use arbiter_core::ids::NodeId;
-#[cfg(not(feature = "planted"))]
+use arbiter_core::planted::POSSIBLE;
 use arbiter_core::time::MonoMs;
-
-/// Whether bugs can be planted in this build.
-pub const POSSIBLE: bool = cfg!(feature = "planted");
+use futures::future::BoxFuture;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
 
 /// The bugs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,81 +38,45 @@ pub enum Bug {
     ReadAwaited,
 }
 
-#[cfg(feature = "planted")]
-mod switch {
-    use crate::planted::Bug;
-    use arbiter_core::ids::NodeId;
-    use arbiter_core::time::MonoMs;
-    use std::cell::{Cell, RefCell};
-    use std::collections::BTreeMap;
-    use std::future::Future;
-    use std::pin::Pin;
-    use std::rc::Rc;
+/// Called with the node's id by each process, right after its last check. The process sends its call when the future ends.
+pub type AfterCheck = Rc<dyn Fn(NodeId) -> BoxFuture<'static, ()>>;
 
-    /// Ends when the process continues after its last check, before it sends the call.
-    pub type Halt = Pin<Box<dyn Future<Output = ()> + Send>>;
+thread_local! {
+    static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
+    static ARRIVALS: RefCell<BTreeMap<(NodeId, NodeId), MonoMs>> = const { RefCell::new(BTreeMap::new()) };
+    static AFTER_CHECK: RefCell<Option<AfterCheck>> = const { RefCell::new(None) };
+}
 
-    /// Called with the node's id by each process, right after its last check.
-    pub type AfterCheck = Rc<dyn Fn(NodeId) -> Halt>;
+/// Plants a bug on this thread and removes any other. `None` only removes.
+pub fn plant(bug: Option<Bug>) {
+    PLANTED.set(bug);
+    ARRIVALS.take();
+}
 
-    thread_local! {
-        static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
-        static ARRIVALS: RefCell<BTreeMap<(NodeId, NodeId), MonoMs>> = const { RefCell::new(BTreeMap::new()) };
-        static AFTER_CHECK: RefCell<Option<AfterCheck>> = const { RefCell::new(None) };
-    }
+/// Always false in a program that ships.
+pub(crate) fn planted(bug: Bug) -> bool {
+    POSSIBLE && PLANTED.get() == Some(bug)
+}
 
-    /// Plants a bug on this thread and removes the one before. `None` plants nothing.
-    pub fn plant(bug: Option<Bug>) {
-        PLANTED.set(bug);
-        ARRIVALS.take();
-    }
-
-    pub(crate) fn planted(bug: Bug) -> bool {
-        PLANTED.get() == Some(bug)
-    }
-
-    /// For [`Bug::AgeByArrival`]: notes when a report of one node arrived at another.
-    pub(crate) fn arrived(at: NodeId, from: NodeId, now: MonoMs) {
+/// For [`Bug::AgeByArrival`]: notes when a report of one node arrived at another.
+pub(crate) fn arrived(at: NodeId, from: NodeId, now: MonoMs) {
+    if POSSIBLE {
         ARRIVALS.with_borrow_mut(|arrivals| arrivals.insert((at, from), now));
     }
-
-    pub(crate) fn arrival(at: NodeId, from: NodeId) -> Option<MonoMs> {
-        ARRIVALS.with_borrow(|arrivals| arrivals.get(&(at, from)).copied())
-    }
-
-    /// Makes the processes of this thread stand still between their last check and their call, until the returned future ends.
-    pub fn halt_after_check(halt: Option<AfterCheck>) {
-        AFTER_CHECK.replace(halt);
-    }
-
-    /// Called after the last check, before anything is sent.
-    pub(crate) fn checked(node: NodeId) -> Halt {
-        let halt = AFTER_CHECK.with_borrow(Clone::clone);
-        halt.map_or_else(|| Box::pin(std::future::ready(())) as Halt, |halt| halt(node))
-    }
 }
 
-#[cfg(feature = "planted")]
-pub use switch::{AfterCheck, Halt, halt_after_check, plant};
-#[cfg(feature = "planted")]
-pub(crate) use switch::{arrival, arrived, checked, planted};
-
-/// Whether this bug is planted. Always false without the feature `planted`.
-#[cfg(not(feature = "planted"))]
-pub(crate) const fn planted(_bug: Bug) -> bool {
-    false
+pub(crate) fn arrival(at: NodeId, from: NodeId) -> Option<MonoMs> {
+    ARRIVALS.with_borrow(|arrivals| arrivals.get(&(at, from)).copied())
 }
 
-/// Called after the last check, before anything is sent. Without the feature `planted` it returns at once.
-#[cfg(not(feature = "planted"))]
-pub(crate) fn checked(_node: NodeId) -> std::future::Ready<()> {
-    std::future::ready(())
+/// Makes the processes of this thread stand still between their last check and their call, until the returned future ends.
+pub fn halt_after_check(halt: Option<AfterCheck>) {
+    AFTER_CHECK.replace(halt);
 }
 
-#[cfg(not(feature = "planted"))]
-pub(crate) const fn arrived(_at: NodeId, _from: NodeId, _now: MonoMs) {}
-
-#[cfg(not(feature = "planted"))]
-pub(crate) const fn arrival(_at: NodeId, _from: NodeId) -> Option<MonoMs> {
-    None
+/// Called after the last check, before anything is sent. In a program that ships, it returns at once.
+pub(crate) async fn checked(node: NodeId) {
+    if POSSIBLE && let Some(halt) = AFTER_CHECK.with_borrow(|halt| halt.as_ref().map(|halt| halt(node))) {
+        halt.await;
+    }
 }

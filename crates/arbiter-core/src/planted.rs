@@ -1,15 +1,15 @@
 //! Bugs that tests plant, to show that the simulation finds them.
 //!
-//! Each guard that the safety proof needs calls [`planted`] to ask whether it is left out. Without the feature `planted` the answer
-//! is the constant `false`, and the program contains nothing of this. With the feature, the test on this thread selects a bug.
+//! Each guard that the safety proof needs calls [`planted`] to ask whether it is left out. The test on this thread selects the bug.
 //!
-//! The tested guards must be exactly the lines that ship, but no program that ships may contain a switch for them. So this is a
-//! cargo feature, and no crate enables it by default. Only `scripts/sim` enables it, through features of `arbiter-model` and
-//! `arbiter-sim`. It uses its own cargo profile, so that its files are never mixed with those of another build.
+//! The tested guards must be exactly the lines that ship, but no program that ships may contain a switch for them. So the switches work only
+//! with `--cfg planted`, which the scripts set for development builds. Without it the answer is the constant `false`. A release build with
+//! it fails (`build.rs`).
 
-/// Whether this build can leave guards out. `arbiterd` does not compile with such a build of this crate, whatever
-/// features a build of the whole workspace enables.
-pub const POSSIBLE: bool = cfg!(feature = "planted");
+use std::cell::Cell;
+
+/// Whether bugs can be planted in this build.
+pub const POSSIBLE: bool = cfg!(planted);
 
 /// A guard that is left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -133,32 +133,16 @@ pub enum Bug {
     AddressDoubtIgnored,
 }
 
-#[cfg(feature = "planted")]
-mod switch {
-    use super::Bug;
-    use std::cell::Cell;
-
-    thread_local! {
-        static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
-    }
-
-    /// Plants a bug on this thread and removes any other. `None` only removes.
-    pub fn plant(bug: Option<Bug>) {
-        PLANTED.set(bug);
-    }
-
-    pub(crate) fn planted(bug: Bug) -> bool {
-        PLANTED.get() == Some(bug)
-    }
+thread_local! {
+    static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
 }
 
-#[cfg(feature = "planted")]
-pub use switch::plant;
-#[cfg(feature = "planted")]
-pub(crate) use switch::planted;
+/// Plants a bug on this thread and removes any other. `None` only removes.
+pub fn plant(bug: Option<Bug>) {
+    PLANTED.set(bug);
+}
 
 /// Always false in a program that ships.
-#[cfg(not(feature = "planted"))]
-pub(crate) const fn planted(_bug: Bug) -> bool {
-    false
+pub(crate) fn planted(bug: Bug) -> bool {
+    POSSIBLE && PLANTED.get() == Some(bug)
 }

@@ -1,10 +1,8 @@
 //! Deliberate bugs in storage and admission, to test that the tests find them. [`arbiter_core::planted`] does the same
 //! for the safety rules.
-//!
-//! Without the feature `planted`, `planted` is a constant `false`. `arbiterd` can't be compiled with this feature.
 
-/// Whether bugs can be planted in this build.
-pub const POSSIBLE: bool = cfg!(feature = "planted");
+use arbiter_core::planted::POSSIBLE;
+use std::cell::Cell;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Bug {
@@ -24,32 +22,16 @@ pub enum Bug {
     VotesHurried,
 }
 
-#[cfg(feature = "planted")]
-mod switch {
-    use super::Bug;
-    use std::cell::Cell;
-
-    thread_local! {
-        static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
-    }
-
-    /// Plants a bug on this thread in place of any other; `None` removes it.
-    pub fn plant(bug: Option<Bug>) {
-        PLANTED.set(bug);
-    }
-
-    pub(crate) fn planted(bug: Bug) -> bool {
-        PLANTED.get() == Some(bug)
-    }
+thread_local! {
+    static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
 }
 
-#[cfg(feature = "planted")]
-pub use switch::plant;
-#[cfg(feature = "planted")]
-pub(crate) use switch::planted;
+/// Plants a bug on this thread and removes any other. `None` only removes.
+pub fn plant(bug: Option<Bug>) {
+    PLANTED.set(bug);
+}
 
-/// Whether this bug is planted; never in a release build.
-#[cfg(not(feature = "planted"))]
-pub(crate) const fn planted(_bug: Bug) -> bool {
-    false
+/// Always false in a program that ships.
+pub(crate) fn planted(bug: Bug) -> bool {
+    POSSIBLE && PLANTED.get() == Some(bug)
 }

@@ -61,14 +61,6 @@ use arbiter_config::Config;
 use arbiter_ec2::iam;
 use std::path::Path;
 
-// The feature `planted` can switch off safety checks: a node must never be compiled with it.
-const _: () = assert!(
-    !arbiter_core::planted::POSSIBLE
-        && !arbiter_control::planted::POSSIBLE
-        && !arbiter_raft::planted::POSSIBLE,
-    "the feature `planted` of these crates is only for scripts/sim: build arbiterd without it"
-);
-
 // What `check` accepts must fit into the log.
 const _: () = assert!(arbiter_config::POLICY_BYTES_MAX < arbiter_raft::PROPOSAL_LIMIT_BYTES);
 

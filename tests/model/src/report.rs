@@ -2,7 +2,7 @@
 
 use super::bounds::Bounds;
 use super::clause::{CLAUSES, Clause};
-use super::search::explore;
+use super::search::{SearchResult, explore};
 use super::sound;
 use serde::Serialize;
 use std::fmt::Write as _;
@@ -110,18 +110,14 @@ fn in_parallel<J: Sync, T: Send>(jobs: &[J], work: impl Fn(&J) -> T + Sync) -> V
 
 /// Explores a set of states with all clauses in force.
 pub fn explore_sound(bounds: Bounds) -> SoundWorlds {
-    let found = explore(bounds, None, STATES_MAX);
-    let (states, logs) = found.as_ref().map_or((0, 0), |found| (found.states, found.logs));
-    let whole = found.as_ref().is_some_and(|found| found.whole);
-    let broken = found.and_then(|found| found.broken).map(|broken| broken.lines()).unwrap_or_default();
+    let SearchResult { states, logs, whole, broken } = explore(bounds, None, STATES_MAX);
+    let broken = broken.map(|broken| broken.lines()).unwrap_or_default();
     SoundWorlds { bounds, states, logs, ok: whole && broken.is_empty(), broken }
 }
 
 /// Leaves out a clause, and looks for a violated guarantee.
 pub fn leave_out(clause: &Clause) -> ClauseResult {
-    let found = explore(clause.bounds, Some(clause), STATES_MAX);
-    let states = found.as_ref().map_or(0, |found| found.states);
-    let broken = found.and_then(|found| found.broken);
+    let SearchResult { states, broken, .. } = explore(clause.bounds, Some(clause), STATES_MAX);
     let counterexample_steps = broken.as_ref().map(|broken| broken.steps.len());
     let counterexample = broken.map(|broken| broken.lines()).unwrap_or_default();
     ClauseResult { name: clause.name, says: clause.says, counterexample_steps, counterexample, states }
@@ -151,9 +147,6 @@ impl ClauseResult {
                     "without {}: a guarantee is violated after {steps} steps ({} states)",
                     self.name, self.states
                 )
-            }
-            None if self.states == 0 => {
-                format!("without {}: can't be tested, build with the feature `planted`", self.name)
             }
             None => format!("without {}: NO VIOLATION FOUND in {} states", self.name, self.states),
         }

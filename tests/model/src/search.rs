@@ -7,6 +7,7 @@ use super::ledger::Ledger;
 use super::moves;
 use super::step::Step;
 use super::world::World;
+use arbiter_core::planted;
 
 #[expect(
     clippy::disallowed_types,
@@ -38,32 +39,17 @@ impl Counterexample {
     }
 }
 
-/// Explores all states within these bounds, with at most one clause left out, until there are about `limit` states. `None` if the clause is
-/// a guard of `arbiter-core`, and this build can't leave guards out.
-pub fn explore(bounds: Bounds, without: Option<&Clause>, limit: usize) -> Option<SearchResult> {
-    let habit = match without.map(|clause| clause.left_out) {
-        None => None,
-        Some(LeftOut::Habit(habit)) => Some(habit),
-        Some(LeftOut::Guard(bug)) => return plant::with(bug, || Search::new(bounds, None).run(limit)),
+/// Explores all states within these bounds, with at most one clause left out, until there are about `limit` states.
+pub fn explore(bounds: Bounds, without: Option<&Clause>, limit: usize) -> SearchResult {
+    let (guard, habit) = match without.map(|clause| clause.left_out) {
+        None => (None, None),
+        Some(LeftOut::Habit(habit)) => (None, Some(habit)),
+        Some(LeftOut::Guard(bug)) => (Some(bug), None),
     };
-    Some(Search::new(bounds, habit).run(limit))
-}
-
-mod plant {
-    use arbiter_core::planted::Bug;
-
-    #[cfg(feature = "planted")]
-    pub fn with<T>(bug: Bug, run: impl FnOnce() -> T) -> Option<T> {
-        arbiter_core::planted::plant(Some(bug));
-        let result = run();
-        arbiter_core::planted::plant(None);
-        Some(result)
-    }
-
-    #[cfg(not(feature = "planted"))]
-    pub fn with<T>(_bug: Bug, _run: impl FnOnce() -> T) -> Option<T> {
-        None
-    }
+    planted::plant(guard);
+    let result = Search::new(bounds, habit).run(limit);
+    planted::plant(None);
+    result
 }
 
 struct Search {

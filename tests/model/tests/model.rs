@@ -107,29 +107,3 @@ fn the_document_has_every_clause_with_its_bug() {
     let rows = text.lines().filter(|line| line.contains("| guard `") || line.contains("| habit `")).count();
     assert_eq!(rows, CLAUSES.len(), "safety-tests.md has rows of clauses that do not exist");
 }
-
-#[cfg(feature = "planted")]
-#[test]
-fn missing_guards_that_violate_a_guarantee_soon_are_found() {
-    let quick = |clause: &&Clause| {
-        let Bounds { elections, .. } = clause.bounds;
-        matches!(clause.left_out, LeftOut::Guard(_)) && elections == 0
-    };
-    let mut tried = 0;
-    for clause in CLAUSES.iter().filter(quick) {
-        let result = leave_out(clause);
-        assert!(result.counterexample_steps.is_some(), "without {}, no guarantee is violated", clause.name);
-        tried += 1;
-    }
-    assert!(tried > 15, "only {tried} guards were tried");
-}
-
-/// A build of the whole workspace can't leave out guards.
-#[cfg(not(feature = "planted"))]
-#[test]
-fn without_the_feature_no_guard_can_be_left_out() {
-    for clause in CLAUSES.iter().filter(|clause| matches!(clause.left_out, LeftOut::Guard(_))) {
-        let result = leave_out(clause);
-        assert_eq!((result.counterexample_steps, result.states), (None, 0), "{}", clause.name);
-    }
-}

@@ -1,6 +1,5 @@
 //! Simulates whole clusters in virtual time, with faults of all kinds (docs/safety.md). It needs no network, disk or AWS.
 
 pub mod cluster;
-#[cfg(feature = "planted")]
 pub mod program;
 pub mod seeds;

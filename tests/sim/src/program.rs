@@ -70,6 +70,7 @@ struct Cli {
 
 pub fn run() -> anyhow::Result<ExitCode> {
     let args = &Cli::parse();
+    anyhow::ensure!(arbiter_core::planted::POSSIBLE, "this build can't plant bugs: use `scripts/sim`");
     if args.nemesis.iter().any(|name| name == "list") {
         print(&NEMESES.iter().map(|nemesis| nemesis.name).collect::<Vec<_>>().join("\n"))?;
         return Ok(ExitCode::SUCCESS);

@@ -250,7 +250,6 @@ impl Cloud {
     }
 
     /// After its last check, a process may stand still before it sends the request, for at most the allowed stall.
-    #[cfg(feature = "planted")]
     pub async fn halt_after_check(&self, node: NodeId, allowed_ms: u64) {
         let halt_ms = self.with(|inner| match inner.call_faults.write_stalls {
             always if always >= 1_000 => inner.dice.between(allowed_ms * 9 / 10, allowed_ms),

@@ -203,9 +203,7 @@ async fn until_broken(sim: &Sim) {
     }
 }
 
-/// Lets processes stand still between their last check and their call, for at most the allowed stall. This needs a build with the feature
-/// `planted`.
-#[cfg(feature = "planted")]
+/// Lets processes stand still between their last check and their call, for at most the allowed stall.
 fn halts_after_check(sim: Option<&Arc<Sim>>) {
     let halt = |sim: Arc<Sim>| -> arbiter_control::planted::AfterCheck {
         std::rc::Rc::new(move |node| {
@@ -218,9 +216,6 @@ fn halts_after_check(sim: Option<&Arc<Sim>>) {
     };
     arbiter_control::planted::halt_after_check(sim.map(|sim| halt(Arc::clone(sim))));
 }
-
-#[cfg(not(feature = "planted"))]
-fn halts_after_check(_: Option<&Arc<Sim>>) {}
 
 fn result(sim: &Sim, seed: u64) -> Run {
     let digest = sim.tape.digest();

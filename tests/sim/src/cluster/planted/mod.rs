@@ -73,7 +73,7 @@ pub(super) fn port(bug: Port) -> bool {
     PORT.get() == Some(bug)
 }
 
-/// Plants this bug on the current thread and removes any other. Without the feature `planted`, only bugs in ports take effect.
+/// Plants this bug on the current thread and removes any other. Without `--cfg planted`, only bugs in ports take effect.
 pub(super) fn plant(bug: Option<&'static Planted>) {
     PLANTED_HERE.set(bug);
     set_switches(bug.map_or(&[], |bug| bug.switches));
@@ -89,16 +89,11 @@ pub(super) fn without_bug<T>(check: impl FnOnce() -> T) -> T {
 
 fn set_switches(switches: &[Switch]) {
     PORT.set(switches.iter().find_map(|it| if let Switch::Port(bug) = it { Some(*bug) } else { None }));
-    #[cfg(feature = "planted")]
-    {
-        let guard =
-            switches.iter().find_map(|it| if let Switch::Guard(bug) = it { Some(*bug) } else { None });
-        arbiter_core::planted::plant(guard);
-        let acting =
-            switches.iter().find_map(|it| if let Switch::Acting(bug) = it { Some(*bug) } else { None });
-        arbiter_control::planted::plant(acting);
-        let storage =
-            switches.iter().find_map(|it| if let Switch::Storage(bug) = it { Some(*bug) } else { None });
-        arbiter_raft::planted::plant(storage);
-    }
+    let guard = switches.iter().find_map(|it| if let Switch::Guard(bug) = it { Some(*bug) } else { None });
+    arbiter_core::planted::plant(guard);
+    let acting = switches.iter().find_map(|it| if let Switch::Acting(bug) = it { Some(*bug) } else { None });
+    arbiter_control::planted::plant(acting);
+    let storage =
+        switches.iter().find_map(|it| if let Switch::Storage(bug) = it { Some(*bug) } else { None });
+    arbiter_raft::planted::plant(storage);
 }
