@@ -1,6 +1,6 @@
 # What the steps of scripts/test run, and how their results are judged. scripts/test loads this file. Its `logs` is a folder for their
-# output, with the part that is judged in `*.out`. `beside` has the processes that run beside the steps, and `build_all` builds all programs
-# once.
+# output, with the part that is judged in `*.out`. `beside` has the processes that run beside the steps. All programs are built before
+# the first step that needs them.
 
 # Ends a command after the seconds that follow, and says so in its log.
 limited=(timeout --verbose --kill-after=20)
@@ -39,8 +39,6 @@ demo_says() {
     for step in "$@"; do
         skip+=(--skip-fault "$step")
     done
-    # The limit is for the demo, not for a first build.
-    build_all || return 1
     "${limited[@]}" "$demo_limit_s" scripts/demo --built --json "${skip[@]}" >"$log" || status=$?
     judge demo "$log" '
 ok, status, skipped = sys.argv[1] == "true", int(sys.argv[2]), sys.argv[3:]
@@ -65,7 +63,6 @@ lab_says() {
     local ok=$1 log status=0
     shift
     log=$logs/lab-$ok.out
-    build_all || return 1
     scripts/lab packages || return 1
     "${limited[@]}" "$lab_limit_s" scripts/lab --built run slice --json --pace patient "$@" >"$log" ||
         status=$?
@@ -93,7 +90,7 @@ if not ok and any(cases[name] for name in cases if name != "private-hosts-reach-
 scenarios=(goals following detours bfd direct-connect one-tunnel nat-instances accounts)
 
 scenario_passes() {
-    build_all && scripts/lab packages --routers && scripts/lab --built run "$@"
+    scripts/lab packages --routers && scripts/lab --built run "$@"
 }
 
 page_fits() {
@@ -101,7 +98,7 @@ page_fits() {
 }
 
 completion_works() {
-    build_all && scripts/lab packages --clients && scripts/completion-test "$(target_folder)/debug/arbiterctl"
+    scripts/lab packages --clients && scripts/completion-test "$(target_folder)/debug/arbiterctl"
 }
 
 # What is killed without a word leaves nothing behind but its folder, and `down` takes that away.
@@ -161,7 +158,6 @@ bench_limit_s=240
 # bound that no program can keep must be seen as missed.
 bench_measures() {
     local results=$logs/bench.out
-    build_all || return 1
     "${limited[@]}" "$bench_limit_s" scripts/bench core --quick --built --json >"$results" || return 1
     fails_with "rest.memory exceeds its bound" scripts/bench core --quick --built --from "$results" --bound rest.memory=0 || return 1
     # Virtual time: this one is judged here too.
@@ -170,7 +166,6 @@ bench_measures() {
 
 # The same for the comparison of outages in the lab. Without its fault, it must say that there was no outage.
 outage_measures() {
-    build_all || return 1
     "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built || return 1
     fails_with "there was no outage" \
         "${limited[@]}" "$bench_limit_s" scripts/bench outage --quick --built --skip-faults --peer ours
@@ -233,7 +228,6 @@ disk_limit_s=900
 disk_holds() {
     local log=$logs/disk.out status=0
     scripts/lab packages || return 1
-    build_all || return 1
     "${limited[@]}" "$disk_limit_s" scripts/disk --quick --built --json >"$log" || status=$?
     judge disk "$log" '
 status = int(sys.argv[1])
