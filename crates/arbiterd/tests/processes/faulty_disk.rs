@@ -14,6 +14,11 @@ const SECONDS: HostFault = HostFault::SlowSync(Duration::from_secs(3));
 /// Longer than a heartbeat, and than the time in which votes arrive from a fast disk.
 const MOMENTS: HostFault = HostFault::SlowSync(Duration::from_millis(600));
 
+/// The product's default must be enough for a slow disk.
+fn for_slow_commits() -> Plan {
+    Plan { dispatch_window: None, ..Plan::default() }
+}
+
 fn switchover(path: &str) -> Operation {
     Operation::Switchover(v1::Switchover {
         route: "private-1".to_owned(),
@@ -97,7 +102,7 @@ async fn a_follower_with_a_read_only_disk_ends_and_returns_when_it_is_writable()
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_with_a_slow_disk_transfers_the_leadership() {
     bad_day("slow-disk");
-    let mut cluster = Cluster::start(&Plan::default()).await;
+    let mut cluster = Cluster::start(&for_slow_commits()).await;
     cluster.until_well().await;
     let first = cluster.until_led_by(ONE, WITNESS).await;
     let Some(fault) = FaultyHost::of(cluster.pid(WITNESS), SECONDS).await else { return };
@@ -133,7 +138,7 @@ async fn a_leader_with_a_slow_disk_transfers_the_leadership() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_route_moves_although_the_leaders_disk_needs_600_ms_for_each_write() {
     bad_day("slow-disk");
-    let mut cluster = Cluster::start(&Plan::default()).await;
+    let mut cluster = Cluster::start(&for_slow_commits()).await;
     cluster.until_well().await;
     cluster.until_led_by(ONE, WITNESS).await;
     let Some(fault) = FaultyHost::of(cluster.pid(WITNESS), MOMENTS).await else { return };
@@ -152,7 +157,7 @@ async fn a_route_moves_although_the_leaders_disk_needs_600_ms_for_each_write() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_with_a_slow_disk_delays_no_failover() {
     bad_day("slow-disk");
-    let mut cluster = Cluster::start(&Plan::default()).await;
+    let mut cluster = Cluster::start(&for_slow_commits()).await;
     let first = cluster.until_well().await;
     let Some(fault) = FaultyHost::of(cluster.pid(TWO), SECONDS).await else { return };
     cluster.accepted(WITNESS, switchover("tunnel-2")).await;

@@ -34,8 +34,9 @@ fn open(credentials: Credentials) -> Arc<Open> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_flood_of_requests_delays_no_failover_no_heartbeat_and_no_returning_node() {
     bad_day("flood");
-    let mut cluster =
-        Cluster::start(&Plan { tls: true, election_timeout: ELECTION_TIMEOUT, ..Plan::default() }).await;
+    let plan =
+        Plan { tls: true, election_timeout: ELECTION_TIMEOUT, dispatch_window: None, ..Plan::default() };
+    let mut cluster = Cluster::start(&plan).await;
     let before = cluster.until_well().await;
     let quiet = failover(&mut cluster).await;
     let leader = cluster.addresses.nodes[WITNESS.index()];

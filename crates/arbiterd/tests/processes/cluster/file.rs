@@ -16,8 +16,8 @@ const STATUS_PORT: u16 = 7_480;
 /// every second would take a quarter more processor time.
 const TIMES: &str = r#"
 [timing]
-report_interval = "200ms"
-report_stale_after = "1s"
+report_interval = "400ms"
+report_stale_after = "1200ms"
 failback_after = "1s"
 failback_max = "2s"
 flap_decay = "5s"
@@ -49,6 +49,8 @@ pub struct Plan {
     pub tls: bool,
     /// The election timeout: minimum and maximum.
     pub election_timeout: [&'static str; 2],
+    /// The dispatch window, if it is not the product's default. It is a large part of the settling time, for which each new cluster waits.
+    pub dispatch_window: Option<&'static str>,
     /// The number of moves after which a route is frozen.
     pub freeze_moves: u32,
     /// Whether the file names the gateways' instances.
@@ -64,6 +66,7 @@ impl Default for Plan {
             mode: "act",
             tls: false,
             election_timeout: ["1s", "1500ms"],
+            dispatch_window: Some("1s"),
             freeze_moves: 100,
             names_instances: true,
         }
@@ -106,6 +109,9 @@ pub fn cluster_toml(plan: &Plan, addresses: &Addresses) -> String {
         plan.mode,
     );
     text += &format!("unknown_grace = \"{}\"\nfreeze_moves = {}\n", plan.unknown_grace, plan.freeze_moves);
+    if let Some(window) = plan.dispatch_window {
+        text += &format!("dispatch_window = \"{window}\"\n");
+    }
     for member in plan.order {
         text += &format!(
             "\n[[node]]\nid = {}\nname = \"{member}\"\nzone = \"{}\"\naddress = \"{}\"\ndata_dir = \"{member}\"\n",
