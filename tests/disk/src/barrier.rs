@@ -195,8 +195,7 @@ impl<'a> Syncs<'a> {
 /// Finds all records of one kind. Returns the value at the start of each, and the bytes after it. Reads only the start, because an entry
 /// can continue elsewhere.
 fn heads<'a, T: DeserializeOwned>(bytes: &'a [u8], begin: &'a [u8]) -> impl Iterator<Item = (T, &'a [u8])> {
-    let places = bytes.windows(begin.len()).enumerate().filter(move |(_, window)| *window == begin);
-    places.filter_map(move |(at, _)| head(bytes.get(at + begin.len()..)?))
+    memchr::memmem::find_iter(bytes, begin).filter_map(move |at| head(bytes.get(at + begin.len()..)?))
 }
 
 /// The value at the start of the bytes, and the bytes after it.

@@ -95,14 +95,21 @@ impl<'a> Fields<'a> {
 
 /// Decodes `\x61\x62` to `ab`. `None` if the text has another form and is not empty.
 fn unhex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| (byte as char).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let chunks = text.as_bytes().chunks(4);
-    chunks
-        .map(|chunk| match *chunk {
-            [b'\\', b'x', high, low] => Some(digit(high)? * 16 + digit(low)?),
-            _ => None,
-        })
-        .collect()
+    let mut bytes = Vec::with_capacity(text.len() / 4);
+    let mut rest = text.as_bytes();
+    while let [b'\\', b'x', high, low, after @ ..] = rest {
+        bytes.push(digit(*high)? * 16 + digit(*low)?);
+        rest = after;
+    }
+    rest.is_empty().then_some(bytes)
+}
+
+const fn digit(byte: u8) -> Option<u8> {
+    match byte {
+        b'0'..=b'9' => Some(byte - b'0'),
+        b'a'..=b'f' => Some(byte - b'a' + 10),
+        _ => None,
+    }
 }
 
 #[cfg(test)]
