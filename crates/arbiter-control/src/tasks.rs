@@ -183,12 +183,17 @@ impl Tasks {
         self.running.try_join_next()
     }
 
+    /// With the box, tokio's code for a task is compiled once, and not for each kind.
+    fn start(&mut self, task: impl Future<Output = Event> + Send + 'static) {
+        self.running.spawn(task.boxed());
+    }
+
     /// Proposes an entry, once. `at` is a time before the proposal.
     pub fn propose(&mut self, to: AnswerTo, command: Command, at: MonoMs) {
         let at = ProposedAt { mono: at, wall: self.step_wall };
         let wall_ms = self.ports.clock.wall_ms();
         let consensus = Arc::clone(&self.ports.consensus);
-        self.running.spawn(async move {
+        self.start(async move {
             let proposed = consensus.propose(Proposal { wall_ms, command }, PROPOSE_TIMEOUT_MS);
             let limited = tokio::time::timeout(PROPOSE_LIMIT, proposed).await;
             let result = limited.unwrap_or(Err(ProposeError::Unknown(PROPOSE_TIMEOUT_MS)));
@@ -199,7 +204,7 @@ impl Tasks {
     /// Makes the call of an accepted intent, if it is not too late.
     pub fn call(&mut self, call: PreparedCall, at: ProposedAt) {
         let (ports, me) = (self.ports.clone(), self.me);
-        self.running.spawn(async move {
+        self.start(async move {
             let (sent, outcome) = call.send(&ports, me, at).await;
             Event::Called { intent: call.call.intent, action: call.action, sent, outcome }
         });
@@ -208,7 +213,7 @@ impl Tasks {
     /// Reads everything that the policy names.
     pub fn read_provider(&mut self, policy: Arc<Policy>, started: MonoMs) {
         let provider = Arc::clone(&self.ports.provider);
-        self.running.spawn(async move {
+        self.start(async move {
             let result = match limited(provider.observe(&policy, Scope::All)).await {
                 Ok(result) => result,
                 Err(without_result) => Err(ProviderError {
@@ -226,7 +231,7 @@ impl Tasks {
     /// Shows by a dry run whether an instance could be stopped and started again.
     pub fn dry_run(&mut self, instance: InstanceId, role: Option<Role>) {
         let provider = Arc::clone(&self.ports.provider);
-        self.running.spawn(async move {
+        self.start(async move {
             let result = match limited(provider.dry_run_restart(&instance, role.as_ref())).await {
                 Ok(result) => Some(result),
                 Err(NoResult::Panicked) => Some(Err(NoResult::Panicked.message("the provider's code"))),
@@ -239,15 +244,14 @@ impl Tasks {
     /// Examines this node.
     pub fn examine_self(&mut self, policy: Arc<Policy>) {
         let (examiner, me) = (Arc::clone(&self.ports.examiner), self.me);
-        self.running
-            .spawn(async move { Event::SelfExamined { found: examine(&*examiner, me, &policy).await } });
+        self.start(async move { Event::SelfExamined { found: examine(&*examiner, me, &policy).await } });
     }
 
     /// Examines one node after the other. `nodes` says for each whether this node hears it. The others are not asked, because that would
     /// only take time.
     pub fn examine_cluster(&mut self, nodes: Vec<(NodeId, bool)>, policy: Arc<Policy>) {
         let examiner = Arc::clone(&self.ports.examiner);
-        self.running.spawn(async move {
+        self.start(async move {
             let mut found = Vec::with_capacity(nodes.len());
             for (node, heard) in nodes {
                 let alarms = match heard {
@@ -262,7 +266,7 @@ impl Tasks {
 
     pub fn transfer_leadership(&mut self, to: NodeId, reply: Option<Reply<()>>) {
         let consensus = Arc::clone(&self.ports.consensus);
-        self.running.spawn(async move {
+        self.start(async move {
             let transfer = tokio::time::timeout(LIMIT, consensus.hand_over(to)).await;
             let result = transfer.unwrap_or_else(|_| Err(format!("not within {} s", LIMIT.as_secs())));
             Event::LeadershipTransferred { to, result, reply }

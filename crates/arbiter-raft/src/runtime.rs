@@ -3,6 +3,7 @@
 //! openraft draws only one kind of random number: the election timeout of a follower. Everything else here is tokio's own.
 
 use crate::planted::{Bug, planted};
+use futures::FutureExt as _;
 use openraft::{AsyncRuntime, TokioRuntime};
 use rand::rngs::StdRng;
 use rand::{Error, RngCore, SeedableRng};
@@ -78,7 +79,8 @@ impl AsyncRuntime for Runtime {
         T: Future + openraft::OptionalSend + 'static,
         T::Output: openraft::OptionalSend + 'static,
     {
-        TokioRuntime::spawn(future)
+        // With the box, tokio's code for a task is compiled once for each type of result.
+        TokioRuntime::spawn(future.boxed())
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {

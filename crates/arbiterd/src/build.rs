@@ -57,6 +57,7 @@ use arbiter_proto::v1::assignments_server::AssignmentsServer;
 use arbiter_proto::v1::hand_server::HandServer;
 use arbiter_proto::v1::reports_server::ReportsServer;
 use arbiter_raft::{MemberSettings, RaftNode};
+use futures::FutureExt as _;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -87,7 +88,7 @@ const SERVER_END_TIMEOUT: Duration = Duration::from_millis(500);
 const FATAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A running node.
-pub struct Node {
+pub(crate) struct Node {
     address: SocketAddr,
     raft: RaftNode,
     control: Control,
@@ -101,7 +102,7 @@ pub struct Node {
 ///
 /// # Errors
 /// The node can't start. The error says why, and what to do.
-pub async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
+pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let Config { local, raft: timing, policy, seed } = config;
     let cluster = policy.cluster.clone();
     let trust = Trust::open(&local, &cluster)?;
@@ -115,18 +116,18 @@ pub async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let peers = Peers::new(&addresses, &trust)?;
     let path = file;
     let file = Arc::new(PolicyFile::new(file.to_owned(), local.name.clone(), policy.clone(), seed.mode));
-    tokio::spawn(Arc::clone(&file).keep_reading());
+    spawn(Arc::clone(&file).keep_reading());
     let examination =
         Examination::new(&local, Arc::clone(&backend), peers.clone(), Arc::clone(&file), trust.clone());
     let examination = Arc::new(examination);
     let mode = seed.mode;
     let raft = RaftNode::open_dialing(raft_settings(&local, &timing, &policy, seed), trust.dial()).await?;
-    tokio::spawn(preflight(Arc::clone(&examination), policy, mode, raft.state()));
+    spawn(preflight(Arc::clone(&examination), policy, mode, raft.state()));
     addresses.follow(raft.view());
     let (lease_ms, vote_lease_ms) = (timing.election_timeout_max_ms, timing.vote_lease_ms());
-    tokio::spawn(log_when_ready(raft.clone(), lease_ms));
-    tokio::spawn(Arc::clone(&file).watch(raft.state()));
-    tokio::spawn(policy_file::pass_on(local.data_dir.clone(), raft.state()));
+    spawn(log_when_ready(raft.clone(), lease_ms));
+    spawn(Arc::clone(&file).watch(raft.state()));
+    spawn(policy_file::pass_on(local.data_dir.clone(), raft.state()));
     let consensus = Arc::new(RaftConsensus::new(raft.clone(), vote_lease_ms));
     let provider = backend.provider(local.id, &peers, &raft.state());
     let send_errors = SendErrors::default();
@@ -150,22 +151,16 @@ pub async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         file: file.follow(),
     };
     let (control, control_loop) = arbiter_control::start(settings, ports);
-    tokio::spawn(gateway_instances::follow(control.clone(), raft.clone(), backend.clone(), file.clone()));
-    tokio::spawn(selected_tables::follow(control.clone(), raft.clone(), backend.clone()));
-    tokio::spawn(shared_tunnels::keep(
-        local.id,
-        control.clone(),
-        prober.clone(),
-        clock.clone(),
-        raft.state(),
-    ));
-    tokio::spawn(traffic::count(local.id, control.clone(), Arc::clone(&clock), raft.state()));
-    tokio::spawn(event_log::write_events(raft.state()));
+    spawn(gateway_instances::follow(control.clone(), raft.clone(), backend.clone(), file.clone()));
+    spawn(selected_tables::follow(control.clone(), raft.clone(), backend.clone()));
+    spawn(shared_tunnels::keep(local.id, control.clone(), prober.clone(), clock.clone(), raft.state()));
+    spawn(traffic::count(local.id, control.clone(), Arc::clone(&clock), raft.state()));
+    spawn(event_log::write_events(raft.state()));
     if local.log.cloudwatch {
-        tokio::spawn(event_log::write_metrics(control.clone()));
+        spawn(event_log::write_metrics(control.clone()));
     }
     if let Some(detour) = DetourTask::new(&local, control.clone(), prober, clock) {
-        tokio::spawn(detour.run(raft.state()));
+        spawn(detour.run(raft.state()));
     }
     let leaving = Leaving::new(control.clone(), raft.clone(), provider);
     let stop = CancellationToken::new();
@@ -173,7 +168,7 @@ pub async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let own_alarms =
         OwnAlarms { file, trust: trust.clone(), send_errors, data_dir, notified: Results::default() };
     let notifier = Notifier::new(control.clone(), raft.clone(), own_alarms.clone(), path);
-    tokio::spawn(notifier.clone().run());
+    spawn(notifier.clone().run());
     let admin = AdminService::new(
         &local,
         control.clone(),
@@ -186,14 +181,14 @@ pub async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let admin = Arc::new(admin);
     if let Some(http) = http {
         let (admin, control, diary) = (Arc::clone(&admin), control.clone(), Diary::default());
-        tokio::spawn(diary.clone().keep(control.clone()));
+        spawn(diary.clone().keep(control.clone()));
         let source = http::NodeSource { admin, control, own_alarms, diary, other_pages: local.pages.clone() };
         http::start(http, Arc::new(source), lease_ms, stop.clone());
     }
     let reports = ReportService::new(control.clone(), raft.clone());
     let assignments = AssignmentsService::new(&local.name, consensus);
     let node_ips = NodeAddresses::at(local.peers.values().map(String::as_str));
-    tokio::spawn(node_ips.clone().follow(raft.view()));
+    spawn(node_ips.clone().follow(raft.view()));
     let hand = backend.service(raft.state()).map(HandServer::new);
     let server = Server::builder()
         .layer(Limits::new(limits::Bounds::USUAL))
@@ -211,9 +206,14 @@ pub async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     Ok(Node { address, raft, control, control_loop, leaving, server: tokio::spawn(server), stop })
 }
 
+/// Starts a task that nothing waits for. With the box, tokio's code for a task is compiled once, and not for each of them.
+fn spawn(task: impl Future<Output = ()> + Send + 'static) {
+    tokio::spawn(task.boxed());
+}
+
 impl Node {
     /// The address that the node listens on.
-    pub const fn address(&self) -> SocketAddr {
+    pub(crate) const fn address(&self) -> SocketAddr {
         self.address
     }
 

@@ -1,4 +1,4 @@
-//! One node of Route Arbiter. [`build`] connects the parts; the other modules are adapters between two parts,
+//! One node of Route Arbiter. `build` connects the parts; the other modules are adapters between two parts,
 //! or gRPC services.
 
 mod admin;
@@ -49,7 +49,6 @@ mod traffic;
 mod trust;
 
 pub use backend::withdraw_routes;
-pub use build::{Node, build};
 pub use check::check;
 pub use discover::discover;
 pub use options::{CheckOptions, DiscoverOptions, IamPolicyOptions, LogFormat, Options, Subcommand};
@@ -59,7 +58,9 @@ pub use recover::{RecoverOptions, Recovered, recover};
 use anyhow::Context;
 use arbiter_config::Config;
 use arbiter_ec2::iam;
+use build::build;
 use std::path::Path;
+use tokio::runtime::Runtime;
 
 // What `check` accepts must fit into the log.
 const _: () = assert!(arbiter_config::POLICY_BYTES_MAX < arbiter_raft::PROPOSAL_LIMIT_BYTES);
@@ -84,7 +85,11 @@ pub fn iam_policy(options: &IamPolicyOptions) -> anyhow::Result<String> {
 ///
 /// # Errors
 /// The node can't start or can't continue. The error says why, and what to do.
-pub async fn run(config: Config, file: &Path) -> anyhow::Result<()> {
+pub fn run(config: Config, file: &Path, runtime: &Runtime) -> anyhow::Result<()> {
+    runtime.block_on(run_node(config, file))
+}
+
+async fn run_node(config: Config, file: &Path) -> anyhow::Result<()> {
     let (name, data_folder) = (config.local.name.clone(), config.local.data_dir.clone());
     kernel::check();
     let mut signals = shutdown::Signals::listen().context("can't listen for signals")?;

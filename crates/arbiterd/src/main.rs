@@ -99,7 +99,7 @@ fn start(options: &Options) -> anyhow::Result<ExitCode> {
         let recovered = recover(&loaded.config, how, &runtime, &mut std::io::stdout(), input)?;
         return Ok(ExitCode::from(recovered.exit_code()));
     }
-    let ended = runtime.block_on(run(loaded.config, &options.config));
+    let ended = run(loaded.config, &options.config, &runtime);
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     ended.map(|()| ExitCode::SUCCESS)
 }

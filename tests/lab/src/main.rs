@@ -70,8 +70,8 @@ async fn main() -> anyhow::Result<ExitCode> {
         .init();
     match command {
         Command::Endpoint(args) => serve_endpoint(args).await.map(|()| ExitCode::SUCCESS),
-        Command::Demo(args) => arbiter_lab::demo::run(args).await,
-        Command::Net(args) => arbiter_lab::net::run(args).await,
+        Command::Demo(args) => args.run().await,
+        Command::Net(args) => args.run().await,
         Command::Judge(args) => judge::run(&args),
         Command::Bound(args) => become_bound(&args).map(|never| match never {}),
     }

@@ -76,24 +76,32 @@ pub struct DemoArgs {
     bin_dir: Option<PathBuf>,
 }
 
-/// Runs the demo. The exit code is 0 only if every expected result was observed.
-///
-/// # Errors
-/// The demo can't start: a program is missing, or a port or folder can't be created.
-pub async fn run(args: DemoArgs) -> anyhow::Result<ExitCode> {
-    let screen = Screen::new(args.json);
-    let mut ended = Signals::new()?;
-    let mut folder = Folder::new("demo")?;
-    let bin_dir = programs::folder(args.bin_dir.as_deref())?;
-    let env = Environment::set_up(&bin_dir, folder.path(), args.bless.clone(), args.pages.clone()).await?;
-    let demo =
-        DemoRun { args: &args, env: &env, screen: &screen, heading: Mutex::default(), code: OnceCell::new() };
-    let code = tokio::select! {
-        code = demo.run_all(&bin_dir, &mut folder) => code,
-        () = ended.wait() => Ok(demo.code.get().copied().unwrap_or(INTERRUPTED)),
-    };
-    env.processes.kill_all().await;
-    code.map(ExitCode::from)
+impl DemoArgs {
+    /// Runs the demo. The exit code is 0 only if every expected result was observed.
+    ///
+    /// # Errors
+    /// The demo can't start: a program is missing, or a port or folder can't be created.
+    pub async fn run(self) -> anyhow::Result<ExitCode> {
+        let screen = Screen::new(self.json);
+        let mut ended = Signals::new()?;
+        let mut folder = Folder::new("demo")?;
+        let bin_dir = programs::folder(self.bin_dir.as_deref())?;
+        let env =
+            Environment::set_up(&bin_dir, folder.path(), self.bless.clone(), self.pages.clone()).await?;
+        let demo = DemoRun {
+            args: &self,
+            env: &env,
+            screen: &screen,
+            heading: Mutex::default(),
+            code: OnceCell::new(),
+        };
+        let code = tokio::select! {
+            code = demo.run_all(&bin_dir, &mut folder) => code,
+            () = ended.wait() => Ok(demo.code.get().copied().unwrap_or(INTERRUPTED)),
+        };
+        env.processes.kill_all().await;
+        code.map(ExitCode::from)
+    }
 }
 
 struct DemoRun<'a> {

@@ -261,37 +261,41 @@ impl BuildArgs {
     }
 }
 
-/// Runs a command.
-///
-/// # Errors
-/// The command failed. The error says why, and what to do.
-pub async fn run(args: NetArgs) -> anyhow::Result<ExitCode> {
-    match args.command {
-        NetCommand::Up(build) => up(&build).await,
-        NetCommand::Down => down().await,
-        NetCommand::Status { json } => status(json).await,
-        NetCommand::Fault { name, zone, percent } => {
-            let percent =
-                if matches!(name, FaultName::Loss | FaultName::PrivateLineLoss) { percent } else { 0 };
-            order(&Request::Fault(FaultOrder { name, zone, percent })).await
-        }
-        NetCommand::Heal => order(&Request::Heal).await,
-        NetCommand::Shell { host, program } => shell(host, &program).await,
-        NetCommand::Run { scenario, how, build } => run_scenario(&scenario, &how, &build),
-        NetCommand::Race(race) => race_cli::start(&race),
-        NetCommand::InsideRace { folder, race } => race_cli::inside(folder, &race).await,
-        NetCommand::PartitionTest(test) => partition_test::run(&test).await,
-        NetCommand::Partition(partition) => partition_cli::start(&partition),
-        NetCommand::InsidePartition { folder, partition } => partition_cli::inside(folder, &partition).await,
-        NetCommand::Inside { folder, scenario: None, build, .. } => {
-            serve::stay(build.settings(&folder, &[])?).await.map(|()| ExitCode::SUCCESS)
-        }
-        NetCommand::Inside { folder, scenario: Some(scenario), how, build } => {
-            let cases = Case::scenario(&scenario).map_err(anyhow::Error::msg)?;
-            let settings = build.settings(&folder, &cases)?;
-            let watch = how.watch(&cases)?;
-            let run = Run { cases, faults: !how.skip_faults, watch, json: how.json };
-            serve::run_scenario(settings, &run).await
+impl NetArgs {
+    /// Runs a command.
+    ///
+    /// # Errors
+    /// The command failed. The error says why, and what to do.
+    pub async fn run(self) -> anyhow::Result<ExitCode> {
+        match self.command {
+            NetCommand::Up(build) => up(&build).await,
+            NetCommand::Down => down().await,
+            NetCommand::Status { json } => status(json).await,
+            NetCommand::Fault { name, zone, percent } => {
+                let percent =
+                    if matches!(name, FaultName::Loss | FaultName::PrivateLineLoss) { percent } else { 0 };
+                order(&Request::Fault(FaultOrder { name, zone, percent })).await
+            }
+            NetCommand::Heal => order(&Request::Heal).await,
+            NetCommand::Shell { host, program } => shell(host, &program).await,
+            NetCommand::Run { scenario, how, build } => run_scenario(&scenario, &how, &build),
+            NetCommand::Race(race) => race_cli::start(&race),
+            NetCommand::InsideRace { folder, race } => race_cli::inside(folder, &race).await,
+            NetCommand::PartitionTest(test) => partition_test::run(&test).await,
+            NetCommand::Partition(partition) => partition_cli::start(&partition),
+            NetCommand::InsidePartition { folder, partition } => {
+                partition_cli::inside(folder, &partition).await
+            }
+            NetCommand::Inside { folder, scenario: None, build, .. } => {
+                serve::stay(build.settings(&folder, &[])?).await.map(|()| ExitCode::SUCCESS)
+            }
+            NetCommand::Inside { folder, scenario: Some(scenario), how, build } => {
+                let cases = Case::scenario(&scenario).map_err(anyhow::Error::msg)?;
+                let settings = build.settings(&folder, &cases)?;
+                let watch = how.watch(&cases)?;
+                let run = Run { cases, faults: !how.skip_faults, watch, json: how.json };
+                serve::run_scenario(settings, &run).await
+            }
         }
     }
 }

@@ -46,4 +46,4 @@ mod topology;
 mod vpc;
 mod wall_clock;
 
-pub use cli::{NetArgs, run};
+pub use cli::NetArgs;

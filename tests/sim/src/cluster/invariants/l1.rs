@@ -14,7 +14,7 @@ const BOUND_MS: u64 = 300_000;
 const EVERY: Duration = Duration::from_millis(100);
 
 /// Waits until the cluster is healthy. Returns whether it is.
-pub async fn examine(sim: &Sim) -> bool {
+pub(crate) async fn examine(sim: &Sim) -> bool {
     let from_ms = sim.tape.now_ms();
     let mut what = String::new();
     while sim.tape.now_ms() < from_ms + BOUND_MS {

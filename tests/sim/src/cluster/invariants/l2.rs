@@ -76,7 +76,7 @@ impl Loss {
 
 /// Checks that routes leave a failed path in time: in a healthy cluster, right after they have returned to it, while the leader's host
 /// dies, under a permanent disturbance, and while the leader and the gateway can't reach each other.
-pub async fn examine(sim: &Sim, gateway: NodeId) {
+pub(crate) async fn examine(sim: &Sim, gateway: NodeId) {
     // A recovered cluster moves nothing in its first wait.
     let state = sim.leader().and_then(|leader| sim.state(leader));
     if let Some(state) = state.filter(|state| state.recovered_at.is_some()) {

@@ -41,7 +41,7 @@ struct Held {
 }
 
 /// Checks the guarantee until the run ends.
-pub async fn watch(sim: Arc<Sim>) {
+pub(crate) async fn watch(sim: Arc<Sim>) {
     let mut held = BTreeMap::new();
     loop {
         tokio::time::sleep(EVERY).await;

@@ -26,7 +26,7 @@ const CUT_MS: u64 = 2_000;
 
 const EVERY: Duration = Duration::from_secs(60);
 
-pub async fn examine(sim: &Sim, hours: u64) {
+pub(crate) async fn examine(sim: &Sim, hours: u64) {
     tokio::time::sleep(SETTLES).await;
     every_line_loses(sim, LOST_PERMILLE);
     run_during(small_faults(sim), no_election(sim, Duration::from_secs(3_600 * hours))).await;
