@@ -42,6 +42,12 @@ struct Cli {
     /// The gateways share one address, and one tunnel
     #[arg(long)]
     address: bool,
+    /// Draw the installation, whatever the seed is. Default: for two of three seeds from 1000 on
+    #[arg(long)]
+    drawn: bool,
+    /// Draw an installation with this many routes
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(2..=2_000))]
+    routes: Option<u64>,
     /// How long to inject faults, in virtual seconds
     #[arg(long, default_value_t = Shape::default().trouble_s)]
     trouble: u64,
@@ -88,8 +94,9 @@ pub fn run() -> anyhow::Result<ExitCode> {
         |count| Nodes::from_count(count).with_context(|| format!("--nodes must be 3, 5 or 7, not {count}"));
     let nodes = args.nodes.map(known).transpose()?;
     let (trouble_s, pause_s, calm_h) = (args.trouble, args.pause, args.calm);
+    let (address, drawn, routes) = (args.address, args.drawn, args.routes);
     let shape =
-        Shape { trouble_s, pause_s, calm_h, nodes, address: args.address, nemeses, only, planted: None };
+        Shape { trouble_s, pause_s, calm_h, nodes, address, drawn, routes, nemeses, only, planted: None };
     if !args.planted.is_empty() {
         return look_for(args, &shape, jobs);
     }
@@ -200,7 +207,7 @@ fn print_run(run: &Run, timeline: bool) {
         print_timeline(run);
     }
     eprintln!(
-        "seed {}: {} nodes, {} virtual s, {} epochs, {} intents, {} calls, {} ms on a dead path, {} violations, trace \
+        "seed {}: {} nodes, {} virtual s, {} epochs, {} intents, {} calls, {} ms without traffic, {} violations, trace \
          {:016x}",
         run.seed,
         run.nodes,
@@ -208,7 +215,7 @@ fn print_run(run: &Run, timeline: bool) {
         run.epochs,
         run.decisions,
         run.calls,
-        run.longest_on_dead_path_ms,
+        run.longest_stopped_ms,
         run.violations.len(),
         run.digest
     );

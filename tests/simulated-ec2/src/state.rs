@@ -59,6 +59,13 @@ impl Ec2 {
         self.routes.get(&key(route))
     }
 
+    /// All routes and addresses, each with its table and destination.
+    pub fn routes(&self) -> impl Iterator<Item = (&str, &str, &Target)> {
+        self.routes
+            .iter()
+            .map(|((table, destination), target)| (table.as_str(), destination.as_str(), target))
+    }
+
     pub fn set_target(&mut self, table: &str, destination: &str, target: Target) {
         if self.past.len() >= PAST_KEPT {
             self.past.remove(0);

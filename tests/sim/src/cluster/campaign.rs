@@ -1,7 +1,7 @@
 //! Runs many seeds and sums up the results.
 
 use super::minimise::{Minimised, minimised};
-use super::nemesis::NEMESES;
+use super::nemesis::{NEMESES, Nemesis};
 use super::policy::Nodes;
 use super::run::{Run, Shape, run};
 use super::workers;
@@ -11,6 +11,9 @@ use std::time::Duration;
 
 /// From this number of seeds on, every kind of fault must have had an effect. Fewer seeds may miss one by chance.
 const SEEDS_FOR_ALL: u64 = 40;
+
+/// The same for second events, in runs with a drawn installation.
+const DRAWN_FOR_ALL: usize = 600;
 
 /// How many failed seeds are minimised. Each takes a minute or two.
 const MINIMISED_SEEDS: usize = 3;
@@ -119,7 +122,11 @@ impl Campaign {
         if seeds >= SEEDS_FOR_ALL {
             let shape = &self.plan.shape;
             let largest = shape.nodes.unwrap_or(Nodes::Five).count();
-            let wanted = NEMESES.iter().filter(|it| shape.wants(it.name) && it.suits(largest));
+            // A second event needs an installation that fits it. Few have many routes.
+            let drawn =
+                self.plan.seeds.iter().take(seeds as usize).filter(|seed| shape.draws(**seed)).count();
+            let occurs = |it: &Nemesis| it.fits.is_none() || drawn >= DRAWN_FOR_ALL;
+            let wanted = NEMESES.iter().filter(|it| shape.wants(it.name) && it.suits(largest) && occurs(it));
             let names = wanted.flat_map(|nemesis| nemesis.counted());
             summary.never_landed = names.filter(|name| !summary.landed.contains_key(name)).collect();
         }

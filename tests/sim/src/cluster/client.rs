@@ -1,5 +1,6 @@
 //! A node's connection to the simulated EC2: the client's behaviour, and the faults of the network.
 
+use super::accounts::{Bucket, Trouble};
 use super::cloud::{Cloud, RefusedReads};
 use super::planted::{Port, port};
 use arbiter_control::provider::{
@@ -10,7 +11,8 @@ use arbiter_core::ids::{InstanceId, NodeId};
 use arbiter_core::policy::{Policy, Role};
 use arbiter_simulated_ec2::described_call;
 use async_trait::async_trait;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -22,17 +24,52 @@ const KERNEL_RESENDS_EVERY: Duration = Duration::from_millis(50);
 
 impl Cloud {
     pub fn handle(&self, node: NodeId, boot: u64) -> Arc<dyn Provider> {
-        Arc::new(Handle { node, boot, cloud: self.clone() })
+        Arc::new(Handle { node, boot, cloud: self.clone(), buckets: Arc::default() })
     }
 }
 
+#[derive(Clone)]
 struct Handle {
     node: NodeId,
     boot: u64,
     cloud: Cloud,
+    /// The client's own rate limit for moves, in each account.
+    buckets: Arc<Mutex<BTreeMap<Option<Role>, Bucket>>>,
 }
 
 impl Handle {
+    fn bucket<T>(&self, role: Option<&Role>, f: impl FnOnce(&mut Bucket) -> T) -> T {
+        f(self.buckets.lock().unwrap_or_else(PoisonError::into_inner).entry(role.cloned()).or_default())
+    }
+
+    fn trouble(&self, role: Option<&Role>) -> Option<Trouble> {
+        self.cloud.with(|inner| inner.outage.as_ref()?.of(self.node, role))
+    }
+
+    /// Takes out of a read what belongs to an account that does not work. As with the real client, the read ends with its slowest part.
+    async fn without_outage(
+        &self,
+        policy: &Policy,
+        mut seen: Observation,
+    ) -> Result<Observation, ProviderError> {
+        let roles = policy.routes.iter().map(|route| route.role.as_ref()).chain([None]);
+        let Some(trouble) = roles.clone().find_map(|role| self.trouble(role)) else { return Ok(seen) };
+        if trouble == Trouble::Silent {
+            tokio::time::sleep(Duration::from_millis(policy.timing.call_timeout_ms)).await;
+        }
+        if roles.clone().all(|role| self.trouble(role).is_some()) {
+            return Err(trouble.of_read());
+        }
+        for route in policy.routes.iter().filter(|route| self.trouble(route.role.as_ref()).is_some()) {
+            seen.routes.remove(&route.id);
+        }
+        if self.trouble(None).is_some() {
+            seen.instances.clear();
+        }
+        seen.failed.push(trouble.of_read());
+        Ok(seen)
+    }
+
     fn unreachable(&self, operation: &str) -> ProviderError {
         self.cloud.tape.landed("ec2-cut");
         let (operation, code) = (operation.to_owned(), "Timeout".to_owned());
@@ -49,7 +86,7 @@ impl Handle {
 
     /// The request was written, but the connection is cut. The kernel resends it until the client gives up and discards it.
     fn leave_to_kernel(&self, number: usize, call: &Call, timeout_ms: u64) {
-        let (me, call) = (Self { cloud: self.cloud.clone(), ..*self }, call.clone());
+        let (me, call) = (self.clone(), call.clone());
         let patience_ms = if port(Port::LateBytes) { KERNEL_RESENDS_MS } else { timeout_ms };
         tokio::spawn(async move {
             let until = Instant::now() + Duration::from_millis(patience_ms);
@@ -119,10 +156,13 @@ impl Provider for Handle {
         if stale {
             self.cloud.tape.landed("ec2-stale");
         }
-        Ok(seen)
+        self.without_outage(policy, seen).await
     }
 
     async fn mutate(&self, call: &Call, timeout_ms: u64) -> Outcome {
+        if is_move(call) && !self.bucket(call.role.as_ref(), Bucket::take) {
+            return Outcome::NotSent { reason: "the EC2 rate limit allows the next call later".to_owned() };
+        }
         let first = self.send(call, timeout_ms);
         if port(Port::TimeoutIsFailure) {
             // This ends at the same moment as the control loop's own timeout. The loop looks at the outcome first.
@@ -153,15 +193,23 @@ impl Provider for Handle {
         says(denied.starts, "ec2:StartInstances")
     }
 
-    fn allowance(&self, _: CallKind, _: Option<&Role>, _within_ms: u64) -> u32 {
-        50
+    fn allowance(&self, kind: CallKind, role: Option<&Role>, _within_ms: u64) -> u32 {
+        if kind == CallKind::Route { self.bucket(role, Bucket::tokens) } else { 1 }
     }
+}
+
+const fn is_move(call: &Call) -> bool {
+    matches!(call.mutation, Mutation::SetRoute { .. } | Mutation::SetAddress { .. })
 }
 
 impl Handle {
     /// Sends one request.
     async fn send(&self, call: &Call, timeout_ms: u64) -> Outcome {
-        let cloud = &self.cloud;
+        let (cloud, role) = (&self.cloud, call.role.as_ref());
+        if let Some(trouble) = self.trouble(role) {
+            cloud.tape.say(format!("node {} can't call {}: {trouble:?}", self.node, call.intent));
+            return trouble.of_call().await;
+        }
         let call_faults = cloud.with(|inner| inner.call_faults);
         let sent_ms = cloud.tape.now_ms();
         cloud.tape.say(format!("node {} calls {}: {:?}", self.node, call.intent, call.mutation));
@@ -171,7 +219,6 @@ impl Handle {
         });
         cloud.sent.notify(self.node);
         let chance = |permille| cloud.with(|inner| inner.dice.chance(permille));
-        let between = |low, high| cloud.with(|inner| inner.dice.between(low, high));
         if self.is_cut() {
             self.leave_to_kernel(number, call, timeout_ms);
             return std::future::pending().await;
@@ -180,7 +227,13 @@ impl Handle {
             cloud.tape.landed("ec2-request-lost");
             return std::future::pending().await;
         }
-        if chance(call_faults.throttled) {
+        // The calls of an earlier leader count at EC2, and not in this client.
+        let too_many =
+            is_move(call) && !cloud.with(|inner| inner.buckets.entry(role.cloned()).or_default().take());
+        if too_many {
+            self.bucket(role, Bucket::empty);
+        }
+        if chance(call_faults.throttled) || too_many {
             cloud.tape.landed("ec2-throttle");
             tokio::time::sleep(Duration::from_millis(20)).await;
             let code = "RequestLimitExceeded".to_owned();
@@ -197,6 +250,15 @@ impl Handle {
             Mutation::Start { .. } if denied.starts => return self.refused("StartInstances").await,
             _ => {}
         }
+        self.carried_out(number, call, timeout_ms).await
+    }
+
+    /// EC2 has accepted the request. It takes effect and is answered, each sooner or later.
+    async fn carried_out(&self, number: usize, call: &Call, timeout_ms: u64) -> Outcome {
+        let cloud = &self.cloud;
+        let call_faults = cloud.with(|inner| inner.call_faults);
+        let chance = |permille| cloud.with(|inner| inner.dice.chance(permille));
+        let between = |low, high| cloud.with(|inner| inner.dice.between(low, high));
         if chance(call_faults.late) {
             cloud.tape.landed("ec2-late");
             cloud.lands(number, call, timeout_ms + between(200, 8_000));

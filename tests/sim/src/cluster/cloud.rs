@@ -1,13 +1,15 @@
 //! A simulated EC2. Like the real one, it can be late, return old data, and carry out outdated requests. Nodes reach it through
 //! `client.rs`.
 
+use super::accounts::{Bucket, Outage};
 use super::dice::Dice;
 use super::notify::{Notifier, Subscription};
+use super::packets::PUBLIC_TABLE;
 use super::tape::Tape;
 use arbiter_control::provider::{Call, InstanceSeen, Mutation, Observation};
 use arbiter_core::evidence::InstanceState;
-use arbiter_core::ids::{InstanceId, NodeId};
-use arbiter_core::policy::{Policy, Route, Target};
+use arbiter_core::ids::{InstanceId, IntentId, NodeId};
+use arbiter_core::policy::{Address, Policy, Role, Route, Target};
 use arbiter_simulated_ec2::{Ec2, STOPPING, Transition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -33,6 +35,8 @@ pub struct CallFaults {
     pub last_moment: u64,
     /// Describe calls return the state from this many milliseconds ago.
     pub stale_ms: u64,
+    /// The same for addresses alone.
+    pub address_stale_ms: u64,
 }
 
 /// Permissions that the role of all nodes lacks.
@@ -68,9 +72,17 @@ pub(super) struct Inner {
     pub(super) unreachable_from: BTreeSet<NodeId>,
     /// The describe calls that fail, on all nodes.
     pub(super) refused_reads: RefusedReads,
-    /// Where people have pointed the routes of these tables since EC2 last showed routes.
-    pub(super) unread_edits: BTreeMap<String, Target>,
+    /// Where people have pointed these routes since EC2 last showed routes.
+    pub(super) unread_edits: BTreeMap<(String, String), Target>,
     booted: Vec<InstanceId>,
+    /// The account that does not work, for one node or for all.
+    pub(super) outage: Option<Outage>,
+    /// EC2's rate limit for moves, in each account.
+    pub(super) buckets: BTreeMap<Option<Role>, Bucket>,
+    /// For each table and destination, the call that has last changed it, unless somebody has done so by hand since.
+    changed_by: BTreeMap<(String, String), IntentId>,
+    /// The calls that took effect after their client had given up.
+    late: BTreeSet<IntentId>,
 }
 
 /// Clones share it.
@@ -84,17 +96,23 @@ pub struct Cloud {
 impl Cloud {
     /// All routes are on their home path, and all instances run.
     pub fn new(seed: u64, policy: &Policy, tape: Tape) -> Self {
+        let mut ec2 = Ec2::new(policy);
+        ec2.set_target(PUBLIC_TABLE, "0.0.0.0/0", Target::of_id("igw-1"));
         let inner = Inner {
             dice: Dice::new(seed, 2),
             call_faults: CallFaults::default(),
             denied: Denied::default(),
             routes_denied_to: None,
-            ec2: Ec2::new(policy),
+            ec2,
             failing: BTreeMap::new(),
             unreachable_from: BTreeSet::new(),
             refused_reads: RefusedReads::default(),
             unread_edits: BTreeMap::new(),
             booted: Vec::new(),
+            outage: None,
+            buckets: BTreeMap::new(),
+            changed_by: BTreeMap::new(),
+            late: BTreeSet::new(),
         };
         Self { inner: Arc::new(Mutex::new(inner)), tape, sent: Notifier::new() }
     }
@@ -121,6 +139,7 @@ impl Cloud {
             inner.ec2.hanging.retain(stops);
             inner.failing.clear();
             inner.unreachable_from.clear();
+            inner.outage = None;
             inner.refused_reads = RefusedReads::default();
         });
     }
@@ -129,8 +148,8 @@ impl Cloud {
         self.with(|inner| inner.refused_reads = refused);
     }
 
-    /// Whether a `ReplaceRoute` of this node takes effect and is answered.
-    pub fn takes_calls_of(&self, node: NodeId) -> bool {
+    /// Whether a `ReplaceRoute` of this node in this account takes effect and is answered.
+    pub fn takes_calls_of(&self, node: NodeId, role: Option<&Role>) -> bool {
         self.with(|inner| {
             let CallFaults {
                 throttled, reply_lost, request_lost, late, write_stalls, slow, last_moment, ..
@@ -138,6 +157,7 @@ impl Cloud {
             let faults = [throttled, reply_lost, request_lost, late, write_stalls, slow, last_moment];
             !inner.unreachable_from.contains(&node)
                 && inner.routes_denied_to != Some(node)
+                && inner.outage.as_ref().is_none_or(|outage| outage.of(node, role).is_none())
                 && faults.iter().all(|permille| *permille == 0)
         })
     }
@@ -226,13 +246,43 @@ impl Cloud {
 
     /// Somebody else changes the route.
     pub fn set_by_hand(&self, route: &Route, target: Target) {
-        self.with(|inner| inner.unread_edits.insert(route.table.clone(), target.clone()));
-        self.with(|inner| inner.ec2.set_target(&route.table, &route.destination, target));
+        let now_ms = self.tape.now_ms();
+        self.tape.with(|record| record.edited_ms = Some(now_ms));
+        self.with(|inner| {
+            inner.unread_edits.insert(key(route), target.clone());
+            inner.changed_by.remove(&key(route));
+            inner.ec2.set_target(&route.table, &route.destination, target);
+        });
+    }
+
+    /// The call that has given the route its target. `None` if it was no call.
+    pub fn changed_by(&self, route: &Route) -> Option<IntentId> {
+        self.with(|inner| inner.changed_by.get(&key(route)).copied())
+    }
+
+    /// Whether this call took effect after its client had given up.
+    pub fn was_late(&self, id: IntentId) -> bool {
+        self.with(|inner| inner.late.contains(&id))
+    }
+
+    pub fn each_route(&self, mut take: impl FnMut(&str, &str, &Target)) {
+        self.with(|inner| {
+            inner.ec2.routes().for_each(|(table, destination, target)| take(table, destination, target))
+        });
+    }
+
+    pub fn set_outage(&self, outage: Option<Outage>) {
+        self.with(|inner| inner.outage = outage);
+    }
+
+    /// Whether reads show where routes and addresses point.
+    pub fn shows_routes(&self) -> bool {
+        self.with(|inner| !inner.refused_reads.routes && inner.call_faults.address_stale_ms == 0)
     }
 
     /// Whether somebody has pointed the route at this target, and EC2 refuses to show it. No node can know of that.
     pub fn hides_edit(&self, route: &Route, target: &Target) -> bool {
-        self.with(|inner| inner.refused_reads.routes && inner.unread_edits.get(&route.table) == Some(target))
+        !self.shows_routes() && self.with(|inner| inner.unread_edits.get(&key(route)) == Some(target))
     }
 
     pub fn instance(&self, id: &InstanceId) -> InstanceState {
@@ -265,15 +315,33 @@ impl Cloud {
 
     /// The describe results for a policy, and whether they are old.
     pub(super) fn shows(&self, policy: &Policy) -> (Observation, bool) {
-        self.with(|inner| inner.ec2.observe(policy, inner.call_faults.stale_ms))
+        self.with(|inner| {
+            let (mut seen, mut stale) = inner.ec2.observe(policy, inner.call_faults.stale_ms);
+            if inner.call_faults.address_stale_ms > 0 {
+                let (mut old, differs) = inner.ec2.observe(policy, inner.call_faults.address_stale_ms);
+                seen.routes.extend(policy.addresses().filter_map(|(it, _)| old.routes.remove_entry(&it.id)));
+                stale |= differs;
+            }
+            (seen, stale)
+        })
     }
 
     fn takes_effect(&self, number: usize, call: &Call) {
         let at_ms = self.tape.now_ms();
-        self.tape.with(|record| {
-            if let Some(called) = record.calls.get_mut(number) {
+        let is_late = self.tape.with(|record| {
+            record.calls.get_mut(number).is_some_and(|called| {
                 called.landed_ms.push(at_ms);
-            }
+                at_ms > called.answers_for_until_ms
+            })
+        });
+        let changed = match &call.mutation {
+            Mutation::SetRoute { table, destination, .. } => Some((table.clone(), destination.clone())),
+            Mutation::SetAddress { address, .. } => Some((Address::TABLE.to_owned(), address.to_string())),
+            Mutation::Stop { .. } | Mutation::Start { .. } => None,
+        };
+        self.with(|inner| {
+            inner.changed_by.extend(changed.map(|key| (key, call.intent)));
+            inner.late.extend(is_late.then_some(call.intent));
         });
         self.tape.say(format!("EC2 carries out {}: {:?}", call.intent, call.mutation));
         let is_stop = matches!(call.mutation, Mutation::Stop { .. });
@@ -313,6 +381,10 @@ impl Cloud {
             cloud.takes_effect(number, &call);
         });
     }
+}
+
+fn key(route: &Route) -> (String, String) {
+    (route.table.clone(), route.destination.clone())
 }
 
 impl Inner {

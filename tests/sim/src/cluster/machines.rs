@@ -3,6 +3,8 @@
 //! During a run, instances and interfaces are replaced and policies rename things. A node keeps its id, and its disk moves to the new
 //! instance.
 
+use super::packets::{Entry, Hop, World};
+use super::policy::GATEWAYS;
 use super::sim::Sim;
 use arbiter_core::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
 use arbiter_core::policy::{Gateway, Policy, Subject, Target};
@@ -47,6 +49,28 @@ impl Sim {
         let wanted = self.wanted();
         let target = self.cloud.target(wanted.addresses().next()?.0)?.to_string();
         wanted.gateways.iter().find(|gateway| gateway.interface == target).map(|gateway| gateway.node)
+    }
+
+    /// What decides the way of a packet now.
+    pub fn world(&self) -> World {
+        let wanted = self.wanted();
+        let hop = |target: &Target| {
+            let is_it = |node: &NodeId| {
+                let own = |it: &Gateway| matches!(target, Target::Interface(id) if *id == it.interface);
+                wanted.gateway_of_node(*node).is_some_and(own)
+            };
+            match GATEWAYS.iter().position(is_it) {
+                Some(gateway) => Hop::Gateway(gateway),
+                None if matches!(target, Target::Gateway(_)) => Hop::Internet,
+                None => Hop::BlackHole,
+            }
+        };
+        let (gateways, shared) = self.truth.for_packets();
+        let mut world = World { gateways, shared, ..World::default() };
+        self.cloud.each_route(|table, destination, target| {
+            world.tables.entry(table.to_owned()).or_default().extend(Entry::new(destination, hop(target)));
+        });
+        world
     }
 
     /// Replaces the gateway's interface. The old one is gone.

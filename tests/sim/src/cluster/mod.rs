@@ -11,12 +11,14 @@
 //!          └──► clocks ───┴──────────────────────────────────────┘
 //! ```
 
+mod accounts;
 mod campaign;
 mod client;
 mod clock;
 mod cloud;
 mod commit_faults;
 mod dice;
+mod installation;
 mod invariants;
 mod machines;
 mod members;
@@ -25,6 +27,7 @@ mod nemesis;
 mod net;
 mod notify;
 mod operators;
+mod packets;
 mod panics;
 mod planted;
 mod policy;
@@ -32,6 +35,7 @@ mod prober;
 mod processes;
 mod recovery;
 mod run;
+mod shared_tunnel;
 mod sim;
 mod standstill;
 mod tape;

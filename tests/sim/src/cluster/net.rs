@@ -22,6 +22,8 @@ use tokio::time::Instant;
 pub struct Line {
     /// The fault that cuts it.
     pub cut: Option<&'static str>,
+    /// A firewall drops the connections that begin in this direction. Answers and pings pass.
+    pub no_connections: bool,
     /// Lost messages, in per mille.
     pub lost: u64,
     /// Duplicated messages, in per mille.
@@ -154,6 +156,7 @@ impl Net {
     pub fn is_sound(&self, a: NodeId, b: NodeId, loses: u64) -> bool {
         let is_sound = |line: Line| {
             line.cut.is_none()
+                && !line.no_connections
                 && line.lost <= loses
                 && !line.large_lost
                 && line.slow_ms.max(line.late_ms) <= 50
@@ -183,6 +186,10 @@ impl Net {
                 None
             }
         }
+    }
+
+    fn connects(&self, from: NodeId, to: NodeId) -> bool {
+        self.with(|inner| inner.lines.get(&(from, to)).is_none_or(|line| !line.no_connections))
     }
 
     fn comes_twice(&self, from: NodeId, to: NodeId) -> bool {
@@ -270,7 +277,7 @@ impl Wire for SimWire {
         // The message is delivered even if the process that sent it has ended.
         tokio::spawn(async move {
             net.thawed(me).await;
-            if !net.runs(me, boot) {
+            if !net.runs(me, boot) || !net.connects(me, to) {
                 return;
             }
             let name = kind(&call);
@@ -335,7 +342,7 @@ impl Transport for SimTransport {
             parcel.relayed.clear();
         }
         let (me, boot, net) = (self.me, self.boot, self.net.clone());
-        if !net.runs(me, boot) {
+        if !net.runs(me, boot) || !net.connects(me, to) {
             return;
         }
         let Some(delay) = net.fate(me, to, "report") else { return };

@@ -29,6 +29,10 @@ impl Sim {
         if operation == Operation::Resume {
             self.end_quiet();
         }
+        self.tape.with(|record| {
+            record.commands += 1;
+            record.forced_restart |= matches!(operation, Operation::RestartGateway { force: true, .. });
+        });
         let asked = control.operate(request, "somebody".to_owned(), operation);
         let answer = tokio::time::timeout(PATIENCE, asked).await.ok()?.ok()?;
         self.tape.say(format!("the answer to {what} is {:?}, quiet: {}", answer.applied, answer.quiet));

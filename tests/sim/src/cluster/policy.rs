@@ -1,6 +1,7 @@
 //! The policy of the runs: two gateways, one or more witnesses, two private subnets. Waits that would only make a run longer are shortened.
 //! The times of the safety proof (τ, r, p, W) have their defaults.
 
+use super::packets;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{NodePolicy, Policy, Remediation, Subject, Timing};
 use arbiter_reference::{gateway, probe, share_address, tunnel, without_probes};
@@ -63,7 +64,7 @@ pub fn reference(nodes: Nodes) -> Policy {
             .into_iter()
             .flat_map(|id| {
                 let others: Vec<u64> = (1..=nodes.count()).filter(|node| *node != id).collect();
-                let (host, site) = (gateway_address(id).to_string(), site(id).to_string());
+                let (host, site) = (gateway_address(id).to_string(), packets::host(0, id as u8).to_string());
                 [
                     probe(&format!("gateway-{id}"), Subject::Gateway(gateway(id)), &others, &host),
                     probe(&format!("tunnel-{id}"), Subject::Path(tunnel(id)), &[id], &site),
@@ -117,16 +118,6 @@ fn node(id: u64, name: &str, zone: char) -> NodePolicy {
 /// The address of the gateway on this node.
 pub const fn gateway_address(node: u64) -> Ipv4Addr {
     Ipv4Addr::new(172, 16, 0, node as u8)
-}
-
-/// The address that is probed through the tunnel of this node.
-const fn site(node: u64) -> Ipv4Addr {
-    Ipv4Addr::new(10, 10, 0, node as u8)
-}
-
-/// Whether anybody answers at this address behind the tunnels.
-pub fn answers(address: IpAddr) -> bool {
-    GATEWAYS.into_iter().any(|node| address == site(node.0))
 }
 
 /// The node of the gateway with this address.

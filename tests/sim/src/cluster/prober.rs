@@ -54,7 +54,7 @@ impl SimProber {
             Subject::Gateway(_) => policy::node_at(probe.target)
                 .is_some_and(|it| self.truth.answers_pings(it) && self.net.ping(self.me, it)),
             // A gateway's node probes its own tunnel.
-            Subject::Path(_) => policy::answers(probe.target) && self.truth.reaches_peer(self.me),
+            Subject::Path(_) => self.truth.succeeds(self.me, probe),
         }
     }
 

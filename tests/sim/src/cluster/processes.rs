@@ -1,15 +1,18 @@
 //! The supervisor: starts processes, and restarts them after they have ended.
 
+use super::clock::HostClock;
 use super::commit_faults::{FaultyConsensus, Freezable};
 use super::dice::Dice;
 use super::members::address;
 use super::net::{SimTransport, SimWire};
 use super::policy::GATEWAYS;
 use super::prober::SimProber;
+use super::shared_tunnel;
 use super::sim::{Host, Process, Sim};
 use super::tape::Tape;
 use arbiter_control::clock::Clock;
 use arbiter_control::examiner::Examiner;
+use arbiter_control::prober::Prober;
 use arbiter_control::upstream::NoUpstream;
 use arbiter_control::{Ports, RaftConsensus, prepare};
 use arbiter_core::command::Mode;
@@ -128,7 +131,7 @@ impl Sim {
             host.not_before_ms = host.not_before_ms.max(not_before_ms);
             if let Some(process) = host.process.take() {
                 process.control_loop.abort();
-                process.recorder.abort();
+                process.beside.iter().for_each(JoinHandle::abort);
                 tokio::spawn(async move { process.raft.shutdown().await });
             }
             (unsynced.min(survivors), unsynced.saturating_sub(survivors))
@@ -192,8 +195,6 @@ impl Sim {
             wall_ms: Arc::new(move || wall.wall_ms()),
         };
         let settings = self.settings(node);
-        let (lease_ms, vote_lease_ms) =
-            (settings.timings.election_timeout_max_ms, settings.timings.vote_lease_ms);
         let raft = match RaftNode::open_in(settings, environment).await {
             Ok(raft) if opened.is_gone() => {
                 self.tape.say(format!("the power of node {node} was cut while it started"));
@@ -220,27 +221,40 @@ impl Sim {
                 return;
             }
         };
+        self.run_process(node, boot, raft, clock);
+    }
+
+    /// Starts the control loop on a node whose Raft runs.
+    fn run_process(self: &Arc<Self>, node: NodeId, boot: u64, raft: RaftNode, clock: Arc<HostClock>) {
+        let Timings { election_timeout_max_ms: lease_ms, vote_lease_ms, .. } = Timings::default();
         let real = Arc::new(RaftConsensus::new(raft.clone(), vote_lease_ms));
         let consensus = FaultyConsensus::new(node, real, self.commit_faults.clone(), self.net.clone());
+        let prober: Arc<dyn Prober> =
+            SimProber::start(node, self.net.clone(), self.truth.clone(), Arc::clone(&clock) as _);
         let ports = Ports {
             consensus: Arc::new(consensus),
             provider: self.cloud.handle(node, boot),
-            prober: SimProber::start(node, self.net.clone(), self.truth.clone(), Arc::clone(&clock) as _),
+            prober: Arc::clone(&prober),
             upstream: Arc::new(NoUpstream::new()),
             transport: Arc::new(SimTransport { me: node, boot, net: self.net.clone() }),
             examiner: Arc::new(NoExaminer),
-            clock,
+            clock: Arc::clone(&clock) as _,
         };
         let file = watch::channel(Arc::clone(&self.policy)).1;
         let run = node.0 * 1_000_000 + boot;
         let settings = arbiter_control::Settings { me: node, boot: run, lease_ms, vote_lease_ms, file };
         let (control, running) = prepare(settings, ports);
         let control_loop = tokio::spawn(Freezable::new(node, self.net.clone(), running));
-        let recorder = tokio::spawn(watch(node, raft.clone(), self.tape.clone()));
+        let mut beside = vec![tokio::spawn(watch(node, raft.clone(), self.tape.clone()))];
+        if GATEWAYS.contains(&node) && self.policy.addresses().next().is_some() {
+            let (control, states) = (control.clone(), raft.state());
+            let process = shared_tunnel::Process { node, control, prober, clock, states };
+            beside.push(tokio::spawn(shared_tunnel::keep(Arc::clone(self), process)));
+        }
         self.net.register(node, boot, raft.peer_service(), control);
         self.tape.runs(node, true);
         self.tape.say(format!("node {node} starts, for the {boot}. time"));
-        let process = Process { started_ms: self.tape.now_ms(), raft, control_loop, recorder };
+        let process = Process { started_ms: self.tape.now_ms(), raft, control_loop, beside };
         self.with(node, |host| (host.process, host.starting) = (Some(process), false));
     }
 

@@ -1,17 +1,19 @@
-//! Runs one seed: faults, the end of all faults, and the checks of L1 and L2.
+//! Runs one seed: faults, the end of all faults, and the checks of L1 and L2 or the second events.
 
 use super::commit_faults::CommitFaults;
 use super::dice::Dice;
-use super::invariants::{self, l1, l2, l4};
+use super::installation::{self, Given, MANY_ROUTES};
+use super::invariants::{self, l1, l2};
 use super::nemesis::{NEMESES, Nemesis};
 use super::panics;
 use super::planted::{self, Planted};
 use super::policy::{GATEWAYS, Nodes, has_address, reference, with_address};
+use super::shared_tunnel;
 use super::sim::Sim;
 use super::standstill;
 use arbiter_core::command::{Mode, Operation};
 use arbiter_core::evidence::InstanceState;
-use arbiter_core::policy::Gateway;
+use arbiter_core::policy::{Gateway, Policy};
 use arbiter_guarantees::Violation;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,8 +38,11 @@ const LATEST_CALL: Duration = Duration::from_secs(12);
 /// A recovered cluster starts nothing for 77 s. Then a stop that hangs is repeated by force, and the host boots.
 const STARTED_WITHIN: Duration = Duration::from_secs(120);
 
-/// How long EC2 and strongSwan need after a move of the address. Probes would call a path `Down` much sooner.
-const OPENS_AFTER: Duration = Duration::from_millis(800);
+/// With many routes, faults are injected for this much shorter a time. Each virtual second takes longer then.
+const SHORTER_WITH_MANY: u64 = 5;
+
+/// So many second events take place one after the other, when all other faults have ended.
+const SECOND_EVENTS: usize = 2;
 
 /// The settings of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,6 +57,10 @@ pub struct Shape {
     pub nodes: Option<Nodes>,
     /// The gateways share one address and one tunnel, whatever the seed is.
     pub address: bool,
+    /// The installation is drawn, whatever the seed is.
+    pub drawn: bool,
+    /// The installation is drawn, and has this many routes.
+    pub routes: Option<u64>,
     /// The kinds of faults to inject. All if empty.
     pub nemeses: Vec<&'static str>,
     /// Only the faults with these numbers begin, each at its usual time. All if `None`.
@@ -68,6 +77,8 @@ impl Default for Shape {
             calm_h: 0,
             nodes: None,
             address: false,
+            drawn: false,
+            routes: None,
             nemeses: Vec::new(),
             only: None,
             planted: None,
@@ -78,6 +89,22 @@ impl Default for Shape {
 impl Shape {
     pub(super) fn wants(&self, nemesis: &str) -> bool {
         self.nemeses.is_empty() || self.nemeses.contains(&nemesis)
+    }
+
+    /// Whether this seed has a drawn installation, and not the reference case.
+    pub(super) fn draws(&self, seed: u64) -> bool {
+        self.drawn || self.routes.is_some() || installation::is_drawn(seed)
+    }
+
+    fn policy(&self, seed: u64) -> Policy {
+        let nodes = self.nodes.unwrap_or_else(|| Nodes::of_seed(seed));
+        match self.address || has_address(seed) {
+            address if self.draws(seed) => {
+                installation::draw(seed, Given { nodes, address, routes: self.routes })
+            }
+            true => with_address(nodes),
+            false => reference(nodes),
+        }
     }
 
     /// The command that repeats a run with these settings and shows its timeline.
@@ -95,6 +122,12 @@ impl Shape {
         }
         if self.address {
             command += " --address";
+        }
+        if self.drawn {
+            command += " --drawn";
+        }
+        if let Some(routes) = self.routes {
+            command += &format!(" --routes {routes}");
         }
         for name in &self.nemeses {
             command += &format!(" --nemesis {name}");
@@ -125,8 +158,8 @@ pub struct Run {
     /// Calls to EC2 that left a node.
     pub calls: usize,
     pub epochs: usize,
-    /// How long a route stayed on a dead path at most, although it could leave it (L4).
-    pub longest_on_dead_path_ms: u64,
+    /// How long traffic stayed stopped at most although it could return, without the waits that T1 names.
+    pub longest_stopped_ms: u64,
     pub violations: Vec<Violation>,
     /// Two runs with the same digest were the same.
     pub digest: u64,
@@ -143,14 +176,13 @@ pub fn run(seed: u64, shape: &Shape) -> std::io::Result<Run> {
     builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.to_le_bytes()));
     planted::plant(shape.planted);
     panics::take();
-    let nodes = shape.nodes.unwrap_or_else(|| Nodes::of_seed(seed));
     let limit = Duration::from_secs(shape.trouble_s + 3_600 * shape.calm_h) + LIMIT;
     let run = standstill::block_on(builder, async {
-        let address = shape.address || has_address(seed);
-        let policy = if address { with_address(nodes) } else { reference(nodes) };
-        let sim = Sim::new(seed, Duration::from_secs(shape.pause_s), policy);
-        if address {
-            tokio::spawn(open_with_address(Arc::clone(&sim)));
+        let sim = Sim::new(seed, Duration::from_secs(shape.pause_s), shape.policy(seed));
+        sim.tape.say(installation::describe(&sim.policy));
+        if let Some(holder) = sim.holder() {
+            sim.truth.share_address(holder);
+            tokio::spawn(shared_tunnel::strongswan(Arc::clone(&sim)));
         }
         halts_after_check(Some(&sim));
         if seed.is_multiple_of(UNPINGABLE_EVERY) {
@@ -176,20 +208,6 @@ pub fn run(seed: u64, shape: &Shape) -> std::io::Result<Run> {
     planted::plant(None);
     arbiter_raft::runtime::seed(None);
     run.map_err(|error| std::io::Error::other(format!("{error}: {}", shape.repeat(seed))))
-}
-
-/// The tunnel works on the gateway that has had the address for a moment.
-async fn open_with_address(sim: Arc<Sim>) {
-    let (mut holder, mut since) = (None, Instant::now());
-    loop {
-        if sim.holder() != holder {
-            (holder, since) = (sim.holder(), Instant::now());
-        }
-        for node in GATEWAYS {
-            sim.truth.set_closed(node, holder != Some(node) || since.elapsed() < OPENS_AFTER);
-        }
-        tokio::time::sleep(OPENS_AFTER / 20).await;
-    }
 }
 
 /// Returns as soon as a guarantee is violated.
@@ -229,7 +247,7 @@ fn result(sim: &Sim, seed: u64) -> Run {
         decisions: record.accepted.len(),
         calls: record.calls.len(),
         epochs: record.epochs(),
-        longest_on_dead_path_ms: record.longest_on_dead_path_ms,
+        longest_stopped_ms: record.longest_stopped_ms,
         violations: record.violations.clone(),
         digest,
         timeline: std::mem::take(&mut record.lines),
@@ -239,14 +257,17 @@ fn result(sim: &Sim, seed: u64) -> Run {
 async fn simulate(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
     let supervisor = sim.begin();
     let crasher = tokio::spawn(crash_on_request(Arc::clone(sim), sim.commit_faults.clone()));
-    let watcher = tokio::spawn(l4::watch(Arc::clone(sim)));
+    let watcher = tokio::spawn(invariants::follow_packets(Arc::clone(sim)));
     if l1::examine(sim).await {
         if shape.calm_h > 0 {
             l2::calm::examine(sim, shape.calm_h).await;
         }
         inject_faults(sim, seed, shape).await;
         heal(sim).await;
-        if l1::examine(sim).await {
+        let is_well = l1::examine(sim).await;
+        if is_well && shape.draws(seed) {
+            second_events(sim, seed, shape).await;
+        } else if is_well {
             let gateway = Dice::new(seed, 6).pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
             l2::examine(sim, gateway).await;
             l1::examine(sim).await;
@@ -265,12 +286,41 @@ async fn crash_on_request(sim: Arc<Sim>, commit_faults: CommitFaults) {
     }
 }
 
+/// The kinds of faults of this run.
+fn nemeses(sim: &Sim, seed: u64, shape: &Shape) -> Vec<Nemesis> {
+    let nodes = sim.policy.nodes.len() as u64;
+    let fits = |nemesis: &Nemesis| nemesis.fits.is_none_or(|fits| shape.draws(seed) && fits(&sim.policy));
+    let wanted = |nemesis: &&Nemesis| shape.wants(nemesis.name) && nemesis.suits(nodes) && fits(nemesis);
+    NEMESES.iter().filter(wanted).copied().collect()
+}
+
+/// Second events in a healthy cluster, without other faults. So they can be held to short bounds.
+async fn second_events(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
+    let (mut dice, mut events) = (Dice::new(seed, 13), nemeses(sim, seed, shape));
+    events.retain(|nemesis| nemesis.fits.is_some());
+    dice.shuffle(&mut events);
+    // A recovered cluster moves nothing in its first wait.
+    let waits =
+        || sim.leader().and_then(|it| sim.state(it)).is_none_or(|it| it.too_young(it.log_now()).is_some());
+    while waits() {
+        tokio::time::sleep(PROBES_SEE).await;
+    }
+    for (number, event) in (0..).zip(events.into_iter().take(SECOND_EVENTS)) {
+        tokio::time::sleep(PROBES_SEE).await;
+        sim.tape.say(format!("alone: {}", event.name));
+        sim.tape.with(|record| (record.second_event, record.alone) = (None, true));
+        event.run(Arc::clone(sim), Dice::new(seed, 2_000_000 + number)).await;
+        if !l1::examine(sim).await {
+            return;
+        }
+    }
+}
+
 async fn inject_faults(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
     let mut dice = Dice::new(seed, 4);
-    let nodes = sim.policy.nodes.len() as u64;
-    let wanted = |nemesis: &&Nemesis| shape.wants(nemesis.name) && nemesis.suits(nodes);
-    let wanted: Vec<Nemesis> = NEMESES.iter().filter(wanted).copied().collect();
-    let until = Instant::now() + Duration::from_secs(shape.trouble_s);
+    let wanted = nemeses(sim, seed, shape);
+    let shorter = if sim.policy.routes.len() > MANY_ROUTES { SHORTER_WITH_MANY } else { 1 };
+    let until = Instant::now() + Duration::from_secs(shape.trouble_s / shorter);
     let mut running = tokio::task::JoinSet::new();
     let mut number = 0;
     while Instant::now() < until {

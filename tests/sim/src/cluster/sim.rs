@@ -23,8 +23,8 @@ pub struct Process {
     pub started_ms: u64,
     pub raft: RaftNode,
     pub control_loop: JoinHandle<()>,
-    /// Records what the node applies.
-    pub recorder: JoinHandle<()>,
+    /// What runs beside the control loop, and ends with the process.
+    pub beside: Vec<JoinHandle<()>>,
 }
 
 /// A host. Its clocks and its disk outlive its processes.

@@ -68,7 +68,7 @@ pub struct Record {
     pub votes: BTreeMap<(NodeId, u64), (u64, u64)>,
     /// Nodes that lost their disk, and were readmitted by a later log entry.
     pub readmitted: BTreeSet<NodeId>,
-    /// When each gateway began (`true`) and stopped (`false`) to carry traffic to the site.
+    /// When each gateway began (`true`) and stopped (`false`) to carry traffic to all sites, as far as probes can show.
     pub carries: BTreeMap<NodeId, Vec<(u64, bool)>>,
     /// Which process stood still, from when, until when.
     pub halts: Vec<(NodeId, u64, u64)>,
@@ -94,8 +94,18 @@ pub struct Record {
     pub violations: Vec<Violation>,
     /// When each node's process began (`true`) and ended (`false`).
     pub processes: BTreeMap<NodeId, Vec<(u64, bool)>>,
-    /// How long a route stayed on a dead path at most, although it could leave it (L4).
-    pub longest_on_dead_path_ms: u64,
+    /// How long traffic stayed stopped at most although it could return, without the waits that T1 names.
+    pub longest_stopped_ms: u64,
+    /// How many commands operators have sent.
+    pub commands: usize,
+    /// An operator has asked for a restart by force.
+    pub forced_restart: bool,
+    /// When somebody has last changed a route by hand.
+    pub edited_ms: Option<u64>,
+    /// The second event that goes on now, if there is one. Two would undo each other.
+    pub second_event: Option<&'static str>,
+    /// No other faults go on beside it.
+    pub alone: bool,
     /// The gateways whose hosts never answer pings.
     pub unpingable: BTreeSet<NodeId>,
     /// The nemesis `majority-lost` has begun in this run.

@@ -1,19 +1,43 @@
-//! Which hosts, tunnels and on-premises routers really work.
+//! Which hosts, tunnels and on-premises routers really work, and what a probe finds.
 
+use super::installation::NOBODY;
+use super::packets::{self, SITES, SharedAddress, site_of};
 use super::policy::GATEWAYS;
 use super::tape::Tape;
 use arbiter_core::ids::NodeId;
+use arbiter_core::policy::{Probe, ProbeKind};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
+/// The tunnel of the first site, if the gateways share its address.
+#[derive(Debug, Clone, Default)]
+pub struct Shared {
+    /// The gateway to which EC2 delivers the packets of the address.
+    pub holder: Option<NodeId>,
+    /// The gateway with which the site's router has made its newest keys.
+    pub keys: Option<NodeId>,
+    /// The gateways that have keys, which may be dead.
+    pub open: BTreeSet<NodeId>,
+    /// The gateways that are trying to make keys.
+    pub negotiating: BTreeSet<NodeId>,
+    /// The gateway whose pre-shared key is wrong.
+    pub wrong_key: Option<NodeId>,
+}
+
 #[derive(Debug, Default)]
 struct Inner {
     dead_hosts: BTreeSet<NodeId>,
+    /// Gateways all of whose tunnels are down.
     down_tunnels: BTreeSet<NodeId>,
+    /// Single tunnels that are down, each with its site.
+    cut: BTreeSet<(NodeId, usize)>,
     dead_routers: BTreeSet<NodeId>,
-    /// Gateways that don't reach the peer, because they lack the address or have only just got it.
-    closed: BTreeSet<NodeId>,
+    /// Gateways whose kernel forwards nothing.
+    not_forwarding: BTreeSet<NodeId>,
+    /// Sites whose probed hosts don't answer, although all other hosts do.
+    silent_sites: BTreeSet<usize>,
+    shared: Option<Shared>,
     /// Hosts whose security group permits no pings.
     unpingable: BTreeSet<NodeId>,
     /// The addresses that have answered each node's probes. A node keeps this on its disk.
@@ -24,17 +48,35 @@ struct Inner {
 #[derive(Debug, Clone)]
 pub struct Truth(Arc<Mutex<Inner>>, Tape);
 
-fn set(nodes: &mut BTreeSet<NodeId>, node: NodeId, is_in: bool) {
+fn set<T: Ord>(all: &mut BTreeSet<T>, one: T, is_in: bool) {
     if is_in {
-        nodes.insert(node);
+        all.insert(one);
     } else {
-        nodes.remove(&node);
+        all.remove(&one);
     }
 }
 
+/// The number of a gateway in [`packets`].
+pub fn number_of(node: NodeId) -> Option<usize> {
+    GATEWAYS.iter().position(|gateway| *gateway == node)
+}
+
 impl Inner {
-    fn carries(&self, node: NodeId) -> bool {
+    fn line_works(&self, node: NodeId, site: usize) -> bool {
         ![&self.dead_hosts, &self.down_tunnels, &self.dead_routers].iter().any(|set| set.contains(&node))
+            && !self.cut.contains(&(node, site))
+    }
+
+    fn tunnel_works(&self, node: NodeId, site: usize) -> bool {
+        let own = |shared: &Shared| shared.holder == Some(node) && shared.keys == Some(node);
+        self.line_works(node, site) && (site > 0 || self.shared.as_ref().is_none_or(own))
+    }
+
+    /// Whether nothing is wrong with this gateway or with what it probes.
+    fn is_sound(&self, node: NodeId) -> bool {
+        (0..SITES).all(|site| self.line_works(node, site))
+            && !self.not_forwarding.contains(&node)
+            && self.silent_sites.is_empty()
     }
 }
 
@@ -43,79 +85,152 @@ impl Truth {
         Self(Arc::default(), tape)
     }
 
-    fn with<T>(&self, f: impl FnOnce(&mut Inner) -> T) -> T {
-        let mut inner = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let carried = GATEWAYS.map(|node| inner.carries(node));
-        let done = f(&mut inner);
-        for (node, before) in GATEWAYS.into_iter().zip(carried) {
-            let after = inner.carries(node);
-            if before != after {
-                let now_ms = self.1.now_ms();
-                self.1.with(|record| record.carries.entry(node).or_default().push((now_ms, after)));
+    fn look<T>(&self, f: impl FnOnce(&mut Inner) -> T) -> T {
+        f(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Changes something, and records for which gateways that matters.
+    fn change(&self, f: impl FnOnce(&mut Inner)) {
+        self.look(|inner| {
+            let were_sound = GATEWAYS.map(|node| inner.is_sound(node));
+            f(inner);
+            for (node, before) in GATEWAYS.into_iter().zip(were_sound) {
+                let after = inner.is_sound(node);
+                if before != after {
+                    let now_ms = self.1.now_ms();
+                    self.1.with(|record| record.carries.entry(node).or_default().push((now_ms, after)));
+                }
             }
-        }
-        done
+        });
     }
 
+    /// A host that dies loses its keys.
     pub fn set_host_dead(&self, node: NodeId, dead: bool) {
-        self.with(|inner| set(&mut inner.dead_hosts, node, dead));
+        self.change(|inner| set(&mut inner.dead_hosts, node, dead));
+        if dead {
+            self.shared(|shared| shared.close(node));
+        }
     }
 
+    /// All tunnels of a gateway.
     pub fn set_tunnel_down(&self, node: NodeId, down: bool) {
-        self.with(|inner| set(&mut inner.down_tunnels, node, down));
+        self.change(|inner| set(&mut inner.down_tunnels, node, down));
+    }
+
+    /// The tunnel of a gateway to one site.
+    pub fn set_cut(&self, node: NodeId, site: usize, cut: bool) {
+        self.change(|inner| set(&mut inner.cut, (node, site), cut));
     }
 
     pub fn set_router_dead(&self, node: NodeId, dead: bool) {
-        self.with(|inner| set(&mut inner.dead_routers, node, dead));
+        self.change(|inner| set(&mut inner.dead_routers, node, dead));
     }
 
-    pub fn set_closed(&self, node: NodeId, closed: bool) {
-        self.with(|inner| set(&mut inner.closed, node, closed));
+    pub fn set_forwarding(&self, node: NodeId, forwards: bool) {
+        self.change(|inner| set(&mut inner.not_forwarding, node, !forwards));
     }
 
-    /// Whether the far end answers the probes of this gateway.
-    pub fn reaches_peer(&self, node: NodeId) -> bool {
-        self.with(|inner| inner.carries(node) && !inner.closed.contains(&node))
+    /// The hosts that are probed at this site, and no others, stop answering.
+    pub fn set_silent(&self, site: usize, silent: bool) {
+        self.change(|inner| set(&mut inner.silent_sites, site, silent));
+    }
+
+    /// From now on the gateways share the address of the first site's tunnel. This one has it, and its tunnel is open.
+    pub fn share_address(&self, holder: NodeId) {
+        let (open, holder) = (BTreeSet::from([holder]), Some(holder));
+        self.look(|inner| inner.shared = Some(Shared { holder, keys: holder, open, ..Shared::default() }));
+    }
+
+    /// `None` in a run without an address.
+    pub fn shared<T>(&self, f: impl FnOnce(&mut Shared) -> T) -> Option<T> {
+        self.look(|inner| inner.shared.as_mut().map(f))
+    }
+
+    /// Whether the host, the line and the router work. The tunnel of a shared address needs more.
+    pub fn line_works(&self, node: NodeId, site: usize) -> bool {
+        self.look(|inner| inner.line_works(node, site))
+    }
+
+    /// Whether a probe that this gateway sends for one of its paths succeeds now.
+    pub fn succeeds(&self, node: NodeId, probe: &Probe) -> bool {
+        let IpAddr::V4(target) = probe.target else { return false };
+        let Some(site) = site_of(target) else { return false };
+        self.look(|inner| match probe.kind {
+            ProbeKind::Forwarding => !inner.not_forwarding.contains(&node),
+            // strongSwan keeps the keys of a dead tunnel for longer than most faults last.
+            ProbeKind::Ipsec { .. } => {
+                site > 0 || inner.shared.as_ref().is_none_or(|it| it.open.contains(&node))
+            }
+            ProbeKind::Icmp { .. } | ProbeKind::Tcp { .. } | ProbeKind::Bfd => {
+                inner.tunnel_works(node, site)
+                    && !inner.silent_sites.contains(&site)
+                    && target.octets()[3] != NOBODY
+            }
+        })
+    }
+
+    /// The gateways and their address, for following packets.
+    pub fn for_packets(&self) -> ([packets::Gateway; 2], Option<SharedAddress>) {
+        self.look(|inner| {
+            let gateway = |node| packets::Gateway {
+                runs: !inner.dead_hosts.contains(&node),
+                forwards: !inner.not_forwarding.contains(&node),
+                lines: std::array::from_fn(|site| inner.line_works(node, site)),
+            };
+            let address = |shared: &Shared| SharedAddress {
+                holder: shared.holder.and_then(number_of),
+                keys: shared.keys.and_then(number_of),
+            };
+            (GATEWAYS.map(gateway), inner.shared.as_ref().map(address))
+        })
     }
 
     /// This address has answered a probe of the node.
     pub fn note_answer(&self, node: NodeId, address: IpAddr) {
-        self.with(|inner| inner.answered.insert((node, address)));
+        self.look(|inner| inner.answered.insert((node, address)));
     }
 
     pub fn has_answered(&self, node: NodeId, address: IpAddr) -> bool {
-        self.with(|inner| inner.answered.contains(&(node, address)))
+        self.look(|inner| inner.answered.contains(&(node, address)))
     }
 
     /// The node has lost its disk.
     pub fn forget_answers(&self, node: NodeId) {
-        self.with(|inner| inner.answered.retain(|(of, _)| *of != node));
+        self.look(|inner| inner.answered.retain(|(of, _)| *of != node));
     }
 
     /// This host never answers pings.
     pub fn forbid_pings(&self, node: NodeId) {
-        self.with(|inner| inner.unpingable.insert(node));
+        self.look(|inner| inner.unpingable.insert(node));
         self.1.with(|record| record.unpingable.insert(node));
     }
 
     pub fn answers_pings(&self, node: NodeId) -> bool {
-        self.with(|inner| !inner.unpingable.contains(&node))
+        self.look(|inner| !inner.unpingable.contains(&node))
     }
 
     pub fn host_is_dead(&self, node: NodeId) -> bool {
-        self.with(|inner| inner.dead_hosts.contains(&node))
-    }
-
-    /// Whether traffic through this gateway reaches the site.
-    pub fn carries(&self, node: NodeId) -> bool {
-        self.with(|inner| inner.carries(node))
+        self.look(|inner| inner.dead_hosts.contains(&node))
     }
 
     /// Repairs all tunnels and routers. Hosts return when their instances run.
     pub fn heal(&self) {
-        self.with(|inner| {
+        self.change(|inner| {
             inner.down_tunnels.clear();
+            inner.cut.clear();
             inner.dead_routers.clear();
+            inner.not_forwarding.clear();
+            inner.silent_sites.clear();
         });
+        self.shared(|shared| shared.wrong_key = None);
+    }
+}
+
+impl Shared {
+    /// The gateway drops its keys, and stops making new ones.
+    pub fn close(&mut self, node: NodeId) {
+        self.open.remove(&node);
+        self.negotiating.remove(&node);
+        self.keys.take_if(|with| *with == node);
     }
 }

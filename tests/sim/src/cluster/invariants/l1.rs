@@ -4,6 +4,7 @@ use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::{InstanceId, NodeId};
+use arbiter_core::policy::{DriftAction, Policy, Probe, ProbeKind, ProbeRole, Route, Subject};
 use arbiter_core::state::Slot;
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ pub(crate) async fn examine(sim: &Sim) -> bool {
     let from_ms = sim.tape.now_ms();
     let mut what = String::new();
     while sim.tape.now_ms() < from_ms + BOUND_MS {
+        undo_reported_drift(sim);
         match problem(sim) {
             None => {
                 sim.tape.say(format!("all is well, {} ms after the healing", sim.tape.now_ms() - from_ms));
@@ -30,6 +32,25 @@ pub(crate) async fn examine(sim: &Sim) -> bool {
     sim.nodes().into_iter().for_each(|node| sim.tape.say(sim.describe(node)));
     sim.tape.violation("L1", format!("{} s after the last fault healed: {what}", BOUND_MS / 1_000));
     false
+}
+
+/// The cluster only reports some changes by people. They undo these themselves.
+fn undo_reported_drift(sim: &Sim) {
+    let Some(state) = sim.leader().and_then(|leader| sim.state(leader)) else { return };
+    for route in state.policy.routes.iter().filter(|route| route.drift == DriftAction::Report) {
+        let home = route.paths.first().and_then(|path| state.policy.path(path)).map(|path| &path.target);
+        let right = state.assignments.get(&route.id).map(|assigned| &assigned.target).or(home);
+        if let Some(right) = right.filter(|right| sim.cloud.target(route).as_ref() != Some(right))
+            && sim.cloud.changed_by(route).is_none()
+        {
+            sim.cloud.set_by_hand(route, right.clone());
+        }
+    }
+}
+
+fn can_be_up(policy: &Policy, route: &Route) -> bool {
+    let shows = |probe: &Probe| probe.role == ProbeRole::Required && probe.kind != ProbeKind::Forwarding;
+    route.paths.iter().all(|path| policy.probes_of(&Subject::Path(path.clone())).any(shows))
 }
 
 /// The first reason why the cluster is not healthy yet.
@@ -66,11 +87,11 @@ pub fn problem(sim: &Sim) -> Option<String> {
         }
         for route in &wanted.routes {
             let assigned = state.assignments.get(&route.id);
-            // An address does not return home by itself.
-            let with_address = wanted.addresses().find_map(|(address, _)| state.assignments.get(&address.id));
-            if assigned.map(|assigned| &assigned.path)
-                != with_address.map(|it| &it.path).or(route.paths.first())
-            {
+            // An address does not return home by itself. Nor does a route whose probes can't show that its home path works.
+            let led_by = route.paths.iter().find_map(|path| wanted.address_of(path));
+            let stays = led_by.or(Some(route).filter(|route| !can_be_up(&wanted, route)));
+            let right = stays.and_then(|it| state.assignments.get(&it.id)).map(|it| &it.path);
+            if assigned.map(|assigned| &assigned.path) != right.or(route.paths.first()) {
                 return Some(format!(
                     "node {node}: {} is assigned {:?}",
                     route.id,

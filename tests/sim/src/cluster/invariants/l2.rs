@@ -35,6 +35,9 @@ const HANDOVER: Duration = Duration::from_secs(12);
 /// A new epoch begins within milliseconds, and the others learn of it with the next heartbeat.
 const EPOCH_BEGINS_MS: u64 = 3_000;
 
+/// So many routes are explained in the timeline.
+const EXPLAINED: usize = 12;
+
 /// What fails.
 #[derive(Clone, Copy, PartialEq)]
 enum Loss {
@@ -152,7 +155,7 @@ async fn wait_until(sim: &Sim, most_ms: u64, has_come: impl Fn() -> bool) -> boo
 }
 
 /// Whether a majority can find that a gateway is dead. Members that were added later send no probes in these runs.
-pub(super) fn majority_probes(sim: &Sim) -> bool {
+pub(crate) fn majority_probes(sim: &Sim) -> bool {
     let voters =
         sim.leader().and_then(|leader| sim.raft(leader)).map(|raft| raft.view().borrow().voters.clone());
     voters.is_some_and(|voters| voters.iter().all(|voter| sim.policy.node(*voter).is_some()))
@@ -181,13 +184,19 @@ async fn make_leader(sim: &Sim, gateway: NodeId) -> bool {
 }
 
 /// Adds to the timeline what the leader plans for the routes, and when it planned last.
-pub(super) async fn explain(sim: &Sim) {
+pub(crate) async fn explain(sim: &Sim) {
     let Some(control) = sim.leader().and_then(|leader| sim.net.control(leader)) else { return };
     let Ok(snapshot) = control.snapshot().await else { return };
     let under_way = &snapshot.inputs.in_flight;
     sim.tape.say(format!("the leader planned {:?} ms ago; under way: {under_way:?}", snapshot.plan_age_ms));
-    for (route, view) in &snapshot.plan.routes {
-        sim.tape.say(format!("{route} is to be on {:?}: {:?}", view.desired, view.why));
+    for (route, view) in snapshot.plan.routes.iter().take(EXPLAINED) {
+        sim.tape.say(format!(
+            "{route} is seen on {:?}, and is to be on {:?}: {:?}",
+            view.observed, view.desired, view.why
+        ));
+    }
+    for (path, judgement) in &snapshot.plan.paths {
+        sim.tape.say(format!("{path} is {}: {:?}", judgement.verdict, judgement.reasons));
     }
 }
 

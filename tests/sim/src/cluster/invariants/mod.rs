@@ -3,11 +3,13 @@
 
 pub mod l1;
 pub mod l2;
-pub mod l4;
 pub mod s4;
 pub mod s5;
 pub mod s6;
 pub mod s7;
+mod sight;
+pub mod t1;
+mod t2;
 #[cfg(test)]
 mod tests;
 
@@ -16,6 +18,26 @@ use super::tape::{Accepted, Proposed, Record};
 use arbiter_core::ids::IntentId;
 use arbiter_guarantees::{Intents, calls_in_quiet_pauses, calls_without_intent, older_calls};
 use arbiter_simulated_ec2::described_intent;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How often packets are followed.
+const FOLLOWED_EVERY: Duration = Duration::from_millis(100);
+
+/// Checks T1 and T2 until the run ends.
+pub async fn follow_packets(sim: Arc<Sim>) {
+    let (mut returns, mut harm) = (t1::Returns::default(), t2::Harm::default());
+    loop {
+        tokio::time::sleep(FOLLOWED_EVERY).await;
+        let sight = sight::Sight::of(&sim);
+        for (guarantee, broken) in [("T1", returns.look(&sim, &sight)), ("T2", harm.look(&sim, &sight))] {
+            let Some(says) = broken else { continue };
+            sim.nodes().into_iter().for_each(|node| sim.tape.say(sim.describe(node)));
+            l2::explain(&sim).await;
+            sim.tape.violation(guarantee, says);
+        }
+    }
+}
 
 /// All intents that a node has applied.
 fn intents(record: &Record) -> Intents {

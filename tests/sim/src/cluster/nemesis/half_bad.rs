@@ -3,16 +3,19 @@
 use super::{any_node, between, follower, leader, others, until};
 use crate::cluster::cloud::RefusedReads;
 use crate::cluster::dice::Dice;
+use crate::cluster::installation::NOBODY;
+use crate::cluster::packets::{self, host};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::Operation;
 use arbiter_core::ids::{NodeId, ProbeId};
-use arbiter_core::policy::Subject;
+use arbiter_core::policy::{ProbeKind, Subject};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A tunnel is down for longer than L4 allows a route to stay on it.
+/// A tunnel is down for longer than T1 allows a route to stay on it.
 const FAILS_FOR_MS: (u64, u64) = (25_000, 35_000);
 
 /// The gateway that carries the first route now, or any gateway.
@@ -170,7 +173,10 @@ pub(super) async fn mute_probe(sim: Arc<Sim>, mut dice: Dice) {
         .collect();
     let Some(at) = dice.pick(&of_paths) else { return };
     let mut probe = policy.probes[at].clone();
-    (probe.id, probe.target) = (ProbeId("mute".to_owned()), std::net::Ipv4Addr::new(10, 10, 0, 99).into());
+    let IpAddr::V4(target) = probe.target else { return };
+    let Some(site) = packets::site_of(target) else { return };
+    probe.kind = ProbeKind::Icmp { size_bytes: 56, dont_fragment: false };
+    (probe.id, probe.target) = (ProbeId("mute".to_owned()), host(site, NOBODY).into());
     policy.probes.push(probe);
     if sim.apply_policy(&policy).await {
         sim.tape.landed("mute-probe");

@@ -9,6 +9,7 @@ mod operators;
 mod processes;
 mod recovery;
 mod role;
+mod second;
 mod takeover;
 mod votes;
 mod world;
@@ -18,6 +19,7 @@ use super::dice::Dice;
 use super::policy::GATEWAYS;
 use super::sim::Sim;
 use arbiter_core::ids::NodeId;
+use arbiter_core::policy::Policy;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -31,6 +33,8 @@ pub struct Nemesis {
     /// Its effects are counted under this name.
     pub name: &'static str,
     run: fn(Arc<Sim>, Dice) -> Running,
+    /// For a second event: which drawn installations have what it needs.
+    pub(super) fits: Option<fn(&Policy) -> bool>,
 }
 
 impl Nemesis {
@@ -58,8 +62,15 @@ impl std::fmt::Debug for Nemesis {
 }
 
 macro_rules! nemeses {
-    ($($name:literal => $run:path),* $(,)?) => {
-        &[$(Nemesis { name: $name, run: |sim, dice| Box::pin($run(sim, dice)) }),*]
+    ($($name:literal => $run:path,)* ; $($event:literal if $fits:path => $play:path,)*) => {
+        &[
+            $(Nemesis { name: $name, run: |sim, dice| Box::pin($run(sim, dice)), fits: None },)*
+            $(Nemesis {
+                name: $event,
+                run: |sim, dice| Box::pin(second::play($event, sim, dice, $play)),
+                fits: Some($fits),
+            },)*
+        ]
     };
 }
 
@@ -158,6 +169,24 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "fails-in-turn" => half_bad::fails_in_turn,
     "restart-while-short" => half_bad::restart_while_short,
     "mute-probe" => half_bad::mute_probe,
+    ;
+    "slow-disks-many-edits" if second::any => second::leaders::slow_disks,
+    "leader-deaf" if second::any => second::leaders::deaf,
+    "ec2-fails-for-leader" if second::any => second::leaders::unavailable,
+    "no-credentials" if second::has_role => second::leaders::no_credentials,
+    "account-silent" if second::has_role => second::leaders::account_silent,
+    "probed-host-dead" if second::any => second::choices::probed_host_dead,
+    "never-answered" if second::has_two_tunnels => second::choices::never_answered,
+    "stop-unanswered" if second::any => second::choices::stop_unanswered,
+    "moved-and-cut" if second::has_two_tunnels => second::choices::moved_and_cut,
+    "frozen-and-dead" if second::has_two_tunnels => second::choices::frozen_and_dead,
+    "not-forwarding" if second::any => second::choices::not_forwarding,
+    "crowd-on-its-way" if second::has_crowd => second::choices::crowd,
+    "standby-broken" if second::has_address => second::address::standby_broken,
+    "routes-refused" if second::has_address_and_role => second::address::routes_refused,
+    "address-misplaced" if second::has_address => second::address::misplaced,
+    "address-probe-dead" if second::has_address => second::address::probe_dead,
+    "address-read-old" if second::has_address => second::address::read_old,
 };
 
 /// Waits for a random time.

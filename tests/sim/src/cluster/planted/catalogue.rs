@@ -8,7 +8,17 @@ use arbiter_core::planted::Bug;
 use arbiter_raft::planted::Bug as Store;
 
 const fn bug(name: &'static str, says: &'static str, switches: &'static [Switch], within: u64) -> Planted {
-    Planted { name, says, switches, within, nemesis: None, nodes: None, calm_h: 0, address: false }
+    Planted {
+        name,
+        says,
+        switches,
+        within,
+        nemesis: None,
+        nodes: None,
+        calm_h: 0,
+        address: false,
+        drawn: false,
+    }
 }
 
 const fn with_nemesis(nemesis: &'static str, bug: Planted) -> Planted {

@@ -82,6 +82,7 @@ fn shape_for(bug: &'static Planted, shape: &Shape) -> Shape {
         nemeses,
         nodes,
         address: bug.address || shape.address,
+        drawn: bug.drawn || shape.drawn,
         calm_h: bug.calm_h.max(shape.calm_h),
         ..shape.clone()
     }

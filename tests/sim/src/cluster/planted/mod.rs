@@ -30,6 +30,8 @@ pub struct Planted {
     pub calm_h: u64,
     /// Its runs have an address.
     pub address: bool,
+    /// Its runs have a drawn installation.
+    pub drawn: bool,
 }
 
 /// A place where a bug is planted.

@@ -1,0 +1,161 @@
+//! Draws the installation of a run: its sites, routes, accounts and probes.
+
+use super::dice::Dice;
+use super::packets::{SITES, host};
+use super::policy::{Nodes, reference, with_address};
+use arbiter_core::ids::{PathId, RouteId};
+use arbiter_core::policy::{DriftAction, Path, Policy, Probe, ProbeKind, ProbeRole, Role, Route, Subject};
+use arbiter_reference::{a_route, eni, gateway, probe};
+
+/// The names of each site's paths, without the number of the gateway.
+const PATHS: [&str; SITES] = ["tunnel", "branch", "office"];
+
+/// The destinations that a site can have. Those of the last one contain the others, so the longest prefix must decide.
+const DESTINATIONS: [&[&str]; SITES] = [&["10.10.0.0/16"], &["10.20.0.0/16"], &["10.0.0.0/8", "0.0.0.0/0"]];
+
+/// The last byte of an address at which no host answers.
+pub const NOBODY: u8 = 99;
+
+/// From this number of routes on, a failover waits for EC2's rate limit.
+pub const MANY_ROUTES: usize = 50;
+
+/// The first thousand seeds have the reference case, because most planted bugs are looked for there. So has every third one of the others.
+pub const fn is_drawn(seed: u64) -> bool {
+    seed >= 1_000 && !seed.is_multiple_of(3)
+}
+
+/// The site to which a route leads. An address belongs to the first one.
+pub fn site_of(route: &Route) -> usize {
+    DESTINATIONS.iter().position(|all| all.contains(&route.destination.as_str())).unwrap_or(0)
+}
+
+/// The role of the other account.
+pub fn role() -> Role {
+    Role { arn: "arn:aws-cn:iam::222222222222:role/route-arbiter".to_owned(), external_id: None }
+}
+
+/// What the command line says of the installation. The seed decides the rest.
+#[derive(Debug, Clone, Copy)]
+pub struct Given {
+    pub nodes: Nodes,
+    pub address: bool,
+    pub routes: Option<u64>,
+}
+
+pub fn draw(seed: u64, given: Given) -> Policy {
+    let mut dice = Dice::new(seed, 12);
+    let shares = dice.chance(350) || given.address;
+    let mut policy = if shares { with_address(given.nodes) } else { reference(given.nodes) };
+    // A run takes as much longer as it has more routes. So few runs have many.
+    let count = match dice.between(0, 99) {
+        0 => dice.between(41, 300),
+        1..=5 => dice.between(9, 40),
+        _ => dice.between(2, 8),
+    };
+    let count = given.routes.unwrap_or(count);
+    let sites = dice.between(1, count.min(SITES as u64)) as usize;
+    policy.paths.clear();
+    policy.probes.retain(|probe| matches!(probe.subject, Subject::Gateway(_)));
+    policy.routes.retain(|route| route.address.is_some());
+    for site in 0..sites {
+        add_paths(&mut policy, site, shares && site == 0, &mut dice);
+    }
+    add_routes(&mut policy, sites, count, &mut dice);
+    policy
+}
+
+fn path(site: usize, number: u64) -> PathId {
+    PathId(format!("{}-{number}", PATHS[site]))
+}
+
+/// Adds both tunnels of a site. They have the same kinds of probes.
+fn add_paths(policy: &mut Policy, site: usize, shared: bool, dice: &mut Dice) {
+    let ping = ProbeKind::Icmp { size_bytes: 56, dont_fragment: false };
+    let ipsec = ProbeKind::Ipsec { child: "tunnel".to_owned(), socket: "/run/charon.vici".to_owned() };
+    let kinds = match dice.between(0, 19) {
+        0 => vec![ipsec],
+        1 => vec![ProbeKind::Forwarding],
+        2 | 3 => vec![ProbeKind::Tcp { port: 443 }, ping],
+        4 | 5 => vec![ping, ipsec],
+        6 | 7 => vec![ProbeKind::Bfd, ping, ProbeKind::Forwarding],
+        8..=12 => vec![ping, ProbeKind::Forwarding],
+        _ => vec![ping],
+    };
+    let (one_host, last_advises) = (shared || dice.chance(500), kinds.len() > 1 && dice.chance(200));
+    for number in [1, 2] {
+        let id = path(site, number);
+        for (place, kind) in kinds.iter().enumerate() {
+            // Two sessions of BFD can't have the same peer.
+            let own = !one_host || *kind == ProbeKind::Bfd && !shared;
+            let target = host(site, 10 * place as u8 + if own { number as u8 } else { 1 }).to_string();
+            let advises = last_advises && place + 1 == kinds.len();
+            policy.probes.push(Probe {
+                kind: kind.clone(),
+                role: if advises { ProbeRole::Advisory } else { ProbeRole::Required },
+                ..probe(&format!("probe-{place}-{id}"), Subject::Path(id.clone()), &[number], &target)
+            });
+        }
+        let gateway = Some(gateway(number));
+        policy.paths.push(Path { id, gateway, target: eni(number), observers: vec![], follows: None });
+    }
+}
+
+/// Every table has a route to the first site, and some have routes to the others.
+fn add_routes(policy: &mut Policy, sites: usize, count: u64, dice: &mut Dice) {
+    let shares = policy.addresses().next().is_some();
+    let destinations = DESTINATIONS.map(|all| dice.pick(all).unwrap_or_default());
+    let (foreign, reported) = (dice.pick(&[0, 0, 500, 1_000]), dice.pick(&[0, 0, 500, 1_000]));
+    let one_home = dice.chance(400);
+    let of_first_site =
+        count - dice.between(sites as u64 - 1, (count / 2).min(3) * (sites as u64 - 1)).min(count - 1);
+    let accounts: Vec<bool> = (0..count).map(|_| dice.chance(foreign.unwrap_or(0))).collect();
+    for number in 0..count {
+        let further = number.checked_sub(of_first_site).map(|it| (it, sites as u64 - 1));
+        let (table, site) = further.map_or((number, 0), |(it, of)| (it / of, 1 + (it % of) as usize));
+        let at_first = one_home || shares && site == 0 || table % 2 == 0;
+        let reports = dice.chance(reported.unwrap_or(0));
+        policy.routes.push(Route {
+            id: RouteId(format!("private-{site}-{table}")),
+            destination: destinations[site].to_owned(),
+            paths: if at_first { [1, 2] } else { [2, 1] }.map(|it| path(site, it)).to_vec(),
+            drift: if reports { DriftAction::Report } else { DriftAction::Repair },
+            role: accounts[table as usize].then(role),
+            ..a_route(table + 1, &[])
+        });
+    }
+}
+
+/// For the timeline.
+pub fn describe(policy: &Policy) -> String {
+    let count = |test: fn(&Route) -> bool| policy.routes.iter().filter(|route| test(route)).count();
+    let of_paths = policy.probes.iter().filter(|probe| matches!(probe.subject, Subject::Path(_)));
+    let probes: Vec<_> = of_paths.map(|it| format!("{} {:?} {:?}", it.id, it.kind, it.role)).collect();
+    format!(
+        "{} sites, {} addresses, {} routes ({} in another account, {} whose drift is only reported); {}",
+        policy.paths.len() / 2,
+        count(|route| route.address.is_some()),
+        count(|route| route.address.is_none()),
+        count(|route| route.role.is_some()),
+        count(|route| route.drift == DriftAction::Report),
+        probes.join(", ")
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn the_check_accepts_what_is_drawn_and_all_sizes_occur() {
+        let (mut sites, mut most_routes) = (BTreeSet::new(), 0);
+        for seed in 0..400 {
+            let policy = draw(seed, Given { nodes: Nodes::Three, address: false, routes: None });
+            assert_eq!(policy.errors(), [], "seed {seed}: {}", describe(&policy));
+            sites.insert((policy.paths.len() / 2, policy.addresses().count()));
+            most_routes = most_routes.max(policy.routes.len());
+        }
+        assert_eq!(sites.len(), 2 * SITES, "{sites:?}");
+        assert!(most_routes > MANY_ROUTES, "{most_routes}");
+    }
+}

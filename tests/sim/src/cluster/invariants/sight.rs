@@ -1,0 +1,129 @@
+//! What is true at one moment, and how much of it the nodes can see. T1 and T2 ask the simulated world for both, and not the cluster.
+
+use super::l2::majority_probes;
+use crate::cluster::packets::{self, SITES, World};
+use crate::cluster::policy::{GATEWAYS, gateway_address};
+use crate::cluster::sim::Sim;
+use arbiter_core::ids::NodeId;
+use arbiter_core::policy::{Policy, Probe, ProbeKind, ProbeRole, Subject};
+use arbiter_core::state::ClusterState;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A disk with this latency stores an entry within two seconds, even if it must first end the write before it.
+const STORES_WITHIN: Duration = Duration::from_millis(900);
+
+/// A process must have run for this long before it counts: it starts, joins and hears the others.
+const STARTED_MS: u64 = 3_000;
+
+/// A connection that loses more than this is no connection, in per mille.
+const LOSES: u64 = 30;
+
+/// What the nodes can see of a path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Signs {
+    /// Its gateway is dead, or does not forward.
+    Dead,
+    /// A probe that had answers has none now.
+    Fails,
+    /// Its gateway's node is not among those that work together.
+    Silent,
+    /// Nothing has ever come back through it.
+    Mute,
+    Works,
+}
+
+pub(super) struct Sight {
+    pub now_ms: u64,
+    pub world: World,
+    /// The nodes that work together, if they are a majority.
+    pub majority: Option<Vec<NodeId>>,
+    /// The newest state that a node has applied.
+    pub state: Option<Arc<ClusterState>>,
+    /// For each gateway and site.
+    pub signs: [[Signs; SITES]; 2],
+}
+
+impl Sight {
+    pub fn of(sim: &Sim) -> Self {
+        let majority = working_majority(sim);
+        let nodes = majority.clone().unwrap_or_else(|| sim.nodes());
+        let state = nodes.iter().filter_map(|node| sim.state(*node)).max_by_key(|state| state.applied.index);
+        let policy = state.as_ref().map_or(&sim.policy, |state| &state.policy);
+        let working = majority.as_deref().unwrap_or_default();
+        let signs = GATEWAYS.map(|node| std::array::from_fn(|site| signs(sim, policy, working, node, site)));
+        Self { now_ms: sim.tape.now_ms(), world: sim.world(), majority, state, signs }
+    }
+}
+
+fn signs(sim: &Sim, policy: &Policy, working: &[NodeId], node: NodeId, site: usize) -> Signs {
+    if sim.truth.host_is_dead(node) {
+        let address = gateway_address(node.0).into();
+        let told = majority_probes(sim) && working.iter().all(|it| sim.truth.has_answered(*it, address));
+        return if told { Signs::Dead } else { Signs::Silent };
+    }
+    if !working.contains(&node) {
+        return Signs::Silent;
+    }
+    let decides = |probe: &&Probe| {
+        matches!(probe.subject, Subject::Path(_))
+            && probe.role == ProbeRole::Required
+            && probe.observers.contains(&node)
+            && matches!(probe.target, IpAddr::V4(target) if packets::site_of(target) == Some(site))
+    };
+    let probes = || policy.probes.iter().filter(decides);
+    let fails =
+        |probe: &&Probe| sim.truth.has_answered(node, probe.target) && !sim.truth.succeeds(node, probe);
+    let is_local = |probe: &&Probe| matches!(probe.kind, ProbeKind::Forwarding | ProbeKind::Ipsec { .. });
+    // strongSwan's word counts only if no probe sends packets.
+    let sends = probes().any(|probe| !is_local(&probe));
+    let can_show =
+        |probe: &&Probe| if sends { !is_local(probe) } else { probe.kind != ProbeKind::Forwarding };
+    match probes().filter(fails).map(|probe| probe.kind == ProbeKind::Forwarding).max() {
+        Some(true) => Signs::Dead,
+        Some(false) => Signs::Fails,
+        None if probes().filter(can_show).any(|probe| sim.truth.succeeds(node, probe)) => Signs::Works,
+        None => Signs::Mute,
+    }
+}
+
+/// The largest set of voters that all work and hear each other, if it is a majority. During a change: of the old and of the new voters.
+fn working_majority(sim: &Sim) -> Option<Vec<NodeId>> {
+    if sim.commit_faults.is_set() {
+        return None;
+    }
+    let views = sim.nodes().into_iter().filter_map(|node| Some(sim.raft(node)?.view().borrow().clone()));
+    let view = views.max_by_key(|view| view.committed)?;
+    let working: Vec<NodeId> = view.voters.iter().copied().filter(|node| works(sim, *node)).collect();
+    let sets = (1_u32..1 << working.len()).map(|bits| {
+        let is_in = |(place, _): &(usize, &NodeId)| bits & (1 << place) != 0;
+        working.iter().enumerate().filter(is_in).map(|(_, node)| *node).collect::<Vec<_>>()
+    });
+    let connected =
+        |set: &Vec<NodeId>| set.iter().all(|a| set.iter().all(|b| a == b || sim.net.is_sound(*a, *b, LOSES)));
+    let is_majority = |set: &Vec<NodeId>| {
+        let mut electorates = view.joint.iter().flatten().chain([&view.voters]);
+        electorates.all(|voters| set.iter().filter(|it| voters.contains(it)).count() * 2 > voters.len())
+    };
+    sets.filter(is_majority).filter(connected).max_by_key(Vec::len)
+}
+
+/// Whether the node's process runs, gets its processor time, and stores entries in time.
+fn works(sim: &Sim, node: NodeId) -> bool {
+    let now_ms = sim.tape.now_ms();
+    let runs = sim.with(node, |host| {
+        let started = host.process.as_ref().map(|process| process.started_ms);
+        started.is_some_and(|at_ms| now_ms >= at_ms + STARTED_MS)
+            && !host.disk_lost
+            && host.disk.sync_latency() <= STORES_WITHIN
+    });
+    let halts = |record: &mut crate::cluster::tape::Record| {
+        let lately = record.halts.iter().rev().take(64);
+        lately.into_iter().any(|(halted, _, until_ms)| *halted == node && until_ms + 1_000 > now_ms)
+    };
+    runs == Some(true)
+        && !sim.truth.host_is_dead(node)
+        && !sim.tape.with(halts)
+        && !sim.net.waiting_for_admission().contains(&node)
+}

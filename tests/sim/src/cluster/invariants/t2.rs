@@ -1,0 +1,167 @@
+//! T2: nothing that the cluster does stops traffic that flowed, except for one try and its way back.
+//!
+//! If traffic stops, and would still flow with the routes and the address of a moment ago, a call has stopped it. So has a stop of the
+//! gateway that carried it. The exceptions are those of `docs/safety.md`.
+
+use super::sight::{Sight, Signs};
+use crate::cluster::installation::site_of;
+use crate::cluster::packets::{SITES, World};
+use crate::cluster::policy::GATEWAYS;
+use crate::cluster::sim::Sim;
+use crate::cluster::tape::Accepted;
+use arbiter_core::command::{Action, Cause};
+use arbiter_core::evidence::InstanceState;
+use arbiter_core::ids::IntentId;
+use arbiter_core::policy::{Address, Route};
+
+/// How old the facts behind an intent may be: the age of a report, the probes that must notice a change, and the proposal.
+const NOTICED_MS: u64 = 6_000;
+
+/// When each path was last in some state. By gateway and site.
+type Last = [[Option<u64>; SITES]; 2];
+
+#[derive(Default)]
+pub(super) struct Harm {
+    before: Option<World>,
+    /// It carried packets, or its probes had answers.
+    seemed_well: Last,
+    /// It did not seem to work, or the nodes did not work together.
+    seemed_ill: Last,
+    /// Its gateway seemed dead, or could not be seen.
+    seemed_gone: Last,
+    /// Since when the probes of the address have had no answers, and how often it has been taken from a working tunnel since.
+    tries: Option<(u64, u32)>,
+    /// The number of operators' commands when a planned move last took the address to a gateway that could not open the tunnel.
+    failed_plan: Option<usize>,
+}
+
+impl Harm {
+    /// Returns a violation, if there is one now.
+    pub fn look(&mut self, sim: &Sim, sight: &Sight) -> Option<String> {
+        self.remember(sim, sight);
+        let before = self.before.replace(sight.world.clone()).filter(|before| *before != sight.world)?;
+        let unmoved = World { gateways: sight.world.gateways, ..before.clone() };
+        let wanted = sim.wanted();
+        let stopped = |route: &&Route| {
+            let flows = |world: &World| world.round_trip(&route.table, site_of(route)).is_ok();
+            route.address.is_none() && flows(&before) && !flows(&sight.world)
+        };
+        let mut found = Vec::new();
+        let mut address = wanted
+            .addresses()
+            .next()
+            .filter(|_| before.shared.map(|it| it.holder) != sight.world.shared.map(|it| it.holder));
+        for route in wanted.routes.iter().filter(stopped) {
+            let site = site_of(route);
+            let from = before.gateway(&route.table, site)?;
+            if unmoved.round_trip(&route.table, site).is_err() {
+                found.extend(self.of_stop(sim, from, site));
+            } else if site > 0 || before.shared.is_none() {
+                found.extend(self.of_route(sim, route, from));
+            } else if let Some((route, address)) = address.take() {
+                found.extend(self.of_address(sim, route, address, from));
+            }
+        }
+        found.into_iter().next()
+    }
+
+    fn remember(&mut self, sim: &Sim, sight: &Sight) {
+        let all_work = sight.majority.as_ref().is_some_and(|nodes| nodes.len() == sim.nodes().len());
+        for (gateway, site) in (0..2).flat_map(|gateway| (0..SITES).map(move |site| (gateway, site))) {
+            let signs = sight.signs[gateway][site];
+            let carries = sight.world.round_trip_from(gateway, site).is_ok();
+            let unseen = matches!(signs, Signs::Dead | Signs::Silent) || !all_work;
+            for (last, is_so) in [
+                (&mut self.seemed_well, carries || signs == Signs::Works),
+                (&mut self.seemed_ill, signs != Signs::Works || unseen),
+                (&mut self.seemed_gone, unseen),
+            ] {
+                if is_so {
+                    last[gateway][site] = Some(sight.now_ms);
+                }
+            }
+        }
+        if sight
+            .signs
+            .iter()
+            .any(|of_gateway| matches!(of_gateway[0], Signs::Works | Signs::Dead | Signs::Silent))
+        {
+            self.tries = None;
+        }
+    }
+
+    /// A route has left a gateway that carried its traffic for one that does not.
+    fn of_route(&self, sim: &Sim, route: &Route, from: usize) -> Option<String> {
+        let (id, intent, lately) = blamed(sim, sim.cloud.changed_by(route)?)?;
+        let (site, to) = (site_of(route), 1 - from);
+        let is_failover = matches!(intent.cause, Cause::Failover | Cause::UnknownGrace);
+        // The new path has only just failed, or fails unseen. Or the old one seemed not to work.
+        let excused = lately(self.seemed_well[to][site])
+            || lately(self.seemed_gone[to][site]) && sim.cloud.was_late(id)
+            || (is_failover || intent.cause == Cause::Reissue) && lately(self.seemed_ill[from][site])
+            || is_outdated(sim, &intent);
+        (!excused).then(|| format!("{id} ({}) stops the traffic of {}", intent.cause, route.id))
+    }
+
+    /// The address has left a tunnel that worked. That always interrupts. But tries in vain are limited.
+    fn of_address(&mut self, sim: &Sim, route: &Route, address: &Address, from: usize) -> Option<String> {
+        let (id, intent, lately) = blamed(sim, sim.cloud.changed_by(route)?)?;
+        let now_ms = sim.tape.now_ms();
+        if matches!(intent.cause, Cause::Drain | Cause::Pin | Cause::Switchover) {
+            let commands = sim.tape.with(|record| record.commands);
+            let wrong_key = sim.truth.shared(|it| it.wrong_key).flatten() == Some(GATEWAYS[1 - from]);
+            let again = std::mem::replace(&mut self.failed_plan, wrong_key.then_some(commands));
+            return (wrong_key && again == Some(commands)).then(|| {
+                format!("{id} ({}) repeats a move that has failed, and nobody asked again", intent.cause)
+            });
+        }
+        if !matches!(intent.cause, Cause::Failover | Cause::UnknownGrace) || lately(self.seemed_gone[from][0])
+        {
+            return None;
+        }
+        let (since_ms, moves) = self.tries.get_or_insert((now_ms, 0));
+        *moves += 1;
+        // Each try has its way back, and the waits double.
+        let allowed = 2 * (1 + (1 + (now_ms - *since_ms) / address.retry_after_ms).ilog2());
+        (*moves > allowed).then(|| {
+            format!(
+                "{id} takes the address from a working tunnel, as {moves} moves did in {} ms",
+                now_ms - *since_ms
+            )
+        })
+    }
+
+    /// A gateway that carried traffic is down. That is harm if the cluster has stopped it although it seemed well, and nobody forced it.
+    fn of_stop(&self, sim: &Sim, gateway: usize, site: usize) -> Option<String> {
+        let instance = sim.gateway(GATEWAYS[gateway])?.instance;
+        let is_stop =
+            |it: &Accepted| matches!(&it.action, Action::Stop { instance: it, .. } if *it == instance);
+        let newest =
+            sim.tape.with(|record| record.accepted.iter().rev().find(|(_, it)| is_stop(it)).map(|it| *it.0));
+        let stops = sim.cloud.instance(&instance) == InstanceState::Stopping;
+        let (id, intent, lately) = blamed(sim, newest.filter(|_| stops)?)?;
+        let excused = match intent.cause {
+            Cause::OperatorRestart => {
+                // Routes may have come to it since, by a failover or by hand.
+                sim.tape.with(|record| record.forced_restart || lately(record.edited_ms))
+                    || lately(self.seemed_ill[1 - gateway][site])
+                    || sim.cloud.was_late(id)
+            }
+            _ => lately(self.seemed_gone[gateway][site]),
+        };
+        (!excused).then(|| format!("{id} ({}) stops {instance}, which carries traffic", intent.cause))
+    }
+}
+
+/// The intent of a call, and a test whether a time is so late that the intent may have been based on it.
+fn blamed(sim: &Sim, id: IntentId) -> Option<(IntentId, Accepted, impl Fn(Option<u64>) -> bool)> {
+    let (intent, at_ms) =
+        sim.tape.with(|record| Some((record.accepted.get(&id)?.clone(), record.proposed.get(&id)?.at_ms)))?;
+    Some((id, intent, move |last_ms: Option<u64>| last_ms.is_some_and(|ms| ms + NOTICED_MS >= at_ms)))
+}
+
+/// Whether the intent names an interface that has been replaced.
+fn is_outdated(sim: &Sim, intent: &Accepted) -> bool {
+    let Action::SetRoute { after, .. } = &intent.action else { return false };
+    sim.wanted().paths.iter().all(|path| path.target != *after)
+}

@@ -1,0 +1,78 @@
+//! The leader does not get its work done, and then a tunnel fails.
+
+use super::{Scene, wait};
+use crate::cluster::accounts::{Outage, Trouble};
+use crate::cluster::installation::role;
+use crate::cluster::nemesis::others;
+use arbiter_core::policy::Target;
+use std::time::Duration;
+
+/// So many routes are moved by hand at most.
+const EDITS: usize = 40;
+
+/// Each write takes 100 ms on all nodes, and somebody moves many routes.
+pub async fn slow_disks(mut scene: Scene) -> Option<()> {
+    let (route, sim) = (scene.route(|_| true)?, scene.sim.clone());
+    let set_latency = |latency| {
+        sim.nodes().into_iter().filter_map(|it| sim.disk(it)).for_each(|it| it.set_sync_latency(latency))
+    };
+    set_latency(Duration::from_millis(100));
+    let wanted = sim.wanted();
+    for moved in wanted.routes.iter().filter(|it| it.address.is_none() && it.id != route.id).take(EDITS) {
+        let gateway = scene.gateway_of(moved).and_then(|node| sim.gateway(super::other(node)));
+        gateway.into_iter().for_each(|it| sim.cloud.set_by_hand(moved, Target::Interface(it.interface)));
+    }
+    wait(sim.policy.timing.reconcile_interval_ms).await;
+    let cut = scene.cut_in_use(&route).await;
+    set_latency(Duration::ZERO);
+    cut
+}
+
+/// A firewall drops the connections to the leader. Its own connections work.
+pub async fn deaf(mut scene: Scene) -> Option<()> {
+    let (route, leader) = (scene.route(|_| true)?, scene.sim.leader()?);
+    let nodes = others(&scene.sim, leader);
+    let drop_them =
+        |on| nodes.iter().for_each(|from| scene.sim.net.line(*from, leader, |it| it.no_connections = on));
+    drop_them(true);
+    wait(500).await;
+    let cut = scene.cut_in_use(&route).await;
+    drop_them(false);
+    cut
+}
+
+/// Only the leader gets 503 from EC2.
+pub async fn unavailable(scene: Scene) -> Option<()> {
+    let node = Some(scene.sim.leader()?);
+    during(scene, Outage { node, role: None, trouble: Trouble::Unavailable }).await
+}
+
+/// Only the leader has no credentials for the other account.
+pub async fn no_credentials(scene: Scene) -> Option<()> {
+    let node = Some(scene.sim.leader()?);
+    during(scene, Outage { node, role: Some(role()), trouble: Trouble::NoCredentials }).await
+}
+
+/// The other account answers no node. Each node may try once, and then the leadership must rest (L3).
+pub async fn account_silent(mut scene: Scene) -> Option<()> {
+    let (route, sim) = (scene.route(|it| it.role.is_some())?, scene.sim.clone());
+    let before = sim.tape.with(|record| record.epochs());
+    sim.cloud.set_outage(Some(Outage { node: None, role: Some(role()), trouble: Trouble::Silent }));
+    let cut = tokio::join!(scene.cut_in_use(&route), wait(45_000)).0;
+    sim.cloud.set_outage(None);
+    let began = sim.tape.with(|record| record.epochs()) - before;
+    if scene.is_alone() && began > sim.nodes().len() {
+        sim.tape
+            .violation("L3", format!("{began} leaders in a row, although the account answers none of them"));
+    }
+    cut
+}
+
+async fn during(mut scene: Scene, outage: Outage) -> Option<()> {
+    let route = scene.route(|it| outage.role.is_none() || it.role == outage.role)?;
+    scene.sim.cloud.set_outage(Some(outage));
+    wait(scene.dice.between(0, 6_000)).await;
+    let cut = scene.cut_in_use(&route).await;
+    scene.sim.cloud.set_outage(None);
+    cut
+}

@@ -1,0 +1,145 @@
+//! Second events: something is wrong already, and then something else happens. T1 and T2 say whether the cluster does right.
+//!
+//! They occur in drawn installations, among all other faults and once more alone. Alone, some are held to shorter bounds.
+
+pub(super) mod address;
+pub(super) mod choices;
+pub(super) mod leaders;
+
+use super::until;
+use crate::cluster::dice::Dice;
+use crate::cluster::installation::{MANY_ROUTES, site_of};
+use crate::cluster::invariants::l2::explain;
+use crate::cluster::invariants::t1::PER_ROUTE_MS;
+use crate::cluster::policy::GATEWAYS;
+use crate::cluster::sim::Sim;
+use arbiter_core::ids::NodeId;
+use arbiter_core::policy::{Policy, Probe, ProbeKind, ProbeRole, Route, Subject};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A second event lasts longer than T1 allows traffic to be stopped.
+const LASTS_MS: u64 = 22_000;
+
+pub(super) const fn any(_: &Policy) -> bool {
+    true
+}
+
+pub(super) fn has_role(policy: &Policy) -> bool {
+    !policy.roles().is_empty()
+}
+
+pub(super) fn has_address(policy: &Policy) -> bool {
+    policy.addresses().next().is_some()
+}
+
+pub(super) fn has_address_and_role(policy: &Policy) -> bool {
+    has_address(policy) && policy.routes.iter().any(|route| site_of(route) == 0 && route.role.is_some())
+}
+
+pub(super) fn has_two_tunnels(policy: &Policy) -> bool {
+    over_two_tunnels(policy).is_some()
+}
+
+/// The first site has so many routes that they wait for EC2's rate limit, and there is another site.
+pub(super) fn has_crowd(policy: &Policy) -> bool {
+    policy.routes.len() > MANY_ROUTES && policy.routes.iter().any(|route| site_of(route) > 0)
+}
+
+/// A route that does not depend on an address, and whose paths are probed with packets.
+fn over_two_tunnels(policy: &Policy) -> Option<&Route> {
+    let sends = |probe: &Probe| {
+        probe.role == ProbeRole::Required
+            && !matches!(probe.kind, ProbeKind::Forwarding | ProbeKind::Ipsec { .. })
+    };
+    policy.routes.iter().find(|route| {
+        let is_probed = |path: &_| policy.probes_of(&Subject::Path(Clone::clone(path))).any(sends);
+        route.paths.iter().all(|path| policy.address_of(path).is_none() && is_probed(path))
+    })
+}
+
+/// One second event.
+pub(super) struct Scene {
+    sim: Arc<Sim>,
+    dice: Dice,
+    name: &'static str,
+}
+
+/// Plays a second event, unless another one goes on.
+pub(super) async fn play<F: Future<Output = Option<()>>>(
+    name: &'static str,
+    sim: Arc<Sim>,
+    dice: Dice,
+    event: fn(Scene) -> F,
+) {
+    if sim.tape.with(|record| record.second_event.is_some()) {
+        return;
+    }
+    sim.tape.with(|record| record.second_event = Some(name));
+    if event(Scene { sim: Arc::clone(&sim), dice, name }).await.is_none() {
+        sim.tape.say(format!("{name} finds nothing to do"));
+    }
+    sim.tape.with(|record| record.second_event = None);
+}
+
+async fn wait(ms: u64) {
+    tokio::time::sleep(Duration::from_millis(ms)).await;
+}
+
+fn other(gateway: NodeId) -> NodeId {
+    GATEWAYS[usize::from(gateway == GATEWAYS[0])]
+}
+
+impl Scene {
+    /// Tells of a step, and counts the event as one that had an effect.
+    fn say(&self, what: &str) {
+        self.sim.tape.landed(self.name);
+        self.sim.tape.say(format!("{}: {what}", self.name));
+    }
+
+    fn is_alone(&self) -> bool {
+        self.sim.tape.with(|record| record.alone)
+    }
+
+    /// Any route in a table for which this is true.
+    fn route(&mut self, suits: impl Fn(&Route) -> bool) -> Option<Route> {
+        let wanted = self.sim.wanted();
+        let routes: Vec<_> = wanted.routes.iter().filter(|it| it.address.is_none() && suits(it)).collect();
+        self.dice.pick(&routes).cloned()
+    }
+
+    /// The gateway at which a route points.
+    fn gateway_of(&self, route: &Route) -> Option<NodeId> {
+        self.sim.world().gateway(&route.table, site_of(route)).map(|number| GATEWAYS[number])
+    }
+
+    fn flows(&self, route: &Route) -> bool {
+        self.sim.world().round_trip(&route.table, site_of(route)).is_ok()
+    }
+
+    /// Waits for longer than T1 allows, with all routes at EC2's rate.
+    async fn lasts(&self) {
+        wait(LASTS_MS + PER_ROUTE_MS * self.sim.policy.routes.len() as u64).await;
+    }
+
+    /// The tunnel that carries this route is cut for that long.
+    async fn cut_in_use(&self, route: &Route) -> Option<()> {
+        let (node, site) = (self.gateway_of(route)?, site_of(route));
+        self.say(&format!("the tunnel of node {node} to site {site} is cut"));
+        self.sim.truth.set_cut(node, site, true);
+        self.lasts().await;
+        self.sim.truth.set_cut(node, site, false);
+        Some(())
+    }
+
+    /// Without other faults, the traffic of this route must be back within this time.
+    async fn returns_within(&self, route: &Route, bound_ms: u64) {
+        let looks = u32::try_from(bound_ms / 50).unwrap_or(u32::MAX);
+        if self.is_alone() && !until(looks, 50, || self.flows(route)).await {
+            explain(&self.sim).await;
+            self.sim
+                .tape
+                .violation("T1", format!("{}: {} has no traffic after {bound_ms} ms", self.name, route.id));
+        }
+    }
+}

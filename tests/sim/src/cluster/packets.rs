@@ -1,0 +1,181 @@
+//! Follows a packet from a subnet to a site and back, through what is true.
+//!
+//! This file uses nothing of the product. So it can't share a mistake with it, and T1 and T2 ask another question than the planner does.
+//!
+//! ```text
+//!  subnet ─► its route table ─► a gateway's kernel ─► the tunnel ─► the site
+//!  subnet ◄──────────────────── a gateway's kernel ◄─ the tunnel that the site's router selects
+//! ```
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+/// The most sites that an installation has.
+pub const SITES: usize = 3;
+
+/// The public address of the sites' routers.
+const ROUTER: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 1);
+
+/// The route table of the gateways' own subnets. The encrypted packets of the tunnels take it.
+pub const PUBLIC_TABLE: &str = "rtb-0000ffff";
+
+/// A host of a site: 10.10.0.x, 10.20.0.x or 10.30.0.x.
+pub const fn host(site: usize, number: u8) -> Ipv4Addr {
+    Ipv4Addr::new(10, 10 + 10 * site as u8, 0, number)
+}
+
+/// The site of such a host. The kernel of a gateway selects the tunnel by it.
+pub fn site_of(address: Ipv4Addr) -> Option<usize> {
+    (0..SITES).find(|site| address == host(*site, address.octets()[3]))
+}
+
+/// Where a route of a table leads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Hop {
+    /// The first or the second gateway.
+    Gateway(usize),
+    Internet,
+    /// An interface that is gone, or that belongs to no gateway.
+    BlackHole,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Entry {
+    network: u32,
+    length: u32,
+    pub hop: Hop,
+}
+
+impl Entry {
+    /// `None` if the destination is no IPv4 network.
+    pub fn new(destination: &str, hop: Hop) -> Option<Self> {
+        let (network, length) = destination.split_once('/')?;
+        Some(Self { network: network.parse::<Ipv4Addr>().ok()?.into(), length: length.parse().ok()?, hop })
+    }
+
+    fn matches(&self, address: Ipv4Addr) -> bool {
+        (u32::from(address) ^ self.network).checked_shr(32 - self.length).unwrap_or(0) == 0
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Gateway {
+    pub runs: bool,
+    /// Its kernel forwards packets.
+    pub forwards: bool,
+    /// For each site, whether the line and the router work.
+    pub lines: [bool; SITES],
+}
+
+/// The one address from which the first site accepts a tunnel.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SharedAddress {
+    /// The gateway to which EC2 delivers its packets.
+    pub holder: Option<usize>,
+    /// The gateway that has the same keys as the site's router.
+    pub keys: Option<usize>,
+}
+
+/// Where a packet is lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lost {
+    RouteTable,
+    Gateway,
+    Tunnel,
+    WayBack,
+}
+
+/// Everything that decides the way of a packet, at one moment.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct World {
+    pub tables: BTreeMap<String, Vec<Entry>>,
+    pub gateways: [Gateway; 2],
+    pub shared: Option<SharedAddress>,
+}
+
+impl World {
+    /// Whether a packet from the subnet with this table gets to the site, and the answer gets back.
+    pub fn round_trip(&self, table: &str, site: usize) -> Result<(), Lost> {
+        self.round_trip_from(self.gateway(table, site).ok_or(Lost::RouteTable)?, site)
+    }
+
+    /// The gateway to which a table sends the packets for a site.
+    pub fn gateway(&self, table: &str, site: usize) -> Option<usize> {
+        match self.hop(table, host(site, 100)) {
+            Hop::Gateway(gateway) => Some(gateway),
+            Hop::Internet | Hop::BlackHole => None,
+        }
+    }
+
+    /// The rest of the trip for a packet that has reached this gateway.
+    pub fn round_trip_from(&self, gateway: usize, site: usize) -> Result<(), Lost> {
+        let forwards = |gateway: usize| self.gateways[gateway].runs && self.gateways[gateway].forwards;
+        if !forwards(gateway) {
+            return Err(Lost::Gateway);
+        }
+        if !self.tunnel_works(gateway, site) {
+            return Err(Lost::Tunnel);
+        }
+        // The site's router answers through its first tunnel that works, whichever the packet came through.
+        let back = (0..self.gateways.len()).find(|gateway| self.tunnel_works(*gateway, site));
+        if back.is_some_and(forwards) { Ok(()) } else { Err(Lost::WayBack) }
+    }
+
+    /// The route with the longest prefix decides, even if it leads nowhere.
+    fn hop(&self, table: &str, to: Ipv4Addr) -> Hop {
+        let matching = self.tables.get(table).into_iter().flatten().filter(|entry| entry.matches(to));
+        matching.max_by_key(|entry| entry.length).map_or(Hop::BlackHole, |entry| entry.hop)
+    }
+
+    fn tunnel_works(&self, gateway: usize, site: usize) -> bool {
+        let own = |shared: SharedAddress| shared.holder == Some(gateway) && shared.keys == Some(gateway);
+        self.gateways[gateway].runs
+            && self.gateways[gateway].lines[site]
+            && self.hop(PUBLIC_TABLE, ROUTER) == Hop::Internet
+            && (site > 0 || self.shared.is_none_or(own))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The first site is behind the first gateway, and all else behind the second one.
+    fn world() -> World {
+        let entry = |destination, hop| Entry::new(destination, hop).unwrap();
+        let private = vec![entry("0.0.0.0/0", Hop::Gateway(1)), entry("10.10.0.0/16", Hop::Gateway(0))];
+        let public = vec![entry("0.0.0.0/0", Hop::Internet)];
+        World {
+            tables: [("private".to_owned(), private), (PUBLIC_TABLE.to_owned(), public)].into(),
+            gateways: [Gateway { runs: true, forwards: true, lines: [true; SITES] }; 2],
+            shared: None,
+        }
+    }
+
+    #[test]
+    fn a_packet_is_lost_where_something_is_broken() {
+        type Change = fn(&mut World);
+        let fine = Ok(());
+        let cases: [(Change, [Result<(), Lost>; 2]); 8] = [
+            (|_| (), [fine, fine]),
+            (
+                |it| it.tables.get_mut("private").unwrap()[1].hop = Hop::BlackHole,
+                [Err(Lost::RouteTable), fine],
+            ),
+            (|it| it.gateways[0].runs = false, [Err(Lost::Gateway), fine]),
+            (|it| it.gateways[0].forwards = false, [Err(Lost::Gateway), Err(Lost::WayBack)]),
+            (|it| it.gateways[1].lines[1] = false, [fine, Err(Lost::Tunnel)]),
+            (
+                |it| it.shared = Some(SharedAddress { holder: Some(1), keys: Some(0) }),
+                [Err(Lost::Tunnel), fine],
+            ),
+            (|it| it.shared = Some(SharedAddress { holder: Some(0), keys: None }), [Err(Lost::Tunnel), fine]),
+            (|it| it.tables.get_mut(PUBLIC_TABLE).unwrap()[0].hop = Hop::Gateway(0), [Err(Lost::Tunnel); 2]),
+        ];
+        for (number, (change, expected)) in cases.into_iter().enumerate() {
+            let mut world = world();
+            change(&mut world);
+            assert_eq!([0, 1].map(|site| world.round_trip("private", site)), expected, "case {number}");
+        }
+    }
+}
