@@ -10,13 +10,14 @@
 //!
 //! `docs/safety.md` gives the reasons for this order.
 
-use crate::counters::{Counters, Stage};
+use crate::counters::Counters;
 use crate::dispatch::{PreparedCall, ProposedAt, role_for};
 use crate::lead::Tenure;
 use crate::planted::{Bug, planted};
 use crate::ports::provider::CallKind;
 use crate::proposals::{Proposals, Proposer, REFUSED_WAIT_MS, UNANSWERED_WAIT_MS};
 use crate::provider_view::ProviderView;
+use crate::stages::{Stages, count_failover, evidence_for_ms};
 use crate::tasks::{AnswerTo, EntryKind, Proposed, Tasks};
 use arbiter_core::check;
 use arbiter_core::command::{
@@ -25,37 +26,21 @@ use arbiter_core::command::{
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{Epoch, IntentId, LogIndex, Resource};
 use arbiter_core::plan::PlannedAction;
-use arbiter_core::policy::{Policy, Role};
+use arbiter_core::policy::Role;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
-use arbiter_core::verdict;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The maximum number of calls in progress. It is the size of EC2's largest token bucket for mutations. `apply` accepts twice as many in
-/// one entry.
+/// The maximum number of calls in progress in one account, and of intents in one entry. It is the size of EC2's largest token bucket for
+/// mutations.
 const OPEN_LIMIT: usize = 50;
+
+/// So many entries with moves may wait for their commit: one whose answer may be lost, and one more. On a slow disk, more would only queue
+/// up in front of the next failover.
+const ENTRIES_LIMIT: usize = 2;
 
 /// The number of calls that status pages show. It is more than one batch.
 const SHOWN: usize = 128;
-
-/// The timing and the outcome of one call. It shows the share of each stage of a failover.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Stages {
-    pub id: IntentId,
-    pub action: Action,
-    pub cause: Cause,
-    /// By this node's clock.
-    pub proposed: MonoMs,
-    /// How long the verdict behind it had held at the time of the proposal.
-    pub evidence_for_ms: u64,
-    /// Milliseconds from `proposed` until the intent was committed and accepted.
-    pub committed_ms: Option<u64>,
-    /// Milliseconds from `proposed` until the call was sent.
-    pub called_ms: Option<u64>,
-    /// Milliseconds from `proposed` until the call ended.
-    pub done_ms: Option<u64>,
-    pub outcome: Option<Outcome>,
-}
 
 /// How far this process is with a call.
 #[derive(Debug)]
@@ -79,6 +64,8 @@ enum Progress {
 struct Record {
     stages: Stages,
     progress: Progress,
+    /// The role of its account, if this process makes the call.
+    role: Option<Role>,
     /// After a refusal or a proposal without an answer: the same action is not proposed again before this time.
     not_before: Option<MonoMs>,
     /// When this process first saw the intent in its own state, as long as it is unsettled there.
@@ -98,7 +85,7 @@ impl Record {
             done_ms: None,
             outcome: None,
         };
-        Self { stages, progress, not_before: None, unsettled_since: None }
+        Self { stages, progress, role: None, not_before: None, unsettled_since: None }
     }
 
     fn resource(&self) -> Resource {
@@ -229,16 +216,19 @@ impl Calls {
         within_ms: u64,
         by: &Proposer<'_>,
     ) -> Vec<PlannedAction> {
-        if moves.is_empty() {
-            return moves;
+        let waiting = self.open().filter(|call| matches!(call.progress, Progress::Proposed(_)));
+        let entries: BTreeSet<MonoMs> = waiting.map(|call| call.stages.proposed).collect();
+        if moves.is_empty() || entries.len() >= ENTRIES_LIMIT {
+            return Vec::new();
         }
         let tokens = |role: Option<&Role>| {
-            // Calls that are proposed but not sent yet will also take tokens.
-            let is_unsent = |call: &&Record| matches!(&call.progress, Progress::Proposed(it) if it.call.role.as_ref() == role);
+            // Only a call that has ended is known to have taken its token.
+            let may_take_one = |call: &&Record| {
+                matches!(call.progress, Progress::Proposed(_) | Progress::Sent) && call.role.as_ref() == role
+            };
             let allowed = by.tasks.ports.provider.allowance(CallKind::Route, role, within_ms);
-            usize::try_from(allowed)
-                .unwrap_or(usize::MAX)
-                .saturating_sub(self.open().filter(is_unsent).count())
+            let allowed = usize::try_from(allowed).unwrap_or(usize::MAX).min(OPEN_LIMIT);
+            allowed.saturating_sub(self.open().filter(may_take_one).count())
         };
         let roles: BTreeMap<_, _> = by
             .state
@@ -255,7 +245,7 @@ impl Calls {
             std::mem::replace(left, left.saturating_sub(1)) > 0
         };
         // The plan lists the most important actions first.
-        moves.into_iter().filter(gets_token).take(OPEN_LIMIT.saturating_sub(self.open().count())).collect()
+        moves.into_iter().filter(gets_token).take(OPEN_LIMIT).collect()
     }
 
     /// Leaves out actions that were refused a moment ago. Another action on the same resource may be proposed: a refused failback must not
@@ -282,12 +272,13 @@ impl Calls {
             let (id, action, reasons) = (intent.id, &intent.action, intent.reasons.join("; "));
             tracing::info!(intent = %id, ?action, %cause, %reasons, "proposing an intent");
             let evidence_for_ms = evidence_for_ms(&intent, evidence, &by.state.policy);
-            let progress = Progress::Proposed(Box::new(prepared));
-            self.calls.insert(id, Record::new(&intent, progress, evidence_for_ms, by.now));
+            let (role, progress) = (prepared.call.role.clone(), Progress::Proposed(Box::new(prepared)));
+            self.calls.insert(id, Record { role, ..Record::new(&intent, progress, evidence_for_ms, by.now) });
             intents.push(intent);
         }
         let actions = intents.iter().map(|intent| &intent.action);
-        propose_intents(check::evidence_for(by.state, evidence, actions), intents, by);
+        let recorded = evidence.to_record(by.state, by.state.log_at(by.stamp().elapsed_ms));
+        propose_intents(check::evidence_for(by.state, &recorded, actions), intents, by);
     }
 
     /// A planted bug: intents without an answer are proposed again under the same ids.
@@ -445,32 +436,6 @@ fn propose_intents(evidence: Evidence, intents: Vec<Intent>, by: &mut Proposer<'
     let (stamp, policy_version) = (by.stamp(), by.state.policy_version);
     let batch = IntentBatch { stamp, policy_version, evidence, intents };
     by.tasks.propose(AnswerTo::Calls(ids), Command::Intents(Box::new(batch)), by.now);
-}
-
-/// Adds the duration of each stage to the counters. Their sum is the time from the verdict to the acknowledged call.
-fn count_failover(counters: &mut Counters, stages: &Stages) {
-    let mut before_ms = 0;
-    counters.stage_took(Stage::Seen, stages.evidence_for_ms);
-    for (stage, at_ms) in [
-        (Stage::Committed, stages.committed_ms),
-        (Stage::Called, stages.called_ms),
-        (Stage::Done, stages.done_ms),
-    ] {
-        let Some(at_ms) = at_ms else { continue };
-        counters.stage_took(stage, at_ms.saturating_sub(before_ms));
-        before_ms = at_ms;
-    }
-}
-
-/// How long the verdict behind a failover has held. This is the time that probes and reports took.
-fn evidence_for_ms(intent: &Intent, evidence: &Evidence, policy: &Policy) -> u64 {
-    match (&intent.action, intent.cause) {
-        (Action::SetRoute { before: Some(before), route, .. }, Cause::Failover) => policy
-            .route(route)
-            .and_then(|route| policy.path_by_target(route, before))
-            .map_or(0, |path| verdict::path(policy, evidence, path).for_ms),
-        _ => 0,
-    }
 }
 
 #[cfg(test)]

@@ -131,7 +131,9 @@ fn in_time(at: MonoMs, wall: UnixMs, now: MonoMs, wall_now: UnixMs, window_ms: u
     }
     let ahead_ms = wall_now.since_ms(wall).saturating_sub(elapsed_ms);
     if ahead_ms > WALL_AHEAD_MS {
-        return Err(format!("the wall clock ran ahead by {ahead_ms} ms: this host was stopped"));
+        return Err(format!(
+            "the wall clock ran ahead by {ahead_ms} ms since the proposal: this host was stopped"
+        ));
     }
     Ok(())
 }

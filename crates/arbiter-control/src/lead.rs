@@ -8,7 +8,7 @@ use arbiter_core::command::{EntryId, Stamp};
 use arbiter_core::evidence::Ending;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{Epoch, IntentId, NodeId, RouteId, Term};
-use arbiter_core::leadership::{self, Candidacy, Move, Standing, UNFIT_AFTER_MS};
+use arbiter_core::leadership::{self, Candidacy, FailedMoves, Move, Standing, UNFIT_AFTER_MS};
 use arbiter_core::state::{ClusterState, DrainTime};
 use arbiter_core::time::{HumanMs, LogMs, MonoMs};
 
@@ -124,6 +124,11 @@ impl Leadership {
             return;
         }
         let at_rest = observed.state.is_quiet() && idle && observed.view.joint.is_none();
+        let storing = &observed.view.voters - &observed.view.lagging_voters();
+        let failed_moves = self.tenure.as_ref().map_or_else(FailedMoves::default, |tenure| {
+            let log_now = observed.state.log_at(tenure.stamp(now).elapsed_ms);
+            FailedMoves::of(&observed.state, log_now, |route, target| observed.provider.shows(route, target))
+        });
         let standing = Standing {
             me: observed.settings.me,
             policy: &observed.state.policy,
@@ -136,7 +141,8 @@ impl Leadership {
             voted_ms: observed.view.voted_ms,
             last_log: observed.view.last_log,
             leads: observed.leads(),
-            unanswered_ms: observed.provider.unanswered_ms(now).unwrap_or(0),
+            storing: &storing,
+            failed_moves: &failed_moves,
             without_epoch: self.leads_without_epoch(observed) && !planted(Bug::NeverInOffice),
             quiet: at_rest && self.is_established(observed),
             chosen: self.was_chosen(observed, now),

@@ -27,10 +27,10 @@ mod provider_view;
 #[cfg(feature = "raft")]
 mod raft;
 mod snapshot;
+mod stages;
 mod tasks;
 
 pub use arbiter::{prepare, start};
-pub use calls::Stages;
 pub use control::Control;
 pub use counters::{BOUNDS_MS, Counters, Histogram, Stage};
 pub use examinations::Examined;
@@ -39,4 +39,5 @@ pub use ports::{Ports, clock, consensus, examiner, prober, provider, transport, 
 #[cfg(feature = "raft")]
 pub use raft::RaftConsensus;
 pub use snapshot::{PlanInputs, Snapshot, alarms_about_nodes};
+pub use stages::Stages;
 pub use tasks::{Answer, AskError};

@@ -16,7 +16,7 @@ use arbiter_core::plan::Lack;
 use arbiter_core::policy::{Policy, Probe};
 use arbiter_core::report::{Carries, Change, Denied, Detour, Parcel, Picture, Report, ReportedProbe};
 use arbiter_core::state::{ClusterState, RULES_VERSION};
-use arbiter_core::time::{LogMs, MonoMs};
+use arbiter_core::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -78,6 +78,8 @@ pub(crate) struct Observed {
     probes: Vec<Probe>,
     /// Whether this node's own file differs from the policy in force.
     file_differs: bool,
+    /// How many routes the leader could not read, by its report at the last step.
+    unread_by_leader: u32,
 }
 
 impl Observed {
@@ -99,6 +101,7 @@ impl Observed {
             followed_version: None,
             probes: Vec::new(),
             file_differs: false,
+            unread_by_leader: 0,
         }
     }
 
@@ -194,7 +197,10 @@ impl Observed {
             self.view.leader.filter(|leader| *leader != self.settings.me && self.hears(*leader, now));
         let report = leader.and_then(|leader| self.picture.report(leader));
         let leader_is_denied = report.is_some_and(|report| report.denied > Denied::Nothing);
-        if self.permissions.leader_denial_is_new(leader_is_denied) {
+        // The leader gives way to a node that does not fail at the same. So this node must find out whether it does.
+        let unread = report.map_or(0, |report| report.unread_routes);
+        let reads_less = std::mem::replace(&mut self.unread_by_leader, unread) < unread;
+        if self.permissions.leader_denial_is_new(leader_is_denied) || reads_less {
             self.reads.request(now);
         }
         if self.is_formed() && !self.state.only_reads() && self.permissions.begin_examination(now) {
@@ -244,6 +250,7 @@ impl Observed {
             describe_ok_age_ms: self.provider.answer_age_ms(now),
             provider_unreachable: self.provider.unreachable(),
             denied: self.permissions.denied(self.provider.route_error(), self.state.only_reads()),
+            unread_routes: self.provider.unread_routes(),
             leader,
             handing_over_to: successor.filter(|_| self.leads() || !forgotten),
             disk_slow_ms: self.view.disk_slow_ms,
@@ -301,7 +308,7 @@ impl Observed {
         is_majority([&self.view.voters], |voter| self.picture.reported_since(*voter, self.stalls.woke))
     }
 
-    /// What keeps the cluster from acting, apart from its state. No decision depends on it.
+    /// What keeps the cluster from acting, apart from its state.
     pub fn lack(&self, now: MonoMs) -> Lack {
         let (voters, lagging) = (&self.view.voters, self.view.lagging_voters());
         let works = |voter: &&NodeId| self.hears(**voter, now) && !lagging.contains(voter);
@@ -336,7 +343,7 @@ impl Observed {
     }
 
     /// The evidence for all decisions of this step.
-    pub fn evidence(&self, now: MonoMs, log_now: LogMs) -> Evidence {
+    pub fn evidence(&self, now: MonoMs) -> Evidence {
         let mut nodes = self.picture.facts(now);
         if planted(Bug::AgeByArrival) {
             for (node, facts) in &mut nodes {
@@ -355,7 +362,6 @@ impl Observed {
             followed: followed.and_then(|cluster| self.picture.heard(cluster, now)),
         }
         .for_rules(self.state.rules_version)
-        .with_addresses(&self.state, log_now)
     }
 }
 

@@ -6,11 +6,11 @@
 use crate::lead::Tenure;
 use crate::planted::{Bug, planted};
 use crate::tasks::{AnswerTo, EntryKind, Proposed, Tasks};
-use arbiter_core::command::{Applied, Command, Note, Stamp};
+use arbiter_core::command::{Applied, Command, Note, Record, Stamp};
 use arbiter_core::evidence::Evidence;
-use arbiter_core::ids::{NodeId, Resource};
-use arbiter_core::plan::{Plan, PlannedAction};
-use arbiter_core::state::ClusterState;
+use arbiter_core::ids::{NodeId, Resource, RouteId};
+use arbiter_core::plan::{Adoption, Plan, PlannedAction};
+use arbiter_core::state::{BATCH_LIMIT, ClusterState};
 use arbiter_core::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,10 +19,6 @@ pub(crate) const UNANSWERED_WAIT_MS: u64 = 100;
 
 /// The time before a proposal that `apply` refused is repeated. Each attempt adds an entry to the log.
 pub(crate) const REFUSED_WAIT_MS: u64 = 1_000;
-
-/// The maximum number of adoptions and notes in progress. A first start adopts a thousand routes. Raft accepts 128 proposals at a time, and
-/// there must be room for intents.
-const SMALL_LIMIT: usize = 32;
 
 /// What a leader needs for a proposal. It exists only while this node leads under its own epoch.
 pub(crate) struct Proposer<'a> {
@@ -46,12 +42,19 @@ pub(crate) struct Proposals {
     not_before: BTreeMap<EntryKind, MonoMs>,
     last_number: u64,
     /// The notes of this tenure in the log. A note is not repeated as long as it says the same.
-    noted: BTreeMap<EntryKind, Note>,
+    noted: BTreeMap<Topic, Note>,
+    /// The notes in the proposal of records that is in progress.
+    noting: Vec<(Topic, Note)>,
+    /// The routes that this proposal adopts.
+    adopting: Vec<RouteId>,
 }
 
-/// Whether there is one of this kind for each route.
-const fn is_small(kind: &EntryKind) -> bool {
-    matches!(kind, EntryKind::Adopt(_) | EntryKind::Drift(_) | EntryKind::Detour(_) | EntryKind::Advice(_))
+/// What a note is about.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Topic {
+    Drift(RouteId),
+    Detour(NodeId),
+    Advice(Resource),
 }
 
 /// The reasons of an advice change all the time.
@@ -66,17 +69,18 @@ fn says_the_same(new: &Note, old: &Note) -> bool {
 
 impl Proposals {
     /// Begins a proposal of this kind, if one may be made now. Returns its number.
-    fn begin(&mut self, kind: &EntryKind, now: MonoMs) -> Option<u64> {
-        let early = self.not_before.get(kind).is_some_and(|at| now < *at);
-        let crowded =
-            is_small(kind) && self.in_progress.keys().filter(|it| is_small(it)).count() >= SMALL_LIMIT;
-        if early || crowded || self.in_progress.contains_key(kind) {
+    fn begin(&mut self, kind: EntryKind, now: MonoMs) -> Option<u64> {
+        if !self.is_free(kind, now) {
             return None;
         }
         self.not_before.retain(|_, at| now < *at);
         self.last_number += 1;
-        self.in_progress.insert(kind.clone(), self.last_number);
+        self.in_progress.insert(kind, self.last_number);
         Some(self.last_number)
+    }
+
+    fn is_free(&self, kind: EntryKind, now: MonoMs) -> bool {
+        self.not_before.get(&kind).is_none_or(|at| now >= *at) && !self.in_progress.contains_key(&kind)
     }
 
     /// Proposes an entry, unless one of this kind is in progress or must wait.
@@ -87,33 +91,22 @@ impl Proposals {
         now: MonoMs,
         command: impl FnOnce() -> Command,
     ) {
-        let Some(number) = self.begin(&kind, now) else { return };
-        let command = command();
-        let note = match &command {
-            Command::Note { note, .. } => Some(Box::new(note.clone())),
-            _ => None,
-        };
-        tasks.propose(AnswerTo::Leader { kind, number, note }, command, now);
+        let Some(number) = self.begin(kind, now) else { return };
+        tasks.propose(AnswerTo::Leader { kind, number }, command(), now);
     }
 
     /// Handles the answer to a proposal. Returns false for a proposal of an earlier tenure, for which nothing waits.
-    pub fn answered(
-        &mut self,
-        kind: EntryKind,
-        number: u64,
-        note: Option<Box<Note>>,
-        result: &Proposed,
-        now: MonoMs,
-    ) -> bool {
-        if let Some(note) = note.filter(|_| result.is_ok()) {
-            self.noted.insert(kind.clone(), *note);
-        }
+    pub fn answered(&mut self, kind: EntryKind, number: u64, result: &Proposed, now: MonoMs) -> bool {
         let never_ends =
             planted(Bug::NeverInOffice) && result.is_err() && matches!(kind, EntryKind::BeginEpoch(_));
         if self.in_progress.get(&kind) != Some(&number) || never_ends {
             return false;
         }
         self.in_progress.remove(&kind);
+        if kind == EntryKind::Records {
+            self.adopting.clear();
+            self.noted.extend(self.noting.drain(..).filter(|_| result.is_ok()));
+        }
         let wait_ms = match result {
             Ok((_, Applied::Refused(_))) => REFUSED_WAIT_MS,
             Ok(_) => return true,
@@ -128,14 +121,15 @@ impl Proposals {
         self.in_progress.retain(|kind, _| matches!(kind, EntryKind::BeginEpoch(_)));
         self.not_before.retain(|kind, _| matches!(kind, EntryKind::BeginEpoch(_)));
         self.noted.clear();
+        self.noting.clear();
+        self.adopting.clear();
     }
 
     /// The routes whose observed path is being adopted. A plan must not change them.
     pub fn adopting(&self, state: &ClusterState) -> impl Iterator<Item = Resource> {
-        self.in_progress.keys().filter_map(|kind| match kind {
-            EntryKind::Adopt(route) => state.policy.route(route).map(|route| state.resource_of(route)),
-            _ => None,
-        })
+        self.adopting
+            .iter()
+            .filter_map(|route| state.policy.route(route).map(|route| state.resource_of(route)))
     }
 
     /// Records everything in a plan that needs no call. `advised` are the actions that are not made in observe mode.
@@ -164,14 +158,6 @@ impl Proposals {
                 Command::Follow { stamp, preferences: plan.follow.clone() }
             });
         }
-        for adoption in &plan.adoptions {
-            let (route, path, reason) =
-                (adoption.route.clone(), adoption.path.clone(), adoption.reason.clone());
-            self.propose(EntryKind::Adopt(route.clone()), by.tasks, now, || {
-                tracing::info!(%route, %path, %reason, "adopting the observed path");
-                Command::Adopt { stamp, route, path, reason }
-            });
-        }
         // The next gateway may be restarted only after this.
         if let Some((gateway, ending)) = &plan.close {
             let (gateway, ending) = (gateway.clone(), *ending);
@@ -182,41 +168,67 @@ impl Proposals {
                 Command::CloseSlot { stamp, gateway, ending, evidence: Box::new(evidence) }
             });
         }
-        self.note(plan, advised, detours, by);
+        let notes = self.new_notes(plan, advised, detours);
+        self.keep_books(plan, notes, by);
     }
 
-    /// Writes drift, advice and detours into the history, once as long as they stay the same.
-    fn note(
+    /// Proposes what is to be written down, in one entry. Raft stores entries one by one, and sends no heartbeats while more of them wait.
+    /// So on a slow disk many small entries would cost the leadership. Older nodes can read only one record in an entry.
+    fn keep_books(&mut self, plan: &Plan, notes: Vec<(Topic, Note)>, by: &mut Proposer<'_>) {
+        if !self.is_free(EntryKind::Records, by.now) {
+            return;
+        }
+        let most = if by.state.has_rules_7() { BATCH_LIMIT } else { 1 };
+        let proved = plan
+            .proved
+            .iter()
+            .map(|(address, index)| Record::Proved { address: address.clone(), index: *index });
+        let mut records: Vec<Record> = proved.take(most).collect();
+        for Adoption { route, path, reason } in plan.adoptions.iter().take(most - records.len()).cloned() {
+            tracing::info!(%route, %path, %reason, "adopting the observed path");
+            self.adopting.push(route.clone());
+            records.push(Record::Adoption { route, path, reason });
+        }
+        for (topic, note) in notes.into_iter().take(most - records.len()) {
+            if let Note::Advice { action, cause, reasons } = &note {
+                let reasons = reasons.join("; ");
+                tracing::info!(?action, %cause, %reasons, "observe mode: not doing this");
+            }
+            self.noting.push((topic, note.clone()));
+            records.push(Record::Note(note));
+        }
+        let stamp = by.stamp();
+        let command = match records.as_slice() {
+            [] => return,
+            [Record::Adoption { route, path, reason }] => {
+                Command::Adopt { stamp, route: route.clone(), path: path.clone(), reason: reason.clone() }
+            }
+            [Record::Note(note)] => Command::Note { stamp, note: note.clone() },
+            _ => Command::Records { stamp, records },
+        };
+        self.propose(EntryKind::Records, by.tasks, by.now, || command);
+    }
+
+    /// The drift, advice and detours that are not in the history yet. Each is written once, as long as it stays the same.
+    fn new_notes(
         &mut self,
         plan: &Plan,
         advised: &[PlannedAction],
         detours: Vec<(NodeId, Note)>,
-        by: &mut Proposer<'_>,
-    ) {
+    ) -> Vec<(Topic, Note)> {
         let drift = plan.drift.iter().map(|(route, seen)| {
-            (EntryKind::Drift(route.clone()), Note::Drift { route: route.clone(), seen: seen.clone() })
+            (Topic::Drift(route.clone()), Note::Drift { route: route.clone(), seen: seen.clone() })
         });
         let advice = advised.iter().map(|PlannedAction { action, cause, reasons, .. }| {
             let note = Note::Advice { action: action.clone(), cause: *cause, reasons: reasons.clone() };
-            (EntryKind::Advice(action.resource()), note)
+            (Topic::Advice(action.resource()), note)
         });
-        let detours = detours.into_iter().map(|(node, note)| (EntryKind::Detour(node), note));
-        let notes: Vec<_> = drift.chain(advice).chain(detours).collect();
-        let current: BTreeSet<_> = notes.iter().map(|(kind, _)| kind).collect();
-        self.noted.retain(|kind, _| current.contains(kind));
-        let stamp = by.stamp();
-        for (kind, note) in notes {
-            if self.noted.get(&kind).is_some_and(|old| says_the_same(&note, old)) {
-                continue;
-            }
-            self.propose(kind, by.tasks, by.now, || {
-                if let Note::Advice { action, cause, reasons } = &note {
-                    let reasons = reasons.join("; ");
-                    tracing::info!(?action, %cause, %reasons, "observe mode: not doing this");
-                }
-                Command::Note { stamp, note }
-            });
-        }
+        let detours = detours.into_iter().map(|(node, note)| (Topic::Detour(node), note));
+        let mut notes: Vec<_> = drift.chain(advice).chain(detours).collect();
+        let current: BTreeSet<_> = notes.iter().map(|(topic, _)| topic).collect();
+        self.noted.retain(|topic, _| current.contains(topic));
+        notes.retain(|(topic, note)| !self.noted.get(topic).is_some_and(|old| says_the_same(note, old)));
+        notes
     }
 
     /// Writes log time, if it is due, and a new version of the rules, if all nodes support it.
@@ -238,7 +250,6 @@ mod tests {
     use super::*;
     use crate::ports::consensus::ProposeError;
     use arbiter_core::command::{EntryId, Refusal};
-    use arbiter_core::ids::RouteId;
 
     const T0: MonoMs = MonoMs(1_000);
 
@@ -249,11 +260,11 @@ mod tests {
     #[test]
     fn there_is_one_proposal_at_a_time_and_no_wait_after_success() {
         let mut proposals = Proposals::default();
-        let first = proposals.begin(&EntryKind::Tick, T0).expect("free");
-        assert_eq!(proposals.begin(&EntryKind::Tick, T0), None);
-        assert!(proposals.begin(&EntryKind::Settle, T0).is_some());
-        assert!(proposals.answered(EntryKind::Tick, first, None, &accepted(), T0));
-        assert!(proposals.begin(&EntryKind::Tick, T0).is_some());
+        let first = proposals.begin(EntryKind::Tick, T0).expect("free");
+        assert_eq!(proposals.begin(EntryKind::Tick, T0), None);
+        assert!(proposals.begin(EntryKind::Settle, T0).is_some());
+        assert!(proposals.answered(EntryKind::Tick, first, &accepted(), T0));
+        assert!(proposals.begin(EntryKind::Tick, T0).is_some());
     }
 
     #[test]
@@ -263,32 +274,23 @@ mod tests {
             [(refused, REFUSED_WAIT_MS), (Err(ProposeError::Unknown(1)), UNANSWERED_WAIT_MS)]
         {
             let mut proposals = Proposals::default();
-            let first = proposals.begin(&EntryKind::Outcomes, T0).expect("free");
-            proposals.answered(EntryKind::Outcomes, first, None, &result, T0);
-            assert_eq!(proposals.begin(&EntryKind::Outcomes, T0.plus_ms(wait_ms - 1)), None);
-            assert!(proposals.begin(&EntryKind::Outcomes, T0.plus_ms(wait_ms)).is_some());
+            let first = proposals.begin(EntryKind::Outcomes, T0).expect("free");
+            proposals.answered(EntryKind::Outcomes, first, &result, T0);
+            assert_eq!(proposals.begin(EntryKind::Outcomes, T0.plus_ms(wait_ms - 1)), None);
+            assert!(proposals.begin(EntryKind::Outcomes, T0.plus_ms(wait_ms)).is_some());
         }
     }
 
     #[test]
     fn an_answer_to_an_earlier_tenure_frees_nothing() {
         let mut proposals = Proposals::default();
-        let old = proposals.begin(&EntryKind::Settle, T0).expect("free");
+        let old = proposals.begin(EntryKind::Settle, T0).expect("free");
         proposals.end_tenure();
         assert!(
-            proposals.begin(&EntryKind::Settle, T0).is_some(),
+            proposals.begin(EntryKind::Settle, T0).is_some(),
             "a new tenure does not wait for the old one"
         );
-        assert!(!proposals.answered(EntryKind::Settle, old, None, &accepted(), T0));
-        assert_eq!(proposals.begin(&EntryKind::Settle, T0), None, "the new one is still under way");
-    }
-
-    #[test]
-    fn small_proposals_are_bounded_together() {
-        let mut proposals = Proposals::default();
-        let route = |i: usize| EntryKind::Adopt(RouteId(format!("r{i}")));
-        assert_eq!((0..1_000).filter(|i| proposals.begin(&route(*i), T0).is_some()).count(), SMALL_LIMIT);
-        assert_eq!(proposals.begin(&EntryKind::Drift("x".into()), T0), None);
-        assert!(proposals.begin(&EntryKind::Outcomes, T0).is_some(), "an outcome finds its place");
+        assert!(!proposals.answered(EntryKind::Settle, old, &accepted(), T0));
+        assert_eq!(proposals.begin(EntryKind::Settle, T0), None, "the new one is still under way");
     }
 }

@@ -69,8 +69,10 @@ pub(crate) struct ProviderView {
     last_ok: Option<MonoMs>,
     /// When the newest read began that the provider has answered, at least with an error.
     last_answer: Option<MonoMs>,
-    /// Since the provider's last answer, the first question without one began at this time.
-    unanswered_since: Option<MonoMs>,
+    /// The provider has not answered the newest read, nor anything that was sent after it.
+    unanswered: bool,
+    /// How many routes the newest read has not shown, unless it was throttled.
+    unread_routes: usize,
     /// The other nodes that get no answers, and since when this node has known that without lacking an answer itself.
     others_unanswered: BTreeMap<NodeId, MonoMs>,
     /// Why the newest read has shown nothing.
@@ -121,6 +123,12 @@ impl ProviderView {
         asked: &Arc<Policy>,
         started: MonoMs,
     ) {
+        let (shown, errors) = match &result {
+            Ok(read) => (read.routes.len(), read.failed.as_slice()),
+            Err(error) => (0, std::slice::from_ref(error)),
+        };
+        let throttled = errors.iter().any(|error| error.kind == ProviderErrorKind::Throttled);
+        self.unread_routes = if throttled { 0 } else { asked.routes.len().saturating_sub(shown) };
         match result {
             Ok(read) => {
                 if self.last_error.is_some() {
@@ -191,7 +199,8 @@ impl ProviderView {
         if error.kind.is_answer() {
             self.answered(started);
         } else if error.kind == ProviderErrorKind::Unreachable {
-            self.unanswered(started);
+            // This proves nothing if the provider has answered a later question.
+            self.unanswered |= self.last_answer.is_none_or(|at| at < started);
         }
         self.last_error = Some(error);
         self.failed.clear();
@@ -200,14 +209,7 @@ impl ProviderView {
     /// Notes that a question that was sent at `sent` has an answer, whatever it says.
     fn answered(&mut self, sent: MonoMs) {
         self.last_answer = self.last_answer.max(Some(sent));
-        self.unanswered_since = None;
-    }
-
-    /// Notes that a question that was sent at `sent` has no answer. This proves nothing if the provider has answered a later one.
-    fn unanswered(&mut self, sent: MonoMs) {
-        if self.last_answer.is_none_or(|at| at < sent) {
-            self.unanswered_since.get_or_insert(sent);
-        }
+        self.unanswered = false;
     }
 
     /// Notes which nodes now report that they get no answers.
@@ -223,9 +225,13 @@ impl ProviderView {
         self.others_unanswered.iter().filter(|(_, since)| is_proven(since)).map(|(node, _)| *node).collect()
     }
 
-    /// For how long the provider has answered nothing, although it was asked.
-    pub fn unanswered_ms(&self, now: MonoMs) -> Option<u64> {
-        self.unanswered_since.map(|since| now.since_ms(since))
+    pub fn unread_routes(&self) -> u32 {
+        u32::try_from(self.unread_routes).unwrap_or(u32::MAX)
+    }
+
+    /// Whether the route was last seen at this target.
+    pub fn shows(&self, route: &RouteId, target: &Target) -> bool {
+        self.routes.get(route).is_some_and(|held| held.seen.target.as_ref() == Some(target))
     }
 
     /// The current name of a route that a call changes, if it still has one.
@@ -243,10 +249,9 @@ impl ProviderView {
 
     /// Notes the end of this node's call. `sent` is the time when the call was sent, if it was.
     pub fn call_ended(&mut self, action: &Action, sent: Option<MonoMs>, outcome: &Outcome, now: MonoMs) {
-        match (outcome, sent) {
-            (Outcome::Done | Outcome::Failed { .. }, Some(sent)) => self.answered(sent),
-            (Outcome::NoAnswer { .. }, Some(sent)) => self.unanswered(sent),
-            _ => {}
+        // A call without an answer does not show that the provider is out of reach: only its account may be.
+        if let (Outcome::Done | Outcome::Failed { .. }, Some(sent)) = (outcome, sent) {
+            self.answered(sent);
         }
         let Action::SetRoute { after, .. } = action else { return };
         match outcome {
@@ -331,7 +336,7 @@ impl ProviderView {
 
     /// Whether the provider has not answered the newest questions.
     pub const fn unreachable(&self) -> bool {
-        self.unanswered_since.is_some()
+        self.unanswered
     }
 
     pub const fn last_error(&self) -> Option<&ProviderError> {
@@ -456,7 +461,8 @@ impl Reads {
     /// Called when a read has ended that began at `started`. `view` has its result.
     pub fn ended(&mut self, started: MonoMs, view: &ProviderView, every_ms: u64, now: MonoMs) {
         self.under_way = false;
-        self.failed = if view.last_error().is_some() { self.failed.saturating_add(1) } else { 0 };
+        let has_failed = view.last_error().is_some() || view.unread_routes() > 0;
+        self.failed = if has_failed { self.failed.saturating_add(1) } else { 0 };
         // The interval is measured between the beginnings of reads, so that a slow provider is not read less often.
         self.next = started.plus_ms(self.wait_ms(view, every_ms, now)).max(now.plus_ms(1));
         if std::mem::take(&mut self.again) {
@@ -465,13 +471,12 @@ impl Reads {
     }
 
     fn wait_ms(&self, view: &ProviderView, every_ms: u64, now: MonoMs) -> u64 {
-        if view.last_error().is_some() && !view.unreachable() {
-            // The provider answers with refusals. More frequent reads would make throttling worse.
-            let doublings = self.failed.saturating_sub(1).min(16);
-            return (OFTEN_EVERY_MS << doublings).min(every_ms);
-        }
+        let doublings = self.failed.saturating_sub(1).min(16);
+        let again_ms = if self.failed > 0 { (OFTEN_EVERY_MS << doublings).min(every_ms) } else { every_ms };
+        // If the provider answers with refusals, more frequent reads would make throttling worse.
+        let refuses = view.last_error().is_some() && !view.unreachable();
         let often = now < self.often_until || view.something_changes(now) || view.unreachable();
-        if often { every_ms.min(OFTEN_EVERY_MS) } else { every_ms }
+        if often && !refuses { every_ms.min(OFTEN_EVERY_MS) } else { again_ms }
     }
 }
 

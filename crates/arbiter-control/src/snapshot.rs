@@ -1,21 +1,22 @@
 //! Everything that one node knows and plans at one moment, and its alarms about nodes. `status` and `explain` are made from it. Alarms
 //! about routes and gateways come with the plan.
 
-use crate::calls::Stages;
 use crate::counters::Counters;
 use crate::examinations::Examined;
 use crate::ports::consensus::{Role, View};
 use crate::ports::provider::{CLOCK_WRONG_MS, ProviderError, ProviderErrorKind};
+use crate::stages::Stages;
 use arbiter_core::command::{Command, EntryId, Operation, Proposal, Stamp};
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{Epoch, GatewayId, IntentId, LogIndex, NodeId, ProbeId, Resource, RouteId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Lack, Plan, Preview, Situation};
-use arbiter_core::policy::{Path, Policy, Route};
+use arbiter_core::policy::{Path, Policy, ProbeKind, Route, Subject};
 use arbiter_core::report::{Carries, Denied, Report};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::{HumanMs, LogMs, UnixMs};
+use arbiter_core::verdict::Prospect;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -126,12 +127,16 @@ impl Snapshot {
     }
 
     /// Whether a probe can't succeed now, because its gateway waits for an address.
-    fn is_excused(&self, node: NodeId, probe: &ProbeId) -> bool {
-        self.evidence
-            .nodes
-            .get(&node)
-            .and_then(|facts| facts.probes.get(probe))
-            .is_some_and(|fact| fact.excuse.is_some())
+    fn is_excused(&self, probe: &ProbeId) -> bool {
+        let waits = |path| {
+            self.plan
+                .paths
+                .get(path)
+                .is_some_and(|it| matches!(it.prospect, Prospect::Standby | Prospect::Opening))
+        };
+        let mut probes =
+            self.state.policy.probes.iter().filter(|it| it.id == *probe && it.kind != ProbeKind::Forwarding);
+        probes.any(|probe| matches!(&probe.subject, Subject::Path(path) if waits(path)))
     }
 
     /// The voters that count for a majority: they send reports and, as far as this node knows, store log entries in time.
@@ -198,9 +203,9 @@ pub fn alarms_about_nodes(snapshot: &Snapshot, lease_ms: u64) -> Vec<Alarm> {
         let node = policy.node_name(report.node);
         alarms.extend(detours(snapshot, report));
         for (probe, status) in
-            report.probes.iter().filter(|(probe, _)| !snapshot.is_excused(report.node, probe))
+            report.probes.iter().filter(|(probe, it)| it.state != Verdict::Up && !snapshot.is_excused(probe))
         {
-            if let Some(error) = status.error.as_ref().filter(|_| status.state != Verdict::Up) {
+            if let Some(error) = &status.error {
                 alarms.push(Alarm::new(Code::ProbeBroken, probe, format!("from {node}: {error}")));
             } else if snapshot.never_answered(report.node, probe) && snapshot.is_fresh(report.node) {
                 alarms.push(Alarm::new(Code::ProbeUnanswered, probe, format!("from {node}")));
@@ -287,8 +292,13 @@ fn not_storing(snapshot: &Snapshot) -> Vec<Alarm> {
         let member = view.members.get(voter);
         let lag = member.and_then(|member| member.lag).unwrap_or_default();
         let detail = format!(
-            "it is heard, but lacks {lag} log entries: probably the network between it and {leader} loses large packets (MTU)"
+            "it is heard, but lacks {lag} log entries: its disk is slow, or the network between it and {leader} loses large packets (MTU)"
         );
+        if snapshot.report_of(**voter).is_some_and(|(report, _)| report.disk_slow_ms.is_some()) {
+            let detail = format!("it is heard, but lacks {lag} log entries: its disk is slow");
+            return Alarm::new(Code::NotStoring, policy.node_name(**voter), detail)
+                .with_remedy(Code::DiskSlow.remedy());
+        }
         let host =
             member.and_then(|member| member.address.rsplit_once(':')).map_or("ADDRESS", |(host, _)| host);
         Alarm::new(Code::NotStoring, policy.node_name(**voter), detail).with_remedy(format!(

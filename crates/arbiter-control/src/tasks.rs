@@ -1,8 +1,8 @@
 //! Everything that the control loop does not wait for: proposals, calls, reads, examinations and leadership transfers.
 //!
 //! The number of tasks is limited: one read of the provider, one dry run, one examination of the cluster and one of this node, one
-//! leadership transfer, one proposal for each [`EntryKind`] (at most 32 small ones and seven others), one proposal for each batch of
-//! intents and one call for each open intent (at most 50), and [`REQUESTS_LIMIT`] proposals for operators.
+//! leadership transfer, one proposal for each [`EntryKind`], one proposal for each batch of
+//! intents and one call for each open intent (at most 50 in each account), and [`REQUESTS_LIMIT`] proposals for operators.
 //!
 //! Every task has a time limit and ends with an [`Event`], even if what it waits for never ends. Only this event lets the next proposal of
 //! the same kind begin, lowers the number of operators' commands, and answers waiting clients.
@@ -12,9 +12,9 @@ use crate::ports::Ports;
 use crate::ports::consensus::ProposeError;
 use crate::ports::examiner::Examiner;
 use crate::ports::provider::{Observation, ProviderError, ProviderErrorKind, Scope};
-use arbiter_core::command::{Action, Applied, Command, EntryId, Note, Outcome, Proposal};
+use arbiter_core::command::{Action, Applied, Command, EntryId, Outcome, Proposal};
 use arbiter_core::health::Alarm;
-use arbiter_core::ids::{GatewayId, InstanceId, IntentId, NodeId, Resource, RouteId, Term};
+use arbiter_core::ids::{GatewayId, InstanceId, IntentId, NodeId, Term};
 use arbiter_core::policy::{Policy, Role};
 use arbiter_core::time::{MonoMs, UnixMs};
 use futures::FutureExt as _;
@@ -84,7 +84,7 @@ pub(crate) fn answer<T>(reply: oneshot::Sender<T>, with: T) {
 }
 
 /// The entries that a leader writes besides intents. Of each kind, only one is in progress at a time.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum EntryKind {
     /// One for each term: a leader that is elected again in another term does not wait for its old proposal.
     BeginEpoch(Term),
@@ -94,10 +94,8 @@ pub(crate) enum EntryKind {
     CloseSlot,
     Tick,
     RaiseRules,
-    Adopt(RouteId),
-    Drift(RouteId),
-    Detour(NodeId),
-    Advice(Resource),
+    /// Adoptions, notes, and all other bookkeeping.
+    Records,
 }
 
 /// Who needs the answer to a proposal.
@@ -105,11 +103,10 @@ pub(crate) enum EntryKind {
 pub(crate) enum AnswerTo {
     /// The calls of the proposed intents. They wait for the commit.
     Calls(Vec<IntentId>),
-    /// The leader, for the next entry of this kind. `number` identifies the proposal, and `note` is the proposed note.
+    /// The leader, for the next entry of this kind. `number` identifies the proposal.
     Leader {
         kind: EntryKind,
         number: u64,
-        note: Option<Box<Note>>,
     },
     Operator(Reply<Answer>),
 }

@@ -50,7 +50,7 @@ pub struct ProbeFact {
     /// time. Set since rules version 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_up_ms: Option<u64>,
-    /// The probe is not `Up`, and its path depends on an address. The state above is what counts instead. Set since rules version 6.
+    /// The probe is not `Up`, and its path depends on an address. The state above is what counts instead. Set under rules version 6 only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub excuse: Option<Excuse>,
 }

@@ -1,14 +1,16 @@
 //! Which node should lead: when to call an election, and when to transfer the leadership.
 //!
 //! Raft prevents two leaders from committing, but any node may lead. Some leaders are better than others. If a witness leads, the
-//! failure of a gateway needs no election. A leader that can't reach the provider, or is denied its calls, can't act. A leader with
-//! a slow disk or too little processor time is silent for seconds.
+//! failure of a gateway needs no election. A leader that does not get its work done gives way ([`duties`]).
 //!
 //! openraft 0.9 has no pre-vote, so a node that calls an election because it alone hears no leader disturbs a healthy cluster. So a
 //! node calls an election only if fresh reports of a majority say that the leader is silent, or if the leader says that no majority
 //! answers it.
 
+mod duties;
 mod witnesses;
+
+pub use duties::{DENIED_AFTER_MS, FailedMoves, OVERDUE_AFTER_MS, UNFIT_AFTER_MS};
 
 use crate::evidence::{Evidence, Verdict};
 use crate::ids::NodeId;
@@ -19,6 +21,7 @@ use crate::report::{Denied, LogEnd, Picture, Report};
 use crate::state::{ClusterState, Event};
 use crate::time::{LogMs, MonoMs};
 use crate::verdict;
+use duties::Duty;
 use std::collections::{BTreeMap, BTreeSet};
 use witnesses::Witnesses;
 
@@ -59,14 +62,6 @@ const PROOF_ROUNDS: u64 = 3;
 /// The minimum length of a round of reads: a slow one that is repeated may take this long.
 const ROUND_MS: u64 = 10_000;
 
-/// A leader that can't act transfers the leadership after this time: if it does not reach the provider, if its disk or processor is slow,
-/// or if its epoch has not begun. Together with the transfer, this takes less than three seconds.
-pub const UNFIT_AFTER_MS: u64 = 2_000;
-
-/// A leader transfers the leadership if the provider has answered nothing for this long. A call without an answer takes two seconds of it,
-/// and the read after that call the rest: it shows whether only the call was lost.
-pub const UNANSWERED_AFTER_MS: u64 = 2_500;
-
 /// How many writes of a slow disk an election can take. A voter stores its vote. A winner stores its victory and its first entry before
 /// anybody hears it. Each may have to end another write first.
 const VOTE_WRITES: u64 = 3;
@@ -76,10 +71,6 @@ const ELECTION_ENDS_MS: u64 = 2_500;
 
 /// A leader that no majority has answered for this long is replaced. Voters that store entries within two seconds answer sooner.
 const WITHOUT_MAJORITY_MS: u64 = 3_000;
-
-/// A leader whose calls are denied transfers the leadership after this time. By then it has asked the provider again,
-/// and the other nodes have examined themselves, because they may be denied the same.
-pub const DENIED_AFTER_MS: u64 = 1_500;
 
 /// A node does not give the leadership to the same witness again within this time. A witness that has failed must have
 /// worked for this long.
@@ -111,8 +102,9 @@ pub struct Standing<'a> {
     pub last_log: LogEnd,
     /// Whether this node is the leader.
     pub leads: bool,
-    /// For how long the provider has answered no question of this node. 0 if it has answered the last one.
-    pub unanswered_ms: u64,
+    /// If this node leads: the voters that store its entries, itself included. Raft says so, also if no report arrives.
+    pub storing: &'a BTreeSet<NodeId>,
+    pub failed_moves: &'a FailedMoves,
     /// This node leads and a majority answers, but its epoch has not begun, so it can't decide anything.
     pub without_epoch: bool,
     /// Nothing is unsettled or under way.
@@ -301,8 +293,8 @@ pub struct Candidacy {
     campaigned: Option<MonoMs>,
     /// The elections that this node has called during this silence.
     tries: u32,
-    unfit_since: Option<MonoMs>,
-    denied_since: Option<MonoMs>,
+    /// The duties at which this leader fails, and since when.
+    failing: BTreeMap<Duty, MonoMs>,
     witnesses: Witnesses,
     /// When this node last gave the leadership to each other node.
     given: BTreeMap<NodeId, MonoMs>,
@@ -315,7 +307,7 @@ impl Candidacy {
             (self.silent_since, self.tries, self.deposed) = (None, 0, true);
             return self.decide_as_leader(standing, now);
         }
-        (self.unfit_since, self.denied_since) = (None, None);
+        self.failing.clear();
         if !standing.voters.contains(&standing.me)
             || !(standing.leader_is_silent(now) || standing.leader_is_in_a_minority(now))
         {
@@ -341,52 +333,50 @@ impl Candidacy {
 
     fn decide_as_leader(&mut self, standing: &Standing<'_>, now: MonoMs) -> Move {
         let Some(own) = standing.picture.report(standing.me) else { return Move::Stay };
-        let denied = own.denied > Denied::Nothing;
-        let unfit = standing.without_epoch || own.provider_unreachable || own.is_slow();
-        let since = |held: &mut Option<MonoMs>, holds: bool| match holds {
-            true => now.since_ms(*held.get_or_insert(now)),
-            false => {
-                *held = None;
-                0
-            }
+        // A leader that mostly stands still handles all reports late. Without this time, nobody would seem to be there.
+        let limit_ms = standing.policy.timing.report_stale_after_ms + own.stalled_ms.unwrap_or(0);
+        let heard = |voter: NodeId| standing.heard_within(limit_ms, voter, now);
+        let is_deaf = !standing.is_majority(|voter| heard(voter).is_some())
+            && standing.is_majority(|voter| standing.storing.contains(&voter));
+        let failed = |report: &Report| duties::failed(report, standing.failed_moves);
+        let decides = !standing.without_epoch && !is_deaf;
+        let ours: Vec<Duty> = (!decides).then_some(Duty::Decide).into_iter().chain(failed(own)).collect();
+        let overdue = self.overdue(&ours, now);
+        let cannot_decide = overdue.contains(&Duty::Decide);
+        let candidate = |voter: &NodeId| {
+            let report = heard(*voter);
+            let theirs = report.map(|report| (!standing.describes(report), failed(report)));
+            let is_better = match &theirs {
+                Some((unproved, theirs)) => cannot_decide || !unproved && *theirs < overdue,
+                // A leader that hears no reports knows only who stores its entries.
+                None => cannot_decide && is_deaf && standing.storing.contains(voter),
+            };
+            is_better.then(|| (report.is_none(), theirs, !standing.policy.is_witness(*voter), *voter))
         };
-        let unfit_ms = since(&mut self.unfit_since, unfit);
-        let denied_ms = since(&mut self.denied_since, denied);
-        let unanswered = own.provider_unreachable && standing.unanswered_ms >= UNANSWERED_AFTER_MS;
-        if (unfit_ms >= UNFIT_AFTER_MS || denied_ms >= DENIED_AFTER_MS || unanswered)
-            && let Some(successor) = self.successor(standing, own, now)
-        {
+        let was_tried = |voter: NodeId| self.given_within(TRIED_AGAIN_AFTER_MS, voter, now);
+        let others = standing.voters.iter().filter(|voter| **voter != standing.me && !was_tried(**voter));
+        if let Some((.., successor)) = others.filter_map(candidate).min() {
             return self.give(successor, now);
         }
-        // A leader that is denied the same as all others is as good as they are. A witness still gets the leadership.
+        // A leader that fails at the same as all others is as good as they are. A witness that is no worse still gets the leadership.
+        let unfit = !decides || own.provider_unreachable || own.is_slow();
         if unfit || standing.policy.is_witness(standing.me) || !standing.quiet || standing.chosen {
             return Move::Stay;
         }
         let as_good = |node: &NodeId| {
-            standing.picture.report(*node).is_some_and(|report| report.denied <= own.denied)
+            standing.picture.report(*node).is_some_and(|report| failed(report) <= ours)
                 && !self.given_within(SETTLED_AFTER_MS, *node, now)
         };
         let witness = self.witnesses.ready(standing, now).find(as_good);
         witness.map_or(Move::Stay, |node| self.give(node, now))
     }
 
-    /// A voter with a fresh report that can act better than this leader, witnesses first. The worst is not to reach the
-    /// provider, then to be denied by it, then to be slow. For a leader whose epoch has not begun, every voter that is
-    /// heard is better.
-    fn successor(&self, standing: &Standing<'_>, own: &Report, now: MonoMs) -> Option<NodeId> {
-        let ours = (own.provider_unreachable, own.denied, own.is_slow());
-        // A leader that mostly stands still handles all reports late. Without this time, nobody would seem to be there.
-        let limit_ms = standing.policy.timing.report_stale_after_ms + own.stalled_ms.unwrap_or(0);
-        let candidate = |voter: &NodeId| {
-            let report = standing.heard_within(limit_ms, *voter, now)?;
-            let describes = standing.describes(report);
-            let theirs = (!describes, report.denied, report.is_slow());
-            let is_better = standing.without_epoch || describes && theirs < ours;
-            is_better.then_some((theirs, !standing.policy.is_witness(*voter), *voter))
-        };
-        let was_tried = |voter: NodeId| self.given_within(TRIED_AGAIN_AFTER_MS, voter, now);
-        let others = standing.voters.iter().filter(|voter| **voter != standing.me && !was_tried(**voter));
-        others.filter_map(candidate).min().map(|(_, _, voter)| voter)
+    /// Of the duties at which this leader fails now, those at which it has failed for too long.
+    fn overdue(&mut self, failing: &[Duty], now: MonoMs) -> Vec<Duty> {
+        self.failing.retain(|duty, _| failing.contains(duty));
+        let is_overdue =
+            |duty: &Duty| now.since_ms(*self.failing.entry(*duty).or_insert(now)) >= duty.patience_ms();
+        failing.iter().copied().filter(is_overdue).collect()
     }
 
     fn given_within(&self, ms: u64, node: NodeId, now: MonoMs) -> bool {

@@ -131,6 +131,10 @@ pub enum Bug {
     RoutesIgnoreAddress,
     /// An unsettled call on an address does not prevent another one.
     AddressDoubtIgnored,
+    /// A route stays on a dead gateway if the probes of all other paths are lost.
+    DeadIsNoWorse,
+    /// A planned move of an address that had to be taken back is not remembered.
+    FailedTryForgotten,
 }
 
 thread_local! {

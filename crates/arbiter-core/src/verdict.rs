@@ -9,19 +9,50 @@
 //! Each verdict says how long it has held, and what each node reports, for people. [`crate::check`] evaluates the same evidence again
 //! with its own code.
 
-use crate::evidence::{
-    Ending, Evidence, Excuse, InstanceFacts, InstanceState, NodeFacts, ProbeFact, Verdict,
-};
+use crate::evidence::{Ending, Evidence, InstanceFacts, InstanceState, NodeFacts, ProbeFact, Verdict};
 use crate::ids::NodeId;
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
-use crate::policy::{Gateway, Path, Policy, Probe, ProbeRole, Subject};
+use crate::policy::{Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Subject};
 use crate::time::HumanMs;
+
+/// How likely a path is to carry traffic, the worst first. A route that must leave its path takes any that has a better prospect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Prospect {
+    /// `Down`, and no packet can pass: its gateway is `Down`, or does not forward.
+    Dead,
+    /// `Down` by its probes. Packets may pass all the same, if only the probed host is dead.
+    Failing,
+    /// `Unknown`.
+    Unsure,
+    /// `Unknown`: it has just got its address.
+    Opening,
+    /// `Unknown`: it lacks only its address, but nothing can test that.
+    Standby,
+    /// `Up`.
+    Works,
+}
+
+impl Prospect {
+    const fn of(verdict: Verdict) -> Self {
+        match verdict {
+            Verdict::Up => Self::Works,
+            Verdict::Unknown => Self::Unsure,
+            Verdict::Down => Self::Failing,
+        }
+    }
+
+    /// Whether a route may come here although nothing forces it to.
+    pub fn can_take(self) -> bool {
+        self >= Self::Standby
+    }
+}
 
 /// A verdict, how long it has held, and its reasons.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Judgement {
     pub verdict: Verdict,
+    pub prospect: Prospect,
     /// The minimum time for which it has held.
     pub for_ms: u64,
     /// What each node reports, and how old the report is, for people.
@@ -29,8 +60,13 @@ pub struct Judgement {
 }
 
 impl Judgement {
-    fn new(verdict: Verdict, for_ms: u64, reasons: Vec<String>) -> Self {
-        Self { verdict, for_ms, reasons }
+    pub(crate) const fn new(prospect: Prospect, for_ms: u64, reasons: Vec<String>) -> Self {
+        let verdict = match prospect {
+            Prospect::Dead | Prospect::Failing => Verdict::Down,
+            Prospect::Unsure | Prospect::Opening | Prospect::Standby => Verdict::Unknown,
+            Prospect::Works => Verdict::Up,
+        };
+        Self { verdict, prospect, for_ms, reasons }
     }
 }
 
@@ -75,7 +111,7 @@ pub fn is_gone(policy: &Policy, facts: &InstanceFacts) -> bool {
 }
 
 /// The required probes of a subject that a node sends, each with what it says. One that has never had an answer says nothing, and
-/// counts only if there is no other one.
+/// is left out if another one can show that the subject works. If none can, nothing is `Up`.
 fn required_probes<'a>(
     policy: &'a Policy,
     subject: &'a Subject,
@@ -88,8 +124,16 @@ fn required_probes<'a>(
     let fact =
         |probe: &Probe| facts.and_then(|facts| facts.probes.get(&probe.id)).cloned().unwrap_or_default();
     let mut probes: Vec<_> = sent.map(|probe| (probe, fact(probe))).collect();
-    if probes.iter().any(|(_, fact)| !fact.unproven) {
-        probes.retain(|(_, fact)| !fact.unproven);
+    // Only what comes back through a path shows that it works. If no probe sends packets, strongSwan's word must do.
+    let sends = probes.iter().any(|(probe, _)| probe.kind.sends_packets());
+    let can_show =
+        |probe: &Probe| if sends { probe.kind.sends_packets() } else { probe.kind != ProbeKind::Forwarding };
+    if probes.iter().any(|(probe, fact)| can_show(probe) && !fact.unproven) {
+        // A kernel that has never forwarded is a clear sign.
+        probes.retain(|(probe, fact)| !fact.unproven || probe.kind == ProbeKind::Forwarding);
+    } else if !probes.iter().any(|(probe, _)| can_show(probe)) {
+        let are_up = probes.iter_mut().filter(|(_, fact)| fact.state == Verdict::Up);
+        are_up.for_each(|(_, fact)| fact.state = Verdict::Unknown);
     }
     probes
 }
@@ -193,12 +237,12 @@ pub fn gateway(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Judge
     let ends = own.is_some_and(|facts| facts.ending == Ending::Host);
     if ends && !silent_ms.is_some_and(|ms| poll.came_up_within(ms)) {
         let reason = format!("{name} announced that its host shuts down");
-        return Judgement::new(Verdict::Down, silent_ms.unwrap_or(0), vec![reason]);
+        return Judgement::new(Prospect::Dead, silent_ms.unwrap_or(0), vec![reason]);
     }
     if fresh == Freshness::Fresh {
         let age = HumanMs(own.and_then(|facts| facts.age_ms).unwrap_or(0));
         let heard_ms = own.map_or(0, |facts| facts.heard_for_ms);
-        return Judgement::new(Verdict::Up, heard_ms, vec![format!("{name} itself reports ({age} old)")]);
+        return Judgement::new(Prospect::Works, heard_ms, vec![format!("{name} itself reports ({age} old)")]);
     }
     let mut reasons = vec![silent_ms.map_or_else(
         || format!("{name} was not heard yet"),
@@ -206,15 +250,15 @@ pub fn gateway(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Judge
     )];
     reasons.extend(poll.reasons.iter().cloned());
     if poll.majority_up() {
-        return Judgement::new(Verdict::Up, poll.majority_up_for_ms(), reasons);
+        return Judgement::new(Prospect::Works, poll.majority_up_for_ms(), reasons);
     }
     let Some(silent_ms) = silent_ms else {
-        return Judgement::new(Verdict::Unknown, 0, reasons);
+        return Judgement::new(Prospect::Unsure, 0, reasons);
     };
     if let Some(down_ms) = poll.majority_down_for_ms() {
         // A probe that never had an answer is not `Down`.
         reasons.push("these probes had answers before".to_owned());
-        return Judgement::new(Verdict::Down, silent_ms.min(down_ms), reasons);
+        return Judgement::new(Prospect::Dead, silent_ms.min(down_ms), reasons);
     }
     if let Some(facts) = fresh_instance(policy, evidence, gateway) {
         let off = matches!(
@@ -223,10 +267,10 @@ pub fn gateway(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Judge
         );
         if off || is_gone(policy, facts) {
             reasons.push(format!("the provider says {} for {}", facts.state, HumanMs(facts.state_for_ms)));
-            return Judgement::new(Verdict::Down, silent_ms.min(facts.state_for_ms), reasons);
+            return Judgement::new(Prospect::Dead, silent_ms.min(facts.state_for_ms), reasons);
         }
     }
-    Judgement::new(Verdict::Unknown, silent_ms, reasons)
+    Judgement::new(Prospect::Unsure, silent_ms, reasons)
 }
 
 /// The voters whose fresh reports say `Down`, for people. If the gateway is not `Down`, their connection to it is at
@@ -251,16 +295,16 @@ pub fn path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement {
     if host.verdict == Verdict::Down {
         let mut reasons = vec![format!("gateway {} is Down", owner.id)];
         reasons.extend(host.reasons);
-        return Judgement::new(Verdict::Down, host.for_ms, reasons);
+        return Judgement::new(Prospect::Dead, host.for_ms, reasons);
     }
     if let Some(facts) = fresh_instance(policy, evidence, owner) {
         if !facts.interface_attached {
             let reason = format!("interface {} is not attached to {}", owner.interface, owner.instance);
-            return Judgement::new(Verdict::Down, 0, vec![reason]);
+            return Judgement::new(Prospect::Dead, 0, vec![reason]);
         }
         if facts.source_dest_check {
             let reason = format!("the source/destination check of {} is on", owner.interface);
-            return Judgement::new(Verdict::Down, 0, vec![reason]);
+            return Judgement::new(Prospect::Dead, 0, vec![reason]);
         }
     }
     let name = policy.node_name(owner.node);
@@ -270,10 +314,10 @@ pub fn path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement {
             let mut reasons = vec![format!("{name} is silent for {}", HumanMs(for_ms))];
             reasons.extend(host.reasons.into_iter().skip(1));
             let for_ms = for_ms.max(not_up_for_ms(policy, evidence, path, owner.node));
-            return Judgement::new(Verdict::Unknown, for_ms, reasons);
+            return Judgement::new(Prospect::Unsure, for_ms, reasons);
         }
         Freshness::NotYet => {
-            return Judgement::new(Verdict::Unknown, 0, vec![format!("{name} was not heard yet")]);
+            return Judgement::new(Prospect::Unsure, 0, vec![format!("{name} was not heard yet")]);
         }
     }
     let states = required_states(policy, evidence, path, owner.node);
@@ -281,26 +325,12 @@ pub fn path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement {
     if says.verdict == Verdict::Unknown {
         says.for_ms = says.for_ms.max(not_up_for_ms(policy, evidence, path, owner.node));
     }
-    match (excuse(policy, evidence, path), says.verdict) {
-        (Some(Excuse::Standby), Verdict::Up) => {
-            says.reasons =
-                vec![format!("{name} stands by: only the gateway with the address can test the path")]
-        }
-        (Some(Excuse::Opening), Verdict::Unknown) => {
-            says.reasons = vec![format!("the address moves to {name}, whose probes have no answer yet")]
-        }
-        _ => {}
+    let subject = Subject::Path(path.id.clone());
+    let probes = required_probes(policy, &subject, owner.node, evidence.nodes.get(&owner.node));
+    if probes.iter().any(|(probe, fact)| probe.kind == ProbeKind::Forwarding && fact.state == Verdict::Down) {
+        says.prospect = Prospect::Dead;
     }
     says
-}
-
-/// Why the required probes of a path say nothing now, if its address is the reason.
-pub fn excuse(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<Excuse> {
-    policy.address_of(&path.id)?;
-    let (node, subject) = (policy.gateway(path.gateway.as_ref()?)?.node, Subject::Path(path.id.clone()));
-    required_probes(policy, &subject, node, evidence.nodes.get(&node))
-        .iter()
-        .find_map(|(_, fact)| fact.excuse)
 }
 
 /// How long a required probe of the path has not been `Up`, whatever the node did in that time. A process that crashes again and again
@@ -342,18 +372,18 @@ fn combine(name: &str, states: Vec<(String, Verdict, u64)>) -> Judgement {
     let reasons: Vec<_> = states.iter().map(words).collect();
     let down = states.iter().filter(|(_, state, _)| *state == Verdict::Down).map(|(_, _, ms)| *ms).max();
     if let Some(for_ms) = down {
-        return Judgement::new(Verdict::Down, for_ms, reasons);
+        return Judgement::new(Prospect::Failing, for_ms, reasons);
     }
     let unknown = states.iter().filter(|(_, state, _)| *state == Verdict::Unknown).map(|(_, _, ms)| *ms);
     if states.is_empty() {
-        return Judgement::new(Verdict::Unknown, 0, vec![format!("{name} has no required probe of it")]);
+        return Judgement::new(Prospect::Unsure, 0, vec![format!("{name} has no required probe of it")]);
     }
     unknown.max().map_or_else(
         || {
             let for_ms = states.iter().map(|(_, _, ms)| *ms).min().unwrap_or(0);
-            Judgement::new(Verdict::Up, for_ms, reasons.clone())
+            Judgement::new(Prospect::Works, for_ms, reasons.clone())
         },
-        |for_ms| Judgement::new(Verdict::Unknown, for_ms, reasons.clone()),
+        |for_ms| Judgement::new(Prospect::Unsure, for_ms, reasons.clone()),
     )
 }
 
@@ -392,11 +422,11 @@ fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
     for (verdict, ages) in [(Verdict::Up, &mut up_ms), (Verdict::Down, &mut down_ms)] {
         ages.sort_unstable_by(|a, b| b.cmp(a));
         if let Some(for_ms) = ages.get(majority - 1).copied() {
-            return Judgement::new(verdict, for_ms, reasons);
+            return Judgement::new(Prospect::of(verdict), for_ms, reasons);
         }
     }
     let unchanged_ms = if path.observers.is_empty() { 0 } else { unchanged_ms };
-    Judgement::new(Verdict::Unknown, unchanged_ms, reasons)
+    Judgement::new(Prospect::Unsure, unchanged_ms, reasons)
 }
 
 /// The probe that prevents the return to a path although the path is `Up`: an advisory one, or a required one without a single answer.

@@ -100,9 +100,7 @@ impl Ec2 {
         timeout_ms: u64,
         sent_flag: &SentFlag,
     ) -> Result<(TagCall, Override), String> {
-        self.take(api).map_err(|limited| {
-            format!("the EC2 rate limit allows the next {api} in {} ms", limited.wait_ms)
-        })?;
+        self.take(api).map_err(|limited| Outcome::rate_limit_reason(api.name(), limited.wait_ms))?;
         let tag = CallTag { cluster: call.cluster.clone(), intent: call.intent };
         Ok((TagCall::new(api, &tag, sent_flag.clone()), self.without_retries(timeout_ms)))
     }

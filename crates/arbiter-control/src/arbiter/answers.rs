@@ -92,7 +92,7 @@ impl Arbiter {
         let index = LogIndex(state.applied.index.0 + 1);
         let at = EntryId { index, term: state.tenure.term, node: state.tenure.node };
         let proposal = Proposal { wall_ms: self.tasks.ports.clock.wall_ms(), command: command.clone() };
-        let evidence = self.observed.evidence(now, self.log_now(now));
+        let evidence = self.observed.evidence(now);
         plan::objection(&self.plan_inputs(now).situation(state, &evidence), at, &proposal)
     }
 
@@ -137,7 +137,7 @@ impl Arbiter {
     /// The snapshot without the findings of examinations, and with unsorted alarms.
     fn own_snapshot(&self, now: MonoMs) -> Snapshot {
         let (observed, tenure) = (&self.observed, self.leadership.tenure.as_ref());
-        let (evidence, inputs) = (observed.evidence(now, self.log_now(now)), self.plan_inputs(now));
+        let (evidence, inputs) = (observed.evidence(now), self.plan_inputs(now));
         let plan = plan(&inputs.situation(&observed.state, &evidence));
         let picture = &observed.picture;
         let mut snapshot = Snapshot {

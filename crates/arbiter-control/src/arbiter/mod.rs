@@ -192,7 +192,7 @@ impl Arbiter {
 
     /// Makes a plan and acts on it.
     fn act(&mut self, now: MonoMs) {
-        let evidence = self.observed.evidence(now, self.log_now(now));
+        let evidence = self.observed.evidence(now);
         let mut plan = plan(&self.plan_inputs(now).situation(&self.observed.state, &evidence));
         // In observe mode nothing is called, except for the start of a gateway that the cluster has stopped.
         let observing = self.observed.state.overrides.mode == Mode::Observe;
@@ -202,8 +202,9 @@ impl Arbiter {
         let Some(tenure) = &mut self.leadership.tenure else { return };
         tenure.planned = Some(now);
         let mut by = Proposer { state: &self.observed.state, tenure, tasks: &mut self.tasks, now };
-        self.proposals.record(&plan, &advised, &evidence, self.observed.detours(now), &mut by);
+        // The log is written in order, so bookkeeping comes after the calls.
         self.calls.propose(made, &evidence, &mut self.observed.provider, &mut by);
+        self.proposals.record(&plan, &advised, &evidence, self.observed.detours(now), &mut by);
         self.calls.counters.planned();
     }
 
@@ -317,7 +318,7 @@ impl Arbiter {
             AnswerTo::Calls(ids)
                 if planted(Bug::ProposesAgain) && matches!(result, Err(ProposeError::Unknown(_))) =>
             {
-                let evidence = self.observed.evidence(now, self.log_now(now));
+                let evidence = self.observed.evidence(now);
                 let Some(tenure) = &mut self.leadership.tenure else { return };
                 let mut by = Proposer { state: &self.observed.state, tenure, tasks: &mut self.tasks, now };
                 self.calls.propose_again(&ids, evidence, &mut by);
@@ -327,7 +328,7 @@ impl Arbiter {
                 self.calls.answered(&ids, at, result, tenure, &mut self.tasks, now);
             }
             AnswerTo::Operator(reply) => self.operated(reply, result),
-            AnswerTo::Leader { kind, number, note } => {
+            AnswerTo::Leader { kind, number } => {
                 if !matches!(result, Ok((_, Applied::Accepted))) {
                     tracing::warn!(
                         ?kind,
@@ -335,7 +336,7 @@ impl Arbiter {
                         "a proposal had no effect; it is repeated if it is still needed"
                     );
                 }
-                let is_current = self.proposals.answered(kind.clone(), number, note, &result, now);
+                let is_current = self.proposals.answered(kind, number, &result, now);
                 match (kind, result) {
                     (EntryKind::Outcomes, _) if is_current => {
                         self.calls.outcomes_answered(&self.observed.state)

@@ -3,6 +3,7 @@
 //! EC2 gives the address to one interface, and the peer talks only to that address. So a gateway that errs can't take the tunnel from the
 //! other one. But it could close a tunnel that works. Therefore it opens if it may have the address, and closes only on a clear sign.
 
+use super::SHOWN_LATE_MS;
 use crate::command::{Mode, Outcome};
 use crate::detour::Tunnel;
 use crate::evidence::{READ_STALENESS_MS, RouteFacts};
@@ -56,14 +57,20 @@ impl Keeper {
         let assignment =
             state.assignments.get(&sight.address.id).filter(|_| state.overrides.mode == Mode::Act)?;
         let logged = sight.logged(assignment);
-        let is_news = self.last.replace(logged).is_some_and(|last| last != logged);
-        if is_news {
+        let call = assignment.own.iter().find(|own| Some(own.id) == logged.call);
+        let last = self.last.replace(logged);
+        let is_news = last.is_some_and(|last| last != logged);
+        let starts_after_call =
+            last.is_none() && call.is_some_and(|own| state.log_now().since_ms(own.at) < SHOWN_LATE_MS);
+        if is_news || starts_after_call {
             self.changed = Some(now);
         }
         // A read counts if it is newer than the log. A node without a majority, and a move by hand, depend on it.
         let counts = |read: &&RouteFacts| {
+            let shows_call = call.is_none_or(|own| read.target.as_ref() == Some(&own.after));
+            let lag_ms = if shows_call { READ_STALENESS_MS } else { SHOWN_LATE_MS };
             read.age_ms <= state.policy.timing.observation_stale_after_ms()
-                && self.changed.is_none_or(|at| now.since_ms(at) > read.age_ms + READ_STALENESS_MS)
+                && self.changed.is_none_or(|at| now.since_ms(at) > read.age_ms + lag_ms)
         };
         let read_here =
             sight.read.filter(counts).map(|read| read.target.as_ref() == Some(&sight.path.target));

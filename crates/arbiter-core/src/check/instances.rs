@@ -24,7 +24,7 @@ pub(super) fn check_stop(
     now: LogMs,
 ) -> Result<(), String> {
     let Stop { gateway: id, instance, force, cause } = *stop;
-    let observed = Observed { policy: &state.policy, evidence };
+    let observed = Observed::new(state, evidence);
     let gateway = state.policy.gateway(id).ok_or_else(|| format!("gateway {id} is not of the policy"))?;
     require(gateway.instance == *instance, || format!("the instance of {id} is {}", gateway.instance))?;
     require(state.policy.remediation.enabled && gateway.remediate, || {
@@ -159,7 +159,7 @@ pub(super) fn check_start(
         return require(settled, || "its stop is not settled".to_owned());
     }
     let gateway = state.policy.gateway(id).ok_or_else(|| format!("gateway {id} is not of the policy"))?;
-    let observed = Observed { policy: &state.policy, evidence };
+    let observed = Observed::new(state, evidence);
     let stopped = observed.provider(gateway).is_some_and(|facts| facts.state == InstanceState::Stopped);
     require(stopped, || "it was not found stopped".to_owned())
 }
@@ -177,7 +177,7 @@ pub(super) fn no_person_stopped(
     let Some(gateway) = state.policy.gateway(id).filter(|gateway| gateway.instance == *instance) else {
         return false;
     };
-    let facts = Observed { policy: &state.policy, evidence }.provider(gateway);
+    let facts = Observed::new(state, evidence).provider(gateway);
     let stopped = facts.filter(|facts| facts.state == InstanceState::Stopped);
     let Some(reason) = stopped.and_then(|facts| facts.state_reason.as_ref()) else { return false };
     let started = state.instances.get(instance).and_then(|record| record.last_start);
@@ -193,7 +193,7 @@ pub(super) fn check_close(
     ending: SlotEnding,
     evidence: &Evidence,
 ) -> Result<(), String> {
-    let observed = Observed { policy: &state.policy, evidence };
+    let observed = Observed::new(state, evidence);
     let resource = crate::ids::Resource::Instance(slot.instance.clone());
     if let Some((id, _)) = state.unsettled_on(&resource).next() {
         return Err(format!("intent {id} on it is unsettled"));

@@ -5,6 +5,7 @@
 //! detects errors in the other, and a property test compares them. The check may be stricter than the planner, but never more
 //! permissive.
 
+mod address;
 mod instances;
 mod observed;
 mod restart;
@@ -17,9 +18,8 @@ mod tests;
 
 use crate::command::{Action, Cause, Intent, SlotEnding};
 use crate::evidence::Evidence;
-use crate::ids::{GatewayId, InstanceId};
+use crate::ids::{GatewayId, InstanceId, PathId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::policy::Path;
 use crate::state::{ClusterState, Slot};
 use crate::time::LogMs;
 use std::collections::BTreeSet;
@@ -59,9 +59,17 @@ pub fn no_person_stopped(
     instances::no_person_stopped(state, evidence, gateway, instance, now)
 }
 
-/// Whether the evidence shows that a path has been `Up` for at least this long.
-pub fn path_is_up_for(state: &ClusterState, evidence: &Evidence, path: &Path, at_least_ms: u64) -> bool {
-    observed::Observed { policy: &state.policy, evidence }.path_is_up(path, at_least_ms)
+/// Whether the evidence lets a frozen route fail over to a path: that path has been steady for a while, the route's gateway is dead, or the
+/// move is the way back from a try.
+pub fn outweighs_freeze(state: &ClusterState, evidence: &Evidence, route: &RouteId, to: &PathId) -> bool {
+    let (policy, observed) = (&state.policy, observed::Observed::new(state, evidence));
+    let must_leave = state.assignments.get(route).is_some_and(|assigned| {
+        assigned.tries.on_trial || policy.path(&assigned.path).is_some_and(|from| observed.path_is_dead(from))
+    });
+    state.has_rules_7() && must_leave
+        || policy
+            .path(to)
+            .is_some_and(|to| observed.path_can_take(to, policy.timing.frozen_leaves_after_ms()))
 }
 
 /// Whether the evidence supports closing the slot.

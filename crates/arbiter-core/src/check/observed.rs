@@ -1,18 +1,25 @@
 //! The conditions on gateways and paths that an intent may need, each as a yes-or-no question.
 
-use crate::evidence::{Ending, Evidence, InstanceFacts, InstanceState, Verdict};
+use crate::evidence::{Ending, Evidence, InstanceFacts, InstanceState, RouteFacts, Verdict};
 use crate::ids::NodeId;
 use crate::planted::{Bug, planted};
-use crate::policy::{Gateway, Path, Policy, Probe, ProbeRole, Subject};
+use crate::policy::{Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Route, Subject};
+use crate::state::ClusterState;
 
 /// Answers yes-or-no questions about the evidence, under a policy.
 #[derive(Clone, Copy)]
 pub(super) struct Observed<'a> {
     pub policy: &'a Policy,
     pub evidence: &'a Evidence,
+    /// For the version of the rules, and for what is known of addresses.
+    pub state: &'a ClusterState,
 }
 
 impl<'a> Observed<'a> {
+    pub fn new(state: &'a ClusterState, evidence: &'a Evidence) -> Self {
+        Self { policy: &state.policy, evidence, state }
+    }
+
     fn age(&self, node: NodeId) -> Option<u64> {
         let age_ms = self.evidence.nodes.get(&node).and_then(|facts| facts.age_ms);
         if planted(Bug::StaleIsFresh) { age_ms.map(|_| 0) } else { age_ms }
@@ -35,11 +42,24 @@ impl<'a> Observed<'a> {
                 && probe.observers.contains(&observer)
         };
         let mut probes: Vec<_> = self.policy.probes.iter().filter(decides).collect();
-        // A probe without a single answer is no evidence, unless there is nothing else.
-        if probes.iter().any(|probe| !self.is_unproven(observer, probe)) {
-            probes.retain(|probe| !self.is_unproven(observer, probe));
+        // A probe without a single answer is no evidence, unless there is nothing else that can show that the subject works.
+        let strict = self.state.has_rules_7();
+        let none_sends = !probes.iter().any(|probe| probe.kind.sends_packets());
+        let is_kernel = |probe: &Probe| strict && probe.kind == ProbeKind::Forwarding;
+        let shows = |probe: &Probe| !strict || probe.kind.sends_packets() || none_sends && !is_kernel(probe);
+        if probes.iter().any(|probe| shows(probe) && !self.is_unproven(observer, probe)) {
+            probes.retain(|probe| is_kernel(probe) || !self.is_unproven(observer, probe));
         }
         probes
+    }
+
+    /// Whether the kernel's forwarding is all that this node checks of the probe's subject. That shows nothing about a tunnel.
+    fn checks_only_the_kernel(&self, observer: NodeId, probe: &Probe) -> bool {
+        let is_kernel =
+            |probe: &Probe| probe.kind == ProbeKind::Forwarding && probe.role == ProbeRole::Required;
+        self.state.has_rules_7()
+            && is_kernel(probe)
+            && self.required(&probe.subject, observer).into_iter().all(is_kernel)
     }
 
     fn is_unproven(&self, observer: NodeId, probe: &Probe) -> bool {
@@ -49,9 +69,12 @@ impl<'a> Observed<'a> {
 
     fn state(&self, observer: NodeId, probe: &Probe) -> (Verdict, u64) {
         let facts = self.evidence.nodes.get(&observer);
-        facts
-            .and_then(|facts| facts.probes.get(&probe.id))
-            .map_or((Verdict::Unknown, 0), |p| (p.state, p.for_ms))
+        match facts.and_then(|facts| facts.probes.get(&probe.id)).map(|fact| (fact.state, fact.for_ms)) {
+            Some((Verdict::Up, for_ms)) if self.checks_only_the_kernel(observer, probe) => {
+                (Verdict::Unknown, for_ms)
+            }
+            said => said.unwrap_or((Verdict::Unknown, 0)),
+        }
     }
 
     fn others(&self, gateway: &Gateway) -> Vec<NodeId> {
@@ -86,9 +109,17 @@ impl<'a> Observed<'a> {
 
     /// What the provider reports about a gateway, if it was read recently enough.
     pub fn provider(&self, gateway: &Gateway) -> Option<&'a InstanceFacts> {
+        self.evidence.instances.get(&gateway.id).filter(|facts| self.is_recent(facts.age_ms))
+    }
+
+    /// The same for a route.
+    pub fn read(&self, route: &Route) -> Option<&'a RouteFacts> {
+        self.evidence.routes.get(&route.id).filter(|facts| self.is_recent(facts.age_ms))
+    }
+
+    fn is_recent(&self, age_ms: u64) -> bool {
         let timing = &self.policy.timing;
-        let limit_ms = timing.reconcile_interval_ms.saturating_mul(2).saturating_add(timing.call_timeout_ms);
-        self.evidence.instances.get(&gateway.id).filter(|facts| facts.age_ms <= limit_ms)
+        age_ms <= timing.reconcile_interval_ms.saturating_mul(2).saturating_add(timing.call_timeout_ms)
     }
 
     pub fn is_gone(&self, facts: &InstanceFacts) -> bool {
@@ -144,12 +175,12 @@ impl<'a> Observed<'a> {
     }
 
     /// Whether a node's reports have arrived without a gap for at least this long.
-    fn hears_for(&self, node: NodeId, at_least_ms: u64) -> bool {
+    pub fn hears_for(&self, node: NodeId, at_least_ms: u64) -> bool {
         let heard_ms = self.evidence.nodes.get(&node).map_or(0, |facts| facts.heard_for_ms);
         self.hears(node) && heard_ms >= at_least_ms
     }
 
-    fn gateway_of(&self, path: &Path) -> Option<&'a Gateway> {
+    pub fn gateway_of(&self, path: &Path) -> Option<&'a Gateway> {
         path.gateway.as_ref().and_then(|id| self.policy.gateway(id))
     }
 
@@ -165,9 +196,27 @@ impl<'a> Observed<'a> {
             self.hears_for(node, at_least_ms) && !probes.is_empty() && probes.iter().all(up)
         };
         match self.gateway_of(path) {
-            Some(owner) => all_up(owner.node) && !self.path_is_down(path),
+            Some(owner) => all_up(owner.node) && !self.path_is_dead(path),
             None => path.observers.iter().filter(|node| all_up(**node)).count() * 2 > path.observers.len(),
         }
+    }
+
+    /// Whether a route may come to this path although nothing forces it to, and whether that has been so for at least this long.
+    pub fn path_can_take(&self, path: &Path, at_least_ms: u64) -> bool {
+        self.path_is_up(path, at_least_ms) || self.stands_by(path, at_least_ms)
+    }
+
+    /// Whether no packet can pass the path's gateway.
+    pub fn path_is_dead(&self, path: &Path) -> bool {
+        let Some(owner) = self.gateway_of(path) else { return false };
+        let cannot_forward = |facts: &InstanceFacts| !facts.interface_attached || facts.source_dest_check;
+        let kernel_drops = |probe: &Probe| {
+            probe.kind == ProbeKind::Forwarding && self.state(owner.node, probe).0 == Verdict::Down
+        };
+        self.gateway_is_down(owner, 0)
+            || self.provider(owner).is_some_and(cannot_forward)
+            || self.hears(owner.node)
+                && self.required(&Subject::Path(path.id.clone()), owner.node).into_iter().any(kernel_drops)
     }
 
     pub fn path_is_down(&self, path: &Path) -> bool {
@@ -179,10 +228,9 @@ impl<'a> Observed<'a> {
         let Some(owner) = self.gateway_of(path) else {
             return path.observers.iter().filter(|node| says_down(**node)).count() * 2 > path.observers.len();
         };
-        let cannot_forward = |facts: &InstanceFacts| !facts.interface_attached || facts.source_dest_check;
-        self.gateway_is_down(owner, 0)
-            || says_down(owner.node)
-            || self.provider(owner).is_some_and(cannot_forward)
+        let lost = says_down(owner.node);
+        self.path_is_dead(path)
+            || !self.stands_by(path, 0) && self.shared(path).map_or(lost, |shared| shared.fails(path, lost))
     }
 
     /// Whether the path is `Unknown`, and has not been `Up` for at least this long.
@@ -195,7 +243,8 @@ impl<'a> Observed<'a> {
         };
         self.path_stays_as_unknown(path, at_least_ms)
             || self.path_stays_as_unknown(path, 0)
-                && self.gateway_of(path).is_some_and(|owner| not_up_long(owner.node))
+                && (self.gateway_of(path).is_some_and(|owner| not_up_long(owner.node))
+                    || self.shared(path).is_some_and(|shared| shared.has_been_on_its_way(path, at_least_ms)))
     }
 
     /// Whether the path is `Unknown`, and the reports on it, or the silence, have not changed for at least this long.

@@ -58,13 +58,14 @@ impl<'a> AffectedRoute<'a> {
         path.gateway.as_ref() == Some(&self.gateway.id)
     }
 
-    /// A path of another gateway that is `Up` and may be used.
+    /// A path of another gateway that can take the route. A standby whose last try has failed is none.
     fn alternative(&self) -> Option<&'a Path> {
         let kept_off = |gateway: &GatewayId| self.state.is_blocked(gateway) || self.state.is_drained(gateway);
         self.paths().find(|path| {
             !self.uses_gateway(path)
                 && !path.gateway.as_ref().is_some_and(kept_off)
-                && self.observed.path_is_up(path, 0)
+                && self.observed.path_can_take(path, 0)
+                && !self.state.has_failed_try(path)
         })
     }
 
@@ -84,7 +85,8 @@ impl<'a> AffectedRoute<'a> {
 
     fn keeps_a_working_path(&self) -> Result<(), String> {
         let works = self.paths().any(|path| self.uses_gateway(path) && !self.observed.path_is_down(path));
-        require(!works || self.alternative().is_some(), || {
+        // A standby must have got the address, and shown that it works.
+        require(!works || self.alternative().is_some_and(|path| self.observed.path_is_up(path, 0)), || {
             format!(
                 "route {} would lose its last path that works, and nobody said to force it",
                 self.route.id
@@ -102,10 +104,12 @@ impl<'a> AffectedRoute<'a> {
                 Err(format!("route {id} is still on it and could go to {}", other.id))
             });
         }
-        let timing = &self.observed.policy.timing;
-        let limit_ms = timing.reconcile_interval_ms.saturating_mul(2).saturating_add(timing.call_timeout_ms);
-        let facts = self.observed.evidence.routes.get(id).filter(|facts| facts.age_ms <= limit_ms);
-        let seen = facts.ok_or_else(|| format!("nobody has read route {id}"))?.target.as_ref();
+        let seen = self
+            .observed
+            .read(self.route)
+            .ok_or_else(|| format!("nobody has read route {id}"))?
+            .target
+            .as_ref();
         let here = self.paths().any(|path| self.uses_gateway(path) && Some(&path.target) == seen);
         require(!here, || format!("route {id} is still seen pointing at it"))
     }

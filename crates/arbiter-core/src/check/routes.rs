@@ -45,16 +45,14 @@ pub(super) fn check(
     require(to.target == *change.after, || {
         format!("path {} points at {}, not at {}", to.id, to.target, change.after)
     })?;
-    let observed = Observed { policy, evidence };
+    let observed = Observed::new(state, evidence);
     let case = Case { state, observed, route, to, assigned: state.assignments.get(&route.id), now };
     if let Some(seen) = evidence.routes.get(&route.id) {
         require(seen.target.as_ref() == change.before, || {
             "what was seen is not what it says to replace".to_owned()
         })?;
     }
-    if let Some(gateway) = &to.gateway {
-        require(!state.is_blocked(gateway), || format!("gateway {gateway} is being stopped and started"))?;
-    }
+    case.spares_blocked_gateway(change.cause)?;
     case.avoids_down_paths()?;
     case.fits_address(change.cause)?;
     case.by_cause(change.cause)
@@ -71,6 +69,95 @@ impl<'a> Case<'a> {
         let policy = self.observed.policy;
         let open = |path: &&Path| path.gateway.as_ref().is_none_or(|gateway| !self.state.is_blocked(gateway));
         self.route.paths.iter().filter_map(move |id| policy.path(id)).filter(open)
+    }
+
+    /// A gateway that is being stopped and started gets a route only if it is up, and nothing else can take the route.
+    fn spares_blocked_gateway(&self, cause: Cause) -> Result<(), String> {
+        let Some(gateway) = self.observed.gateway_of(self.to).filter(|it| self.state.is_blocked(&it.id))
+        else {
+            return Ok(());
+        };
+        let is_free = cause.is_asked_for() || matches!(cause, Cause::Failback | Cause::Follow);
+        let is_last =
+            self.is_led() || !is_free && !self.open().any(|path| self.observed.path_can_take(path, 0));
+        require(self.state.has_rules_7() && is_last && self.observed.gateway_is_up(gateway), || {
+            format!("gateway {} is being stopped and started", gateway.id)
+        })
+    }
+
+    /// Whether the route moves with an address.
+    fn is_led(&self) -> bool {
+        self.observed.policy.moves_with(self.route).is_some() && !planted(Bug::RoutesIgnoreAddress)
+    }
+
+    /// The path at which the provider last showed the route, if that is another than the one it is to get.
+    fn found_on(&self) -> Option<&'a Path> {
+        let seen = self.observed.evidence.routes.get(&self.route.id)?.target.as_ref()?;
+        self.observed.policy.path_by_target(self.route, seen).filter(|path| path.id != self.to.id)
+    }
+
+    /// The route may leave its assigned path, or the one to which somebody else has moved it.
+    fn leaves(&self, may_leave: impl Fn(&Path) -> Result<(), String>) -> Result<(), String> {
+        let found_on = self.found_on().filter(|_| self.state.has_rules_7());
+        self.moves().and_then(&may_leave).or_else(|why| found_on.map_or(Err(why), &may_leave))
+    }
+
+    /// A path whose probes are lost is better than a dead one.
+    fn is_better_than_dead(&self, from: &Path) -> bool {
+        self.state.has_rules_7() && self.observed.path_is_dead(from) && !self.observed.path_is_dead(self.to)
+    }
+
+    fn can_take(&self) -> Result<(), String> {
+        require(self.observed.path_can_take(self.to, 0), || format!("path {} is not Up", self.to.id))
+    }
+
+    fn failover(&self, from: &Path) -> Result<(), String> {
+        require(self.observed.path_is_down(from), || format!("path {} is not Down", from.id))?;
+        if self.observed.path_is_down(self.to) {
+            return require(self.is_better_than_dead(from), || {
+                format!("path {} is Down as well", self.to.id)
+            });
+        }
+        let better = self.observed.path_can_take(self.to, 0) || self.observed.path_stays_unknown(self.to);
+        require(better, || format!("path {} is Unknown, and not for long enough", self.to.id))?;
+        self.up_if_possible()
+    }
+
+    /// The address is on trial. Its path has not come up in time, or a route can't follow.
+    fn taken_back(&self) -> Result<(), String> {
+        let from = self.moves()?;
+        let tried = self.assigned.filter(|it| it.tries.on_trial).zip(self.route.address.as_ref());
+        let (assigned, address) = tried.ok_or("it is not on trial")?;
+        let stays_closed = assigned.cause.is_some_and(Cause::is_asked_for)
+            && self.observed.shared(from).is_some_and(|shared| shared.has_had_its_time())
+            && !self.observed.path_is_up(from, 0);
+        let policy = self.observed.policy;
+        let led =
+            policy.routes.iter().filter(|it| policy.moves_with(it).is_some_and(|it| it.id == self.route.id));
+        let on_their_way =
+            led.filter_map(|it| self.state.assignments.get(&it.id)).filter(|it| it.target == assigned.target);
+        let mut failures = on_their_way.flat_map(Assignment::failed_calls);
+        let is_stuck = failures.any(|own| self.now.since_ms(own.at) >= address.opens_within_ms);
+        require(stays_closed || is_stuck, || "its try has not failed".to_owned())?;
+        self.can_take()
+    }
+
+    /// A planned move of an address that had to be taken back is repeated only on request, and after a wait.
+    fn may_try_again(&self) -> Result<(), String> {
+        let failed =
+            self.assigned.and_then(|it| it.tries.failed_on(&self.to.target)).zip(self.route.address.as_ref());
+        require(
+            failed.is_none_or(|(failed, address)| failed.next(address).is_some_and(|at| at <= self.now)),
+            || format!("its last move to {} had to be taken back", self.to.id),
+        )
+    }
+
+    /// A call that only brings the route to its assigned path needs no more than that this path is no worse than where the route is.
+    fn is_worth_a_call(&self) -> Result<(), String> {
+        let has_address = self.state.has_rules_7() && self.observed.policy.address_of(&self.to.id).is_some();
+        let is_better = has_address && !self.observed.path_is_dead(self.to)
+            || self.found_on().is_some_and(|from| self.is_better_than_dead(from));
+        require(is_better || !self.observed.path_is_down(self.to), || format!("path {} is Down", self.to.id))
     }
 
     /// No route moves to a `Down` path while another path is not `Down`.
@@ -106,24 +193,14 @@ impl<'a> Case<'a> {
                 require(!ours, || format!("it points at {seen}, which is to be adopted"))?;
                 self.up_if_possible()
             }
-            Cause::Failover => {
-                let from = self.moves()?;
-                require(self.observed.path_is_down(from), || format!("path {} is not Down", from.id))?;
-                require(!self.observed.path_is_down(self.to), || {
-                    format!("path {} is Down as well", self.to.id)
-                })?;
-                let better =
-                    self.observed.path_is_up(self.to, 0) || self.observed.path_stays_unknown(self.to);
-                require(better, || format!("path {} is Unknown, and not for long enough", self.to.id))?;
-                self.up_if_possible()
-            }
-            Cause::UnknownGrace => {
-                let from = self.moves()?;
+            Cause::Failover => self.leaves(|from| self.failover(from)),
+            Cause::UnknownGrace => self.leaves(|from| {
                 let grace_ms = self.observed.policy.timing.unknown_grace_ms;
                 let unknown = self.observed.path_is_unknown(from, grace_ms);
                 require(unknown, || format!("path {} has not been Unknown for {grace_ms} ms", from.id))?;
-                require(self.observed.path_is_up(self.to, 0), || format!("path {} is not Up", self.to.id))
-            }
+                self.can_take()
+            }),
+            Cause::TakenBack => self.taken_back(),
             Cause::Failback => self.failback(),
             Cause::Follow => self.follow(),
             Cause::Switchover => self.asked(self.state.overrides.switchovers.get(&self.route.id), "switched"),
@@ -159,7 +236,7 @@ impl<'a> Case<'a> {
                 require(self.is_repeated(assigned), || {
                     "no call of ours on this route is in doubt".to_owned()
                 })?;
-                require(!self.observed.path_is_down(self.to), || format!("path {} is Down", self.to.id))
+                self.is_worth_a_call()
             }
             Cause::Reissue => {
                 self.ours()?;
@@ -174,7 +251,7 @@ impl<'a> Case<'a> {
                 require(refused, || format!("the provider did not refuse {}", from.target))?;
                 let there = self.seen()?.target.as_ref() == Some(&from.target);
                 require(!there, || format!("the route points at {} already", from.target))?;
-                require(self.observed.path_is_up(self.to, 0), || format!("path {} is not Up", self.to.id))
+                self.can_take()
             }
             Cause::Remediate | Cause::OperatorRestart | Cause::ForceStop | Cause::StartOwed => {
                 Err(format!("{cause} is no cause to change a route"))
@@ -185,9 +262,7 @@ impl<'a> Case<'a> {
     /// An address does not return home by itself, and what moves with it has no reasons of its own.
     fn fits_address(&self, cause: Cause) -> Result<(), String> {
         use Cause::{DriftRepair, Initial, PolicyChange, Reissue, WithAddress};
-        let is_led =
-            self.observed.policy.moves_with(self.route).is_some() && !planted(Bug::RoutesIgnoreAddress);
-        let fits = match is_led {
+        let fits = match self.is_led() {
             true => matches!(cause, WithAddress | Initial | PolicyChange | DriftRepair | Reissue),
             false => self.route.address.is_none() || cause != Cause::Failback,
         };
@@ -253,7 +328,7 @@ impl<'a> Case<'a> {
         let asked = pinned.or_else(|| self.state.overrides.switchovers.get(&self.route.id));
         require(asked != Some(&from.id), || format!("an operator put the route on {}", from.id))?;
         self.not_drained()?;
-        require(self.observed.path_is_up(self.to, 0), || format!("path {} is not Up", self.to.id))?;
+        self.can_take()?;
         let failed_over = self
             .assigned
             .filter(|assigned| matches!(assigned.cause, Some(Cause::Failover | Cause::UnknownGrace)));
@@ -269,8 +344,12 @@ impl<'a> Case<'a> {
     fn has_been_up_long_enough(&self) -> Result<(), String> {
         let flaps = self.state.flaps(&self.route.id, self.now);
         let wait_ms = self.observed.policy.timing.failback_wait_ms(flaps);
-        let up = self.observed.path_is_up(self.to, wait_ms);
+        let up = self.observed.path_can_take(self.to, wait_ms);
         require(up, || format!("path {} has not been Up for {wait_ms} ms", self.to.id))?;
+        // The probes of a standby say nothing.
+        if self.observed.stands_by(self.to, 0) {
+            return Ok(());
+        }
         require(self.observed.no_advisory_fails(self.to, wait_ms), || {
             format!("an advisory probe of {} is not up", self.to.id)
         })?;
@@ -282,7 +361,8 @@ impl<'a> Case<'a> {
         self.moves()?;
         require(asked == Some(&self.to.id), || format!("nobody {how} the route to {}", self.to.id))?;
         self.not_drained()?;
-        require(self.observed.path_is_up(self.to, 0), || format!("path {} is not Up", self.to.id))
+        self.may_try_again()?;
+        self.can_take()
     }
 
     fn drain(&self) -> Result<(), String> {
@@ -290,7 +370,8 @@ impl<'a> Case<'a> {
         let drained = from.gateway.as_ref().is_some_and(|id| self.state.is_drained(id));
         require(drained, || format!("the gateway of {} is not drained", from.id))?;
         self.not_drained()?;
-        require(self.observed.path_is_up(self.to, 0), || format!("path {} is not Up", self.to.id))
+        self.may_try_again()?;
+        self.can_take()
     }
 
     fn not_drained(&self) -> Result<(), String> {
@@ -300,10 +381,7 @@ impl<'a> Case<'a> {
 
     /// What the provider recently showed of the route.
     fn seen(&self) -> Result<&'a RouteFacts, String> {
-        let timing = &self.observed.policy.timing;
-        let limit_ms = timing.reconcile_interval_ms.saturating_mul(2).saturating_add(timing.call_timeout_ms);
-        let facts = self.observed.evidence.routes.get(&self.route.id);
-        facts.filter(|facts| facts.age_ms <= limit_ms).ok_or_else(|| "nobody has read the route".to_owned())
+        self.observed.read(self.route).ok_or_else(|| "nobody has read the route".to_owned())
     }
 
     /// What the provider last showed of the route, at any age, if that was a path that is not `Up` now.
@@ -387,6 +465,6 @@ impl<'a> Case<'a> {
         require(seen.target.as_ref() != Some(&self.to.target), || {
             "the route points there already".to_owned()
         })?;
-        require(!self.observed.path_is_down(self.to), || format!("path {} is Down", self.to.id))
+        self.is_worth_a_call()
     }
 }

@@ -110,6 +110,8 @@ pub enum Cause {
     TargetRefused,
     /// The address that its paths need is on another one of them. Since rules version 6.
     WithAddress,
+    /// The move of an address has not brought its traffic along in time. Since rules version 7.
+    TakenBack,
     /// A gateway has been `Down` for too long.
     Remediate,
     /// An operator asked for the gateway to be stopped and started.
@@ -122,9 +124,19 @@ pub enum Cause {
 
 impl Cause {
     /// Whether the limit on the moves of a route applies. An operator's move says nothing about the network, and for a route that moves
-    /// with an address, the limit of the address counts.
+    /// with an address, the limit of the address counts. Nothing holds back the way back from a try.
     pub const fn can_be_frozen(self) -> bool {
-        !matches!(self, Self::Switchover | Self::Pin | Self::Drain | Self::PolicyChange | Self::WithAddress)
+        !self.is_asked_for() && !matches!(self, Self::PolicyChange | Self::WithAddress | Self::TakenBack)
+    }
+
+    /// Whether an operator has asked for the move.
+    pub const fn is_asked_for(self) -> bool {
+        matches!(self, Self::Switchover | Self::Pin | Self::Drain)
+    }
+
+    /// Whether the route leaves a path that has failed it.
+    pub const fn is_failure(self) -> bool {
+        matches!(self, Self::Failover | Self::UnknownGrace | Self::TargetRefused | Self::TakenBack)
     }
 }
 
@@ -144,6 +156,7 @@ impl fmt::Display for Cause {
             Self::Reissue => "reissue",
             Self::TargetRefused => "target-refused",
             Self::WithAddress => "with-address",
+            Self::TakenBack => "taken-back",
             Self::Remediate => "remediate",
             Self::OperatorRestart => "operator-restart",
             Self::ForceStop => "force-stop",
@@ -204,6 +217,25 @@ pub fn is_denial(code: &str) -> bool {
 }
 
 impl Outcome {
+    /// The beginning of the reason for a call that the client's own rate limit has held back.
+    const RATE_LIMIT: &str = "the EC2 rate limit allows";
+
+    /// Every reason for a call that was not sent because its commit took too long, or its host stood still, names the proposal.
+    pub fn is_late(&self) -> bool {
+        matches!(self, Self::NotSent { reason } if reason.contains("proposal"))
+    }
+
+    /// The reason for a call that is not sent, because the client's own rate limit allows the next one only after this time.
+    pub fn rate_limit_reason(action: &str, wait_ms: u64) -> String {
+        format!("{} the next {action} in {wait_ms} ms", Self::RATE_LIMIT)
+    }
+
+    /// Whether a rate limit was in the way, EC2's or the client's. That says nothing about the call or the caller.
+    pub fn is_rate_limited(&self) -> bool {
+        self.is_throttled()
+            || matches!(self, Self::NotSent { reason } if reason.starts_with(Self::RATE_LIMIT))
+    }
+
     pub fn is_throttled(&self) -> bool {
         matches!(self, Self::Failed { code, .. } if is_throttling(code))
     }

@@ -112,6 +112,12 @@ pub enum Command {
     CloseSlot { stamp: Stamp, gateway: GatewayId, ending: SlotEnding, evidence: Box<Evidence> },
     /// Records a planned change while the cluster observes, or drift that is only reported.
     Note { stamp: Stamp, note: Note },
+    /// Bookkeeping in one entry, so that a slow disk stores it with one write. Since rules version 7.
+    Records {
+        stamp: Stamp,
+        /// Each is accepted or refused on its own.
+        records: Vec<Record>,
+    },
     /// Records problems, and who was told of them. Since rules version 5.
     Incidents { stamp: Stamp, record: Box<IncidentRecord> },
     /// Advances log time, so that time limits end.
@@ -267,6 +273,18 @@ pub enum SlotEnding {
     Gone,
     /// The provider refused the stop, or it was never sent, so nothing was stopped. Since rules version 2.
     NotStopped,
+}
+
+/// What the leader writes down without a call.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Record {
+    /// As [`Command::Adopt`].
+    Adoption { route: RouteId, path: PathId, reason: String },
+    /// As [`Command::Note`].
+    Note(Note),
+    /// An address carries traffic where the entry `index` has put it.
+    Proved { address: RouteId, index: LogIndex },
 }
 
 /// An entry of the history that changes nothing.

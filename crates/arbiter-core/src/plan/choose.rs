@@ -8,7 +8,8 @@ use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Path, Route};
 use crate::time::HumanMs;
-use crate::verdict::{self, Judgement};
+use crate::verdict::{self, Judgement, Prospect};
+use std::cmp::Reverse;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Choice {
@@ -32,8 +33,16 @@ struct Candidate<'a> {
     drained: bool,
 }
 
+impl Candidate<'_> {
+    /// Whether a route may come here although nothing forces it to.
+    fn is_open(&self) -> bool {
+        self.judgement.prospect.can_take() && !self.blocked && !self.drained
+    }
+}
+
 pub(super) struct Chooser<'a> {
     situation: &'a Situation<'a>,
+    plan: &'a Plan,
     route: &'a Route,
     options: Vec<Candidate<'a>>,
     /// The path that matches the one that the followed cluster uses.
@@ -56,7 +65,7 @@ impl<'a> Chooser<'a> {
             })
         };
         let options = route.paths.iter().enumerate().filter_map(option).collect();
-        Self { situation, route, options, followed }
+        Self { situation, plan, route, options, followed }
     }
 
     /// The path that an operator has requested.
@@ -66,81 +75,105 @@ impl<'a> Chooser<'a> {
         overrides.pins.get(&self.route.id).map(|path| (path, Cause::Pin)).or(switched)
     }
 
-    /// The best path with this verdict, without `except`. The operator's path comes first, drained ones last.
-    fn best(&self, verdict: Verdict, except: Option<&PathId>) -> Option<&Candidate<'a>> {
-        self.best_that(verdict, except, |_| true)
-    }
-
-    /// The best `Unknown` path, without `except` and without paths whose verdict will be decided in a moment. `why` gets the
-    /// reason for each of those.
-    fn best_unknown(&self, except: Option<&PathId>, why: &mut Vec<String>) -> Option<&Candidate<'a>> {
-        let Situation { state, evidence, .. } = self.situation;
-        self.best_that(Verdict::Unknown, except, |path| {
-            let undecided = verdict::undecided(&state.policy, evidence, path);
-            why.extend(undecided.iter().map(|because| format!("not {} yet: {because}", path.id)));
-            undecided.is_none()
-        })
-    }
-
-    fn best_that(
-        &self,
-        verdict: Verdict,
-        except: Option<&PathId>,
-        mut suits: impl FnMut(&Path) -> bool,
-    ) -> Option<&Candidate<'a>> {
+    /// The best of the paths that suit: by its prospect, and then by what people want. A gateway that is being restarted, or is drained,
+    /// comes after all others that are as good.
+    fn best(&self, mut suits: impl FnMut(&Candidate<'a>) -> bool) -> Option<&Candidate<'a>> {
         let asked = self.asked().map(|(path, _)| path);
-        self.options
-            .iter()
-            .filter(|option| option.judgement.verdict == verdict && !option.blocked)
-            .filter(|option| Some(&option.path.id) != except && suits(option.path))
-            .min_by_key(|option| (option.drained, Some(&option.path.id) != asked, option.rank))
+        let allowed =
+            self.options.iter().filter(|it| may_use(self.situation, self.plan, self.route, it.path).is_ok());
+        allowed.filter(|it| suits(it)).min_by_key(|it| {
+            (Reverse(it.judgement.prospect), it.blocked, it.drained, Some(&it.path.id) != asked, it.rank)
+        })
     }
 
     /// The path for a route that is on none of its paths.
     pub fn first(&self) -> Option<(PathId, Vec<String>)> {
-        let best = self.best(Verdict::Up, None).or_else(|| self.best(Verdict::Unknown, None))?;
+        let best = self.best(|it| it.judgement.verdict != Verdict::Down)?;
         Some((best.path.id.clone(), says(best)))
     }
 
     pub fn choose(&self, current: &PathId) -> Choice {
-        let Some(here) = self.options.iter().find(|option| option.path.id == *current) else {
+        let Some(here) = self.option(current) else {
             return self.first().map_or_else(
                 || Choice::Stay(vec!["no path is Up or Unknown".to_owned()]),
                 |(to, reasons)| Choice::Move { to, cause: Cause::PolicyChange, reasons },
             );
         };
-        if here.judgement.verdict == Verdict::Down {
-            return self.leave_down(here);
-        }
         let mut why = Vec::new();
-        self.follow_operator(here, &mut why)
-            .or_else(|| self.drain(here, &mut why))
-            .or_else(|| self.follow(here, &mut why))
-            .or_else(|| self.leave_after_grace(here, &mut why))
-            .or_else(|| self.fail_back(here, &mut why))
-            .unwrap_or(Choice::Stay(why))
+        let choice = match here.judgement.verdict {
+            Verdict::Down => self.leave(here, &mut why),
+            Verdict::Up | Verdict::Unknown => self
+                .follow_operator(here, &mut why)
+                .or_else(|| self.drain(here, &mut why))
+                .or_else(|| self.follow(here, &mut why))
+                .or_else(|| self.leave(here, &mut why))
+                .or_else(|| self.fail_back(here, &mut why)),
+        };
+        choice.unwrap_or(Choice::Stay(why))
     }
 
-    /// No wait, drain or earlier failure delays this: the second failover must be as fast as the first.
-    fn leave_down(&self, here: &Candidate<'a>) -> Choice {
-        if planted(Bug::HeldDown) && self.moved_lately() {
-            return Choice::Stay(vec!["it has just moved".to_owned()]);
+    fn option(&self, path: &PathId) -> Option<&Candidate<'a>> {
+        self.options.iter().find(|option| option.path.id == *path)
+    }
+
+    /// The move that is needed if the route is on this path, whoever has put it there and whatever operators want.
+    pub fn must_leave(&self, path: &PathId) -> Option<Choice> {
+        self.leave(self.option(path)?, &mut Vec::new())
+    }
+
+    /// A route leaves a path for any with a better prospect: a `Down` one at once, an `Unknown` one after `unknown_grace`. No wait, drain or
+    /// earlier failure delays this: the second failover must be as fast as the first.
+    fn leave(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
+        let Situation { state, evidence, .. } = *self.situation;
+        let (id, is_down) = (&here.path.id, here.judgement.verdict == Verdict::Down);
+        if is_down && planted(Bug::HeldDown) && self.moved_lately() {
+            return None;
         }
-        let except = Some(&here.path.id);
         let mut undecided = Vec::new();
-        let better = self.best(Verdict::Up, except).or_else(|| self.best_unknown(except, &mut undecided));
-        let Some(to) = better else {
-            let elsewhere = if undecided.is_empty() {
-                "so is every other path"
-            } else {
-                "no other is known to be better"
-            };
-            undecided.insert(0, format!("{} is Down, and {elsewhere}", here.path.id));
-            return Choice::Stay(undecided);
-        };
-        let mut reasons = says(here);
-        reasons.extend(says(to));
-        Choice::Move { to: to.path.id.clone(), cause: Cause::Failover, reasons }
+        let to = self.best(|it| match it.judgement.prospect {
+            prospect if prospect <= here.judgement.prospect || prospect == Prospect::Opening => false,
+            Prospect::Failing => state.has_rules_7() && !planted(Bug::DeadIsNoWorse),
+            Prospect::Unsure => {
+                let because = verdict::undecided(&state.policy, evidence, it.path);
+                undecided.extend(because.iter().map(|because| format!("not {} yet: {because}", it.path.id)));
+                because.is_none()
+            }
+            _ => true,
+        });
+        let grace_ms = state.policy.timing.unknown_grace_ms;
+        match to {
+            None if is_down && undecided.is_empty() => {
+                why.push(format!("{id} is Down, and {}", self.others(here)))
+            }
+            None if is_down => {
+                why.push(format!("{id} is Down, and no other is known to be better"));
+                why.extend(undecided);
+            }
+            None => {}
+            Some(to) if !is_down && here.judgement.for_ms < grace_ms => {
+                let (since, grace) = (HumanMs(here.judgement.for_ms), HumanMs(grace_ms));
+                let (to, held) = (&to.path.id, self.situation.hindrance_of(&self.route.id).is_some());
+                let moves = if held { "would move" } else { "moves" };
+                why.push(format!(
+                    "{id} has been Unknown for {since}; the route {moves} to {to} after {grace}"
+                ));
+            }
+            Some(to) => {
+                let cause = if is_down { Cause::Failover } else { Cause::UnknownGrace };
+                let reasons = says(here).into_iter().chain(says(to)).collect();
+                return Some(Choice::Move { to: to.path.id.clone(), cause, reasons });
+            }
+        }
+        None
+    }
+
+    /// What the other paths are, if none is a refuge.
+    fn others(&self, here: &Candidate<'a>) -> String {
+        let mut others = self.options.iter().filter(|it| it.path.id != here.path.id);
+        match others.find(|it| it.blocked && it.judgement.verdict != Verdict::Down) {
+            Some(blocked) => format!("the gateway of {} is being stopped and started", blocked.path.id),
+            None => "so is every other path".to_owned(),
+        }
     }
 
     /// Whether the route has moved within its wait for failback. Only a planted bug asks this.
@@ -156,12 +189,12 @@ impl<'a> Chooser<'a> {
             why.push(format!("an operator put it here ({cause})"));
             return None;
         }
-        let to = self.options.iter().find(|option| option.path.id == *asked)?;
+        let to = self.option(asked)?;
         if to.drained {
             why.push(format!("{asked}, which an operator asked for ({cause}), is on a drained gateway"));
             return None;
         }
-        if to.blocked || to.judgement.verdict != Verdict::Up {
+        if !to.is_open() {
             why.push(format!("{asked}, which an operator asked for ({cause}), is {}", to.judgement.verdict));
             return None;
         }
@@ -200,8 +233,8 @@ impl<'a> Chooser<'a> {
             return None;
         }
         let held = self.asked().is_some_and(|(asked, _)| *asked == here.path.id);
-        let to = self.options.iter().find(|option| option.path.id == *followed).filter(|_| !held)?;
-        if to.drained || to.blocked || to.judgement.verdict != Verdict::Up {
+        let to = self.option(followed).filter(|_| !held)?;
+        if !to.is_open() {
             why.push(format!("it does not follow to {followed}: {}", preference.words()));
             return None;
         }
@@ -220,32 +253,13 @@ impl<'a> Chooser<'a> {
         if !here.drained {
             return None;
         }
-        let to = self.best(Verdict::Up, Some(&here.path.id)).filter(|to| !to.drained);
-        let Some(to) = to else {
+        let Some(to) = self.best(Candidate::is_open) else {
             why.push("its gateway is drained, but no other path is Up".to_owned());
             return None;
         };
         let mut reasons = vec![format!("the gateway of {} is drained", here.path.id)];
         reasons.extend(says(to));
         Some(Choice::Move { to: to.path.id.clone(), cause: Cause::Drain, reasons })
-    }
-
-    fn leave_after_grace(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
-        if here.judgement.verdict != Verdict::Unknown {
-            return None;
-        }
-        let grace_ms = self.situation.state.policy.timing.unknown_grace_ms;
-        let to = self.best(Verdict::Up, Some(&here.path.id))?;
-        if here.judgement.for_ms < grace_ms {
-            let (id, since, grace) = (&here.path.id, HumanMs(here.judgement.for_ms), HumanMs(grace_ms));
-            let (to, held) = (&to.path.id, self.situation.hindrance_of(&self.route.id).is_some());
-            let moves = if held { "would move" } else { "moves" };
-            why.push(format!("{id} has been Unknown for {since}; the route {moves} to {to} after {grace}"));
-            return None;
-        }
-        let mut reasons = says(here);
-        reasons.extend(says(to));
-        Some(Choice::Move { to: to.path.id.clone(), cause: Cause::UnknownGrace, reasons })
     }
 
     fn wait_ms(&self) -> u64 {
@@ -290,8 +304,45 @@ impl<'a> Chooser<'a> {
     }
 
     fn warned(&self, to: &Candidate<'a>, wait_ms: u64) -> Option<String> {
-        verdict::failback_blocked(&self.situation.state.policy, self.situation.evidence, to.path, wait_ms)
+        // The probes of a standby say nothing.
+        let Situation { state, evidence, .. } = self.situation;
+        verdict::failback_blocked(&state.policy, evidence, to.path, wait_ms)
+            .filter(|_| to.judgement.verdict == Verdict::Up)
     }
+}
+
+/// Whether any call may point the route at this path. A path that is `Down`, and a gateway that is being stopped and started, are used only
+/// if there is nothing better.
+pub(super) fn may_use(
+    situation: &Situation<'_>,
+    plan: &Plan,
+    route: &Route,
+    to: &Path,
+) -> Result<(), String> {
+    let state = situation.state;
+    let blocked = |path: &'_ Path| path.gateway.as_ref().is_some_and(|gateway| state.is_blocked(gateway));
+    let any_open = |is: fn(&Plan, &PathId) -> bool| {
+        route
+            .paths
+            .iter()
+            .filter_map(|id| state.policy.path(id))
+            .any(|path| is(plan, &path.id) && !blocked(path))
+    };
+    if blocked(to) {
+        let is_up = to
+            .gateway
+            .as_ref()
+            .and_then(|id| plan.gateways.get(id))
+            .is_some_and(|it| it.verdict == Verdict::Up);
+        let is_last = state.policy.moves_with(route).is_some() || !any_open(Plan::can_take);
+        if !(state.has_rules_7() && is_up && is_last) {
+            return Err(format!("the gateway of {} is being stopped and started", to.id));
+        }
+    }
+    if !plan.may_work(&to.id) && any_open(Plan::may_work) {
+        return Err(format!("{} is Down, and another path is not", to.id));
+    }
+    Ok(())
 }
 
 /// A path's verdict and its reasons.

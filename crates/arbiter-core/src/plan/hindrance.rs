@@ -12,7 +12,7 @@ use std::fmt;
 
 const GRANT: &str = "Grant the permission that `arbiterctl doctor` names";
 
-/// What the cluster lacks to carry out a plan, as far as a node knows. No decision depends on it: a leader tries all the same.
+/// What the cluster lacks to carry out a plan, as far as a node knows. A leader tries all the same, unless the try would stop traffic.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Lack {
     #[default]
@@ -66,6 +66,11 @@ impl Situation<'_> {
                 remedy: GRANT,
             })
         })
+    }
+
+    /// Whether EC2 denies every node a call that the move of this route may need.
+    pub(super) fn is_denied(&self, route: &Route) -> bool {
+        self.lack == Lack::Moves && self.only_denied_in().is_none_or(|it| self.denial_of(route, it).is_some())
     }
 
     /// The one of these tables and roles that a move of the route needs.

@@ -23,16 +23,17 @@ pub use next::{by_hand, next};
 pub use preview::{Preview, Step, objection, preview};
 pub use restart::Readiness;
 
+use crate::address;
 use crate::command::{Action, Cause, Mode, SlotEnding};
 use crate::evidence::{Evidence, ScheduledEvent, Verdict};
 use crate::follow::{self, Preference};
 use crate::health::{Alarm, Code};
-use crate::ids::{GatewayId, IntentId, NodeId, PathId, Resource, RouteId};
+use crate::ids::{GatewayId, IntentId, LogIndex, NodeId, PathId, Resource, RouteId};
 use crate::majority::majority_of;
-use crate::policy::{Gateway, Policy, Target};
+use crate::policy::{Gateway, Policy, Route, Target};
 use crate::state::ClusterState;
 use crate::time::{HumanMs, LogMs};
-use crate::verdict::{self, Judgement};
+use crate::verdict::{self, Judgement, Prospect};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A drain without an end raises an alarm after an hour. An upgrade or a new kernel takes less.
@@ -55,7 +56,7 @@ pub struct Situation<'a> {
     pub known_for_ms: &'a BTreeMap<IntentId, u64>,
     /// Routes that must be read before they are changed, because a call of an earlier leader was settled without its outcome.
     pub must_read: &'a BTreeSet<RouteId>,
-    /// What keeps the cluster from carrying out the plan. Only texts depend on it.
+    /// What keeps the cluster from carrying out the plan. Only texts depend on it, and whether a planned move of an address begins.
     pub lack: Lack,
     /// The route tables that [`Lack::Moves`] is about. `None` if it may be about all.
     pub denied_tables: Option<&'a BTreeSet<String>>,
@@ -99,9 +100,11 @@ pub struct RouteView {
 /// The result of planning.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// Calls, most important first.
+    /// Calls: first those that bring traffic back, and of these the most important first.
     pub actions: Vec<PlannedAction>,
     pub adoptions: Vec<Adoption>,
+    /// Addresses whose move has succeeded, each with the entry of its assignment.
+    pub proved: Vec<(RouteId, LogIndex)>,
     /// Intents of older epochs whose settling time is over.
     pub settle: Vec<IntentId>,
     /// Assignments of the followed cluster that are not in the state yet.
@@ -127,6 +130,15 @@ impl Plan {
         self.path_verdict(path) == Some(Verdict::Up)
     }
 
+    fn prospect(&self, path: &PathId) -> Prospect {
+        self.paths.get(path).map_or(Prospect::Dead, |judgement| judgement.prospect)
+    }
+
+    /// Whether the path is `Up`, or stands by.
+    pub fn can_take(&self, path: &PathId) -> bool {
+        self.prospect(path).can_take()
+    }
+
     /// Whether the path is `Up` or `Unknown`.
     fn may_work(&self, path: &PathId) -> bool {
         self.path_verdict(path).is_some_and(|verdict| verdict != Verdict::Down)
@@ -144,6 +156,7 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     for path in &policy.paths {
         plan.paths.insert(path.id.clone(), verdict::path(policy, situation.evidence, path));
     }
+    address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
     let mut order: Vec<_> = policy.routes.iter().collect();
     // An address has the importance 0. It comes before its routes, because they look at its plan.
     order.sort_by_key(|route| (route.importance, route.address.is_none(), &route.id));
@@ -154,9 +167,25 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     following::alarms(situation, &mut plan);
     standing_alarms(situation, policy, &mut plan);
     hindrance::correct_remedies(situation, &mut plan.alarms);
-    plan.actions.sort_by_key(|planned| planned.importance);
+    order_actions(policy, &mut plan);
     plan.alarms.sort_by(|a, b| (b.code.urgency(), a).cmp(&(a.code.urgency(), b)));
     plan
+}
+
+/// EC2 takes few calls a second. So routes whose traffic flows come last, and a call that has failed before waits for those that are new.
+fn order_actions(policy: &Policy, plan: &mut Plan) {
+    if plan.actions.len() < 2 {
+        return;
+    }
+    let flows = |route: &&Route| {
+        let seen = plan.routes.get(&route.id).and_then(|view| view.observed.as_ref());
+        seen.and_then(|seen| policy.path_by_target(route, seen)).is_some_and(|path| plan.is_up(&path.id))
+    };
+    let flowing: BTreeSet<&RouteId> = policy.routes.iter().filter(flows).map(|route| &route.id).collect();
+    plan.actions.sort_by_cached_key(|planned| {
+        let can_wait = matches!(&planned.action, Action::SetRoute { route, .. } if flowing.contains(route));
+        (can_wait, planned.importance, planned.cause == Cause::Reissue)
+    });
 }
 
 /// Unsettled intents of older epochs that this process has known of for longer than W.

@@ -1,14 +1,16 @@
 //! What happens to a route next, in words. It follows from the plan, and from what keeps the cluster from carrying it out.
 
 use super::{Plan, RouteView, Situation};
-use crate::address;
 use crate::command::Action;
 use crate::evidence::Verdict;
 use crate::ids::PathId;
 use crate::policy::{DriftAction, Path, Policy, Route};
 use crate::state::ClusterState;
 use crate::time::HumanMs;
-use crate::verdict;
+use crate::verdict::{self, Prospect};
+
+/// EC2 takes this many calls at once, and then five a second.
+const AT_ONCE: usize = 50;
 
 /// What happens to a route next, and when; `None` if it is where it belongs.
 pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<String> {
@@ -38,7 +40,7 @@ pub fn by_hand<'a>(situation: &Situation<'a>, plan: &Plan, route: &Route) -> Opt
     let held = situation.hindrance_of(&route.id).is_some() && situation.state.overrides.pause.is_none();
     let flows = case.observed().is_some_and(|path| case.is_up(&path.id));
     // Kernel routes are set on their hosts.
-    (held && !flows && case.is_up(to) && policy.linux.is_none()).then(|| policy.path(to)).flatten()
+    (held && !flows && plan.can_take(to) && policy.linux.is_none()).then(|| policy.path(to)).flatten()
 }
 
 struct Case<'a> {
@@ -92,9 +94,12 @@ impl<'a> Case<'a> {
         };
         let resource = state.resource_of(self.route);
         let under_way = || state.unsettled_on(&resource).next();
-        let planned = self.plan.actions.iter().find_map(|planned| to(&planned.action));
-        let to = planned.or_else(|| to(&under_way()?.1.intent.action))?;
-        Some(format!("it moves to {to} now"))
+        let planned =
+            self.plan.actions.iter().enumerate().find_map(|(before, it)| Some((before, to(&it.action)?)));
+        Some(match planned.or_else(|| Some((0, to(&under_way()?.1.intent.action)?)))? {
+            (0..AT_ONCE, to) => format!("it moves to {to} now"),
+            (before, to) => format!("it moves to {to} after {before} other routes, as fast as EC2 allows"),
+        })
     }
 
     /// The route does not point where it is committed.
@@ -125,7 +130,7 @@ impl<'a> Case<'a> {
 
     /// The path does not work, and the waits of an address decide what comes next.
     fn waits_for_address(&self) -> Option<String> {
-        let Situation { state, evidence, .. } = *self.situation;
+        let Situation { state, now, .. } = *self.situation;
         let (policy, on) = (&*state.policy, self.on);
         let route = policy.address_of(on).filter(|_| !self.is_up(on))?;
         if route.id != self.route.id {
@@ -136,15 +141,13 @@ impl<'a> Case<'a> {
         if self.plan.gateways.get(other.gateway.as_ref()?)?.verdict != Verdict::Up {
             return None;
         }
-        let within_ms = match (
-            verdict::excuse(policy, evidence, policy.path(on)?),
-            self.judged(on).0,
-            self.judged(&other.id).0,
-        ) {
-            (Some(_), _, Verdict::Up) => address.opens_within_ms,
-            (None, Verdict::Down, Verdict::Down) if address::is_waiting(state) => address.retry_after_ms,
+        let assignment = state.assignments.get(&route.id)?;
+        let wait_ms = match (self.plan.prospect(on), self.plan.prospect(&other.id)) {
+            (Prospect::Opening, Prospect::Standby | Prospect::Works) => address.opens_within_ms,
+            (Prospect::Failing, Prospect::Failing) => assignment.rests_for_ms(address),
             _ => return None,
         };
+        let within_ms = wait_ms.checked_sub(now.since_ms(assignment.called()))?;
         Some(format!("unless {on} comes up, it moves to {} within {}", other.id, HumanMs(within_ms)))
     }
 
@@ -159,7 +162,7 @@ impl<'a> Case<'a> {
             ));
         }
         let (verdict, for_ms) = self.judged(on);
-        let others = self.route.paths.iter().any(|path| path != on && self.is_up(path));
+        let others = self.route.paths.iter().any(|path| path != on && self.plan.can_take(path));
         match verdict {
             Verdict::Up => None,
             Verdict::Unknown if others => {
@@ -182,13 +185,17 @@ impl<'a> Case<'a> {
         if let Some(why) = kept_away(state, self.route, home) {
             return Some(format!("it stays on {on}: {why}"));
         }
+        if state.policy.path(home).is_some_and(|path| state.has_failed_try(path)) {
+            return Some(format!("it stays on {on}: its last move to {home} had to be taken back"));
+        }
         let wait_ms = state.policy.timing.failback_wait_ms(state.flaps(&self.route.id, now));
-        let (verdict, for_ms) = self.judged(home);
-        if verdict != Verdict::Up {
+        let (_, for_ms) = self.judged(home);
+        if !self.plan.can_take(home) {
             return Some(format!("it returns to {home} when that has been Up for {}", HumanMs(wait_ms)));
         }
         let path = state.policy.path(home)?;
-        let warned = || verdict::failback_blocked(&state.policy, evidence, path, wait_ms);
+        let warned =
+            || verdict::failback_blocked(&state.policy, evidence, path, wait_ms).filter(|_| self.is_up(home));
         Some(match wait_ms.checked_sub(for_ms) {
             Some(left) if left > 0 => format!("it returns to {home} in {}, if that stays Up", HumanMs(left)),
             _ => match warned() {

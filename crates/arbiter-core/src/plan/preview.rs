@@ -178,8 +178,9 @@ impl Trial {
             cause: step.cause,
             reasons: step.reasons.clone(),
         };
+        let recorded = self.evidence.to_record(&self.state, situation.now);
         let evidence =
-            check::evidence_for(&self.state, &self.evidence, actions.iter().map(|planned| &planned.action));
+            check::evidence_for(&self.state, &recorded, actions.iter().map(|planned| &planned.action));
         let policy_version = self.state.policy_version;
         let intents = steps.iter().map(intent).collect();
         let batch = IntentBatch { stamp, policy_version, evidence, intents };

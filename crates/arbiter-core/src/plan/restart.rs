@@ -11,7 +11,7 @@ use crate::ids::PathId;
 use crate::policy::{Gateway, Path, Route};
 use crate::state::{Restart, stop_guards};
 use crate::time::HumanMs;
-use crate::verdict;
+use crate::verdict::{self, Prospect};
 
 /// The status of a requested restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -153,7 +153,11 @@ impl Case<'_> {
             let gateway = path.gateway.as_ref();
             gateway.is_none_or(|gateway| !state.is_blocked(gateway) && !state.is_drained(gateway))
         };
-        self.elsewhere.iter().filter(open).find(|path| self.verdict(&path.id) == Verdict::Up).copied()
+        self.elsewhere
+            .iter()
+            .filter(open)
+            .find(|it| self.plan.can_take(&it.id) && !state.has_failed_try(it))
+            .copied()
     }
 
     /// Why this route prevents or delays the restart, if it does.
@@ -161,6 +165,15 @@ impl Case<'_> {
         let (state, id) = (self.situation.state, &self.route.id);
         let alternative = self.alternative();
         let works = self.here.iter().find(|path| self.verdict(&path.id) != Verdict::Down);
+        let assigned = state.assignments.get(id).map(|assignment| &assignment.path);
+        // An address has moved away. Its gateway must stay until the other one has shown that it works.
+        let is_tried = |it: &&&Path| {
+            assigned == Some(&it.id)
+                && matches!(self.plan.prospect(&it.id), Prospect::Opening | Prospect::Standby)
+        };
+        if let Some(tried) = self.elsewhere.iter().find(is_tried).filter(|_| !self.force) {
+            return Some(Readiness::Waits(format!("route {id}: {} has not come up yet", tried.id)));
+        }
         if let (Some(works), None, false) = (works, alternative, self.force) {
             let verdict = self.verdict(&works.id);
             return Some(Readiness::Blocked(format!(
@@ -173,7 +186,6 @@ impl Case<'_> {
         if let Some((intent, _)) = state.unsettled_on(&state.resource_of(self.route)).next() {
             return Some(Readiness::Waits(format!("route {id}: intent {intent} is unsettled")));
         }
-        let assigned = state.assignments.get(id).map(|assignment| &assignment.path);
         if self.here.iter().any(|path| assigned == Some(&path.id)) {
             let unsure = self.elsewhere.iter().find(|path| self.verdict(&path.id) != Verdict::Down);
             return match (alternative, unsure) {

@@ -2,8 +2,9 @@
 
 mod keep;
 
-use super::choose::{Choice, Chooser};
+use super::choose::{Choice, Chooser, may_use};
 use super::next::kept_away;
+use super::with_address::Together;
 use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
 use crate::command::{Action, Cause, Mode, Refusal};
 use crate::evidence::{RouteFacts, Verdict};
@@ -13,7 +14,7 @@ use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Route, Target};
 use crate::state::Assignment;
 use crate::time::HumanMs;
-use crate::verdict::Judgement;
+use crate::verdict::{Judgement, Prospect};
 
 /// This many counted failovers raise an alarm. One is a failure, and two may have the same cause.
 const FLAPS_FOR_ALARM: u32 = 3;
@@ -168,7 +169,7 @@ impl Case<'_, '_> {
         }
         let choice = match self.address().filter(|_| !planted(Bug::RoutesIgnoreAddress)) {
             Some(address) => with_address::choose(self.situation, self.plan, address, &assignment.path),
-            None => Chooser::new(self.situation, self.plan, self.route).choose(&assignment.path),
+            None => self.choose(assignment),
         };
         match choice {
             Choice::Move { to, cause, reasons } => self.moves(assignment, &to, cause, reasons),
@@ -179,6 +180,25 @@ impl Case<'_, '_> {
                 self.keep(assignment);
             }
         }
+    }
+
+    /// An address chooses like a route, but each of its moves is a try.
+    fn choose(&mut self, assignment: &Assignment) -> Choice {
+        let choice = Chooser::new(self.situation, self.plan, self.route).choose(&assignment.path);
+        let Some(together) = Together::of(self.situation, self.route) else { return choice };
+        if together.is_proved(self.plan) {
+            self.plan.proved.push((self.route.id.clone(), assignment.index));
+        }
+        let choice = together.way_back(self.plan).unwrap_or(choice);
+        let Choice::Move { to, cause, .. } = &choice else { return choice };
+        let Some(why) = together.objection(to).filter(|_| cause.is_asked_for()) else { return choice };
+        let remedy =
+            format!("remove the cause, which `arbiterctl history` shows, and repeat the command ({cause})");
+        self.plan.alarms.push(Alarm::new(Code::AddressUnready, &self.route.id, &why).with_remedy(remedy));
+        // What holds back a planned move must not hold back one that is needed.
+        Chooser::new(self.situation, self.plan, self.route)
+            .must_leave(&assignment.path)
+            .unwrap_or(Choice::Stay(vec![why]))
     }
 
     /// In observe mode, the assignment follows the route wherever others move it. So the advice fits the network as it is.
@@ -199,7 +219,7 @@ impl Case<'_, '_> {
         self.wants(to);
         self.why(reasons.iter().cloned());
         let frozen = self.situation.state.frozen_for(cause, &self.route.id, self.situation.now);
-        if let Some(until) = frozen.filter(|_| !self.leaves_while_frozen(to, cause)) {
+        if let Some(until) = frozen.filter(|_| !self.leaves_while_frozen(assignment, to, cause)) {
             let left = HumanMs(until.since_ms(self.situation.now));
             let detail = format!("it would move to {to} ({cause}); it thaws in {left}");
             self.alarm_with_way_out(Code::Frozen, detail, to);
@@ -211,14 +231,15 @@ impl Case<'_, '_> {
         self.plan_move(to, cause, reasons);
     }
 
-    /// Whether a frozen route may leave its path, which fails, for this one, because that has been `Up` for a while.
-    fn leaves_while_frozen(&self, to: &PathId, cause: Cause) -> bool {
+    /// Whether a frozen route may leave its path, which fails, for this one: that has been steady for a while, or there is no choice.
+    fn leaves_while_frozen(&self, assignment: &Assignment, to: &PathId, cause: Cause) -> bool {
         let state = self.situation.state;
         let after_ms = state.policy.timing.frozen_leaves_after_ms();
-        let is_steady = |it: &Judgement| it.verdict == Verdict::Up && it.for_ms >= after_ms;
+        let is_steady = |it: &Judgement| it.prospect.can_take() && it.for_ms >= after_ms;
+        let must_leave = assignment.tries.on_trial || self.plan.prospect(&assignment.path) == Prospect::Dead;
         let fails = matches!(cause, Cause::Failover | Cause::UnknownGrace);
         let leaves = state.rules_version >= 3 && fails && !planted(Bug::FrozenOnDeadPath);
-        leaves && self.plan.paths.get(to).is_some_and(is_steady)
+        leaves && (self.plan.paths.get(to).is_some_and(is_steady) || state.has_rules_7() && must_leave)
     }
 
     /// Alarms of a route that stays.
@@ -236,7 +257,8 @@ impl Case<'_, '_> {
             _ => {}
         }
         let Situation { state, now, .. } = *self.situation;
-        let failed = matches!(assignment.cause, Some(Cause::Failover | Cause::UnknownGrace));
+        let failed =
+            matches!(assignment.cause, Some(Cause::Failover | Cause::UnknownGrace | Cause::TakenBack));
         if self.route.address.is_some()
             && failed
             && now.since_ms(assignment.since) < state.policy.timing.flap_decay_ms
@@ -290,12 +312,7 @@ impl Case<'_, '_> {
             state.halted(self.situation.now).filter(|_| state.overrides.mode != Mode::Observe)
         {
             let paused = matches!(refusal, Refusal::Paused(_));
-            if paused
-                && matches!(
-                    cause,
-                    Cause::Failover | Cause::UnknownGrace | Cause::TargetRefused | Cause::WithAddress
-                )
-            {
+            if paused && (cause.is_failure() || cause == Cause::WithAddress) {
                 self.alarm(Code::HeldByPause, format!("it would move to {to} ({cause}); {refusal}"));
             }
             if !paused {
@@ -303,8 +320,8 @@ impl Case<'_, '_> {
             }
             return;
         }
-        if path.gateway.as_ref().is_some_and(|gateway| state.is_blocked(gateway)) {
-            self.why([format!("the gateway of {to} is being stopped and started")]);
+        if let Err(why) = may_use(self.situation, self.plan, self.route, path) {
+            self.why([why]);
             return;
         }
         if self.situation.in_flight.contains(&resource) {

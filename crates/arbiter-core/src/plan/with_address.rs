@@ -1,15 +1,21 @@
-//! Selects the path of a route that moves with an address. It has no choice of its own.
+//! An address and its routes move as one, or not at all.
 //!
-//! If the old path has failed, the route moves at the same time as the address, because nothing is left to lose. If the old path still
-//! works, the route waits until EC2 has moved the address. So a refused call interrupts nothing.
+//! A route that moves with an address has no choice of its own. If the old path has failed, it moves at the same time as the address,
+//! because nothing is left to lose. If the old path still works, it waits until EC2 has moved the address. So a refused call interrupts
+//! nothing.
+//!
+//! Each move of the address is a try. It has succeeded when the new path is `Up` and the routes are there. Otherwise it is taken back.
 
 use super::{Choice, Plan, Situation};
 use crate::address::has_arrived;
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::ids::PathId;
-use crate::policy::Route;
+use crate::policy::{Address, Route};
+use crate::state::Assignment;
+use crate::time::HumanMs;
 
+/// Selects the path of a route that moves with an address.
 pub(super) fn choose(situation: &Situation<'_>, plan: &Plan, address: &Route, current: &PathId) -> Choice {
     let name = &address.id;
     let assignment = situation.state.assignments.get(name);
@@ -29,4 +35,108 @@ pub(super) fn choose(situation: &Situation<'_>, plan: &Plan, address: &Route, cu
         return Choice::Stay(reasons);
     }
     Choice::Move { to: to.clone(), cause: Cause::WithAddress, reasons }
+}
+
+/// An address with an assignment, and the routes that move with it.
+pub(super) struct Together<'a> {
+    situation: &'a Situation<'a>,
+    route: &'a Route,
+    address: &'a Address,
+    assignment: &'a Assignment,
+}
+
+impl<'a> Together<'a> {
+    /// `None` for a route, and for an address that moves with another one.
+    pub fn of(situation: &'a Situation<'a>, route: &'a Route) -> Option<Self> {
+        let address =
+            route.address.as_ref().filter(|_| situation.state.policy.moves_with(route).is_none())?;
+        Some(Self { situation, route, address, assignment: situation.state.assignments.get(&route.id)? })
+    }
+
+    /// The routes that move with it, without those that don't exist.
+    fn routes(&self) -> impl Iterator<Item = (&'a Route, &'a Assignment)> {
+        let Situation { state, evidence, .. } = *self.situation;
+        let is_led =
+            |it: &&Route| state.policy.moves_with(it).is_some_and(|led_by| led_by.id == self.route.id);
+        let exists = |it: &&Route| evidence.routes.get(&it.id).is_none_or(|facts| facts.target.is_some());
+        state
+            .policy
+            .routes
+            .iter()
+            .filter(is_led)
+            .filter(exists)
+            .filter_map(|it| Some((it, state.assignments.get(&it.id)?)))
+    }
+
+    fn is_here(&self, route: &Route, assignment: &Assignment) -> bool {
+        assignment.target == self.assignment.target && has_arrived(route, assignment, self.situation.evidence)
+    }
+
+    /// Whether an operator has asked for the move that is on trial. Then the traffic flowed before it, so it must work for all routes.
+    fn tries_a_plan(&self) -> bool {
+        self.assignment.tries.on_trial && self.assignment.cause.is_some_and(Cause::is_asked_for)
+    }
+
+    fn enough_routes_are_here(&self) -> bool {
+        let (here, behind): (Vec<_>, Vec<_>) = self.routes().partition(|(route, it)| self.is_here(route, it));
+        behind.is_empty() || !here.is_empty() && !self.tries_a_plan()
+    }
+
+    /// Whether it has just been seen to carry traffic for the first time since its move.
+    pub fn is_proved(&self, plan: &Plan) -> bool {
+        self.assignment.tries.unproved_since.is_some()
+            && plan.is_up(&self.assignment.path)
+            && self.is_here(self.route, self.assignment)
+            && self.enough_routes_are_here()
+    }
+
+    /// The way back from a try that has not succeeded, although its path is not `Down`.
+    pub fn way_back(&self, plan: &Plan) -> Option<Choice> {
+        let (Assignment { path, tries, .. }, now) = (self.assignment, self.situation.now);
+        let is_tried = tries.on_trial && plan.may_work(path) && self.is_here(self.route, self.assignment);
+        let to = self.route.paths.iter().find(|to| is_tried && *to != path && plan.can_take(to))?;
+        let within = HumanMs(self.address.opens_within_ms);
+        let is_late = |since| now.since_ms(since) >= within.0;
+        let reason = if self.tries_a_plan() && !plan.is_up(path) && is_late(self.assignment.called()) {
+            format!("{path} has not come up within {within}")
+        } else {
+            let is_stuck = |(route, it): &(&Route, &Assignment)| {
+                it.target == self.assignment.target
+                    && !self.is_here(route, it)
+                    && it.failed_calls().last().is_some_and(|first| is_late(first.at))
+            };
+            let (stuck, _) = self.routes().find(is_stuck).filter(|_| !self.enough_routes_are_here())?;
+            format!("{} has not followed within {within}: its calls fail", stuck.id)
+        };
+        Some(Choice::Move { to: to.clone(), cause: Cause::TakenBack, reasons: vec![reason] })
+    }
+
+    /// Why a move that an operator has asked for does not begin. It would interrupt traffic that flows, probably in vain.
+    pub fn objection(&self, to: &PathId) -> Option<String> {
+        let Situation { state, evidence, now, .. } = *self.situation;
+        if let Some(failed) = self.assignment.tries.failed_on(&state.policy.path(to)?.target) {
+            let tried = format!("its last move to {to} had to be taken back");
+            match failed.next(self.address) {
+                None => {
+                    return Some(format!("{tried}; it is tried again when an operator repeats the command"));
+                }
+                Some(at) if now < at => {
+                    return Some(format!("{tried}; the next try is in {}", HumanMs(at.since_ms(now))));
+                }
+                Some(_) => {}
+            }
+        }
+        let age_ms = |route: &Route| evidence.routes.get(&route.id).map(|facts| facts.age_ms);
+        let newest_ms = age_ms(self.route).unwrap_or(0).min(state.policy.timing.observation_stale_after_ms());
+        self.routes().find_map(|(route, _)| {
+            let why = if self.situation.is_denied(route) {
+                "EC2 denies the call that moves it"
+            } else if age_ms(route).is_none_or(|age_ms| age_ms > newest_ms) {
+                "the newest read has not shown it"
+            } else {
+                return None;
+            };
+            Some(format!("it does not move to {to} without {}: {why}", route.id))
+        })
+    }
 }

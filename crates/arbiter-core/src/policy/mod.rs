@@ -212,6 +212,16 @@ pub enum ProbeKind {
     Bfd,
 }
 
+impl ProbeKind {
+    /// Whether it sends packets to its target, and waits for answers. The others only ask the observer's own host.
+    pub const fn sends_packets(&self) -> bool {
+        match self {
+            Self::Icmp { .. } | Self::Tcp { .. } | Self::Bfd => true,
+            Self::Ipsec { .. } | Self::Forwarding => false,
+        }
+    }
+}
+
 /// What a probe checks.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -88,6 +88,9 @@ pub struct Report {
     pub provider_unreachable: bool,
     #[serde(default)]
     pub denied: Denied,
+    /// How many routes its newest read has not shown. Throttling does not count.
+    #[serde(default)]
+    pub unread_routes: u32,
     /// The leader as the sender knows it, and how long ago it was last heard. The leader says how long ago a majority has answered it.
     pub leader: Option<(NodeId, u64)>,
     /// The node to which the sender, as leader, is transferring the leadership. The sender is silent on purpose until

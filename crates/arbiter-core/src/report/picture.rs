@@ -310,6 +310,7 @@ fn differs(old: &Report, new: &Report) -> bool {
         || old.boot != new.boot
         || old.provider_unreachable != new.provider_unreachable
         || old.denied != new.denied
+        || old.unread_routes != new.unread_routes
         || old.leader.map(|(node, _)| node) != new.leader.map(|(node, _)| node)
         || old.handing_over_to != new.handing_over_to
         || old.detour != new.detour

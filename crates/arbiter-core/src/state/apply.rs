@@ -74,6 +74,10 @@ impl ClusterState {
                 self.advance(at, wall_ms, *stamp)?;
                 self.apply_note(at, wall_ms, note)
             }
+            Command::Records { stamp, records } => {
+                self.advance(at, wall_ms, *stamp)?;
+                self.apply_records(at, wall_ms, records)
+            }
             Command::Incidents { stamp, record } => {
                 self.advance(at, wall_ms, *stamp)?;
                 self.apply_incidents(at, wall_ms, record)

@@ -4,10 +4,10 @@
 //! and in every snapshot. Only an `Outcome` from its own epoch or a `Settle` from a newer one settles it.
 
 use super::remediation::{start_guards, stop_guards};
-use super::{Assignment, ClusterState, Event, OWN_INTENTS_REMEMBERED_MS, OwnIntent, Unsettled};
+use super::{Assignment, ClusterState, Event, OWN_INTENTS_REMEMBERED_MS, OwnIntent, Tries, Unsettled};
 use crate::check;
 use crate::command::{
-    Action, Applied, Cause, EntryId, Intent, IntentBatch, Mode, Note, Outcome, Refusal, SlotEnding,
+    Action, Applied, Cause, EntryId, Intent, IntentBatch, Mode, Note, Outcome, Record, Refusal, SlotEnding,
 };
 use crate::evidence::Evidence;
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
@@ -138,7 +138,9 @@ impl ClusterState {
             }
             // The same path does not count as a move, even if its interface is new.
             _ if stays || planted(Bug::FreezeIgnored) => Ok(()),
-            Cause::Failover | Cause::UnknownGrace if self.leaves_while_frozen(path, evidence) => Ok(()),
+            Cause::Failover | Cause::UnknownGrace if self.leaves_while_frozen(route, path, evidence) => {
+                Ok(())
+            }
             _ => self.frozen_for(cause, route, now).map_or(Ok(()), |until| {
                 let moves = self.policy.timing.freeze_moves;
                 Err(Refusal::Frozen { moves, free_in_ms: until.since_ms(now) })
@@ -146,13 +148,11 @@ impl ClusterState {
         }
     }
 
-    /// Whether the path has been `Up` for so long that even a frozen route may fail over to it.
-    fn leaves_while_frozen(&self, path: &PathId, evidence: &Evidence) -> bool {
-        if self.rules_version < 3 || planted(Bug::FrozenOnDeadPath) {
-            return false;
-        }
-        let after_ms = self.policy.timing.frozen_leaves_after_ms();
-        self.policy.path(path).is_some_and(|path| check::path_is_up_for(self, evidence, path, after_ms))
+    /// Whether even a frozen route may fail over to this path.
+    fn leaves_while_frozen(&self, route: &RouteId, path: &PathId, evidence: &Evidence) -> bool {
+        self.rules_version >= 3
+            && !planted(Bug::FrozenOnDeadPath)
+            && check::outweighs_freeze(self, evidence, route, path)
     }
 
     fn accept(&mut self, at: EntryId, wall_ms: UnixMs, intent: &Intent, evidence: &Evidence) {
@@ -222,8 +222,10 @@ impl ClusterState {
             newest(kept.chain(repaired.then_some(now)).collect(), counted(timing.drift_repairs))
         };
         let changed = old.is_none_or(|assignment| assignment.path != *path);
-        let failed = matches!(cause, Cause::Failover | Cause::UnknownGrace | Cause::TargetRefused);
-        let flap = changed && failed;
+        let flap = changed && cause.is_failure();
+        let is_try =
+            changed && self.has_rules_7() && self.policy.address_of(path).is_some_and(|it| it.id == *route);
+        let tries = old.map(|old| if is_try { old.tries_after_move(cause, now) } else { old.tries.clone() });
         let is_counted = self.rules_version < 2 || cause.can_be_frozen();
         let assignment = Assignment {
             path: path.clone(),
@@ -238,11 +240,12 @@ impl ClusterState {
             flapped: if flap { now } else { self.flap_clock(route, now) },
             repairs: repairs(cause == Cause::DriftRepair),
             own: old.map(|a| a.own.clone()).unwrap_or_default(),
+            tries: tries.unwrap_or_default(),
         };
         self.assignments.insert(route.clone(), assignment);
         let home = self.policy.route(route).and_then(|route| self.home(route)) == Some(path);
         // A switchover holds until its path fails. One that leads home is finished.
-        let over = failed || cause == Cause::Switchover && home;
+        let over = flap || cause == Cause::Switchover && home;
         if over {
             self.overrides.switchovers.remove(route);
         }
@@ -259,10 +262,11 @@ impl ClusterState {
     }
 
     fn remember_own(&mut self, route: &RouteId, id: IntentId, before: Option<&Target>, after: &Target) {
-        let now = self.log_now();
+        let (now, by) = (self.log_now(), self.has_rules_7().then_some(self.tenure.node));
         if let Some(assignment) = self.assignments.get_mut(route) {
             assignment.own.retain(|own| now.since_ms(own.at) < OWN_INTENTS_REMEMBERED_MS);
-            let own = OwnIntent { id, before: before.cloned(), after: after.clone(), at: now, outcome: None };
+            let own =
+                OwnIntent { id, before: before.cloned(), after: after.clone(), at: now, outcome: None, by };
             assignment.own.push_back(own);
             assignment.own = newest(std::mem::take(&mut assignment.own), REMEMBERED_LIMIT);
         }
@@ -374,6 +378,7 @@ impl ClusterState {
             flapped: old.map_or(now, |a| a.flapped),
             repairs: old.map(|a| a.repairs.clone()).unwrap_or_default(),
             own: old.map(|a| a.own.clone()).unwrap_or_default(),
+            tries: Tries::default(),
         };
         self.assignments.insert(route.clone(), assignment);
         let (route, path, reason) = (route.clone(), path.clone(), reason.to_owned());
@@ -401,6 +406,22 @@ impl ClusterState {
         }
         self.remember(at, wall_ms, Event::SlotClosed { gateway: gateway.clone(), ending });
         Ok(Applied::Accepted)
+    }
+
+    /// The entry counts as refused only if all its records are.
+    pub(super) fn apply_records(&mut self, at: EntryId, wall_ms: UnixMs, records: &[Record]) -> Answer {
+        let mut answer = Err(Refusal::Other(format!("a batch holds 1 to {BATCH_LIMIT} records")));
+        for record in records.iter().filter(|_| records.len() <= BATCH_LIMIT) {
+            let applied = match record {
+                Record::Adoption { route, path, reason } => {
+                    self.apply_adopt(at, wall_ms, route, path, reason)
+                }
+                Record::Note(note) => self.apply_note(at, wall_ms, note),
+                Record::Proved { address, index } => self.apply_proved(address, *index),
+            };
+            answer = answer.or(applied);
+        }
+        answer
     }
 
     pub(super) fn apply_note(&mut self, at: EntryId, wall_ms: UnixMs, note: &Note) -> Answer {

@@ -17,6 +17,7 @@ mod restart;
 mod shared;
 #[cfg(test)]
 mod tests;
+mod tries;
 
 pub use history::{Entry, Event, HISTORY_LIMIT, complete_since};
 pub use incidents::{OPEN_INCIDENTS_MAX, OpenIncident};
@@ -26,6 +27,7 @@ pub use policy_change::{Retired, refuse_errors};
 pub use recovery::{RECOVERY_GAP, Recovery};
 pub use remediation::{InstanceRecord, MissedStop, START_SERIES_MS, Slot, StopEnd, stop_guards};
 pub use restart::{RESTART_WAITS_MS, Restart};
+pub use tries::{FailedTry, Tries};
 
 use crate::command::{Cause, EntryId, Intent, Mode, Outcome, Refusal};
 use crate::follow::Preference;
@@ -57,7 +59,10 @@ use std::sync::Arc;
 ///   people did and what went wrong keep their places.
 /// * 6: a pin and a switchover may have a reason. A policy may have addresses, roles, tables by their tags, and further interfaces.
 ///   The history has detours.
-pub const RULES_VERSION: u32 = 6;
+/// * 7: only a probe through a path shows that it works. A route leaves a dead gateway for a living one, also if it is frozen, if the other
+///   path is `Down`, or if the slot of the other gateway is open. It leaves a failed path to which somebody else has moved it. The evidence
+///   about an address is recorded as it was reported, and its tries are remembered. A call names its node. Bookkeeping is batched.
+pub const RULES_VERSION: u32 = 7;
 
 /// How long the cluster's own intents on a route are remembered, so that a late call is recognised: ten minutes.
 pub const OWN_INTENTS_REMEMBERED_MS: u64 = 600_000;
@@ -202,6 +207,23 @@ pub struct Assignment {
     pub repairs: VecDeque<LogMs>,
     /// The cluster's own intents of the last ten minutes, newest last.
     pub own: VecDeque<OwnIntent>,
+    /// For an address: its moves that did not help.
+    #[serde(default, skip_serializing_if = "Tries::is_empty")]
+    pub tries: Tries,
+}
+
+impl Assignment {
+    /// When its newest call was accepted, or when it was adopted.
+    pub fn called(&self) -> LogMs {
+        self.own.back().map_or(self.since, |own| own.at.max(self.since))
+    }
+
+    /// The calls for this target that have failed since the last one that succeeded, newest first. A rate limit is no failure.
+    pub fn failed_calls(&self) -> impl Iterator<Item = &OwnIntent> {
+        let in_a_row = |own: &&OwnIntent| own.after == self.target && own.outcome != Some(Outcome::Done);
+        let has_failed = |own: &&OwnIntent| own.outcome.as_ref().is_some_and(|it| !it.is_rate_limited());
+        self.own.iter().rev().take_while(in_a_row).filter(has_failed)
+    }
 }
 
 /// One of the cluster's own intents on a route. It is remembered to distinguish a late call of the cluster from a
@@ -217,6 +239,9 @@ pub struct OwnIntent {
     pub at: LogMs,
     /// `None` while it is unsettled, or if a newer epoch settled it.
     pub outcome: Option<Outcome>,
+    /// The node that made the call. Set since rules version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<NodeId>,
 }
 
 impl OwnIntent {
@@ -255,6 +280,11 @@ impl ClusterState {
         self.rules_version >= 2 && !planted(Bug::KnownByName)
     }
 
+    /// Whether all nodes know the rules of version 7.
+    pub const fn has_rules_7(&self) -> bool {
+        self.rules_version >= 7
+    }
+
     /// The key for an intent on this route, which identifies the route whatever name a later policy gives it.
     pub fn key_for(&self, route: &Route) -> Option<RouteKey> {
         (self.rules_version >= 2).then(|| route.key())
@@ -273,7 +303,7 @@ impl ClusterState {
         self.unsettled.iter().filter(move |(_, doubt)| doubt.intent.action.resource().may_be(resource))
     }
 
-    /// Whether no route may move to a gateway, because the slot of its instance is open or a stop of it is unsettled.
+    /// Whether a gateway is the last resort of a route, because the slot of its instance is open or a stop of it is unsettled.
     /// What was done to an old instance does not affect a new one under the same name.
     pub fn is_blocked(&self, gateway: &GatewayId) -> bool {
         let Some(instance) = self.policy.gateway(gateway).map(|gateway| &gateway.instance) else {

@@ -83,6 +83,7 @@ impl ClusterState {
             }
         }
         self.carry_over_reasons(&before);
+        self.allow_tries(operation);
         if self.requests.len() >= REQUESTS_REMEMBERED {
             self.requests.pop_front();
         }

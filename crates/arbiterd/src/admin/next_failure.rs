@@ -1,10 +1,10 @@
 //! What the next failure would do: first to the traffic, then to the ability to fail over.
 
 use arbiter_control::Snapshot;
-use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::Act;
+use arbiter_core::verdict::Prospect;
 use arbiter_proto::words::name_list;
 use std::collections::BTreeMap;
 
@@ -16,9 +16,13 @@ pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> Stri
     if let Some(hindrance) = snapshot.situation().hindrance(Act::Move) {
         return format!("there is no failover now: {}", hindrance.why);
     }
-    let works = |path: &PathId| snapshot.plan.paths.get(path).is_some_and(|it| it.verdict == Verdict::Up);
+    let works = |path: &PathId| snapshot.plan.can_take(path);
     let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
     let mut sentences = last_paths(routes, works);
+    let standing_by = snapshot.plan.paths.iter().filter(|(_, it)| it.prospect == Prospect::Standby);
+    sentences.extend(
+        standing_by.take(NAMED).map(|(path, _)| format!("a failover would go to {path}, which is untested")),
+    );
     if let Some(tables) = snapshot.situation().only_denied_in() {
         let tables = name_list(tables.iter().map(String::as_str), NAMED);
         sentences.insert(0, format!("there is no failover in {tables}: EC2 denies it"));

@@ -5,7 +5,6 @@ use super::{following, next_failure, pauses};
 use arbiter_control::consensus::Role;
 use arbiter_control::{Examined, Snapshot, Stages};
 use arbiter_core::doctor::Finding;
-use arbiter_core::evidence::Excuse;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::{Alarm, Urgency};
 use arbiter_core::ids::{NodeId, PathId};
@@ -15,7 +14,7 @@ use arbiter_core::policy::{Choice, Gateway, Path, Policy, ProbeKind, Route, Subj
 use arbiter_core::problems::{self, Problem};
 use arbiter_core::state::{Membership, Restart};
 use arbiter_core::time::LogMs;
-use arbiter_core::verdict::excuse;
+use arbiter_core::verdict::Prospect;
 use arbiter_ec2::move_command;
 use arbiter_proto::report::{ending, verdict};
 use arbiter_proto::v1;
@@ -153,8 +152,7 @@ fn path_status(snapshot: &Snapshot, path: &Path) -> v1::PathStatus {
 }
 
 fn stands_by(snapshot: &Snapshot, path: &Path) -> bool {
-    excuse(&snapshot.state.policy, &snapshot.evidence, path) == Some(Excuse::Standby)
-        && snapshot.plan.paths.get(&path.id).is_some_and(|it| it.verdict == Verdict::Up)
+    snapshot.plan.paths.get(&path.id).is_some_and(|it| it.prospect == Prospect::Standby)
 }
 
 fn gateway_status(snapshot: &Snapshot, gateway: &Gateway) -> v1::GatewayStatus {

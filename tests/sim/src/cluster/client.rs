@@ -161,7 +161,7 @@ impl Provider for Handle {
 
     async fn mutate(&self, call: &Call, timeout_ms: u64) -> Outcome {
         if is_move(call) && !self.bucket(call.role.as_ref(), Bucket::take) {
-            return Outcome::NotSent { reason: "the EC2 rate limit allows the next call later".to_owned() };
+            return Outcome::NotSent { reason: Outcome::rate_limit_reason("ReplaceRoute", 200) };
         }
         let first = self.send(call, timeout_ms);
         if port(Port::TimeoutIsFailure) {

@@ -169,6 +169,7 @@ impl FaultyConsensus {
             | Command::Follow { stamp, .. }
             | Command::CloseSlot { stamp, .. }
             | Command::Note { stamp, .. }
+            | Command::Records { stamp, .. }
             | Command::Incidents { stamp, .. }
             | Command::Tick { stamp }
             | Command::RaiseRules { stamp, .. }

@@ -4,15 +4,18 @@
 //! route does not point at its path, and each needs another response.
 
 use super::Case;
+use crate::address::SHOWN_LATE_MS;
 use crate::command::{Cause, Outcome};
-use crate::evidence::{READ_STALENESS_MS, RouteFacts, Verdict};
-use crate::health::Code;
+use crate::evidence::{READ_STALENESS_MS, RouteFacts};
+use crate::health::{Alarm, Code};
 use crate::ids::PathId;
 use crate::plan::Situation;
+use crate::plan::choose::{Choice, Chooser};
 use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Target, Timing};
-use crate::state::{Assignment, OWN_INTENTS_REMEMBERED_MS, OwnIntent};
+use crate::state::{Assignment, ClusterState, OWN_INTENTS_REMEMBERED_MS, OwnIntent};
 use crate::time::{HumanMs, LogMs};
+use crate::verdict::Prospect;
 
 /// The wait before a failed call is repeated. It doubles each time, up to `reconcile_interval`.
 const REISSUE_WAIT_MS: u64 = 250;
@@ -46,10 +49,9 @@ impl Case<'_, '_> {
             return;
         }
         if unacknowledged || strayed(assignment, &seen, now) {
-            let wait_ms =
-                reissue_wait_ms(assignment, &path.target, state.policy.timing.reconcile_interval_ms);
+            let wait_ms = reissue_wait_ms(state, assignment);
             let since_ms = last.map_or(u64::MAX, |own| now.since_ms(own.at));
-            if self.plan.may_work(&path.id) && since_ms >= wait_ms {
+            if self.is_worth_a_call(&path) && since_ms >= wait_ms {
                 let what = if unacknowledged {
                     "the last call was not acknowledged"
                 } else {
@@ -59,27 +61,58 @@ impl Case<'_, '_> {
             }
             return;
         }
-        if read_too_early(assignment, facts, &seen, &state.policy.timing, now) {
+        // Answers to its probes say more about an address than a read does that may be old.
+        let is_heard_there = self.route.address.is_some()
+            && self.plan.is_up(&path.id)
+            && last.is_some_and(|own| {
+                own.before.as_ref() == Some(&seen) && now.since_ms(own.at) < SHOWN_LATE_MS
+            });
+        if is_heard_there || read_too_early(assignment, facts, &seen, &state.policy.timing, now) {
             self.why(["the newest read may be older than the last call".to_owned()]);
             return;
         }
         self.drifted(assignment, &path, &seen, facts);
     }
 
+    /// The one of its paths at which the provider last showed the route.
+    fn found_on(&self) -> Option<&Path> {
+        self.situation.state.policy.path_by_target(self.route, self.facts?.target.as_ref()?)
+    }
+
+    /// Whether the assigned path is no worse than where the route is. A path whose probes are lost must be better.
+    fn is_worth_a_call(&self, path: &Path) -> bool {
+        let state = self.situation.state;
+        let now = match self.found_on().filter(|found| found.id != path.id) {
+            // What depends on an address carries nothing away from it.
+            _ if state.policy.address_of(&path.id).is_some() => Prospect::Dead,
+            Some(found) => self.plan.prospect(&found.id),
+            None => Prospect::Unsure,
+        };
+        match self.plan.prospect(&path.id) {
+            Prospect::Dead => false,
+            Prospect::Failing => now == Prospect::Dead && state.has_rules_7(),
+            better => better >= now,
+        }
+    }
+
     /// Raises an alarm if the newest call that has ended did not point the route at this path.
     fn tell_of_last_call(&mut self, assignment: &Assignment, path: &Path) {
         let last = assignment.own.iter().rev().find(|own| own.outcome.is_some());
-        let last = last.filter(|own| own.after == path.target).and_then(|own| own.outcome.as_ref());
-        match last {
-            Some(outcome @ Outcome::Failed { code, message }) => {
-                let alarm = if outcome.is_throttled() { Code::ProviderThrottled } else { Code::CallFailed };
-                self.alarm(alarm, format!("pointing it at {}: {code}: {message}", path.target));
-            }
-            Some(Outcome::NotSent { reason }) => {
-                self.alarm(Code::CallNotSent, format!("pointing it at {}: {reason}", path.target));
-            }
-            _ => {}
-        }
+        let Some(last) = last.filter(|own| own.after == path.target).and_then(|own| own.outcome.as_ref())
+        else {
+            return;
+        };
+        let (code, why) = match last {
+            Outcome::Failed { code, message } => (Code::CallFailed, format!("{code}: {message}")),
+            Outcome::NotSent { reason } => (Code::CallNotSent, reason.clone()),
+            Outcome::Done | Outcome::NoAnswer { .. } => return,
+        };
+        let code = if last.is_rate_limited() { Code::ProviderThrottled } else { code };
+        let alarm = Alarm::new(code, &self.route.id, format!("pointing it at {}: {why}", path.target));
+        // The usual remedy is for a call that was too late.
+        let is_unconnected = code == Code::CallNotSent && !last.is_late();
+        let remedy = "it is repeated, also by other nodes. Check the leader's credentials, and its connection to the API";
+        self.plan.alarms.push(if is_unconnected { alarm.with_remedy(remedy) } else { alarm });
     }
 
     /// Nobody can read the route. A call that was not acknowledged is repeated all the same, because that does no harm.
@@ -87,9 +120,9 @@ impl Case<'_, '_> {
         let Situation { state, now, .. } = *self.situation;
         let last = assignment.own.back().filter(|own| own.after == path.target);
         let Some(last) = last.filter(|own| own.outcome != Some(Outcome::Done)) else { return };
-        let wait_ms = reissue_wait_ms(assignment, &path.target, state.policy.timing.reconcile_interval_ms);
+        let wait_ms = reissue_wait_ms(state, assignment);
         let may_repeat = state.rules_version >= 3 && !planted(Bug::RepeatsWaitForReads);
-        if may_repeat && self.plan.may_work(&path.id) && now.since_ms(last.at) >= wait_ms {
+        if may_repeat && self.is_worth_a_call(path) && now.since_ms(last.at) >= wait_ms {
             let why = "the last call was not acknowledged, and the route can't be read".to_owned();
             self.plan_move(&path.id, Cause::Reissue, vec![why]);
         }
@@ -101,11 +134,7 @@ impl Case<'_, '_> {
         let Situation { state, now, .. } = *self.situation;
         let Some(facts) = self.facts.filter(|_| state.rules_version >= 6) else { return };
         let Some(seen) = facts.target.as_ref().filter(|seen| **seen != path.target) else { return };
-        let fails = state
-            .policy
-            .path_by_target(self.route, seen)
-            .and_then(|path| self.plan.path_verdict(&path.id))
-            .is_some_and(|it| it != Verdict::Up);
+        let fails = self.found_on().is_some_and(|found| !self.plan.is_up(&found.id));
         // A call that was not acknowledged is repeated instead. A read soon after a call may show old data, but no later read will tell.
         let was_read =
             |own: &OwnIntent| own.outcome == Some(Outcome::Done) && now.since_ms(own.at) > facts.age_ms;
@@ -132,13 +161,13 @@ impl Case<'_, '_> {
                 return false;
             };
             let kept_off = |gateway| state.is_blocked(gateway) || state.is_drained(gateway);
-            self.plan.is_up(id)
+            self.plan.can_take(id)
                 && !other.gateway.as_ref().is_some_and(kept_off)
                 && refused(&other.target).is_none()
         };
         let to = self.route.paths.iter().find(takes)?;
         let why = format!("pointing it at {} {outcome}", path.target);
-        Some((to.clone(), vec![why, format!("{to} is Up")]))
+        Some((to.clone(), vec![why, format!("{to} is {}", self.plan.path_verdict(to)?)]))
     }
 
     /// Somebody else has changed the route.
@@ -151,23 +180,20 @@ impl Case<'_, '_> {
             format!("assigned to {} ({}), but it points at {seen} (for {since})", path.id, path.target);
         if self.route.drift == DriftAction::Report {
             self.alarm(Code::Drift, format!("{detail}; the policy says to report it, not to repair it"));
-            return;
+            return self.leave_if_it_fails(path);
         }
         let repairs = state.repairs(&self.route.id, self.situation.now);
         if repairs >= timing.drift_repairs {
             let window = HumanMs(timing.drift_window_ms);
             let detail = format!("{detail}; repaired {repairs} times within {window}");
             self.alarm_with_way_out(Code::DriftWar, detail, &path.id);
-            return;
+            return self.leave_if_it_fails(path);
         }
         let ours = recent(assignment, self.situation.now)
             .any(|own| own.after == *seen || own.before.as_ref() == Some(seen));
-        // A path that stands by carries nothing.
-        let onto = state
-            .policy
-            .path_by_target(self.route, seen)
-            .filter(|path| state.policy.address_of(&path.id).is_none());
-        let up = onto.is_some_and(|path| self.plan.is_up(&path.id));
+        // What depends on an address works only where the address is.
+        let works = |found: &Path| self.plan.is_up(&found.id) && state.policy.address_of(&found.id).is_none();
+        let up = self.found_on().is_some_and(works);
         if up && !ours && facts.target_for_ms < timing.drift_grace_ms {
             let stays = match self.situation.hindrance_of(&self.route.id) {
                 None => format!("so it stays there for {}", HumanMs(timing.drift_grace_ms)),
@@ -177,8 +203,29 @@ impl Case<'_, '_> {
             return;
         }
         self.alarm(Code::Drift, detail.clone());
-        if self.plan.may_work(&path.id) {
+        if self.is_worth_a_call(path) {
             self.plan_move(&path.id, Cause::DriftRepair, vec![detail]);
+        }
+    }
+
+    /// The change is not repaired. But a route leaves a path of its own that fails, whoever has put it there.
+    fn leave_if_it_fails(&mut self, assigned: &Path) {
+        let Some(found) = self.found_on().filter(|_| self.situation.state.has_rules_7()) else { return };
+        let choice = match self.address() {
+            Some(address)
+                if self.is_worth_a_call(assigned)
+                    && self.plan.prospect(&assigned.id) != Prospect::Opening =>
+            {
+                let reasons =
+                    vec![format!("it carries nothing on {} without the address {}", found.id, address.id)];
+                Some(Choice::Move { to: assigned.id.clone(), cause: Cause::WithAddress, reasons })
+            }
+            Some(_) => None,
+            None => Chooser::new(self.situation, self.plan, self.route).must_leave(&found.id),
+        };
+        if let Some(Choice::Move { to, cause, reasons }) = choice {
+            self.why(reasons.iter().cloned());
+            self.plan_move(&to, cause, reasons);
         }
     }
 }
@@ -224,17 +271,13 @@ fn read_too_early(
     now.since_ms(own.at) <= facts.age_ms.saturating_add(lag_ms)
 }
 
-/// How long to wait before a failed call is repeated. The wait doubles with each failure in a row.
+/// How long to wait before a failed call is repeated. The wait doubles with each failure in a row. A new leader begins again, because it may
+/// succeed where the old one did not.
 ///
 /// Throttled calls don't count, because the EC2 client's rate limit already delays all routes alike. If they counted, the most
 /// important routes would wait longest, because their calls are made, and throttled, first.
-fn reissue_wait_ms(assignment: &Assignment, target: &Target, limit_ms: u64) -> u64 {
-    let failed = assignment
-        .own
-        .iter()
-        .rev()
-        .take_while(|own| own.after == *target && !matches!(own.outcome, Some(Outcome::Done)))
-        .filter(|own| !own.outcome.as_ref().is_some_and(Outcome::is_throttled));
+fn reissue_wait_ms(state: &ClusterState, assignment: &Assignment) -> u64 {
+    let failed = assignment.failed_calls().filter(|own| own.id.epoch == state.tenure.epoch);
     let doublings = u32::try_from(failed.count().saturating_sub(1)).unwrap_or(16).min(16);
-    (REISSUE_WAIT_MS << doublings).min(limit_ms)
+    (REISSUE_WAIT_MS << doublings).min(state.policy.timing.reconcile_interval_ms)
 }

@@ -77,29 +77,22 @@ fn no_packet(i: usize, probe: &Probe, findings: &mut Findings) {
 }
 
 /// Warns of paths without a required probe that sends packets. strongSwan can report a child SA as installed until its
-/// dead peer detection ends it, and the kernel's forwarding says nothing about the tunnel. In both cases the path is
-/// `Up` while no traffic passes.
+/// dead peer detection ends it, and then the path is `Up` while no traffic passes. The kernel's forwarding says nothing
+/// about the tunnel, so it alone never makes a path `Up`.
 pub(super) fn without_packets(policy: &Policy, findings: &mut Findings) {
     for (i, path) in policy.paths.iter().enumerate() {
         let subject = Subject::Path(path.id.clone());
-        let mut required =
-            policy.probes_of(&subject).filter(|probe| probe.role == ProbeRole::Required).peekable();
-        if required.peek().is_some() && required.all(|probe| sends_nothing(&probe.kind)) {
+        let required = || policy.probes_of(&subject).filter(|probe| probe.role == ProbeRole::Required);
+        if required().next().is_some() && !required().any(|probe| probe.kind.sends_packets()) {
+            let effect = match required().all(|probe| probe.kind == ProbeKind::Forwarding) {
+                true => "it is never `Up`",
+                false => "it can be `Up` while no traffic passes",
+            };
             findings.warning(
                 format!("paths[{i}]"),
-                format!(
-                    "no required probe sends packets over path `{}`: it can be `Up` while no traffic passes",
-                    path.id
-                ),
+                format!("no required probe sends packets over path `{}`: {effect}", path.id),
                 "add a required `icmp` probe to the far end of the tunnel",
             );
         }
-    }
-}
-
-const fn sends_nothing(kind: &ProbeKind) -> bool {
-    match kind {
-        ProbeKind::Ipsec { .. } | ProbeKind::Forwarding => true,
-        ProbeKind::Icmp { .. } | ProbeKind::Tcp { .. } | ProbeKind::Bfd => false,
     }
 }

@@ -262,7 +262,7 @@ impl Tunnel<'_> {
             [path] => {
                 let since = HumanMs(path.for_ms);
                 let note = match read_verdict(path.verdict) {
-                    Verdict::Up if path.standby && routes == 0 => "stands by".to_owned(),
+                    _ if path.standby && routes == 0 => "stands by".to_owned(),
                     Verdict::Up => used,
                     Verdict::Down => format!("down for {since}"),
                     Verdict::Unknown => format!("unknown for {since}"),

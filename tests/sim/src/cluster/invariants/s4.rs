@@ -33,27 +33,29 @@ fn is_outdated(record: &Record, policy: &Policy, id: IntentId, evidence: &Eviden
 pub fn check(record: &Record) -> Vec<Violation> {
     let mut found = Vec::new();
     for (id, accepted) in &record.accepted {
-        let Action::SetRoute { route, path, .. } = &accepted.action else { continue };
+        let Action::SetRoute { route, before, path, .. } = &accepted.action else { continue };
         let Some(policy) = record.proposed.get(id).map(|proposed| &*proposed.policy) else { continue };
         let (Some(evidence), Some(route)) = (&accepted.evidence, policy.route(route)) else { continue };
+        // The probes of an address say little without knowing where it is. T1 and T2 judge its moves by the packets.
+        if policy.address_of(path).is_some() {
+            continue;
+        }
         let says_of =
             |path: &PathId| policy.path(path).map(|path| verdict::path(policy, evidence, path).verdict);
-        // The assigned path. The route may have pointed elsewhere, if somebody had changed it by hand.
-        if accepted.cause == Cause::Failover
-            && let Some(left) = &accepted.from
-            && says_of(left) != Some(Verdict::Down)
-        {
-            let says = format!("{id} takes {} off {left}, which its evidence doesn't call Down", route.id);
-            found.push(Violation::new("S4", says));
-        }
-        if accepted.cause == Cause::Failover
-            && let Some(left) = &accepted.from
-            // Without its address a path fails, however well its line works.
-&& policy.address_of(left).is_none()
-&& is_outdated(record, policy, *id, evidence, left)
-        {
-            let says = format!("{id} takes {} off {left}, which has long been working again", route.id);
-            found.push(Violation::new("S4", says));
+        // The assigned path, if the route leaves that. It may also leave one to which somebody has moved it by hand.
+        let found_on =
+            before.as_ref().and_then(|target| policy.path_by_target(route, target)).map(|it| &it.id);
+        let left: Vec<&PathId> = accepted.from.iter().chain(found_on).filter(|left| *left != path).collect();
+        if accepted.cause == Cause::Failover {
+            let down: Vec<_> = left.iter().filter(|left| says_of(left) == Some(Verdict::Down)).collect();
+            if down.is_empty() {
+                let says =
+                    format!("{id} takes {} off {left:?}, which its evidence doesn't call Down", route.id);
+                found.push(Violation::new("S4", says));
+            } else if down.iter().all(|left| is_outdated(record, policy, *id, evidence, left)) {
+                let says = format!("{id} takes {} off {down:?}, which has long been working again", route.id);
+                found.push(Violation::new("S4", says));
+            }
         }
         let others = || route.paths.iter().filter(|other| *other != path);
         let worse = says_of(path) == Some(Verdict::Down)

@@ -39,6 +39,10 @@ const fn with_address(bug: Planted) -> Planted {
     Planted { address: true, ..bug }
 }
 
+const fn with_second_event(event: &'static str, bug: Planted) -> Planted {
+    Planted { drawn: true, ..with_nemesis(event, bug) }
+}
+
 pub const PLANTED: &[Planted] = &[
     bug(
         "no-takeover-wait",
@@ -373,4 +377,22 @@ pub const PLANTED: &[Planted] = &[
         &[Guard(Bug::RoutesIgnoreAddress)],
         3,
     )),
+    with_second_event(
+        "probed-host-dead",
+        bug(
+            "dead-is-no-worse",
+            "a route stays on a dead gateway if the probes of all other paths are lost",
+            &[Guard(Bug::DeadIsNoWorse)],
+            10,
+        ),
+    ),
+    with_second_event(
+        "standby-broken",
+        with_address(bug(
+            "failed-try-forgotten",
+            "a planned move of an address that had to be taken back is not remembered",
+            &[Guard(Bug::FailedTryForgotten)],
+            5,
+        )),
+    ),
 ];

@@ -30,7 +30,8 @@ pub(super) async fn examine(sim: &Sim, route: &Route, address: &Address) {
     GATEWAYS.into_iter().for_each(|node| sim.truth.set_router_dead(node, true));
     tokio::time::sleep(Duration::from_millis(RETRIES * address.retry_after_ms - BOUND_MS)).await;
     let moves = check.moves() - before;
-    if moves > RETRIES {
+    // Two tries, each with its way back.
+    if moves > 4 {
         sim.tape.violation("S4", format!("the address has moved {moves} times while its peer was dead"));
     }
     let standby = sim.holder().map_or(first, other);
@@ -39,7 +40,7 @@ pub(super) async fn examine(sim: &Sim, route: &Route, address: &Address) {
         .moves_once(
             check.moves(),
             standby,
-            address.retry_after_ms + BOUND_MS,
+            RETRIES * address.retry_after_ms + BOUND_MS,
             "when only the standby reaches the peer",
         )
         .await;

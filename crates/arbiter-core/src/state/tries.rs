@@ -1,0 +1,127 @@
+//! What is remembered of the moves of an address that did not help. Since rules version 7.
+//!
+//! Nothing can test the standby, so each move of an address is a try, and interrupts the traffic. A try that fails is taken back. The next
+//! one waits longer.
+
+use super::{Assignment, ClusterState};
+use crate::command::{Applied, Cause, Operation, Refusal};
+use crate::ids::{GatewayId, LogIndex, RouteId};
+use crate::planted::{Bug, planted};
+use crate::policy::{Address, Path, Policy, Route, Target};
+use crate::time::LogMs;
+use serde::{Deserialize, Serialize};
+
+/// The longest wait for a try: a day. So an address whose probes never answer again is moved twice a day.
+const WAIT_MAX_MS: u64 = 86_400_000;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tries {
+    /// The time of the first move since the address was last seen to carry traffic. `None` if it has done so since its last move.
+    pub unproved_since: Option<LogMs>,
+    /// The last move was a try, and it has not succeeded yet. The next move is its way back.
+    pub on_trial: bool,
+    pub failed: Option<FailedTry>,
+}
+
+/// A move that an operator asked for, and that had to be taken back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedTry {
+    /// Where the address was to go.
+    pub target: Target,
+    /// How often that has failed in a row.
+    pub times: u32,
+    /// When it was last taken back.
+    pub at: LogMs,
+    /// An operator has asked for another try since.
+    pub asked_again: bool,
+}
+
+impl Tries {
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// The planned move to this target that has failed, if the last one did.
+    pub fn failed_on(&self, target: &Target) -> Option<&FailedTry> {
+        self.failed.as_ref().filter(|failed| failed.target == *target && !planted(Bug::FailedTryForgotten))
+    }
+}
+
+impl FailedTry {
+    /// When the next planned try may be made. `None` until an operator asks for one.
+    pub fn next(&self, address: &Address) -> Option<LogMs> {
+        let wait_ms = address.retry_after_ms.saturating_mul(1 << self.times.saturating_sub(1).min(32));
+        self.asked_again.then(|| self.at.plus_ms(wait_ms.min(WAIT_MAX_MS)))
+    }
+}
+
+impl Assignment {
+    /// How long after its last call an address stays, although its probes have had no answer since it left a path that failed. A try is
+    /// taken back after `opens_within`. The next try waits as long as all tries have lasted so far.
+    pub fn rests_for_ms(&self, address: &Address) -> u64 {
+        let since = self.tries.unproved_since.filter(|_| self.cause.is_some_and(Cause::is_failure));
+        match since.filter(|_| !planted(Bug::AddressRetriesAtOnce)) {
+            None => 0,
+            Some(_) if self.tries.on_trial => address.opens_within_ms,
+            Some(since) => self.since.since_ms(since).min(WAIT_MAX_MS).max(address.retry_after_ms),
+        }
+    }
+
+    /// The tries of an address that leaves this assignment now.
+    pub(super) fn tries_after_move(&self, cause: Cause, now: LogMs) -> Tries {
+        let Tries { unproved_since, on_trial, failed } = self.tries.clone();
+        let plan_fails = on_trial && cause.is_failure() && self.cause.is_some_and(Cause::is_asked_for);
+        let times = self.tries.failed_on(&self.target).map_or(0, |failed| failed.times).saturating_add(1);
+        let new = FailedTry { target: self.target.clone(), times, at: now, asked_again: false };
+        Tries {
+            unproved_since: unproved_since.or(Some(now)),
+            on_trial: !on_trial,
+            failed: plan_fails.then_some(new).or(failed),
+        }
+    }
+}
+
+impl ClusterState {
+    /// Whether the last planned move of an address to this path had to be taken back.
+    pub fn has_failed_try(&self, path: &Path) -> bool {
+        let assignment =
+            self.policy.address_of(&path.id).and_then(|address| self.assignments.get(&address.id));
+        assignment.is_some_and(|assignment| assignment.tries.failed_on(&path.target).is_some())
+    }
+
+    /// The address carries traffic where the entry `index` has put it.
+    pub(super) fn apply_proved(&mut self, address: &RouteId, index: LogIndex) -> Result<Applied, Refusal> {
+        let assignment = self.assignments.get_mut(address).filter(|assignment| assignment.index == index);
+        let assignment = assignment.ok_or_else(|| Refusal::Other(format!("{address} has moved since")))?;
+        let failed = assignment.tries.failed.take().filter(|failed| failed.target != assignment.target);
+        assignment.tries = Tries { failed, ..Tries::default() };
+        Ok(Applied::Accepted)
+    }
+
+    /// An operator's command that asks for the move of an address allows another try.
+    pub(super) fn allow_tries(&mut self, operation: &Operation) {
+        for (address, _) in self.policy.addresses() {
+            let Some(assignment) = self.assignments.get_mut(&address.id) else { continue };
+            if !asks_to_move(&self.policy, operation, address, assignment) {
+                continue;
+            }
+            let tries = &mut assignment.tries;
+            tries.failed.iter_mut().for_each(|failed| failed.asked_again = true);
+            tries.unproved_since.take_if(|_| !tries.on_trial);
+        }
+    }
+}
+
+fn asks_to_move(policy: &Policy, operation: &Operation, address: &Route, assignment: &Assignment) -> bool {
+    let has_it =
+        |id: &GatewayId| policy.path(&assignment.path).is_some_and(|it| it.gateway.as_ref() == Some(id));
+    match operation {
+        Operation::Switchover { route, path, .. } | Operation::Pin { route, path, .. } => {
+            *route == address.id && *path != assignment.path
+        }
+        Operation::Drain { gateway, .. }
+        | Operation::DrainFor { gateway, .. }
+        | Operation::RestartGateway { gateway, .. } => has_it(gateway),
+        _ => false,
+    }
+}
