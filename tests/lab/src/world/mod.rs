@@ -97,6 +97,8 @@ pub struct World {
     /// Ids of gateways, VPC peering connections and endpoints that are attached to the VPC. They have no other state. For EC2, a transit
     /// gateway that is not attached does not exist.
     pub gateways: BTreeSet<String>,
+    /// Ids of main route tables. A subnet that no table lists uses the one of its VPC.
+    pub main_tables: BTreeSet<String>,
     addresses: addresses::Addresses,
     /// The accounts of the resources that don't belong to `account`.
     owners: BTreeMap<String, String>,
@@ -122,6 +124,7 @@ impl World {
             instances: BTreeMap::new(),
             interfaces: BTreeMap::new(),
             gateways: BTreeSet::new(),
+            main_tables: BTreeSet::new(),
             addresses: addresses::Addresses::default(),
             owners: BTreeMap::new(),
             vpcs: BTreeMap::new(),

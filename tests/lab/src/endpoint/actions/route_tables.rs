@@ -66,11 +66,13 @@ pub(super) fn show(query: &Query, world: &World, account: &str) -> Result<Xml, R
 fn show_table(xml: &mut Xml, world: &World, account: &str, table: &RouteTable) {
     xml.leaf("routeTableId", &table.id).leaf("vpcId", &table.vpc).leaf("ownerId", world.owner(&table.id));
     xml.list("routeSet", &table.routes, |xml, route| show_route(xml, world, route));
-    xml.list("associationSet", &table.associations, |xml, association| {
-        xml.leaf("routeTableAssociationId", &association.id)
+    let of_subnets = table.associations.iter().map(|it| (it.id.clone(), Some(&it.subnet)));
+    let main = world.main_tables.get(&table.id).map(|id| (id.replace("rtb-", "rtbassoc-f"), None));
+    xml.list("associationSet", of_subnets.chain(main), |xml, (id, subnet)| {
+        xml.leaf("routeTableAssociationId", &id)
             .leaf("routeTableId", &table.id)
-            .leaf("subnetId", &association.subnet)
-            .flag("main", false)
+            .leaf_if("subnetId", subnet)
+            .flag("main", subnet.is_none())
             .nest("associationState", |xml| {
                 xml.leaf("state", "associated");
             });
