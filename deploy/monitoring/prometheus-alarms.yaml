@@ -70,7 +70,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "the tags of a route select no tables, or these can't be added"
+          summary: "the tags of a route select no tables, or not the ones that are managed"
           description: "check `table_tags`, `vpc` and `role` of the route with `arbiterd check --tables`"
       - alert: RouteArbiterHeldByPause
         expr: max by (job) (arbiter_alarms{code="held-by-pause"}) > 0

@@ -31,6 +31,7 @@ pub mod problems;
 pub mod report;
 pub mod route_table;
 pub mod rules;
+pub mod selection;
 pub mod state;
 pub mod tag;
 pub mod time;

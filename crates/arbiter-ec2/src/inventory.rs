@@ -8,7 +8,8 @@ use crate::vpc::{VpcElasticIp, VpcInstance, VpcInterface, VpcTable};
 use arbiter_control::provider::ProviderError;
 use arbiter_core::policy::Selection;
 use aws_sdk_ec2::types::{
-    Filter, Instance, InstanceLifecycleType, InstanceStateName, NetworkInterface, RouteTable, Tag,
+    Filter, Instance, InstanceLifecycleType, InstanceStateName, NetworkInterface, RouteTable,
+    RouteTableAssociationStateCode as AssociationState, Tag,
 };
 use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,6 +45,21 @@ impl Ec2 {
         let all = tags.chain([("vpc-id".to_owned(), &selection.filter.vpc)]);
         let filters = all.map(|(name, value)| filter(&name, std::slice::from_ref(value))).collect();
         self.account(selection.route.role.as_ref()).tables_with(Some(filters)).await
+    }
+
+    /// Those of these ids that belong to no route table.
+    ///
+    /// # Errors
+    /// As [`Ec2::tables_in`].
+    pub fn unknown_tables(
+        &self,
+        mut ids: BTreeSet<String>,
+    ) -> BoxFuture<'_, Result<BTreeSet<String>, ProviderError>> {
+        Box::pin(async move {
+            let known = self.route_tables(&ids).await.complete()?;
+            ids.retain(|id| known.iter().all(|table| table.route_table_id() != Some(id)));
+            Ok(ids)
+        })
     }
 
     fn tables_with(
@@ -108,11 +124,18 @@ impl Ec2 {
 }
 
 fn table(table: &RouteTable) -> Option<VpcTable> {
+    // EC2 shows an association for a while after it has ended.
+    let associations = table.associations().iter().filter(|it| {
+        let state = it.association_state().and_then(|state| state.state());
+        !matches!(state, Some(AssociationState::Disassociated | AssociationState::Failed))
+    });
     Some(VpcTable {
         id: table.route_table_id()?.to_owned(),
         vpc: table.vpc_id()?.to_owned(),
         name: name(table.tags()),
         routes: table_routes(table),
+        subnets: associations.clone().filter_map(|it| it.subnet_id()).map(str::to_owned).collect(),
+        is_main: associations.clone().any(|it| it.main() == Some(true)),
     })
 }
 

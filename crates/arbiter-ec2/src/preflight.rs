@@ -9,7 +9,10 @@
 mod interfaces;
 mod permissions;
 mod targets;
+mod turns;
 mod volumes;
+
+pub(crate) use turns::Turns;
 
 use crate::by_hand::route_command;
 use crate::provider::Ec2;
@@ -30,9 +33,9 @@ impl Ec2 {
     /// Checks everything that the policy needs from EC2. Returns no alarms if all is well.
     pub fn preflight<'a>(&'a self, policy: &'a Policy) -> BoxFuture<'a, Vec<Alarm>> {
         Box::pin(async move {
-            let mut accounts = Vec::new();
+            let (mut accounts, tries) = (Vec::new(), turns::replacements_tried(policy.nodes.len()));
             for (account, part) in self.parts(policy) {
-                accounts.push(async move { account.check_account(&part).await });
+                accounts.push(async move { account.check_account(&part, tries).await });
             }
             let mut findings = futures::future::join_all(accounts).await.concat();
             findings.extend(self.endpoint.check_proxy());
@@ -40,9 +43,9 @@ impl Ec2 {
         })
     }
 
-    /// A role is assumed anew, because credentials outlive the trust for which they were given.
-    async fn check_account(&self, part: &Policy) -> Vec<Alarm> {
-        let Some(assumed) = &self.assumed else { return self.check_resources(part).await };
+    /// A role is assumed anew, because credentials outlive the trust for which they were given. `tries` limits the dry runs of `ReplaceRoute`.
+    async fn check_account(&self, part: &Policy, tries: usize) -> Vec<Alarm> {
+        let Some(assumed) = &self.assumed else { return self.check_resources(part, tries).await };
         let arn = &assumed.role.arn;
         if let Err(failure) = assumed.renew().await {
             let code = if failure.kind == ProviderErrorKind::Denied {
@@ -63,16 +66,16 @@ impl Ec2 {
             let remedy = finding.remedy().replace(OWN_ROLE, arn);
             finding.with_remedy(remedy)
         };
-        self.check_resources(part).await.into_iter().map(of_role).collect()
+        self.check_resources(part, tries).await.into_iter().map(of_role).collect()
     }
 
-    fn check_resources<'a>(&'a self, policy: &'a Policy) -> BoxFuture<'a, Vec<Alarm>> {
+    fn check_resources<'a>(&'a self, policy: &'a Policy, tries: usize) -> BoxFuture<'a, Vec<Alarm>> {
         Box::pin(async move {
             let (mut findings, tables) = match self.read(policy, Scope::All, &self.memory).await {
                 Ok((seen, tables)) => {
                     let mut findings: Vec<_> = seen.failed.iter().map(part_failed).collect();
                     findings.extend(check(policy, &seen));
-                    findings.extend(self.try_permissions(policy, &seen).await);
+                    findings.extend(self.try_permissions(policy, &seen, tries).await);
                     findings.extend(self.check_volumes(policy).await);
                     findings.extend(self.check_interfaces(policy).await);
                     (findings, tables)

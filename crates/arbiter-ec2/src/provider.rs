@@ -6,6 +6,8 @@ use crate::endpoint::ApiEndpoint;
 use crate::facts::attached_instance;
 use crate::memory::Memory;
 use crate::names::Names;
+use crate::own_routes::OwnRoutes;
+use crate::preflight::Turns;
 use crate::proxy::Proxy;
 use crate::rate_limit::{Api, RateLimited, RateLimiter};
 use crate::response_limit::ResponseLimit;
@@ -37,6 +39,10 @@ pub struct Ec2 {
     rate_limiter: Mutex<RateLimiter>,
     /// What earlier reads have shown.
     pub(crate) memory: Mutex<Memory>,
+    /// The routes that no call may change. Only the client of the node's own account has them, for all accounts.
+    pub(crate) own_routes: Mutex<OwnRoutes>,
+    /// Which tables earlier examinations have tried.
+    pub(crate) turns: Mutex<Turns>,
     started: Instant,
 }
 
@@ -85,6 +91,8 @@ impl Ec2 {
             endpoint,
             rate_limiter,
             memory,
+            own_routes: Mutex::default(),
+            turns: Mutex::default(),
             started,
         }
     }
@@ -167,10 +175,15 @@ pub enum WarmUpError {
 #[async_trait]
 impl Provider for Ec2 {
     async fn observe(&self, policy: &Policy, scope: Scope) -> Result<Observation, ProviderError> {
-        self.read_accounts(policy, scope).await
+        let seen = self.read_accounts(policy, scope).await?;
+        self.guard_own_routes(policy, &seen).await;
+        Ok(seen)
     }
 
     async fn mutate(&self, call: &Call, timeout_ms: u64) -> Outcome {
+        if let Some(refused) = self.refusal_for_own_route(call) {
+            return refused;
+        }
         self.account(call.role.as_ref()).send(call, timeout_ms).await
     }
 

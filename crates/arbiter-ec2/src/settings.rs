@@ -12,6 +12,8 @@ pub struct Settings {
     pub connect_timeout_ms: u64,
     /// Part of the user agent of every call, as `app/NAME`.
     pub app_name: String,
+    /// The names or addresses of the cluster's nodes. They lead to the subnets whose routes the nodes need themselves.
+    pub node_hosts: Vec<String>,
 }
 
 impl Default for Settings {
@@ -24,6 +26,7 @@ impl Default for Settings {
             // Half of the default `call_timeout`: the other half is left for the call itself.
             connect_timeout_ms: 1_000,
             app_name: "route-arbiter".to_owned(),
+            node_hosts: Vec::new(),
         }
     }
 }

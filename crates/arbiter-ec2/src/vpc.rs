@@ -11,6 +11,10 @@ pub struct VpcTable {
     /// The tag `Name`.
     pub name: Option<String>,
     pub routes: Vec<TableRoute>,
+    /// The subnets that are associated with it.
+    pub subnets: Vec<String>,
+    /// All subnets without an association use it.
+    pub is_main: bool,
 }
 
 /// A network interface that is attached to an instance.

@@ -103,7 +103,10 @@ impl Backend {
 
 /// The EC2 client, as the node's file and the environment configure it. Makes no call yet.
 pub(crate) async fn ec2_of(local: &LocalConfig) -> anyhow::Result<Ec2> {
+    let addresses = local.peers.values().chain([&local.address]);
+    let hosts = addresses.filter_map(|address| address.rsplit_once(':'));
     let settings = arbiter_ec2::Settings {
+        node_hosts: hosts.map(|(host, _)| host.trim_matches(['[', ']']).to_owned()).collect(),
         endpoint_url: local.ec2.endpoint.clone(),
         region: local.ec2.region.clone(),
         ..arbiter_ec2::Settings::default()

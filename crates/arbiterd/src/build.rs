@@ -35,7 +35,7 @@ use crate::policy_file::{self, PolicyFile};
 use crate::port;
 use crate::reports::{ReportSender, ReportService, SendErrors};
 use crate::rights::Authorization;
-use crate::selected_tables;
+use crate::selected_tables::SelectedTables;
 use crate::shared_tunnels;
 use crate::shutdown::Signals;
 use crate::traffic;
@@ -152,7 +152,8 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     };
     let (control, control_loop) = arbiter_control::start(settings, ports);
     spawn(gateway_instances::follow(control.clone(), raft.clone(), backend.clone(), file.clone()));
-    spawn(selected_tables::follow(control.clone(), raft.clone(), backend.clone()));
+    let tables = SelectedTables::new(backend.clone());
+    spawn(tables.clone().follow(control.clone(), raft.clone()));
     spawn(shared_tunnels::keep(local.id, control.clone(), prober.clone(), clock.clone(), raft.state()));
     spawn(traffic::count(local.id, control.clone(), Arc::clone(&clock), raft.state()));
     spawn(event_log::write_events(raft.state()));
@@ -164,9 +165,8 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     }
     let leaving = Leaving::new(control.clone(), raft.clone(), provider);
     let stop = CancellationToken::new();
-    let data_dir = local.data_dir.clone();
-    let own_alarms =
-        OwnAlarms { file, trust: trust.clone(), send_errors, data_dir, notified: Results::default() };
+    let (data_dir, notified) = (local.data_dir.clone(), Results::default());
+    let own_alarms = OwnAlarms { file, trust: trust.clone(), send_errors, data_dir, notified, tables };
     let notifier = Notifier::new(control.clone(), raft.clone(), own_alarms.clone(), path);
     spawn(notifier.clone().run());
     let admin = AdminService::new(

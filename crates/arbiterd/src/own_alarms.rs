@@ -1,10 +1,11 @@
 //! Alarms from outside of the control loop: this node's file differs from the policy in force, its certificates expire, its disk is almost
-//! full, reports can't reach a silent peer, or a receiver of notifications can't be reached.
+//! full, reports can't reach a silent peer, tags select the wrong route tables, or a receiver of notifications can't be reached.
 
 use crate::disk_space;
 use crate::notify::Results;
 use crate::policy_file::PolicyFile;
 use crate::reports::SendErrors;
+use crate::selected_tables::SelectedTables;
 use crate::trust::Trust;
 use arbiter_control::Snapshot;
 use std::path::PathBuf;
@@ -17,6 +18,7 @@ pub(crate) struct OwnAlarms {
     pub trust: Trust,
     pub send_errors: SendErrors,
     pub notified: Results,
+    pub tables: SelectedTables,
     pub data_dir: PathBuf,
 }
 
@@ -26,6 +28,7 @@ impl OwnAlarms {
         self.file.warn_in(snapshot);
         self.trust.warn_in(snapshot);
         self.send_errors.explain_in(snapshot);
+        self.tables.warn_in(snapshot);
         self.notified.add_to(&mut snapshot.alarms);
         disk_space::warn_in(&self.data_dir, snapshot);
     }

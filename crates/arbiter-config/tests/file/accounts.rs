@@ -23,7 +23,7 @@ fn each_of_them_is_read_back_and_needs_the_newer_rules() {
 }
 
 #[test]
-fn found_tables_are_in_no_file_and_outlive_a_new_policy_with_the_same_tags() {
+fn found_tables_are_in_no_file_and_outlive_a_new_policy_for_the_same_destination() {
     let file = read(&with_route(BY_TAGS)).unwrap();
     // The first one has a route of its own.
     let in_force = file.clone().with_tables(|_| ["rtb-468f5222", "rtb-9"].map(String::from).into());
@@ -32,7 +32,9 @@ fn found_tables_are_in_no_file_and_outlive_a_new_policy_with_the_same_tags() {
     assert_eq!(read(&arbiter_config::render_policy(&in_force)).as_ref(), Ok(&file));
     assert_eq!(file.completed_by(&in_force), in_force);
     let other = read(&with_route(&BY_TAGS.replace("private", "public"))).unwrap();
-    assert_eq!(other.clone().completed_by(&in_force), other);
+    assert_eq!(other.completed_by(&in_force).routes, in_force.routes);
+    let elsewhere = read(&with_route(BY_TAGS).replace("10.10.0.0/16", "10.0.0.0/8")).unwrap();
+    assert_eq!(elsewhere.clone().completed_by(&in_force), elsewhere);
 }
 
 #[test]

@@ -86,8 +86,9 @@ codes! {
     /// The alarm says what is missing: a private address in EC2, or the connection in strongSwan.
     AddressUnready = "address-unready", Warning, "a gateway is not ready to take an address",
         "start strongSwan on that gateway, with the same connection as on the other one";
-    /// Routes that were found before stay, and fail over as always.
-    TablesUnselected = "tables-unselected", Warning, "the tags of a route select no tables, or these can't be added",
+    /// The alarm names each table that is left out or has lost its tags, and says what to do. Routes that were found before fail over as
+    /// always. See [tables by tag](accounts.md#tables-by-tag).
+    TablesUnselected = "tables-unselected", Warning, "the tags of a route select no tables, or not the ones that are managed",
         "check `table_tags`, `vpc` and `role` of the route with `arbiterd check --tables`";
     /// The route moves as soon as the pause ends.
     HeldByPause = "held-by-pause", Critical,
@@ -312,6 +313,10 @@ codes! {
         "grant them before `arbiterctl mode act`: `arbiterd iam-policy` prints the whole policy";
     PermissionUnclear = "permission-unclear", Warning, "a permission of a node could not be tested",
         "run `arbiterctl doctor` again a little later. If the alarm stays, read the answer of EC2 in it";
+    /// Only `arbiterctl doctor` shows it. Each dry run takes a token that a failover may need, so all nodes together use half of EC2's rate
+    /// limit: each of three nodes makes eight dry runs. Tables whose tag `route-arbiter` is missing, rare or changed come first.
+    NotTried = "not-tried", Info, "an examination has not tried every route table or target",
+        "run `arbiterctl doctor` again after five seconds: the tables take turns. To test a target, make a switchover";
     /// `endpoint` in `[ec2]` or the AWS environment of the node says which endpoint it uses.
     DryRunIgnored = "dry-run-ignored", Warning,
         "the EC2 endpoint ignores dry runs: permissions can't be tested",

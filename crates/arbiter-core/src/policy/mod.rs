@@ -326,9 +326,10 @@ impl Policy {
                 gateway.instance = same.instance.clone();
             }
         }
+        let selections = self.selections.clone();
         self.with_tables(|selection| {
-            let same = known.selections.iter().filter(|other| other.filter == selection.filter);
-            same.flat_map(|other| known.tables_of(&other.route.id)).collect()
+            let same = known.selections.iter().filter(|old| selection.continues(old, &selections));
+            same.flat_map(|old| known.tables_of(&old.route.id)).collect()
         })
     }
 

@@ -32,6 +32,21 @@ impl Selection {
             ..self.route.clone()
         }
     }
+
+    /// Whether a route has the same destination, however it is written.
+    pub(crate) fn has_destination_of(&self, route: &Route) -> bool {
+        self.route.key().destination == route.key().destination
+    }
+
+    /// Whether this one of the selections `all` takes the place of `old`: it has the same tags, or else the same name. With another
+    /// destination it does not, because those routes may point anywhere.
+    pub(super) fn continues(&self, old: &Self, all: &[Self]) -> bool {
+        let has_its_tags = |it: &Self| it.filter == old.filter && it.has_destination_of(&old.route);
+        let has_its_name = self.route.id == old.route.id
+            && self.filter.vpc == old.filter.vpc
+            && self.has_destination_of(&old.route);
+        has_its_tags(self) || has_its_name && !all.iter().any(has_its_tags)
+    }
 }
 
 impl Policy {

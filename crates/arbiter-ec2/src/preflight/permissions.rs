@@ -2,6 +2,7 @@
 
 use super::OWN_ROLE;
 use super::targets::without_gateway;
+use super::turns::not_tried;
 use crate::failure::read_error;
 use crate::provider::Ec2;
 use crate::rate_limit::{Api, RateLimited};
@@ -12,12 +13,8 @@ use arbiter_core::ids::InstanceId;
 use arbiter_core::policy::{AddressId, Policy};
 use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::error::Error;
-
-/// How many dry runs of `ReplaceRoute` a node makes. Permissions may differ between tables, but each test takes a token
-/// from the bucket that failovers use, and every node tests at its start and once an hour.
-pub(super) const REPLACEMENTS_TRIED: usize = 5;
 
 /// How a dry run ended.
 pub(super) enum DryRun {
@@ -35,20 +32,15 @@ pub(super) enum DryRun {
 const UNSTOPPABLE: [&str; 2] = ["OperationNotPermitted", "UnsupportedOperation"];
 
 impl Ec2 {
-    pub(super) async fn try_permissions(&self, policy: &Policy, seen: &Observation) -> Vec<Alarm> {
-        let paths = without_gateway(policy, seen);
-        let tables_tried = REPLACEMENTS_TRIED.saturating_sub(paths.len());
-        let mut tables = BTreeSet::new();
-        let mut replacements = Vec::new();
-        for route in &policy.routes {
-            let target = seen.routes.get(&route.id).and_then(|seen| seen.target.as_ref());
-            let request = target.and_then(|it| self.replacement(&route.table, &route.destination, it).ok());
-            let Some(request) = request else { continue };
-            if tables.len() < tables_tried && tables.insert(&route.table) {
-                let request = request.dry_run(true).send();
-                replacements.push(self.try_dry_run(Api::ReplaceRoute, &route.table, request));
-            }
-        }
+    /// Makes at most `tries` dry runs of `ReplaceRoute`. Half of them at least are for tables, because those must come before the targets.
+    pub(super) async fn try_permissions(
+        &self,
+        policy: &Policy,
+        seen: &Observation,
+        tries: usize,
+    ) -> Vec<Alarm> {
+        let mut paths = without_gateway(policy, seen);
+        let paths_left = paths.split_off(paths.len().min(tries / 2));
         let instances: Vec<_> = policy
             .gateways
             .iter()
@@ -61,8 +53,10 @@ impl Ec2 {
             .map(|gateway| gateway.instance.0.clone())
             .collect();
         // All at once, because an operator may be waiting.
-        let (replacements, others) =
-            tokio::join!(futures::future::join_all(replacements), self.try_stop_and_start(instances));
+        let ((replacements, tables_left), others) = tokio::join!(
+            self.try_tables(policy, seen, tries - paths.len()),
+            self.try_stop_and_start(instances)
+        );
         // EC2 has just refused to carry out a dry run. So the next ones change no route either.
         let is_safe = replacements.iter().any(Option::is_none);
         let mut findings: Vec<_> = replacements.into_iter().flatten().chain(others).collect();
@@ -72,7 +66,35 @@ impl Ec2 {
                 findings.push(finding);
             }
         }
+        findings.extend(tables_left);
+        findings.extend(not_tried("paths", paths_left.iter().map(|(_, path)| path.id.as_str()).collect()));
         findings
+    }
+
+    /// Tries one route in each of at most `most` tables, with its present target. Returns the results, and a finding for the other tables.
+    async fn try_tables(
+        &self,
+        policy: &Policy,
+        seen: &Observation,
+        most: usize,
+    ) -> (Vec<Option<Alarm>>, Option<Alarm>) {
+        let mut requests = BTreeMap::new();
+        for route in policy.routes.iter().filter(|route| route.address.is_none()) {
+            let target = seen.routes.get(&route.id).and_then(|seen| seen.target.as_ref());
+            if let Some(request) =
+                target.and_then(|it| self.replacement(&route.table, &route.destination, it).ok())
+            {
+                requests.entry(route.table.as_str()).or_insert(request);
+            }
+        }
+        let turn = self.begin_turn(requests.keys().copied().collect(), most).await;
+        let mut tried = Vec::new();
+        for (table, request) in turn.tried.iter().filter_map(|table| requests.remove_entry(table)) {
+            tried.push(self.try_dry_run(Api::ReplaceRoute, table, request.dry_run(true).send()));
+        }
+        let results = futures::future::join_all(tried).await;
+        self.end_turn(&turn, &results);
+        (results, not_tried("tables", turn.left))
     }
 
     /// Tries each Elastic IP where it is, and then on the other interface: IAM decides for each. `AssignPrivateIpAddresses` has no dry run.

@@ -3,7 +3,7 @@
 //! No other call is needed for it, and so no other permission. AWS documents a dry run only as a test of permissions: if
 //! EC2 refuses the target, it is wrong, but if EC2 accepts it, only a switchover proves that it works.
 
-use super::permissions::{DryRun, REPLACEMENTS_TRIED, evaluate};
+use super::permissions::{DryRun, evaluate};
 use crate::failure::is_refused_request;
 use crate::mutate::explain_target;
 use crate::provider::Ec2;
@@ -12,8 +12,7 @@ use arbiter_control::provider::{Observation, ProviderError};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::policy::{Path, Policy, Route};
 
-/// The paths without a gateway, each with the first of its routes that exists. At least one dry run is left for the
-/// present target of a route, because that one must come first.
+/// The paths without a gateway, each with the first of its routes that exists.
 pub(super) fn without_gateway<'a>(policy: &'a Policy, seen: &Observation) -> Vec<(&'a Route, &'a Path)> {
     let exists = |route: &Route| seen.routes.get(&route.id).is_some_and(|seen| seen.target.is_some());
     let paths = policy.paths.iter().filter(|path| path.gateway.is_none());
@@ -21,7 +20,7 @@ pub(super) fn without_gateway<'a>(policy: &'a Policy, seen: &Observation) -> Vec
         let mut routes = policy.routes.iter().filter(|route| route.paths.contains(&path.id));
         Some((routes.find(|route| exists(route))?, path))
     });
-    with_route.take(REPLACEMENTS_TRIED - 1).collect()
+    with_route.collect()
 }
 
 impl Ec2 {

@@ -14,6 +14,7 @@ mod imds;
 mod lab;
 mod late;
 mod moto;
+mod own_routes;
 mod partial;
 mod permissions;
 mod proxy;

@@ -300,9 +300,11 @@ impl Admin for AdminService {
             other => operation::read(other)?,
         };
         self.require_majority().await?;
-        let operation = operation::with_known_instances(operation, &self.raft.state().borrow().policy);
-        operation::check_rules(&operation, self.raft.state().borrow().rules_version)?;
+        let state = Arc::clone(&self.raft.state().borrow());
+        let operation = operation::with_known_instances(operation, &state.policy);
+        operation::check_rules(&operation, state.rules_version)?;
         operation::check_cluster_name(&operation, self.raft.cluster_name())?;
+        let (operation, _) = self.own_alarms.tables.complete(operation, &state).await;
         self.check_replacement(&operation).await?;
         let (pauses, resumes) =
             (matches!(operation, Operation::Pause { .. }), matches!(operation, Operation::Resume));
@@ -356,7 +358,8 @@ impl Admin for AdminService {
             self.check_replacement(&operation::read(Some(replaced.clone()))?).await?;
         }
         let (snapshot, answered) = self.snapshot(&asking, None).await?;
-        let reply = preview::reply(snapshot, &self.raft, request.change, &self.previews).await?;
+        let tables = &self.own_alarms.tables;
+        let reply = preview::reply(snapshot, &self.raft, request.change, &self.previews, tables).await?;
         Ok(Response::new(v1::PreviewReply { answered: Some(answered), ..reply }))
     }
 

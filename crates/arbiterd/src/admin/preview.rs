@@ -3,6 +3,7 @@
 use super::events::{action_subject, action_text};
 use super::long_work::LongWork;
 use super::{members, operation};
+use crate::selected_tables::SelectedTables;
 use arbiter_control::Snapshot;
 use arbiter_core::command::Applied;
 use arbiter_core::ids::{NodeId, PathId};
@@ -21,6 +22,7 @@ pub(super) async fn reply(
     raft: &RaftNode,
     change: Option<Change>,
     work: &LongWork,
+    tables: &SelectedTables,
 ) -> Result<v1::PreviewReply, Status> {
     match change {
         Some(Change::HandOver(request)) => hand_over(&snapshot, &request.to),
@@ -28,19 +30,17 @@ pub(super) async fn reply(
             members::preview(&snapshot, raft, request.operation)
         }
         Some(Change::Operate(request)) => {
-            let cluster = raft.cluster_name().to_owned();
+            let operation = work.run(move || operation::read(request.operation)).await??;
+            let operation = operation::with_known_instances(operation, &snapshot.state.policy);
+            operation::check_rules(&operation, snapshot.state.rules_version)?;
+            operation::check_cluster_name(&operation, raft.cluster_name())?;
+            let (operation, of_tables) = tables.complete(operation, &snapshot.state).await;
             // With a thousand routes this takes as long as some tens of plans.
-            let previewed = work.run(move || {
-                let operation = operation::with_known_instances(
-                    operation::read(request.operation)?,
-                    &snapshot.state.policy,
-                );
-                operation::check_rules(&operation, snapshot.state.rules_version)?;
-                operation::check_cluster_name(&operation, &cluster)?;
-                let preview = snapshot.preview(&request.by, operation);
-                Ok(reply_of(&snapshot.state.policy, preview))
-            });
-            previewed.await?
+            let previewed =
+                work.run(move || reply_of(&snapshot.state.policy, snapshot.preview(&request.by, operation)));
+            let mut reply = previewed.await?;
+            reply.cautions.extend(of_tables);
+            Ok(reply)
         }
         None => Err(Status::invalid_argument("no change, or one that this node's version does not support")),
     }

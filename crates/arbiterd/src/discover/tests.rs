@@ -86,6 +86,8 @@ impl Seen {
             vpc: "vpc-1".to_owned(),
             name: (!name.is_empty()).then(|| name.to_owned()),
             routes: routes.iter().map(|(destination, target)| route(destination, target)).collect(),
+            subnets: Vec::new(),
+            is_main: false,
         });
         self
     }

@@ -1,10 +1,12 @@
 //! Route tables in another account, in another VPC, and by their tags.
 
+mod tags;
+
 use crate::cluster::{ALL, Cluster, ONE, Plan, TWO, WITNESS, has_alarm, route_of};
 use arbiter_core::health::Code;
 use arbiter_lab::iam::{IamPolicy, Role, Trust};
 use arbiter_lab::world::{
-    INSTANCE_1, INSTANCE_2, INTERFACE_1, INTERFACE_2, Interface, TABLE_1, TABLE_2, World,
+    INSTANCE_1, INSTANCE_2, INTERFACE_1, INTERFACE_2, Interface, TABLE_1, TABLE_2, Target, World,
 };
 use arbiter_proto::v1;
 use arbiterd::IamPolicyOptions;
@@ -171,13 +173,14 @@ async fn a_new_table_of_another_vpc_is_added_by_its_tags_fails_over_and_is_remov
     edit(&cluster, |world| {
         let mut new = world.tables[TABLE_1].clone();
         new.id = table.to_owned();
+        new.routes.last_mut().unwrap().target = Target::Interface("eni-f0000001".to_owned());
         world.tables.insert(table.to_owned(), new);
         world.set_vpc(table, vpc);
     });
     let preview = cluster.command(WITNESS).args(["check", "--tables"]).output().await.unwrap();
     let preview = String::from_utf8(preview.stdout).unwrap();
     assert_eq!(preview.matches("  table ").count(), 1, "{preview}");
-    assert!(preview.contains(&format!("shop: {table} (private-1): its route ")), "{preview}");
+    assert!(preview.contains(&format!("shop: {table} (private-1): its route is on shop-1")), "{preview}");
     cluster.until_status(ONE, "a third route", |status| status.routes.len() == 3).await;
     let status = cluster.until_on(ONE, route, "shop-1").await;
     assert!(status.alarms.iter().all(|alarm| alarm.code != "policy-differs"), "{:?}", status.alarms);
