@@ -126,7 +126,7 @@ fn child_sas(message: &[u8], child: &[u8]) -> Result<Vec<ChildSa>, ViciError> {
                 }
                 sections.pop();
             }
-            Element::List => {}
+            Element::List | Element::Item(_) => {}
         }
     }
     Ok(found)

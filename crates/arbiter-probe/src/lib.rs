@@ -38,7 +38,7 @@ mod vici;
 
 pub use bfd::{bfd_preflight, speak};
 pub use clock::BoottimeClock;
-pub use connection::{close_connection, connection_preflight, open_connection};
+pub use connection::{Opener, connection_preflight};
 pub use forwarding::forwarding_preflight;
 pub use permission::{IcmpNotPermitted, icmp_preflight};
 pub use prober::{Counters, SocketProber};

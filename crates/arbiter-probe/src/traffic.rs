@@ -149,7 +149,7 @@ fn counts(message: &[u8], child: &str, target: IpAddr) -> Result<BTreeMap<Counte
                 }
                 depth -= 1;
             }
-            Element::List => {}
+            Element::List | Element::Item(_) => {}
         }
     }
     Ok(found)

@@ -35,8 +35,10 @@ pub(crate) enum Element<'a> {
     Section(&'a [u8]),
     SectionEnd,
     Value(&'a [u8], &'a [u8]),
-    /// A list or a part of it. Nothing here needs lists.
+    /// The start or the end of a list.
     List,
+    /// An item of a list.
+    Item(&'a [u8]),
 }
 
 /// A packet with a name: a command or a registration for an event. `message` is the content of a command.
@@ -106,10 +108,7 @@ pub(crate) fn elements(message: &[u8]) -> Result<Vec<Element<'_>>, ViciError> {
                 in_list = true;
                 Element::List
             }
-            (5, true) => {
-                rest.long()?;
-                Element::List
-            }
+            (5, true) => Element::Item(rest.long()?),
             (6, true) => {
                 in_list = false;
                 Element::List
@@ -165,7 +164,7 @@ mod tests {
             Element::Section(b"gw1"),
             Element::Value(b"state", b"UP"),
             Element::List,
-            Element::List,
+            Element::Item(b"a"),
             Element::List,
             Element::SectionEnd,
         ];

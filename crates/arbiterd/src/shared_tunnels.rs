@@ -10,19 +10,15 @@ use arbiter_core::ids::{NodeId, RouteKey};
 use arbiter_core::policy::{Connection, Path, Policy, Route};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
-use arbiter_probe::{StrongswanError, close_connection, connection_preflight, open_connection};
+use arbiter_probe::{Opener, StrongswanError, connection_preflight};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// How often to decide if the log does not change. It is also the time for each of the first negotiations: EC2 moves the packets of an
-/// address some time after its answer, and the requests before that are lost.
+/// How often to decide if the log does not change. A tunnel that strongSwan has lost is opened again within this time.
 const EVERY_MS: u64 = 1_000;
-/// After this many negotiations in a row, the peer is probably dead or slow. Each further one gets more time.
-const QUICK_ATTEMPTS: u32 = 7;
-const PATIENT_MS: u64 = 5_000;
 
 /// The addresses with a connection that this node's gateway can get, each with the gateway's path.
 fn of_node(policy: &Policy, me: NodeId) -> Vec<(&Route, &Path, &Connection)> {
@@ -75,7 +71,7 @@ pub(crate) async fn keep(
             tunnels.insert(address.key(), kept);
         }
         let now = clock.now();
-        let due_ms = tunnels.values().map(|kept| kept.next_attempt.since_ms(now)).filter(|ms| *ms > 0);
+        let due_ms = tunnels.values().map(|kept| kept.opener.due().since_ms(now)).filter(|ms| *ms > 0);
         drop(timeout(Duration::from_millis(due_ms.fold(EVERY_MS, u64::min)), states.changed()).await);
     }
 }
@@ -84,19 +80,14 @@ pub(crate) async fn keep(
 #[derive(Default)]
 struct Kept {
     keeper: Keeper,
-    /// The negotiations since it was last open or closed.
-    attempts: u32,
-    next_attempt: MonoMs,
+    opener: Opener,
     /// The last error, so that it is logged once.
     error: Option<String>,
 }
 
 impl Kept {
     async fn follow(&mut self, sight: &Sight<'_>, connection: &Connection, now: MonoMs) {
-        let order = self.keeper.decide(sight, now);
-        let Some(order) = order.filter(|order| *order != Order::Open || now >= self.next_attempt) else {
-            return;
-        };
+        let Some(order) = self.keeper.decide(sight, now) else { return };
         let error = self.obey(order, connection, now).await.err().map(|error| error.to_string());
         if let Some(error) = error.as_ref().filter(|_| error != self.error) {
             tracing::error!(connection = connection.name, error, "the tunnel can't follow its address");
@@ -110,27 +101,15 @@ impl Kept {
         connection: &Connection,
         now: MonoMs,
     ) -> Result<(), StrongswanError> {
-        if order != Order::Open {
-            (self.attempts, self.next_attempt) = (0, now);
-            if close_connection(connection).await? {
-                tracing::info!(
-                    connection = connection.name,
-                    "closed the tunnel, because its address has moved"
-                );
-            }
+        if order != Order::Open && self.opener.close(connection).await? {
+            tracing::info!(connection = connection.name, "closed the tunnel, because its address has moved");
         }
-        if order == Order::Close || !open_connection(connection).await? {
-            self.attempts = 0;
-            return Ok(());
-        }
-        if self.attempts == 0 {
+        if order != Order::Close && self.opener.open(connection, now).await? {
             tracing::info!(
                 connection = connection.name,
                 "opening the tunnel, because this gateway has its address"
             );
         }
-        self.attempts = self.attempts.saturating_add(1);
-        self.next_attempt = now.plus_ms(if self.attempts <= QUICK_ATTEMPTS { EVERY_MS } else { PATIENT_MS });
         Ok(())
     }
 }

@@ -1,5 +1,6 @@
 //! A fake strongSwan daemon with a vici socket, which can also misbehave. It encodes messages with its own code.
 
+use crate::negotiation::Negotiator;
 use std::io::{Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
@@ -16,6 +17,8 @@ pub enum Behaviour {
     Has(Vec<(&'static str, &'static str, &'static str)>),
     /// With this version and these connections.
     Loaded(&'static str, Vec<Connection>),
+    /// It opens and closes a tunnel when it is told to.
+    Negotiates(Arc<Mutex<Negotiator>>),
     /// It confirms the registration, and then sends these bytes.
     Sends(Vec<u8>),
     Closes,
@@ -79,6 +82,9 @@ fn answer(mut stream: UnixStream, behaviour: &Behaviour) -> std::io::Result<()> 
             (b"\0\x07version", _) => response(&value("version", "5.9.8")),
             (b"\x03\x07list-sa" | b"\x03\x09list-conn", _) => packet(&[5]),
             (_, Behaviour::Sends(bytes)) => bytes.clone(),
+            (command, Behaviour::Negotiates(it)) => {
+                [it.lock().unwrap().obey(command), response(&[])].concat()
+            }
             (LIST_SAS, Behaviour::Has(sas)) => {
                 let each = sas.iter().enumerate();
                 let events = each.flat_map(|(number, (name, remote, state))| sa(number, name, remote, state));
@@ -151,8 +157,23 @@ pub fn sa(number: usize, name: &str, remote: &str, state: &str) -> Vec<u8> {
     packet(&body.concat())
 }
 
+/// The event for an IKE SA that still works on a child SA. The SPI of the responder is zero until it has answered.
+pub fn unfinished_sa(state: &str, responder_spi: u64, task: &str) -> Vec<u8> {
+    let body = [
+        [&[7], short("list-sa").as_slice()].concat(),
+        begin("home"),
+        value("state", state),
+        value("initiator-spi", "5f1c09a2b7d3e480"),
+        value("responder-spi", &format!("{responder_spi:016x}")),
+        list("tasks-active", task),
+        begin("child-sas"),
+        vec![2, 2],
+    ];
+    packet(&body.concat())
+}
+
 /// The event for one connection, as strongSwan 5.9 encodes it.
-fn connection((name, version, reauth_time, child): &Connection) -> Vec<u8> {
+pub fn connection((name, version, reauth_time, child): &Connection) -> Vec<u8> {
     let body = [
         [&[7], short("list-conn").as_slice()].concat(),
         begin(name),

@@ -8,6 +8,8 @@ mod icmp;
 mod ipsec;
 mod load;
 #[cfg(test)]
+mod negotiation;
+#[cfg(test)]
 mod own_network;
 #[cfg(test)]
 mod permission;

@@ -137,6 +137,26 @@ pub(super) async fn start(host: Host, machine: &mut Machine, esp: Esp) -> anyhow
     })
 }
 
+/// How long a slow charon needs for the first answer of a negotiation.
+const SLOW_MS: u64 = 2_200;
+
+/// Restarts charon as a slow one. It stays slow until its host boots again.
+pub(super) async fn slow_down(host: Host, machine: &mut Machine, esp: Esp) -> anyhow::Result<()> {
+    // The exchange 34 is IKE_SA_INIT.
+    let settings = format!("charon {{\n    receive_delay = {SLOW_MS}\n    receive_delay_type = 34\n}}\n");
+    machine.run(&["tee", "-a", "/etc/strongswan.conf"], &settings).await?;
+    machine.kill(Service::Charon).await?;
+    start(host, machine, esp).await
+}
+
+/// The number of IKE SAs that charon has begun and not finished.
+pub(super) async fn half_open(machine: &Machine) -> anyhow::Result<usize> {
+    let stats = machine.run(&["swanctl", "--stats"], "").await?;
+    let count =
+        stats.split_once(" half-open").and_then(|(before, _)| before.rsplit(' ').next()?.parse().ok());
+    count.with_context(|| format!("`swanctl --stats` shows no half-open SAs: {stats}"))
+}
+
 /// Closes the IKE ports until charon has loaded its connections. Before that it would reject the other end, which then would not try
 /// again.
 const CLOSED: &str = "\

@@ -4,7 +4,7 @@
 //! lab records all active faults, so that `heal` repairs exactly these.
 
 use super::accounts;
-use super::charon::CHILD;
+use super::charon::{self, CHILD};
 use super::cluster::{PORT, host_of, node_of};
 use super::lab::{Inner, Lab};
 use super::machine::Service;
@@ -33,6 +33,8 @@ pub(super) enum FaultName {
     GatewayCrash,
     /// An on-premises router loses power
     RouterDead,
+    /// strongSwan on an on-premises router restarts, and then needs 2.2 s for the first answer of each negotiation
+    RouterSlow,
     /// The LAN behind an on-premises router fails; the router's tunnel stays up
     RemoteDead,
     /// No packet passes between the two gateways; everything else works
@@ -145,6 +147,9 @@ impl Lab {
             }
             FaultName::GatewayCrash => self.crash_gateway(inner, side.gateway).await,
             FaultName::RouterDead => self.switch_off(inner, side.router, false).await,
+            FaultName::RouterSlow => {
+                charon::slow_down(side.router, inner.machine(side.router)?, self.esp).await
+            }
             FaultName::RemoteDead => {
                 inner.drop_at(Host::Core, "remote_dead", &Rules::all_of(side.router)).await
             }
@@ -217,6 +222,9 @@ impl Lab {
             }
         }
         for order in std::mem::take(&mut inner.active_faults.orders) {
+            if order.name == FaultName::RouterSlow {
+                self.switch_off(inner, order.zone.side().router, false).await?;
+            }
             if order.name == FaultName::ChildTerminated
                 && let Some(gateway) = inner.machines.get(&order.zone.side().gateway)
             {

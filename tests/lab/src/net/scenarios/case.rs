@@ -95,6 +95,8 @@ pub(in crate::net) enum Case {
     HolderCutOff,
     /// The only router dies, and comes back.
     PeerDead,
+    /// The only router restarts, and is slow to negotiate. The address moves once, and the tunnel opens.
+    PeerSlow,
     /// EC2 refuses a switchover of the address. No packet is lost.
     AddressRefused,
     /// A NAT instance dies. The public address stays the same.
@@ -136,13 +138,14 @@ impl Case {
     ];
 
     /// The cases with one tunnel for both gateways.
-    pub const ONE_TUNNEL: [Self; 7] = [
+    pub const ONE_TUNNEL: [Self; 8] = [
         Self::HolderTunnelCut,
         Self::HolderDead,
         Self::HolderLineCut,
         Self::AddressSwitchover,
         Self::HolderCutOff,
         Self::PeerDead,
+        Self::PeerSlow,
         Self::AddressRefused,
     ];
 
@@ -218,6 +221,7 @@ impl Case {
             Self::AddressSwitchover => "address-switchover",
             Self::HolderCutOff => "holder-cut-off",
             Self::PeerDead => "peer-dead",
+            Self::PeerSlow => "peer-slow",
             Self::AddressRefused => "address-refused",
             Self::NatInstances => "nat-instances",
             Self::AccountsFailover => "accounts-failover",
@@ -243,6 +247,7 @@ impl Case {
             }
             Self::HolderCutOff => (FaultName::NodesCutOff, Zone::A, 0),
             Self::PeerDead => (FaultName::RouterDead, Zone::A, 0),
+            Self::PeerSlow => (FaultName::RouterSlow, Zone::A, 0),
             Self::CloudTunnel | Self::LeaderLostToo | Self::Detour => (FaultName::TunnelCut, Zone::A, 0),
             Self::HolderDead | Self::NatInstances | Self::CloudGateway => {
                 (FaultName::GatewayCrash, Zone::A, 0)

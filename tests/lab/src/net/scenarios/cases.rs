@@ -66,6 +66,7 @@ pub(super) async fn run_case(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
         }
         Case::HolderLineCut => one_tunnel::line_is_cut(run).await,
         Case::PeerDead => one_tunnel::peer_dies(run).await,
+        Case::PeerSlow => one_tunnel::peer_is_slow(run).await,
         Case::AddressRefused => one_tunnel::switchover_is_refused(run).await,
         Case::NatInstances => one_tunnel::nat_instance_dies(run).await,
         Case::AccountsFailover => accounts::both_fail_over(run).await,

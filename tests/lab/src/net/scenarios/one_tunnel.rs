@@ -8,6 +8,7 @@ use super::planned::switchover;
 use crate::demo::cluster::{GATEWAYS, Gateway, Node};
 use crate::demo::snapshot::{Snapshot, Unmet, probe, require};
 use crate::faults::{Effect, Fault};
+use crate::net::charon;
 use crate::net::holders::Holders;
 use crate::net::lab::Lab;
 use crate::net::meter::socket_in;
@@ -119,6 +120,22 @@ pub(super) async fn peer_dies(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.lab.heal().await?;
     run.until_connected(&Host::ALL).await?;
     run.measure().await;
+    finish(run).await
+}
+
+/// The router loses its keys, and is slow from then on. The new holder opens the tunnel in time, and gives up at most one negotiation.
+pub(super) async fn peer_is_slow(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
+    run.inject_fault().await?;
+    run.until("the address and the routes have moved", |_, snapshot| check_held_by(snapshot, Node::Two))
+        .await?;
+    run.until_connected(&Host::ALL).await?;
+    run.measure().await;
+    let half_open = charon::half_open(run.lab.lock().await.machine(Host::Router1)?).await?;
+    let seen = format!("half-open SAs at the router: {half_open}");
+    anyhow::ensure!(half_open <= 1, "{seen}");
+    run.note(seen);
+    run.no_more_changes(LONG_ENOUGH).await?;
+    check_moves(run, CALLS_OF_MOVE)?;
     finish(run).await
 }
 
