@@ -348,7 +348,7 @@ pub struct SwitchoverArgs {
     /// The reason. `explain` and `history` show it to everyone
     #[arg(long, value_name = "TEXT", value_parser = reason)]
     pub reason: Option<String>,
-    /// Wait until EC2 shows the route on that path
+    /// Wait until traffic flows on that path
     #[arg(long, conflicts_with = "dry_run")]
     pub wait: bool,
     #[command(flatten)]

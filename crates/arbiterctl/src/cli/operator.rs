@@ -158,7 +158,7 @@ pub struct DrainArgs {
     /// End the drain after this time, such as 30m or 1h30m. Default: only `undrain` ends it
     #[arg(long = "for", value_name = "DURATION", value_parser = duration_ms)]
     pub for_ms: Option<u64>,
-    /// Wait until no route uses the gateway
+    /// Wait until the traffic flows over other gateways
     #[arg(long, conflicts_with = "dry_run")]
     pub wait: bool,
     #[command(flatten)]
@@ -185,7 +185,7 @@ pub struct PinArgs {
     /// The reason. `explain` and `history` show it to everyone
     #[arg(long, value_name = "TEXT", value_parser = reason)]
     pub reason: Option<String>,
-    /// Wait until EC2 shows the route on that path
+    /// Wait until traffic flows on that path
     #[arg(long, conflicts_with = "dry_run")]
     pub wait: bool,
     #[command(flatten)]

@@ -28,8 +28,16 @@ pub(super) struct Action {
 /// Describes what is not done yet; `None` when all is done. The number is the log index of the command.
 pub(super) type Pending = dyn Fn(&StatusReply, u64) -> Option<String>;
 
-/// Says what rules the result out for this long, unless somebody acts.
-pub(super) type Obstacle = dyn Fn(&StatusReply, Duration) -> Option<String>;
+/// Says what rules the result out for this long. It gets each status in turn.
+pub(super) type Obstacle = dyn FnMut(&StatusReply, Duration) -> Option<Setback>;
+
+/// Why it is of no use to wait longer.
+pub(super) enum Setback {
+    /// Nothing moves until somebody acts.
+    Held(String),
+    /// The cluster has tried the change, and has taken it back.
+    Undone(String),
+}
 
 /// The result that a command waits for, as `status` shows it.
 pub(super) struct Goal {
@@ -79,7 +87,7 @@ impl Action {
 impl Goal {
     /// Polls the status until all is done.
     pub async fn wait(
-        self,
+        mut self,
         name: &str,
         index: u64,
         session: &mut Session<'_, '_>,
@@ -94,11 +102,13 @@ impl Goal {
                     Some(words) => pending = words,
                 }
                 still = why_nothing_moves(&status);
-                if let Some(why) = (self.obstacle)(&status, session.left()) {
-                    let what = format!(
-                        "`{name}` is committed at log index {index}, but can't finish now: {pending}{why}"
-                    );
-                    return Err(Failure::new(Exit::Unknown, what).hint(self.hint));
+                if let Some(setback) = (self.obstacle)(&status, session.left()) {
+                    let (exit, why) = match setback {
+                        Setback::Held(why) => (Exit::Unknown, format!("can't finish now: {pending}{why}")),
+                        Setback::Undone(why) => (Exit::Failed, format!("has failed: {why}")),
+                    };
+                    let what = format!("`{name}` is committed at log index {index}, but {why}");
+                    return Err(Failure::new(exit, what).hint(self.hint));
                 }
             }
             if !session.next_poll().await {
@@ -110,27 +120,6 @@ impl Goal {
                 return Err(Failure::new(Exit::Unknown, what).hint(self.hint));
             }
         }
-    }
-}
-
-/// The route is committed to this path, and EC2 shows it there.
-pub(super) fn until_route_on(id: &str, path: &str) -> Goal {
-    let (route_id, to) = (id.to_owned(), path.to_owned());
-    let pending = move |status: &StatusReply, _index: u64| {
-        let seen = route(status, &route_id).ok()?;
-        (seen.committed != to || seen.observed != to).then(|| format!("{route_id} is not on {to} yet"))
-    };
-    let (route_id, to) = (id.to_owned(), path.to_owned());
-    let obstacle = move |status: &StatusReply, within| {
-        let seen = route(status, &route_id).ok()?;
-        let wanted = seen.paths.iter().filter(|path| path.id == to && seen.committed != to);
-        no_moves(status, within).or_else(|| all_drained(status, wanted))
-    };
-    Goal {
-        pending: Box::new(pending),
-        obstacle: Box::new(obstacle),
-        says: format!("{id} is on {path}: committed, and EC2 shows it there"),
-        hint: format!("`arbiterctl explain {id}` shows where the route is, and why"),
     }
 }
 

@@ -1,13 +1,14 @@
 //! `drain GATEWAY` and `undrain GATEWAY`: keep routes off a gateway, and let them return.
 
-use super::action::{Action, Goal, all_drained, gateway, no_moves, why_nothing_moves};
+use super::action::{Action, gateway, why_nothing_moves};
+use super::moved::until_unused;
 use crate::cli::{DrainArgs, UndrainArgs};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
 use arbiter_core::time::HumanMs;
+use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
-use arbiter_proto::v1::{self, PathStatus, RouteStatus, StatusReply};
 
 pub(crate) async fn drain(args: &DrainArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let name = format!("drain {}", args.gateway);
@@ -48,34 +49,4 @@ pub(crate) async fn undrain(args: &UndrainArgs, session: &mut Session<'_, '_>) -
         name,
     };
     action.run(args.change, session).await
-}
-
-/// No route is committed to the gateway, and EC2 shows none on it.
-fn until_unused(id: &str) -> Goal {
-    let gateway = id.to_owned();
-    let pending = move |status: &StatusReply, _index: u64| {
-        let over = |route: &&RouteStatus| {
-            let uses = |path: &PathStatus| [&route.committed, &route.observed].contains(&&path.id);
-            route.paths.iter().any(|path| path.gateway == gateway && uses(path))
-        };
-        let still: Vec<&str> = status.routes.iter().filter(over).map(|route| route.id.as_str()).collect();
-        (!still.is_empty()).then(|| format!("{gateway} still has {}", still.join(", ")))
-    };
-    let gateway = id.to_owned();
-    let obstacle = move |status: &StatusReply, within| {
-        // A route that is committed elsewhere already still gets there.
-        let stays = |route: &RouteStatus| {
-            let (own, others): (Vec<_>, Vec<_>) =
-                route.paths.iter().partition(|path| path.gateway == gateway);
-            all_drained(status, others.into_iter())
-                .filter(|_| own.iter().any(|path| path.id == route.committed))
-        };
-        no_moves(status, within).or_else(|| status.routes.iter().find_map(stays))
-    };
-    Goal {
-        pending: Box::new(pending),
-        obstacle: Box::new(obstacle),
-        says: format!("no route uses {id}: none is committed to it, and EC2 shows none on it"),
-        hint: "`arbiterctl explain ROUTE` shows what a route waits for".to_owned(),
-    }
 }

@@ -15,6 +15,7 @@ pub(crate) mod man;
 pub(crate) mod member;
 pub(crate) mod members;
 pub(crate) mod mode;
+mod moved;
 pub(crate) mod notify;
 pub(crate) mod pause;
 pub(crate) mod pin;

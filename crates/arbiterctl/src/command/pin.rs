@@ -1,6 +1,7 @@
 //! `pin ROUTE PATH` and `unpin ROUTE`: prefer one path of a route, and end that.
 
-use super::action::{Action, path, route, until_route_on, why_nothing_moves};
+use super::action::{Action, path, route, why_nothing_moves};
+use super::moved::until_route_on;
 use crate::cli::{PinArgs, UnpinArgs};
 use crate::exit::Exit;
 use crate::failure::Failure;

@@ -2,10 +2,12 @@
 
 use super::action::{Action, gateway, why_nothing_moves};
 use super::history;
+use super::moved::{Trips, until_traffic_flows};
 use crate::cli::{ChangeArgs, HistoryArgs, RestartArgs};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
+use crate::view::who;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{self, Event, GatewayStatus, HistoryReply};
 
@@ -93,11 +95,13 @@ async fn wait(id: &str, name: &str, index: u64, session: &mut Session<'_, '_>) -
         after: index,
         ..HistoryArgs::default()
     };
+    let (mut is_requested, mut trips) = (true, Trips::default());
     loop {
         if let Ok(seen) = history::ask(&all, name, session).await {
             match progress(&seen) {
                 Progress::Healthy => {
-                    return Ok(format!("{id} was stopped and started, and is healthy again"));
+                    let says = format!("{id} was stopped and started, and is healthy again");
+                    return until_traffic_flows(id, says).wait(name, index, session).await;
                 }
                 Progress::Ended { why, changed } => {
                     let what = format!("`{name}` (log index {index}): {why}; {changed}");
@@ -106,6 +110,20 @@ async fn wait(id: &str, name: &str, index: u64, session: &mut Session<'_, '_>) -
                     return Err(Failure::new(Exit::Failed, what).hint(hint));
                 }
                 Progress::UnderWay => {}
+            }
+        }
+        // After the stop, an address may come back for good reasons.
+        if is_requested
+            && let Ok(status) = session.status(name).await
+            && who(&status.answered).linearizable
+        {
+            is_requested = status.gateways.iter().any(|it| it.id == id && it.restart.is_some());
+            if let Some(why) = trips.came_back_to(&status, id).filter(|_| is_requested) {
+                let what =
+                    format!("`{name}` (log index {index}): the gateway was NOT stopped, because {why}");
+                let hint =
+                    format!("the request remains: `arbiterctl gateway restart {id} --cancel` withdraws it");
+                return Err(Failure::new(Exit::Failed, what).hint(hint));
             }
         }
         if !session.next_poll().await {

@@ -1,6 +1,7 @@
 //! `switchover ROUTE PATH`: moves a route to another of its paths.
 
-use super::action::{Action, path, route, until_route_on, why_nothing_moves};
+use super::action::{Action, path, route, why_nothing_moves};
+use super::moved::until_route_on;
 use crate::cli::SwitchoverArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;

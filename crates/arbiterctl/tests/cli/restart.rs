@@ -6,7 +6,7 @@ use crate::{golden, scenes};
 use arbiter_proto::v1::{Event, HistoryReply, OperateReply, RestartStatus, StatusReply};
 use tonic::Status;
 
-const RESTART: [&str; 7] =
+pub const RESTART: [&str; 7] =
     ["gateway", "restart", "strongswan-1", "--reason", "it leaks memory", "--yes", "--wait"];
 
 fn accepted() -> Say<OperateReply> {
@@ -74,6 +74,18 @@ fn it_waits_until_the_gateway_is_healthy() {
         let asked = &asked.history[0];
         assert_eq!((asked.after, asked.subject.as_str()), (432, "strongswan-1"));
     });
+}
+
+#[test]
+fn a_healthy_gateway_is_not_enough_while_no_traffic_flows() {
+    let fake = Fake::start(Play {
+        status: vec![Say::This(scenes::both_down())],
+        operate: vec![accepted()],
+        history: vec![says(&[stop(), stopped("done", "done"), closed("healthy", "it is healthy again")])],
+        ..Play::default()
+    });
+    let ran = against(&[&fake], &[&RESTART[..], &["--timeout", "700ms"]].concat());
+    assert!(ran.code == 5 && ran.err.contains("tunnel-1 is Down"), "{ran:?}");
 }
 
 #[test]

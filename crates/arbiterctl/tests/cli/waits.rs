@@ -3,7 +3,10 @@
 use crate::fake::{Fake, Play, Say};
 use crate::run::{Ran, against, command, ran};
 use crate::{golden, scenes};
-use arbiter_proto::v1::{GetPolicyReply, OperateReply, StatusReply};
+use arbiter_core::health::Code;
+use arbiter_proto::v1::{
+    GetPolicyReply, HistoryReply, OperateReply, RestartStatus, RouteStatus, StatusReply, Verdict,
+};
 use std::path::Path;
 
 fn accepted() -> Vec<Say<OperateReply>> {
@@ -105,4 +108,110 @@ fn a_policy_waits_until_every_node_has_applied_it() {
     (silent.members[1].fresh, silent.members[1].applied) = (false, 431);
     let ran = apply(vec![silent], &["--timeout", "700ms"]);
     assert!(ran.code == 5 && ran.err.contains("no confirmation yet from strongswan-2"), "{ran:?}");
+}
+
+/// The routes move with the address `public`. All are on this path, and the other one stands by.
+fn shared_on(number: usize) -> StatusReply {
+    let mut status = scenes::healthy();
+    let mut route = status.routes[0].clone();
+    (route.committed, route.observed) = (format!("tunnel-{number}"), format!("tunnel-{number}"));
+    let standby = &mut route.paths[2 - number];
+    (standby.standby, standby.verdict) = (true, Verdict::Unknown.into());
+    let named = |id: &str| RouteStatus { id: id.into(), ..route.clone() };
+    status.routes = vec![RouteStatus { table: "address".into(), ..named("public") }, named("private-1")];
+    status
+}
+
+/// Everything has moved to tunnel 2, except for this change.
+fn moved_but(change: impl FnOnce(&mut StatusReply)) -> StatusReply {
+    let mut status = shared_on(2);
+    change(&mut status);
+    status
+}
+
+fn opening() -> StatusReply {
+    moved_but(|status| status.routes.iter_mut().for_each(|it| it.paths[1].set_verdict(Verdict::Unknown)))
+}
+
+const MOVES: [&[&str]; 3] = [
+    &DRAIN,
+    &["switchover", "public", "tunnel-2", "--yes", "--wait"],
+    &["pin", "public", "tunnel-2", "--yes", "--wait"],
+];
+
+#[test]
+fn a_move_is_finished_only_when_traffic_flows_on_the_new_path() {
+    let unread = scenes::alarm(Code::RouteUnread, "private-1", "");
+    let unfinished = [
+        ("tunnel-2 is Unknown", opening()),
+        ("tunnel-2 is Down", moved_but(|it| it.routes[0].paths[1].set_verdict(Verdict::Down))),
+        // An older node calls a standby `Up`.
+        ("tunnel-2 is untested", moved_but(|it| it.routes[0].paths[1].standby = true)),
+        ("private-1", moved_but(|it| it.routes[1].observed = "tunnel-1".into())),
+        ("private-1", moved_but(|it| it.routes[1].observed.clear())),
+        ("private-1 is unsettled", moved_but(|it| it.unsettled = scenes::failing_over().unsettled)),
+        ("private-1 was not read", moved_but(|it| it.alarms = vec![unread])),
+        (
+            "private-1 was not read",
+            moved_but(|it| {
+                let route = &mut it.routes[1];
+                (route.committed, route.observed, route.observed_age_ms) = Default::default();
+            }),
+        ),
+    ];
+    for command in MOVES {
+        // Each of them would end the wait before the last status.
+        let statuses = unfinished.iter().map(|(_, status)| status.clone());
+        let fake = fake([shared_on(1)].into_iter().chain(statuses).chain([shared_on(2)]).collect());
+        let ran = against(&[&fake], command);
+        assert_eq!((ran.code, fake.asked(|it| it.status.len())), (0, unfinished.len() + 2), "{ran:?}");
+    }
+    for (why, status) in unfinished {
+        let ran = against(&[&fake(vec![status])], &[&DRAIN[..], &["--timeout", "700ms"]].concat());
+        assert!(ran.code == 5 && ran.err.contains(why) && ran.err.contains("reboot"), "{why}: {ran:?}");
+    }
+}
+
+#[test]
+fn a_move_fails_when_the_address_comes_back() {
+    for command in MOVES {
+        let fake = fake(vec![shared_on(1), shared_on(1), opening(), shared_on(1)]);
+        let ran = against(&[&fake], command);
+        let warning = "strongswan-1 still carries the traffic, and must not be rebooted";
+        assert!(ran.code == 1 && ran.err.contains(warning), "{ran:?}");
+    }
+}
+
+#[test]
+fn an_old_view_does_not_show_that_the_address_has_come_back() {
+    let stale = StatusReply { answered: scenes::no_quorum().answered, ..shared_on(1) };
+    let ran = against(&[&fake(vec![shared_on(1), opening(), stale, shared_on(2)])], &DRAIN);
+    assert_eq!(ran.code, 0, "{ran:?}");
+}
+
+#[test]
+fn a_drain_does_not_wait_for_a_route_that_the_cluster_leaves_alone() {
+    let mut status = scenes::remediating();
+    status.routes[1] = scenes::observing().routes.remove(1);
+    let ran = against(&[&fake(vec![status])], &DRAIN);
+    assert_eq!(ran.code, 0, "{ran:?}");
+}
+
+#[test]
+fn a_restart_fails_when_the_address_comes_back_before_the_stop() {
+    let requested = |mut status: StatusReply| {
+        status.gateways[0].restart = Some(RestartStatus::default());
+        Say::This(status)
+    };
+    let fake = Fake::start(Play {
+        status: [shared_on(1), opening(), shared_on(1)].map(requested).into(),
+        operate: accepted(),
+        history: vec![Say::This(HistoryReply { answered: scenes::linearizable(), events: vec![] })],
+        ..Play::default()
+    });
+    let ran = against(&[&fake], &[&crate::restart::RESTART[..], &["--timeout", "10s"]].concat());
+    assert!(
+        ran.code == 1 && ran.err.contains("must not be rebooted") && ran.err.contains("--cancel"),
+        "{ran:?}"
+    );
 }
