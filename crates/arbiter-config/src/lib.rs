@@ -47,7 +47,7 @@ pub use sections::tunnels::parse_tunnels;
 pub use sections::{render_policy, sections};
 pub use update::with_policy;
 
-use arbiter_core::policy::{Policy, Severity};
+use arbiter_core::policy::{Policy, Problem, Severity};
 use context::Context;
 use sections::Document;
 use std::path::Path;
@@ -103,7 +103,7 @@ pub fn parse(path: &Path, text: &str, node_name: &str) -> Result<Loaded, Refused
     let mut context = Context::default();
     let document = read_document(path, text, sections::Use::Node, &mut context)?;
     let local = document.local(path, node_name, &mut context);
-    let warnings = finish(path, text, &document.policy, context)?;
+    let warnings = finish(path, text, &document.policy, document.policy.problems(), context)?;
     // `local` has reported why it is missing, so `finish` has already refused the file.
     let Some(local) = local else {
         return Err(Refused::default());
@@ -114,14 +114,30 @@ pub fn parse(path: &Path, text: &str, node_name: &str) -> Result<Loaded, Refused
     })
 }
 
-/// Reads only the policy of a file, for `policy apply`. Its nodes need no addresses.
+/// Reads only the policy of a file. Its nodes need no addresses.
 ///
 /// # Errors
 /// All problems of the file, if one of them is an error.
 pub fn parse_policy(path: &Path, text: &str) -> Result<(Policy, Vec<ConfigProblem>), Refused> {
+    read_policy(path, text, Policy::problems)
+}
+
+/// Like [`parse_policy`], for `check` and `policy apply`: it refuses the errors of [`Policy::problems_if_new`], too.
+///
+/// # Errors
+/// All problems of the file, if one of them is an error.
+pub fn parse_new_policy(path: &Path, text: &str) -> Result<(Policy, Vec<ConfigProblem>), Refused> {
+    read_policy(path, text, Policy::problems_if_new)
+}
+
+fn read_policy(
+    path: &Path,
+    text: &str,
+    problems: fn(&Policy) -> Vec<Problem>,
+) -> Result<(Policy, Vec<ConfigProblem>), Refused> {
     let mut context = Context::default();
     let document = read_document(path, text, sections::Use::Policy, &mut context)?;
-    let warnings = finish(path, text, &document.policy, context)?;
+    let warnings = finish(path, text, &document.policy, problems(&document.policy), context)?;
     Ok((document.policy, warnings))
 }
 
@@ -156,14 +172,15 @@ fn read_document(
     })
 }
 
-/// Validates the policy, and returns the warnings if there is no error.
+/// Adds the problems of the policy, and returns the warnings if there is no error.
 fn finish(
     path: &Path,
     text: &str,
     policy: &Policy,
+    problems: Vec<Problem>,
     mut context: Context,
 ) -> Result<Vec<ConfigProblem>, Refused> {
-    for problem in policy.problems() {
+    for problem in problems {
         context.add_policy_problem(problem);
     }
     let bytes = serde_json::to_vec(policy).map_or(0, |json| json.len());

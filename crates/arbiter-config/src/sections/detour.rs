@@ -43,7 +43,7 @@ pub(super) fn read(root: &mut Table<'_, '_>, policy: &Policy) -> Option<DetourCo
 pub fn parse_links(path: &Path, text: &str) -> Result<Vec<LinkConfig>, Refused> {
     let mut context = Context::default();
     let document = crate::read_document(path, text, Use::Policy, &mut context)?;
-    crate::finish(path, text, &document.policy, context)?;
+    crate::finish(path, text, &document.policy, document.policy.problems(), context)?;
     let Some(detour) = document.detour else { return Ok(vec![]) };
     let policy = &document.policy;
     let mut links: Vec<LinkConfig> = Vec::new();

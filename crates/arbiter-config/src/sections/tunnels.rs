@@ -80,7 +80,7 @@ pub fn parse_tunnels(path: &Path, text: &str) -> Result<(Vec<TunnelConfig>, Vec<
     for (i, tunnel) in tunnels.iter().enumerate() {
         crate::folder::check(&mut context, &format!("tunnels[{i}].secret"), &tunnel.secret, folder);
     }
-    let warnings = crate::finish(path, text, &document.policy, context)?;
+    let warnings = crate::finish(path, text, &document.policy, document.policy.problems(), context)?;
     for tunnel in &mut tunnels {
         tunnel.secret = folder.join(&tunnel.secret);
     }

@@ -53,3 +53,48 @@ fn mistakes_are_found_with_their_keys() {
         assert!(refused.contains(expected), "{refused}");
     }
 }
+
+#[test]
+fn two_elastic_ips_on_one_private_address_are_refused_unless_a_node_starts_with_them() {
+    let secondary = r#"associate_with = ["172.16.1.50", "172.16.2.50"]"#;
+    let (same, reversed) = (r#"["tunnel-1", "tunnel-2"]"#, r#"["tunnel-2", "tunnel-1"]"#);
+    let other = r#"["other-1", "other-2"]"#;
+    for (first, paths, second, place) in [
+        ("", same, "", Some("the primary private address")),
+        ("", other, "", Some("the primary private address")),
+        (
+            "",
+            same,
+            r#"associate_with = ["172.16.1.157", "172.16.2.51"]"#,
+            Some("the primary private address"),
+        ),
+        (secondary, same, secondary, Some("172.16.1.50")),
+        (secondary, other, r#"associate_with = ["172.16.1.51", "172.16.2.50"]"#, Some("172.16.2.50")),
+        (secondary, reversed, r#"associate_with = ["172.16.2.50", "172.16.1.51"]"#, Some("172.16.2.50")),
+        (secondary, same, "", None),
+        (secondary, other, r#"associate_with = ["172.16.1.51", "172.16.2.51"]"#, None),
+    ] {
+        let mut text = ONE_TUNNEL.replace(secondary, first);
+        text += &format!(
+            "[[address]]\nname = \"b\"\nelastic_ip = \"eipalloc-0000000b\"\npaths = {paths}\n{second}\n"
+        );
+        for n in [1, 2].into_iter().filter(|_| paths == other) {
+            text += &format!("[[path]]\nname = \"other-{n}\"\ngateway = \"strongswan-{n}\"\n");
+            text +=
+                &format!("[[probe]]\nname = \"other-{n}\"\npath = \"other-{n}\"\ntarget = \"192.0.2.1\"\n");
+        }
+        let file = Path::new("cluster.toml");
+        let refused = arbiter_config::parse_new_policy(file, &text).err().map(|it| it.to_string());
+        let Some(place) = place else {
+            assert_eq!(refused, None);
+            continue;
+        };
+        let expected = format!("`public` and `b` would displace each other from {place} of `eni-");
+        assert!(refused.as_ref().is_some_and(|it| it.contains(&expected)), "{paths} {second}: {refused:?}");
+        // The other order of the paths is an error of its own.
+        if paths != reversed {
+            let loaded = arbiter_config::parse(file, &text, "witness").unwrap_or_else(|it| panic!("{it}"));
+            assert!(loaded.warnings.iter().any(|it| it.message.contains(&expected)), "{:?}", loaded.warnings);
+        }
+    }
+}

@@ -1,8 +1,9 @@
 //! Addresses, and the routes that move with them.
 
-use super::super::{Address, AddressId, Policy, Route};
+use super::super::{Address, AddressId, Path, Policy, Route, Subject, Target};
 use super::names::is_provider_id;
 use super::{Findings, numbers, own_host};
+use std::net::Ipv4Addr;
 
 /// Each route is compared with each address in each decision. An account has five Elastic IPs, unless it asks for more.
 const ADDRESSES_MAX: usize = 16;
@@ -33,6 +34,7 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
             gateways(policy, &place, route, findings);
             id(&place, route, address, findings);
             connection(&place, address, findings);
+            displaces(policy, i, route, findings);
         }
         if let Some(address) = policy.moves_with(route).filter(|address| address.paths != route.paths) {
             let paths: Vec<_> = address.paths.iter().map(|path| format!("\"{path}\"")).collect();
@@ -101,6 +103,46 @@ fn id(place: &str, route: &Route, address: &Address, findings: &mut Findings) {
         let message = "`associate_with` is for an Elastic IP, and has one address for each path";
         findings.error(format!("{place}.associate_with"), message, "correct it, or leave it out");
     }
+}
+
+/// A private address has one Elastic IP at most. EC2 removes the old one when it associates another.
+fn displaces(policy: &Policy, i: usize, route: &Route, findings: &mut Findings) {
+    let own = landings(policy, route);
+    let earlier = policy.addresses().take(i).filter(|(other, _)| other.destination != route.destination);
+    for (other, _) in earlier {
+        if let Some((interface, private)) = landings(policy, other).into_iter().find(|it| own.contains(it)) {
+            let private =
+                private.map_or_else(|| "the primary private address".to_owned(), |it| it.to_string());
+            return findings.error_if_new(
+                format!("routes[{i}].associate_with"),
+                format!("the Elastic IPs `{}` and `{}` would displace each other from {private} of `{interface}`", other.id, route.id),
+                "give each interface a secondary private address for each Elastic IP, and write them into `associate_with`",
+            );
+        }
+    }
+}
+
+/// For each path of an Elastic IP: the interface, and the private address there. `None` is the primary one.
+fn landings<'a>(policy: &'a Policy, route: &Route) -> Vec<(&'a Target, Option<Ipv4Addr>)> {
+    let given = route.address.as_ref().map_or(0, |address| address.associate_with.len());
+    // Other numbers of paths and of private addresses are reported elsewhere.
+    if !matches!((route.address_id(), route.paths.len(), given), (Some(AddressId::Elastic(_)), 2, 0 | 2)) {
+        return Vec::new();
+    }
+    let paths = route.paths.iter().filter_map(|id| policy.path(id));
+    paths
+        .map(|path| (&path.target, route.arrives_at(&path.id).filter(|it| !is_primary(policy, path, *it))))
+        .collect()
+}
+
+/// A policy does not name the primary address of a gateway. But that is where the other nodes probe it.
+fn is_primary(policy: &Policy, path: &Path, private: Ipv4Addr) -> bool {
+    let Some(gateway) = path.gateway.as_ref().and_then(|id| policy.gateway(id)) else { return false };
+    let subject = Subject::Gateway(gateway.id.clone());
+    let mut probes = policy.probes.iter().filter(|probe| probe.subject == subject).peekable();
+    path.target == Target::Interface(gateway.interface.clone())
+        && probes.peek().is_some()
+        && probes.all(|probe| probe.target == private)
 }
 
 fn connection(place: &str, address: &Address, findings: &mut Findings) {

@@ -90,6 +90,12 @@ impl Policy {
         self.check(Findings::default())
     }
 
+    /// The same for a policy that somebody wants to put in force. Some mistakes that older versions accepted are errors only here.
+    /// Elsewhere they are warnings, so that an upgraded node still starts, and the policy in force can be read and corrected.
+    pub fn problems_if_new(&self) -> Vec<Problem> {
+        self.check(Findings { is_new: true, ..Findings::default() })
+    }
+
     /// The same as a node finds them that follows rules version 1. These checks can't change any more.
     pub(crate) fn problems_by_first_rules(&self) -> Vec<Problem> {
         self.check(Findings { by_first_rules: true, ..Findings::default() })
@@ -146,6 +152,8 @@ struct Findings {
     suggestions: usize,
     /// Accept only what rules version 1 accepts.
     by_first_rules: bool,
+    /// Refuse also what older versions have accepted.
+    is_new: bool,
 }
 
 impl Findings {
@@ -155,6 +163,15 @@ impl Findings {
 
     fn warning(&mut self, place: impl Into<String>, message: impl Into<String>, help: impl Into<String>) {
         self.push(Severity::Warning, place, message, help);
+    }
+
+    fn error_if_new(
+        &mut self,
+        place: impl Into<String>,
+        message: impl Into<String>,
+        help: impl Into<String>,
+    ) {
+        self.push(if self.is_new { Severity::Error } else { Severity::Warning }, place, message, help);
     }
 
     fn push(
