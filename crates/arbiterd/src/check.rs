@@ -7,7 +7,7 @@ use crate::logging::read_filter;
 use crate::options::CheckOptions;
 use crate::selected_tables;
 use anyhow::Context;
-use arbiter_config::{ConfigProblem, Loaded, parse, parse_policy, read};
+use arbiter_config::{ConfigProblem, Loaded, parse, parse_new_policy, read};
 use arbiter_core::command::Mode;
 use arbiter_core::policy::{Policy, Route, Selection, Severity};
 use arbiter_core::time::HumanMs;
@@ -25,9 +25,13 @@ pub fn check(options: &CheckOptions, out: &mut dyn Write) -> anyhow::Result<()> 
     let text = read(file)?;
     let names = match &options.node {
         Some(name) => vec![name.clone()],
-        None => parse_policy(file, &text)?.0.nodes.into_iter().map(|node| node.name).collect(),
+        None => parse_new_policy(file, &text)?.0.nodes.into_iter().map(|node| node.name).collect(),
     };
     let nodes = names.iter().map(|name| parse(file, &text, name)).collect::<Result<Vec<_>, _>>()?;
+    if options.node.is_some() {
+        // A node starts with some mistakes that a new policy must not have.
+        parse_new_policy(file, &text)?;
+    }
     if let Some(node) = nodes.first() {
         // All nodes have the same `[log]`.
         read_filter(&node.config.local.log.filter).context("log.filter")?;

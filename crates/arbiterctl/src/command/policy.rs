@@ -173,7 +173,7 @@ impl File {
     /// The same for a text. `name` stands for the file in messages.
     pub(super) fn of(name: String, text: String) -> Result<Self, Failure> {
         let (policy, warnings) =
-            arbiter_config::parse_policy(Path::new(&name), &text).map_err(|refused| {
+            arbiter_config::parse_new_policy(Path::new(&name), &text).map_err(|refused| {
                 Failure::new(Exit::Usage, refused.to_string()).hint("correct the file; nothing was changed")
             })?;
         let warnings = warnings.iter().map(ToString::to_string).collect();

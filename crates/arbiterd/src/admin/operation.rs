@@ -82,7 +82,7 @@ pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<
             Operation::CancelRestart { gateway: GatewayId(name("gateway", cancel.gateway)?) }
         }
         Some(Wire::ApplyPolicy(v1::ApplyPolicy { version, toml })) => {
-            let (policy, _) = arbiter_config::parse_policy(Path::new("policy"), &toml)
+            let (policy, _) = arbiter_config::parse_new_policy(Path::new("policy"), &toml)
                 .map_err(|refused| Status::invalid_argument(error_message(&refused)))?;
             Operation::ApplyPolicy { version: PolicyVersion(version), policy: Box::new(policy) }
         }

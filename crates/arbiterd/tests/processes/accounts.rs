@@ -11,10 +11,10 @@ use arbiter_lab::world::{
 use arbiter_proto::v1;
 use arbiterd::IamPolicyOptions;
 
-const NETWORK: &str = "444455556666";
+pub const NETWORK: &str = "444455556666";
 const ROLE: &str = "arn:aws-cn:iam::444455556666:role/route-arbiter";
 
-fn edit(cluster: &Cluster, edit: impl FnOnce(&mut World)) {
+pub fn edit(cluster: &Cluster, edit: impl FnOnce(&mut World)) {
     let edited = cluster.ec2.world().edit(|world, _| {
         edit(world);
         Ok(())
@@ -22,14 +22,14 @@ fn edit(cluster: &Cluster, edit: impl FnOnce(&mut World)) {
     edited.unwrap();
 }
 
-fn start_with(cluster: &mut Cluster, change: impl FnOnce(String) -> String) {
+pub fn start_with(cluster: &mut Cluster, change: impl FnOnce(String) -> String) {
     let file = cluster.folder().join("cluster.toml");
     std::fs::write(&file, change(std::fs::read_to_string(&file).unwrap())).unwrap();
     ALL.into_iter().for_each(|member| cluster.start_node(member));
 }
 
 /// The nodes may assume the role of the other account. Its credentials last this long.
-fn offer_role(cluster: &Cluster, lifetime_ms: Option<u64>) {
+pub fn offer_role(cluster: &Cluster, lifetime_ms: Option<u64>) {
     let options =
         IamPolicyOptions { cluster: Some("vpn".into()), roles: vec![ROLE.into()], ..Default::default() };
     let of_nodes = IamPolicy::parse(&arbiterd::iam_policy(&options).unwrap()).unwrap();
@@ -40,13 +40,13 @@ fn offer_role(cluster: &Cluster, lifetime_ms: Option<u64>) {
 }
 
 /// Writes the role beside this id in a configuration.
-fn with_role(text: impl AsRef<str>, id: &str) -> String {
+pub fn with_role(text: impl AsRef<str>, id: &str) -> String {
     let with_role = format!("\"{id}\"\nrole = \"{ROLE}\"\nexternal_id = \"x-1\"");
     text.as_ref().replace(&format!("\"{id}\""), &with_role)
 }
 
 /// The second table and the second gateway belong to another account. Its credentials last this long.
-async fn two_accounts(lifetime_ms: Option<u64>) -> Cluster {
+pub async fn two_accounts(lifetime_ms: Option<u64>) -> Cluster {
     let mut cluster = Cluster::prepare(&Plan::default()).await;
     edit(&cluster, |world| {
         [TABLE_2, INSTANCE_2, INTERFACE_2].into_iter().for_each(|id| world.set_owner(id, NETWORK));
