@@ -59,6 +59,8 @@ mod rotation;
 mod sandbox;
 #[cfg(test)]
 mod secrets;
+#[cfg(test)]
+mod shared_address;
 mod stall;
 #[cfg(test)]
 mod starts;
