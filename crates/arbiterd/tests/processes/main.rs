@@ -69,3 +69,5 @@ mod status_port;
 mod strangers;
 #[cfg(test)]
 mod tls;
+#[cfg(test)]
+mod work_done;

@@ -8,20 +8,30 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-/// All connections of one node.
+/// Connections of one node.
 pub struct Links {
     connected: watch::Sender<bool>,
 }
 
 impl Links {
-    /// Starts a relay for each connection, and writes each node a file with the addresses of the relays.
+    /// The connections from and to a node.
     pub async fn around(alone: Member, cluster: &Cluster) -> Self {
+        Self::between(cluster, |from, to| from == alone || to == alone).await
+    }
+
+    /// Only the connections that other nodes open to a node.
+    pub async fn towards(deaf: Member, cluster: &Cluster) -> Self {
+        Self::between(cluster, |_, to| to == deaf).await
+    }
+
+    /// Starts a relay for each of these connections, and writes each node a file with the addresses of the relays.
+    async fn between(cluster: &Cluster, is_relayed: impl Fn(Member, Member) -> bool) -> Self {
         let connected = watch::Sender::new(true);
         let shared = std::fs::read_to_string(cluster.folder().join("cluster.toml")).unwrap();
         for member in ALL {
             let mut own = shared.clone();
             for other in ALL {
-                if other != member && (member == alone || other == alone) {
+                if other != member && is_relayed(member, other) {
                     let node = cluster.addresses.nodes[other.index()];
                     let relay = relay(node, connected.subscribe()).await;
                     own = own.replace(&format!("\"{node}\""), &format!("\"{relay}\""));
