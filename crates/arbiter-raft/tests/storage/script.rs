@@ -7,7 +7,7 @@ use crate::world::{self, dead, healthy, route, set, start, stop, tunnel};
 use arbiter_core::check;
 use arbiter_core::command::{
     Action, Applied, Cause, Command, Incident, IncidentRecord, Intent, IntentBatch, MemberStep, Mode, Note,
-    Operation, Outcome, Proposal, SlotEnding, Stamp,
+    Operation, Outcome, Proposal, Record, SlotEnding, Stamp,
 };
 use arbiter_core::evidence::{Evidence, InstanceState};
 use arbiter_core::follow::{FollowedRoute, Preference};
@@ -53,6 +53,7 @@ pub fn entries() -> Vec<Entry> {
     script.fail_over();
     script.ends_unsettled();
     script.problems();
+    script.bookkeeping();
     script.entries
 }
 
@@ -316,5 +317,19 @@ impl Script {
         ] {
             self.accept(Command::Incidents { stamp: self.stamp(), record: Box::new(record) });
         }
+    }
+
+    /// Several records in one entry. Only the note takes effect.
+    fn bookkeeping(&mut self) {
+        for version in 6..=7 {
+            let (stamp, supported_by) = (self.stamp(), [1, 2, 3, 4].map(NodeId).to_vec());
+            self.accept(Command::RaiseRules { stamp, version, supported_by });
+        }
+        let records = vec![
+            Record::Adoption { route: route(9), path: tunnel(1), reason: "it is seen there".to_owned() },
+            Record::Note(Note::Drift { route: route(1), seen: Some(world::eni(9)) }),
+            Record::Proved { address: route(9), index: LogIndex(40) },
+        ];
+        self.accept(Command::Records { stamp: self.stamp(), records });
     }
 }

@@ -1,6 +1,8 @@
 //! Lists the enum variants that a log can contain, and those that a given log contains.
 
-use arbiter_core::command::{Action, Cause, Command, MemberStep, Mode, Note, Operation, Outcome, SlotEnding};
+use arbiter_core::command::{
+    Action, Cause, Command, MemberStep, Mode, Note, Operation, Outcome, Record, SlotEnding,
+};
 use arbiter_raft::types::Entry;
 use openraft::EntryPayload;
 use serde::Serialize;
@@ -22,6 +24,7 @@ pub fn all() -> BTreeSet<Variant> {
         ("outcome", variants_of::<Outcome>()),
         ("ending", variants_of::<SlotEnding>()),
         ("note", variants_of::<Note>()),
+        ("record", variants_of::<Record>()),
     ];
     let named = |(kind, names): (&'static str, Vec<String>)| names.into_iter().map(move |name| (kind, name));
     kinds.into_iter().flat_map(named).collect()
@@ -62,6 +65,9 @@ fn collect(command: &Command, found: &mut BTreeSet<Variant>) {
         }
         Command::CloseSlot { ending, .. } => found.extend([variant("ending", ending)]),
         Command::Note { note, .. } => found.extend([variant("note", note)]),
+        Command::Records { records, .. } => {
+            found.extend(records.iter().map(|record| variant("record", record)))
+        }
         Command::Operator { operation, .. } => {
             found.extend([variant("operation", operation)]);
             if let Operation::SetMode(mode) = operation {

@@ -59,7 +59,7 @@ pub fn start(n: u64) -> Action {
 }
 
 /// All causes.
-pub const CAUSES: [Cause; 17] = [
+pub const CAUSES: [Cause; 18] = [
     Cause::Initial,
     Cause::Failover,
     Cause::UnknownGrace,
@@ -73,6 +73,7 @@ pub const CAUSES: [Cause; 17] = [
     Cause::Reissue,
     Cause::TargetRefused,
     Cause::WithAddress,
+    Cause::TakenBack,
     Cause::Remediate,
     Cause::OperatorRestart,
     Cause::ForceStop,
