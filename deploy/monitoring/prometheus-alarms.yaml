@@ -58,6 +58,13 @@ groups:
         annotations:
           summary: "an address has moved to the other gateway, because its path failed"
           description: "check the gateway that had it: the next failover needs that one"
+      - alert: RouteArbiterAddressStays
+        expr: max by (job) (arbiter_alarms{code="address-stays"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "an address stays although an operator has asked for its move"
+          description: "find the cause with `arbiterctl history` and `arbiterctl doctor`, remove it, and repeat the command"
       - alert: RouteArbiterAddressUnready
         expr: max by (job) (arbiter_alarms{code="address-unready"}) > 0
         for: 15m

@@ -17,9 +17,6 @@ use std::collections::BTreeSet;
 /// examination takes one of the five tokens of `StartInstances`, of which two refill each second.
 const EXAMINED_EVERY_MS: u64 = 20_000;
 
-/// An examination tries at most five route tables. If it is denied in more than half as many, that probably holds for all others, too.
-const FEW_TABLES: usize = 2;
-
 #[derive(Debug, Default)]
 pub(crate) struct Permissions {
     /// The result of its newest call or examination.
@@ -52,7 +49,7 @@ impl Permissions {
         }
     }
 
-    /// The only route tables in which this node may not move routes, if it knows that. Only texts depend on it.
+    /// The only route tables in which this node may not move routes, if it knows that.
     pub fn denied_tables(&self, error: Option<&ProviderError>) -> Option<BTreeSet<String>> {
         self.tables.clone().filter(|_| error.is_none())
     }
@@ -121,7 +118,9 @@ impl Permissions {
             _ => Denied::Routes,
         };
         let tables = denied.clone().filter(|alarm| of_action(alarm) == Denied::Routes).map(table_of);
-        self.tables = tables.collect::<Option<BTreeSet<_>>>().filter(|tables| tables.len() <= FEW_TABLES);
+        // What is denied in the tables that were tried may be denied in the others, too.
+        let tried_all = alarms.iter().all(|alarm| alarm.code != Code::NotTried);
+        self.tables = tables.collect::<Option<BTreeSet<_>>>().filter(|_| tried_all);
         let before = std::mem::replace(&mut self.denied, denied.map(of_action).max().unwrap_or_default());
         before != self.denied
     }

@@ -121,6 +121,7 @@ const CONSEQUENCES: &[(&[Code], &[Code])] = &[
         &[Code::RouteUnread],
         &[Code::ProviderUnreachable, Code::ProviderFailing, Code::HostUnread, Code::ProviderDenied],
     ),
+    (&[Code::TablesUnselected], &[Code::ProviderUnreachable, Code::ProviderFailing]),
     (&[Code::CallNotSent], &[Code::ProviderUnreachable, Code::DiskSlow, Code::ProcessorShort]),
     (&[Code::HostUnread], &[Code::NodeSilent]),
     (&[Code::NoLeader, Code::NotInOffice, Code::QuorumAtRisk], &[Code::NodeSilent, Code::NotStoring]),

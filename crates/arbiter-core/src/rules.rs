@@ -77,6 +77,8 @@ rules! {
         "A path is `Down` if its gateway's interface is detached, or has its source/destination check on."
     "path.up-needs-all-required":
         "A path that is not `Down` is `Up` if fresh reports say that all its required probes are up, and otherwise `Unknown`."
+    "path.up-needs-an-answer-through-it":
+        "Only a probe through a path can make it `Up`, and the probe of the kernel's forwarding never does."
     "path.advisory-never-alone":
         "An advisory probe alone never changes a verdict."
     "path.by-named-observers":
@@ -95,11 +97,15 @@ rules! {
     "choose.undecided-is-no-refuge":
         "A route does not move to a path that is `Unknown` only because its probes have just started."
     "choose.stays-when-all-down":
-        "If all its paths are `Down`, a route stays where it is, and an alarm is raised."
+        "If all its paths are `Down`, a route stays where it is, unless that gateway is dead, and an alarm is raised."
+    "choose.living-before-dead":
+        "A route leaves a dead gateway for a living one, even if the path there is `Down` or the route is frozen."
+    "choose.traffic-first":
+        "Calls that bring traffic back come before all others."
     "choose.unknown-grace":
         "A route on an `Unknown` path raises an alarm, and moves to an `Up` path only after `unknown_grace`."
     "choose.frozen-leaves-for-a-steady-path":
-        "A frozen route leaves a `Down` path only for one that has been `Up` for `freeze_window` divided by `freeze_moves`."
+        "A frozen route leaves the `Down` path of a living gateway only for one that has been `Up` for `freeze_window` divided by `freeze_moves`."
     "choose.adopts-at-start":
         "A new cluster takes over a route where it finds it, if that is one of the route's paths."
     "choose.foreign-at-start-is-drift":
@@ -131,11 +137,19 @@ rules! {
 
     // Addresses that move between two gateways.
     "address.standby-can-take-over":
-        "Lost probes of the gateway without the address do not count against its path."
+        "The path of the gateway without the address is untested: it is not `Up`, but its lost probes do not count against it."
     "address.time-to-open":
         "For `opens_within` after a move, lost probes do not move the address again, but a dead gateway does."
     "address.waits-after-a-vain-move":
-        "If a failover has not helped, both paths are `Down`, and the address stays for `retry_after`."
+        "A failover that has not helped is taken back, and the next try waits `retry_after`, or as long as all tries have lasted."
+    "address.failed-plan-is-not-repeated":
+        "A planned move that had to be taken back is repeated only on request, and after a wait that doubles."
+    "address.as-one-or-not-at-all":
+        "A planned move does not begin while a route can't follow, and a move whose routes stay behind is taken back."
+    "address.lost-is-taken-back":
+        "An address that somebody has put where it does not work is taken back."
+    "address.restart-waits-for-the-try":
+        "A gateway is restarted only when its address works on the other one."
     "address.one-answer-proves-both":
         "If the far end has answered one gateway, the losses of the other one count, and otherwise the address stays."
     "address.no-failback":
@@ -235,6 +249,8 @@ rules! {
         "During a leadership transfer, all other nodes leave the election to the successor for a while."
     "lead.failing-describe-last":
         "A node that can't read from EC2 is the last to call an election."
+    "lead.gives-way":
+        "A leader that does not get its work done gives way to a node that has not failed at it, and stays if all have."
     "lead.handover-when-unreachable":
         "A leader that can't reach EC2 transfers the leadership, but only to a node that has just read from EC2."
     "lead.slow-disk-last":
@@ -330,6 +346,8 @@ rules! {
     // Batches.
     "batch.each-resource-by-itself":
         "In a batch, each resource has its own intent id, acceptance, outcome and settlement."
+    "batch.bookkeeping-in-one-entry":
+        "Adoptions and notes are proposed together, one entry at a time, and after the intents."
     "batch.bounded-by-pace":
         "A batch has at most as many intents as EC2's rate limit allows in half of the dispatch window, the most important first."
 
@@ -348,6 +366,10 @@ rules! {
         "Drift is repaired."
     "reconcile.report-only":
         "With `drift = \"report\"`, drift is not repaired."
+    "reconcile.leaves-a-failed-path":
+        "A route leaves a path of its own that fails, whoever has put it there, and even if its drift is not repaired."
+    "reconcile.never-for-the-worse":
+        "No repair and no repeated call takes a route from where it is to a worse path."
     "reconcile.manual-move-grace":
         "A manual move to a path of the route that is `Up` is left alone for `drift_grace`."
     "reconcile.stray-call-no-grace":
@@ -426,7 +448,7 @@ rules! {
         "The slot closes only when probes see the gateway up after an acknowledged start, or without one when the instance runs \
          and no stop can take effect any more."
     "slot.gateway-not-chosen":
-        "No route moves to a gateway with an open slot or an unsettled stop."
+        "No route moves to a gateway with an unsettled stop, and to one with an open slot only if it is up and no other path can take it."
     "slot.start-waits-for-nothing-else":
         "A start does not wait for a pause, the attempt limit, the cooldown or another running gateway."
     "slot.start-owed":

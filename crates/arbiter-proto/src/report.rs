@@ -270,6 +270,7 @@ mod tests {
             ending: Ending::Host,
             describe_ok_age_ms: Some(12),
             provider_unreachable: true,
+            unread_routes: 2,
             leader: Some((NodeId(3), 40)),
             handing_over_to: Some(NodeId(1)),
             disk_slow_ms: Some(2_500),

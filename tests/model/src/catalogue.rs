@@ -294,7 +294,7 @@ pub const CLAUSES: &[Clause] = &[
     ),
     guard(
         "slot.gateway-not-chosen",
-        "No route moves to a gateway with an open slot or an unsettled stop.",
+        "No route moves to a gateway with an unsettled stop.",
         Bug::BlockedGatewayChosen,
         Bounds { routes: 1, ..STOP },
     ),

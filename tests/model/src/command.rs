@@ -190,7 +190,7 @@ fn set_route(state: &ClusterState, key: &RouteKey, to: u8, carried: bool) -> (Ac
     let (on, cause, evidence) = match (carried, known, stays) {
         (true, false, _) => (ELSEWHERE, Cause::Initial, reference::healthy(policy, ELSEWHERE)),
         (true, true, true) => (other, Cause::Reissue, reference::healthy(policy, other)),
-        (true, true, false) => (other, Cause::Failover, reference::tunnel_down(policy, other, other)),
+        (true, true, false) => (other, Cause::Failover, reference::path_fails(policy, other)),
         (false, ..) => (other, Cause::Failover, reference::healthy(policy, other)),
     };
     let action = Action::SetRoute {

@@ -47,9 +47,8 @@ fn forbidden_by_log(world: &World, planned: &PlannedAction, index: u8, ledger: &
     match planned.act {
         Act::Route(path) => {
             if let Some((_, _, log)) = ledger.entries(world.committed).find(|(at, ..)| *at == index) {
-                let facts = ledger.facts(log);
-                let stops = facts.doubts.iter().any(|doubt| doubt.act == Act::Stop(path));
-                if facts.slot == Some(path) || stops {
+                // An open slot alone forbids nothing here: the other path of a modelled route is always `Down`.
+                if ledger.facts(log).doubts.iter().any(|doubt| doubt.act == Act::Stop(path)) {
                     return Some(format!(
                         "S4: intent {id} moves the route to strongswan-{path}, which is being stopped"
                     ));

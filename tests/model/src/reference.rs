@@ -154,11 +154,12 @@ pub fn healthy(policy: &Policy, on: u8) -> Evidence {
     evidence
 }
 
-/// The tunnel's own gateway reports it as down. The route is observed on the path `on`.
-pub fn tunnel_down(policy: &Policy, tunnel: u8, on: u8) -> Evidence {
-    let mut evidence = healthy(policy, on);
-    let subject = Subject::Path(path(tunnel));
-    all_say_down(&mut evidence, policy, &subject);
+/// The path on which the route is observed is `Down`. An address leaves only a dead gateway without waiting for its tunnel to open.
+pub fn path_fails(policy: &Policy, on: u8) -> Evidence {
+    let mut evidence =
+        if policy.addresses().next().is_some() { dead(policy, on) } else { healthy(policy, on) };
+    evidence.routes.values_mut().for_each(|facts| facts.target = Some(target(on)));
+    all_say_down(&mut evidence, policy, &Subject::Path(path(on)));
     evidence
 }
 

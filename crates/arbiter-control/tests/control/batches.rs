@@ -140,3 +140,31 @@ async fn an_account_without_tokens_delays_no_route_of_another_one() {
     world.until("the less important route has moved", 1_000, |w| w.target("private-1") == "eni-2").await;
     assert_eq!(world.cloud.calls().len(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn many_changes_by_hand_are_noted_in_few_entries_and_delay_no_failover() {
+    proves("batch.bookkeeping-in-one-entry");
+    let world = World::settled(many(40), WITNESS).await;
+    world.cloud.allow(100);
+    // Bookkeeping takes longer than the failover may.
+    world.log.decide(|_, command| {
+        let is_noted = matches!(command, Command::Records { .. } | Command::Note { .. });
+        is_noted.then_some(crate::world::Fate::Commits { after_ms: 1_500 })
+    });
+    for route in &world.policy.routes[1..] {
+        world.cloud.set_target(&route.table, &route.destination, "eni-2");
+    }
+    let noted = |w: &World| {
+        let notes = |(_, command)| match command {
+            Command::Records { records, .. } => Some(records.len()),
+            Command::Note { .. } => Some(1),
+            _ => None,
+        };
+        w.log.proposed_by(WITNESS).into_iter().filter_map(notes).collect::<Vec<_>>()
+    };
+    world.until("the changes are seen", 30_000, |w| !noted(w).is_empty()).await;
+    world.tunnel(ONE, Verdict::Down);
+    world.until("the last route has moved", 1_000, |w| w.target("private-1") == "eni-2").await;
+    assert!(matches!(noted(&world)[..], [records] if records >= 39), "{:?}", noted(&world));
+    world.check_safety();
+}

@@ -1,7 +1,7 @@
 //! From the intent to the call: which calls are made, when, and how they end.
 
 use crate::world::{CallFate, Fate, ONE, TWO, WITNESS, World, reference};
-use arbiter_control::provider::Mutation;
+use arbiter_control::provider::{Mutation, ProviderErrorKind};
 use arbiter_core::bad_days::bad_day;
 use arbiter_core::command::{Command, Operation, Outcome, Stamp};
 use arbiter_core::evidence::Verdict;
@@ -168,6 +168,11 @@ async fn an_intent_is_proposed_only_once_even_without_an_answer() {
     proves("intent.once-per-id");
     for fate in [Fate::Lost, Fate::Unanswered { after_ms: 50 }, Fate::NotLeader] {
         let world = World::settled(reference(), WITNESS).await;
+        // No other node could lead instead.
+        for node in [ONE, TWO] {
+            world.cloud.refuse(node, Some(ProviderErrorKind::Unreachable));
+        }
+        world.pass(30_000).await;
         first_intents(&world, 3, fate);
         world.tunnel(ONE, Verdict::Down);
         world.until("the route moves in the end", 20_000, |w| w.target("private-1") == "eni-2").await;

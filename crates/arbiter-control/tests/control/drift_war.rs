@@ -74,7 +74,9 @@ async fn a_switchover_ends_a_drift_war() {
     world.until("private-1 moves", 1_000, |w| w.target("private-1") == "eni-2").await;
     world.pass(10_000).await;
     changes_route(&world, "eni-1", 5).await;
-    assert_eq!((repairs(&world), world.target("private-1").as_str()), (3, "eni-1"), "{}", world.dump());
+    assert_eq!((repairs(&world), world.target("private-1").as_str()), (3, "eni-2"), "{}", world.dump());
+    // A route leaves a dead path of its own without a limit. Nothing is known of another target.
+    changes_route(&world, "eni-terraform", 1).await;
     assert!(alarm(&world, Code::DriftWar).await.is_some());
     let there =
         Operation::Switchover { route: "private-1".into(), path: "tunnel-2".into(), reason: String::new() };

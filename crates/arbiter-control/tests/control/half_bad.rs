@@ -66,11 +66,12 @@ async fn a_frozen_route_leaves_a_gateway_that_dies() {
         world.tunnel(failing, Verdict::Up);
         world.pass(1_000).await;
     }
-    world.host_dies(ONE).await;
+    world.tunnel(ONE, Verdict::Down);
     world.pass(1_000).await;
     assert!(shown(&world, Code::Frozen).await.iter().any(|alarm| alarm.subject == "private-1"));
+    world.host_dies(ONE).await;
+    world.until("the route leaves", 1_000, |w| w.target("private-1") == "eni-2").await;
     assert_eq!(shown(&world, Code::GatewayDown).await.len(), 1);
-    world.until("the route leaves", 15_000, |w| w.target("private-1") == "eni-2").await;
     world.check_safety();
 }
 

@@ -40,6 +40,7 @@ async fn a_leader_whose_call_gets_no_answer_hands_over_before_it_calls_again_and
         let alarms = world.snapshot(world.state().tenure.node).await.alarms.into_iter();
         alarms.filter(|it| it.code == Code::NodeWithoutProvider).map(|it| it.subject).collect::<Vec<_>>()
     };
+    world.pass(3_000).await;
     assert_eq!(named().await, ["witness"]);
     world.cloud.refuse(WITNESS, None);
     world.pass(5_000).await;

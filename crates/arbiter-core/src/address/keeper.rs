@@ -92,7 +92,10 @@ impl Sight<'_> {
             || assignment.own.iter().filter(|own| assignment.cause.is_some() || own.at >= assignment.since);
         let at_first = calls().next().map_or(Some(&assignment.target), |own| own.before.as_ref());
         let mut logged = Logged { call: None, may_be_here: at_first.is_none_or(|target| target == here) };
-        for own in calls().filter(|own| !self.state.unsettled.contains_key(&own.id)) {
+        // The outcome of an older epoch's call will never be recorded. To wait until it is settled would cost seconds of traffic.
+        let is_over =
+            |id: IntentId| id.epoch < self.state.tenure.epoch || !self.state.unsettled.contains_key(&id);
+        for own in calls().filter(|own| is_over(own.id)) {
             if own.outcome == Some(Outcome::Done) {
                 logged = Logged { call: Some(own.id), may_be_here: own.after == *here };
             } else if own.may_stray() {

@@ -136,7 +136,10 @@ impl Held<'_> {
         let arrived = has_arrived(self.route, self.assignment, self.evidence);
         if let Some(seen) = self.read_elsewhere().filter(|_| arrived && holder.says.verdict != Verdict::Up) {
             if other.says.verdict == Verdict::Up {
-                return holder.fails("has lost the address");
+                if self.state.has_rules_7() || rules_6::can_record(holder) {
+                    holder.fails("has lost the address");
+                }
+                return;
             }
             return [holder, other]
                 .into_iter()

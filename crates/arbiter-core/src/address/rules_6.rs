@@ -16,6 +16,11 @@ pub(super) fn rests_for_ms(held: &Held<'_>, holder: &Side<'_>) -> u64 {
     if in_vain && held.assignment.cause == Some(Cause::Failover) { held.address.retry_after_ms } else { 0 }
 }
 
+/// Whether a conclusion about this path can be recorded as a fresh result of its probes.
+pub(super) fn can_record(side: &Side<'_>) -> bool {
+    side.heard_ms.is_some() && !side.facts.is_empty()
+}
+
 impl Evidence {
     /// The evidence that is recorded with an intent. Before rules version 7, the probes of an address must say what the planner has
     /// concluded from them.

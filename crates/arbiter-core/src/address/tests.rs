@@ -1,10 +1,13 @@
-use super::{Keeper, Order, Sight};
-use crate::command::{Action, Cause, Mode, Operation, Outcome};
+mod tries;
+
+use super::{Keeper, Order, SHOWN_LATE_MS, Sight};
+use crate::command::{Action, Cause, Command, Mode, Operation, Outcome, Record};
 use crate::detour::Tunnel::{self, Fails, Unclear, Works};
 use crate::evidence::Verdict::{Down, Unknown};
 use crate::evidence::{Evidence, ProbeFact};
 use crate::fixture::{
-    ADDRESS, Cluster, LONG_MS, dice, eni, failed, no_answer, policy_with, route, set, share_address, tunnel,
+    ADDRESS, Cluster, LONG_MS, dice, eni, failed, gateway, no_answer, policy_with, route, set, share_address,
+    tunnel,
 };
 use crate::health::Code;
 use crate::ids::IntentId;
@@ -22,7 +25,7 @@ fn cluster() -> Cluster {
 }
 
 /// EC2 shows the address on this gateway, and the routes where they are assigned. The probes of these tunnels have long been lost.
-fn raw(cluster: &Cluster, on: u64, lost: &[u64]) -> Evidence {
+fn seen(cluster: &Cluster, on: u64, lost: &[u64]) -> Evidence {
     let mut evidence = Evidence::healthy(&cluster.state.policy).points_at(ADDRESS, on);
     for n in [1, 2] {
         evidence = evidence.points_to(n, Some(cluster.state.assignments[&route(n)].target.clone()), LONG_MS);
@@ -37,14 +40,6 @@ fn fact(evidence: &mut Evidence, n: u64) -> &mut ProbeFact {
     evidence.node(n).probes.get_mut(&format!("inner-{n}").as_str().into()).unwrap()
 }
 
-fn explained(cluster: &Cluster, evidence: Evidence) -> Evidence {
-    evidence.with_addresses(&cluster.state, cluster.state.log_now())
-}
-
-fn seen(cluster: &Cluster, on: u64, lost: &[u64]) -> Evidence {
-    explained(cluster, raw(cluster, on, lost))
-}
-
 /// Commits the move of the address to the second gateway: a failover, or a switchover while the first one works.
 fn begins_move(cluster: &mut Cluster, cause: Cause) -> IntentId {
     if cause == Cause::Switchover {
@@ -53,6 +48,13 @@ fn begins_move(cluster: &mut Cluster, cause: Cause) -> IntentId {
     let evidence = seen(cluster, 1, if cause == Cause::Switchover { &[2] } else { &[1, 2] });
     assert_eq!(cluster.action_for(ADDRESS, &evidence), Some((tunnel(2), cause)));
     cluster.grants(&cluster.only_action(&evidence), &evidence).unwrap()
+}
+
+/// The leader records that the address works where it is.
+fn proves_it(cluster: &mut Cluster, evidence: &Evidence) {
+    let proved = cluster.plan(evidence).proved.into_iter();
+    let records = proved.map(|(address, index)| Record::Proved { address, index }).collect();
+    cluster.applies(Command::Records { stamp: cluster.stamp(), records });
 }
 
 fn moved(cause: Cause) -> Cluster {
@@ -69,8 +71,9 @@ fn a_standby_raises_no_alarm_unless_its_gateway_fails() {
     let cluster = cluster();
     let plan = cluster.plan(&seen(&cluster, 1, &[2]));
     assert_eq!((plan.actions, plan.alarms), (vec![], vec![]));
-    assert!(plan.paths[&tunnel(2)].reasons[0].contains("stands by"));
-    let dead = explained(&cluster, raw(&cluster, 1, &[1, 2]).dead(2, 1_000));
+    assert!(plan.paths[&tunnel(2)].reasons[0].contains("stands by, untested"));
+    assert_eq!(plan.paths[&tunnel(2)].verdict, Unknown);
+    let dead = seen(&cluster, 1, &[1, 2]).dead(2, 1_000);
     assert_eq!(cluster.plan(&dead).actions, []);
 }
 
@@ -110,28 +113,10 @@ fn a_tunnel_gets_time_to_open_but_a_dead_gateway_does_not() {
     let back = Some((tunnel(1), Cause::Failover));
     let opening = seen(cluster.after(9_999), 2, &[1, 2]);
     assert_eq!(cluster.action_for(ADDRESS, &opening), None);
-    let dead = explained(&cluster, raw(&cluster, 2, &[1, 2]).dead(2, 1_000));
+    let dead = seen(&cluster, 2, &[1, 2]).dead(2, 1_000);
     assert_eq!(cluster.action_for(ADDRESS, &dead), back);
     let late = seen(cluster.after(1), 2, &[1, 2]);
     assert_eq!(cluster.action_for(ADDRESS, &late), back);
-}
-
-#[test]
-fn while_the_peer_is_dead_the_address_rests_and_an_alarm_says_so() {
-    proves("address.waits-after-a-vain-move");
-    let mut cluster = moved(Cause::Failover);
-    let back = Some((tunnel(1), Cause::Failover));
-    for ms in [0, 29_999] {
-        let evidence = seen(cluster.after(ms), 2, &[1, 2]);
-        let plan = cluster.plan(&evidence);
-        assert_eq!(plan.actions, []);
-        assert!(plan.alarms.iter().any(|alarm| alarm.code == Code::NoBetterPath));
-    }
-    let mut had_worked = raw(&cluster, 2, &[1, 2]);
-    fact(&mut had_worked, 2).not_up_ms = Some(300);
-    assert_eq!(cluster.action_for(ADDRESS, &explained(&cluster, had_worked)), back);
-    let evidence = seen(cluster.after(1), 2, &[1, 2]);
-    assert_eq!(cluster.action_for(ADDRESS, &evidence), back);
 }
 
 #[test]
@@ -139,12 +124,12 @@ fn a_target_that_never_answered_anybody_moves_nothing() {
     proves("address.one-answer-proves-both");
     let cluster = cluster();
     for (unproven, moves) in [(&[1, 2][..], false), (&[1], true)] {
-        let mut evidence = raw(&cluster, 1, &[1, 2]);
+        let mut evidence = seen(&cluster, 1, &[1, 2]);
         for n in unproven {
             let fact = fact(&mut evidence, *n);
             (fact.state, fact.unproven) = (Unknown, true);
         }
-        assert_eq!(cluster.action_for(ADDRESS, &explained(&cluster, evidence)).is_some(), moves);
+        assert_eq!(cluster.action_for(ADDRESS, &evidence).is_some(), moves);
     }
 }
 
@@ -153,6 +138,7 @@ fn an_address_stays_where_it_works() {
     proves("address.no-failback");
     let mut cluster = moved(Cause::Failover);
     let evidence = seen(cluster.after(LONG_MS), 2, &[1]);
+    proves_it(&mut cluster, &evidence);
     assert_eq!(cluster.plan(&evidence).actions, []);
     let key = Some(cluster.state.policy.routes[0].key());
     let home =
@@ -173,6 +159,7 @@ fn people_are_told_of_a_failover_although_both_paths_seem_well() {
     ] {
         let mut cluster = moved(cause);
         let evidence = seen(cluster.after(after_ms), 2, &[1]);
+        proves_it(&mut cluster, &evidence);
         let alarms = cluster.plan(&evidence).alarms;
         assert_eq!(alarms.iter().any(|alarm| alarm.code == Code::AddressMoved), is_told);
         assert_eq!(crate::problems::problems(&cluster.state, &alarms).len(), 1, "{alarms:#?}");
@@ -190,20 +177,30 @@ fn a_route_that_somebody_points_at_the_standby_is_repaired_at_once() {
 fn an_address_that_no_gateway_has_goes_to_the_first_one() {
     let mut cluster = cluster();
     cluster.state.assignments.remove(&route(ADDRESS));
-    let nowhere = raw(&cluster, 1, &[1, 2]).points_to(ADDRESS, Some(Target::nowhere()), LONG_MS);
-    assert_eq!(cluster.does(&explained(&cluster, nowhere))[0].cause, Cause::Initial);
+    let nowhere = seen(&cluster, 1, &[1, 2]).points_to(ADDRESS, Some(Target::nowhere()), LONG_MS);
+    assert_eq!(cluster.does(&nowhere)[0].cause, Cause::Initial);
     assert_eq!(cluster.path_of(ADDRESS), tunnel(1));
 }
 
 proptest::proptest! {
-    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn the_check_accepts_every_planned_move(mut dice in dice()) {
         let mut cluster = cluster();
+        cluster.state.rules_version = dice.pick(&[6, 7, 7]);
         for _ in 0..20 {
             cluster.after(dice.pick(&[100, 5_000, 40_000]));
-            let evidence = explained(&cluster, dice.evidence(&cluster.state.policy));
+            let (gateway, reason) = (gateway(dice.pick(&[1, 2])), "patches".to_owned());
+            match dice.pick(&[0, 0, 0, 1, 2, 2]) {
+                1 => cluster.told(Operation::Drain { gateway, reason }),
+                2 => cluster.told(Operation::Undrain { gateway }),
+                _ => {}
+            }
+            let evidence = dice.evidence(&cluster.state.policy);
+            if !cluster.plan(&evidence).proved.is_empty() {
+                proves_it(&mut cluster, &evidence);
+            }
             let before = cluster.clone();
             for planned in before.plan(&evidence).actions {
                 let granted = before.clone().grants(&planned, &evidence);
@@ -224,7 +221,7 @@ fn orders(
     read: Option<u64>,
     tunnels: [Tunnel; 2],
 ) -> [Option<Order>; 2] {
-    let (state, read) = (&cluster.state, read.map(|on| raw(cluster, on, &[])));
+    let (state, read) = (&cluster.state, read.map(|on| seen(cluster, on, &[])));
     let (address, read) = (&state.policy.routes[0], read.as_ref().map(|it| &it.routes[&route(ADDRESS)]));
     [0, 1].map(|i| {
         let sight = Sight { state, address, path: &state.policy.paths[i], read, tunnel: tunnels[i] };
@@ -253,6 +250,18 @@ fn the_tunnel_changes_sides_with_the_outcome_of_the_call() {
 }
 
 #[test]
+fn the_new_holder_does_not_wait_for_an_outcome_that_was_lost_with_its_leader() {
+    let (mut cluster, keepers) = (cluster(), &mut Default::default());
+    let id = begins_move(&mut cluster, Cause::Switchover);
+    orders(keepers, &cluster, Some(1), [Works, Fails]);
+    cluster.led_by(1);
+    assert_eq!(orders(keepers, &cluster, Some(1), [Fails, Fails]), [OPEN, RENEW]);
+    cluster.after(10_000).settles(vec![id]);
+    assert!(cluster.state.unsettled.is_empty());
+    assert_eq!(orders(keepers, &cluster, Some(2), [Fails, Works]), [CLOSE, OPEN], "that is no news");
+}
+
+#[test]
 fn neither_an_old_log_nor_an_old_read_closes_a_tunnel_that_works() {
     let (mut cluster, keepers) = (cluster(), &mut Default::default());
     assert_eq!(orders(keepers, &cluster, None, [Unclear, Unclear]), [OPEN, None]);
@@ -260,4 +269,17 @@ fn neither_an_old_log_nor_an_old_read_closes_a_tunnel_that_works() {
     assert_eq!(orders(keepers, &cluster, Some(2), [Works, Fails])[0], OPEN);
     cluster.told(Operation::SetMode(Mode::Observe));
     assert_eq!(orders(keepers, &cluster, Some(1), [Fails, Fails]), [None, None]);
+}
+
+#[test]
+fn an_old_read_does_not_close_the_tunnel_of_the_new_holder_even_after_a_restart() {
+    let (mut cluster, keepers) = (cluster(), &mut Default::default());
+    let id = begins_move(&mut cluster, Cause::Switchover);
+    orders(keepers, &cluster, Some(1), [Works, Fails]);
+    cluster.ended(id, Outcome::Done);
+    orders(keepers, &cluster, Some(1), [Works, Fails]);
+    assert_eq!(orders(keepers, cluster.after(15_000), Some(1), [Fails, Fails]), [CLOSE, OPEN]);
+    assert_eq!(orders(&mut Default::default(), &cluster, Some(1), [Fails, Fails]), [CLOSE, OPEN]);
+    // Now the read is no longer taken for an old one: somebody has moved the address by hand.
+    assert_eq!(orders(keepers, cluster.after(SHOWN_LATE_MS), Some(1), [Fails, Fails]), [OPEN, CLOSE]);
 }

@@ -80,7 +80,8 @@ impl<'a> Case<'a> {
         let is_free = cause.is_asked_for() || matches!(cause, Cause::Failback | Cause::Follow);
         let is_last =
             self.is_led() || !is_free && !self.open().any(|path| self.observed.path_can_take(path, 0));
-        require(self.state.has_rules_7() && is_last && self.observed.gateway_is_up(gateway), || {
+        let is_up = self.observed.gateway_is_up(gateway) && !self.state.is_about_to_stop(&gateway.id);
+        require(self.state.has_rules_7() && is_last && is_up, || {
             format!("gateway {} is being stopped and started", gateway.id)
         })
     }

@@ -7,7 +7,7 @@ use crate::command::Outcome;
 use crate::ids::{NodeId, RouteId};
 use crate::policy::Target;
 use crate::report::{Denied, Report};
-use crate::state::{ClusterState, OWN_INTENTS_REMEMBERED_MS};
+use crate::state::{ClusterState, OWN_INTENTS_REMEMBERED_MS, OwnIntent};
 use crate::time::LogMs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
@@ -21,9 +21,12 @@ pub const DENIED_AFTER_MS: u64 = 1_500;
 /// The same if it can't read some routes. No failover needs a read. By then the others have read again, and waited for their timeout.
 const UNREAD_AFTER_MS: u64 = 5_000;
 
-/// A move is overdue this long after its first call that failed. A call without an answer takes two seconds of it, and its repetition the
-/// rest: that shows whether only one call was lost.
+/// A move is overdue this long after its first call that failed, if the repetition has failed too. A call without an answer takes two
+/// seconds of it.
 pub const OVERDUE_AFTER_MS: u64 = 2_500;
+
+/// A repetition counts as failed if it has not ended after this time. EC2 usually answers within a third of it.
+const REPEATED_WITHIN_MS: u64 = 450;
 
 /// What a node can fail at, the least important first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,13 +92,18 @@ impl FailedMoves {
                 continue;
             }
             let role = state.policy.route(id).and_then(|route| route.role.as_ref());
+            let is_slow =
+                |own: &OwnIntent| own.outcome.is_none() && now.since_ms(own.at) >= REPEATED_WITHIN_MS;
+            let failed_again =
+                assignment.failed_calls().nth(1).is_some() || assignment.own.back().is_some_and(is_slow);
             for own in calls {
                 let Some(outcome @ (Outcome::NoAnswer { .. } | Outcome::NotSent { .. })) = &own.outcome
                 else {
                     continue;
                 };
                 let work = (role, discriminant(outcome));
-                if own.id.epoch == state.tenure.epoch
+                if failed_again
+                    && own.id.epoch == state.tenure.epoch
                     && now.since_ms(own.at) >= OVERDUE_AFTER_MS
                     && own.by.is_some()
                 {

@@ -1,5 +1,6 @@
 //! Which node calls an election, and which one gets the leadership.
 
+mod duties;
 mod slow_votes;
 mod witnesses;
 
@@ -20,6 +21,8 @@ struct Cluster {
     joint: Option<[BTreeSet<NodeId>; 2]>,
     views: BTreeMap<NodeId, Report>,
     cut: BTreeSet<NodeId>,
+    storing: BTreeSet<NodeId>,
+    failed_moves: FailedMoves,
     pictures: BTreeMap<NodeId, Picture>,
     candidacies: BTreeMap<NodeId, Candidacy>,
     /// The leader has no calls in progress.
@@ -62,6 +65,8 @@ impl Cluster {
             joint: None,
             views: ids.map(|id| (id, view.clone())).into(),
             cut: BTreeSet::new(),
+            storing: BTreeSet::new(),
+            failed_moves: FailedMoves::default(),
             pictures: ids.map(|id| (id, Picture::new(id, id.0, MonoMs(0)))).into(),
             candidacies: ids.map(|id| (id, Candidacy::default())).into(),
             quiet: true,
@@ -111,7 +116,8 @@ impl Cluster {
                     voted_ms: self.voted_ms,
                     last_log: self.views[&NodeId(id)].last_log,
                     leads: leader == Some(id),
-                    unanswered_ms: 0,
+                    storing: &self.storing,
+                    failed_moves: &self.failed_moves,
                     without_epoch: leader == Some(id) && self.without_epoch,
                     quiet: self.quiet,
                     chosen: self.chosen,
@@ -432,62 +438,4 @@ fn throttling_causes_no_leadership_transfer() {
     cluster.view(1).describe_ok_age_ms = None;
     cluster.view(3).describe_ok_age_ms = None;
     assert_eq!(cluster.run(60_000, Some(1)), BTreeMap::new());
-}
-
-#[test]
-fn a_leader_that_is_denied_calls_transfers_the_leadership_to_a_node_that_is_denied_fewer() {
-    proves("lead.handover-when-denied");
-    let denied = |nodes: [Denied; 3]| {
-        let mut cluster = Cluster::new().led_by(3, 0);
-        for (node, denied) in (1..).zip(nodes) {
-            cluster.view(node).denied = denied;
-        }
-        cluster.run(60_000, Some(3)).remove(&3)
-    };
-    let (all, some, none) = (Denied::Routes, Denied::Restarts, Denied::Nothing);
-    let (after_ms, successor) = denied([none, none, all]).expect("the others may do it");
-    assert_eq!(successor, Move::HandOver(NodeId(1)));
-    assert!((DENIED_AFTER_MS..DENIED_AFTER_MS + 300).contains(&after_ms), "{after_ms}");
-    assert_eq!(denied([all, none, all]).map(|(_, it)| it), Some(Move::HandOver(NodeId(2))));
-    assert_eq!(denied([all, some, all]).map(|(_, it)| it), Some(Move::HandOver(NodeId(2))));
-    assert_eq!(denied([some, none, some]).map(|(_, it)| it), Some(Move::HandOver(NodeId(2))));
-}
-
-#[test]
-fn if_all_nodes_are_denied_the_same_the_leadership_stays() {
-    proves("lead.never-for-throttling");
-    for denied in [Denied::Restarts, Denied::Routes] {
-        for leader in [1, 3] {
-            let mut cluster = Cluster::new().led_by(leader, 0);
-            cluster.quiet = false;
-            cluster.views.values_mut().for_each(|view| view.denied = denied);
-            assert_eq!(cluster.run(700_000, Some(leader)), BTreeMap::new(), "{denied:?}");
-        }
-    }
-    // A denial that ends without action changes nothing either.
-    let mut cluster = Cluster::new().led_by(3, 0);
-    cluster.view(3).denied = Denied::Routes;
-    assert_eq!(cluster.run(1_000, Some(3)), BTreeMap::new());
-    cluster.view(3).denied = Denied::Nothing;
-    assert_eq!(cluster.run(60_000, Some(3)), BTreeMap::new());
-}
-
-#[test]
-fn a_leader_without_an_epoch_transfers_the_leadership() {
-    proves("lead.handover-when-out-of-office");
-    let mut cluster = Cluster::new().led_by(3, 0);
-    cluster.without_epoch = true;
-    cluster.view(1).provider_unreachable = true;
-    let (after_ms, successor) = cluster.run(60_000, Some(3))[&3];
-    assert_eq!(successor, Move::HandOver(NodeId(2)));
-    assert!((UNFIT_AFTER_MS..UNFIT_AFTER_MS + 300).contains(&after_ms), "{after_ms}");
-    // A leader that can't reach the provider can still decide and explain. One that is not heard can't.
-    let mut cluster = Cluster::new().led_by(3, 0);
-    cluster.without_epoch = true;
-    cluster.view(1).provider_unreachable = true;
-    cluster.cut.insert(NodeId(2));
-    assert_eq!(cluster.run(10_000, Some(3))[&3].1, Move::HandOver(NodeId(1)));
-    // The transfer has failed, so it is repeated thirty seconds after the first time.
-    assert_eq!(cluster.run(21_000, Some(3)), BTreeMap::new());
-    assert_eq!(cluster.run(2_000, Some(3))[&3].1, Move::HandOver(NodeId(1)));
 }

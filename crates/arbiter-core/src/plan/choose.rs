@@ -332,6 +332,7 @@ pub(super) fn may_use(
         let is_up = to
             .gateway
             .as_ref()
+            .filter(|id| !state.is_about_to_stop(id))
             .and_then(|id| plan.gateways.get(id))
             .is_some_and(|it| it.verdict == Verdict::Up);
         let is_last = state.policy.moves_with(route).is_some() || !any_open(Plan::can_take);

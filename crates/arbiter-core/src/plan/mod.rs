@@ -122,6 +122,12 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// Why an address has not made the move that an operator has asked for.
+    fn why_it_stays(&self, address: &RouteId) -> Option<&str> {
+        let is_it = |alarm: &&Alarm| alarm.code == Code::AddressStays && alarm.subject == address.as_str();
+        self.alarms.iter().find(is_it).map(|alarm| alarm.detail.as_str())
+    }
+
     fn path_verdict(&self, path: &PathId) -> Option<Verdict> {
         self.paths.get(path).map(|judgement| judgement.verdict)
     }
@@ -179,7 +185,9 @@ fn order_actions(policy: &Policy, plan: &mut Plan) {
     }
     let flows = |route: &&Route| {
         let seen = plan.routes.get(&route.id).and_then(|view| view.observed.as_ref());
-        seen.and_then(|seen| policy.path_by_target(route, seen)).is_some_and(|path| plan.is_up(&path.id))
+        let path = seen.and_then(|seen| policy.path_by_target(route, seen));
+        // Routes wait for their address.
+        route.address.is_none() && path.is_some_and(|path| plan.is_up(&path.id))
     };
     let flowing: BTreeSet<&RouteId> = policy.routes.iter().filter(flows).map(|route| &route.id).collect();
     plan.actions.sort_by_cached_key(|planned| {

@@ -18,6 +18,12 @@ pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<Str
         let hindrance = situation.hindrance_of(&route.id).filter(|_| route.address.is_some())?;
         return Some(format!("no gateway gets it now: {hindrance}"));
     };
+    if route.address.is_some()
+        && case.is_up(case.on)
+        && let Some(why) = plan.why_it_stays(&route.id)
+    {
+        return Some(why.to_owned());
+    }
     if case.is_well() {
         return None;
     }

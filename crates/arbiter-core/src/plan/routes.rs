@@ -191,10 +191,9 @@ impl Case<'_, '_> {
         }
         let choice = together.way_back(self.plan).unwrap_or(choice);
         let Choice::Move { to, cause, .. } = &choice else { return choice };
-        let Some(why) = together.objection(to).filter(|_| cause.is_asked_for()) else { return choice };
-        let remedy =
-            format!("remove the cause, which `arbiterctl history` shows, and repeat the command ({cause})");
-        self.plan.alarms.push(Alarm::new(Code::AddressUnready, &self.route.id, &why).with_remedy(remedy));
+        let Some(alarm) = together.objection(to).filter(|_| cause.is_asked_for()) else { return choice };
+        let why = alarm.detail.clone();
+        self.plan.alarms.push(alarm);
         // What holds back a planned move must not hold back one that is needed.
         Chooser::new(self.situation, self.plan, self.route)
             .must_leave(&assignment.path)
@@ -256,18 +255,27 @@ impl Case<'_, '_> {
             Some(Verdict::Unknown) => self.alarm(Code::PathUnknown, assignment.path.to_string()),
             _ => {}
         }
-        let Situation { state, now, .. } = *self.situation;
-        let failed =
-            matches!(assignment.cause, Some(Cause::Failover | Cause::UnknownGrace | Cause::TakenBack));
-        if self.route.address.is_some()
-            && failed
-            && now.since_ms(assignment.since) < state.policy.timing.flap_decay_ms
-        {
-            let left =
-                self.route.paths.iter().find(|path| **path != assignment.path).map_or("", PathId::as_str);
-            self.alarm(Code::AddressMoved, format!("{left} failed, and it is on {} now", assignment.path));
-        }
+        self.tell_of_last_move(assignment);
         self.away_from_home(assignment);
+    }
+
+    /// An address does not return by itself, so nothing else shows that its other gateway has failed.
+    fn tell_of_last_move(&mut self, assignment: &Assignment) {
+        let Situation { state, now, .. } = *self.situation;
+        let is_recent = now.since_ms(assignment.since) < state.policy.timing.flap_decay_ms;
+        let failed = self.route.address.is_some() && assignment.cause.is_some_and(Cause::is_failure);
+        let left = self.route.paths.iter().find(|path| **path != assignment.path);
+        let Some(left) =
+            left.filter(|_| failed && is_recent && self.plan.why_it_stays(&self.route.id).is_none())
+        else {
+            return;
+        };
+        match Together::of(self.situation, self.route).and_then(|together| together.failed_try(left)) {
+            Some(alarm) => self.plan.alarms.push(alarm),
+            None => {
+                self.alarm(Code::AddressMoved, format!("{left} failed, and it is on {} now", assignment.path))
+            }
+        }
     }
 
     fn away_from_home(&mut self, assignment: &Assignment) {

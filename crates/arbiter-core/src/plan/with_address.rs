@@ -10,6 +10,7 @@ use super::{Choice, Plan, Situation};
 use crate::address::has_arrived;
 use crate::command::Cause;
 use crate::evidence::Verdict;
+use crate::health::{Alarm, Code};
 use crate::ids::PathId;
 use crate::policy::{Address, Route};
 use crate::state::Assignment;
@@ -72,14 +73,10 @@ impl<'a> Together<'a> {
         assignment.target == self.assignment.target && has_arrived(route, assignment, self.situation.evidence)
     }
 
-    /// Whether an operator has asked for the move that is on trial. Then the traffic flowed before it, so it must work for all routes.
-    fn tries_a_plan(&self) -> bool {
-        self.assignment.tries.on_trial && self.assignment.cause.is_some_and(Cause::is_asked_for)
-    }
-
+    /// A planned move must work for all routes. A failover has helped if it works for one.
     fn enough_routes_are_here(&self) -> bool {
         let (here, behind): (Vec<_>, Vec<_>) = self.routes().partition(|(route, it)| self.is_here(route, it));
-        behind.is_empty() || !here.is_empty() && !self.tries_a_plan()
+        behind.is_empty() || !here.is_empty() && !self.assignment.tries_a_plan()
     }
 
     /// Whether it has just been seen to carry traffic for the first time since its move.
@@ -97,35 +94,44 @@ impl<'a> Together<'a> {
         let to = self.route.paths.iter().find(|to| is_tried && *to != path && plan.can_take(to))?;
         let within = HumanMs(self.address.opens_within_ms);
         let is_late = |since| now.since_ms(since) >= within.0;
-        let reason = if self.tries_a_plan() && !plan.is_up(path) && is_late(self.assignment.called()) {
-            format!("{path} has not come up within {within}")
-        } else {
-            let is_stuck = |(route, it): &(&Route, &Assignment)| {
-                it.target == self.assignment.target
-                    && !self.is_here(route, it)
-                    && it.failed_calls().last().is_some_and(|first| is_late(first.at))
+        let reason =
+            if self.assignment.tries_a_plan() && !plan.is_up(path) && is_late(self.assignment.called()) {
+                format!("{path} has not come up within {within}")
+            } else {
+                let is_stuck = |(route, it): &(&Route, &Assignment)| {
+                    it.target == self.assignment.target
+                        && !self.is_here(route, it)
+                        && it.failed_calls().last().is_some_and(|first| is_late(first.at))
+                };
+                let (stuck, _) = self.routes().find(is_stuck).filter(|_| !self.enough_routes_are_here())?;
+                format!("{} has not followed within {within}: its calls fail", stuck.id)
             };
-            let (stuck, _) = self.routes().find(is_stuck).filter(|_| !self.enough_routes_are_here())?;
-            format!("{} has not followed within {within}: its calls fail", stuck.id)
-        };
         Some(Choice::Move { to: to.clone(), cause: Cause::TakenBack, reasons: vec![reason] })
     }
 
-    /// Why a move that an operator has asked for does not begin. It would interrupt traffic that flows, probably in vain.
-    pub fn objection(&self, to: &PathId) -> Option<String> {
-        let Situation { state, evidence, now, .. } = *self.situation;
-        if let Some(failed) = self.assignment.tries.failed_on(&state.policy.path(to)?.target) {
-            let tried = format!("its last move to {to} had to be taken back");
-            match failed.next(self.address) {
-                None => {
-                    return Some(format!("{tried}; it is tried again when an operator repeats the command"));
-                }
-                Some(at) if now < at => {
-                    return Some(format!("{tried}; the next try is in {}", HumanMs(at.since_ms(now))));
-                }
-                Some(_) => {}
-            }
+    /// The alarm for a path from which a planned move had to be taken back, until it may be tried again.
+    pub fn failed_try(&self, to: &PathId) -> Option<Alarm> {
+        let Situation { state, now, .. } = *self.situation;
+        let failed = self.assignment.tries.failed_on(&state.policy.path(to)?.target)?;
+        let tried = format!("its last move to {to} had to be taken back");
+        let alarm = |detail| Alarm::new(Code::AddressStays, &self.route.id, detail);
+        match failed.next(self.address) {
+            None => Some(alarm(format!("{tried}; it is tried again when an operator repeats the command"))),
+            Some(at) => (now < at).then(|| {
+                alarm(format!("{tried}; the next try is in {}", HumanMs(at.since_ms(now)))).with_remedy(
+                    "wait: each try interrupts the traffic, so each waits longer than the one before",
+                )
+            }),
         }
+    }
+
+    /// Why a move that an operator has asked for does not begin. It would interrupt traffic that flows, probably in vain.
+    pub fn objection(&self, to: &PathId) -> Option<Alarm> {
+        self.failed_try(to).or_else(|| self.route_left_behind(to))
+    }
+
+    fn route_left_behind(&self, to: &PathId) -> Option<Alarm> {
+        let Situation { state, evidence, .. } = *self.situation;
         let age_ms = |route: &Route| evidence.routes.get(&route.id).map(|facts| facts.age_ms);
         let newest_ms = age_ms(self.route).unwrap_or(0).min(state.policy.timing.observation_stale_after_ms());
         self.routes().find_map(|(route, _)| {
@@ -136,7 +142,9 @@ impl<'a> Together<'a> {
             } else {
                 return None;
             };
-            Some(format!("it does not move to {to} without {}: {why}", route.id))
+            let detail = format!("it does not move to {to} without {}: {why}", route.id);
+            let remedy = "give the nodes access to that route's table. The move then begins by itself";
+            Some(Alarm::new(Code::AddressStays, &self.route.id, detail).with_remedy(remedy))
         })
     }
 }

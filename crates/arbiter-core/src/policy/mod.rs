@@ -152,7 +152,7 @@ choice! {
     pub enum DriftAction {
         /// The route is restored, as `drift_grace` and `drift_repairs` allow.
         Repair = "repair",
-        /// An alarm shows the change, and the route stays as it is.
+        /// An alarm shows the change, and the route stays as it is. It still leaves one of its own paths when that fails.
         Report = "report",
     }
 }

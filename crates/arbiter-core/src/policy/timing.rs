@@ -43,7 +43,7 @@ numbers! {
         // A freeze after the first move would prevent a failover at the next failure.
         freeze_moves: u32 = 4, 2..=1_000;
         /// A frozen route stays where it is for this long. If its path is `Down`, it still moves to a path that has been
-        /// `Up` for `freeze_window` divided by `freeze_moves`. Operators can always move the route.
+        /// `Up` for `freeze_window` divided by `freeze_moves`. It leaves a dead gateway at once. Operators can always move the route.
         freeze_for_ms: u64 = 60_000, 1..=DAY;
         /// The cluster reads the route tables at least this often. Smaller: changes by others are found sooner, but there
         /// are more calls to EC2.

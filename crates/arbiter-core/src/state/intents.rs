@@ -222,7 +222,8 @@ impl ClusterState {
             newest(kept.chain(repaired.then_some(now)).collect(), counted(timing.drift_repairs))
         };
         let changed = old.is_none_or(|assignment| assignment.path != *path);
-        let flap = changed && cause.is_failure();
+        let failed = changed && cause.is_failure();
+        let flap = failed && !old.is_some_and(Assignment::tries_a_plan);
         let is_try =
             changed && self.has_rules_7() && self.policy.address_of(path).is_some_and(|it| it.id == *route);
         let tries = old.map(|old| if is_try { old.tries_after_move(cause, now) } else { old.tries.clone() });
@@ -245,7 +246,7 @@ impl ClusterState {
         self.assignments.insert(route.clone(), assignment);
         let home = self.policy.route(route).and_then(|route| self.home(route)) == Some(path);
         // A switchover holds until its path fails. One that leads home is finished.
-        let over = flap || cause == Cause::Switchover && home;
+        let over = failed || cause == Cause::Switchover && home;
         if over {
             self.overrides.switchovers.remove(route);
         }

@@ -306,17 +306,16 @@ impl ClusterState {
     /// Whether a gateway is the last resort of a route, because the slot of its instance is open or a stop of it is unsettled.
     /// What was done to an old instance does not affect a new one under the same name.
     pub fn is_blocked(&self, gateway: &GatewayId) -> bool {
-        let Some(instance) = self.policy.gateway(gateway).map(|gateway| &gateway.instance) else {
-            return false;
-        };
-        if planted(Bug::BlockedGatewayChosen) {
-            return false;
-        }
-        let slot = self.slot.as_ref().is_some_and(|slot| slot.instance == *instance);
-        let stop = self.unsettled.values().any(|doubt| {
-            matches!(&doubt.intent.action, crate::command::Action::Stop { instance: it, .. } if it == instance)
-        });
-        slot || stop
+        let instance = self.policy.gateway(gateway).map(|gateway| &gateway.instance);
+        let slot = self.slot.as_ref().is_some_and(|slot| Some(&slot.instance) == instance);
+        slot && !planted(Bug::BlockedGatewayChosen) || self.is_about_to_stop(gateway)
+    }
+
+    /// Whether a stop of the gateway's instance is unsettled. Then it gets no route at all.
+    pub fn is_about_to_stop(&self, gateway: &GatewayId) -> bool {
+        let instance = self.policy.gateway(gateway).map(|gateway| &gateway.instance);
+        let stops = |doubt: &Unsettled| matches!(&doubt.intent.action, crate::command::Action::Stop { instance: it, .. } if Some(it) == instance);
+        self.unsettled.values().any(stops) && !planted(Bug::BlockedGatewayChosen)
     }
 
     /// Whether routes are kept off a gateway, because an operator has drained it or requested its restart.

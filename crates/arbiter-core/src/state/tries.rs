@@ -67,10 +67,15 @@ impl Assignment {
         }
     }
 
+    /// Whether an operator has asked for the move that is on trial. Then the traffic flowed before it.
+    pub fn tries_a_plan(&self) -> bool {
+        self.tries.on_trial && self.cause.is_some_and(Cause::is_asked_for)
+    }
+
     /// The tries of an address that leaves this assignment now.
     pub(super) fn tries_after_move(&self, cause: Cause, now: LogMs) -> Tries {
         let Tries { unproved_since, on_trial, failed } = self.tries.clone();
-        let plan_fails = on_trial && cause.is_failure() && self.cause.is_some_and(Cause::is_asked_for);
+        let plan_fails = self.tries_a_plan() && cause.is_failure();
         let times = self.tries.failed_on(&self.target).map_or(0, |failed| failed.times).saturating_add(1);
         let new = FailedTry { target: self.target.clone(), times, at: now, asked_again: false };
         Tries {

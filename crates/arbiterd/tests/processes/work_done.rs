@@ -133,7 +133,7 @@ async fn the_leadership_comes_to_rest_while_an_account_answers_no_node() {
     const WATCHED: Duration = Duration::from_secs(40);
     let mut cluster = two_accounts(None).await;
     let mut leaders = vec![cluster.until_led_by(ONE, WITNESS).await.leader];
-    for id in [TABLE_2, INSTANCE_2, INTERFACE_2] {
+    for id in [TABLE_2, INSTANCE_2] {
         cluster.ec2.faults().set(Fault::on("*", NO_ANSWER).naming(id)).unwrap();
     }
     cluster.tunnels[1].fall_silent().await;

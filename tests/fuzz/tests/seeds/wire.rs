@@ -38,6 +38,7 @@ fn report(node: u64) -> Report {
         ending: Ending::Process,
         describe_ok_age_ms: Some(12),
         provider_unreachable: true,
+        unread_routes: 2,
         leader: Some((NodeId(3), 40)),
         handing_over_to: Some(NodeId(1)),
         disk_slow_ms: Some(2_500),

@@ -4,7 +4,7 @@
 //! route does not point at its path, and each needs another response.
 
 use super::Case;
-use crate::address::SHOWN_LATE_MS;
+use crate::address::{SHOWN_LATE_MS, has_arrived};
 use crate::command::{Cause, Outcome};
 use crate::evidence::{READ_STALENESS_MS, RouteFacts};
 use crate::health::{Alarm, Code};
@@ -12,7 +12,7 @@ use crate::ids::PathId;
 use crate::plan::Situation;
 use crate::plan::choose::{Choice, Chooser};
 use crate::planted::{Bug, planted};
-use crate::policy::{DriftAction, Path, Target, Timing};
+use crate::policy::{DriftAction, Path, Route, Target, Timing};
 use crate::state::{Assignment, ClusterState, OWN_INTENTS_REMEMBERED_MS, OwnIntent};
 use crate::time::{HumanMs, LogMs};
 use crate::verdict::Prospect;
@@ -27,8 +27,10 @@ impl Case<'_, '_> {
         let Some(path) = state.policy.path(&assignment.path).cloned() else { return };
         if path.target != assignment.target {
             let reason = format!("path {} now points at {}", path.id, path.target);
-            self.plan_move(&path.id, Cause::PolicyChange, vec![reason]);
-            return;
+            if self.found_on().is_some_and(|found| found.id != path.id) && !self.is_worth_a_call(&path) {
+                return self.why([format!("{reason}, but the route is on a better path")]);
+            }
+            return self.plan_move(&path.id, Cause::PolicyChange, vec![reason]);
         }
         let Some(facts) = self.read else {
             self.tell_of_last_call(assignment, &path);
@@ -134,7 +136,9 @@ impl Case<'_, '_> {
         let Situation { state, now, .. } = *self.situation;
         let Some(facts) = self.facts.filter(|_| state.rules_version >= 6) else { return };
         let Some(seen) = facts.target.as_ref().filter(|seen| **seen != path.target) else { return };
-        let fails = self.found_on().is_some_and(|found| !self.plan.is_up(&found.id));
+        // Before rules version 7, the log calls a standby `Up`.
+        let works = |id| if state.has_rules_7() { self.plan.is_up(id) } else { self.plan.can_take(id) };
+        let fails = self.found_on().is_some_and(|found| !works(&found.id));
         // A call that was not acknowledged is repeated instead. A read soon after a call may show old data, but no later read will tell.
         let was_read =
             |own: &OwnIntent| own.outcome == Some(Outcome::Done) && now.since_ms(own.at) > facts.age_ms;
@@ -211,11 +215,13 @@ impl Case<'_, '_> {
     /// The change is not repaired. But a route leaves a path of its own that fails, whoever has put it there.
     fn leave_if_it_fails(&mut self, assigned: &Path) {
         let Some(found) = self.found_on().filter(|_| self.situation.state.has_rules_7()) else { return };
+        let Situation { state, evidence, .. } = *self.situation;
+        let is_there = |address: &Route| {
+            let assignment = state.assignments.get(&address.id);
+            assignment.is_some_and(|it| it.path == assigned.id && has_arrived(address, it, evidence))
+        };
         let choice = match self.address() {
-            Some(address)
-                if self.is_worth_a_call(assigned)
-                    && self.plan.prospect(&assigned.id) != Prospect::Opening =>
-            {
+            Some(address) if is_there(address) && self.is_worth_a_call(assigned) => {
                 let reasons =
                     vec![format!("it carries nothing on {} without the address {}", found.id, address.id)];
                 Some(Choice::Move { to: assigned.id.clone(), cause: Cause::WithAddress, reasons })

@@ -317,7 +317,7 @@ fn a_frozen_route_leaves_a_dead_path_for_one_that_has_been_up_for_a_while() {
     for from in [1, 2, 1, 2] {
         cluster.does(&healthy.clone().points_at(1, from).tunnel_down(from, 0));
     }
-    let dead = healthy.points_at(1, 1).dead(1, 1_000);
+    let dead = healthy.points_at(1, 1).tunnel_down(1, 1_000);
     assert!(cluster.plan(&dead.clone().tunnel(2, Up, 14_999)).actions.is_empty());
     let steady = dead.tunnel(2, Up, 15_000);
     assert_eq!(cluster.action_for(1, &steady), Some((tunnel(2), Cause::Failover)));
@@ -361,10 +361,12 @@ fn a_frozen_route_is_kept_on_its_committed_path() {
     let id = cluster.grants(&planned, &fourth).unwrap();
     cluster.ended(id, crate::fixture::failed());
     cluster.after(1_000);
-    // The route may not return yet: the other path has only just recovered. Meanwhile the failed call is repeated, which does not count as
-    // a move.
+    // The route may not return yet: the other path has only just recovered. The failed call is not repeated while it would do harm.
     let back = healthy.clone().points_at(1, 2).mute(1, LONG_MS).says(2, "inner-2", Verdict::Up, 1_000);
     assert!(cluster.plan(&back).alarms(Code::Frozen));
+    assert_eq!(cluster.action_for(1, &back), None);
+    // Its repetition does not count as a move.
+    let back = healthy.points_at(1, 2).tunnel_down(2, 0);
     let moves = cluster.state.assignments[&route(1)].moves.clone();
     assert_eq!(cluster.action_for(1, &back), Some((tunnel(1), Cause::Reissue)));
     cluster.does(&back);

@@ -1,6 +1,7 @@
 //! Tests of the planner's rules.
 
 mod alarms;
+mod bad_choices;
 mod choosing;
 mod drift;
 mod failback;

@@ -47,7 +47,11 @@ fn s4(state: &ClusterState, evidence: &Evidence, action: &Action, cause: Cause) 
     let verdict = |path: &PathId| says(state, evidence, path);
     let gateway = |path: &PathId| state.policy.path(path).and_then(|path| path.gateway.clone());
     let blocked = |path: &PathId| gateway(path).is_some_and(|gateway: GatewayId| state.is_blocked(&gateway));
-    if blocked(to) {
+    let another_is_up = on.paths.iter().any(|path| !blocked(path) && verdict(path).verdict == Verdict::Up);
+    let is_seen = |id: GatewayId| {
+        state.policy.gateway(&id).is_some_and(|it| verdict::can_be_seen(&state.policy, evidence, it))
+    };
+    if blocked(to) && (another_is_up || !gateway(to).is_some_and(is_seen)) {
         return Err(format!("{to} is being stopped"));
     }
     let better =
@@ -63,10 +67,15 @@ fn s4(state: &ClusterState, evidence: &Evidence, action: &Action, cause: Cause) 
     let rank = |path: &PathId| (followed.as_ref() != Some(path), on.paths.iter().position(|it| it == path));
     let overrides = &state.overrides;
     let wait_ms = state.policy.timing.failback_wait_ms(state.flaps(id, state.log_now()));
+    // Somebody else may have moved it.
+    let seen = evidence.routes.get(id).and_then(|facts| facts.target.as_ref());
+    let found = seen.and_then(|seen| state.policy.path_by_target(on, seen)).map(|path| verdict(&path.id));
+    let mut leaves = std::iter::once(&here).chain(&found);
     let allowed = match cause {
-        Cause::Failover => here.verdict == Verdict::Down,
+        Cause::Failover => leaves.any(|it| it.verdict == Verdict::Down),
         Cause::UnknownGrace => {
-            here.verdict == Verdict::Unknown && here.for_ms >= 60_000 && there.verdict == Verdict::Up
+            leaves.any(|it| it.verdict == Verdict::Unknown && it.for_ms >= 60_000)
+                && there.verdict == Verdict::Up
         }
         Cause::Failback => rank(to) < rank(from) && there.verdict == Verdict::Up && there.for_ms >= wait_ms,
         Cause::Drain => gateway(from).is_some_and(|gateway| state.is_drained(&gateway)),

@@ -109,14 +109,15 @@ pub(super) async fn line_is_cut(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     finish(run).await
 }
 
-/// The router dies. The address moves once, and rests. When the router is back, the tunnel opens without an operator.
+/// The router dies. The address tries the other gateway, comes back, and rests. When the router is back, the tunnel opens without an operator.
 pub(super) async fn peer_dies(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.inject_fault().await?;
     run.until("the address and the routes have moved", |_, snapshot| check_held_by(snapshot, Node::Two))
         .await?;
     until_alarm(run, "no-better-path").await?;
+    run.until("the try is taken back", |_, snapshot| check_held_by(snapshot, Node::One)).await?;
     run.no_more_changes(LONG_ENOUGH).await?;
-    check_moves(run, CALLS_OF_MOVE)?;
+    check_moves(run, 2 * CALLS_OF_MOVE)?;
     run.lab.heal().await?;
     run.until_connected(&Host::ALL).await?;
     run.measure().await;
