@@ -202,12 +202,13 @@ if said["states"] < least:
 }
 
 # Whole clusters under virtual time keep every promise, twice in the same way; and bugs that are planted are found. Seed 4 has five
-# nodes, and the planted bugs use seed 1.
+# nodes, and the planted bugs begin with seed 1.
 sim_holds() {
     local log=$logs/sim.judged status=0
     "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --seeds 3 --from 2 --twice --json >"$log" || status=$?
     "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --planted no-takeover-wait --planted sends-before-commit \
-        --planted held-down --planted no-time-to-open --json >"$log.planted" || status=$?
+        --planted held-down --planted no-time-to-open --planted dead-is-no-worse --planted failed-try-forgotten --json \
+        >"$log.planted" || status=$?
     judge simulation "$log" '
 if said["ok"] is not True or said["repeated_alike"] != 3 or said["decisions"] < 100:
     sys.exit(f"test: a promise is broken, two runs differ, or too little happened: " +
@@ -216,7 +217,7 @@ if said["ok"] is not True or said["repeated_alike"] != 3 or said["decisions"] < 
     judge simulation "$log.planted" '
 status = int(sys.argv[1])
 found = [bug["name"] for bug in said["planted"] if bug["broke"]]
-if said["ok"] is not True or len(found) != 4 or status != 0:
+if said["ok"] is not True or len(found) != 6 or status != 0:
     sys.exit(f"test: only these bugs were found, and the end was {status}: {found}")
 ' "$status"
 }

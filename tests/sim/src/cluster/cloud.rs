@@ -83,6 +83,8 @@ pub(super) struct Inner {
     changed_by: BTreeMap<(String, String), IntentId>,
     /// The calls that took effect after their client had given up.
     late: BTreeSet<IntentId>,
+    /// The route tables that have lost their tags.
+    pub(super) untagged: BTreeSet<String>,
 }
 
 /// Clones share it.
@@ -113,6 +115,7 @@ impl Cloud {
             buckets: BTreeMap::new(),
             changed_by: BTreeMap::new(),
             late: BTreeSet::new(),
+            untagged: BTreeSet::new(),
         };
         Self { inner: Arc::new(Mutex::new(inner)), tape, sent: Notifier::new() }
     }
@@ -140,6 +143,7 @@ impl Cloud {
             inner.failing.clear();
             inner.unreachable_from.clear();
             inner.outage = None;
+            inner.untagged.clear();
             inner.refused_reads = RefusedReads::default();
         });
     }

@@ -1,11 +1,14 @@
-//! Draws the installation of a run: its sites, routes, accounts and probes.
+//! Draws the installation of a run: its sites, routes, accounts, tags and probes.
 
 use super::dice::Dice;
 use super::packets::{SITES, host};
 use super::policy::{Nodes, reference, with_address};
 use arbiter_core::ids::{PathId, RouteId};
-use arbiter_core::policy::{DriftAction, Path, Policy, Probe, ProbeKind, ProbeRole, Role, Route, Subject};
+use arbiter_core::policy::{
+    DriftAction, Path, Policy, Probe, ProbeKind, ProbeRole, Role, Route, Selection, Subject, TableFilter,
+};
 use arbiter_reference::{a_route, eni, gateway, probe};
+use std::collections::BTreeSet;
 
 /// The names of each site's paths, without the number of the gateway.
 const PATHS: [&str; SITES] = ["tunnel", "branch", "office"];
@@ -61,7 +64,26 @@ pub fn draw(seed: u64, given: Given) -> Policy {
         add_paths(&mut policy, site, shares && site == 0, &mut dice);
     }
     add_routes(&mut policy, sites, count, &mut dice);
-    policy
+    if dice.chance(300) && sites > usize::from(shares) { select_by_tags(policy, sites - 1) } else { policy }
+}
+
+/// The tables with a route to this site are no longer listed, but found by their tags.
+fn select_by_tags(mut policy: Policy, site: usize) -> Policy {
+    let Some(first) = policy.routes.iter().find(|it| it.address.is_none() && site_of(it) == site).cloned()
+    else {
+        return policy;
+    };
+    let is_selected = |route: &mut Route| route.destination == first.destination && route.role == first.role;
+    let tables: BTreeSet<String> =
+        policy.routes.extract_if(.., is_selected).map(|route| route.table).collect();
+    policy.selections.push(Selection {
+        route: Route { id: RouteId::from("tagged"), table: String::new(), ..first },
+        filter: TableFilter {
+            vpc: "vpc-1".to_owned(),
+            tags: [("tier".to_owned(), "private".to_owned())].into(),
+        },
+    });
+    policy.with_tables(|_| tables.clone())
 }
 
 fn path(site: usize, number: u64) -> PathId {
@@ -131,10 +153,11 @@ pub fn describe(policy: &Policy) -> String {
     let of_paths = policy.probes.iter().filter(|probe| matches!(probe.subject, Subject::Path(_)));
     let probes: Vec<_> = of_paths.map(|it| format!("{} {:?} {:?}", it.id, it.kind, it.role)).collect();
     format!(
-        "{} sites, {} addresses, {} routes ({} in another account, {} whose drift is only reported); {}",
+        "{} sites, {} addresses, {} routes ({} found by tags, {} in another account, {} whose drift is only reported); {}",
         policy.paths.len() / 2,
         count(|route| route.address.is_some()),
         count(|route| route.address.is_none()),
+        count(|route| route.selected_by.is_some()),
         count(|route| route.role.is_some()),
         count(|route| route.drift == DriftAction::Report),
         probes.join(", ")
@@ -144,7 +167,6 @@ pub fn describe(policy: &Policy) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::collections::BTreeSet;
 
     #[test]
     fn the_check_accepts_what_is_drawn_and_all_sizes_occur() {

@@ -116,6 +116,7 @@ pub fn rename_all(policy: &Policy, name: impl Fn(&str) -> String) -> Policy {
         it.id = RouteId(name(it.id.as_str()));
         it.paths.iter_mut().for_each(path);
     }
+    policy.selections.iter_mut().flat_map(|it| &mut it.route.paths).for_each(path);
     for it in &mut policy.probes {
         it.id = ProbeId(name(it.id.as_str()));
         match &mut it.subject {

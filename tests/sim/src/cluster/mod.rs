@@ -38,6 +38,7 @@ mod run;
 mod shared_tunnel;
 mod sim;
 mod standstill;
+mod tags;
 mod tape;
 mod truth;
 mod workers;

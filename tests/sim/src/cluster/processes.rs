@@ -9,6 +9,7 @@ use super::policy::GATEWAYS;
 use super::prober::SimProber;
 use super::shared_tunnel;
 use super::sim::{Host, Process, Sim};
+use super::tags;
 use super::tape::Tape;
 use arbiter_control::clock::Clock;
 use arbiter_control::examiner::Examiner;
@@ -246,6 +247,9 @@ impl Sim {
         let (control, running) = prepare(settings, ports);
         let control_loop = tokio::spawn(Freezable::new(node, self.net.clone(), running));
         let mut beside = vec![tokio::spawn(watch(node, raft.clone(), self.tape.clone()))];
+        if !self.policy.selections.is_empty() {
+            beside.push(tokio::spawn(tags::follow(Arc::clone(self), node, raft.clone(), control.clone())));
+        }
         if GATEWAYS.contains(&node) && self.policy.addresses().next().is_some() {
             let (control, states) = (control.clone(), raft.state());
             let process = shared_tunnel::Process { node, control, prober, clock, states };

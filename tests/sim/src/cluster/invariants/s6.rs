@@ -10,10 +10,10 @@ use std::collections::BTreeMap;
 /// effect on only one of the two count too.
 pub fn compare(tape: &Tape, node: NodeId, state: &ClusterState, upto: u64) {
     let upto = upto.max(tape.with(|record| record.recovered));
-    // Older events may have been dropped from the history.
+    // Older events may have been dropped from the history, also some of this entry.
     let oldest = complete_since(&state.history).0;
     let mut mine: BTreeMap<u64, Vec<Event>> = BTreeMap::new();
-    let is_newer = |index: u64| index > upto && index >= oldest;
+    let is_newer = |index: u64| index > upto.max(oldest);
     for entry in state.history.iter().rev().take_while(|entry| is_newer(entry.index.0)) {
         if let Some(event) = comparable(&entry.event) {
             mine.entry(entry.index.0).or_default().insert(0, event);

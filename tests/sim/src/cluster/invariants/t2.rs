@@ -5,7 +5,7 @@
 
 use super::sight::{Sight, Signs};
 use crate::cluster::installation::site_of;
-use crate::cluster::packets::{SITES, World};
+use crate::cluster::packets::{PUBLIC_TABLE, SITES, World};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use crate::cluster::tape::Accepted;
@@ -40,6 +40,9 @@ impl Harm {
     pub fn look(&mut self, sim: &Sim, sight: &Sight) -> Option<String> {
         self.remember(sim, sight);
         let before = self.before.replace(sight.world.clone()).filter(|before| *before != sight.world)?;
+        if before.tables.get(PUBLIC_TABLE) != sight.world.tables.get(PUBLIC_TABLE) {
+            return Some("the cluster has changed the route that its own tunnels need".to_owned());
+        }
         let unmoved = World { gateways: sight.world.gateways, ..before.clone() };
         let wanted = sim.wanted();
         let stopped = |route: &&Route| {
@@ -94,11 +97,15 @@ impl Harm {
     fn of_route(&self, sim: &Sim, route: &Route, from: usize) -> Option<String> {
         let (id, intent, lately) = blamed(sim, sim.cloud.changed_by(route)?)?;
         let (site, to) = (site_of(route), 1 - from);
-        let is_failover = matches!(intent.cause, Cause::Failover | Cause::UnknownGrace);
+        // The last two complete a failover whose call has failed.
+        let is_failover = matches!(
+            intent.cause,
+            Cause::Failover | Cause::UnknownGrace | Cause::Reissue | Cause::PolicyChange
+        );
         // The new path has only just failed, or fails unseen. Or the old one seemed not to work.
         let excused = lately(self.seemed_well[to][site])
             || lately(self.seemed_gone[to][site]) && sim.cloud.was_late(id)
-            || (is_failover || intent.cause == Cause::Reissue) && lately(self.seemed_ill[from][site])
+            || is_failover && lately(self.seemed_ill[from][site])
             || is_outdated(sim, &intent);
         (!excused).then(|| format!("{id} ({}) stops the traffic of {}", intent.cause, route.id))
     }
@@ -108,6 +115,8 @@ impl Harm {
         let (id, intent, lately) = blamed(sim, sim.cloud.changed_by(route)?)?;
         let now_ms = sim.tape.now_ms();
         if matches!(intent.cause, Cause::Drain | Cause::Pin | Cause::Switchover) {
+            // An operator need not wait, and the waits begin anew.
+            self.tries = None;
             let commands = sim.tape.with(|record| record.commands);
             let wrong_key = sim.truth.shared(|it| it.wrong_key).flatten() == Some(GATEWAYS[1 - from]);
             let again = std::mem::replace(&mut self.failed_plan, wrong_key.then_some(commands));

@@ -187,6 +187,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "address-misplaced" if second::has_address => second::address::misplaced,
     "address-probe-dead" if second::has_address => second::address::probe_dead,
     "address-read-old" if second::has_address => second::address::read_old,
+    "tags-change" if second::has_tags => second::tags::change,
 };
 
 /// Waits for a random time.

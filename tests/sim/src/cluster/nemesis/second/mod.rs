@@ -5,6 +5,7 @@
 pub(super) mod address;
 pub(super) mod choices;
 pub(super) mod leaders;
+pub(super) mod tags;
 
 use super::until;
 use crate::cluster::dice::Dice;
@@ -27,6 +28,10 @@ pub(super) const fn any(_: &Policy) -> bool {
 
 pub(super) fn has_role(policy: &Policy) -> bool {
     !policy.roles().is_empty()
+}
+
+pub(super) fn has_tags(policy: &Policy) -> bool {
+    !policy.selections.is_empty()
 }
 
 pub(super) fn has_address(policy: &Policy) -> bool {
