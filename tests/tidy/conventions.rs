@@ -42,8 +42,10 @@ fn check_text(file: &TextFile) -> Vec<String> {
     }
     let mut findings = Vec::new();
     let lines = text.lines().count();
-    // Files with records are written and read by programs. CloudFormation takes a stack as one file.
-    if lines > LINES_MAX && !path.ends_with(".jsonl") && path != "deploy/aws/route-arbiter.yaml" {
+    // Files with records, and the alerts for all alarms, are written and read by programs. CloudFormation takes a stack as one file.
+    let is_whole = ["deploy/aws/route-arbiter.yaml", "deploy/monitoring/prometheus-alarms.yaml"]
+        .contains(&path.as_str());
+    if lines > LINES_MAX && !path.ends_with(".jsonl") && !is_whole {
         findings.push(format!("{path} has {lines} lines: split it (at most {LINES_MAX})"));
     }
     for (number, line) in text.lines().enumerate() {

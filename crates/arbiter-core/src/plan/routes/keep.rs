@@ -6,7 +6,7 @@
 use super::Case;
 use crate::address::{SHOWN_LATE_MS, has_arrived};
 use crate::command::{Cause, Outcome};
-use crate::evidence::{READ_STALENESS_MS, RouteFacts};
+use crate::evidence::{READ_STALENESS_MS, RouteFacts, Verdict};
 use crate::health::{Alarm, Code};
 use crate::ids::PathId;
 use crate::plan::Situation;
@@ -15,7 +15,7 @@ use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Route, Target, Timing};
 use crate::state::{Assignment, ClusterState, OWN_INTENTS_REMEMBERED_MS, OwnIntent};
 use crate::time::{HumanMs, LogMs};
-use crate::verdict::Prospect;
+use crate::verdict::{self, Prospect};
 
 /// The wait before a failed call is repeated. It doubles each time, up to `reconcile_interval`.
 const REISSUE_WAIT_MS: u64 = 250;
@@ -71,6 +71,12 @@ impl Case<'_, '_> {
             });
         if is_heard_there || read_too_early(assignment, facts, &seen, &state.policy.timing, now) {
             self.why(["the newest read may be older than the last call".to_owned()]);
+            // Each change of leader loses some log time. But an older epoch's call that was acknowledged has ended before this one began.
+            let is_newer = last.is_some_and(|own| own.id.epoch < state.tenure.epoch)
+                && now.since_ms(state.tenure.began) > facts.age_ms.saturating_add(READ_STALENESS_MS);
+            if is_newer && self.route.address.is_none() {
+                self.leave_if_it_fails(&path);
+            }
             return;
         }
         self.drifted(assignment, &path, &seen, facts);
@@ -84,7 +90,8 @@ impl Case<'_, '_> {
     /// Whether the assigned path is no worse than where the route is. A path whose probes are lost must be better.
     fn is_worth_a_call(&self, path: &Path) -> bool {
         let state = self.situation.state;
-        let now = match self.found_on().filter(|found| found.id != path.id) {
+        let found = self.found_on().filter(|found| found.id != path.id);
+        let now = match found {
             // What depends on an address carries nothing away from it.
             _ if state.policy.address_of(&path.id).is_some() => Prospect::Dead,
             Some(found) => self.plan.prospect(&found.id),
@@ -93,6 +100,13 @@ impl Case<'_, '_> {
         match self.plan.prospect(&path.id) {
             Prospect::Dead => false,
             Prospect::Failing => now == Prospect::Dead && state.has_rules_7(),
+            // Of two paths about which nothing is known, the route does not go to one whose gateway may be dead, or whose
+            // probes have only just begun.
+            Prospect::Unsure if now == Prospect::Unsure && found.is_some() => {
+                let gateway = path.gateway.as_ref().and_then(|id| self.plan.gateways.get(id));
+                gateway.is_none_or(|it| it.verdict == Verdict::Up)
+                    && verdict::undecided(&state.policy, self.situation.evidence, path).is_none()
+            }
             better => better >= now,
         }
     }
@@ -227,6 +241,8 @@ impl Case<'_, '_> {
                 Some(Choice::Move { to: assigned.id.clone(), cause: Cause::WithAddress, reasons })
             }
             Some(_) => None,
+            // Answers to its probes show that the address is where it belongs.
+            None if self.route.address.is_some() && self.plan.is_up(&assigned.id) => None,
             None => Chooser::new(self.situation, self.plan, self.route).must_leave(&found.id),
         };
         if let Some(Choice::Move { to, cause, reasons }) = choice {

@@ -131,3 +131,30 @@ fn a_failover_comes_before_all_routes_that_are_on_their_way_home() {
     assert_eq!(says(9), "it moves to tunnel-1 now");
     assert_eq!(says(8), "it moves to tunnel-1 after 59 other routes, as fast as EC2 allows");
 }
+
+#[test]
+fn a_new_leader_does_not_take_a_route_on_a_failed_path_for_an_old_read() {
+    proves("reconcile.leaves-a-failed-path");
+    let mut cluster = Cluster::reference();
+    let failed = healthy(&cluster).tunnel_down(1, 500);
+    cluster.does(&failed);
+    assert_eq!(cluster.action_for(1, &failed), None, "the read may be older than the call");
+    cluster.led_by(1);
+    assert_eq!(cluster.action_for(1, &failed), None, "also for a new leader");
+    cluster.after(failed.routes[&route(1)].age_ms + crate::evidence::READ_STALENESS_MS + 1);
+    assert_eq!(moves(&mut cluster, &failed), Some((tunnel(2), Cause::Failover)));
+    assert_eq!(cluster.action_for(1, &failed), None);
+}
+
+#[test]
+fn of_two_unknown_paths_a_repair_takes_none_whose_gateway_may_be_dead() {
+    proves("reconcile.never-for-the-worse");
+    let mut cluster = Cluster::reference();
+    let moved = healthy(&cluster).points_at(1, 2).tunnel(2, Verdict::Unknown, 5_000);
+    let silent = moved.clone().dead(1, 5_000).says(2, "gateway-1", Verdict::Unknown, 5_000);
+    assert_eq!(cluster.after(LONG_MS).plan(&silent).path_verdict(&tunnel(1)), Some(Verdict::Unknown));
+    assert_eq!(cluster.action_for(1, &silent), None);
+    assert_eq!(cluster.action_for(1, &moved.clone().tunnel(1, Verdict::Unknown, 100)), None);
+    let decided = moved.tunnel(1, Verdict::Unknown, 5_000);
+    assert_eq!(cluster.action_for(1, &decided), Some((tunnel(1), Cause::DriftRepair)));
+}

@@ -37,7 +37,8 @@ pub(crate) async fn examine(sim: &Sim) -> bool {
 /// The cluster only reports some changes by people. They undo these themselves. So they do in a table that is not taken by its tags.
 fn undo_reported_drift(sim: &Sim) {
     let Some(state) = sim.leader().and_then(|leader| sim.state(leader)) else { return };
-    let wanted = sim.wanted();
+    // To a recovered cluster, the moves of the lost nodes are changes by others.
+    let (wanted, is_recovered) = (sim.wanted(), sim.tape.with(|record| record.recovered > 0));
     let left_out =
         wanted.routes.iter().filter(|it| it.selected_by.is_some() && state.policy.route(&it.id).is_none());
     for route in state.policy.routes.iter().filter(|route| route.drift == DriftAction::Report).chain(left_out)
@@ -45,7 +46,9 @@ fn undo_reported_drift(sim: &Sim) {
         let home = route.paths.first().and_then(|path| state.policy.path(path)).map(|path| &path.target);
         let right = state.assignments.get(&route.id).map(|assigned| &assigned.target).or(home);
         if let Some(right) = right.filter(|right| sim.cloud.target(route).as_ref() != Some(right))
-            && (sim.cloud.changed_by(route).is_none() || !state.assignments.contains_key(&route.id))
+            && (sim.cloud.changed_by(route).is_none()
+                || is_recovered
+                || !state.assignments.contains_key(&route.id))
         {
             sim.cloud.set_by_hand(route, right.clone());
         }

@@ -43,6 +43,8 @@ pub(super) struct Sight {
     pub state: Option<Arc<ClusterState>>,
     /// For each gateway and site.
     pub signs: [[Signs; SITES]; 2],
+    /// The same if both gateways' nodes count, also one that has only just started.
+    pub own_signs: [[Signs; SITES]; 2],
 }
 
 impl Sight {
@@ -52,8 +54,12 @@ impl Sight {
         let state = nodes.iter().filter_map(|node| sim.state(*node)).max_by_key(|state| state.applied.index);
         let policy = state.as_ref().map_or(&sim.policy, |state| &state.policy);
         let working = majority.as_deref().unwrap_or_default();
-        let signs = GATEWAYS.map(|node| std::array::from_fn(|site| signs(sim, policy, working, node, site)));
-        Self { now_ms: sim.tape.now_ms(), world: sim.world(), majority, state, signs }
+        let of = |working| {
+            GATEWAYS.map(|node| std::array::from_fn(|site| signs(sim, policy, working, node, site)))
+        };
+        let signs = of(working);
+        let own_signs = if GATEWAYS.iter().all(|it| working.contains(it)) { signs } else { of(&GATEWAYS) };
+        Self { now_ms: sim.tape.now_ms(), world: sim.world(), majority, state, signs, own_signs }
     }
 }
 

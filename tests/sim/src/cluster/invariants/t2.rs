@@ -75,7 +75,7 @@ impl Harm {
             let carries = sight.world.round_trip_from(gateway, site).is_ok();
             let unseen = matches!(signs, Signs::Dead | Signs::Silent) || !all_work;
             for (last, is_so) in [
-                (&mut self.seemed_well, carries || signs == Signs::Works),
+                (&mut self.seemed_well, carries || sight.own_signs[gateway][site] == Signs::Works),
                 (&mut self.seemed_ill, signs != Signs::Works || unseen),
                 (&mut self.seemed_gone, unseen),
             ] {
@@ -97,15 +97,12 @@ impl Harm {
     fn of_route(&self, sim: &Sim, route: &Route, from: usize) -> Option<String> {
         let (id, intent, lately) = blamed(sim, sim.cloud.changed_by(route)?)?;
         let (site, to) = (site_of(route), 1 - from);
-        // The last two complete a failover whose call has failed.
-        let is_failover = matches!(
-            intent.cause,
-            Cause::Failover | Cause::UnknownGrace | Cause::Reissue | Cause::PolicyChange
-        );
+        let is_forced =
+            !intent.cause.is_asked_for() && !matches!(intent.cause, Cause::Failback | Cause::Follow);
         // The new path has only just failed, or fails unseen. Or the old one seemed not to work.
         let excused = lately(self.seemed_well[to][site])
             || lately(self.seemed_gone[to][site]) && sim.cloud.was_late(id)
-            || is_failover && lately(self.seemed_ill[from][site])
+            || is_forced && lately(self.seemed_ill[from][site])
             || is_outdated(sim, &intent);
         (!excused).then(|| format!("{id} ({}) stops the traffic of {}", intent.cause, route.id))
     }
