@@ -88,9 +88,11 @@ impl FailedMoves {
         for (id, assignment) in &state.assignments {
             let is_recent = |at| now.since_ms(at) < OWN_INTENTS_REMEMBERED_MS;
             let mut calls = assignment.failed_calls().filter(|own| is_recent(own.at)).peekable();
-            if calls.peek().is_none() || is_shown(id, &assignment.target) {
+            if calls.peek().is_none() {
                 continue;
             }
+            // A node has had its turn, even if this route has arrived since.
+            let is_due = !is_shown(id, &assignment.target);
             let role = state.policy.route(id).and_then(|route| route.role.as_ref());
             let is_slow =
                 |own: &OwnIntent| own.outcome.is_none() && now.since_ms(own.at) >= REPEATED_WITHIN_MS;
@@ -102,7 +104,8 @@ impl FailedMoves {
                     continue;
                 };
                 let work = (role, discriminant(outcome));
-                if failed_again
+                if is_due
+                    && failed_again
                     && own.id.epoch == state.tenure.epoch
                     && now.since_ms(own.at) >= OVERDUE_AFTER_MS
                     && own.by.is_some()

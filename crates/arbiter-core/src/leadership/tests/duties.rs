@@ -128,3 +128,22 @@ fn a_rate_limit_is_no_failure_of_the_leader() {
     log.after(60_000);
     assert_eq!(FailedMoves::of(&log.state, log.state.log_now(), |_, _| false), FailedMoves::default());
 }
+
+#[test]
+fn a_node_has_had_its_turn_even_if_the_route_that_it_tried_has_arrived() {
+    let mut log = fixture::Cluster::reference();
+    let healthy = Evidence::healthy(&log.state.policy);
+    let first = healthy.clone().tunnel_down(1, 500);
+    log.led_by(1);
+    let id = log.intends(set(1, Some(eni(1)), 2), Cause::Failover, &first).unwrap();
+    log.ended(id, no_answer());
+    let second = healthy.tunnel_down(2, 500);
+    log.led_by(2);
+    for cause in [Cause::Failover, Cause::Reissue] {
+        let id = log.intends(set(2, Some(eni(2)), 1), cause, &second).unwrap();
+        log.ended(id, no_answer());
+    }
+    log.after(OVERDUE_AFTER_MS);
+    let failed = FailedMoves::of(&log.state, log.state.log_now(), |id, _| *id == fixture::route(1));
+    assert_eq!(failed.0.into_keys().collect::<Vec<_>>(), [NodeId(1), NodeId(2)]);
+}
