@@ -1,7 +1,7 @@
 //! Records what happens in a run: for the invariants, for the timeline, and to compare two runs of the same seed.
 
 use super::clock::millis;
-use arbiter_core::command::{Action, Cause, Outcome, SlotEnding};
+use arbiter_core::command::{Action, Cause, MemberStep, Outcome, SlotEnding};
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{InstanceId, IntentId, NodeId, PathId};
 use arbiter_core::policy::Policy;
@@ -66,7 +66,7 @@ pub struct Record {
     pub resumes: u64,
     /// The newest vote that each disk has granted: term and candidate.
     pub votes: BTreeMap<(NodeId, u64), (u64, u64)>,
-    /// Nodes that lost their disk, and were readmitted by a later log entry.
+    /// Nodes that lost their disk, and were readmitted or added again by a later log entry.
     pub readmitted: BTreeSet<NodeId>,
     /// When each gateway began (`true`) and stopped (`false`) to carry traffic to all sites, as far as probes can show.
     pub carries: BTreeMap<NodeId, Vec<(u64, bool)>>,
@@ -237,7 +237,9 @@ impl Tape {
                 if first && !events.contains(&event) {
                     events.push(event.clone());
                     // This also counts if the operator got no answer.
-                    if let Event::Readmitted { node, .. } = &event {
+                    if let Event::Readmitted { node, .. }
+                    | Event::MemberChanged { node, step: MemberStep::Add, .. } = &event
+                    {
                         record.readmitted.insert(*node);
                     }
                 }
