@@ -12,7 +12,7 @@ mod tests;
 pub use keeper::{Keeper, Order, Sight};
 
 use crate::command::Outcome;
-use crate::evidence::{Evidence, ProbeFact, READ_STALENESS_MS, Verdict};
+use crate::evidence::{Evidence, ProbeFact, READ_STALENESS_MS, RouteFacts, Verdict};
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Address, Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
@@ -24,9 +24,13 @@ use std::collections::BTreeMap;
 /// For this long after a move, `DescribeAddresses` may show the address where it was. AWS names no limit, and 15 s are no exception.
 pub const SHOWN_LATE_MS: u64 = 60_000;
 
-/// Whether EC2 has acknowledged the newest move of a route or an address, or shows it where it is assigned.
-pub fn has_arrived(route: &Route, assignment: &Assignment, evidence: &Evidence) -> bool {
-    let seen = evidence.routes.get(&route.id).and_then(|facts| facts.target.as_ref());
+/// Whether EC2 has acknowledged the newest move of a route or an address, or has shown it where it is assigned since. An older read may
+/// be from the last time that it was there.
+pub fn has_arrived(state: &ClusterState, evidence: &Evidence, now: LogMs, route: &Route) -> bool {
+    let Some(assignment) = state.assignments.get(&route.id) else { return false };
+    let is_newer =
+        |facts: &&RouteFacts| facts.age_ms <= now.since_ms(assignment.since) || !state.has_rules_7();
+    let seen = evidence.routes.get(&route.id).filter(is_newer).and_then(|facts| facts.target.as_ref());
     let call = assignment.own.back().filter(|own| own.after == assignment.target);
     seen == Some(&assignment.target) || call.is_none_or(|own| own.outcome == Some(Outcome::Done))
 }
@@ -133,7 +137,7 @@ struct Held<'a> {
 impl Held<'_> {
     fn judge(&self, [holder, other]: &mut [Side<'_>; 2]) {
         let held_ms = self.now.since_ms(self.assignment.since);
-        let arrived = has_arrived(self.route, self.assignment, self.evidence);
+        let arrived = has_arrived(self.state, self.evidence, self.now, self.route);
         if let Some(seen) = self.read_elsewhere().filter(|_| arrived && holder.says.verdict != Verdict::Up) {
             if other.says.verdict == Verdict::Up {
                 if self.state.has_rules_7() || rules_6::can_record(holder) {

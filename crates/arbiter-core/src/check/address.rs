@@ -41,6 +41,17 @@ impl<'a> Observed<'a> {
         is_heard && lacks_it && !self.path_is_dead(path) && !self.path_is_up(path, 0)
     }
 
+    /// EC2 has neither acknowledged the move nor shown it since.
+    pub fn is_on_its_way(&self, address: &Route, assigned: &Assignment) -> bool {
+        let is_open = |own: &OwnIntent| own.after == assigned.target && own.outcome != Some(Outcome::Done);
+        let since_ms = self.state.log_now().since_ms(assigned.since);
+        let is_shown = self.evidence.routes.get(&address.id).is_some_and(|read| {
+            read.target.as_ref() == Some(&assigned.target)
+                && (read.age_ms <= since_ms || !self.state.has_rules_7())
+        });
+        assigned.own.back().is_some_and(is_open) && !is_shown
+    }
+
     fn shown(&self, route: &Route) -> Option<&'a Target> {
         self.evidence.routes.get(&route.id)?.target.as_ref()
     }
@@ -55,12 +66,8 @@ impl<'a> Shared<'a> {
         self.observed.state.log_now().since_ms(self.assigned.called())
     }
 
-    /// EC2 has neither acknowledged the move nor shown it.
     fn is_on_its_way(&self) -> bool {
-        let is_open =
-            |own: &OwnIntent| own.after == self.assigned.target && own.outcome != Some(Outcome::Done);
-        self.assigned.own.back().is_some_and(is_open)
-            && self.observed.shown(self.route) != Some(&self.assigned.target)
+        self.observed.is_on_its_way(self.route, self.assigned)
     }
 
     /// Whether it has been on its way to this path for at least this long.

@@ -274,9 +274,7 @@ impl<'a> Case<'a> {
     fn with_address(&self) -> Result<(), String> {
         let address = self.observed.policy.moves_with(self.route).ok_or("it moves with no address")?;
         let assigned = self.state.assignments.get(&address.id).ok_or("the address has no assignment")?;
-        let shown = self.observed.evidence.routes.get(&address.id).and_then(|facts| facts.target.as_ref());
-        let is_open = |own: &OwnIntent| own.after == assigned.target && own.outcome != Some(Outcome::Done);
-        let on_its_way = assigned.own.back().is_some_and(is_open) && shown != Some(&assigned.target);
+        let on_its_way = self.observed.is_on_its_way(address, assigned);
         let mut others = address
             .paths
             .iter()

@@ -56,6 +56,10 @@ impl fmt::Display for Hindrance {
 }
 
 impl Situation<'_> {
+    pub(super) fn has_arrived(&self, route: &Route) -> bool {
+        crate::address::has_arrived(self.state, self.evidence, self.now, route)
+    }
+
     /// What keeps the cluster from moving this route now.
     pub fn hindrance_of(&self, route: &RouteId) -> Option<Hindrance> {
         self.hindrance(Act::Move).or_else(|| {

@@ -7,7 +7,6 @@
 //! Each move of the address is a try. It has succeeded when the new path is `Up` and the routes are there. Otherwise it is taken back.
 
 use super::{Choice, Plan, Situation};
-use crate::address::has_arrived;
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::health::{Alarm, Code};
@@ -27,8 +26,7 @@ pub(super) fn choose(situation: &Situation<'_>, plan: &Plan, address: &Route, cu
     };
     let is = |path: &PathId, verdict| plan.path_verdict(path) == Some(verdict);
     let other = address.paths.iter().find(|path| **path != assignment.path);
-    let still_there =
-        other.filter(|other| is(other, Verdict::Up) && !has_arrived(address, assignment, situation.evidence));
+    let still_there = other.filter(|other| is(other, Verdict::Up) && !situation.has_arrived(address));
     let to = still_there.unwrap_or(&assignment.path);
     let reasons = vec![format!("it moves with the address {name}, which is on {to}")];
     let moves_on = is(to, Verdict::Down) && other.is_some_and(|other| !is(other, Verdict::Down));
@@ -70,7 +68,7 @@ impl<'a> Together<'a> {
     }
 
     fn is_here(&self, route: &Route, assignment: &Assignment) -> bool {
-        assignment.target == self.assignment.target && has_arrived(route, assignment, self.situation.evidence)
+        assignment.target == self.assignment.target && self.situation.has_arrived(route)
     }
 
     /// A planned move must work for all routes. A failover has helped if it works for one.

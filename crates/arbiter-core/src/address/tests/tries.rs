@@ -157,6 +157,25 @@ fn a_move_whose_routes_stay_behind_is_taken_back_unless_it_has_saved_some() {
 }
 
 #[test]
+fn a_read_from_before_the_move_does_not_show_that_a_route_has_followed() {
+    proves("address.as-one-or-not-at-all");
+    let mut cluster = cluster();
+    let id = begins_move(&mut cluster, Cause::Switchover);
+    cluster.ended(id, Outcome::Done);
+    let mut evidence = seen(&cluster, 2, &[1]);
+    for planned in cluster.plan(&evidence).actions {
+        let id = cluster.grants(&planned, &evidence).unwrap();
+        cluster.ended(id, no_answer());
+    }
+    cluster.after(2_000);
+    for (age_ms, proved) in [(2_001, 0), (1_000, 1)] {
+        evidence = seen(&cluster, 2, &[1]).points_at(1, 2).points_at(2, 2);
+        evidence.routes.get_mut(&route(2)).unwrap().age_ms = age_ms;
+        assert_eq!(cluster.plan(&evidence).proved.len(), proved, "a read that is {age_ms} ms old");
+    }
+}
+
+#[test]
 fn an_address_that_somebody_gives_to_a_dead_gateway_is_taken_back() {
     proves("address.lost-is-taken-back");
     for (drift, cause) in [(DriftAction::Repair, Cause::DriftRepair), (DriftAction::Report, Cause::Failover)]

@@ -4,7 +4,7 @@
 //! route does not point at its path, and each needs another response.
 
 use super::Case;
-use crate::address::{SHOWN_LATE_MS, has_arrived};
+use crate::address::SHOWN_LATE_MS;
 use crate::command::{Cause, Outcome};
 use crate::evidence::{READ_STALENESS_MS, RouteFacts, Verdict};
 use crate::health::{Alarm, Code};
@@ -229,10 +229,10 @@ impl Case<'_, '_> {
     /// The change is not repaired. But a route leaves a path of its own that fails, whoever has put it there.
     fn leave_if_it_fails(&mut self, assigned: &Path) {
         let Some(found) = self.found_on().filter(|_| self.situation.state.has_rules_7()) else { return };
-        let Situation { state, evidence, .. } = *self.situation;
+        let state = self.situation.state;
         let is_there = |address: &Route| {
             let assignment = state.assignments.get(&address.id);
-            assignment.is_some_and(|it| it.path == assigned.id && has_arrived(address, it, evidence))
+            assignment.is_some_and(|it| it.path == assigned.id && self.situation.has_arrived(address))
         };
         let choice = match self.address() {
             Some(address) if is_there(address) && self.is_worth_a_call(assigned) => {
