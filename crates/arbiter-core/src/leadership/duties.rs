@@ -87,7 +87,11 @@ impl FailedMoves {
         let (mut overdue, mut failed) = (Vec::new(), Vec::<(_, BTreeSet<NodeId>)>::new());
         for (id, assignment) in &state.assignments {
             let is_recent = |at| now.since_ms(at) < OWN_INTENTS_REMEMBERED_MS;
-            let mut calls = assignment.failed_calls().filter(|own| is_recent(own.at)).peekable();
+            // Also those for another target: a route whose calls fail may go back and forth with its address.
+            let since_success =
+                assignment.own.iter().rev().take_while(|own| own.outcome != Some(Outcome::Done));
+            let has_failed = |own: &&OwnIntent| own.outcome.as_ref().is_some_and(|it| !it.is_rate_limited());
+            let mut calls = since_success.filter(has_failed).filter(|own| is_recent(own.at)).peekable();
             if calls.peek().is_none() {
                 continue;
             }
@@ -106,6 +110,7 @@ impl FailedMoves {
                 let work = (role, discriminant(outcome));
                 if is_due
                     && failed_again
+                    && assignment.failed_calls().any(|failed| failed.id == own.id)
                     && own.id.epoch == state.tenure.epoch
                     && now.since_ms(own.at) >= OVERDUE_AFTER_MS
                     && own.by.is_some()
