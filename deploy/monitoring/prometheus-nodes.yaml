@@ -2,6 +2,13 @@
 groups:
   - name: route-arbiter-nodes
     rules:
+      - alert: RouteArbiterAllNodesSilent
+        expr: max by (job) (up{job=~"route-arbiter.*"}) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "no node answers: nothing watches the traffic, and no route moves"
+          description: "see whether the hosts and their services run: `systemctl status arbiterd`"
       - alert: RouteArbiterNodeSilent
         expr: up{job=~"route-arbiter.*"} == 0
         for: 5m
@@ -10,7 +17,7 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: "see whether the host and its service run: `systemctl status arbiterd`"
       - alert: RouteArbiterRouteNotRight
-        expr: max by (job, route) (arbiter_route_right) == 0
+        expr: max by (job, route) (arbiter_route_right unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1)) == 0
         for: 2m
         labels: {severity: critical}
         annotations:

@@ -22,6 +22,7 @@ tests:
       - {series: 'arbiter_plan_age_seconds{job="route-arbiter", instance="b"}', values: 0+60x30}
     alert_rule_test:
       - {eval_time: 1m, alertname: RouteArbiterRouteNotRight}
+      - {eval_time: 10m, alertname: RouteArbiterAllNodesSilent}
       - eval_time: 10m
         alertname: RouteArbiterNodeSilent
         exp_alerts:

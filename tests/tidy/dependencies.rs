@@ -31,8 +31,19 @@ const TABLE: &[Allowed] = &[
         tests_use: &["arbiter-guarantees", "arbiter-reference", "arbiter-simulated-ec2"],
     },
     allowed("arbiter-probe", &["arbiter-core", "arbiter-control"]),
+    allowed("arbiter-https", &[]),
+    // It has no AWS code, so that the simulation can run it.
+    Allowed {
+        name: "arbiter-notify",
+        uses: &["arbiter-core", "arbiter-control", "arbiter-https"],
+        tests_use: &["arbiter-reference"],
+    },
     // Its tests run against the lab's endpoint and against moto.
-    Allowed { name: "arbiter-ec2", uses: &["arbiter-core", "arbiter-control"], tests_use: &["arbiter-lab"] },
+    Allowed {
+        name: "arbiter-ec2",
+        uses: &["arbiter-core", "arbiter-control", "arbiter-https"],
+        tests_use: &["arbiter-lab"],
+    },
     allowed("arbiter-linux", &["arbiter-core", "arbiter-control"]),
     // Its tests create certificates with the project's own authority.
     Allowed { name: "arbiter-tls", uses: &["arbiter-core"], tests_use: &["arbiter-pki"] },
@@ -52,6 +63,7 @@ const TABLE: &[Allowed] = &[
             "arbiter-probe",
             "arbiter-ec2",
             "arbiter-linux",
+            "arbiter-notify",
             "arbiter-tls",
         ],
         tests_use: &["arbiter-lab", "arbiter-pki", "arbiter-reference", "arbiterctl"],
@@ -92,6 +104,7 @@ const TABLE: &[Allowed] = &[
             "arbiter-core",
             "arbiter-raft",
             "arbiter-control",
+            "arbiter-notify",
             "arbiter-guarantees",
             "arbiter-reference",
             "arbiter-simulated-ec2",

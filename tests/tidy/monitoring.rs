@@ -31,17 +31,31 @@ fn quoted(text: &str) -> String {
     Value::from(text).to_string()
 }
 
+/// Each node finds these on itself, and the leader only by an examination. For all others, the leader's view counts.
+const OF_EACH_NODE: &[Code] =
+    &[Code::CertificateEnds, Code::CertificateOver, Code::DiskFills, Code::NamesSlow, Code::PolicyDiffers];
+
+/// Leaves out the nodes that don't lead, if one does. A node that is cut off has alarms that are true only for itself.
+const UNLESS_LED: &str = " unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1)";
+
 fn alerts() -> String {
     let mut text = "# One alert for each alarm that needs a person. Made from the list of alarms: `scripts/fix` rewrites this file.\n\
                     groups:\n  - name: route-arbiter-alarms\n    rules:\n"
         .to_owned();
     for code in urgent() {
         // An election or a restart may cause a short one.
-        let wait = if code.urgency() == Urgency::Critical { "1m" } else { "15m" };
-        let (urgency, title, remedy) = (code.urgency(), quoted(code.title()), quoted(code.remedy()));
+        let wait = match code.urgency() {
+            _ if *code == Code::TrafficStopped => "10s",
+            Urgency::Critical => "1m",
+            _ => "15m",
+        };
+        let view = if OF_EACH_NODE.contains(code) { "" } else { UNLESS_LED };
+        let title =
+            quoted(&format!("{{{{ with $labels.subject }}}}{{{{ . }}}}: {{{{ end }}}}{}", code.title()));
+        let (urgency, remedy) = (code.urgency(), quoted(code.remedy()));
         text += &format!(
             "      - alert: RouteArbiter{code:?}
-        expr: max by (job) (arbiter_alarms{{code=\"{code}\"}}) > 0
+        expr: max by (job, subject) (arbiter_alarm_active{{code=\"{code}\"}}{view})
         for: {wait}
         labels: {{severity: {urgency}}}
         annotations:
@@ -57,19 +71,19 @@ fn alerts() -> String {
 fn tests_of_alerts(alarms: &Path) -> String {
     let (mut series, mut expected) = (String::new(), String::new());
     for (code, begin) in urgent().zip((4_u32..).step_by(4)) {
-        let (urgency, title, remedy) = (code.urgency(), quoted(code.title()), quoted(code.remedy()));
+        let (urgency, title, remedy) =
+            (code.urgency(), quoted(&format!("it: {}", code.title())), quoted(code.remedy()));
         series += &format!(
-            "      - series: 'arbiter_alarms{{code=\"{code}\", urgency=\"{urgency}\", job=\"vpn\", instance=\"a\"}}'
-        values: 0x{} 1x3 0x1
-",
-            begin - 1
+            "      - series: 'arbiter_alarm_active{{code=\"{code}\", subject=\"it\", job=\"vpn\", instance=\"a\"}}'
+        values: _x{begin} 1x3 stale
+"
         );
         expected += &format!(
             "      - {{eval_time: {}m, alertname: RouteArbiter{code:?}}}
       - eval_time: {}m
         alertname: RouteArbiter{code:?}
         exp_alerts:
-          - exp_labels: {{severity: {urgency}, job: vpn}}
+          - exp_labels: {{severity: {urgency}, job: vpn, subject: it}}
             exp_annotations: {{summary: {title}, description: {remedy}}}
 ",
             5 * (begin - 1),
@@ -170,6 +184,9 @@ fn faults(dashboard: &Value) -> Vec<String> {
             if !target["refId"].is_string() || !target["expr"].is_string() {
                 faults.push(format!("{title} has an incomplete query"));
             }
+            if kind == "stat" && target["instant"] != true {
+                faults.push(format!("{title} would keep its last value when no node answers"));
+            }
         }
     }
     faults
@@ -189,7 +206,7 @@ fn the_dashboard_follows_its_format_and_prometheus_understands_its_queries() {
         queries.enumerate().map(|(n, query)| rule(query).replace(": a,", &format!(": a{n},"))).collect();
     let rules = format!("groups:\n  - name: queries\n    rules:\n{rules}");
     promtool_on(&["check", "rules"], "queries", &rules).unwrap_or_else(|said| panic!("{said}"));
-    let wrong = rules.replacen("max(", "max((", 1);
+    let wrong = rules.replacen("min(", "min((", 1);
     promtool_on(&["check", "rules"], "unbalanced", &wrong).expect_err("a query that can't be read");
     dashboard["panels"][1]["gridPos"]["x"] = 0.into();
     dashboard["panels"][1]["id"] = 1.into();

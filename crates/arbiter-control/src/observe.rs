@@ -368,6 +368,7 @@ impl Observed {
 /// The states of this node's own probes, in the form of its report.
 fn own_probes(prober: &dyn Prober, now: MonoMs) -> BTreeMap<ProbeId, ReportedProbe> {
     let probes = prober.snapshot().into_iter().map(|(id, status)| {
+        let status = status.at(now);
         let reported = ReportedProbe {
             state: status.state,
             for_ms: now.since_ms(status.since),

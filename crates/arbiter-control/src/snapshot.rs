@@ -8,6 +8,7 @@ use crate::ports::provider::{CLOCK_WRONG_MS, ProviderError, ProviderErrorKind};
 use crate::stages::Stages;
 use arbiter_core::command::{Command, EntryId, Operation, Proposal, Stamp};
 use arbiter_core::evidence::{Evidence, Verdict};
+use arbiter_core::flow::{self, Flows, Seen, Sight, Watch};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{Epoch, GatewayId, IntentId, LogIndex, NodeId, ProbeId, Resource, RouteId};
 use arbiter_core::majority::majority_of;
@@ -15,7 +16,7 @@ use arbiter_core::plan::{self, Lack, Plan, Preview, Situation};
 use arbiter_core::policy::{Path, Policy, ProbeKind, Route, Subject};
 use arbiter_core::report::{Carries, Denied, Report};
 use arbiter_core::state::ClusterState;
-use arbiter_core::time::{HumanMs, LogMs, UnixMs};
+use arbiter_core::time::{HumanMs, LogMs, MonoMs, UnixMs};
 use arbiter_core::verdict::Prospect;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -68,6 +69,8 @@ pub struct Snapshot {
     pub wall_ms: UnixMs,
     /// The state of Raft on this node.
     pub view: View,
+    /// The leader, if a majority follows it. Raft also names one that has died.
+    pub leader: Option<NodeId>,
     /// The epoch under which this node leads, if it does.
     pub epoch: Option<Epoch>,
     /// The replicated state as applied on this node.
@@ -75,6 +78,8 @@ pub struct Snapshot {
     pub evidence: Evidence,
     /// What this node would do.
     pub plan: Plan,
+    /// What the traffic of each route does.
+    pub flows: Flows,
     /// Other inputs of its plan.
     pub inputs: PlanInputs,
     /// The newest report of each node, with its age.
@@ -102,6 +107,40 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// Finds out what the traffic of each route does.
+    pub fn watch_traffic(&mut self, watch: &mut Watch, now: MonoMs) {
+        watch.date(&mut self.plan.paths, now);
+        let (state, evidence, paths, reports) =
+            (&*self.state, &self.evidence, &self.plan.paths, &*self.reports);
+        self.flows = watch.look(&Sight { state, evidence, paths, reports, leads: self.leads() }, now);
+    }
+
+    /// Raises the alarm for traffic that has stopped. It comes last, because it takes its advice from the others.
+    pub fn add_traffic_alarm(&mut self) {
+        self.alarms.extend(flow::alarm(&self.state.policy, &self.flows, &self.alarms));
+    }
+
+    /// Whether this node leads in its own epoch, and a majority follows it.
+    pub fn leads(&self) -> bool {
+        self.leader == Some(self.me) && self.epoch == Some(self.state.tenure.epoch)
+    }
+
+    /// The traffic of each route, for sentences.
+    pub fn seen(&self) -> Vec<Seen<'_>> {
+        let seen = self.state.policy.routes.iter().filter_map(|route| {
+            let traffic = self.flows.get(&route.id)?;
+            let away_on = traffic.path.as_ref().filter(|path| self.state.home(route) != Some(path));
+            let (flow, is_detour) = (traffic.flow, traffic.is_detour);
+            Some(Seen {
+                route: route.id.as_str(),
+                flow,
+                is_detour,
+                away_on: away_on.map(|path| path.as_str()),
+            })
+        });
+        seen.collect()
+    }
+
     /// The newest report of a node, with its age.
     pub fn report_of(&self, node: NodeId) -> Option<&(Report, Option<u64>)> {
         self.reports.iter().find(|(report, _)| report.node == node)
@@ -146,8 +185,11 @@ impl Snapshot {
         self.view.voters.iter().filter(works).copied().collect()
     }
 
-    /// Whether the provider shows the route on its committed path, and this path is `Up`.
+    /// Whether the provider shows the route on its committed path, this path is `Up`, and the traffic flows.
     pub fn is_right(&self, route: &Route) -> bool {
+        if !self.flows.get(&route.id).is_some_and(|traffic| traffic.flow.passes()) {
+            return false;
+        }
         let Some(view) = self.plan.routes.get(&route.id) else { return false };
         let committed = view.committed.as_ref().and_then(|id| self.state.policy.path(id));
         committed.is_some_and(|path| {

@@ -68,6 +68,7 @@ impl Code {
                 | Self::ZoneMajority
                 | Self::RttHigh
                 | Self::Reauthentication
+                | Self::NotifyUnready
                 | Self::NotExamined
                 // Each node finds its own without an examination. A leader needs one for those of others.
                 | Self::DiskFills

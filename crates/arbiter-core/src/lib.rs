@@ -18,6 +18,7 @@ pub mod doctor;
 pub mod evidence;
 #[cfg(test)]
 pub(crate) mod fixture;
+pub mod flow;
 pub mod follow;
 pub mod health;
 pub mod ids;
@@ -36,3 +37,4 @@ pub mod state;
 pub mod tag;
 pub mod time;
 pub mod verdict;
+pub mod words;

@@ -135,6 +135,12 @@ pub enum Bug {
     DeadIsNoWorse,
     /// A planned move of an address that had to be taken back is not remembered.
     FailedTryForgotten,
+    /// The traffic of a route is judged by its committed path, wherever the route points.
+    CommittedIsWhereItIs,
+    /// Only the leader sends messages, and it asks no other node to try.
+    OnlyTheLeaderSends,
+    /// A node without a leader tells nobody.
+    SilentWithoutLeader,
 }
 
 thread_local! {
@@ -147,6 +153,6 @@ pub fn plant(bug: Option<Bug>) {
 }
 
 /// Always false in a program that ships.
-pub(crate) fn planted(bug: Bug) -> bool {
+pub fn planted(bug: Bug) -> bool {
     POSSIBLE && PLANTED.get() == Some(bug)
 }

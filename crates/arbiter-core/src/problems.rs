@@ -11,6 +11,9 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The key of the problem that traffic has stopped. Its causes are problems of their own, and last longer.
+pub const TRAFFIC: &str = "traffic";
+
 /// One thing that is wrong.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
@@ -54,6 +57,7 @@ enum GroupedBy {
 
 /// The codes of each kind of fault, with its name in the key. The cause is the alarm whose code comes first.
 const FAULTS: &[(&str, GroupedBy, &[Code])] = &[
+    (TRAFFIC, GroupedBy::Cluster, &[Code::TrafficStopped]),
     ("gateway", GroupedBy::Gateway, OF_GATEWAYS),
     ("permissions", GroupedBy::Cluster, &[Code::NotPermitted, Code::ProviderDenied]),
     (
@@ -117,6 +121,7 @@ const BESIDE_GATEWAYS: &[Code] = &[
 /// Alarms that follow from others anywhere in the cluster. Of several possible causes, the first one that is raised counts. It can itself
 /// follow from another one, but only by a later row.
 const CONSEQUENCES: &[(&[Code], &[Code])] = &[
+    (&[Code::NoBetterPath, Code::HeldByPause, Code::Blackhole, Code::RouteMissing], &[Code::TrafficStopped]),
     (
         &[Code::RouteUnread],
         &[Code::ProviderUnreachable, Code::ProviderFailing, Code::HostUnread, Code::ProviderDenied],
@@ -127,7 +132,7 @@ const CONSEQUENCES: &[(&[Code], &[Code])] = &[
     (&[Code::NoLeader, Code::NotInOffice, Code::QuorumAtRisk], &[Code::NodeSilent, Code::NotStoring]),
 ];
 
-/// Every alarm is in exactly one problem. The most urgent problem comes first.
+/// Every alarm is in exactly one problem. The most urgent problem comes first, and stopped traffic before all.
 pub fn problems(state: &ClusterState, alarms: &[Alarm]) -> Vec<Problem> {
     let mut all = Raised {
         state,
@@ -148,7 +153,7 @@ pub fn problems(state: &ClusterState, alarms: &[Alarm]) -> Vec<Problem> {
         Some(Problem { key, cause: alarms.next()?, follows: alarms.collect() })
     };
     let mut problems: Vec<Problem> = by_key.into_iter().filter_map(problem).collect();
-    problems.sort_by_key(|problem| Reverse(problem.urgency()));
+    problems.sort_by_key(|problem| (Reverse(problem.urgency()), problem.key != TRAFFIC));
     problems
 }
 

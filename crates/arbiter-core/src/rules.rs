@@ -43,6 +43,8 @@ rules! {
         "A probe warns if the round-trip time needs a longer timeout than the limits allow."
     "probe.stall-is-no-evidence":
         "Packets that are lost because the probing process stood still do not count against the target."
+    "probe.up-needs-answers":
+        "A probe that does not get to run is reported as `Unknown` when its last answer is four windows old, and at least 3 s."
     "probe.size-and-df":
         "The packet size and the don't-fragment bit of a probe can be set."
 

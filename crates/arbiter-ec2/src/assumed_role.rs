@@ -3,10 +3,10 @@
 //! The SDK's own cache renews credentials when they are about to end, and the call waits for that. Here they are renewed long before, beside
 //! the calls, and the old ones are used until then. So a failover does not need STS.
 
-use crate::failure::error_chain;
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
 use arbiter_core::command::is_denial;
 use arbiter_core::policy::Role;
+use arbiter_https::error_chain;
 use aws_config::SdkConfig;
 use aws_config::sts::AssumeRoleProvider;
 use aws_credential_types::Credentials;

@@ -1,10 +1,10 @@
 //! An EC2 client with prepared answers and without a network, for tests of how answers are handled.
 
 use crate::endpoint::ApiEndpoint;
-use crate::names::Names;
 use crate::provider::Ec2;
-use crate::proxy::Proxy;
 use crate::settings::Settings;
+use arbiter_https::names::Names;
+use arbiter_https::proxy::Proxy;
 use aws_config::{BehaviorVersion, Region, SdkConfig};
 use aws_credential_types::Credentials;
 use aws_credential_types::provider::SharedCredentialsProvider;

@@ -1,22 +1,22 @@
 //! The EC2 client: region, credentials, HTTPS, timeouts.
 
 use crate::endpoint::ApiEndpoint;
-use crate::failure::error_chain;
-use crate::proxy::Proxy;
 use crate::settings::Settings;
 use crate::sockets::Sockets;
+use arbiter_https::proxy::Proxy;
+use arbiter_https::{authorities, client_tls, error_chain};
 use aws_config::{BehaviorVersion, ConfigLoader, Region, SdkConfig};
 use aws_credential_types::Credentials;
 use aws_credential_types::provider::ProvideCredentials;
 use aws_sdk_ec2::config::IdentityCache;
+use aws_smithy_http_client::proxy::ProxyConfig;
 use aws_smithy_http_client::tls;
 use aws_smithy_runtime_api::client::http::SharedHttpClient;
 use aws_smithy_runtime_api::client::runtime_components::RuntimeComponents;
 use aws_smithy_types::retry::RetryConfig;
 use aws_smithy_types::timeout::TimeoutConfig;
 use aws_types::app_name::AppName;
-use rustls::{ClientConfig, RootCertStore};
-use std::sync::Arc;
+use rustls::RootCertStore;
 use std::time::Duration;
 
 /// Credentials are renewed this long before they expire. So a regular read waits for the renewal, and not a mutation.
@@ -62,7 +62,7 @@ pub(crate) async fn load(
         .map_err(|_| StartError::AppName(settings.app_name.clone()))?;
     let authorities = authorities();
     let sockets = Sockets::new(
-        client_tls(&authorities)?,
+        client_tls(&authorities).map_err(StartError::Tls)?,
         connect_timeout(settings),
         proxy.clone(),
         endpoint.names.clone(),
@@ -97,28 +97,10 @@ pub(crate) async fn load(
     Ok(config.into_builder().http_client(sockets).build())
 }
 
-/// The certificate authorities of this host. Without any (a bare container) endpoints without TLS must still work.
-pub(crate) fn authorities() -> RootCertStore {
-    let mut authorities = RootCertStore::empty();
-    authorities.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    if authorities.is_empty() {
-        tracing::warn!(
-            "this host has no certificate authorities, so no https endpoint can be reached: install ca-certificates"
-        );
-    }
-    authorities
-}
-
-pub(crate) fn client_tls(authorities: &RootCertStore) -> Result<ClientConfig, StartError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let config = config.map_err(|err| StartError::Tls(error_chain(&err)))?;
-    Ok(config.with_root_certificates(authorities.clone()).with_no_client_auth())
-}
-
 /// The SDK's own HTTP client. It needs the proxy only if the credentials come from AWS STS.
 fn http_for_credentials(context: tls::TlsContext, proxy: &Proxy) -> SharedHttpClient {
-    let proxy = proxy.for_sdk();
+    let for_sdk = |(url, except): (&str, &str)| Some(ProxyConfig::https(url).ok()?.no_proxy(except));
+    let proxy = proxy.setting().and_then(for_sdk).unwrap_or_else(ProxyConfig::disabled);
     aws_smithy_http_client::Builder::new().build_with_connector_fn(move |settings, components| {
         let mut connector = aws_smithy_http_client::Connector::builder()
             .proxy_config(proxy.clone())

@@ -1,14 +1,14 @@
 //! The host of the EC2 API that the client actually uses, after region, profile and environment are applied, its
 //! addresses, and the proxy in front of it.
 
-use crate::names::Names;
 use crate::provider::Ec2;
-use crate::proxy::Proxy;
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
 use arbiter_core::doctor::{ApiWay, judge_api_way};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::policy::Policy;
 use arbiter_core::route_table::Tables;
+use arbiter_https::names::Names;
+use arbiter_https::proxy::Proxy;
 use aws_smithy_runtime_api::box_error::BoxError;
 use aws_smithy_runtime_api::client::interceptors::Intercept;
 use aws_smithy_runtime_api::client::interceptors::context::BeforeTransmitInterceptorContextRef;

@@ -4,6 +4,7 @@ use crate::clock;
 use crate::rate_limit::Api;
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
 use arbiter_core::command::{Outcome, is_denial, is_throttling};
+use arbiter_https::error_chain;
 use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
 use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
@@ -20,23 +21,6 @@ fn is_ambiguous(code: &str) -> bool {
         code,
         "InternalError" | "InternalFailure" | "ServiceUnavailable" | "Unavailable" | "RequestTimeout"
     )
-}
-
-/// Messages of the SDK's layers that contain no information.
-const WRAPPERS: &[&str] = &["dispatch failure", "io error", "other", "unhandled error"];
-
-/// An error and its causes in one line, without these messages.
-pub(crate) fn error_chain(err: &(dyn Error + 'static)) -> String {
-    let causes = std::iter::successors(Some(err), |&err| err.source());
-    // Some of them have several lines.
-    let causes = causes.map(|cause| cause.to_string().split_whitespace().collect::<Vec<_>>().join(" "));
-    let mut said: Vec<String> = Vec::new();
-    for cause in causes.filter(|cause| !WRAPPERS.contains(&cause.as_str())) {
-        if !said.last().is_some_and(|last| last.ends_with(&cause)) {
-            said.push(cause);
-        }
-    }
-    said.join(": ")
 }
 
 /// Converts the error of a read.

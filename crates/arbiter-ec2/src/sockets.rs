@@ -14,10 +14,10 @@
 //!
 //! A packet that has left the socket can't be recalled. It may wait some milliseconds in the network, and up to three
 //! seconds on this host if the next hop's hardware address is unknown. A proxy that accepts the request and sends it on
-//! has its own socket, and may deliver it at any later time ([`proxy`](crate::proxy)).
+//! has its own socket, and may deliver it at any later time ([`proxy`]).
 
-use crate::names::Names;
-use crate::proxy::{self, Proxy};
+use arbiter_https::names::Names;
+use arbiter_https::proxy::{self, Proxy};
 use aws_smithy_runtime_api::box_error::BoxError;
 use aws_smithy_runtime_api::client::connection::{CaptureSmithyConnection, ConnectionMetadata};
 use aws_smithy_runtime_api::client::http::{
@@ -32,8 +32,8 @@ use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper::{Request, Uri};
 use hyper_rustls::HttpsConnector;
 use hyper_timeout::TimeoutConnector;
+use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector as Tcp, capture_connection};
-use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use std::io;
 use std::pin::Pin;
@@ -86,11 +86,6 @@ impl Sockets {
             .pool_max_idle_per_host(POOL_MAX_IDLE)
             .build(connector);
         Self { client, delivery }
-    }
-
-    /// Makes a request that is not one of the SDK.
-    pub(crate) fn request(&self, request: Request<SdkBody>) -> ResponseFuture {
-        self.client.request(request)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Problems with their alarms, as a status lists them, and their words.
 
 use crate::v1::{Alarm, Problem};
-use crate::words::name_list;
+use arbiter_core::words::name_list;
 
 /// So many names are listed; the rest is counted.
 const NAMED: usize = 3;

@@ -2,48 +2,16 @@
 
 use crate::problems::explained;
 use crate::report::read_verdict;
-use crate::v1::{self, TrafficState};
-use crate::words::{Span, Style, name_list};
+use crate::v1;
+use crate::words::{Span, Style};
 use arbiter_core::evidence::Verdict;
-use arbiter_core::health::Code;
+use arbiter_core::flow::{self, Flow, Seen};
+use arbiter_core::health::{Code, Urgency};
 use arbiter_core::time::HumanMs;
 use std::collections::BTreeSet;
 
-/// So many names are in a sentence; the rest is counted.
+/// So many faults are told.
 const NAMED: usize = 3;
-
-/// How the packets of a route travel now, the worst first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Flow {
-    /// They are lost.
-    Stops,
-    /// No node reports whether they arrive.
-    Unseen,
-    /// Their gateway sends them through another one, because its own tunnel fails.
-    Detour,
-    Flows,
-}
-
-impl Flow {
-    pub fn of(status: &v1::StatusReply, route: &v1::RouteStatus) -> Self {
-        match TrafficState::of(route) {
-            TrafficState::Right | TrafficState::Elsewhere => Self::Flows,
-            TrafficState::Unseen => Self::Unseen,
-            // The route exists, but no node has read yet where it points.
-            TrafficState::Wrong if route.observed_target.is_empty() && route.observed_age_ms.is_none() => {
-                Self::Unseen
-            }
-            TrafficState::Wrong => {
-                let path = route.paths.iter().find(|path| path.id == route.observed);
-                match path {
-                    Some(path) if detour(status, &path.gateway).is_some() => Self::Detour,
-                    Some(path) if path.verdict() == v1::Verdict::Unknown => Self::Unseen,
-                    _ => Self::Stops,
-                }
-            }
-        }
-    }
-}
 
 /// What a gateway sends through which other one, while it does.
 pub fn detour<'a>(status: &'a v1::StatusReply, gateway: &str) -> Option<&'a str> {
@@ -64,19 +32,20 @@ pub struct Story {
 
 impl Story {
     pub fn of(status: &v1::StatusReply) -> Self {
-        let flows: Vec<Flow> = status.routes.iter().map(|route| Flow::of(status, route)).collect();
+        let seen: Vec<Seen<'_>> = status.routes.iter().map(v1::RouteStatus::seen).collect();
         let held = !status.held.is_empty();
         let faults = faults(status);
-        let worst = flows.iter().min().copied();
-        let traffic = traffic(status, &flows);
+        let worst = seen.iter().map(|it| it.flow).min();
+        let traffic = flow::sentence(&seen);
         let headline = match held {
             false => traffic,
-            true if worst >= Some(Flow::Detour) => format!("{traffic}, but no route can move"),
+            true if worst.is_some_and(Flow::passes) => format!("{traffic}, but no route can move"),
             true => format!("{traffic}, and no route can move"),
         };
+        let is_critical = status.alarms.iter().any(|alarm| alarm.urgency == Urgency::Critical.name());
         let style = match worst {
-            Some(Flow::Stops) => Style::Bad,
-            Some(Flow::Flows) if !held && faults.is_empty() => Style::Good,
+            Some(Flow::Stopped) => Style::Bad,
+            Some(Flow::Flows) if !held && faults.is_empty() && !is_critical => Style::Good,
             _ => Style::Warn,
         };
         let mut happened: Vec<String> = Vec::new();
@@ -87,8 +56,9 @@ impl Story {
             happened.push(format!("{}{rest}.", first.to_uppercase()));
         }
         happened.extend(faults.into_iter().take(NAMED));
-        happened.extend(moved(status, &flows));
-        if happened.is_empty() && !flows.is_empty() {
+        happened.extend(unexplained(status));
+        happened.extend(flow::instead(&seen));
+        if happened.is_empty() && !seen.is_empty() {
             happened.push("All routes use their home paths.".to_owned());
         }
         let problems = explained(&status.problems, &status.alarms);
@@ -98,32 +68,17 @@ impl Story {
     }
 }
 
-/// Whether traffic flows.
-fn traffic(status: &v1::StatusReply, flows: &[Flow]) -> String {
-    let names = |flow: Flow| {
-        let of = status.routes.iter().zip(flows).filter(|(_, it)| **it == flow);
-        name_list(of.map(|(route, _)| route.id.as_str()).collect::<Vec<_>>().into_iter(), NAMED)
-    };
-    let all = |flow: Flow| flows.iter().all(|it| *it == flow);
-    match flows.iter().min() {
-        None => "There are no routes yet".to_owned(),
-        Some(Flow::Stops) if all(Flow::Stops) => "No traffic flows".to_owned(),
-        Some(Flow::Stops) => format!("The traffic of {} does not flow", names(Flow::Stops)),
-        Some(Flow::Unseen) if all(Flow::Unseen) => "It is unknown whether traffic flows".to_owned(),
-        Some(Flow::Unseen) => format!("It is unknown whether the traffic of {} flows", names(Flow::Unseen)),
-        Some(Flow::Detour) => "Traffic flows over a detour".to_owned(),
-        Some(Flow::Flows) => "Traffic flows".to_owned(),
-    }
+/// What shows that traffic does not flow as it should, unless the path that it takes is `Down`: that is a fault.
+fn unexplained(status: &v1::StatusReply) -> Option<String> {
+    let doubted = status.routes.iter().filter_map(|route| {
+        let traffic = route.flow.as_ref().filter(|traffic| traffic.flow() != Flow::Flows)?;
+        let is_down = route.paths.iter().any(|it| it.id == traffic.path && it.verdict() == v1::Verdict::Down);
+        (!is_down).then_some((route.id.as_str(), traffic.evidence.as_str()))
+    });
+    Some(flow::evidence(doubted)).filter(|text| !text.is_empty()).map(|text| format!("{text}."))
 }
 
-/// What the traffic of all routes does now, in sentences.
-pub fn effect(status: &v1::StatusReply) -> String {
-    let flows: Vec<Flow> = status.routes.iter().map(|route| Flow::of(status, route)).collect();
-    let moved = moved(status, &flows).map(|moved| format!(" {moved}")).unwrap_or_default();
-    format!("{}.{moved}", traffic(status, &flows))
-}
-
-/// A sentence for each gateway and path that does not work. A path is left out if its gateway explains it.
+/// A sentence for each gateway, path and node that does not work. A path or node is left out if its gateway explains it.
 fn faults(status: &v1::StatusReply) -> Vec<String> {
     let mut faults = Vec::new();
     let mut dead = BTreeSet::new();
@@ -148,17 +103,9 @@ fn faults(status: &v1::StatusReply) -> Vec<String> {
             faults.push(text);
         }
     }
+    let is_dead =
+        |node: &str| status.gateways.iter().any(|it| it.node == node && dead.contains(it.id.as_str()));
+    let silent = status.members.iter().filter(|it| !it.fresh && it.disk != "removed" && !is_dead(&it.name));
+    faults.extend(silent.map(|member| format!("{} is not heard.", member.name)));
     faults
-}
-
-/// Where traffic flows that does not use its home path.
-fn moved(status: &v1::StatusReply, flows: &[Flow]) -> Option<String> {
-    let away = |(route, flow): &(&v1::RouteStatus, &Flow)| {
-        **flow == Flow::Flows && !route.observed.is_empty() && route.observed != route.home
-    };
-    let away: Vec<_> = status.routes.iter().zip(flows).filter(away).map(|(route, _)| route).collect();
-    let paths: BTreeSet<&str> = away.iter().map(|route| route.observed.as_str()).collect();
-    let verb = if away.len() == 1 { "uses" } else { "use" };
-    let names = name_list(away.iter().map(|route| route.id.as_str()), NAMED);
-    (!away.is_empty()).then(|| format!("{names} {verb} {} instead.", name_list(paths.into_iter(), NAMED)))
 }

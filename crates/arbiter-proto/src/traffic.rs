@@ -1,34 +1,101 @@
 //! Whether traffic flows and a majority is heard, with the same words in all outputs.
 
-use crate::v1::{self, TrafficState};
+use crate::v1::{self, FlowState, TrafficState};
 use crate::words::{Span, Style, counted};
+use arbiter_core::flow::{self, Flow, Seen};
+use arbiter_core::words::name_list;
+use std::borrow::Cow;
 
-/// A path may be `Unknown` for this long without a fault, for example while `arbiterd` restarts on its gateway.
+/// Traffic may be unknown for this long without a fault, for example while `arbiterd` restarts on its gateway.
 const RESTART_TAKES_MS: u64 = 60_000;
+
+/// So many routes that are not right are named. The table of routes has all.
+const NAMED: usize = 5;
+
+impl From<&flow::Traffic> for v1::RouteFlow {
+    fn from(traffic: &flow::Traffic) -> Self {
+        let state = match traffic.flow {
+            Flow::Stopped => FlowState::Stopped,
+            Flow::Unknown => FlowState::Unknown,
+            Flow::Impaired => FlowState::Impaired,
+            Flow::Flows => FlowState::Flows,
+        };
+        Self {
+            state: state.into(),
+            for_ms: traffic.for_ms,
+            evidence: traffic.evidence.clone(),
+            path: traffic.path.as_ref().map(|path| path.0.clone()).unwrap_or_default(),
+            detour: traffic.is_detour,
+        }
+    }
+}
+
+impl v1::RouteFlow {
+    pub fn flow(&self) -> Flow {
+        match self.state() {
+            FlowState::Stopped => Flow::Stopped,
+            FlowState::Unknown => Flow::Unknown,
+            FlowState::Impaired => Flow::Impaired,
+            FlowState::Flows => Flow::Flows,
+        }
+    }
+
+    /// Nodes of older versions don't say what the traffic does. They only have the verdict on the path at which the route points.
+    fn of_older_node(route: &v1::RouteStatus) -> Self {
+        let Some(path) = route.paths.iter().find(|path| path.id == route.observed) else {
+            let is_missing = route.observed_target.is_empty() && route.observed_age_ms.is_some();
+            let state = if is_missing { FlowState::Stopped } else { FlowState::Unknown };
+            let evidence = "EC2 shows it on none of its paths".to_owned();
+            return Self { state: state.into(), evidence, for_ms: RESTART_TAKES_MS, ..Self::default() };
+        };
+        let (state, verdict) = match path.verdict() {
+            _ if path.standby => (FlowState::Stopped, "without its address"),
+            v1::Verdict::Up => (FlowState::Flows, "Up"),
+            v1::Verdict::Unknown => (FlowState::Unknown, "Unknown"),
+            v1::Verdict::Down => (FlowState::Stopped, "Down"),
+        };
+        let evidence = format!("{} is {verdict}", path.id);
+        Self { state: state.into(), for_ms: path.for_ms, evidence, path: path.id.clone(), detour: false }
+    }
+}
 
 impl TrafficState {
     pub fn of(route: &v1::RouteStatus) -> Self {
-        if route.right {
-            return Self::Right;
-        }
-        let path = route.paths.iter().find(|path| !route.observed.is_empty() && path.id == route.observed);
-        match path.map(|path| (path.verdict(), path.for_ms)) {
-            Some((v1::Verdict::Up, _)) => Self::Elsewhere,
-            Some((v1::Verdict::Unknown, for_ms)) if for_ms < RESTART_TAKES_MS => Self::Unseen,
-            _ => Self::Wrong,
+        let traffic = route.packets();
+        match traffic.flow() {
+            Flow::Stopped => Self::Wrong,
+            Flow::Unknown if traffic.for_ms < RESTART_TAKES_MS => Self::Unseen,
+            Flow::Unknown => Self::Wrong,
+            Flow::Impaired | Flow::Flows if route.right => Self::Right,
+            Flow::Impaired | Flow::Flows => Self::Elsewhere,
         }
     }
+}
 
-    /// The first word of a status. `confirmed`: a majority has confirmed the view.
-    pub fn headline(self, confirmed: bool) -> Span {
-        match self {
-            Self::Right if confirmed => Span::new(Style::Good, "OK"),
-            Self::Right => Span::new(Style::Warn, "UNCONFIRMED"),
-            Self::Elsewhere => Span::new(Style::Warn, "ELSEWHERE"),
-            Self::Unseen => Span::new(Style::Warn, "UNSEEN"),
-            Self::Wrong => Span::new(Style::Bad, "DEGRADED"),
-        }
+/// What the traffic of these routes does, in one word. `confirmed`: a majority has confirmed the view.
+pub fn headline(routes: &[v1::RouteStatus], confirmed: bool) -> Span {
+    let worst = routes.iter().map(|route| route.packets().flow()).min();
+    match v1::Traffic::of(routes).state() {
+        _ if worst == Some(Flow::Stopped) => Span::new(Style::Bad, "STOPPED"),
+        TrafficState::Right if !confirmed => Span::new(Style::Warn, "UNCONFIRMED"),
+        TrafficState::Right if worst == Some(Flow::Impaired) => Span::new(Style::Warn, "IMPAIRED"),
+        TrafficState::Right => Span::new(Style::Good, "OK"),
+        TrafficState::Elsewhere => Span::new(Style::Warn, "ELSEWHERE"),
+        TrafficState::Unseen => Span::new(Style::Warn, "UNSEEN"),
+        TrafficState::Wrong => Span::new(Style::Bad, "DEGRADED"),
     }
+}
+
+/// That word, and which routes are right.
+pub fn summary(routes: &[v1::RouteStatus], confirmed: bool) -> Vec<Span> {
+    let v1::Traffic { routes_right, wrong, .. } = v1::Traffic::of(routes);
+    let count = format!("  {routes_right} of {} right", counted(routes.len(), "route"));
+    let mut line = vec![headline(routes, confirmed), Span::plain(count)];
+    if !wrong.is_empty() {
+        let names = name_list(wrong.iter().map(String::as_str), NAMED);
+        line.push(Span::new(Style::Bad, format!("; not right: {names}")));
+    }
+    line
 }
 
 impl v1::Traffic {
@@ -43,16 +110,6 @@ impl v1::Traffic {
             routes: count(routes.len()),
             wrong,
         }
-    }
-
-    /// The first line of a status. `confirmed`: a majority has confirmed the view.
-    pub fn summary(&self, confirmed: bool) -> Vec<Span> {
-        let count = format!("  {} of {} right", self.routes_right, counted(self.routes as usize, "route"));
-        let mut line = vec![self.state().headline(confirmed), Span::plain(count)];
-        if !self.wrong.is_empty() {
-            line.push(Span::new(Style::Bad, format!("; not right: {}", self.wrong.join(", "))));
-        }
-        line
     }
 }
 
@@ -74,9 +131,22 @@ impl v1::Quorum {
 }
 
 impl v1::RouteStatus {
+    /// What happens to its packets.
+    pub fn packets(&self) -> Cow<'_, v1::RouteFlow> {
+        self.flow.as_ref().map_or_else(|| Cow::Owned(v1::RouteFlow::of_older_node(self)), Cow::Borrowed)
+    }
+
+    /// The same for sentences.
+    pub fn seen(&self) -> Seen<'_> {
+        let (traffic, path) = (self.packets(), self.flow.as_ref().map_or(&self.observed, |flow| &flow.path));
+        let away_on = Some(path.as_str()).filter(|path| !path.is_empty() && *path != self.home);
+        Seen { route: &self.id, flow: traffic.flow(), is_detour: traffic.detour, away_on }
+    }
+
     /// Adds the fields that no node sends.
     #[must_use]
     pub fn completed(mut self) -> Self {
+        self.flow = Some(self.packets().into_owned());
         self.traffic = TrafficState::of(&self).into();
         self.at_home = self.committed == self.home;
         self
@@ -109,7 +179,7 @@ mod tests {
     fn an_upgrade_and_a_working_detour_are_no_outage() {
         use v1::Verdict::{Down, Unknown, Up};
         assert_eq!(
-            TrafficState::of(&v1::RouteStatus { right: true, ..Default::default() }),
+            TrafficState::of(&v1::RouteStatus { right: true, ..route("tunnel-2", Up, 0) }),
             TrafficState::Right
         );
         for (observed, verdict, for_ms, traffic) in [
@@ -128,6 +198,16 @@ mod tests {
         let all = [route("tunnel-2", Up, 0), route("tunnel-2", Unknown, 0)];
         assert_eq!(v1::Traffic::of(&all).state(), TrafficState::Unseen);
         assert_eq!(v1::Traffic::of(&[]).state(), TrafficState::Wrong);
+    }
+
+    #[test]
+    fn what_the_node_says_about_the_traffic_counts_and_not_the_verdict() {
+        let flow = Some(v1::RouteFlow { state: FlowState::Stopped.into(), ..v1::RouteFlow::default() });
+        let routes =
+            vec![v1::RouteStatus { id: "a".into(), flow, ..route("tunnel-2", v1::Verdict::Up, 0) }; 200];
+        assert_eq!(v1::Traffic::of(&routes).state(), TrafficState::Wrong);
+        let line: String = summary(&routes, true).into_iter().map(|span| span.text).collect();
+        assert_eq!(line, "STOPPED  0 of 200 routes right; not right: a, a, a, a, a and 195 more");
     }
 
     #[test]

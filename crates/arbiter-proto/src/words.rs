@@ -5,6 +5,7 @@ use crate::v1;
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::policy::Address;
 use arbiter_core::time::{HumanMs, Utc};
+use arbiter_core::words::{acts, name_list};
 use std::collections::BTreeSet;
 
 /// The style of a text. The words must say everything, because output without colour has no styles.
@@ -55,13 +56,6 @@ pub fn printable(raw: &str) -> String {
     text
 }
 
-/// Whether it is a control character, a line separator, an invisible space or a mark of the text direction.
-pub fn acts(c: char) -> bool {
-    c.is_control()
-        || matches!(c, '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{feff}')
-        || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2060}' | '\u{2066}'..='\u{2069}')
-}
-
 /// As in the messages, an empty text means that there is none.
 pub fn or_dash(text: impl Into<String>) -> Span {
     let text = text.into();
@@ -71,13 +65,6 @@ pub fn or_dash(text: impl Into<String>) -> Span {
 /// `1 route`, `2 routes`.
 pub fn counted(count: usize, noun: &str) -> String {
     if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
-}
-
-/// `a, b and 3 more`: at most `most` of the names, so that a message stays short however many there are.
-pub fn name_list<'a>(names: impl ExactSizeIterator<Item = &'a str>, most: usize) -> String {
-    let more = names.len().saturating_sub(most);
-    let shown = names.take(most).collect::<Vec<_>>().join(", ");
-    if more > 0 { format!("{shown} and {more} more") } else { shown }
 }
 
 /// A duration, or a dash.
@@ -300,13 +287,6 @@ mod tests {
         let shown = "a\\u{1b}[2J\\u{9b}2J\\u{202e}b\\u{2066}\\u{200f}\\u{2028}\\u{feff}é 中 🙂";
         assert_eq!(printable(raw), shown);
         assert_eq!(printable(shown), shown);
-    }
-
-    #[test]
-    fn the_rest_of_a_long_list_is_counted() {
-        let said = |most| name_list(["a", "b", "c"].into_iter(), most);
-        assert_eq!([1, 2, 3, 4].map(said), ["a and 2 more", "a, b and 1 more", "a, b, c", "a, b, c"]);
-        assert_eq!(name_list([].into_iter(), 3), "");
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Which probes have ever had an answer. The list is on the node's disk, because a probe without a single answer proves nothing, and a
 //! process that has just started would otherwise know of none.
 
-use anyhow::Context;
+use crate::small_file;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
 use arbiter_core::ids::ProbeId;
@@ -19,7 +19,7 @@ const FILE: &str = "answered-probes.json";
 /// The version of the file's format. A file of another version is ignored: the list begins anew.
 const VERSION: u32 = 1;
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct List {
     version: u32,
     /// What each probe checks, and when it first had an answer in the newest run that had one.
@@ -60,10 +60,9 @@ impl<P: Prober> RememberingProber<P> {
 
     /// Writes the list beside the async runtime. This happens once for each new probe.
     fn save(&self, list: &List) {
-        let (path, text) = (self.path.clone(), serde_json::to_vec(list));
+        let (path, list) = (self.path.clone(), list.clone());
         let write = move || {
-            let written = text.map_err(anyhow::Error::from).and_then(|text| write(&path, &text));
-            if let Err(error) = written {
+            if let Err(error) = small_file::write(&path, &list) {
                 let error = format!("{error:#}");
                 tracing::warn!(%error, "after a restart, this node will not know which probes have had an answer");
             }
@@ -76,22 +75,9 @@ impl<P: Prober> RememberingProber<P> {
 }
 
 fn read(path: &Path) -> anyhow::Result<List> {
-    let text = match std::fs::read(path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(List::default()),
-        Err(error) => return Err(error).with_context(|| format!("can't read {}", path.display())),
-    };
-    let list: List =
-        serde_json::from_slice(&text).with_context(|| format!("can't understand {}", path.display()))?;
+    let Some(list) = small_file::read::<List>(path)? else { return Ok(List::default()) };
     anyhow::ensure!(list.version == VERSION, "{} has the unknown version {}", path.display(), list.version);
     Ok(list)
-}
-
-/// Replaces the file as a whole, so that a crash leaves the old or the new one.
-fn write(path: &Path, text: &[u8]) -> anyhow::Result<()> {
-    let new = path.with_extension("new");
-    std::fs::write(&new, text).with_context(|| format!("can't write {}", new.display()))?;
-    std::fs::rename(&new, path).with_context(|| format!("can't replace {}", path.display()))
 }
 
 /// What the probe checks. Its name, its times and its role don't matter.

@@ -28,7 +28,7 @@ use crate::joining::log_when_ready;
 use crate::leaving::Leaving;
 use crate::limits::{self, Limits, REQUEST_BYTES};
 use crate::node_addresses::NodeAddresses;
-use crate::notify::{Notifier, Results};
+use crate::notify::{self, Notifications};
 use crate::own_alarms::OwnAlarms;
 use crate::peer_addresses::PeerAddresses;
 use crate::policy_file::{self, PolicyFile};
@@ -51,10 +51,12 @@ use arbiter_core::health::Urgency;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
+use arbiter_notify::Results;
 use arbiter_probe::{BoottimeClock, SocketProber};
 use arbiter_proto::v1::admin_server::AdminServer;
 use arbiter_proto::v1::assignments_server::AssignmentsServer;
 use arbiter_proto::v1::hand_server::HandServer;
+use arbiter_proto::v1::notify_server::NotifyServer;
 use arbiter_proto::v1::reports_server::ReportsServer;
 use arbiter_raft::{MemberSettings, RaftNode};
 use futures::FutureExt as _;
@@ -114,11 +116,17 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let backend = Arc::new(Backend::open(&local, &policy).await?);
     let addresses = PeerAddresses::new(&local.peers);
     let peers = Peers::new(&addresses, &trust)?;
-    let path = file;
+    let channels = notify::channels(file, Arc::clone(&clock));
     let file = Arc::new(PolicyFile::new(file.to_owned(), local.name.clone(), policy.clone(), seed.mode));
     spawn(Arc::clone(&file).keep_reading());
-    let examination =
-        Examination::new(&local, Arc::clone(&backend), peers.clone(), Arc::clone(&file), trust.clone());
+    let examination = Examination::new(
+        &local,
+        Arc::clone(&backend),
+        peers.clone(),
+        Arc::clone(&file),
+        trust.clone(),
+        channels.clone(),
+    );
     let examination = Arc::new(examination);
     let mode = seed.mode;
     let raft = RaftNode::open_dialing(raft_settings(&local, &timing, &policy, seed), trust.dial()).await?;
@@ -160,25 +168,24 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     if local.log.cloudwatch {
         spawn(event_log::write_metrics(control.clone()));
     }
-    if let Some(detour) = DetourTask::new(&local, control.clone(), prober, clock) {
+    if let Some(detour) = DetourTask::new(&local, control.clone(), prober, Arc::clone(&clock)) {
         spawn(detour.run(raft.state()));
     }
     let leaving = Leaving::new(control.clone(), raft.clone(), provider);
     let stop = CancellationToken::new();
     let (data_dir, notified) = (local.data_dir.clone(), Results::default());
     let own_alarms = OwnAlarms { file, trust: trust.clone(), send_errors, data_dir, notified, tables };
-    let notifier = Notifier::new(control.clone(), raft.clone(), own_alarms.clone(), path);
-    spawn(notifier.clone().run());
-    let admin = AdminService::new(
-        &local,
-        control.clone(),
-        raft.clone(),
+    let notifications = Arc::new(Notifications {
+        me: local.id,
+        control: control.clone(),
+        raft: raft.clone(),
         peers,
-        own_alarms.clone(),
-        examination,
-        notifier,
-    );
-    let admin = Arc::new(admin);
+        own_alarms: own_alarms.clone(),
+        channels,
+        clock,
+    });
+    spawn(arbiter_notify::run(Arc::clone(&notifications) as _, own_alarms.notified.clone()));
+    let admin = Arc::new(AdminService::new(&local, examination, Arc::clone(&notifications)));
     if let Some(http) = http {
         let (admin, control, diary) = (Arc::clone(&admin), control.clone(), Diary::default());
         spawn(diary.clone().keep(control.clone()));
@@ -200,6 +207,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         .add_service(raft.service())
         .add_service(ReportsServer::new(reports).max_decoding_message_size(PARCEL_BYTES))
         .add_service(AssignmentsServer::new(assignments))
+        .add_service(NotifyServer::from_arc(notifications).max_decoding_message_size(PARCEL_BYTES))
         .add_optional_service(hand)
         .add_service(AdminServer::from_arc(admin).max_decoding_message_size(REQUEST_BYTES))
         .serve_with_incoming_shutdown(trust.incoming(listener, node_ips), stop.clone().cancelled_owned());

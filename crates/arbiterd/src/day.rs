@@ -1,41 +1,62 @@
-//! The last 24 hours of each path, by the minute: whether it worked, and what it carried. They are only in memory, so that a restart begins
-//! them anew. Moves of routes come from the replicated history.
+//! The last 24 hours of the traffic and of each path, by the minute: whether it worked, and what it carried. The last minutes are kept by
+//! the second, too. They are only in memory, so that a restart begins them anew. Moves of routes come from the replicated history.
 
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::Action;
 use arbiter_core::evidence::Verdict;
+use arbiter_core::flow::Flow;
 use arbiter_core::ids::PathId;
 use arbiter_core::policy::Path;
 use arbiter_core::report::Carries;
 use arbiter_core::state::Event;
 use arbiter_core::time::UnixMs;
-use std::collections::BTreeMap;
+use arbiter_core::verdict::Prospect;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::MissedTickBehavior;
 
 /// The minutes of a day.
 pub(crate) const MINUTES: u64 = 1_440;
 
 const MINUTE_MS: u64 = 60_000;
 
-/// How often the paths are looked at. A shorter outage is noticed too: then the verdict has held for less than this.
-const EVERY: Duration = Duration::from_secs(10);
-const EVERY_MS: u64 = 10_000;
+/// The seconds that are kept one by one.
+pub(crate) const SECONDS: usize = 600;
 
-/// The most paths that are kept: those of nine gateways with seven tunnels each. They take 1.5 MiB.
-const PATHS_MAX: usize = 64;
+/// How often the paths are looked at. A shorter outage is noticed too: then the verdict has held for less than half of this.
+const EVERY_MS: u64 = 1_000;
+
+/// The most rows that are kept: the traffic, and nine gateways with seven tunnels each. They take 1.5 MiB.
+const ROWS_MAX: usize = 64;
 
 /// Wall clocks are corrected by less than this. After a larger step back, the day begins anew.
 const STEP_BACK: u64 = 5;
 
-/// The worst verdict on a path within a minute.
+/// What a line of the chart is about.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Row {
+    /// That of the route that is worst off.
+    Traffic,
+    Path(PathId),
+}
+
+impl Row {
+    pub fn name(&self) -> &str {
+        match self {
+            Self::Traffic => "traffic",
+            Self::Path(id) => id.as_str(),
+        }
+    }
+}
+
+/// The worst state of a row within some time.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Seen {
     #[default]
     Nothing,
     Up,
-    /// Unknown, or interrupted for some seconds.
+    /// Unknown, or interrupted between two looks.
     Unsure,
     Down,
 }
@@ -44,6 +65,9 @@ pub(crate) enum Seen {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Minute {
     pub seen: Seen,
+    /// The seconds in which it was down, and unsure.
+    pub down_s: u16,
+    pub unsure_s: u16,
     /// The means of so many samples, in bytes per second.
     samples: u16,
     pub received: u32,
@@ -51,8 +75,13 @@ pub(crate) struct Minute {
 }
 
 impl Minute {
-    pub fn add(&mut self, seen: Seen, carries: Option<Carries>) {
+    fn add(&mut self, seen: Seen, seconds: u16, carries: Option<Carries>) {
         self.seen = self.seen.max(seen);
+        match seen {
+            Seen::Down => self.down_s = self.down_s.saturating_add(seconds),
+            Seen::Unsure => self.unsure_s = self.unsure_s.saturating_add(seconds),
+            Seen::Nothing | Seen::Up => {}
+        }
         let Some(carries) = carries else { return };
         self.samples = self.samples.saturating_add(1);
         let mean = |mean: u32, newest: u64| {
@@ -64,18 +93,32 @@ impl Minute {
     }
 }
 
-/// A day of all paths.
+/// A day of all rows.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Day {
     /// The newest minute since 1970.
     newest: u64,
+    rows: BTreeMap<Row, Kept>,
+}
+
+#[derive(Debug, Clone)]
+struct Kept {
     /// The minute `m` is at `m % MINUTES`.
-    paths: BTreeMap<PathId, Vec<Minute>>,
+    minutes: Vec<Minute>,
+    /// The newest last.
+    seconds: VecDeque<Seen>,
+}
+
+/// The past of one row, the oldest first.
+pub(crate) struct Past<'a> {
+    pub row: &'a Row,
+    pub minutes: Vec<Minute>,
+    pub seconds: Vec<Seen>,
 }
 
 impl Day {
-    /// Adds what is known of each path now. Paths that are no longer in the policy are forgotten.
-    pub fn add(&mut self, now: UnixMs, paths: &BTreeMap<PathId, (Seen, Option<Carries>)>) {
+    /// Adds what is known of each row for the last `seconds`. Paths that are no longer in the policy are forgotten.
+    pub fn add(&mut self, now: UnixMs, seconds: u16, rows: &BTreeMap<Row, (Seen, Option<Carries>)>) {
         let mut minute = now.0 / MINUTE_MS;
         if minute + STEP_BACK < self.newest {
             *self = Self::default();
@@ -83,23 +126,32 @@ impl Day {
         minute = minute.max(self.newest);
         // After a day, nothing old is left.
         for passed in (self.newest + 1..=minute).rev().take(place(MINUTES)) {
-            self.paths.values_mut().for_each(|path| path[place(passed % MINUTES)] = Minute::default());
+            self.rows.values_mut().for_each(|kept| kept.minutes[place(passed % MINUTES)] = Minute::default());
         }
         self.newest = minute;
-        self.paths.retain(|id, _| paths.contains_key(id));
-        for (id, (seen, carries)) in paths {
-            if self.paths.len() < PATHS_MAX || self.paths.contains_key(id) {
-                let path =
-                    self.paths.entry(id.clone()).or_insert_with(|| vec![Minute::default(); place(MINUTES)]);
-                path[place(minute % MINUTES)].add(*seen, *carries);
+        self.rows.retain(|row, _| rows.contains_key(row));
+        for (row, (seen, carries)) in rows {
+            // A row begins when it is first known: nothing was interrupted while the node started.
+            let begins = matches!(seen, Seen::Up | Seen::Down) && self.rows.len() < ROWS_MAX;
+            if begins && !self.rows.contains_key(row) {
+                let (minutes, seconds) =
+                    (vec![Minute::default(); place(MINUTES)], vec![Seen::Nothing; SECONDS].into());
+                self.rows.insert(row.clone(), Kept { minutes, seconds });
             }
+            let Some(kept) = self.rows.get_mut(row) else { continue };
+            kept.minutes[place(minute % MINUTES)].add(*seen, seconds, *carries);
+            kept.seconds.extend(std::iter::repeat_n(*seen, seconds.into()));
+            kept.seconds.drain(..usize::from(seconds));
         }
     }
 
-    /// The minutes of each path, the oldest first.
-    pub fn paths(&self) -> impl Iterator<Item = (&PathId, Vec<Minute>)> {
+    pub fn rows(&self) -> impl Iterator<Item = Past<'_>> {
         let oldest = place((self.newest + 1) % MINUTES);
-        self.paths.iter().map(move |(id, path)| (id, [&path[oldest..], &path[..oldest]].concat()))
+        self.rows.iter().map(move |(row, Kept { minutes, seconds })| Past {
+            row,
+            minutes: [&minutes[oldest..], &minutes[..oldest]].concat(),
+            seconds: seconds.iter().copied().collect(),
+        })
     }
 }
 
@@ -134,14 +186,17 @@ pub(crate) struct Diary {
 }
 
 impl Diary {
-    /// Looks at the paths until the control loop ends.
+    /// Looks at the paths until the node ends.
     pub async fn keep(self, control: Control) {
-        let mut first = true;
-        while let Ok(snapshot) = control.snapshot().await {
-            let seen = seen(&snapshot, first);
-            self.day.lock().unwrap_or_else(PoisonError::into_inner).add(snapshot.wall_ms, &seen);
-            first = false;
-            sleep(EVERY).await;
+        let mut ticks = tokio::time::interval(Duration::from_millis(EVERY_MS));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut before = BTreeMap::new();
+        loop {
+            ticks.tick().await;
+            // A full mailbox is over at the next look.
+            let Ok(snapshot) = control.snapshot().await else { continue };
+            before = seen(&snapshot, &before);
+            self.day.lock().unwrap_or_else(PoisonError::into_inner).add(snapshot.wall_ms, 1, &before);
         }
     }
 
@@ -151,18 +206,38 @@ impl Diary {
     }
 }
 
-/// The state of each path. `first`: since when a verdict holds is not known yet.
-fn seen(snapshot: &Snapshot, first: bool) -> BTreeMap<PathId, (Seen, Option<Carries>)> {
+type Rows = BTreeMap<Row, (Seen, Option<Carries>)>;
+
+/// The state of each row. `before`: that of the last look.
+fn seen(snapshot: &Snapshot, before: &Rows) -> Rows {
     let one = |path: &Path| {
-        let judgement = snapshot.plan.paths.get(&path.id);
-        let seen = match judgement.map(|judgement| (judgement.verdict, judgement.for_ms)) {
-            Some((Verdict::Up, for_ms)) if first || for_ms >= EVERY_MS => Seen::Up,
-            Some((Verdict::Down, _)) => Seen::Down,
+        let row = Row::Path(path.id.clone());
+        let was_up = before.get(&row).is_some_and(|(seen, _)| *seen == Seen::Up);
+        let seen = match snapshot.plan.paths.get(&path.id).map(|it| (it.verdict, it.prospect, it.for_ms)) {
+            Some((Verdict::Up, _, for_ms)) if !was_up || for_ms >= EVERY_MS / 2 => Seen::Up,
+            Some((Verdict::Down, ..)) => Seen::Down,
+            Some((_, Prospect::Standby, _)) => Seen::Nothing,
             _ => Seen::Unsure,
         };
-        (path.id.clone(), (seen, snapshot.carries(path)))
+        (row, (seen, snapshot.carries(path)))
     };
-    snapshot.state.policy.paths.iter().map(one).collect()
+    snapshot
+        .state
+        .policy
+        .paths
+        .iter()
+        .map(one)
+        .chain([(Row::Traffic, (of_traffic(snapshot), None))])
+        .collect()
+}
+
+pub(crate) fn of_traffic(snapshot: &Snapshot) -> Seen {
+    match snapshot.flows.values().map(|traffic| traffic.flow).min() {
+        None => Seen::Nothing,
+        Some(Flow::Stopped) => Seen::Down,
+        Some(Flow::Unknown) => Seen::Unsure,
+        Some(Flow::Impaired | Flow::Flows) => Seen::Up,
+    }
 }
 
 /// The moves of the last day.
@@ -184,14 +259,14 @@ pub(crate) fn moves(snapshot: &Snapshot) -> Vec<Moved> {
 mod tests {
     use super::*;
 
-    fn one(seen: Seen, received: u64) -> BTreeMap<PathId, (Seen, Option<Carries>)> {
+    fn one(seen: Seen, received: u64) -> Rows {
         let carries = Carries { received, sent: 2 * received, ..Carries::default() };
-        BTreeMap::from([("tunnel-1".into(), (seen, Some(carries)))])
+        BTreeMap::from([(Row::Path("tunnel-1".into()), (seen, Some(carries)))])
     }
 
     /// The minutes in which something was seen, with their distance to the newest one.
     fn seen(day: &Day) -> Vec<(usize, Seen, u32)> {
-        let (_, minutes) = day.paths().next().unwrap();
+        let minutes = day.rows().next().unwrap().minutes;
         assert_eq!(minutes.len(), 1_440);
         let all = minutes.iter().rev().enumerate().filter(|(_, minute)| minute.seen > Seen::Nothing);
         all.map(|(ago, minute)| (ago, minute.seen, minute.received)).collect()
@@ -202,29 +277,29 @@ mod tests {
         let mut day = Day::default();
         let at = |minute: u64| UnixMs(29_000_000 * MINUTE_MS + minute * MINUTE_MS);
         for (verdict, rate) in [(Seen::Up, 100), (Seen::Down, 0), (Seen::Up, 200)] {
-            day.add(at(0), &one(verdict, rate));
+            day.add(at(0), 1, &one(verdict, rate));
         }
-        day.add(at(3), &one(Seen::Up, 40));
+        day.add(at(3), 1, &one(Seen::Up, 40));
         assert_eq!(seen(&day), [(0, Seen::Up, 40), (3, Seen::Down, 100)]);
-        day.add(at(1_439), &one(Seen::Up, 0));
+        day.add(at(1_439), 1, &one(Seen::Up, 0));
         assert_eq!(seen(&day).len(), 3);
-        day.add(at(1_440), &one(Seen::Up, 0));
+        day.add(at(1_440), 1, &one(Seen::Up, 0));
         assert_eq!(seen(&day), [(0, Seen::Up, 0), (1, Seen::Up, 0), (1_437, Seen::Up, 40)]);
-        day.add(at(9_000), &one(Seen::Up, 7));
+        day.add(at(9_000), 1, &one(Seen::Up, 7));
         assert_eq!(seen(&day), [(0, Seen::Up, 7)], "after a long sleep of the host");
-        day.add(at(8_998), &one(Seen::Down, 7));
+        day.add(at(8_998), 1, &one(Seen::Down, 7));
         assert_eq!(seen(&day), [(0, Seen::Down, 7)], "the clock was corrected");
-        day.add(at(10), &one(Seen::Up, 7));
+        day.add(at(10), 1, &one(Seen::Up, 7));
         assert_eq!(seen(&day), [(0, Seen::Up, 7)], "the clock was wrong");
     }
 
     #[test]
     fn the_number_of_paths_is_bounded_and_old_ones_are_forgotten() {
         let mut day = Day::default();
-        let many = (0..2_000).map(|n| (PathId(format!("tunnel-{n}")), (Seen::Up, None))).collect();
-        day.add(UnixMs(0), &many);
-        assert_eq!(day.paths().count(), PATHS_MAX);
-        day.add(UnixMs(0), &one(Seen::Up, 0));
-        assert_eq!(day.paths().count(), 1);
+        let many = (0..2_000).map(|n| (Row::Path(PathId(format!("tunnel-{n}"))), (Seen::Up, None))).collect();
+        day.add(UnixMs(0), 1, &many);
+        assert_eq!(day.rows().count(), ROWS_MAX);
+        day.add(UnixMs(0), 1, &one(Seen::Up, 0));
+        assert_eq!(day.rows().count(), 1);
     }
 }

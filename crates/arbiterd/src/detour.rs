@@ -11,7 +11,7 @@ use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::destination::Destination;
-use arbiter_core::detour::{Detours, Sight, Tunnel, detours};
+use arbiter_core::detour::{Detours, Sight, Tunnel, detours, in_words};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
 use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind, ProbeRole, Subject};
@@ -35,9 +35,6 @@ const BUSY_EVERY: Duration = Duration::from_millis(200);
 
 /// How often to check the link when everything works. A link that fails costs nothing until a tunnel fails too.
 const IDLE_EVERY: Duration = Duration::from_secs(5);
-
-/// The most destinations that an alarm names.
-const NAMED_MAX: usize = 3;
 
 /// Decides on the detours of this host's gateway, and sets them.
 pub(crate) struct DetourTask {
@@ -255,14 +252,4 @@ fn silent(snapshot: &Snapshot, links: &BTreeMap<GatewayId, Verdict>) -> Option<S
     let silent = links.iter().filter(|(gateway, state)| **state == Verdict::Down && !is_down(gateway));
     let names: Vec<_> = silent.map(|(gateway, _)| gateway.as_str()).collect();
     (!names.is_empty()).then(|| format!("no answer over the link from {}", names.join(" and ")))
-}
-
-/// For example `10.10.0.0/16 through strongswan-2`.
-fn in_words(detours: &Detours) -> Option<String> {
-    let named = detours.iter().take(NAMED_MAX);
-    let named: Vec<_> =
-        named.map(|(destination, through)| format!("{destination} through {through}")).collect();
-    let more = detours.len().saturating_sub(NAMED_MAX);
-    let more = if more > 0 { format!(", and {more} more") } else { String::new() };
-    (!named.is_empty()).then(|| named.join(", ") + &more)
 }

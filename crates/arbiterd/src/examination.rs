@@ -10,7 +10,8 @@ use arbiter_config::LocalConfig;
 use arbiter_control::examiner::Examiner;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind};
+use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind, Receiver};
+use arbiter_notify::channel::Channels;
 use arbiter_probe::{bfd_preflight, forwarding_preflight, icmp_preflight, vici_preflight};
 use arbiter_proto::v1;
 use async_trait::async_trait;
@@ -35,6 +36,7 @@ pub(crate) struct Examination {
     peers: Peers,
     file: Arc<PolicyFile>,
     trust: Trust,
+    channels: Channels,
     data_dir: PathBuf,
     /// The last result. Locked during an examination, so that only one runs at a time.
     last: Mutex<Option<Found>>,
@@ -54,10 +56,21 @@ impl Examination {
         peers: Peers,
         file: Arc<PolicyFile>,
         trust: Trust,
+        channels: Channels,
     ) -> Self {
         let is_reachable = !local.listen.ip().is_loopback();
         let data_dir = local.data_dir.clone();
-        Self { me: local.id, is_reachable, backend, peers, file, trust, data_dir, last: Mutex::new(None) }
+        Self {
+            me: local.id,
+            is_reachable,
+            backend,
+            peers,
+            file,
+            trust,
+            channels,
+            data_dir,
+            last: Mutex::new(None),
+        }
     }
 
     /// Examines this node against the policy in force, or against its own file if no policy is in force yet.
@@ -69,7 +82,9 @@ impl Examination {
             return found.alarms.clone();
         }
         // In a box, because the compiler limits how deeply futures can be nested in each other.
-        let mut alarms = Box::pin(self.backend.preflight(self.me, policy)).await;
+        let preflight = Box::pin(self.backend.preflight(self.me, policy));
+        let (mut alarms, unready) = tokio::join!(preflight, Box::pin(self.of_receivers(policy)));
+        alarms.extend(unready);
         alarms.extend(no_icmp(self.me, policy));
         alarms.extend(no_bfd(self.me, policy));
         alarms.extend(of_strongswan(self.me, policy).await);
@@ -83,6 +98,20 @@ impl Examination {
         alarms.extend(disk_space::alarm(&self.data_dir, &policy.node_name(self.me)));
         *last = Some(Found { at: Instant::now(), policy: policy.clone(), alarms: alarms.clone() });
         alarms
+    }
+
+    /// Alarms for the receivers to which this node could send nothing.
+    async fn of_receivers(&self, policy: &Policy) -> Vec<Alarm> {
+        let check = async |receiver: &Receiver| {
+            let (why, name) = (self.channels.check(receiver).await.err()?, &receiver.name);
+            let alarm = Alarm::new(Code::NotifyUnready, policy.node_name(self.me), format!("{name}: {why}"));
+            Some(alarm.with_remedy(Code::NotifyUnready.remedy().replace("NAME", name)))
+        };
+        let mut checks = Vec::new();
+        for receiver in &policy.receivers {
+            checks.push(check(receiver));
+        }
+        futures::future::join_all(checks).await.into_iter().flatten().collect()
     }
 
     /// Which part of a gateway the provider does not have.

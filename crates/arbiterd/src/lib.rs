@@ -43,6 +43,7 @@ mod rights;
 mod selected_tables;
 mod shared_tunnels;
 mod shutdown;
+mod small_file;
 mod stream_endpoint;
 mod systemd;
 mod traffic;

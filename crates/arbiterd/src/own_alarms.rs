@@ -2,12 +2,12 @@
 //! full, reports can't reach a silent peer, tags select the wrong route tables, or a receiver of notifications can't be reached.
 
 use crate::disk_space;
-use crate::notify::Results;
 use crate::policy_file::PolicyFile;
 use crate::reports::SendErrors;
 use crate::selected_tables::SelectedTables;
 use crate::trust::Trust;
 use arbiter_control::Snapshot;
+use arbiter_notify::Results;
 use std::path::PathBuf;
 use std::sync::Arc;
 

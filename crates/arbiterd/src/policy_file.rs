@@ -8,7 +8,7 @@ use arbiter_core::command::Mode;
 use arbiter_core::health::{self, Alarm, Code};
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
-use arbiter_proto::words::name_list;
+use arbiter_core::words::name_list;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -41,6 +41,8 @@ pub const RIGHTS: &[(&str, Right)] = &[
     ("/arbiter.v1.Assignments/Watch", Right::Listener),
     ("/arbiter.v1.Hand/Show", Right::Node),
     ("/arbiter.v1.Hand/CarryOut", Right::Node),
+    ("/arbiter.v1.Notify/Send", Right::Node),
+    ("/arbiter.v1.Notify/Record", Right::Node),
     ("/arbiter.v1.RaftPeer/AppendEntries", Right::Node),
     ("/arbiter.v1.RaftPeer/Vote", Right::Node),
     ("/arbiter.v1.RaftPeer/InstallSnapshot", Right::Node),

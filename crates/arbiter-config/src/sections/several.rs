@@ -2,6 +2,7 @@
 
 use crate::keys::Key;
 use crate::reader::Table;
+use arbiter_core::policy::Route;
 use toml::de::DeValue;
 
 /// One route table or destination of a `[[route]]`.
@@ -39,7 +40,7 @@ pub(super) fn entries(table: &mut Table<'_, '_>, one: Key, several: Key) -> Vec<
     let entry = |(i, text): (usize, &str)| Entry {
         value: text.to_owned(),
         place: table.place(&format!("{}[{i}]", several.field)),
-        suffix: format!("-{}", typeable(text)),
+        suffix: Route::suffix_for(text),
     };
     match texts.filter(|texts| !texts.is_empty()) {
         Some(texts) => texts.into_iter().enumerate().map(entry).collect(),
@@ -56,9 +57,4 @@ fn written_as_list(value: Option<&DeValue<'_>>) -> Option<String> {
     };
     let is_list = texts.len() > 1 || value?.is_array();
     is_list.then(|| format!("[\"{}\"]", texts.join("\", \"")))
-}
-
-/// Names consist of letters, digits, `.`, `_` and `-`.
-fn typeable(text: &str) -> String {
-    text.chars().map(|c| if c.is_ascii_alphanumeric() || matches!(c, '.' | '_') { c } else { '-' }).collect()
 }

@@ -10,6 +10,7 @@ use crate::tasks::{
 };
 use arbiter_core::command::{Applied, Command, EntryId, Operation, Proposal, Refusal};
 use arbiter_core::doctor;
+use arbiter_core::flow::Flows;
 use arbiter_core::health::{self, Alarm, Code};
 use arbiter_core::ids::{LogIndex, NodeId};
 use arbiter_core::plan::{self, plan};
@@ -115,7 +116,7 @@ impl Arbiter {
     }
 
     /// Everything that this node knows and plans, with all alarms.
-    fn snapshot(&self, now: MonoMs) -> Snapshot {
+    fn snapshot(&mut self, now: MonoMs) -> Snapshot {
         let mut snapshot = self.own_snapshot(now);
         snapshot.alarms.extend(snapshot.examined.iter().flat_map(Examined::alarms));
         let settings = &self.observed.settings;
@@ -130,12 +131,13 @@ impl Arbiter {
                 format!("it has ended {times} times in a row, soon after its start"),
             )
         }));
+        snapshot.add_traffic_alarm();
         health::sort(&mut snapshot.alarms);
         snapshot
     }
 
     /// The snapshot without the findings of examinations, and with unsorted alarms.
-    fn own_snapshot(&self, now: MonoMs) -> Snapshot {
+    fn own_snapshot(&mut self, now: MonoMs) -> Snapshot {
         let (observed, tenure) = (&self.observed, self.leadership.tenure.as_ref());
         let (evidence, inputs) = (observed.evidence(now), self.plan_inputs(now));
         let plan = plan(&inputs.situation(&observed.state, &evidence));
@@ -144,6 +146,8 @@ impl Arbiter {
             me: observed.settings.me,
             wall_ms: self.tasks.ports.clock.wall_ms(),
             view: observed.view.clone(),
+            leader: observed.view.leader.filter(|_| observed.view.has_leader(observed.settings.lease_ms)),
+            flows: Flows::new(),
             epoch: tenure.map(|tenure| tenure.epoch),
             state: Arc::clone(&observed.state),
             reports: picture.reports().map(|r| (r.clone(), picture.age_ms(r.node, now))).collect(),
@@ -161,6 +165,7 @@ impl Arbiter {
             evidence,
             plan,
         };
+        snapshot.watch_traffic(&mut self.traffic, now);
         snapshot.alarms.extend(alarms_about_nodes(&snapshot, observed.settings.lease_ms));
         snapshot
     }
@@ -217,7 +222,9 @@ impl Arbiter {
             // The result may decide which node should lead.
             observed.report_soon();
         }
-        let seen = self.own_snapshot(now).alarms;
+        let mut snapshot = self.own_snapshot(now);
+        snapshot.add_traffic_alarm();
+        let seen = snapshot.alarms;
         let examined = examinations::gather(&policy, found, policy.node_name(me), own, seen);
         self.examinations.ended(examined, &self.observed.state, self.leadership.tenure.is_some(), now);
     }

@@ -26,6 +26,7 @@ use crate::proposals::{Proposals, Proposer};
 use crate::snapshot::PlanInputs;
 use crate::tasks::{AnswerTo, AskError, EntryKind, Event, Proposed, Tasks, answer};
 use arbiter_core::command::{Action, Applied, Command, Mode, Outcome};
+use arbiter_core::flow::Watch;
 use arbiter_core::ids::{IntentId, NodeId};
 use arbiter_core::plan::{PlannedAction, plan};
 use arbiter_core::state::RULES_VERSION;
@@ -46,6 +47,7 @@ struct Arbiter {
     calls: Calls,
     proposals: Proposals,
     examinations: Examinations,
+    traffic: Watch,
     /// The number of operators' commands in progress.
     requests: usize,
     tasks: Tasks,
@@ -74,6 +76,7 @@ impl Arbiter {
             calls: Calls::default(),
             proposals: Proposals::default(),
             examinations: Examinations::default(),
+            traffic: Watch::default(),
             requests: 0,
             tasks: Tasks::new(ports, me),
             deadline: now,

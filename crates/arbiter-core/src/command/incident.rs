@@ -1,9 +1,10 @@
 //! What the leader records about problems. No decision reads it.
 
 use crate::health::Urgency;
-use crate::ids::LogIndex;
+use crate::ids::{LogIndex, RouteId};
+use crate::time::UnixMs;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A problem, in the words of the moment at which it was recorded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,15 +27,38 @@ pub struct Incident {
     pub effect: String,
     /// What the cluster does next, or what to do.
     pub advice: String,
+    /// When it began, which is some seconds before its record. Since rules version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since_wall_ms: Option<UnixMs>,
+    /// The routes whose traffic has stopped. The history does not keep them. Since rules version 7.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub routes: BTreeSet<RouteId>,
+}
+
+/// A problem of which a node has told the receivers itself, because it had no leader.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Episode {
+    pub incident: Incident,
+    /// When it was over, as far as that node has seen it.
+    pub ended_wall_ms: Option<UnixMs>,
 }
 
 /// What has changed since the last record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IncidentRecord {
-    /// Problems that began, or became more urgent.
+    /// Problems that began, or became more urgent. Since rules version 7 also those that affect other things now.
     pub began: Vec<Incident>,
     /// The keys of the problems that are over, each with what the traffic does now.
     pub ended: Vec<(String, String)>,
     /// For each receiver of notifications, the newest record of which it was told.
     pub told: BTreeMap<String, LogIndex>,
+    /// The keys of the problems that a receiver has yet to hear of, although they are no newer than `told`. Since rules version 7.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub owed: BTreeMap<String, BTreeSet<String>>,
+    /// When the problems in `ended` were over. Since rules version 7.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub ended_wall_ms: BTreeMap<String, UnixMs>,
+    /// What happened while nothing could be recorded. Since rules version 7.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub past: Vec<Episode>,
 }

@@ -5,7 +5,7 @@ mod incident;
 mod intent;
 
 pub use answer::{Applied, Refusal};
-pub use incident::{Incident, IncidentRecord};
+pub use incident::{Episode, Incident, IncidentRecord};
 pub use intent::{Action, Cause, Intent, Outcome, is_denial, is_throttling};
 
 use crate::choice;

@@ -44,6 +44,10 @@ macro_rules! codes {
 }
 
 codes! {
+    /// The alarm names the routes, and what shows it. Its advice is that of the alarm that explains why the traffic stays stopped. A
+    /// failover raises it for a moment, too. If only the probed host is dead, other packets may still pass: probe the router itself.
+    TrafficStopped = "traffic-stopped", Critical, "traffic has stopped",
+        "if it is not back within seconds, see why: `arbiterctl explain ROUTE`";
     /// If both tunnels failed at the same moment, the cause is where they meet: the router, its line or the key exchange. The route moves
     /// as soon as one of its paths is `Up`.
     NoBetterPath = "no-better-path", Critical,
@@ -298,10 +302,14 @@ codes! {
     PolicyDiffers = "policy-differs", Warning, "a node's configuration file differs from the policy in force",
         "copy the node's /etc/arbiter/cluster.toml to your machine: `arbiterctl policy diff cluster.toml` \
          lists the differences. Then correct the file on the node, or apply it if it is newer";
-    /// The alarm says what the receiver answered. Messages are repeated for an hour. A test that succeeds ends the alarm:
-    /// `arbiterctl notify test NAME`.
+    /// No node could deliver a message. The alarm says the status of the answer, and never its text, which may contain a secret. The
+    /// message is repeated. A test that succeeds ends the alarm: `arbiterctl notify test NAME`.
     NotifyFails = "notify-fails", Warning, "a receiver of notifications does not accept its messages",
-        "correct its secret on the nodes, or its `[[notify]]` in the policy. Check that the leader reaches it";
+        "correct its secret on the nodes, or its `[[notify]]` in the policy. Check that the nodes reach it";
+    /// The alarm says what is missing: the secret, the program, or the connection. Other nodes send the messages meanwhile. But this one
+    /// may be the only one that is left.
+    NotifyUnready = "notify-unready", Warning, "a node could not send a message to a receiver",
+        "give the node what the alarm names. Then test it: `arbiterctl notify test NAME`";
     /// The mode in the file counts only when a cluster forms. Nobody sees the difference until all data folders are lost.
     ModeDiffers = "mode-differs", Info, "a cluster that is built anew from a node's file would only observe",
         "write `mode = \"act\"` in `[cluster]` of cluster.toml on all nodes. No restart is needed";

@@ -297,6 +297,23 @@ impl Route {
     /// The default importance.
     pub const IMPORTANCE: u32 = 100;
 
+    /// The end of a route's name, for one of the `tables` or `destinations` of a `[[route]]`.
+    pub fn suffix_for(table_or_destination: &str) -> String {
+        let typeable = |c: char| if c.is_ascii_alphanumeric() || matches!(c, '.' | '_') { c } else { '-' };
+        std::iter::once('-').chain(table_or_destination.chars().map(typeable)).collect()
+    }
+
+    /// Its own name, and that of the `[[route]]` that defines it together with others.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        let [table, destination] = [&self.table, &self.destination].map(|it| Self::suffix_for(it));
+        let mut shared = self.id.as_str();
+        // A selected table comes after the destination, and a listed one before it.
+        for suffix in [&table, &destination, &table] {
+            shared = shared.strip_suffix(suffix.as_str()).unwrap_or(shared);
+        }
+        [self.id.as_str(), shared].into_iter().chain(self.selected_by.as_ref().map(RouteId::as_str))
+    }
+
     /// Identifies the route, whatever its name is.
     pub fn key(&self) -> RouteKey {
         let destination = match Destination::parse(&self.destination) {

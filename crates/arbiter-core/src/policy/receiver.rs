@@ -49,7 +49,7 @@ choice! {
         Wecom = "wecom",
         /// An SNS topic, which sends e-mails and text messages.
         Sns = "sns",
-        /// A program on the leader.
+        /// A program on the nodes.
         Command = "command",
     }
 }

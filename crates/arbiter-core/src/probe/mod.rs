@@ -71,3 +71,25 @@ pub struct ProbeStatus {
     /// The error of sending or receiving, for example a missing permission or route. An answer clears it.
     pub last_error: Option<String>,
 }
+
+/// A probe that runs is answered within its window, or is `Down`. After so many windows, it can't have been running.
+const SILENT_WINDOWS: u64 = 4;
+
+/// And after at least so long: three times the time between two updates from the BFD speaker.
+const SILENT_MIN_MS: u64 = 3_000;
+
+impl ProbeStatus {
+    /// What may be reported at `now`. A probe whose process hangs, or stands still again and again, never becomes `Down`. Its `Up` ends
+    /// when its last answer is old.
+    pub fn at(self, now: MonoMs) -> Self {
+        let lasts_ms = self.window_ms.saturating_mul(SILENT_WINDOWS).max(SILENT_MIN_MS);
+        let ended = self.last_answer.map(|at| MonoMs(at.0.saturating_add(lasts_ms)));
+        match ended.filter(|ended| self.state == Verdict::Up && self.window_ms > 0 && *ended < now) {
+            Some(since) => {
+                let last_error = Some("the probe does not get to run; is the host overloaded?".to_owned());
+                Self { state: Verdict::Unknown, since, last_error, ..self }
+            }
+            None => self,
+        }
+    }
+}

@@ -193,6 +193,26 @@ fn a_stall_of_the_prober_is_no_evidence() {
 }
 
 #[test]
+fn a_probe_that_never_gets_to_run_does_not_stay_up() {
+    proves("probe.up-needs-answers");
+    let mut rig = Rig::up(defaults(), 2);
+    let reported = |rig: &Rig| rig.machine.status().at(rig.now).state;
+    for _ in 0..100 {
+        rig.run_for(100, answer);
+        assert_eq!(reported(&rig), Verdict::Up);
+    }
+    rig.stall(2_500, lose);
+    assert_eq!(reported(&rig), Verdict::Up);
+    for _ in 0..3 {
+        rig.run_for(30, lose);
+        rig.stall(300, lose);
+    }
+    assert_eq!((rig.machine.state(), reported(&rig)), (Verdict::Up, Verdict::Unknown));
+    rig.run_for(200, answer);
+    assert_eq!(reported(&rig), Verdict::Up);
+}
+
+#[test]
 fn after_a_short_stall_buffered_answers_are_read_before_the_verdict() {
     proves("probe.stall-is-no-evidence");
     let mut rig = Rig::up(defaults(), 2);

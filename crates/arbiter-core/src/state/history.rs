@@ -210,6 +210,14 @@ pub enum Event {
 }
 
 impl Event {
+    /// The problem whose beginning or end it is.
+    pub fn incident(&self) -> Option<&Incident> {
+        match self {
+            Self::ProblemBegan { incident } | Self::ProblemEnded { incident, .. } => Some(incident),
+            _ => None,
+        }
+    }
+
     /// The route or instance that it is about.
     fn subject(&self) -> Option<String> {
         match self {

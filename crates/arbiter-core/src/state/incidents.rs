@@ -1,13 +1,16 @@
 //! The recorded problems, and who was told of them. No decision reads them.
 
 use super::{ClusterState, Event};
-use crate::command::{Applied, EntryId, Incident, IncidentRecord, Refusal};
+use crate::command::{Applied, EntryId, Episode, Incident, IncidentRecord, Refusal};
 use crate::ids::LogIndex;
+use crate::policy::Policy;
+use crate::problems::TRAFFIC;
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
-use std::collections::btree_map;
+use std::collections::BTreeSet;
 
-/// The most recorded problems that are not over. Nobody can use more, and the state contains them all.
+/// The most recorded problems that are not over. Nobody can use more, and the state contains them all. Stopped traffic always
+/// has room.
 pub const OPEN_INCIDENTS_MAX: usize = 100;
 
 /// A recorded problem that is not over.
@@ -31,34 +34,104 @@ impl ClusterState {
         if self.rules_version < 5 {
             return Err(Refusal::Other("problems are recorded since rules version 5".to_owned()));
         }
-        let now = self.log_now();
         for (key, effect) in &record.ended {
             let Some(OpenIncident { incident, began, since }) = self.incidents.remove(key) else { continue };
-            let (incident, effect, lasted_ms) = (Box::new(incident), effect.clone(), now.since_ms(since));
+            // Each change of the leader loses some log time.
+            let by_clock = record.ended_wall_ms.get(key).zip(incident.since_wall_ms);
+            let lasted_ms =
+                by_clock.map_or(self.log_now().since_ms(since), |(end, since)| end.since_ms(since));
+            let (incident, effect) = (for_history(&incident), effect.clone());
             self.remember(at, wall_ms, Event::ProblemEnded { incident, effect, began, lasted_ms });
         }
-        for incident in &record.began {
-            let has_room = self.incidents.len() < OPEN_INCIDENTS_MAX;
-            match self.incidents.entry(incident.key.clone()) {
-                btree_map::Entry::Occupied(mut open) if open.get().incident.urgency < incident.urgency => {
-                    open.get_mut().incident = incident.clone();
-                }
-                btree_map::Entry::Vacant(free) if has_room => {
-                    free.insert(OpenIncident { incident: incident.clone(), began: at.index, since: now });
-                }
-                // A leader that did not know of its own entry yet has proposed it twice.
-                btree_map::Entry::Occupied(_) | btree_map::Entry::Vacant(_) => continue,
-            }
-            self.remember(at, wall_ms, Event::ProblemBegan { incident: Box::new(incident.clone()) });
+        for episode in &record.past {
+            self.remember_episode(at, wall_ms, episode);
         }
-        // A receiver is told of everything that is recorded after it was added, so of this record first.
-        let before = LogIndex(at.index.0.saturating_sub(1));
-        let told = self.policy.receivers.iter().map(|receiver| {
-            let known = self.told.get(&receiver.name).copied().unwrap_or(before);
-            let newer = record.told.get(&receiver.name).copied().unwrap_or_default();
-            (receiver.name.clone(), known.max(newer))
-        });
-        self.told = told.collect();
+        for incident in &record.began {
+            self.open_incident(at, wall_ms, incident);
+        }
+        self.note_told(at, record);
         Ok(Applied::Accepted)
     }
+
+    fn open_incident(&mut self, at: EntryId, wall_ms: UnixMs, incident: &Incident) {
+        let (is_new_rule, since) = (self.has_rules_7(), self.log_now());
+        let has_room = self.incidents.len() < OPEN_INCIDENTS_MAX || is_new_rule && incident.key == TRAFFIC;
+        match self.incidents.get_mut(&incident.key) {
+            Some(OpenIncident { incident: known, .. }) => {
+                let differs = (&known.affects, &known.routes) != (&incident.affects, &incident.routes);
+                // A leader that did not know of its own entry yet has proposed it twice.
+                if known.urgency >= incident.urgency && !(is_new_rule && differs) {
+                    return;
+                }
+                *known = incident.clone();
+            }
+            None if has_room => {
+                let open = OpenIncident { incident: incident.clone(), began: at.index, since };
+                self.incidents.insert(incident.key.clone(), open);
+            }
+            None => return,
+        }
+        self.remember(at, wall_ms, Event::ProblemBegan { incident: for_history(incident) });
+    }
+
+    /// The node's last message may have crossed those of the leader. So the newest event of this key is always what holds now.
+    fn remember_episode(&mut self, at: EntryId, wall_ms: UnixMs, episode: &Episode) {
+        let open = self.incidents.get(&episode.incident.key).map(|open| for_history(&open.incident));
+        if open.is_some() && episode.ended_wall_ms.is_none() {
+            return;
+        }
+        let incident = for_history(&episode.incident);
+        let lasted_ms =
+            episode.ended_wall_ms.unwrap_or(wall_ms).since_ms(incident.since_wall_ms.unwrap_or(wall_ms));
+        self.remember(at, wall_ms, Event::ProblemBegan { incident: incident.clone() });
+        self.remember(
+            at,
+            wall_ms,
+            Event::ProblemEnded { incident, effect: String::new(), began: at.index, lasted_ms },
+        );
+        if let Some(incident) = open {
+            self.remember(at, wall_ms, Event::ProblemBegan { incident });
+        }
+    }
+
+    fn note_told(&mut self, at: EntryId, record: &IncidentRecord) {
+        // A receiver that is not known yet is told of this record first.
+        let before = LogIndex(at.index.0.saturating_sub(1));
+        let mut known = std::mem::take(&mut self.told);
+        for name in self.policy.receivers.iter().map(|receiver| &receiver.name) {
+            let known = known.remove(name).unwrap_or(before);
+            let newer = record.told.get(name).copied().filter(|newer| *newer >= known);
+            self.told.insert(name.clone(), newer.unwrap_or(known));
+            if newer.is_some() {
+                self.owed.remove(name);
+                self.owed.extend(record.owed.get(name).map(|keys| (name.clone(), keys.clone())));
+            }
+        }
+    }
+
+    /// A receiver that is new, or has another address, is told of all problems that are open.
+    pub(super) fn greet_receivers(&mut self, at: EntryId, before: &Policy) {
+        if !self.has_rules_7() {
+            return;
+        }
+        let receivers = &self.policy.receivers;
+        self.owed.retain(|name, _| receivers.iter().any(|receiver| receiver.name == *name));
+        self.told.retain(|name, _| receivers.iter().any(|receiver| receiver.name == *name));
+        for receiver in receivers.iter().filter(|receiver| !before.receivers.contains(receiver)) {
+            let told = self.told.insert(receiver.name.clone(), at.index).unwrap_or(at.index);
+            let untold =
+                self.history.iter().filter(|it| it.index > told).filter_map(|it| it.event.incident());
+            let open = self.incidents.values().map(|open| &open.incident);
+            let wanted = untold.chain(open).filter(|incident| incident.urgency >= receiver.urgency);
+            let keys: BTreeSet<String> = wanted.map(|incident| incident.key.clone()).collect();
+            if !keys.is_empty() {
+                self.owed.entry(receiver.name.clone()).or_default().extend(keys);
+            }
+        }
+    }
+}
+
+/// Without its routes: they can be thousands.
+fn for_history(incident: &Incident) -> Box<Incident> {
+    Box::new(Incident { routes: BTreeSet::new(), ..incident.clone() })
 }

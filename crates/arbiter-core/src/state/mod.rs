@@ -39,7 +39,7 @@ use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route, Target, Timing};
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// The highest version of the rules of `apply` that this program knows. It is raised when a change would make old and
@@ -62,6 +62,7 @@ use std::sync::Arc;
 /// * 7: only a probe through a path shows that it works. A route leaves a dead gateway for a living one, also if it is frozen, if the other
 ///   path is `Down`, or if the slot of the other gateway is open. It leaves a failed path to which somebody else has moved it. The evidence
 ///   about an address is recorded as it was reported, and its tries are remembered. A call names its node. Bookkeeping is batched.
+///   Problems have their times and routes, and can be recorded afterwards. A receiver can be told of them in any order.
 pub const RULES_VERSION: u32 = 7;
 
 /// How long the cluster's own intents on a route are remembered, so that a late call is recognised: ten minutes.
@@ -115,6 +116,9 @@ pub struct ClusterState {
     /// For each receiver of notifications, the newest record of problems of which it was told.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub told: BTreeMap<String, LogIndex>,
+    /// For each receiver, the keys of the problems that it has yet to hear of, although they are no newer than that record.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub owed: BTreeMap<String, BTreeSet<String>>,
     /// The events, newest last.
     #[serde(with = "shared::list")]
     pub history: VecDeque<Arc<Entry>>,

@@ -79,6 +79,7 @@ impl ClusterState {
             Operation::CancelRestart { gateway } => self.cancel_restart(gateway)?,
             Operation::ApplyPolicy { version, policy } => {
                 self.apply_policy(*version, policy)?;
+                self.greet_receivers(at, &before);
                 self.remember(at, wall_ms, Event::PolicyApplied { by: by.to_owned(), version: *version });
             }
         }

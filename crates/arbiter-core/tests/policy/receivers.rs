@@ -1,7 +1,7 @@
 //! Receivers of notifications.
 
 use crate::after;
-use arbiter_core::policy::{Receiver, ReceiverKind, region_of_topic};
+use arbiter_core::policy::{Problem, Receiver, ReceiverKind, region_of_topic};
 
 fn receiver(kind: ReceiverKind) -> Receiver {
     arbiter_reference::receiver("on-call", kind)
@@ -86,4 +86,23 @@ fn topics_of_every_partition_have_a_region() {
     ] {
         assert_eq!(region_of_topic(arn), region, "{arn}");
     }
+}
+
+#[test]
+fn a_subject_must_exist_and_may_be_the_name_of_several_routes() {
+    let mut policy = crate::policies::reference();
+    let route = &mut policy.routes[0];
+    route.id = format!("offices-{}-{}", route.table, route.destination.replace('/', "-")).as_str().into();
+    let subjects = ["offices", "tunel-1", "witness"].map(str::to_owned).to_vec();
+    policy.receivers.push(Receiver { subjects, secret: some("a"), ..receiver(ReceiverKind::Slack) });
+    let said = "receivers[0].subjects: `tunel-1` is no route, path, gateway or node, so nothing is told about it (write `tunnel-1`)";
+    let of_subjects = |all: Vec<Problem>| {
+        all.iter().map(ToString::to_string).filter(|it| it.contains("subjects")).collect::<Vec<_>>()
+    };
+    assert_eq!(of_subjects(policy.problems_if_new()), [format!("error: {said}")]);
+    assert_eq!(
+        of_subjects(policy.problems()),
+        [format!("warning: {said}")],
+        "a node of an upgraded cluster still starts"
+    );
 }

@@ -54,7 +54,7 @@ fn a_proxy_that_does_not_answer_is_named_in_the_error() {
         // The name of the API need not be known on this host, so DNS is not the reason.
         let ec2 = connect(settings("https://ec2.invalid")).await;
         let error = ec2.warm_up().await.unwrap_err().to_string();
-        for words in [PROXY, "the proxy opened no connection to EC2", "Connection refused"] {
+        for words in [PROXY, "the proxy opened no connection", "Connection refused"] {
             assert!(error.contains(words), "{words}: {error}");
         }
         assert!(!error.contains("dns"), "{error}");

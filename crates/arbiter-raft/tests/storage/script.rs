@@ -307,6 +307,8 @@ impl Script {
             detail: String::new(),
             effect: "Traffic flows.".to_owned(),
             advice: "repair the tunnel".to_owned(),
+            since_wall_ms: None,
+            routes: [].into(),
         };
         let began = vec![incident("gateway 1"), incident("gateway 2")];
         let ended = vec![("gateway 2".to_owned(), "Traffic flows.".to_owned())];

@@ -4,8 +4,8 @@ use super::action::{Goal, Setback, all_drained, no_moves, route};
 use crate::view::who;
 use arbiter_core::health::Code;
 use arbiter_core::policy::Address;
-use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply, Verdict};
-use arbiter_proto::words::name_list;
+use arbiter_core::words::name_list;
+use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply};
 use std::collections::BTreeSet;
 
 /// So many routes are named; the rest is counted.
@@ -103,7 +103,7 @@ fn unread(status: &StatusReply, route: &RouteStatus) -> Option<String> {
     (is_old || route.observed_age_ms.is_none()).then(|| format!("{} was not read recently", route.id))
 }
 
-/// A note unless the route rests on its committed path, and that path works.
+/// A note unless the route rests on its committed path, and its traffic flows there.
 fn no_traffic(status: &StatusReply, route: &RouteStatus) -> Option<String> {
     let id = &route.id;
     let Some(path) = committed(route).filter(|path| path.id == route.observed) else {
@@ -112,14 +112,9 @@ fn no_traffic(status: &StatusReply, route: &RouteStatus) -> Option<String> {
     if status.unsettled.iter().any(|call| call.resource.strip_prefix("route ") == Some(id)) {
         return Some(format!("a call for {id} is unsettled"));
     }
-    let state = match path.verdict() {
-        // Nodes of older versions call a standby `Up`.
-        _ if path.standby => "untested",
-        Verdict::Up => return None,
-        Verdict::Unknown => "Unknown",
-        Verdict::Down => "Down",
-    };
-    Some(format!("{id} is on {0}, but {0} is {state}", path.id))
+    let traffic = route.packets();
+    let is_there = traffic.flow().passes() && !traffic.detour && traffic.path == path.id;
+    (!is_there).then(|| format!("{id} is on {}, but {}", path.id, traffic.evidence))
 }
 
 fn committed(route: &RouteStatus) -> Option<&PathStatus> {

@@ -1,4 +1,4 @@
-//! `notify test NAME`: sends a test message.
+//! `notify test NAME`: lets each node send a test message.
 
 use crate::cli::NotifyCommand;
 use crate::client::{Admin, Kind};
@@ -15,7 +15,11 @@ pub(crate) async fn run(command: &NotifyCommand, session: &mut Session<'_, '_>) 
     let send = async |admin: &mut Admin, request| admin.test_notification(request).await;
     let reply = session.call(&format!("notify test {receiver}"), Kind::Write, request, send).await?;
     let by = &who(&reply.answered).by;
-    let says = vec![format!("{by} has sent a test message to `{receiver}`, which said: {}", reply.said)];
+    let says = match reply.nodes.is_empty() {
+        // A leader of an older version tests only itself.
+        true => vec![format!("{by} has sent a test message to `{receiver}`, which said: {}", reply.said)],
+        false => reply.nodes,
+    };
     let command = "notify test".to_owned();
     session.show(&Written { answered: reply.answered, command, says, ..Written::default() })?;
     Ok(Exit::Ok)

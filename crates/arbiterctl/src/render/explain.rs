@@ -4,13 +4,12 @@
 use super::page::{Page, Span, Style};
 use super::status::{by_hand, problems};
 use super::{Readable, elapsed_since, view_footer};
-use arbiter_core::evidence::Verdict;
+use arbiter_core::flow::Flow;
 use arbiter_core::time::{HumanMs, Utc};
 use arbiter_proto::lists::epoch;
 use arbiter_proto::problems::explained;
-use arbiter_proto::report::read_verdict;
 use arbiter_proto::v1::{
-    Answered, Event, ExplainedGateway, ExplainedPath, ExplainedRoute, PathStatus, RouteStatus, TrafficState,
+    Answered, Event, ExplainedGateway, ExplainedPath, ExplainedRoute, PathStatus, RouteStatus,
 };
 use arbiter_proto::words::{note, observed, or_dash, resource, verdict};
 
@@ -151,19 +150,14 @@ fn answer(page: &mut Page, route: &RouteStatus, reasons: usize) {
 }
 
 fn flow(route: &RouteStatus) -> Span {
-    match TrafficState::of(route) {
-        TrafficState::Right => Span::new(Style::Good, "traffic flows"),
-        TrafficState::Elsewhere => {
-            Span::new(Style::Warn, format!("traffic flows, but over {}", route.observed))
-        }
-        TrafficState::Unseen => Span::new(Style::Warn, "no node reports whether traffic flows"),
-        TrafficState::Wrong => {
-            let path = route.paths.iter().find(|path| path.id == route.observed);
-            match path.map(|path| read_verdict(path.verdict)) {
-                Some(Verdict::Unknown) => Span::new(Style::Bad, "NOBODY SEES whether traffic flows"),
-                _ => Span::new(Style::Bad, "traffic is INTERRUPTED"),
-            }
-        }
+    let traffic = route.packets();
+    let (evidence, lasts) = (&traffic.evidence, HumanMs(traffic.for_ms));
+    match traffic.flow() {
+        Flow::Flows if traffic.path == route.committed => Span::new(Style::Good, "traffic flows"),
+        Flow::Flows => Span::new(Style::Warn, format!("traffic flows, but over {}", traffic.path)),
+        Flow::Impaired => Span::new(Style::Warn, format!("traffic is impaired for {lasts} ({evidence})")),
+        Flow::Unknown => Span::new(Style::Warn, format!("traffic is NOT KNOWN for {lasts} ({evidence})")),
+        Flow::Stopped => Span::new(Style::Bad, format!("traffic is INTERRUPTED for {lasts} ({evidence})")),
     }
 }
 

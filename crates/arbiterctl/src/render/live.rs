@@ -1,13 +1,12 @@
 //! The live screen. The most important lines are at the top. Lines that do not fit are counted.
 
 use super::page::{Page, Span, Style};
-use super::status::{alarm_line, head, under_way};
+use super::status::{alarm_line, head, story, under_way};
 use super::table::Table;
 use super::{Readable, elapsed_since};
 use crate::session::Size;
 use crate::view::{paths, who};
 use arbiter_core::time::{HumanMs, Utc};
-use arbiter_proto::story::Story;
 use arbiter_proto::v1::{Answered, Move, RouteStatus, StatusReply, Watch};
 use arbiter_proto::words::{self, duration, or_dash, right, verdict};
 
@@ -30,7 +29,12 @@ pub fn live_page(view: &Watch, size: Option<Size>) -> Page {
     if let Some(trouble) = &view.trouble {
         page.field("NO ANSWER", [Span::new(Style::Bad, trouble)]);
     }
-    story(&mut page, status);
+    let remedy = story(&mut page, status);
+    if !remedy.is_empty() {
+        page.field("TO DO", [Span::plain(remedy)]);
+    }
+    // Only what comes below is cut at the edge of the screen.
+    page.break_lines(size.map(|size| size.columns));
     head(&mut page, status);
     under_way(&mut page, status);
     let lists = [
@@ -61,16 +65,6 @@ pub fn live_page(view: &Watch, size: Option<Size>) -> Page {
         page.cut(size.columns, size.lines);
     }
     page
-}
-
-/// The same words as at the top of the status page.
-fn story(page: &mut Page, status: &StatusReply) {
-    let Story { headline, happened, remedy } = Story::of(status);
-    page.field("NOW", [headline]);
-    happened.iter().for_each(|sentence| page.field("", [Span::plain(sentence)]));
-    if !remedy.is_empty() {
-        page.field("TO DO", [Span::plain(remedy)]);
-    }
 }
 
 /// How many lines each list gets. After the minimum for each, the first lists get as many as they need.

@@ -25,6 +25,7 @@ pub(crate) use preview::effects;
 
 use crate::view::{VERSION, who};
 use arbiter_core::time::HumanMs;
+use arbiter_core::words::acts;
 use arbiter_proto::json::Document;
 use arbiter_proto::v1::Answered;
 use arbiter_proto::words;
@@ -75,7 +76,7 @@ pub fn json_line<T: Document>(document: &T) -> Result<String, serde_json::Error>
 fn harmless(json: &str) -> String {
     let mut text = String::with_capacity(json.len() + 1);
     for c in json.chars() {
-        if c != '\n' && words::acts(c) {
+        if c != '\n' && acts(c) {
             text.push_str(&format!("\\u{:04x}", u32::from(c)));
         } else {
             text.push(c);
@@ -109,7 +110,7 @@ mod tests {
             ..Default::default()
         };
         for text in [json(&document).unwrap(), json_line(&document).unwrap()] {
-            assert!(!text.chars().any(|c| c != '\n' && words::acts(c)), "{text:?}");
+            assert!(!text.chars().any(|c| c != '\n' && acts(c)), "{text:?}");
             let read: serde_json::Value = serde_json::from_str(&text).unwrap();
             assert_eq!(read["members"][0]["name"], name);
         }

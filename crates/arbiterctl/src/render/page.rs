@@ -79,6 +79,13 @@ impl Page {
         self.lines(None).len()
     }
 
+    /// Breaks the lines that it has now between words.
+    pub(super) fn break_lines(&mut self, columns: Option<usize>) {
+        if columns.is_some() {
+            self.parts = self.lines(columns).into_iter().map(Part::Command).collect();
+        }
+    }
+
     /// Cuts the page to the size of a screen, and marks where it was cut.
     pub(super) fn cut(&mut self, columns: usize, lines: usize) {
         let mut all = self.lines(None);

@@ -9,7 +9,9 @@ use arbiter_core::follow::FOLLOW_LOST_AFTER_MS;
 use arbiter_core::time::HumanMs;
 use arbiter_proto::lists::GATEWAYS;
 use arbiter_proto::problems::{Explained, explained};
-use arbiter_proto::v1::{Alarm, FollowingStatus, Hearing, Quorum, RouteStatus, StatusReply, Traffic};
+use arbiter_proto::story::Story;
+use arbiter_proto::traffic::summary;
+use arbiter_proto::v1::{Alarm, FollowingStatus, Hearing, Quorum, RouteStatus, StatusReply};
 use arbiter_proto::words::{self, duration, or_dash, right, urgency_style};
 
 /// So many commands are shown; the rest is counted.
@@ -28,6 +30,7 @@ impl Readable for StatusReply {
 /// The wide page also has the tables of `members` and `probes`.
 fn lay_out(status: &StatusReply, wide: bool) -> Page {
     let mut page = Page::default();
+    story(&mut page, status);
     traffic(&mut page, status);
     problems(&mut page, &explained(&status.problems, &status.alarms));
     by_hand(&mut page, &status.routes);
@@ -48,6 +51,14 @@ fn lay_out(status: &StatusReply, wide: bool) -> Page {
     page
 }
 
+/// The same words as at the top of the status page. Returns what to do.
+pub(super) fn story(page: &mut Page, status: &StatusReply) -> String {
+    let Story { headline, happened, remedy } = Story::of(status);
+    page.field("NOW", [headline]);
+    happened.iter().for_each(|sentence| page.field("", [Span::plain(sentence)]));
+    remedy
+}
+
 pub(super) fn head(page: &mut Page, status: &StatusReply) {
     traffic(page, status);
     leader_and_mode(page, status);
@@ -55,7 +66,7 @@ pub(super) fn head(page: &mut Page, status: &StatusReply) {
 
 fn traffic(page: &mut Page, status: &StatusReply) {
     let answered = who(&status.answered);
-    let mut line = Traffic::of(&status.routes).summary(answered.linearizable);
+    let mut line = summary(&status.routes, answered.linearizable);
     if !answered.linearizable {
         line.extend([Span::plain("; "), words::stale(answered)]);
     }

@@ -22,6 +22,7 @@ pub fn who(answered: &Option<Answered>) -> &Answered {
         stale_because: String::new(),
         wall_ms: 0,
         applied: 0,
+        cluster: String::new(),
     };
     answered.as_ref().unwrap_or(&NOBODY)
 }

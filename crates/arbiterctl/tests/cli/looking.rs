@@ -168,8 +168,8 @@ fn a_watch_survives_an_outage_and_ends_with_the_last_exit_code() {
     ];
     let fake = Fake::start(Play { status, ..Play::default() });
     let mut running = Running::start(&fake, &["status", "--watch", "200ms"]);
-    let text = running.until("DEGRADED");
-    assert!(text.starts_with("TRAFFIC    OK") && !text.contains('\x1b'), "no terminal, no escapes: {text:?}");
+    let text = running.until("STOPPED");
+    assert!(text.contains("TRAFFIC    OK") && !text.contains('\x1b'), "no terminal, no escapes: {text:?}");
     let (code, err) = running.interrupt();
     assert_eq!(code, 3, "{err}");
     assert!(err.contains("no leader is known"), "{err}");

@@ -25,6 +25,7 @@ fn gateway_of(number: u64) -> &'static Gateway {
 
 pub fn linearizable() -> Option<Answered> {
     Some(Answered {
+        cluster: "vpn".to_owned(),
         by: "witness".into(),
         linearizable: true,
         stale_because: String::new(),
@@ -35,6 +36,7 @@ pub fn linearizable() -> Option<Answered> {
 
 fn stale(by: &str, because: &str) -> Option<Answered> {
     Some(Answered {
+        cluster: "vpn".to_owned(),
         by: by.into(),
         linearizable: false,
         stale_because: because.into(),
@@ -462,14 +464,12 @@ fn event(index: u64, ago_ms: u64, kind: &str, subject: &str, summary: &str) -> E
 }
 
 pub fn history() -> HistoryReply {
-    let mut began = event(17, 7_900_000, "epoch-began", "witness", "witness took office, term 3");
-    began.epoch = 17;
     let moved = "private-1: tunnel-1 → tunnel-2 (eni-2d75e606)";
     HistoryReply {
         answered: linearizable(),
         events: vec![
             event(16, 7_900_900, "formed", "", "the cluster was formed as c-7f3a9b0c51d2e846"),
-            began,
+            event(17, 7_900_000, "epoch-began", "witness", "witness took office, term 3"),
             Event {
                 actor: "anna@bastion".into(),
                 ..event(40, 900_000, "operated", "", "paused: router-1 is rebooted")

@@ -185,7 +185,7 @@ fn pages_fit_a_terminal_with_80_columns() {
 fn colour_does_not_change_the_text() {
     let fake = Fake::start(Play { status: vec![Say::This(scenes::both_down())], ..Play::default() });
     let (_, out, _) = answered(&fake, &["status"], "");
-    assert!(out.contains("\x1b[1;31mDEGRADED\x1b[0m"), "{out:?}");
+    assert!(out.contains("\x1b[1;31mSTOPPED\x1b[0m"), "{out:?}");
     let mut plain = String::new();
     for (k, piece) in out.split("\x1b[").enumerate() {
         plain.push_str(if k == 0 { piece } else { piece.split_once('m').unwrap().1 });
@@ -218,7 +218,7 @@ fn a_watch_replaces_the_previous_page() {
     let screens: Vec<&str> = out.text.split("\x1b[H\x1b[2J").collect();
     assert_eq!(screens.len(), 3, "{screens:?}");
     assert_eq!(screens[0], "");
-    assert!(screens[1].contains("DEGRADED") && screens[2].contains("TRAFFIC    OK"), "{screens:?}");
+    assert!(screens[1].contains("STOPPED") && screens[2].contains("TRAFFIC    OK"), "{screens:?}");
 }
 
 /// An output that is closed after two pages.

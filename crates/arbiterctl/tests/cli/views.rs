@@ -72,10 +72,7 @@ fn a_route_on_another_working_path_is_not_degraded() {
     moved.observed = "tunnel-2".into();
     let ran = against(&[&node(&status, 1)], &["status"]);
     assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{ran:?}");
-    assert!(
-        ran.out.starts_with("TRAFFIC    ELSEWHERE  1 of 2 routes right; not right: private-1"),
-        "{ran:?}"
-    );
+    assert!(ran.out.contains("TRAFFIC    ELSEWHERE  1 of 2 routes right; not right: private-1"), "{ran:?}");
 }
 
 #[test]

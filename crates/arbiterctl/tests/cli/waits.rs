@@ -146,7 +146,7 @@ fn a_move_is_finished_only_when_traffic_flows_on_the_new_path() {
         ("tunnel-2 is Unknown", opening()),
         ("tunnel-2 is Down", moved_but(|it| it.routes[0].paths[1].set_verdict(Verdict::Down))),
         // An older node calls a standby `Up`.
-        ("tunnel-2 is untested", moved_but(|it| it.routes[0].paths[1].standby = true)),
+        ("tunnel-2 is without its address", moved_but(|it| it.routes[0].paths[1].standby = true)),
         ("private-1", moved_but(|it| it.routes[1].observed = "tunnel-1".into())),
         ("private-1", moved_but(|it| it.routes[1].observed.clear())),
         ("private-1 is unsettled", moved_but(|it| it.unsettled = scenes::failing_over().unsettled)),

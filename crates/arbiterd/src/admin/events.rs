@@ -4,7 +4,7 @@ use arbiter_core::command::{Action, Cause, MemberStep, Mode, Operation, Outcome,
 use arbiter_core::ids::Epoch;
 use arbiter_core::policy::Policy;
 use arbiter_core::state::{ClusterState, Entry, Event};
-use arbiter_core::time::HumanMs;
+use arbiter_core::time::{HumanMs, Utc};
 use arbiter_proto::v1;
 use prost::Message;
 
@@ -347,10 +347,15 @@ fn happening(policy: &Policy, event: &Event) -> Parts {
         }
         Event::ProblemBegan { incident } => Parts {
             problem: incident.key.clone(),
-            reasons: [incident.detail.clone(), incident.effect.clone(), format!("next: {}", incident.advice)]
-                .into_iter()
-                .filter(|reason| !reason.is_empty())
-                .collect(),
+            reasons: [
+                incident.detail.clone(),
+                incident.effect.clone(),
+                incident.since_wall_ms.map(|since| format!("since {}", Utc(since.0))).unwrap_or_default(),
+                format!("next: {}", incident.advice),
+            ]
+            .into_iter()
+            .filter(|reason| !reason.is_empty())
+            .collect(),
             ..simple(
                 "problem-began",
                 incident.subject.clone(),
@@ -359,7 +364,8 @@ fn happening(policy: &Policy, event: &Event) -> Parts {
         },
         Event::ProblemEnded { incident, effect, lasted_ms, .. } => {
             let summary = format!("over after {}: {}", HumanMs(*lasted_ms), incident.what);
-            let (problem, reasons) = (incident.key.clone(), vec![effect.clone()]);
+            let (problem, reasons) =
+                (incident.key.clone(), Vec::from_iter(Some(effect.clone()).filter(|it| !it.is_empty())));
             Parts { problem, reasons, ..simple("problem-ended", incident.subject.clone(), summary) }
         }
         Event::DriftSeen { route, seen } => {

@@ -6,6 +6,7 @@ use crate::trust::Trust;
 use arbiter_core::ids::NodeId;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::hand_client::HandClient;
+use arbiter_proto::v1::notify_client::NotifyClient;
 use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -92,6 +93,11 @@ impl Peers {
     /// The service `Hand`, which sets the kernel routes of another host.
     pub fn hand(&self, node: NodeId) -> Result<HandClient<Channel>, Status> {
         self.channels(node).map(|channels| HandClient::new(channels.usual))
+    }
+
+    /// The service `Notify`. Its caller sets the timeout.
+    pub fn notify(&self, node: NodeId) -> Result<NotifyClient<Channel>, Status> {
+        self.channels(node).map(|channels| NotifyClient::new(channels.patient))
     }
 
     /// With a longer timeout: for examinations, and for work that a busy leader does with a low priority (`long_work.rs`).

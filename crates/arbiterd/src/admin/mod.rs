@@ -9,6 +9,7 @@ mod handover;
 mod long_work;
 mod members;
 mod next_failure;
+mod notify;
 mod operation;
 mod pauses;
 mod preview;
@@ -19,7 +20,7 @@ use crate::admin::long_work::LongWork;
 use crate::admin::operation::NAME_LIMIT;
 pub(crate) use crate::admin::operation::read as read_operation;
 use crate::examination::Examination;
-use crate::notify::Notifier;
+use crate::notify::Notifications;
 use crate::own_alarms::OwnAlarms;
 use crate::rights::{author, author_name, from_person};
 use arbiter_config::LocalConfig;
@@ -55,33 +56,29 @@ pub(crate) struct AdminService {
     peers: Peers,
     own_alarms: OwnAlarms,
     examination: Arc<Examination>,
-    notifier: Notifier,
+    notifications: Arc<Notifications>,
     /// Reads the policies that operators apply.
     changes: LongWork,
     previews: LongWork,
 }
 
 impl AdminService {
+    /// It uses the same parts of the node as notifications do.
     pub fn new(
         local: &LocalConfig,
-        control: Control,
-        raft: RaftNode,
-        peers: Peers,
-        own_alarms: OwnAlarms,
         examination: Arc<Examination>,
-        notifier: Notifier,
+        notifications: Arc<Notifications>,
     ) -> Self {
-        let (changes, previews) = (LongWork::new(), LongWork::new());
         Self {
             me: local.name.clone(),
-            control,
-            raft,
-            peers,
-            own_alarms,
+            control: notifications.control.clone(),
+            raft: notifications.raft.clone(),
+            peers: notifications.peers.clone(),
+            own_alarms: notifications.own_alarms.clone(),
             examination,
-            notifier,
-            changes,
-            previews,
+            notifications,
+            changes: LongWork::new(),
+            previews: LongWork::new(),
         }
     }
 
@@ -112,6 +109,7 @@ impl AdminService {
         let because = self.not_joined().or(not_asked).or_else(|| confirmed.as_ref().err().cloned());
         let answered = v1::Answered {
             by: self.me.clone(),
+            cluster: self.raft.cluster_name().to_owned(),
             linearizable: confirmed.is_ok(),
             stale_because: if confirmed.is_ok() { String::new() } else { because.unwrap_or_default() },
             wall_ms: snapshot.wall_ms.0,
@@ -178,6 +176,7 @@ impl AdminService {
         v1::OperateReply {
             answered: Some(v1::Answered {
                 by: self.me.clone(),
+                cluster: self.raft.cluster_name().to_owned(),
                 linearizable: true,
                 stale_because: String::new(),
                 wall_ms,
@@ -404,18 +403,8 @@ impl Admin for AdminService {
         if snapshot.epoch.is_none() {
             return Err(self.no_leader());
         }
-        match self.notifier.test(&request.receiver, snapshot.wall_ms.0).await {
-            Some(Ok(said)) => Ok(Response::new(v1::TestNotificationReply { answered: Some(answered), said })),
-            Some(Err(why)) => {
-                let message =
-                    format!("{} has not sent the message to `{}`: {why}", self.me, request.receiver);
-                Err(Status::failed_precondition(message))
-            }
-            None => {
-                let known = snapshot.state.policy.receivers.iter().map(|receiver| receiver.name.as_str());
-                Err(operation::unknown("receiver", &request.receiver, known))
-            }
-        }
+        let reply = self.test_receiver(&snapshot, &request.receiver).await?;
+        Ok(Response::new(v1::TestNotificationReply { answered: Some(answered), ..reply }))
     }
 
     async fn hand_over(
@@ -440,6 +429,7 @@ impl Admin for AdminService {
         }
         let answered = v1::Answered {
             by: self.me.clone(),
+            cluster: self.raft.cluster_name().to_owned(),
             linearizable: false,
             stale_because: "this node has just transferred the leadership".to_owned(),
             wall_ms: snapshot.wall_ms.0,

@@ -5,7 +5,7 @@ use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::Act;
 use arbiter_core::verdict::Prospect;
-use arbiter_proto::words::name_list;
+use arbiter_core::words::name_list;
 use std::collections::BTreeMap;
 
 /// So many names are listed; the rest is counted.

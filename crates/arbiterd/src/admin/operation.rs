@@ -4,8 +4,8 @@ use arbiter_config::Refused;
 use arbiter_core::command::{Mode, Operation};
 use arbiter_core::ids::{GatewayId, InstanceId, PathId, PolicyVersion, RouteId};
 use arbiter_core::policy::{Policy, ProbeKind, Severity};
+use arbiter_core::words::name_list;
 use arbiter_proto::v1;
-use arbiter_proto::words::name_list;
 use std::path::Path;
 use tonic::Status;
 

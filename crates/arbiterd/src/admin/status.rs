@@ -33,7 +33,7 @@ pub(crate) fn reply(snapshot: &Snapshot, answered: v1::Answered) -> v1::StatusRe
         cluster_id: state.cluster_id.as_ref().map(|id| id.0.clone()).unwrap_or_default(),
         policy_version: state.policy_version.0,
         rules_version: state.rules_version,
-        leader: snapshot.view.leader.map(|leader| policy.node_name(leader)).unwrap_or_default(),
+        leader: snapshot.leader.map(|leader| policy.node_name(leader)).unwrap_or_default(),
         term: snapshot.view.term.0,
         epoch: snapshot.epoch.unwrap_or(state.tenure.epoch).0,
         voters_heard: count(heard),
@@ -120,6 +120,7 @@ fn route_status(snapshot: &Snapshot, route: &Route) -> v1::RouteStatus {
         switched: switched.unwrap_or_default().to_owned(),
         pin_reason,
         switchover_reason,
+        flow: snapshot.flows.get(&route.id).map(Into::into),
         right: snapshot.is_right(route),
         flaps: state.flaps(&route.id, log_now(snapshot)),
         frozen_for_ms: state
@@ -217,7 +218,7 @@ fn member_status(snapshot: &Snapshot, node: NodeId) -> v1::MemberStatus {
         (Membership::In, None) => "none",
     };
     let peer = snapshot.view.members.get(&node).cloned().unwrap_or_default();
-    let role = if snapshot.view.leader == Some(node) {
+    let role = if snapshot.leader == Some(node) {
         "leader"
     } else if snapshot.view.voters.contains(&node) {
         "follower"

@@ -5,6 +5,7 @@ use arbiter_control::{Counters, Examined, PlanInputs, Snapshot, Stage, Stages};
 use arbiter_core::command::{Action, Applied, Cause, Command, EntryId, Mode, Outcome, Proposal, Stamp};
 use arbiter_core::doctor::Finding;
 use arbiter_core::evidence::{Evidence, NodeFacts, ProbeFact, Verdict};
+use arbiter_core::flow::{Flows, Watch};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{ClusterId, Epoch, Incarnation, IntentId, LogIndex, NodeId, PathId, RouteId, Term};
 use arbiter_core::plan::{Lack, plan};
@@ -104,8 +105,10 @@ pub(super) fn snapshot_with(
     let now = LogMs(state.log_now().0 + 60_000);
     let inputs = PlanInputs { now, lack, ..PlanInputs::default() };
     let plan = plan(&inputs.situation(&state, &evidence));
-    Snapshot {
+    let mut snapshot = Snapshot {
         me: WITNESS,
+        leader: Some(WITNESS),
+        flows: Flows::new(),
         wall_ms: WALL,
         view: View {
             role: Role::Leader,
@@ -139,7 +142,9 @@ pub(super) fn snapshot_with(
         evidence,
         plan,
         state: Arc::new(state),
-    }
+    };
+    snapshot.watch_traffic(&mut Watch::default(), MonoMs(0));
+    snapshot
 }
 
 /// Everything works.
@@ -163,6 +168,7 @@ pub(crate) fn trouble() -> Snapshot {
     }
     let mut snapshot = snapshot_of(state(&policy), reports);
     snapshot.alarms.insert(0, Alarm::new(Code::ProviderDenied, "witness", "<script>alert('no')</script>"));
+    snapshot.add_traffic_alarm();
     let action = Action::SetRoute {
         route: RouteId::from("private-1"),
         before: None,
@@ -206,6 +212,7 @@ pub(super) fn nothing() -> Snapshot {
     let mut snapshot = snapshot_of(ClusterState::default(), vec![]);
     (snapshot.view, snapshot.epoch, snapshot.plan_age_ms, snapshot.describe_ok_age_ms) =
         (View::default(), None, None, None);
+    snapshot.leader = None;
     snapshot.inputs.lack = Lack::Majority { working: 0, voters: 0 };
     snapshot
 }
@@ -215,6 +222,7 @@ pub(super) fn replies(snapshot: &Snapshot) -> (v1::StatusReply, Vec<v1::Event>) 
     let answered = v1::Answered {
         by: snapshot.state.policy.node_name(snapshot.me),
         linearizable: snapshot.view.leader.is_some() || snapshot.state.cluster_id.is_none(),
+        cluster: snapshot.state.policy.cluster.clone(),
         stale_because: String::new(),
         wall_ms: snapshot.wall_ms.0,
         applied: snapshot.state.applied.index.0,

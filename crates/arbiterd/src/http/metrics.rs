@@ -8,11 +8,12 @@ use super::health;
 use arbiter_control::{BOUNDS_MS, Counters, Examined, Histogram, Snapshot, Stage};
 use arbiter_core::command::Mode;
 use arbiter_core::evidence::Verdict;
+use arbiter_core::flow::Flow;
 use arbiter_core::health::{Code, Urgency};
 use arbiter_core::majority::majority_of;
 use arbiter_core::report::{Carries, ReportedProbe};
 use arbiter_core::verdict::Judgement;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const VERDICTS: [(Verdict, &str); 3] =
     [(Verdict::Up, "up"), (Verdict::Unknown, "unknown"), (Verdict::Down, "down")];
@@ -24,6 +25,7 @@ pub(super) fn write(snapshot: &Snapshot, lease_ms: u64) -> String {
         .sample(&[("version", env!("CARGO_PKG_VERSION"))], 1.0);
     consensus(&mut text, snapshot, lease_ms);
     traffic(&mut text, snapshot);
+    flows(&mut text, snapshot);
     verdicts(&mut text, snapshot);
     tunnels(&mut text, snapshot);
     alarms(&mut text, snapshot);
@@ -53,7 +55,7 @@ fn consensus(text: &mut Exposition, snapshot: &Snapshot, lease_ms: u64) {
         "1 if this node is the leader, its epoch has begun and a majority acknowledges it, as in /leader.",
         flag(health::leader(snapshot, lease_ms).good),
     );
-    text.gauge("arbiter_leader_known", "1 if this node knows a leader.", flag(view.leader.is_some()));
+    text.gauge("arbiter_leader_known", "1 if this node knows a leader.", flag(snapshot.leader.is_some()));
     text.gauge("arbiter_voters", "Number of voters.", count(voters));
     text.gauge(
         "arbiter_quorum_voters",
@@ -147,6 +149,16 @@ fn traffic(text: &mut Exposition, snapshot: &Snapshot) {
     }
 }
 
+fn flows(text: &mut Exposition, snapshot: &Snapshot) {
+    let help = "What the traffic of a route does: 1 for what it does now, 0 for the others.";
+    let mut family = text.family("arbiter_route_flow", Kind::Gauge, help);
+    for (route, traffic) in &snapshot.flows {
+        for flow in Flow::ALL {
+            family.sample(&[("route", route.as_str()), ("flow", flow.name())], flag(flow == traffic.flow));
+        }
+    }
+}
+
 fn verdicts(text: &mut Exposition, snapshot: &Snapshot) {
     let policy = &snapshot.state.policy;
     let paths = policy.paths.iter().map(|path| (&*path.id.0, snapshot.plan.paths.get(&path.id)));
@@ -223,7 +235,28 @@ fn alarms(text: &mut Exposition, snapshot: &Snapshot) {
         let raised = raised.get(code).copied().unwrap_or(0);
         family.sample(&[("code", code.name()), ("urgency", code.urgency().name())], count(raised));
     }
+    subjects(text, snapshot);
     examination(text, snapshot);
+}
+
+/// So that an alert can say what it is about.
+fn subjects(text: &mut Exposition, snapshot: &Snapshot) {
+    let policy = &snapshot.state.policy;
+    let names: BTreeSet<&str> = (policy.routes.iter().map(|it| it.id.as_str()))
+        .chain(policy.paths.iter().map(|it| it.id.as_str()))
+        .chain(policy.gateways.iter().map(|it| it.id.as_str()))
+        .chain(policy.probes.iter().map(|it| it.id.as_str()))
+        .chain(policy.nodes.iter().map(|it| it.name.as_str()))
+        .chain(policy.receivers.iter().map(|it| it.name.as_str()))
+        .collect();
+    let raised: BTreeSet<_> =
+        snapshot.alarms.iter().map(|it| (it.code, names.get(it.subject.as_str()))).collect();
+    let help = "1 for each active alarm, with what it is about if that has a name in the policy.";
+    let mut family = text.family("arbiter_alarm_active", Kind::Gauge, help);
+    for (code, subject) in raised {
+        let labels = [("code", code.name())].into_iter().chain(subject.map(|subject| ("subject", *subject)));
+        family.sample(&labels.collect::<Vec<_>>(), 1.0);
+    }
 }
 
 fn examination(text: &mut Exposition, snapshot: &Snapshot) {

@@ -1,7 +1,7 @@
 //! The situations for which the page is tested.
 
 use super::canned::{self, WALL, WITNESS};
-use crate::day::{self, Day, MINUTES, Seen, Today};
+use crate::day::{self, Day, MINUTES, Row, Seen, Today};
 use arbiter_control::consensus::Role;
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
 use arbiter_control::{Snapshot, alarms_about_nodes};
@@ -14,6 +14,7 @@ use arbiter_core::policy::{Path, Policy, Route};
 use arbiter_core::report::{Carries, Report};
 use arbiter_core::state::{ClusterState, Entry, Event};
 use arbiter_core::time::{LogMs, UnixMs};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,11 +101,12 @@ impl Situation {
         }
         if self == NoMajority {
             snapshot.me = NodeId(1);
-            (snapshot.epoch, snapshot.plan_age_ms) = (None, None);
+            (snapshot.leader, snapshot.epoch, snapshot.plan_age_ms) = (None, None, None);
             (snapshot.view.role, snapshot.view.leader, snapshot.view.quorum_acked_ms) =
                 (Role::Follower, None, None);
         }
         snapshot.alarms.extend(alarms_about_nodes(&snapshot, LEASE_MS));
+        snapshot.add_traffic_alarm();
         health::sort(&mut snapshot.alarms);
         snapshot
     }
@@ -210,10 +212,12 @@ fn day_of(snapshot: &Snapshot) -> Day {
                 _ => Seen::Up,
             };
             let (received, sent) = if seen == Seen::Up { (3 * load, load) } else { (0, 0) };
-            (path.id.clone(), (seen, Some(Carries { received, sent, ..Carries::default() })))
+            (Row::Path(path.id.clone()), (seen, Some(Carries { received, sent, ..Carries::default() })))
         };
-        let paths = snapshot.state.policy.paths.iter().map(one).collect();
-        day.add(UnixMs(snapshot.wall_ms.0 - ago * 60_000), &paths);
+        let mut rows: BTreeMap<_, _> = snapshot.state.policy.paths.iter().map(one).collect();
+        let traffic = if ago <= FAULT_MS / 60_000 { day::of_traffic(snapshot) } else { Seen::Up };
+        rows.insert(Row::Traffic, (traffic, None));
+        day.add(UnixMs(snapshot.wall_ms.0 - ago * 60_000), 60, &rows);
     }
     day
 }

@@ -100,6 +100,17 @@ fn each_situation_is_told_in_one_line() {
     assert_eq!(told, expected.map(|(style, text)| Span::new(style, text)));
 }
 
+#[test]
+fn a_silent_witness_is_named_in_the_banner_and_a_dead_leader_is_none() {
+    let mut snapshot = canned::well();
+    snapshot.reports[2].1 = Some(60_000);
+    snapshot.leader = None;
+    let status = data(&snapshot).status;
+    let Story { headline, happened, .. } = Story::of(&status);
+    assert_eq!((headline.style, happened), (Style::Warn, vec!["witness is not heard.".to_owned()]));
+    assert!(status.leader.is_empty() && status.members.iter().all(|member| member.role != "leader"));
+}
+
 /// `scripts/promtool` finds or builds it. The test is never skipped, because only promtool knows all of Prometheus' conventions.
 fn promtool() -> PathBuf {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/promtool");

@@ -42,12 +42,15 @@ mod name_servers;
 #[cfg(test)]
 mod notifications;
 mod operating;
+mod outages;
 #[cfg(test)]
 mod outlook;
 #[cfg(test)]
 mod pairs;
 mod policy;
 mod preview;
+#[cfg(test)]
+mod prometheus;
 #[cfg(test)]
 mod recover;
 mod restart;

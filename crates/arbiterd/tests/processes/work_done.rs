@@ -154,7 +154,7 @@ async fn the_leadership_comes_to_rest_while_an_account_answers_no_node() {
 
 /// Starts the nodes with the address `public` and both routes on the first gateway. The tunnel of the second one has answered, and
 /// does no more.
-async fn start_with_address(cluster: &mut Cluster, change: impl FnOnce(String) -> String) {
+pub async fn start_with_address(cluster: &mut Cluster, change: impl FnOnce(String) -> String) {
     edit(cluster, |world| {
         let (act, site) = (Act::by_hand(0), Destination::parse("10.10.0.0/16").unwrap());
         world.allocate_address(ADDRESS, "203.0.113.7");

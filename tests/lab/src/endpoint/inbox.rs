@@ -23,14 +23,23 @@ impl Received {
     }
 }
 
-/// All messages that were accepted, and whether more are.
+/// How a receiver refuses some messages.
+#[derive(Debug, Clone)]
+pub struct Rejection {
+    /// The receiver, and a word in the JSON of these messages.
+    pub to: String,
+    pub containing: String,
+    pub status: u16,
+}
+
+/// All messages that were accepted, and which are not.
 #[derive(Debug, Clone, Default)]
 pub struct Inbox(Arc<Mutex<Contents>>);
 
 #[derive(Debug, Default)]
 struct Contents {
     received: Vec<Received>,
-    refuses: bool,
+    rejection: Option<Rejection>,
 }
 
 impl Inbox {
@@ -43,9 +52,9 @@ impl Inbox {
         self.lock().received.iter().filter(|received| received.to == name).cloned().collect()
     }
 
-    /// Refuses every further message, or accepts them again.
-    pub fn set_refuses(&self, refuses: bool) {
-        self.lock().refuses = refuses;
+    /// Refuses these messages from now on. As many web servers do, the answer repeats the path.
+    pub fn set_rejection(&self, rejection: Option<Rejection>) {
+        self.lock().rejection = rejection;
     }
 
     pub(super) fn post(&self, name: &str, body: &[u8]) -> Response<Body> {
@@ -65,8 +74,10 @@ impl Inbox {
 
     fn accept(&self, to: &str, message: Value, answer: &str) -> Response<Body> {
         let mut contents = self.lock();
-        if contents.refuses {
-            return respond(StatusCode::SERVICE_UNAVAILABLE, "refused by the test".to_owned());
+        let applies = |it: &&Rejection| it.to == to && message.to_string().contains(&it.containing);
+        if let Some(rejection) = contents.rejection.as_ref().filter(applies) {
+            let status = StatusCode::from_u16(rejection.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+            return respond(status, format!("Cannot POST /inbox/{to}"));
         }
         contents.received.push(Received { to: to.to_owned(), message });
         respond(StatusCode::OK, answer.to_owned())

@@ -15,7 +15,7 @@ mod state;
 mod sts;
 mod xml;
 
-pub use inbox::{Inbox, Received};
+pub use inbox::{Inbox, Received, Rejection};
 
 use crate::calllog::CallLog;
 use crate::faults::Faults;

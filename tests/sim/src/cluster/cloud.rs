@@ -284,6 +284,13 @@ impl Cloud {
         self.with(|inner| !inner.refused_reads.routes && inner.call_faults.address_stale_ms == 0)
     }
 
+    /// Whether every node gets answers to its reads, and they show the present.
+    pub fn reads_are_new(&self) -> bool {
+        self.with(|inner| {
+            inner.call_faults.stale_ms == 0 && inner.outage.is_none() && inner.unreachable_from.is_empty()
+        })
+    }
+
     /// Whether somebody has pointed the route at this target, and EC2 refuses to show it. No node can know of that.
     pub fn hides_edit(&self, route: &Route, target: &Target) -> bool {
         !self.shows_routes() && self.with(|inner| inner.unread_edits.get(&key(route)) == Some(target))

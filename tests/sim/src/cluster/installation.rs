@@ -1,8 +1,9 @@
-//! Draws the installation of a run: its sites, routes, accounts, tags and probes.
+//! Draws the installation of a run: its sites, routes, accounts, tags, probes and receivers.
 
 use super::dice::Dice;
 use super::packets::{SITES, host};
 use super::policy::{Nodes, reference, with_address};
+use super::receivers;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::policy::{
     DriftAction, Path, Policy, Probe, ProbeKind, ProbeRole, Role, Route, Selection, Subject, TableFilter,
@@ -64,7 +65,10 @@ pub fn draw(seed: u64, given: Given) -> Policy {
         add_paths(&mut policy, site, shares && site == 0, &mut dice);
     }
     add_routes(&mut policy, sites, count, &mut dice);
-    if dice.chance(300) && sites > usize::from(shares) { select_by_tags(policy, sites - 1) } else { policy }
+    if dice.chance(300) && sites > usize::from(shares) {
+        policy = select_by_tags(policy, sites - 1);
+    }
+    Policy { receivers: receivers::draw(&policy, &mut dice), ..policy }
 }
 
 /// The tables with a route to this site are no longer listed, but found by their tags.

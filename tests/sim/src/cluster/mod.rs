@@ -33,6 +33,7 @@ mod planted;
 mod policy;
 mod prober;
 mod processes;
+mod receivers;
 mod recovery;
 mod run;
 mod shared_tunnel;

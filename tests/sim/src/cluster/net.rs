@@ -188,7 +188,7 @@ impl Net {
         }
     }
 
-    fn connects(&self, from: NodeId, to: NodeId) -> bool {
+    pub fn connects(&self, from: NodeId, to: NodeId) -> bool {
         self.with(|inner| inner.lines.get(&(from, to)).is_none_or(|line| !line.no_connections))
     }
 
@@ -203,7 +203,7 @@ impl Net {
         twice
     }
 
-    fn runs(&self, node: NodeId, boot: u64) -> bool {
+    pub fn runs(&self, node: NodeId, boot: u64) -> bool {
         self.with(|inner| inner.processes.get(&node).is_some_and(|process| process.boot == boot))
     }
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 /// The interval of each probe. Real probes are sent faster after a miss, and take about as long to decide.
-const EVERY: Duration = Duration::from_millis(40);
+const EVERY_MS: u64 = 40;
 
 /// This many missed answers in a row mean `Down`: 240 ms.
 const FALL: u32 = 6;
@@ -85,7 +85,7 @@ impl SimProber {
 
 async fn run(prober: Weak<SimProber>) {
     loop {
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(Duration::from_millis(EVERY_MS)).await;
         let Some(prober) = prober.upgrade() else { return };
         if prober.net.frozen_until(prober.me).is_none() {
             prober.look();
@@ -103,7 +103,8 @@ impl Prober for SimProber {
                 continue;
             }
             let last_answer = self.truth.has_answered(self.me, probe.target).then_some(MonoMs(0));
-            let status = ProbeStatus { since: self.clock.now(), last_answer, ..ProbeStatus::default() };
+            let (since, window_ms) = (self.clock.now(), u64::from(FALL) * EVERY_MS);
+            let status = ProbeStatus { since, last_answer, window_ms, ..ProbeStatus::default() };
             states.insert(probe.id.clone(), State { probe, status, lost: 0, answered: 0 });
         }
         drop(states);

@@ -7,6 +7,7 @@ use super::members::address;
 use super::net::{SimTransport, SimWire};
 use super::policy::GATEWAYS;
 use super::prober::SimProber;
+use super::receivers::SimHost;
 use super::shared_tunnel;
 use super::sim::{Host, Process, Sim};
 use super::tags;
@@ -154,6 +155,8 @@ impl Sim {
         self.with(node, |host| (host.disk, host.disk_lost) = (MemStore::new(), true));
         self.net.unadmitted(node);
         self.truth.forget_answers(node);
+        let now_ms = self.tape.now_ms();
+        self.receivers.with(|it| (it.kept.remove(&node), it.wiped_ms.insert(node, now_ms)));
         self.tape.with(|record| record.readmitted.remove(&node));
         self.tape.say(format!("the disk of node {node} is empty"));
     }
@@ -229,7 +232,8 @@ impl Sim {
     fn run_process(self: &Arc<Self>, node: NodeId, boot: u64, raft: RaftNode, clock: Arc<HostClock>) {
         let Timings { election_timeout_max_ms: lease_ms, vote_lease_ms, .. } = Timings::default();
         let real = Arc::new(RaftConsensus::new(raft.clone(), vote_lease_ms));
-        let consensus = FaultyConsensus::new(node, real, self.commit_faults.clone(), self.net.clone());
+        let consensus =
+            FaultyConsensus::new(node, Arc::clone(&real), self.commit_faults.clone(), self.net.clone());
         let prober: Arc<dyn Prober> =
             SimProber::start(node, self.net.clone(), self.truth.clone(), Arc::clone(&clock) as _);
         let ports = Ports {
@@ -249,6 +253,13 @@ impl Sim {
         let mut beside = vec![tokio::spawn(watch(node, raft.clone(), self.tape.clone()))];
         if !self.policy.selections.is_empty() {
             beside.push(tokio::spawn(tags::follow(Arc::clone(self), node, raft.clone(), control.clone())));
+        }
+        if !self.policy.receivers.is_empty() {
+            let (sim, control, clock, results) =
+                (Arc::clone(self), control.clone(), Arc::clone(&clock), Default::default());
+            beside.push(tokio::spawn(
+                SimHost { sim, me: node, boot, control, consensus: real, clock, results }.run(),
+            ));
         }
         if GATEWAYS.contains(&node) && self.policy.addresses().next().is_some() {
             let (control, states) = (control.clone(), raft.state());

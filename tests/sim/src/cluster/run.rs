@@ -3,7 +3,7 @@
 use super::commit_faults::CommitFaults;
 use super::dice::Dice;
 use super::installation::{self, Given, MANY_ROUTES};
-use super::invariants::{self, l1, l2};
+use super::invariants::{self, l1, l2, t4};
 use super::nemesis::{NEMESES, Nemesis};
 use super::panics;
 use super::planted::{self, Planted};
@@ -267,6 +267,7 @@ async fn simulate(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
         let is_well = l1::examine(sim).await;
         if is_well && shape.draws(seed) {
             second_events(sim, seed, shape).await;
+            t4::last_words_are_true(sim).await;
         } else if is_well {
             let gateway = Dice::new(seed, 6).pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
             l2::examine(sim, gateway).await;
@@ -346,6 +347,7 @@ async fn heal(sim: &Sim) {
     sim.net.heal();
     sim.cloud.heal();
     sim.truth.heal();
+    sim.receivers.with(|it| it.troubles.clear());
     sim.commit_faults.set(None);
     for node in sim.nodes() {
         sim.net.freeze(node, Instant::now());

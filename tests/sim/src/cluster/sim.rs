@@ -7,6 +7,7 @@ use super::dice::Dice;
 use super::machines::Wanted;
 use super::members::Members;
 use super::net::Net;
+use super::receivers::Receivers;
 use super::tape::Tape;
 use super::truth::Truth;
 use arbiter_core::ids::NodeId;
@@ -75,6 +76,7 @@ pub struct Sim {
     /// The longest time between the beginnings of two faults. Long faults last for a multiple of it.
     pub pause: Duration,
     pub members: Members,
+    pub receivers: Receivers,
     hosts: Mutex<BTreeMap<NodeId, Host>>,
 }
 
@@ -94,6 +96,7 @@ impl Sim {
             wanted: Wanted::new(&policy),
             policy,
             members: Members::new(nodes),
+            receivers: Receivers::default(),
             seed,
             pause,
             hosts: Mutex::new(hosts),

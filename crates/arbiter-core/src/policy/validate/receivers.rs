@@ -1,8 +1,9 @@
 //! Receivers of notifications.
 
 use super::super::{Policy, Receiver, ReceiverKind};
-use super::Findings;
 use super::names::{named, typeable};
+use super::{Findings, SUGGESTIONS_MAX, suggestion};
+use std::collections::BTreeSet;
 
 /// The leader has a task for each, and the state says how far each one is.
 const RECEIVERS_MAX: usize = 20;
@@ -36,6 +37,37 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
         }
         if let Some(program) = receiver.command.first() {
             typeable(findings, &format!("receivers[{i}].command"), "program", program);
+        }
+    }
+    subjects(policy, findings);
+}
+
+/// A receiver that asks for a wrong name would never hear anything.
+fn subjects(policy: &Policy, findings: &mut Findings) {
+    if policy.receivers.iter().all(|receiver| receiver.subjects.is_empty()) {
+        return;
+    }
+    let routes = policy.routes.iter().chain(policy.selections.iter().map(|selection| &selection.route));
+    let known: BTreeSet<&str> = (routes.flat_map(|route| route.names()))
+        .chain(policy.paths.iter().map(|path| path.id.as_str()))
+        .chain(policy.gateways.iter().map(|gateway| gateway.id.as_str()))
+        .chain(policy.nodes.iter().map(|node| node.name.as_str()))
+        .collect();
+    // A file does not list the tables that tags select.
+    let is_selected = |name: &str| {
+        let has_it = |id: &str| name.strip_prefix(id).is_some_and(|table| table.starts_with("-rtb-"));
+        policy.selections.iter().any(|selection| has_it(selection.route.id.as_str()))
+    };
+    for (i, receiver) in policy.receivers.iter().enumerate() {
+        let wrong =
+            receiver.subjects.iter().filter(|name| !known.contains(name.as_str()) && !is_selected(name));
+        for name in wrong.take(SUGGESTIONS_MAX) {
+            let message = format!("`{name}` is no route, path, gateway or node, so nothing is told about it");
+            findings.error_if_new(
+                format!("receivers[{i}].subjects"),
+                message,
+                suggestion(name, known.iter().copied()),
+            );
         }
     }
 }

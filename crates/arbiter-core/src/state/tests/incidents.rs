@@ -9,7 +9,8 @@ use std::sync::Arc;
 fn incident(key: impl ToString, urgency: Urgency) -> Incident {
     let texts = ["path-down", "tunnel-1", "w", "d", "e", "a"].map(str::to_owned);
     let [code, subject, what, detail, effect, advice] = texts;
-    Incident { key: key.to_string(), urgency, code, subject, affects: vec![], what, detail, effect, advice }
+    let (key, affects, since_wall_ms, routes) = (key.to_string(), vec![], None, [].into());
+    Incident { key, urgency, code, subject, affects, what, detail, effect, advice, since_wall_ms, routes }
 }
 
 fn records(cluster: &mut Cluster, began: Vec<Incident>, ended: &[&str]) -> Applied {
@@ -47,6 +48,8 @@ fn open_problems_are_bounded() {
     let mut cluster = Cluster::reference();
     records(&mut cluster, (0..1_000).map(|n| incident(n, Urgency::Warning)).collect(), &[]);
     assert_eq!(cluster.state.incidents.len(), OPEN_INCIDENTS_MAX);
+    records(&mut cluster, vec![incident(crate::problems::TRAFFIC, Urgency::Critical)], &[]);
+    assert_eq!(cluster.state.incidents.len(), OPEN_INCIDENTS_MAX + 1, "stopped traffic always has room");
 }
 
 #[test]

@@ -13,6 +13,7 @@ use super::source::PageData;
 use arbiter_core::time::{UnixMs, Utc};
 use arbiter_proto::problems::{Explained, explained};
 use arbiter_proto::story::Story;
+use arbiter_proto::traffic::headline;
 use arbiter_proto::v1;
 use arbiter_proto::words::{Style, urgency_style};
 use html::Html;
@@ -39,7 +40,7 @@ pub(super) fn write(data: &PageData) -> String {
     html.raw("<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n")
         .raw("<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n")
         .raw("<meta http-equiv=\"refresh\" content=\"5\">\n<title>");
-    let traffic = v1::Traffic::of(&status.routes).state().headline(tables::stale(status).is_none());
+    let traffic = headline(&status.routes, tables::stale(status).is_none());
     html.text(&traffic.text).text(" ").text(&status.cluster).raw(" · Route Arbiter</title>\n<style>\n");
     html.raw(include_str!("page.css")).raw("</style>\n</head>\n<body>\n<main>\n");
     banner(&mut html, status, wall);

@@ -3,8 +3,8 @@
 use super::html::Html;
 use arbiter_core::time::{HumanMs, UnixMs};
 use arbiter_proto::lists::{EVENTS, GATEWAYS, List, MEMBERS, PROBES};
-use arbiter_proto::v1;
 use arbiter_proto::words::{self, Span, Style, duration, or_dash};
+use arbiter_proto::{traffic, v1};
 
 /// All tables. Each has links that open and close it, because the browser forgets what is open when the page renews itself. The addresses
 /// have no `#`: with one, the browser would not load the page again.
@@ -45,7 +45,7 @@ pub(in crate::http) fn open(page: &str, section: &str) -> String {
 /// What concerns the whole cluster.
 pub(super) fn cluster(html: &mut Html, status: &v1::StatusReply) {
     html.raw("<dl>\n").field("Leader", &leadership(status));
-    html.field("Routes", &v1::Traffic::of(&status.routes).summary(stale(status).is_none()));
+    html.field("Routes", &traffic::summary(&status.routes, stale(status).is_none()));
     html.field("Next failure", &[or_dash(&status.next_failure)]);
     if let Some(examination) = &status.examination {
         html.field("Examined", &words::examined(examination));

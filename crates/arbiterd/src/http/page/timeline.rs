@@ -1,14 +1,17 @@
-//! The last 24 hours on one time line, as SVG in the page: when each path worked, what it carried, and when routes moved.
+//! The last minutes and the last 24 hours, as SVG in the page: when traffic flowed, when each path worked, what it carried, and when routes
+//! moved.
 
 use super::html::Html;
 use super::picture::whole;
-use crate::day::{MINUTES, Minute, Moved, Seen, Today};
-use arbiter_core::ids::PathId;
-use arbiter_core::time::Utc;
+use crate::day::{MINUTES, Minute, Moved, Past, Row, SECONDS, Seen, Today};
+use arbiter_core::time::{HumanMs, Utc};
 use arbiter_proto::words::{counted, rate};
 
-/// The most paths that are drawn. If there are more, those with outages come first.
-const PATHS_MAX: usize = 8;
+/// The most rows that are drawn: the traffic, and eight paths. If there are more, those with outages come first.
+const ROWS_MAX: usize = 9;
+
+/// A row that was unsure for longer than this was not known, rather than interrupted.
+const MOMENTS_S: u64 = 5;
 
 /// So many moves are written below the time line. All are on it.
 const MOVES_LISTED: usize = 5;
@@ -49,14 +52,20 @@ const LAYOUTS: [Layout; 2] = [
 
 /// The time line with its heading.
 pub(super) fn draw(html: &mut Html, today: &Today) {
-    let mut paths: Vec<(&PathId, Vec<Minute>)> = today.day.paths().collect();
-    let more = paths.len().saturating_sub(PATHS_MAX);
+    let mut paths: Vec<Past<'_>> = today.day.rows().collect();
+    let more = paths.len().saturating_sub(ROWS_MAX);
     if more > 0 {
-        paths.sort_by_key(|(_, minutes)| std::cmp::Reverse(down_minutes(minutes)));
-        paths.truncate(PATHS_MAX);
+        paths.sort_by_key(|it| {
+            (*it.row != Row::Traffic, std::cmp::Reverse(seconds(&it.minutes, |it| it.down_s)))
+        });
+        paths.truncate(ROWS_MAX);
     }
-    html.raw("<section class=\"day\">\n<h2>Last 24 hours <span class=\"faint\">UTC</span></h2>\n");
-    let rates = paths.iter().flat_map(|(_, minutes)| minutes).map(|minute| minute.received.max(minute.sent));
+    html.raw("<section class=\"day\">\n<h2>Last 10 minutes <span class=\"faint\">UTC</span></h2>\n");
+    for layout in &LAYOUTS {
+        layout.draw_last_minutes(html, today, &paths);
+    }
+    html.raw("<h2>Last 24 hours <span class=\"faint\">UTC</span></h2>\n");
+    let rates = paths.iter().flat_map(|it| &it.minutes).map(|minute| minute.received.max(minute.sent));
     let most = rates.max().unwrap_or_default();
     for layout in &LAYOUTS {
         layout.draw(html, today, &paths, most);
@@ -82,9 +91,8 @@ pub(super) fn draw(html: &mut Html, today: &Today) {
 }
 
 /// When the record begins, if that is less than a day ago.
-fn recorded_since(today: &Today, paths: &[(&PathId, Vec<Minute>)]) -> Option<String> {
-    let first =
-        |(_, minutes): &(&PathId, Vec<Minute>)| minutes.iter().position(|minute| minute.seen > Seen::Nothing);
+fn recorded_since(today: &Today, paths: &[Past<'_>]) -> Option<String> {
+    let first = |past: &Past<'_>| past.minutes.iter().position(|minute| minute.seen > Seen::Nothing);
     let missing = u64::try_from(paths.iter().filter_map(first).min()?).ok()?;
     (missing > 0).then(|| clock(today.end.0.saturating_sub((MINUTES - 1 - missing) * 60_000)))
 }
@@ -94,17 +102,29 @@ fn clock(wall_ms: u64) -> String {
     Utc(wall_ms).to_string().chars().skip("2026-01-01 ".len()).take("00:00".len()).collect()
 }
 
-fn down_minutes(minutes: &[Minute]) -> usize {
-    minutes.iter().filter(|minute| minute.seen == Seen::Down).count()
+fn seconds(minutes: &[Minute], of: impl Fn(&Minute) -> u16) -> u64 {
+    minutes.iter().map(|minute| u64::from(of(minute))).sum()
 }
 
-/// What happened to a path, in words.
-fn outages(minutes: &[Minute]) -> String {
-    match down_minutes(minutes) {
-        0 if minutes.iter().any(|minute| minute.seen == Seen::Unsure) => "interrupted for moments".to_owned(),
-        0 => "no outage".to_owned(),
-        down => format!("{} down in total", counted(down, "minute")),
+/// What happened to a row, in words.
+fn outages(row: &Row, down_s: u64, unsure_s: u64) -> String {
+    let time = |s: u64| if s < 60 { format!("{s}s") } else { HumanMs(s * 1_000).to_string() };
+    match (down_s, unsure_s) {
+        (0, 0) => "no outage".to_owned(),
+        (0, ..=MOMENTS_S) => "unknown for moments".to_owned(),
+        (0, _) => format!("{} unknown in total", time(unsure_s)),
+        _ if *row == Row::Traffic => format!("{} stopped in total", time(down_s)),
+        _ => format!("{} down in total", time(down_s)),
     }
+}
+
+fn outages_of_day(past: &Past<'_>) -> String {
+    outages(past.row, seconds(&past.minutes, |it| it.down_s), seconds(&past.minutes, |it| it.unsure_s))
+}
+
+fn outages_of_last_minutes(past: &Past<'_>) -> String {
+    let count = |seen| past.seconds.iter().filter(|it| **it == seen).count() as u64;
+    outages(past.row, count(Seen::Down), count(Seen::Unsure))
 }
 
 fn moves(html: &mut Html, moves: &[Moved]) {
@@ -128,35 +148,71 @@ fn moves(html: &mut Html, moves: &[Moved]) {
 
 impl Layout {
     /// `most`: the highest rate, which has the whole height.
-    fn draw(&self, html: &mut Html, today: &Today, paths: &[(&PathId, Vec<Minute>)], most: u32) {
-        let height = NAME + STATE + if most > 0 { TRAFFIC } else { 0 };
-        let bottom = TOP + height * whole(paths.len());
-        let words: Vec<_> = paths.iter().map(|(id, minutes)| format!("{id}: {}", outages(minutes))).collect();
-        html.drawn(self.open, &[bottom + BOTTOM]).text(&words.join("; ")).raw("\">\n");
+    fn draw(&self, html: &mut Html, today: &Today, paths: &[Past<'_>], most: u32) {
+        let has_curve = |past: &Past<'_>| most > 0 && *past.row != Row::Traffic;
+        let height = |past: &Past<'_>| NAME + STATE + if has_curve(past) { TRAFFIC } else { 0 };
+        let bottom = TOP + paths.iter().map(height).sum::<i32>();
+        self.begin(html, paths, bottom, outages_of_day);
         self.hours(html, today, bottom);
         self.moves(html, today, bottom);
-        for (row, (id, minutes)) in (0..).zip(paths) {
-            let top = TOP + height * row;
-            html.drawn("<text class=\"name\" x=\"0\" y=\"#\">", &[top + 12])
-                .text(&self.name(id))
-                .raw("</text>");
-            html.drawn("<text class=\"end\" x=\"#\" y=\"#\">", &[self.width, top + 12])
-                .text(&outages(minutes))
-                .raw("</text>\n");
-            let columns: Vec<&[Minute]> = minutes.chunks(self.minutes).collect();
-            self.states(html, &columns, top + NAME);
-            if most > 0 {
+        let mut top = TOP;
+        for past in paths {
+            self.caption(html, past.row, &outages_of_day(past), top);
+            let columns: Vec<&[Minute]> = past.minutes.chunks(self.minutes).collect();
+            let worst =
+                |column: &&[Minute]| column.iter().map(|minute| minute.seen).max().unwrap_or_default();
+            self.states(html, &columns.iter().map(worst).collect::<Vec<_>>(), top + NAME);
+            if has_curve(past) {
                 let middle = top + NAME + STATE + TRAFFIC / 2 - 2;
                 self.curve(html, &columns, middle, most, |minute| minute.sent, -1);
                 self.curve(html, &columns, middle, most, |minute| minute.received, 1);
             }
+            top += height(past);
         }
         html.raw("</svg>\n");
     }
 
+    /// In a day, a fresh outage is a few pixels wide.
+    fn draw_last_minutes(&self, html: &mut Html, today: &Today, paths: &[Past<'_>]) {
+        let bottom = (NAME + STATE) * whole(paths.len());
+        self.begin(html, paths, bottom, outages_of_last_minutes);
+        let (now_s, kept_s) = (today.end.0 / 1_000, SECONDS as u64);
+        for second in (now_s.saturating_sub(kept_s)..=now_s).filter(|second| second.is_multiple_of(120)) {
+            let passed = usize::try_from(second + kept_s - now_s).unwrap_or_default();
+            self.label(html, self.edge(passed, SECONDS), [0, bottom], second * 1_000);
+        }
+        for (row, past) in (0..).zip(paths) {
+            let top = (NAME + STATE) * row;
+            self.caption(html, past.row, &outages_of_last_minutes(past), top);
+            self.states(html, &past.seconds, top + NAME);
+        }
+        html.raw("</svg>\n");
+    }
+
+    /// Opens a drawing, with its words for people who don't see it.
+    fn begin(&self, html: &mut Html, paths: &[Past<'_>], bottom: i32, outages: fn(&Past<'_>) -> String) {
+        let words: Vec<_> =
+            paths.iter().map(|past| format!("{}: {}", past.row.name(), outages(past))).collect();
+        html.drawn(self.open, &[bottom + BOTTOM]).text(&words.join("; ")).raw("\">\n");
+    }
+
     /// Half of the width is for the name. The other half is for what happened.
-    fn name(&self, id: &PathId) -> String {
-        super::picture::fitting(id.as_str(), 13, self.width / 2).into_owned()
+    fn caption(&self, html: &mut Html, row: &Row, outages: &str, top: i32) {
+        let name = super::picture::fitting(row.name(), 13, self.width / 2);
+        html.drawn("<text class=\"name\" x=\"0\" y=\"#\">", &[top + 12]).text(&name).raw("</text>");
+        html.drawn("<text class=\"end\" x=\"#\" y=\"#\">", &[self.width, top + 12])
+            .text(outages)
+            .raw("</text>\n");
+    }
+
+    /// A vertical line, with its time below it.
+    fn label(&self, html: &mut Html, x: i32, [top, bottom]: [i32; 2], wall_ms: u64) {
+        html.drawn("<path class=\"hour\" d=\"M# #V#\"/>", &[x, top, bottom]);
+        // A label at the edge would be cut.
+        if (20..self.width - 20).contains(&x) {
+            html.drawn("<text class=\"middle\" x=\"#\" y=\"#\">", &[x, bottom + 13]);
+            html.text(&clock(wall_ms)).raw("</text>\n");
+        }
     }
 
     /// A line at each labelled hour.
@@ -164,13 +220,7 @@ impl Layout {
         let newest = today.end.0 / 60_000;
         let is_labelled = |minute: &u64| minute.is_multiple_of(self.hours * 60);
         for minute in (newest.saturating_sub(MINUTES - 1)..=newest).filter(is_labelled) {
-            let x = self.place(today, minute * 60_000);
-            html.drawn("<path class=\"hour\" d=\"M# #V#\"/>", &[x, TOP, bottom]);
-            // A label at the edge would be cut.
-            if (20..self.width - 20).contains(&x) {
-                html.drawn("<text class=\"middle\" x=\"#\" y=\"#\">", &[x, bottom + 13]);
-                html.text(&clock(minute * 60_000)).raw("</text>\n");
-            }
+            self.label(html, self.place(today, minute * 60_000), [TOP, bottom], minute * 60_000);
         }
     }
 
@@ -181,19 +231,17 @@ impl Layout {
         passed * self.width / i32::try_from(MINUTES).unwrap_or(i32::MAX)
     }
 
-    /// The left edge of a column.
-    fn edge(&self, column: usize) -> i32 {
-        let minutes = i64::try_from(column * self.minutes).unwrap_or_default();
-        i32::try_from(minutes * i64::from(self.width) / 1_440).unwrap_or(self.width).min(self.width)
+    /// The left edge of one of so many columns.
+    fn edge(&self, column: usize, columns: usize) -> i32 {
+        whole(column) * self.width / whole(columns).max(1)
     }
 
     /// One bar for each time in which the state stays the same. An outage is higher than the rest, so that it is also seen without colours.
-    fn states(&self, html: &mut Html, columns: &[&[Minute]], top: i32) {
-        let worst = |column: &&[Minute]| column.iter().map(|minute| minute.seen).max().unwrap_or_default();
-        let states: Vec<Seen> = columns.iter().map(worst).collect();
+    fn states(&self, html: &mut Html, states: &[Seen], top: i32) {
         let mut column = 0;
         for same in states.chunk_by(|a, b| a == b) {
-            let (left, right) = (self.edge(column), self.edge(column + same.len()));
+            let (left, right) =
+                (self.edge(column, states.len()), self.edge(column + same.len(), states.len()));
             column += same.len();
             let (markup, y, height) = match same[0] {
                 Seen::Nothing => continue,
@@ -226,7 +274,7 @@ impl Layout {
             let height = i32::try_from(i64::from(highest) * room / i64::from(most)).unwrap_or_default();
             let y = middle + side * height;
             if y != drawn {
-                html.drawn("H#V#", &[self.edge(number), y]);
+                html.drawn("H#V#", &[self.edge(number, columns.len()), y]);
                 drawn = y;
             }
         }
@@ -253,6 +301,23 @@ impl Layout {
 mod tests {
     use super::*;
     use arbiter_core::time::UnixMs;
+
+    #[test]
+    fn a_start_is_no_interruption_and_an_outage_has_its_seconds() {
+        let mut today = Today { end: UnixMs(1_767_225_600_000), ..Today::default() };
+        let mut after = |seen, seconds| {
+            let rows = [Row::Traffic, Row::Path("tunnel-1".into())].map(|row| (row, (seen, None)));
+            today.day.add(today.end, seconds, &rows.into());
+            let mut html = Html::default();
+            draw(&mut html, &today);
+            html.into_text()
+        };
+        after(Seen::Unsure, 2);
+        assert_eq!(after(Seen::Up, 30).matches("\"traffic: no outage; tunnel-1: no outage\"").count(), 4);
+        let page = after(Seen::Down, 12);
+        assert_eq!(page.matches("\"traffic: 12s stopped in total; tunnel-1: 12s down in total\"").count(), 4);
+        assert!(page.contains("<rect class=\"down\" x=\"940\" y=\"18\" width=\"20\""), "{page}");
+    }
 
     #[test]
     fn a_time_has_its_place_and_its_words() {

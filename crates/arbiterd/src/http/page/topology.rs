@@ -2,12 +2,14 @@
 //! grouped by the path that they use, and tunnels by their gateway.
 
 use arbiter_core::evidence::Verdict;
+use arbiter_core::flow::{Flow, Seen};
 use arbiter_core::policy::Address;
 use arbiter_core::time::HumanMs;
+use arbiter_core::words::name_list;
 use arbiter_proto::report::read_verdict;
-use arbiter_proto::story::{Flow, detour};
+use arbiter_proto::story::detour;
 use arbiter_proto::v1;
-use arbiter_proto::words::{carries, counted, name_list};
+use arbiter_proto::words::{carries, counted};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// With more routes than this, those that use the same path share a box.
@@ -23,7 +25,7 @@ const TARGETS_MAX: usize = 4;
 const NAMED: usize = 20;
 
 /// How a line is drawn. A box has the same style as the line that leaves it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Line {
     /// It carries traffic.
     Flows,
@@ -46,12 +48,12 @@ impl Line {
         }
     }
 
-    const fn of(flow: Flow) -> Self {
-        match flow {
-            Flow::Flows => Self::Flows,
-            Flow::Detour => Self::Detour,
-            Flow::Unseen => Self::Unseen,
-            Flow::Stops => Self::Broken,
+    const fn of(seen: Seen<'_>) -> Self {
+        match seen.flow {
+            Flow::Impaired if seen.is_detour => Self::Detour,
+            Flow::Impaired | Flow::Flows => Self::Flows,
+            Flow::Unknown => Self::Unseen,
+            Flow::Stopped => Self::Broken,
         }
     }
 }
@@ -93,14 +95,14 @@ pub(super) struct Picture {
 impl Picture {
     pub fn of(status: &v1::StatusReply) -> Self {
         let sites = Sites::of(status);
-        let mut groups: BTreeMap<(usize, Flow, usize), Vec<&v1::RouteStatus>> = BTreeMap::new();
+        let mut groups: BTreeMap<(usize, Line, usize), Vec<&v1::RouteStatus>> = BTreeMap::new();
         let mut nowhere = Vec::new();
         for (number, route) in status.routes.iter().enumerate() {
             let used = if route.observed.is_empty() { &route.committed } else { &route.observed };
             let alone = if status.routes.len() > ROUTES_MAX { 0 } else { number };
             match sites.tunnel_of.get(used.as_str()) {
                 Some(tunnel) => {
-                    groups.entry((*tunnel, Flow::of(status, route), alone)).or_default().push(route);
+                    groups.entry((*tunnel, Line::of(route.seen()), alone)).or_default().push(route);
                 }
                 None => nowhere.push(route),
             }
@@ -129,16 +131,16 @@ impl Picture {
         };
         let gateways = sites.gateways.iter().enumerate();
         let gateways = gateways.map(|(place, name)| gateway(status, name, carries_for(place))).collect();
-        let links = groups.iter().enumerate().map(|(from, ((tunnel, flow, _), _))| Link {
+        let links = groups.iter().enumerate().map(|(from, ((tunnel, line, _), _))| Link {
             from,
             to: sites.tunnels[*tunnel].gateway,
-            line: Line::of(*flow),
+            line: *line,
         });
         let links = links.collect();
         let mut subnets: Vec<LabelledBox> =
-            groups.iter().map(|((_, flow, _), routes)| subnet(routes, Line::of(*flow))).collect();
-        if !nowhere.is_empty() {
-            subnets.push(subnet(&nowhere, Line::Broken));
+            groups.iter().map(|((_, line, _), routes)| subnet(routes, *line)).collect();
+        if let Some(worst) = nowhere.iter().map(|route| Line::of(route.seen())).max() {
+            subnets.push(subnet(&nowhere, worst));
         }
         Self {
             subnets,

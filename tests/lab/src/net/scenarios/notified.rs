@@ -19,7 +19,7 @@ pub(in crate::net) fn section() -> String {
 }
 
 impl Case {
-    /// The number of problems of which people are told. `None` if there is no majority meanwhile: then nobody can tell them.
+    /// The number of problems of which people are told. `None` if that depends on which nodes are left with a leader, and when.
     fn problems(self) -> Option<usize> {
         Some(match self {
             Self::DetoursWrong => return None,
@@ -30,7 +30,9 @@ impl Case {
             // No route and no gateway is worse off.
             Self::LineCut | Self::Loss | Self::BfdLoss | Self::PrivateLineSlow | Self::PrivateLineLoss => 0,
             Self::PrivateLinePreferred | Self::PrivateLineAndTunnelCut | Self::PrivateLinePropagation => 2,
-            Self::BothTunnels | Self::DetourLinkCut | Self::LeaderLostToo => 2,
+            Self::DetourLinkCut | Self::LeaderLostToo => 2,
+            // Each tunnel, and the traffic.
+            Self::BothTunnels => 3,
             // The tunnel, and EC2.
             Self::Detour => 2,
             // Only the cluster on premises has the problem, and it has no receiver.

@@ -7,9 +7,12 @@ pub mod s4;
 pub mod s5;
 pub mod s6;
 pub mod s7;
+mod shown;
 mod sight;
 pub mod t1;
 mod t2;
+mod t3;
+pub mod t4;
 #[cfg(test)]
 mod tests;
 
@@ -24,13 +27,21 @@ use std::time::Duration;
 /// How often packets are followed.
 const FOLLOWED_EVERY: Duration = Duration::from_millis(100);
 
-/// Checks T1 and T2 until the run ends.
+/// Checks T1 to T4 until the run ends.
 pub async fn follow_packets(sim: Arc<Sim>) {
     let (mut returns, mut harm) = (t1::Returns::default(), t2::Harm::default());
+    let (mut places, mut claims, mut told) =
+        (shown::Places::default(), t3::Claims::default(), t4::Told::default());
     loop {
         tokio::time::sleep(FOLLOWED_EVERY).await;
         let sight = sight::Sight::of(&sim);
-        for (guarantee, broken) in [("T1", returns.look(&sim, &sight)), ("T2", harm.look(&sim, &sight))] {
+        let losses = places.look(&sim, &sight);
+        for (guarantee, broken) in [
+            ("T1", returns.look(&sim, &sight)),
+            ("T2", harm.look(&sim, &sight)),
+            ("T3", claims.look(&sim, &sight, &losses)),
+            ("T4", told.look(&sim, &sight, &losses)),
+        ] {
             let Some(says) = broken else { continue };
             sim.nodes().into_iter().for_each(|node| sim.tape.say(sim.describe(node)));
             l2::explain(&sim).await;

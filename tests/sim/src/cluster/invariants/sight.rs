@@ -112,7 +112,11 @@ fn working_majority(sim: &Sim) -> Option<Vec<NodeId>> {
         let mut electorates = view.joint.iter().flatten().chain([&view.voters]);
         electorates.all(|voters| set.iter().filter(|it| voters.contains(it)).count() * 2 > voters.len())
     };
-    sets.filter(is_majority).filter(connected).max_by_key(Vec::len)
+    // If two nodes can't work with each other, the leader decides which of them belongs to it.
+    let leader = sim.leader();
+    sets.filter(is_majority)
+        .filter(connected)
+        .max_by_key(|set| (set.len(), leader.is_some_and(|it| set.contains(&it))))
 }
 
 /// Whether the node's process runs, gets its processor time, and stores entries in time.

@@ -188,6 +188,10 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "address-probe-dead" if second::has_address => second::address::probe_dead,
     "address-read-old" if second::has_address => second::address::read_old,
     "tags-change" if second::has_tags => second::tags::change,
+    "receiver-unreachable" if second::any => second::outages::unreachable,
+    "receiver-refuses" if second::any => second::outages::refuses,
+    "last-tunnel-flaps" if second::any => second::outages::flapping,
+    "lone-survivor" if second::has_two_tunnels => second::outages::survivor,
 };
 
 /// Waits for a random time.

@@ -395,4 +395,31 @@ pub const PLANTED: &[Planted] = &[
             5,
         )),
     ),
+    with_second_event(
+        "account-silent",
+        bug(
+            "committed-is-where-it-is",
+            "the traffic of a route is judged by its committed path, wherever the route points",
+            &[Guard(Bug::CommittedIsWhereItIs)],
+            10,
+        ),
+    ),
+    with_second_event(
+        "receiver-unreachable",
+        bug(
+            "only-the-leader-sends",
+            "the leader asks no other node to send a message",
+            &[Guard(Bug::OnlyTheLeaderSends)],
+            10,
+        ),
+    ),
+    with_second_event(
+        "lone-survivor",
+        bug(
+            "silent-without-leader",
+            "a node without a leader tells nobody",
+            &[Guard(Bug::SilentWithoutLeader)],
+            10,
+        ),
+    ),
 ];

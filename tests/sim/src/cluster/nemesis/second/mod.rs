@@ -1,10 +1,11 @@
-//! Second events: something is wrong already, and then something else happens. T1 and T2 say whether the cluster does right.
+//! Second events: something is wrong already, and then something else happens. T1 to T4 say whether the cluster does right.
 //!
 //! They occur in drawn installations, among all other faults and once more alone. Alone, some are held to shorter bounds.
 
 pub(super) mod address;
 pub(super) mod choices;
 pub(super) mod leaders;
+pub(super) mod outages;
 pub(super) mod tags;
 
 use super::until;

@@ -1,57 +1,23 @@
-//! Sends notifications: to URLs, and to SNS topics. They use the same name servers, proxy and certificate authorities as calls to EC2.
-//!
-//! Messages are rare, so each has a client of its own, and nothing is kept for the next one.
+//! Publishes messages to SNS topics. They are rare, so each has a client of its own, and nothing is kept for the next one.
 
 use crate::connect;
 use crate::endpoint::ApiEndpoint;
-use crate::failure::error_chain;
-use crate::names::Names;
-use crate::proxy::Proxy;
 use crate::settings::Settings;
-use crate::sockets::Sockets;
+use arbiter_https::error_chain;
+use arbiter_https::names::Names;
+use arbiter_https::proxy::Proxy;
 use aws_sdk_sns::error::ProvideErrorMetadata;
 use futures::future::BoxFuture;
-use http_body_util::{BodyExt, Limited};
-use hyper::Request;
-use hyper::header::{CONTENT_TYPE, USER_AGENT};
 use std::time::Duration;
 
-/// Chats answer with a few words.
-const ANSWER_BYTES_MAX: usize = 64 * 1024;
+/// The longest id of a group that SNS accepts.
+const GROUP_CHARS_MAX: usize = 128;
 
 /// The longest subject that SNS accepts.
 const SUBJECT_CHARS_MAX: usize = 99;
 
 /// The time for TCP, a proxy and TLS together.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The answer of a web server.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WebAnswer {
-    pub status: u16,
-    pub body: String,
-}
-
-/// Posts JSON to a URL. The caller limits the time.
-///
-/// # Errors
-/// There is no answer. The error does not contain the URL, which can be secret.
-pub fn post(url: String, json: String) -> BoxFuture<'static, Result<WebAnswer, String>> {
-    Box::pin(async move {
-        let tls = connect::client_tls(&connect::authorities()).map_err(|error| error.to_string())?;
-        let sockets = Sockets::new(tls, CONNECT_TIMEOUT, Proxy::from_environment(), Names::default());
-        let request = Request::post(url)
-            .header(CONTENT_TYPE, "application/json; charset=utf-8")
-            .header(USER_AGENT, "route-arbiter")
-            .body(json.into())
-            .map_err(|_| "the URL is not valid".to_owned())?;
-        let answer = sockets.request(request).await.map_err(|error| error_chain(&error))?;
-        let status = answer.status().as_u16();
-        let body = Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await;
-        let body = body.map_err(|error| format!("the answer {status} is not complete: {error}"))?;
-        Ok(WebAnswer { status, body: String::from_utf8_lossy(&body.to_bytes()).into_owned() })
-    })
-}
 
 /// A message for an SNS topic.
 #[derive(Debug, Clone)]
@@ -88,7 +54,7 @@ pub fn publish(publication: Publication) -> BoxFuture<'static, Result<String, St
             .topic_arn(topic)
             .subject(plain_subject(&subject))
             .message(text)
-            .set_message_group_id(is_fifo.then_some(group))
+            .set_message_group_id(is_fifo.then(|| plain_group(&group)))
             .set_message_deduplication_id(is_fifo.then_some(id));
         match call.send().await {
             Ok(answer) => Ok(answer.message_id().unwrap_or_default().to_owned()),
@@ -106,9 +72,20 @@ fn plain_subject(text: &str) -> String {
     plain.take(SUBJECT_CHARS_MAX).collect()
 }
 
+/// The id of a group has only letters, digits and punctuation of ASCII, and no blank.
+fn plain_group(text: &str) -> String {
+    text.chars().map(|c| if c.is_ascii_graphic() { c } else { '_' }).take(GROUP_CHARS_MAX).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn sns_accepts_every_name_of_a_cluster_as_a_group() {
+        assert_eq!(plain_group("my vpn 午"), "my_vpn__");
+        assert_eq!(plain_group(&"a".repeat(500)).len(), GROUP_CHARS_MAX);
+    }
 
     #[test]
     fn sns_accepts_every_subject() {

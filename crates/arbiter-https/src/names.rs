@@ -1,4 +1,4 @@
-//! The addresses of the EC2 API, found beside the connections and not within them.
+//! The addresses of a server, found beside the connections and not within them.
 //!
 //! If the first name server of a host is dead, the C library takes five seconds for each look-up, and a connection has
 //! one second. So a look-up goes on when the connection that needed it has been given up, and the next one uses its
@@ -35,7 +35,7 @@ const AGAIN_AFTER: Duration = Duration::from_secs(10);
 type Found = Result<Vec<IpAddr>, String>;
 
 /// The resolver of this host, or that of a test. Its functions block.
-pub(crate) trait Resolver: Send + Sync + 'static {
+pub trait Resolver: Send + Sync + 'static {
     fn look_up(&self, host: &str) -> io::Result<Vec<IpAddr>>;
 
     /// The name servers that don't answer.
@@ -84,10 +84,10 @@ struct Known {
     slow: Option<String>,
 }
 
-/// The resolver for connections to EC2. Clones share what they know. A client only ever asks for its endpoint and its
+/// The resolver for the connections of one client. Clones share what they know. A client only ever asks for its endpoint and its
 /// proxy, so there are at most two hosts.
 #[derive(Clone)]
-pub(crate) struct Names {
+pub struct Names {
     resolver: Arc<dyn Resolver>,
     hosts: Arc<Mutex<BTreeMap<String, Known>>>,
 }
@@ -221,7 +221,7 @@ fn complaint(silent: &[String]) -> String {
 /// Why a connection has no address to connect to.
 #[derive(Debug, thiserror::Error)]
 #[error("the name can't be resolved: {0}")]
-pub(crate) struct Unresolved(String);
+pub struct Unresolved(String);
 
 impl Service<Name> for Names {
     type Response = std::vec::IntoIter<SocketAddr>;
@@ -241,6 +241,3 @@ impl Service<Name> for Names {
         })
     }
 }
-
-#[cfg(test)]
-mod tests;

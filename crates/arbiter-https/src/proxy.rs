@@ -1,14 +1,13 @@
-//! The proxy that the environment names, for EC2 and for other https endpoints of AWS.
+//! The proxy that the environment names, for all https endpoints.
 //!
 //! `HTTPS_PROXY` and `NO_PROXY` mean the same as for curl and the AWS CLI. Endpoints without TLS, such as the instance
 //! metadata service, and endpoints on this host never use a proxy.
 //!
-//! The proxy only opens a connection to EC2 (`CONNECT`), and TLS is inside. So it can't repeat a request, unless it decrypts
+//! The proxy only opens a connection to the server (`CONNECT`), and TLS is inside. So it can't repeat a request, unless it decrypts
 //! TLS with an authority that this host trusts. But it has its own socket: it may deliver what it has received after the
 //! client has given up the call.
 
-use aws_smithy_http_client::proxy::ProxyConfig;
-use aws_smithy_runtime_api::box_error::BoxError;
+use crate::BoxError;
 use futures::future::BoxFuture;
 use hyper::Uri;
 use hyper::rt::{Read, Write};
@@ -33,13 +32,13 @@ const LOOPBACK: &str = "localhost,127.0.0.0/8,::1";
 
 /// The proxy for https endpoints, if there is one.
 #[derive(Clone, Default)]
-pub(crate) struct Proxy(Option<Arc<Rules>>);
+pub struct Proxy(Option<Arc<Rules>>);
 
 struct Rules {
     /// Which requests use the proxy.
     matcher: Matcher,
-    /// The same for the SDK's own HTTP client.
-    sdk: ProxyConfig,
+    url: String,
+    except: String,
 }
 
 impl fmt::Debug for Proxy {
@@ -83,8 +82,9 @@ impl Proxy {
         Some(proxy.uri().to_string().trim_end_matches('/').to_owned())
     }
 
-    pub fn for_sdk(&self) -> ProxyConfig {
-        self.0.as_ref().map_or_else(ProxyConfig::disabled, |rules| rules.sdk.clone())
+    /// Its URL and the hosts that don't use it, for a client of another library.
+    pub fn setting(&self) -> Option<(&str, &str)> {
+        self.0.as_ref().map(|rules| (rules.url.as_str(), rules.except.as_str()))
     }
 }
 
@@ -94,14 +94,15 @@ impl Rules {
         let url = if url.contains("://") { url.to_owned() } else { format!("http://{url}") };
         // curl accepts blanks between the hosts, too.
         let except = format!("{LOOPBACK},{}", except.replace(char::is_whitespace, ","));
-        let sdk = ProxyConfig::https(url.as_str()).ok()?.no_proxy(&except);
-        Some(Self { matcher: Matcher::builder().https(url).no(except).build(), sdk })
+        let uri: Uri = url.parse().ok()?;
+        uri.host().filter(|_| matches!(uri.scheme_str(), Some("http" | "https")))?;
+        Some(Self { matcher: Matcher::builder().https(url.clone()).no(except.clone()).build(), url, except })
     }
 }
 
 /// Opens connections, directly or through the proxy. Both ways use the same connector, and so the same socket options.
 #[derive(Clone)]
-pub(crate) struct Connector<C> {
+pub struct Connector<C> {
     direct: C,
     to_proxy: HttpsConnector<C>,
     proxy: Proxy,
@@ -109,7 +110,7 @@ pub(crate) struct Connector<C> {
 
 /// Why there is no connection through the proxy. Nothing of the request was sent.
 #[derive(Debug, thiserror::Error)]
-#[error("the proxy opened no connection to EC2")]
+#[error("the proxy opened no connection")]
 struct NoTunnel {
     source: BoxError,
 }

@@ -1,6 +1,6 @@
-use super::*;
+//! Tests of the client on a host whose name servers are slow.
+
 use crate::endpoint::ApiEndpoint;
-use crate::proxy::Proxy;
 use crate::{Ec2, Settings, connect};
 use arbiter_control::provider::{
     Call, Mutation, Observation, Provider, ProviderError, ProviderErrorKind, Scope,
@@ -9,11 +9,18 @@ use arbiter_core::command::Outcome;
 use arbiter_core::health::Code;
 use arbiter_core::ids::{Epoch, IntentId, LogIndex};
 use arbiter_core::policy::{DriftAction, Policy, Route};
+use arbiter_https::names::{Names, Resolver};
+use arbiter_https::proxy::Proxy;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use arbiter_lab::faults::{Effect, Fault, Silence};
 use arbiter_lab::world::{ON_PREMISES, TABLE_1};
 use aws_credential_types::Credentials;
+use std::io;
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// How long a look-up takes if the first name server is dead: longer than a connection may take.
 const DEAD_SERVER: Duration = Duration::from_secs(3);

@@ -1,8 +1,7 @@
-//! The JSON that is posted, and how each chat answers.
+//! The JSON that is posted.
 
-use super::message::Message;
+use crate::message::Message;
 use arbiter_core::policy::{Receiver, ReceiverKind};
-use arbiter_ec2::receivers::WebAnswer;
 use serde_json::Value;
 
 /// The template of a kind. Chats get the text in a form in which they look for no markup, so that nobody can mention people or hide a link
@@ -19,7 +18,8 @@ const fn ready(kind: ReceiverKind) -> &'static str {
         }
         ReceiverKind::Pagerduty => {
             r#"{"routing_key": "{secret}", "event_action": "{action}", "dedup_key": "{cluster}: {key}", "payload": {
-                "summary": "{title}", "source": "{cluster}", "severity": "{urgency}", "component": "{subject}", "class": "{code}",
+                "summary": "{title}", "source": "{cluster}", "timestamp": "{timestamp}",
+                "severity": "{urgency}", "component": "{subject}", "class": "{code}",
                 "custom_details": {"detail": "{detail}", "effect": "{effect}", "next": "{advice}", "more": "{more}", "id": "{id}"}}}"#
         }
         ReceiverKind::Feishu => {
@@ -32,30 +32,27 @@ const fn ready(kind: ReceiverKind) -> &'static str {
         ReceiverKind::Webhook | ReceiverKind::Sns | ReceiverKind::Command => {
             r#"{"id": "{id}", "key": "{key}", "state": "{state}", "urgency": "{urgency}", "code": "{code}", "subject": "{subject}",
                 "cluster": "{cluster}", "title": "{title}", "detail": "{detail}", "effect": "{effect}", "advice": "{advice}", "more": "{more}",
-                "time": "{time}", "text": "{text}"}"#
+                "since": "{since}", "time": "{time}", "text": "{text}"}"#
         }
     }
 }
 
 /// The JSON for a receiver. `secret` is empty if there is none.
-pub(super) fn render(receiver: &Receiver, message: &Message, secret: &str) -> Result<String, String> {
+pub(super) fn render(receiver: &Receiver, message: &Message, secret: &str) -> Result<Value, String> {
     let template = receiver.template.as_deref().unwrap_or_else(|| ready(receiver.kind));
     let mut json: Value =
         serde_json::from_str(template).map_err(|error| format!("the template is not valid JSON: {error}"))?;
-    fill(
-        &mut json,
-        &|name| {
-            let value = message.field(name)?;
-            Some(if receiver.kind == ReceiverKind::Slack { without_markup(value) } else { value.to_owned() })
-        },
-        secret,
-    );
-    Ok(json.to_string())
+    fill(&mut json, &|name| Some(without_markup(receiver.kind, message.field(name)?)), secret);
+    Ok(json)
 }
 
-/// Slack looks for links and mentions such as `<!channel>` in every text.
-fn without_markup(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+/// Slack looks for links and mentions such as `<!channel>` in every text. WeCom looks for `<@name>`, and has no way to escape it.
+fn without_markup(kind: ReceiverKind, text: String) -> String {
+    match kind {
+        ReceiverKind::Slack => text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"),
+        ReceiverKind::Wecom => text.replace("<@", "< @").replace("<a ", "< a "),
+        _ => text,
+    }
 }
 
 fn fill(json: &mut Value, field: &impl Fn(&str) -> Option<String>, secret: &str) {
@@ -88,16 +85,6 @@ pub(super) fn filled(template: &str, field: impl Fn(&str) -> Option<String>) -> 
     text + rest
 }
 
-/// What the receiver said, if it has accepted the message. Some chats say 200 to everything, and have their own codes.
-pub(super) fn accepted(kind: ReceiverKind, answer: WebAnswer) -> Result<String, String> {
-    let said = format!("{} {}", answer.status, answer.body.trim());
-    let has_codes = matches!(kind, ReceiverKind::Feishu | ReceiverKind::Dingtalk | ReceiverKind::Wecom);
-    let json: Value = serde_json::from_str(&answer.body).unwrap_or_default();
-    let code = ["errcode", "code", "StatusCode"].iter().find_map(|name| json.get(name)?.as_i64());
-    let is_refused = has_codes && code != Some(0);
-    if (200..300).contains(&answer.status) && !is_refused { Ok(said) } else { Err(said) }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -109,25 +96,25 @@ mod tests {
 
     /// What somebody could write as the reason of a pause.
     const REASON: &str =
-        "\"}, {\"x\": <!channel> {secret} <at user_id=\"all\"> \\ [a](https://example.org) & 午";
+        "\"}, {\"x\": <!channel> <@all> {secret} <at user_id=\"all\"> \\ [a](https://example.org) & 午";
 
     #[test]
     fn the_text_of_users_stays_text_in_every_format() {
-        let text = REASON.to_owned();
-        let message = Message { title: text.clone(), text, ..Message::default() };
+        let message = Message { title: REASON.to_owned(), ..Message::default() };
         for (kind, word, _) in ReceiverKind::ALL {
-            let made = render(&receiver(*kind), &message, "s3cret").unwrap();
-            let json: Value =
-                serde_json::from_str(&made).unwrap_or_else(|error| panic!("{word}: {error}: {made}"));
+            let json = render(&receiver(*kind), &message, "s3cret").unwrap();
             let mut texts = Vec::new();
             collect(&json, &mut texts);
-            let expected =
-                if *kind == ReceiverKind::Slack { without_markup(REASON) } else { REASON.to_owned() };
-            assert!(texts.contains(&expected), "{word}: {made}");
-            let names_secret = *kind == ReceiverKind::Pagerduty;
-            assert_eq!(made.contains("s3cret"), names_secret, "{word}: {made}");
+            let expected = without_markup(*kind, REASON.to_owned());
+            assert!(texts.iter().any(|text| text.starts_with(&expected)), "{word}: {json}");
+            assert_eq!(
+                json.to_string().contains("s3cret"),
+                *kind == ReceiverKind::Pagerduty,
+                "{word}: {json}"
+            );
         }
-        assert!(!without_markup(REASON).contains('<'));
+        assert!(!without_markup(ReceiverKind::Slack, REASON.to_owned()).contains('<'));
+        assert!(!without_markup(ReceiverKind::Wecom, REASON.to_owned()).contains("<@"));
     }
 
     fn collect(json: &Value, texts: &mut Vec<String>) {
@@ -143,30 +130,15 @@ mod tests {
     fn a_template_of_the_policy_replaces_that_of_the_kind() {
         let template = Some(r#"{"a": ["{urgency} {unknown} {", "{secret}"], "b": 1}"#.to_owned());
         let receiver = Receiver { template, ..receiver(ReceiverKind::Webhook) };
-        let message = Message { urgency: "critical", ..Message::default() };
-        let made = render(&receiver, &message, "key").unwrap();
+        let message = Message { is_critical: true, ..Message::default() };
+        let made = render(&receiver, &message, "key").unwrap().to_string();
         assert_eq!(made, r#"{"a":["critical {unknown} {","key"],"b":1}"#);
     }
 
     #[test]
-    fn a_refusal_with_status_200_is_a_refusal() {
-        let answer = |status, body: &str| WebAnswer { status, body: body.to_owned() };
-        for (kind, status, body, is_accepted) in [
-            (ReceiverKind::Slack, 200, "ok", true),
-            (ReceiverKind::Slack, 403, "invalid_token", false),
-            (ReceiverKind::Pagerduty, 202, "{\"status\":\"success\"}", true),
-            (ReceiverKind::Feishu, 200, "{\"StatusCode\":0,\"StatusMessage\":\"success\"}", true),
-            (ReceiverKind::Feishu, 200, "{\"code\":19024,\"msg\":\"Key Words Not Found\"}", false),
-            (ReceiverKind::Dingtalk, 200, "{\"errcode\":0,\"errmsg\":\"ok\"}", true),
-            (
-                ReceiverKind::Dingtalk,
-                200,
-                "{\"errcode\":310000,\"errmsg\":\"keywords not in content\"}",
-                false,
-            ),
-            (ReceiverKind::Wecom, 200, "a proxy's page", false),
-        ] {
-            assert_eq!(accepted(kind, answer(status, body)).is_ok(), is_accepted, "{body}");
-        }
+    fn pagerduty_gets_the_time_of_the_event() {
+        let message = Message { time: arbiter_core::time::UnixMs(1_767_225_600_000), ..Message::default() };
+        let made = render(&receiver(ReceiverKind::Pagerduty), &message, "key").unwrap();
+        assert_eq!(made["payload"]["timestamp"], "2026-01-01T00:00:00Z");
     }
 }

@@ -1,0 +1,100 @@
+//! Where a route points now. A read can be older than the cluster's own call, and a call without an answer may have taken effect.
+
+use super::{Flow, Sight, Traffic};
+use crate::command::Outcome;
+use crate::evidence::{READ_STALENESS_MS, RouteFacts, Verdict};
+use crate::ids::IntentId;
+use crate::policy::{Route, Subject, Target};
+use crate::state::{Assignment, OwnIntent};
+use crate::time::MonoMs;
+
+/// A call, and when this process first saw it in its present state. `None` if it has been there since the first look.
+type Sighted = Option<(IntentId, Option<MonoMs>)>;
+
+/// The calls on a route that say something about its place.
+#[derive(Debug)]
+pub(super) struct Calls {
+    /// The newest one that was acknowledged.
+    done: Sighted,
+    /// The newest one after it that may have taken effect.
+    stray: Sighted,
+}
+
+impl Calls {
+    /// `before`: those of the last look, if the route was there.
+    pub fn of(assignment: Option<&Assignment>, before: Option<&Self>, now: MonoMs) -> Self {
+        let newest_first = || assignment.into_iter().flat_map(|it| it.own.iter().rev());
+        let is_done = |own: &&OwnIntent| own.outcome == Some(Outcome::Done);
+        let sighted = |own: Option<&OwnIntent>, known: fn(&Self) -> Sighted| {
+            let id = own?.id;
+            let same = before.and_then(known).filter(|(known, _)| *known == id);
+            Some(same.unwrap_or((id, before.map(|_| now))))
+        };
+        let stray = newest_first().take_while(|own| !is_done(own)).find(|own| own.may_stray());
+        Self {
+            done: sighted(newest_first().find(is_done), |it| it.done),
+            stray: sighted(stray, |it| it.stray),
+        }
+    }
+}
+
+pub(super) struct Place<'a> {
+    /// `None` if nothing is known, and `Some(None)` if the route is missing.
+    pub target: Option<Option<&'a Target>>,
+    /// The read that shows this, if it is not known from a call or from probes.
+    pub read: Option<&'a RouteFacts>,
+    /// Another target, at which a call without an answer may have pointed it.
+    pub doubt: Option<&'a Target>,
+    /// The age of the newest read, if it is too old to rely on.
+    pub outdated_ms: Option<u64>,
+}
+
+impl<'a> Place<'a> {
+    pub fn of(sight: &Sight<'a>, route: &Route, calls: &Calls, now: MonoMs) -> Self {
+        let (state, facts) = (sight.state, sight.evidence.routes.get(&route.id));
+        if let Some(target) = answered_at(sight, route) {
+            return Self { target: Some(Some(target)), read: None, doubt: None, outdated_ms: None };
+        }
+        // The target of a call, unless the read is so much newer that it must show the effect.
+        let unread = |call: Sighted, takes_ms: u64| {
+            let (id, seen) = call?;
+            let lag_ms = |facts: &RouteFacts| facts.age_ms.saturating_add(takes_ms + READ_STALENESS_MS);
+            let is_shown = facts.is_some_and(|facts| seen.is_none_or(|at| now.since_ms(at) > lag_ms(facts)));
+            let own = state.assignments.get(&route.id)?.own.iter().rev().find(|own| own.id == id)?;
+            (!is_shown).then_some(&own.after)
+        };
+        let called = unread(calls.done, 0);
+        let read = facts.filter(|facts| called.is_none() || called == facts.target.as_ref());
+        let age_ms = facts.map_or(sight.evidence.listening_ms, |facts| facts.age_ms);
+        Self {
+            target: called.map(Some).or_else(|| read.map(|read| read.target.as_ref())),
+            read,
+            doubt: unread(calls.stray, state.policy.timing.takeover_wait_ms()),
+            outdated_ms: Some(age_ms).filter(|ms| *ms > state.policy.timing.observation_stale_after_ms()),
+        }
+    }
+
+    /// Whether the provider says so. A path that has come up since the read knows better.
+    pub fn is_blackhole(&self, traffic: &Traffic) -> bool {
+        let is_newer = |read: &RouteFacts| traffic.for_ms > read.age_ms.saturating_add(READ_STALENESS_MS);
+        self.read.is_some_and(|read| match traffic.flow {
+            _ if !read.blackhole => false,
+            Flow::Stopped => false,
+            Flow::Unknown => true,
+            Flow::Impaired | Flow::Flows => is_newer(read),
+        })
+    }
+}
+
+/// Only the gateway with an address gets answers through its tunnel. They say more than a read, which can be a minute late.
+fn answered_at<'a>(sight: &Sight<'a>, route: &Route) -> Option<&'a Target> {
+    let policy = &sight.state.policy;
+    route.address.as_ref().filter(|_| policy.moves_with(route).is_none())?;
+    let mut answered = route.paths.iter().filter(|id| {
+        let subject = Subject::Path((*id).clone());
+        sight.paths.get(id).is_some_and(|it| it.verdict == Verdict::Up)
+            && policy.probes_of(&subject).any(super::way::decides_by_packets)
+    });
+    let only = answered.next().filter(|_| answered.next().is_none())?;
+    Some(&policy.path(only)?.target)
+}

@@ -1,0 +1,94 @@
+//! The traffic of all routes in words, which are the same in every output.
+
+use super::{Flow, Flows};
+use crate::health::{Alarm, Code};
+use crate::policy::Policy;
+use crate::words::name_list;
+use std::collections::BTreeSet;
+
+/// So many names are in a sentence; the rest is counted.
+const NAMED: usize = 3;
+
+/// The alarms that can explain why traffic stays stopped. The remedy of the first one that is raised helps most: a route that has nowhere
+/// to go needs no leader.
+const EXPLAINING: &[Code] = &[
+    Code::RouteMissing,
+    Code::NoBetterPath,
+    Code::HeldByPause,
+    Code::NoLeader,
+    Code::NotInOffice,
+    Code::ProviderUnreachable,
+    Code::ProviderDenied,
+    Code::CallFailed,
+    Code::CallNotSent,
+    Code::Frozen,
+    Code::DriftWar,
+    Code::SourceDestCheck,
+    Code::InterfaceDetached,
+];
+
+/// What a sentence needs to know of a route.
+#[derive(Debug, Clone, Copy)]
+pub struct Seen<'a> {
+    pub route: &'a str,
+    pub flow: Flow,
+    pub is_detour: bool,
+    /// The path that it uses, if that is not its home path.
+    pub away_on: Option<&'a str>,
+}
+
+/// Whether traffic flows, without a full stop.
+pub fn sentence(routes: &[Seen<'_>]) -> String {
+    let Some(worst) = routes.iter().map(|it| it.flow).min() else {
+        return "There are no routes yet".to_owned();
+    };
+    let named: Vec<_> = routes.iter().filter(|it| it.flow == worst).collect();
+    let (are_all, names) = (named.len() == routes.len(), name_list(named.iter().map(|it| it.route), NAMED));
+    match worst {
+        Flow::Stopped if are_all => "No traffic flows".to_owned(),
+        Flow::Stopped => format!("The traffic of {names} does not flow"),
+        Flow::Unknown if are_all => "It is unknown whether traffic flows".to_owned(),
+        Flow::Unknown => format!("It is unknown whether the traffic of {names} flows"),
+        Flow::Impaired if named.iter().all(|it| it.is_detour) => "Traffic flows over a detour".to_owned(),
+        Flow::Impaired => format!("The traffic of {names} is impaired"),
+        Flow::Flows => "Traffic flows".to_owned(),
+    }
+}
+
+/// Where traffic flows that does not use its home path.
+pub fn instead(routes: &[Seen<'_>]) -> Option<String> {
+    let away: Vec<_> = routes.iter().filter(|it| it.flow.passes() && it.away_on.is_some()).collect();
+    let paths: BTreeSet<&str> = away.iter().filter_map(|it| it.away_on).collect();
+    let verb = if away.len() == 1 { "uses" } else { "use" };
+    let names = name_list(away.iter().map(|it| it.route), NAMED);
+    (!away.is_empty()).then(|| format!("{names} {verb} {} instead.", name_list(paths.into_iter(), NAMED)))
+}
+
+/// The evidence for the traffic of some routes, each given with its name. Routes with the same evidence are named together.
+pub fn evidence<'a>(routes: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
+    let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
+    let mut others = 0;
+    for (route, evidence) in routes {
+        match groups.iter().position(|(known, _)| *known == evidence) {
+            Some(place) => groups[place].1.push(route),
+            None if groups.len() < NAMED => groups.push((evidence, vec![route])),
+            None => others += 1,
+        }
+    }
+    let one = |(evidence, routes): (&str, Vec<&str>)| {
+        format!("{}: {evidence}", name_list(routes.into_iter(), NAMED))
+    };
+    let more = (others > 0).then(|| format!("and {others} more"));
+    groups.into_iter().map(one).chain(more).collect::<Vec<_>>().join("; ")
+}
+
+/// The alarm for all routes whose traffic is stopped. `others`: the alarms that may explain it.
+pub fn alarm(policy: &Policy, flows: &Flows, others: &[Alarm]) -> Option<Alarm> {
+    let stopped = || flows.iter().filter(|(_, traffic)| traffic.flow == Flow::Stopped);
+    let (first, _) = stopped().next()?;
+    let detail = evidence(stopped().map(|(route, traffic)| (route.as_str(), traffic.evidence.as_str())));
+    let explains = EXPLAINING.iter().find_map(|code| others.iter().find(|alarm| alarm.code == *code));
+    let own = || Code::TrafficStopped.remedy().replace("ROUTE", first.as_str());
+    let remedy = explains.map_or_else(own, |alarm| alarm.remedy().into_owned());
+    Some(Alarm::new(Code::TrafficStopped, &policy.cluster, detail).with_remedy(remedy))
+}

@@ -1,0 +1,174 @@
+use super::{Flow, Flows, Sight, Watch, alarm};
+use crate::command::Outcome;
+use crate::evidence::{Evidence, Verdict};
+use crate::fixture::{Cluster, LONG_MS, eni, no_answer, policy_with, probe, route, share_address, tunnel};
+use crate::health::Code;
+use crate::ids::{IntentId, NodeId};
+use crate::policy::{Probe, ProbeKind, Subject, Target};
+use crate::problems::problems;
+use crate::report::{Detour, Report};
+use crate::state::OwnIntent;
+use crate::time::MonoMs;
+use Flow::{Flows as Passes, Impaired, Stopped, Unknown};
+use std::sync::Arc;
+
+struct Node {
+    cluster: Cluster,
+    reports: Vec<(Report, Option<u64>)>,
+    leads: bool,
+    watch: Watch,
+    now: MonoMs,
+}
+
+impl Node {
+    /// A leader that has looked once, when all was well.
+    fn new() -> (Self, Evidence) {
+        let (cluster, watch) = (Cluster::reference(), Watch::default());
+        let healthy = Evidence::healthy(&cluster.state.policy);
+        let mut node = Self { cluster, reports: vec![], leads: true, watch, now: MonoMs(0) };
+        assert_eq!(node.sees(&healthy), [Passes; 2]);
+        (node, healthy)
+    }
+
+    /// A second later.
+    fn looks(&mut self, evidence: &Evidence) -> Flows {
+        self.now = self.now.plus_ms(1_000);
+        let (state, paths) = (&self.cluster.state, &self.cluster.plan(evidence).paths);
+        self.watch
+            .look(&Sight { state, evidence, paths, reports: &self.reports, leads: self.leads }, self.now)
+    }
+
+    fn sees(&mut self, evidence: &Evidence) -> [Flow; 2] {
+        let flows = self.looks(evidence);
+        [1, 2].map(|n| flows[&route(n)].flow)
+    }
+
+    /// The log has a call that points the first route at the second gateway.
+    fn has_called(&mut self, outcome: Outcome) {
+        let (id, at) =
+            (IntentId { epoch: self.cluster.state.tenure.epoch, number: 1 }, self.cluster.state.log_now());
+        let own = OwnIntent { id, before: Some(eni(1)), after: eni(2), at, outcome: Some(outcome), by: None };
+        self.cluster.state.assignments.get_mut(&route(1)).unwrap().own.push_back(own);
+    }
+}
+
+#[test]
+fn traffic_does_what_the_path_does_at_which_its_route_points() {
+    let (mut node, healthy) = Node::new();
+    let mut blackhole = healthy.clone();
+    blackhole.routes.get_mut(&route(1)).unwrap().blackhole = true;
+    let mut shadowed = healthy.clone();
+    shadowed.routes.get_mut(&route(1)).unwrap().shadowed_by = Some("10.10.1.0/24".to_owned());
+    let cases = [
+        (healthy.clone().tunnel_down(1, 500), Stopped),
+        (healthy.clone().dead(1, 500), Stopped),
+        (healthy.clone().mute(1, 5_000), Unknown),
+        (healthy.clone().tunnel_down(1, 500).points_at(1, 2), Passes),
+        (healthy.clone().points_to(1, None, 0), Stopped),
+        (healthy.clone().points_to(1, Some(Target::of_id("tgw-1")), 0), Unknown),
+        (healthy.clone().unread(1), Unknown),
+        (healthy.clone().unread(1).tunnel_down(1, 500), Stopped),
+        (healthy.says(1, "behind-1", Verdict::Down, 500), Impaired),
+        (blackhole.clone().tunnel(1, Verdict::Up, 500), Passes),
+        (blackhole, Stopped),
+        (shadowed, Impaired),
+    ];
+    for (number, (evidence, flow)) in cases.into_iter().enumerate() {
+        assert_eq!(node.sees(&evidence), [flow, Passes], "case {number}");
+    }
+}
+
+#[test]
+fn an_acknowledged_call_counts_until_a_read_must_show_it() {
+    let (mut node, healthy) = Node::new();
+    node.has_called(Outcome::Done);
+    let old = healthy.tunnel_down(1, 500).points_at(1, 1);
+    assert_eq!([(); 4].map(|()| node.sees(&old)[0]), [Passes, Passes, Passes, Stopped]);
+}
+
+#[test]
+fn a_call_without_an_answer_brings_no_traffic_back_and_may_have_stopped_it() {
+    let (mut node, healthy) = Node::new();
+    node.has_called(no_answer());
+    assert_eq!(node.sees(&healthy.clone().tunnel_down(1, 500))[0], Stopped);
+    assert_eq!(node.sees(&healthy.clone().tunnel_down(2, 500))[0], Unknown);
+    assert_eq!(node.sees(&healthy)[0], Passes);
+}
+
+#[test]
+fn only_the_leader_relies_on_an_old_read() {
+    let (mut node, mut old) = Node::new();
+    old.routes.values_mut().for_each(|facts| facts.age_ms = LONG_MS);
+    assert_eq!(node.sees(&old), [Passes; 2]);
+    node.leads = false;
+    assert_eq!(node.sees(&old.tunnel_down(2, 500)), [Unknown, Stopped]);
+}
+
+#[test]
+fn a_route_that_stays_on_the_standby_of_an_address_has_no_traffic() {
+    let mut cluster = Cluster::reference();
+    cluster.state.policy = Arc::new(policy_with(share_address));
+    let evidence = Evidence::healthy(&cluster.state.policy).points_at(1, 1).points_at(2, 2);
+    let mut node = Node { cluster, reports: vec![], leads: true, watch: Watch::default(), now: MonoMs(0) };
+    assert_eq!(node.sees(&evidence.clone().tunnel_down(1, 500)), [Stopped, Passes]);
+    assert_eq!(node.sees(&evidence.mute(1, 5_000)), [Stopped, Passes], "also if its node is silent");
+}
+
+#[test]
+fn a_detour_carries_only_its_destinations_and_only_through_a_tunnel_that_works() {
+    let (mut node, healthy) = Node::new();
+    let cut = healthy.tunnel_down(1, 500);
+    let destination = node.cluster.state.policy.routes[0].destination.clone();
+    let mut with = |through: &str, evidence: &Evidence| {
+        let detour = Detour { through: Some(through.to_owned()), problem: None };
+        node.reports = vec![(Report { node: NodeId(1), detour, ..Report::default() }, Some(0))];
+        node.sees(evidence)[0]
+    };
+    let own = format!("{destination} through strongswan-2");
+    assert_eq!(with(&own, &cut), Impaired);
+    assert_eq!(with(&own, &cut.clone().tunnel_down(2, 500)), Stopped);
+    assert_eq!(with("192.0.2.0/24 through strongswan-2", &cut), Stopped);
+    assert_eq!(with("192.0.2.0/24 through strongswan-2, and 2 more", &cut), Unknown);
+}
+
+#[test]
+fn a_gateway_that_does_not_forward_may_still_get_the_answers() {
+    let (mut node, healthy) = Node::new();
+    let forwards =
+        Probe { kind: ProbeKind::Forwarding, ..probe("kernel", Subject::Path(tunnel(1)), &[1], "10.10.0.1") };
+    Arc::make_mut(&mut node.cluster.state.policy).probes.push(forwards);
+    let drops = healthy.says(1, "kernel", Verdict::Down, 500);
+    assert_eq!(node.sees(&drops), [Stopped, Unknown]);
+    assert_eq!(node.sees(&drops.tunnel_down(1, 500)), [Stopped, Passes]);
+}
+
+#[test]
+fn the_time_of_a_fault_grows_also_if_only_the_provider_shows_it() {
+    let (mut node, mut broken) = Node::new();
+    broken.host(1).source_dest_check = true;
+    assert_eq!([(); 3].map(|()| node.looks(&broken)[&route(1)].for_ms), [0, 1_000, 2_000]);
+    let mut dated = |now| {
+        let mut paths = node.cluster.plan(&broken).paths;
+        node.watch.date(&mut paths, MonoMs(now));
+        paths[&tunnel(1)].for_ms
+    };
+    assert_eq!([dated(5_000), dated(12_000)], [0, 7_000]);
+}
+
+#[test]
+fn stopped_traffic_is_one_critical_problem_and_its_causes_stay_warnings() {
+    let (mut node, healthy) = Node::new();
+    let both = healthy.clone().tunnel_down(1, 5_000).tunnel_down(2, 5_000);
+    let (mut alarms, flows) = (node.cluster.plan(&both).alarms, node.looks(&both));
+    alarms.extend(alarm(&node.cluster.state.policy, &flows, &alarms));
+    let found = problems(&node.cluster.state, &alarms);
+    let seen: Vec<_> = found.iter().map(|it| (it.cause.code, it.urgency().name())).collect();
+    assert_eq!(
+        seen,
+        [(Code::TrafficStopped, "critical"), (Code::PathDown, "warning"), (Code::PathDown, "warning")]
+    );
+    assert_eq!(found[0].remedy(), Code::NoBetterPath.remedy());
+    assert!(found[0].cause.detail.starts_with("private-1: tunnel-1 is Down: "), "{}", found[0].cause.detail);
+    let flows = node.looks(&healthy);
+    assert_eq!(alarm(&node.cluster.state.policy, &flows, &[]), None);
+}

@@ -1,0 +1,176 @@
+//! What a packet meets on a path, there and back.
+
+use super::{Flow, Sight, Traffic};
+use crate::detour;
+use crate::evidence::{Ending, ProbeFact, Verdict};
+use crate::ids::{GatewayId, NodeId, PathId, RouteId};
+use crate::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
+use crate::report::Report;
+use crate::verdict::{self, Freshness, Judgement, Prospect};
+use std::collections::BTreeMap;
+
+pub(super) fn decides_by_packets(probe: &Probe) -> bool {
+    probe.role == ProbeRole::Required && probe.kind.sends_packets()
+}
+
+pub(super) struct Ways<'a> {
+    sight: &'a Sight<'a>,
+    /// What the nodes that are heard say about each path.
+    said: BTreeMap<&'a PathId, Vec<(&'a Probe, &'a ProbeFact)>>,
+    /// The gateways that don't forward packets, each with what shows it.
+    dropping: BTreeMap<&'a GatewayId, String>,
+}
+
+impl<'a> Ways<'a> {
+    pub fn new(sight: &'a Sight<'a>) -> Self {
+        let (policy, evidence) = (&*sight.state.policy, sight.evidence);
+        let mut ways = Self { sight, said: BTreeMap::new(), dropping: BTreeMap::new() };
+        for probe in &policy.probes {
+            let Subject::Path(path) = &probe.subject else { continue };
+            for node in &probe.observers {
+                let fact = evidence.nodes.get(node).and_then(|facts| facts.probes.get(&probe.id));
+                let Some(fact) = fact.filter(|_| ways.is_heard(*node)) else { continue };
+                ways.said.entry(path).or_default().push((probe, fact));
+                if probe.kind == ProbeKind::Forwarding && fact.state == Verdict::Down {
+                    let gateway = policy.gateway_of_node(*node).map(|gateway| &gateway.id);
+                    ways.dropping.extend(gateway.map(|id| (id, format!("probe {} is Down", probe.id))));
+                }
+            }
+        }
+        for gateway in &policy.gateways {
+            if verdict::fresh_instance(policy, evidence, gateway).is_some_and(|it| it.source_dest_check) {
+                ways.dropping.insert(&gateway.id, "its source/destination check is on".to_owned());
+            }
+        }
+        ways
+    }
+
+    /// `addresses`: the interface that has each address, as far as this is known.
+    pub fn of(&self, route: &Route, path: &Path, addresses: &BTreeMap<&RouteId, &Target>) -> Traffic {
+        let id = &path.id;
+        let Some(judged) = self.sight.paths.get(id) else {
+            return Traffic::blind(format!("{id} has no verdict"));
+        };
+        let address = self.sight.state.policy.address_of(id).filter(|address| address.id != route.id);
+        let lacks =
+            address.filter(|address| addresses.get(&address.id).is_some_and(|it| **it != path.target));
+        let is_answered =
+            judged.verdict == Verdict::Up && self.said(id).any(|(it, _)| decides_by_packets(it));
+        let traffic = match (judged.prospect, lacks) {
+            (_, Some(address)) if !is_answered => {
+                let evidence = format!("{id} carries nothing without the address {}", address.id);
+                return Traffic { path: Some(id.clone()), ..Traffic::new(Flow::Stopped, evidence) };
+            }
+            (Prospect::Works, _) => self.beside_the_verdict(route, path),
+            _ => {
+                self.over_detour(route, path, judged).unwrap_or_else(|| self.by_verdict(route, path, judged))
+            }
+        };
+        Traffic { path: Some(id.clone()), for_ms: judged.for_ms, ..traffic }
+    }
+
+    fn said(&self, path: &PathId) -> impl Iterator<Item = (&'a Probe, &'a ProbeFact)> {
+        self.said.get(path).into_iter().flatten().copied()
+    }
+
+    fn is_heard(&self, node: NodeId) -> bool {
+        verdict::freshness(&self.sight.state.policy, self.sight.evidence, node) == Freshness::Fresh
+    }
+
+    /// The report of the path's gateway, if it is fresh.
+    fn report(&self, path: &Path) -> Option<&'a Report> {
+        let node = self.sight.state.policy.gateway(path.gateway.as_ref()?)?.node;
+        let mut reports = self.sight.reports.iter().map(|(report, _)| report);
+        reports.find(|report| report.node == node).filter(|_| self.is_heard(node))
+    }
+
+    /// A path that is not `Up`.
+    fn by_verdict(&self, route: &Route, path: &Path, judged: &Judgement) -> Traffic {
+        let is_sign = |reason: &&String| !reason.contains(" Up for ");
+        let reason =
+            judged.reasons.iter().find(is_sign).map_or(String::new(), |reason| format!(": {reason}"));
+        let evidence = format!("{} is {}{reason}", path.id, judged.verdict);
+        // A target that has never answered may answer nobody.
+        let had_answers = || {
+            let mut said = route.paths.iter().flat_map(|id| self.said(id));
+            said.any(|(probe, fact)| decides_by_packets(probe) && !fact.unproven)
+        };
+        let drops = path.gateway.as_ref().and_then(|gateway| Some((gateway, self.dropping.get(gateway)?)));
+        match (judged.prospect, drops) {
+            (Prospect::Dead | Prospect::Failing | Prospect::Standby, _) => {
+                Traffic::new(Flow::Stopped, evidence)
+            }
+            (Prospect::Opening, _) if had_answers() => Traffic::new(Flow::Stopped, evidence),
+            (_, Some((gateway, why))) => does_not_forward(gateway, why),
+            _ if self.report(path).is_none() => Traffic::blind(evidence),
+            _ => Traffic::new(Flow::Unknown, evidence),
+        }
+    }
+
+    /// A path that is `Up`. Its verdict only says that no other path is needed.
+    fn beside_the_verdict(&self, route: &Route, path: &Path) -> Traffic {
+        let id = &path.id;
+        if let Some((gateway, why)) = path.gateway.as_ref().and_then(|it| self.dropping.get_key_value(it)) {
+            return does_not_forward(gateway, why);
+        }
+        if let Some(gateway) = route.paths.iter().find_map(|other| self.takes_answers_in_vain(other)) {
+            let evidence = format!("answers may return through {gateway}, which does not forward packets");
+            return Traffic::new(Flow::Unknown, evidence);
+        }
+        if let Some((lost, _)) = self.said(id).find(|(_, it)| it.state == Verdict::Down && !it.unproven) {
+            let others_pass = self.said(id).any(|(probe, _)| decides_by_packets(probe));
+            let flow = if others_pass { Flow::Impaired } else { Flow::Unknown };
+            // The observers of a path without a gateway may disagree. Then their majority counts.
+            if lost.role == ProbeRole::Advisory {
+                return Traffic::new(flow, format!("{id} is Up, but probe {} is Down", lost.id));
+            }
+        }
+        if self.report(path).and_then(|report| report.traffic.get(id)).is_some_and(|it| it.unanswered) {
+            return Traffic::new(Flow::Impaired, format!("only probes are answered through {id}"));
+        }
+        Traffic::new(Flow::Flows, format!("{id} is Up"))
+    }
+
+    /// The gateway of a path whose tunnel may work, although the gateway does not forward. The site's router can't see that.
+    fn takes_answers_in_vain(&self, id: &PathId) -> Option<&'a GatewayId> {
+        let policy = &self.sight.state.policy;
+        if self.dropping.is_empty() || policy.address_of(id).is_some() {
+            return None;
+        }
+        let (gateway, _) = self.dropping.get_key_value(policy.path(id)?.gateway.as_ref()?)?;
+        let mut of_tunnel =
+            self.said(id).filter(|(it, fact)| it.kind != ProbeKind::Forwarding && !fact.unproven);
+        let is_cut =
+            of_tunnel.any(|(it, fact)| it.role == ProbeRole::Required && fact.state == Verdict::Down);
+        (!is_cut).then_some(*gateway)
+    }
+
+    /// `None` if the gateway does not send the packets of this route through another one.
+    fn over_detour(&self, route: &Route, path: &Path, judged: &Judgement) -> Option<Traffic> {
+        let (policy, report, own) = (&self.sight.state.policy, self.report(path)?, path.gateway.as_ref()?);
+        let forwards = judged.prospect != Prospect::Dead || report.ending == Ending::Host;
+        let detours =
+            report.detour.through.as_deref().filter(|_| forwards && !self.dropping.contains_key(own))?;
+        let through = match detour::named_in(detours, route) {
+            detour::Named::Through(gateway) => gateway,
+            detour::Named::No => return None,
+            detour::Named::Perhaps => {
+                return Some(Traffic::new(Flow::Unknown, format!("{own} sends {detours}")));
+            }
+        };
+        let is_there = |id: &&PathId| policy.path(id).and_then(|it| it.gateway.as_ref()) == Some(&through);
+        let verdicts = route.paths.iter().filter(is_there).filter_map(|id| self.sight.paths.get(id));
+        let evidence =
+            format!("{} is {}, and {own} sends the packets through {through}", path.id, judged.verdict);
+        match verdicts.map(|it| it.verdict).min()? {
+            _ if self.dropping.contains_key(&through) => None,
+            Verdict::Up => Some(Traffic { is_detour: true, ..Traffic::new(Flow::Impaired, evidence) }),
+            Verdict::Unknown => Some(Traffic::blind(evidence)),
+            Verdict::Down => None,
+        }
+    }
+}
+
+fn does_not_forward(gateway: &GatewayId, why: &str) -> Traffic {
+    Traffic::new(Flow::Stopped, format!("{gateway} does not forward packets: {why}"))
+}

@@ -1,0 +1,27 @@
+//! Rules for all texts that people read.
+
+/// `a, b and 3 more`: at most `most` of the names, so that a message stays short however many there are.
+pub fn name_list<'a>(names: impl ExactSizeIterator<Item = &'a str>, most: usize) -> String {
+    let more = names.len().saturating_sub(most);
+    let shown = names.take(most).collect::<Vec<_>>().join(", ");
+    if more > 0 { format!("{shown} and {more} more") } else { shown }
+}
+
+/// Whether it is a control character, a line separator, an invisible space or a mark of the text direction.
+pub fn acts(c: char) -> bool {
+    c.is_control()
+        || matches!(c, '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{feff}')
+        || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2060}' | '\u{2066}'..='\u{2069}')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rest_of_a_long_list_is_counted() {
+        let said = |most| name_list(["a", "b", "c"].into_iter(), most);
+        assert_eq!([1, 2, 3, 4].map(said), ["a and 2 more", "a, b and 1 more", "a, b, c", "a, b, c"]);
+        assert_eq!(name_list([].into_iter(), 3), "");
+    }
+}

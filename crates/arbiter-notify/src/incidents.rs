@@ -1,0 +1,119 @@
+//! Puts a problem into the words with which it is recorded and told.
+
+use crate::message::line;
+use crate::outages::{Out, Outages};
+use arbiter_control::Snapshot;
+use arbiter_core::command::Incident;
+use arbiter_core::flow::{self, Flow, Seen};
+use arbiter_core::health::{Alarm, Code};
+use arbiter_core::policy::{Policy, Route};
+use arbiter_core::problems::{Problem, TRAFFIC};
+use arbiter_core::time::UnixMs;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The key of the problem that a node has no leader. All nodes use the same, so that receivers merge their messages.
+pub(crate) const NO_LEADER: &str = "no-leader";
+
+fn of_alarm(key: &str, alarm: &Alarm) -> Incident {
+    Incident {
+        key: key.to_owned(),
+        urgency: alarm.code.urgency(),
+        code: alarm.code.name().to_owned(),
+        subject: alarm.subject.clone(),
+        affects: Vec::new(),
+        what: line(&format!("{}: {}", alarm.subject, alarm.code.title())),
+        detail: line(&alarm.detail),
+        effect: String::new(),
+        advice: line(&alarm.remedy()),
+        since_wall_ms: None,
+        routes: BTreeSet::new(),
+    }
+}
+
+/// The names for which receivers ask.
+fn asked(policy: &Policy) -> BTreeSet<&str> {
+    policy.receivers.iter().flat_map(|receiver| &receiver.subjects).map(String::as_str).collect()
+}
+
+fn asked_among<'a>(policy: &Policy, names: impl Iterator<Item = &'a str>) -> Vec<String> {
+    let asked = asked(policy);
+    let found: BTreeSet<&str> = names.filter(|name| asked.contains(name)).collect();
+    found.into_iter().map(str::to_owned).collect()
+}
+
+/// The names for which receivers ask, and that a problem is about.
+pub(crate) fn affected(policy: &Policy, problem: &Problem) -> Vec<String> {
+    if policy.receivers.iter().all(|receiver| receiver.subjects.is_empty()) {
+        return Vec::new();
+    }
+    let subjects: BTreeSet<&str> = problem.alarms().map(|alarm| alarm.subject.as_str()).collect();
+    let routes = policy.routes.iter().filter(|route| subjects.contains(route.id.as_str()));
+    asked_among(policy, routes.flat_map(Route::names).chain(subjects.iter().copied()))
+}
+
+pub(crate) fn of_problem(snapshot: &Snapshot, problem: &Problem, since: UnixMs) -> Incident {
+    Incident {
+        urgency: problem.urgency(),
+        affects: affected(&snapshot.state.policy, problem),
+        effect: effect(snapshot),
+        advice: line(&problem.remedy()),
+        since_wall_ms: Some(since),
+        ..of_alarm(&problem.key, &problem.cause)
+    }
+}
+
+/// `None` if no route is out.
+pub(crate) fn of_outages(snapshot: &Snapshot, outages: &Outages) -> Option<Incident> {
+    let policy = &*snapshot.state.policy;
+    let out: BTreeMap<&str, Out<'_>> = outages.all().map(|out| (out.route.as_str(), out)).collect();
+    let since = out.values().map(|out| out.since).min()?;
+    let detail = flow::evidence(out.iter().map(|(route, out)| (*route, out.evidence)));
+    let stopped = |seen| Seen { flow: Flow::Stopped, ..seen };
+    let seen =
+        snapshot.seen().into_iter().map(|it| if out.contains_key(it.route) { stopped(it) } else { it });
+    let again = if out.values().any(|out| out.flaps) { ", again and again" } else { "" };
+    let raised = snapshot.alarms.iter().find(|alarm| alarm.code == Code::TrafficStopped);
+    let first = out.keys().next().copied().unwrap_or_default();
+    let advice = raised
+        .map_or_else(|| Code::TrafficStopped.remedy().replace("ROUTE", first), |it| it.remedy().into_owned());
+    let routes = policy.routes.iter().filter(|route| out.contains_key(route.id.as_str()));
+    let paths: BTreeSet<_> = routes.clone().flat_map(|route| &route.paths).collect();
+    let paths = policy.paths.iter().filter(|path| paths.contains(&path.id));
+    let gateways = paths.clone().filter_map(|path| policy.gateway(path.gateway.as_ref()?));
+    let nodes = gateways.clone().filter_map(|gateway| Some(policy.node(gateway.node)?.name.as_str()));
+    let names = (routes.flat_map(Route::names).chain(paths.map(|path| path.id.as_str())))
+        .chain(gateways.map(|gateway| gateway.id.as_str()))
+        .chain(nodes);
+    Some(Incident {
+        affects: asked_among(policy, names),
+        what: Code::TrafficStopped.title().to_owned(),
+        effect: format!("{}{again}.", flow::sentence(&seen.collect::<Vec<_>>())),
+        since_wall_ms: Some(since),
+        routes: out.values().map(|out| out.route.clone()).collect(),
+        ..of_alarm(TRAFFIC, &Alarm::new(Code::TrafficStopped, &policy.cluster, detail).with_remedy(advice))
+    })
+}
+
+/// It affects every route.
+pub(crate) fn of_no_leader(snapshot: &Snapshot, since: UnixMs) -> Incident {
+    let policy = &*snapshot.state.policy;
+    let (heard, voters) = (snapshot.working_voters().len(), snapshot.view.voters.len());
+    let detail = format!("it hears {heard} of {voters} voters, itself included");
+    Incident {
+        affects: asked(policy).into_iter().map(str::to_owned).collect(),
+        what: format!(
+            "{} has no leader: it is cut off, or no route can be moved",
+            policy.node_name(snapshot.me)
+        ),
+        effect: effect(snapshot),
+        since_wall_ms: Some(since),
+        ..of_alarm(NO_LEADER, &Alarm::new(Code::NoLeader, &policy.cluster, detail))
+    }
+}
+
+/// What the traffic of all routes does now, in sentences.
+pub(crate) fn effect(snapshot: &Snapshot) -> String {
+    let seen = snapshot.seen();
+    let instead = flow::instead(&seen).map(|instead| format!(" {instead}")).unwrap_or_default();
+    format!("{}.{instead}", flow::sentence(&seen))
+}

@@ -1,0 +1,206 @@
+//! What the leader does: it records problems in the log, and tells the receivers of these records.
+//!
+//! How far each receiver was told is in the log, too. So a new leader goes on there, and what it repeats has the same id.
+
+use crate::host::Host;
+use crate::incidents;
+use crate::message::Message;
+use crate::news::{self, wants};
+use crate::outages::Outages;
+use crate::outbox::Outboxes;
+use crate::recorder::Recorder;
+use crate::results::Results;
+use arbiter_control::Snapshot;
+use arbiter_core::command::{Command, Episode, Incident, IncidentRecord, Proposal, Stamp};
+use arbiter_core::health::Code;
+use arbiter_core::ids::Epoch;
+use arbiter_core::problems::{Problem, TRAFFIC, problems};
+use arbiter_core::time::{MonoMs, UnixMs};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tokio::task::JoinSet;
+
+/// An outage is recorded again when it has reached further routes, or other receivers, but no more often than this.
+const SPREADS_EVERY_MS: u64 = 5_000;
+
+/// The same when only some routes are back. EC2 moves five routes a second, and nobody wants a message for each.
+const SHRINKS_EVERY_MS: u64 = 30_000;
+
+/// What only the leader of one epoch knows.
+pub(crate) struct Leading {
+    epoch: Epoch,
+    recorder: Recorder,
+    outboxes: Outboxes,
+    results: Results,
+    /// The receivers that have yet to hear of something.
+    behind: BTreeSet<String>,
+    outage_recorded: MonoMs,
+    /// The record that is being written. Looks go on meanwhile.
+    writing: JoinSet<Result<(), String>>,
+    write_failed: bool,
+}
+
+impl Leading {
+    pub fn new(epoch: Epoch, results: Results) -> Self {
+        Self {
+            epoch,
+            recorder: Recorder::default(),
+            outboxes: Outboxes::new(results.clone()),
+            results,
+            behind: BTreeSet::new(),
+            outage_recorded: MonoMs(0),
+            writing: JoinSet::new(),
+            write_failed: false,
+        }
+    }
+
+    pub const fn epoch(&self) -> Epoch {
+        self.epoch
+    }
+
+    pub const fn can_record(&self) -> bool {
+        !self.write_failed
+    }
+
+    pub fn look(&mut self, host: &Arc<dyn Host>, snapshot: &Snapshot, outages: &Outages, now: MonoMs) {
+        let mut record = IncidentRecord::default();
+        self.tell(host, snapshot, &mut record);
+        if let Some(written) = self.writing.try_join_next() {
+            let written = written.unwrap_or_else(|error| Err(error.to_string()));
+            self.write_failed =
+                written.inspect_err(|error| tracing::debug!(error, "a record was not written")).is_err();
+        }
+        if !self.writing.is_empty() {
+            return;
+        }
+        self.record_problems(snapshot, now, &mut record);
+        self.record_outage(snapshot, outages, now, &mut record);
+        if record == IncidentRecord::default() {
+            self.write_failed = false;
+            return;
+        }
+        for Incident { key, what, detail, effect, .. } in &record.began {
+            tracing::warn!(key, detail, effect, "{what}");
+        }
+        for (key, effect) in &record.ended {
+            tracing::info!(key, effect, "a problem is over");
+        }
+        let (host, proposal) = (Arc::clone(host), proposal(snapshot, record));
+        self.writing.spawn(async move { host.propose(proposal).await });
+    }
+
+    /// Sends what is due, and notes how far each receiver is.
+    fn tell(&mut self, host: &Arc<dyn Host>, snapshot: &Snapshot, record: &mut IncidentRecord) {
+        let state = &*snapshot.state;
+        let newest =
+            state.history.iter().rev().find(|entry| entry.event.incident().is_some()).map(|it| it.index);
+        self.outboxes.keep(&state.policy.receivers);
+        self.behind.clear();
+        for receiver in &state.policy.receivers {
+            let Some(told) = state.told.get(&receiver.name).copied() else { continue };
+            let outage = state.incidents.get(TRAFFIC).map(|open| wants(receiver, &open.incident));
+            let messages = Message::all(snapshot, news::of_log(state, receiver), outage);
+            let Some(owed) = self.outboxes.advance(host, snapshot, receiver, messages) else {
+                self.behind.insert(receiver.name.clone());
+                continue;
+            };
+            let upto = newest.unwrap_or(told).max(told);
+            let is_known =
+                upto == told && state.owed.get(&receiver.name).map_or(owed.is_empty(), |it| *it == owed);
+            if !is_known && (owed.is_empty() || state.has_rules_7()) {
+                record.told.insert(receiver.name.clone(), upto);
+                record.owed.extend((!owed.is_empty()).then(|| (receiver.name.clone(), owed.clone())));
+            }
+            self.behind.extend((!owed.is_empty()).then(|| receiver.name.clone()));
+        }
+    }
+
+    fn record_problems(&mut self, snapshot: &Snapshot, now: MonoMs, record: &mut IncidentRecord) {
+        let state = &*snapshot.state;
+        let problems = problems(state, &snapshot.alarms);
+        // Some alarms come from an examination, or from an attempt to send something, which a new leader has not made yet.
+        let would_be_seen = |incident: &Incident| match Code::named(&incident.code) {
+            Some(Code::NotifyFails) => {
+                self.results.is_well(&incident.subject) || !self.behind.contains(&incident.subject)
+            }
+            Some(code) if code.is_examined() => snapshot.examined.is_some(),
+            _ => true,
+        };
+        let reaches_more = |problem: &Problem, known: &Incident| {
+            let affected = incidents::affected(&state.policy, problem);
+            state.has_rules_7() && affected.iter().any(|name| !known.affects.contains(name))
+        };
+        let due = self.recorder.due(&state.incidents, &problems, would_be_seen, reaches_more, now);
+        let ago = |ms| UnixMs(snapshot.wall_ms.0.saturating_sub(ms));
+        for (key, over_ms) in due.ended {
+            record.ended_wall_ms.insert(key.clone(), ago(over_ms));
+            record.ended.push((key, incidents::effect(snapshot)));
+        }
+        for (problem, lasted_ms) in due.began {
+            let mut incident = incidents::of_problem(snapshot, problem, ago(lasted_ms));
+            if let Some(open) =
+                state.incidents.get(&problem.key).filter(|it| it.incident.urgency <= incident.urgency)
+            {
+                incident.since_wall_ms = open.incident.since_wall_ms;
+                // Who has heard of it hears of its end.
+                let affects: BTreeSet<_> =
+                    incident.affects.iter().chain(&open.incident.affects).cloned().collect();
+                incident.affects = affects.into_iter().collect();
+            }
+            record.began.push(incident);
+        }
+    }
+
+    fn record_outage(
+        &mut self,
+        snapshot: &Snapshot,
+        outages: &Outages,
+        now: MonoMs,
+        record: &mut IncidentRecord,
+    ) {
+        let known = snapshot.state.incidents.get(TRAFFIC).map(|open| &open.incident);
+        let incident = match (known, incidents::of_outages(snapshot, outages)) {
+            (None, None) => return,
+            (Some(_), None) => {
+                record.ended_wall_ms.insert(TRAFFIC.to_owned(), outages.ended);
+                return record.ended.push((TRAFFIC.to_owned(), incidents::effect(snapshot)));
+            }
+            (None, Some(incident)) => incident,
+            (Some(known), Some(incident)) => {
+                let spreads = !incident.routes.is_subset(&known.routes) || incident.affects != known.affects;
+                let wait_ms = if spreads { SPREADS_EVERY_MS } else { SHRINKS_EVERY_MS };
+                let differs = spreads || incident.routes != known.routes;
+                if !differs || now.since_ms(self.outage_recorded) < wait_ms || !snapshot.state.has_rules_7() {
+                    return;
+                }
+                Incident { since_wall_ms: known.since_wall_ms.or(incident.since_wall_ms), ..incident }
+            }
+        };
+        self.outage_recorded = now;
+        record.began.push(incident);
+    }
+}
+
+/// The entry for a record. Older nodes would ignore the newer fields, and then their states would differ.
+fn proposal(snapshot: &Snapshot, mut record: IncidentRecord) -> Proposal {
+    let state = &snapshot.state;
+    if !state.has_rules_7() {
+        record.ended_wall_ms.clear();
+        record.began.iter_mut().for_each(|it| (it.since_wall_ms, it.routes) = (None, BTreeSet::new()));
+    }
+    let stamp =
+        Stamp { epoch: state.tenure.epoch, elapsed_ms: snapshot.inputs.now.since_ms(state.tenure.began) };
+    Proposal { wall_ms: snapshot.wall_ms, command: Command::Incidents { stamp, record: Box::new(record) } }
+}
+
+/// Records what a node has told while it had no leader. The receivers then get the all-clear.
+///
+/// # Errors
+/// This node does not lead, or the entry was not committed in time.
+pub async fn record_episodes(host: &dyn Host, past: Vec<Episode>) -> Result<(), String> {
+    let snapshot = host.snapshot().await?;
+    if !snapshot.leads() || !snapshot.state.has_rules_7() {
+        return Err("this node does not lead".to_owned());
+    }
+    host.propose(proposal(&snapshot, IncidentRecord { past, ..IncidentRecord::default() })).await
+}

@@ -1,0 +1,46 @@
+//! The task on each node.
+
+use crate::alone::Alone;
+use crate::host::Host;
+use crate::leading::Leading;
+use crate::outages::Outages;
+use crate::results::Results;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::MissedTickBehavior;
+
+/// How often a node looks. Each look takes about as long as one plan. Times in this crate that count looks are seconds.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// Runs until it is dropped.
+pub async fn run(host: Arc<dyn Host>, results: Results) {
+    let mut ticks = tokio::time::interval(LOOK_EVERY);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut alone = Alone::new(host.kept().await, results.clone());
+    let (mut outages, mut leading) = (Outages::default(), None::<Leading>);
+    loop {
+        ticks.tick().await;
+        let snapshot = match host.snapshot().await {
+            Ok(snapshot) => snapshot,
+            Err(error) => {
+                tracing::debug!(error, "problems can't be looked for now; trying again");
+                continue;
+            }
+        };
+        let (state, now) = (&snapshot.state, host.now());
+        outages.look(&snapshot.flows, &state.incidents, now, snapshot.wall_ms);
+        // Older nodes can't read the records.
+        let epoch = snapshot.epoch.filter(|epoch| *epoch == state.tenure.epoch && state.rules_version >= 5);
+        if leading.as_ref().map(Leading::epoch) != epoch {
+            // This also ends everything that is being sent. The next leader repeats it.
+            leading = epoch.map(|epoch| Leading::new(epoch, results.clone()));
+        }
+        let is_telling = leading.is_some() || alone.has_episodes();
+        results.keep(|name| is_telling && state.policy.receivers.iter().any(|it| it.name == name));
+        if let Some(leading) = leading.as_mut().filter(|_| snapshot.leads()) {
+            leading.look(&host, &snapshot, &outages, now);
+        }
+        let can_record = snapshot.leads() && leading.as_ref().is_none_or(Leading::can_record);
+        alone.look(&host, &snapshot, &outages, can_record).await;
+    }
+}

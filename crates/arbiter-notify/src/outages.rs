@@ -1,0 +1,158 @@
+//! When stopped traffic is worth waking somebody, and when that is over. Every node keeps track, so that it can take over at any time.
+
+use arbiter_core::flow::{Flow, Flows, Traffic};
+use arbiter_core::ids::RouteId;
+use arbiter_core::problems::TRAFFIC;
+use arbiter_core::state::OpenIncident;
+use arbiter_core::time::{MonoMs, UnixMs};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// An outage begins when the traffic was stopped at so many looks within `WINDOW_MS`. In a row they take five seconds, and a failover is
+/// over by then. A line that is down for a sixth of the time has as many, although each stop is noticed late.
+const LOOKS: usize = 6;
+const WINDOW_MS: u64 = 60_000;
+
+/// It ends when the traffic has been back for this long for each stop within the window. So a line that fails again and again is one outage.
+const CALM_MS: u64 = 5_000;
+const CALM_MAX_MS: u64 = 20_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct Outages {
+    /// The routes whose traffic has been stopped within the window.
+    routes: BTreeMap<RouteId, Track>,
+    /// The routes in the log's record.
+    recorded: BTreeSet<RouteId>,
+    /// When the traffic of the last outage came back.
+    pub ended: UnixMs,
+}
+
+#[derive(Debug, Default)]
+struct Track {
+    /// The looks at which it was stopped, each with the beginning of that stop. Those of an outage that is over don't count again.
+    looks: VecDeque<(MonoMs, UnixMs)>,
+    /// The first look of each stop.
+    stops: VecDeque<MonoMs>,
+    is_stopped: bool,
+    evidence: String,
+    /// Since when it is out.
+    out_since: Option<UnixMs>,
+    /// Since when its traffic is back.
+    back_since: Option<(MonoMs, UnixMs)>,
+}
+
+/// The outage of one route.
+pub(crate) struct Out<'a> {
+    pub route: &'a RouteId,
+    pub since: UnixMs,
+    /// What has last shown it.
+    pub evidence: &'a str,
+    /// Its traffic comes and goes.
+    pub flaps: bool,
+}
+
+impl Outages {
+    pub fn look(&mut self, flows: &Flows, open: &BTreeMap<String, OpenIncident>, now: MonoMs, wall: UnixMs) {
+        let recorded = open.get(TRAFFIC).map(|open| &open.incident);
+        let routes = recorded.map(|it| it.routes.clone()).unwrap_or_default();
+        // The leader may have seen more, or this process has only just started.
+        for route in routes.difference(&self.recorded) {
+            let since = recorded.and_then(|it| it.since_wall_ms).unwrap_or(wall);
+            self.routes.entry(route.clone()).or_default().out_since.get_or_insert(since);
+        }
+        self.recorded = routes;
+        for (route, _) in flows.iter().filter(|(_, traffic)| traffic.flow == Flow::Stopped) {
+            self.routes.entry(route.clone()).or_default();
+        }
+        self.routes.retain(|route, track| {
+            let Some(traffic) = flows.get(route) else {
+                self.ended = wall;
+                return false;
+            };
+            self.ended = track.look(traffic, now, wall).unwrap_or(self.ended);
+            track.out_since.is_some() || !track.looks.is_empty() || !track.stops.is_empty()
+        });
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = Out<'_>> {
+        self.routes.iter().filter_map(|(route, track)| {
+            let flaps = track.stops.len() > 1
+                && track.looks.front().map(|it| it.1) != track.looks.back().map(|it| it.1);
+            Some(Out { route, since: track.out_since?, evidence: &track.evidence, flaps })
+        })
+    }
+}
+
+impl Track {
+    /// If the outage ends now, returns when the traffic came back.
+    fn look(&mut self, traffic: &Traffic, now: MonoMs, wall: UnixMs) -> Option<UnixMs> {
+        self.looks.retain(|(at, _)| now.since_ms(*at) < WINDOW_MS);
+        self.stops.retain(|at| now.since_ms(*at) < WINDOW_MS);
+        let changed = UnixMs(wall.0.saturating_sub(traffic.for_ms));
+        let was_stopped = std::mem::replace(&mut self.is_stopped, traffic.flow == Flow::Stopped);
+        if self.is_stopped {
+            self.stops.extend((!was_stopped).then_some(now));
+            let began = self.looks.back().filter(|_| was_stopped).map_or(changed, |(_, began)| *began);
+            self.looks.push_back((now, began));
+            self.evidence.clone_from(&traffic.evidence);
+            let first = self.looks.front().filter(|_| self.looks.len() >= LOOKS);
+            self.out_since = self.out_since.or(first.map(|(_, began)| *began));
+        }
+        // Who can't see the traffic does not know that it is back.
+        if self.is_stopped || traffic.is_blind || self.out_since.is_none() {
+            self.back_since = None;
+            return None;
+        }
+        let (back, back_wall) = *self.back_since.get_or_insert((now, changed));
+        let stops = u64::try_from(self.stops.len().max(1)).unwrap_or(u64::MAX);
+        if now.since_ms(back) < CALM_MS.saturating_mul(stops).min(CALM_MAX_MS) {
+            return None;
+        }
+        self.looks.clear();
+        (self.out_since, self.back_since) = (None, None);
+        Some(back_wall)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The seconds at which an outage begins or ends, if the traffic does this at each second.
+    fn changes(seconds: u64, at: impl Fn(u64) -> Traffic) -> Vec<u64> {
+        let (mut outages, mut changes) = (Outages::default(), Vec::new());
+        for second in 0..seconds {
+            let flows = Flows::from([("private-1".into(), at(second))]);
+            outages.look(&flows, &BTreeMap::new(), MonoMs(second * 1_000), UnixMs(second * 1_000));
+            if outages.all().count() != changes.len() % 2 {
+                changes.push(second);
+            }
+        }
+        changes
+    }
+
+    fn stopped_if(is_stopped: bool) -> Traffic {
+        Traffic { flow: if is_stopped { Flow::Stopped } else { Flow::Flows }, ..Traffic::default() }
+    }
+
+    #[test]
+    fn a_failover_is_no_outage_and_the_second_outage_is_one_too() {
+        assert_eq!(changes(100, |second| stopped_if((10..15).contains(&second))), [0_u64; 0]);
+        assert_eq!(
+            changes(200, |second| stopped_if(second < 45 || (80..120).contains(&second))),
+            [5, 50, 85, 125]
+        );
+    }
+
+    #[test]
+    fn a_line_that_comes_and_goes_is_one_outage() {
+        assert_eq!(changes(200, |second| stopped_if(second < 90 && second % 6 < 3)), [8, 107]);
+        assert_eq!(changes(300, |second| stopped_if(second < 200 && second % 10 == 0)), [50, 211]);
+    }
+
+    #[test]
+    fn an_outage_lasts_while_this_node_is_blind() {
+        let blind = Traffic { is_blind: true, ..Traffic::default() };
+        let at = |second| if (10..100).contains(&second) { blind.clone() } else { stopped_if(second < 10) };
+        assert_eq!(changes(200, at), [5, 105]);
+    }
+}

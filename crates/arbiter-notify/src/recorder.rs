@@ -1,0 +1,175 @@
+//! Decides when problems are recorded. Stopped traffic has rules of its own, in [`crate::outages`].
+
+use arbiter_core::command::Incident;
+use arbiter_core::health::Urgency;
+use arbiter_core::problems::{Problem, TRAFFIC};
+use arbiter_core::state::OpenIncident;
+use arbiter_core::time::MonoMs;
+use std::collections::BTreeMap;
+
+/// A problem is recorded when it has lasted this long, and its end when it has been over for this long. By then its consequences have
+/// shown, and most short faults are over. So people get one message, and not five.
+const LASTS_MS: u64 = 5_000;
+
+/// So many records can be written at once, and then one in each `EVERY`. A line that fails every few seconds needs no more: later changes
+/// come in one record together.
+const BURST: u64 = 10;
+const EVERY_MS: u64 = 20_000;
+
+/// What this leader has seen since the last record.
+#[derive(Debug, Default)]
+pub(crate) struct Recorder {
+    /// The keys of problems that differ from what is recorded, and since when.
+    differs: BTreeMap<String, MonoMs>,
+    /// When all records of a burst can be written again.
+    free_at: MonoMs,
+}
+
+/// What to record now, each with how long it has been so. A problem that has become less urgent ends, and begins anew.
+#[derive(Debug, Default)]
+pub(crate) struct Due<'a> {
+    pub began: Vec<(&'a Problem, u64)>,
+    /// The keys of problems that are over.
+    pub ended: Vec<(String, u64)>,
+}
+
+impl Due<'_> {
+    pub fn is_empty(&self) -> bool {
+        self.began.is_empty() && self.ended.is_empty()
+    }
+}
+
+impl Recorder {
+    /// Compares the problems with the recorded ones. `is_over` says whether the absence of a recorded one proves that it is over.
+    /// `reaches_more` says whether a problem now concerns a receiver that its record does not.
+    pub fn due<'a>(
+        &mut self,
+        recorded: &BTreeMap<String, OpenIncident>,
+        problems: &'a [Problem],
+        is_over: impl Fn(&Incident) -> bool,
+        reaches_more: impl Fn(&Problem, &Incident) -> bool,
+        now: MonoMs,
+    ) -> Due<'a> {
+        let problems = problems.iter().filter(|problem| problem.key != TRAFFIC);
+        let seen: BTreeMap<&str, &Problem> = problems.clone().map(|it| (it.key.as_str(), it)).collect();
+        let ends = |incident: &Incident| {
+            // What is left for information keeps a warning open: the route is not home yet.
+            let urgency = seen.get(incident.key.as_str()).map(|it| it.urgency().max(Urgency::Warning));
+            incident.key != TRAFFIC && urgency < Some(incident.urgency) && is_over(incident)
+        };
+        let begins = |problem: &&Problem| match recorded.get(&problem.key).map(|open| &open.incident) {
+            _ if problem.urgency() < Urgency::Warning => false,
+            Some(known) if known.urgency == problem.urgency() => reaches_more(problem, known),
+            Some(known) => known.urgency < problem.urgency() || ends(known),
+            None => true,
+        };
+        let mut before = std::mem::take(&mut self.differs);
+        let mut lasted_ms = |key: &String| {
+            let since = *self.differs.entry(key.clone()).or_insert_with(|| before.remove(key).unwrap_or(now));
+            Some(now.since_ms(since)).filter(|ms| *ms >= LASTS_MS)
+        };
+        let ended = recorded.iter().filter(|(_, open)| ends(&open.incident));
+        let due = Due {
+            began: problems.filter(begins).filter_map(|it| Some((it, lasted_ms(&it.key)?))).collect(),
+            ended: ended.filter_map(|(key, _)| Some((key.clone(), lasted_ms(key)?))).collect(),
+        };
+        if due.is_empty() || !self.take_place(now) { Due::default() } else { due }
+    }
+
+    /// Whether one more record can be written now.
+    fn take_place(&mut self, now: MonoMs) -> bool {
+        let free_at = self.free_at.max(now).plus_ms(EVERY_MS);
+        let has_place = free_at <= now.plus_ms(EVERY_MS * BURST);
+        if has_place {
+            self.free_at = free_at;
+        }
+        has_place
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::news::tests::incident;
+    use arbiter_core::health::{Alarm, Code};
+    use arbiter_core::ids::LogIndex;
+    use arbiter_core::time::LogMs;
+
+    fn problem(key: &str, code: Code) -> Problem {
+        Problem { key: key.to_owned(), cause: Alarm::new(code, key, ""), follows: vec![] }
+    }
+
+    fn recorded(keys: &[&str], urgency: Urgency) -> BTreeMap<String, OpenIncident> {
+        let open = |key: &&str| {
+            let incident = Incident { key: (*key).to_owned(), ..incident(1, urgency) };
+            (incident.key.clone(), OpenIncident { incident, began: LogIndex(1), since: LogMs(0) })
+        };
+        keys.iter().map(open).collect()
+    }
+
+    /// The keys that begin and those that end, if the problems last.
+    fn in_the_end(
+        open: &BTreeMap<String, OpenIncident>,
+        problems: &[Problem],
+        is_known: bool,
+    ) -> [Vec<String>; 2] {
+        let mut recorder = Recorder::default();
+        recorder.due(open, problems, |_| is_known, |_, _| false, MonoMs(0));
+        let due = recorder.due(open, problems, |_| is_known, |_, _| false, MonoMs(LASTS_MS));
+        [
+            due.began.iter().map(|(it, _)| it.key.clone()).collect(),
+            due.ended.into_iter().map(|it| it.0).collect(),
+        ]
+    }
+
+    #[test]
+    fn only_what_lasts_is_recorded() {
+        let (mut recorder, none) = (Recorder::default(), BTreeMap::new());
+        let down = [problem("gateway a", Code::PathDown), problem("x", Code::AwayFromHome)];
+        let mut at = |ms, problems| {
+            let due = recorder.due(&none, problems, |_| true, |_, _| false, MonoMs(ms));
+            due.began.iter().map(|(problem, _)| problem.key.clone()).collect::<Vec<_>>()
+        };
+        assert!(at(0, &down).is_empty() && at(4_999, &down).is_empty());
+        assert!(at(5_000, &[]).is_empty() && at(6_000, &down).is_empty(), "it was over in between");
+        assert_eq!(at(11_000, &down), ["gateway a"], "what is only for information is left out");
+    }
+
+    #[test]
+    fn a_change_of_urgency_is_recorded_in_both_directions() {
+        let now = [
+            problem("a", Code::NoBetterPath),
+            problem("b", Code::PathDown),
+            problem("c", Code::AwayFromHome),
+        ];
+        let all = ["a", "b", "c"];
+        assert_eq!(in_the_end(&recorded(&all, Urgency::Warning), &now, true), [vec!["a"], vec![]]);
+        assert_eq!(in_the_end(&recorded(&all, Urgency::Critical), &now, true), [vec!["b"], vec!["b", "c"]]);
+    }
+
+    #[test]
+    fn what_is_not_known_to_be_over_stays() {
+        for is_known in [false, true] {
+            let [_, ended] = in_the_end(&recorded(&["a"], Urgency::Warning), &[], is_known);
+            assert_eq!(ended.len(), usize::from(is_known), "{ended:?}");
+        }
+    }
+
+    /// A line that is up and down all the time.
+    #[test]
+    fn records_are_bounded() {
+        let (mut recorder, down) = (Recorder::default(), [problem("a", Code::PathDown)]);
+        let mut open = BTreeMap::new();
+        let mut records = 0;
+        for second in 0..3_600 {
+            let problems = if second / 10 % 2 == 0 { &down[..] } else { &[] };
+            let due = recorder.due(&open, problems, |_| true, |_, _| false, MonoMs(second * 1_000));
+            if !due.is_empty() {
+                records += 1;
+                open =
+                    if due.began.is_empty() { BTreeMap::new() } else { recorded(&["a"], Urgency::Warning) };
+            }
+        }
+        assert!((100..=3_600 / 20 + BURST).contains(&records), "{records}");
+    }
+}

@@ -1,0 +1,63 @@
+//! The routes whose packets are lost, as far as probes and EC2 show the reason. T3 and T4 are about these.
+
+use super::sight::{Sight, Signs};
+use crate::cluster::installation::site_of;
+use crate::cluster::packets::Lost;
+use crate::cluster::sim::Sim;
+use arbiter_core::ids::RouteId;
+use arbiter_core::policy::Route;
+use std::collections::BTreeMap;
+
+/// What a read may take beyond its interval: it is late, and shows an older state.
+const READ_WITHIN_MS: u64 = 5_000;
+
+pub(super) struct Loss {
+    /// The place of the route in the first policy.
+    pub place: usize,
+    /// Its name in the policy in force.
+    pub name: RouteId,
+    /// A majority can be sure of it. Otherwise the nodes only lack a sign that packets pass.
+    pub is_certain: bool,
+}
+
+/// For each route: its gateway, since when EC2 has shown that, and whether all nodes have had time to read it.
+#[derive(Default)]
+pub(super) struct Places(BTreeMap<usize, (Option<usize>, u64, bool)>);
+
+impl Places {
+    pub fn look(&mut self, sim: &Sim, sight: &Sight) -> Vec<Loss> {
+        let (wanted, mut losses) = (sim.wanted(), Vec::new());
+        let read_ms = sim.policy.timing.reconcile_interval_ms + READ_WITHIN_MS;
+        let all_work = sight.majority.as_ref().is_some_and(|nodes| nodes.len() == sim.nodes().len());
+        let is_shown = all_work && sim.cloud.shows_routes() && sim.cloud.reads_are_new();
+        for (place, route) in wanted.routes.iter().enumerate().filter(|(_, it)| it.address.is_none()) {
+            let site = site_of(route);
+            let gateway = sight.world.gateway(&route.table, site);
+            let (was, since_ms, is_read) = self.0.entry(place).or_insert((gateway, sight.now_ms, false));
+            if std::mem::replace(was, gateway) != gateway {
+                (*since_ms, *is_read) = (sight.now_ms, false);
+            }
+            if !is_shown {
+                *since_ms = sight.now_ms;
+            }
+            *is_read |= sight.now_ms - *since_ms >= read_ms;
+            let Err(lost) = sight.world.round_trip(&route.table, site) else { continue };
+            let is_it =
+                |known: &&Route| (&known.table, &known.destination) == (&route.table, &route.destination);
+            let Some(known) = sight.state.as_ref().and_then(|it| it.policy.routes.iter().find(is_it)) else {
+                continue;
+            };
+            let Some(gateway) = gateway else { continue };
+            // If nobody knows where the route points, both gateways must show it.
+            let all =
+                |is_so: &dyn Fn(usize) -> bool| (0..2).filter(|it| !*is_read || *it == gateway).all(is_so);
+            let is_certain = all(&|it| matches!(sight.signs[it][site], Signs::Dead | Signs::Fails));
+            let is_doubted = all(&|it| sight.own_signs[it][site] != Signs::Works)
+                || lost == Lost::WayBack && sight.signs[1 - gateway][site] == Signs::Dead;
+            if is_certain || is_doubted {
+                losses.push(Loss { place, name: known.id.clone(), is_certain });
+            }
+        }
+        losses
+    }
+}

@@ -1,0 +1,110 @@
+//! Traffic stops and no move can help, while something keeps people from hearing of it.
+
+use super::{Scene, other, wait};
+use crate::cluster::installation::site_of;
+use crate::cluster::invariants::t4::{BOUND_MS, has_heard};
+use crate::cluster::nemesis::until;
+use crate::cluster::policy::GATEWAYS;
+use arbiter_core::ids::NodeId;
+use std::time::Duration;
+
+/// Every installation has this receiver.
+const PAGER: &str = "pager";
+
+impl Scene {
+    /// Both tunnels to all sites are cut for so long.
+    async fn outage(&self, ms: u64) {
+        self.say("all tunnels are cut");
+        GATEWAYS.into_iter().for_each(|node| self.sim.truth.set_tunnel_down(node, true));
+        wait(ms).await;
+        GATEWAYS.into_iter().for_each(|node| self.sim.truth.set_tunnel_down(node, false));
+    }
+
+    /// Until the pager has heard of an outage, or for longer than T4 allows.
+    async fn until_told(&self, began_ms: u64) {
+        until(100, 1_000, || has_heard(&self.sim, PAGER, began_ms)).await;
+    }
+}
+
+/// The leader, and perhaps another node, lacks the secret or can't connect.
+pub async fn unreachable(mut scene: Scene) -> Option<()> {
+    let (sim, leader) = (scene.sim.clone(), scene.sim.leader()?);
+    let failing = [Some(leader), scene.dice.pick(&sim.nodes()).filter(|_| scene.dice.chance(500))];
+    let waits = scene.dice.chance(500);
+    scene.say(&format!("nodes {failing:?} can't send to the pager"));
+    sim.receivers.trouble(PAGER, |it| {
+        if waits { &mut it.dropped } else { &mut it.without_secret }.extend(failing.into_iter().flatten());
+    });
+    let (began_ms, lasts_ms) = (sim.tape.now_ms(), scene.dice.between(11_000, 25_000));
+    scene.outage(lasts_ms).await;
+    scene.until_told(began_ms).await;
+    sim.receivers.trouble(PAGER, |it| *it = Default::default());
+    Some(())
+}
+
+/// The pager refuses the warning that comes first, or asks for a wait. Then there are two outages.
+pub async fn refuses(mut scene: Scene) -> Option<()> {
+    let (sim, now_ms) = (scene.sim.clone(), scene.sim.tape.now_ms());
+    let busy_ms = scene.dice.chance(500).then(|| scene.dice.between(8_000, 30_000));
+    scene.say(&format!("the pager refuses warnings, or is busy for {busy_ms:?} ms"));
+    sim.receivers.trouble(PAGER, |it| {
+        (it.refuses_warnings, it.busy_until_ms) = (busy_ms.is_none(), now_ms + busy_ms.unwrap_or(0))
+    });
+    sim.truth.set_tunnel_down(scene.dice.pick(&GATEWAYS)?, true);
+    wait(7_000).await;
+    for _ in 0..2 {
+        let began_ms = sim.tape.now_ms();
+        scene.outage(12_000).await;
+        scene.until_told(began_ms).await;
+        wait(scene.dice.between(2_000, 15_000)).await;
+    }
+    sim.receivers.trouble(PAGER, |it| it.refuses_warnings = false);
+    Some(())
+}
+
+/// One gateway's tunnels are down, and those of the other one come and go.
+pub async fn flapping(mut scene: Scene) -> Option<()> {
+    let (sim, dead) = (scene.sim.clone(), scene.dice.pick(&GATEWAYS)?);
+    let (down_ms, up_ms) = (scene.dice.between(1_500, 4_500), scene.dice.between(1_000, 4_500));
+    scene.say(&format!(
+        "the tunnels of node {dead} are down, and the others for {down_ms} ms after each {up_ms} ms"
+    ));
+    sim.truth.set_tunnel_down(dead, true);
+    for _ in 0..=15_000 / down_ms {
+        wait(up_ms).await;
+        sim.truth.set_tunnel_down(other(dead), true);
+        wait(down_ms).await;
+        sim.truth.set_tunnel_down(other(dead), false);
+    }
+    sim.truth.set_tunnel_down(dead, false);
+    Some(())
+}
+
+/// All processes end, but that of the gateway in use. Then its tunnel fails.
+pub async fn survivor(mut scene: Scene) -> Option<()> {
+    let sim = scene.sim.clone();
+    let route = super::over_two_tunnels(&sim.wanted())?.clone();
+    // By then it has read where the route points.
+    wait(sim.policy.timing.reconcile_interval_ms).await;
+    let (survivor, site, lasts_ms) = (scene.gateway_of(&route)?, site_of(&route), 10_000 + BOUND_MS);
+    scene.say(&format!("only node {survivor} is left, and its tunnel to site {site} is cut"));
+    let down_for = Duration::from_millis(lasts_ms + scene.dice.between(0, 15_000));
+    let others: Vec<NodeId> = sim.nodes().into_iter().filter(|node| *node != survivor).collect();
+    others.into_iter().for_each(|node| sim.crash(node, usize::MAX, down_for));
+    let began_ms = sim.tape.now_ms();
+    sim.truth.set_cut(survivor, site, true);
+    wait(lasts_ms).await;
+    if scene.is_alone() && !has_heard(&sim, PAGER, began_ms) {
+        sim.tape.violation(
+            "T4",
+            format!("node {survivor} has no leader, and has not told of the outage of {}", route.id),
+        );
+    }
+    if scene.dice.chance(300) {
+        sim.crash(survivor, usize::MAX, Duration::from_secs(1));
+    }
+    wait(scene.dice.between(0, 15_000)).await;
+    sim.truth.set_cut(survivor, site, false);
+    wait(15_000).await;
+    Some(())
+}
