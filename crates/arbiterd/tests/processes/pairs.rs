@@ -51,7 +51,7 @@ fn may(who: &str, path: &str) -> bool {
             _ => false,
         },
         "Assignments" => who == "node" || who == "follower",
-        "RaftPeer" | "Reports" | "Hand" => who == "node",
+        "RaftPeer" | "Reports" | "Hand" | "Notify" => who == "node",
         other => panic!("say here who may call {other}"),
     }
 }

@@ -41,7 +41,10 @@ pub fn compare(tape: &Tape, node: NodeId, state: &ClusterState, upto: u64) {
 /// later.
 fn differ(recorded: &[Event], events: &[Event]) -> bool {
     let seen_by_both = |events: &[Event], others: &[Event]| -> Vec<Event> {
-        events.iter().filter(|event| !event.may_be_replaced() || others.contains(event)).cloned().collect()
+        // The record has each event of an entry once.
+        let firsts = events.iter().enumerate().filter(|(place, event)| !events[..*place].contains(event));
+        let firsts = firsts.map(|(_, event)| event);
+        firsts.filter(|event| !event.may_be_replaced() || others.contains(event)).cloned().collect()
     };
     seen_by_both(recorded, events) != seen_by_both(events, recorded)
 }

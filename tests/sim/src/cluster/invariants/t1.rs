@@ -151,6 +151,8 @@ impl<'a> Case<'a> {
         match (signs(here), signs((0..2).find(works)?)) {
             (Signs::Dead, _) | (Signs::Fails, Signs::Works) => Some(Waits::default()),
             (Signs::Fails, Signs::Mute) => Some(Waits { freeze: true, ..Waits::default() }),
+            // A node that does not work with the others may still be heard, and its probes are answered.
+            (Signs::Silent, _) if self.sight.own_signs[here][self.site] == Signs::Works => None,
             (Signs::Silent | Signs::Mute, Signs::Works) => {
                 Some(Waits { unknown_grace: true, ..Waits::default() })
             }

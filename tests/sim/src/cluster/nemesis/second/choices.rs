@@ -94,7 +94,14 @@ pub async fn stop_unanswered(mut scene: Scene) -> Option<()> {
     scene.say(&format!("node {node} is back, and the other tunnel is cut"));
     sim.truth.set_cut(other(node), site, true);
     if is_judged && !sim.truth.host_is_dead(node) {
-        scene.returns_within(&route, FAILOVER_MS + PER_ROUTE_MS * sim.policy.routes.len() as u64).await;
+        // Earlier faults may have frozen it, and then it waits until the path has been `Up` for a while.
+        let state = sim.leader().and_then(|it| sim.state(it));
+        let is_frozen = state
+            .is_some_and(|it| it.assignments.keys().any(|id| it.frozen_until(id, it.log_now()).is_some()));
+        let waits_ms = if is_frozen { sim.policy.timing.frozen_leaves_after_ms() } else { 0 };
+        scene
+            .returns_within(&route, waits_ms + FAILOVER_MS + PER_ROUTE_MS * sim.policy.routes.len() as u64)
+            .await;
     }
     scene.lasts().await;
     sim.truth.set_cut(other(node), site, false);
