@@ -57,7 +57,8 @@ impl Outages {
         // The leader may have seen more, or this process has only just started.
         for route in routes.difference(&self.recorded) {
             let since = recorded.and_then(|it| it.since_wall_ms).unwrap_or(wall);
-            self.routes.entry(route.clone()).or_default().out_since.get_or_insert(since);
+            let told = || Track { evidence: "a leader has seen it stop".to_owned(), ..Track::default() };
+            self.routes.entry(route.clone()).or_insert_with(told).out_since.get_or_insert(since);
         }
         self.recorded = routes;
         for (route, _) in flows.iter().filter(|(_, traffic)| traffic.flow == Flow::Stopped) {
