@@ -51,11 +51,11 @@ pub(crate) fn affected(policy: &Policy, problem: &Problem) -> Vec<String> {
     asked_among(policy, routes.flat_map(Route::names).chain(subjects.iter().copied()))
 }
 
-pub(crate) fn of_problem(snapshot: &Snapshot, problem: &Problem, since: UnixMs) -> Incident {
+pub(crate) fn of_problem(policy: &Policy, problem: &Problem, since: UnixMs, effect: String) -> Incident {
     Incident {
         urgency: problem.urgency(),
-        affects: affected(&snapshot.state.policy, problem),
-        effect: effect(snapshot),
+        affects: affected(policy, problem),
+        effect,
         advice: line(&problem.remedy()),
         since_wall_ms: Some(since),
         ..of_alarm(&problem.key, &problem.cause)
@@ -74,8 +74,6 @@ pub(crate) fn of_outages(snapshot: &Snapshot, outages: &Outages) -> Option<Incid
     let again = if out.values().any(|out| out.flaps) { ", again and again" } else { "" };
     let raised = snapshot.alarms.iter().find(|alarm| alarm.code == Code::TrafficStopped);
     let first = out.keys().next().copied().unwrap_or_default();
-    let advice = raised
-        .map_or_else(|| Code::TrafficStopped.remedy().replace("ROUTE", first), |it| it.remedy().into_owned());
     let routes = policy.routes.iter().filter(|route| out.contains_key(route.id.as_str()));
     let paths: BTreeSet<_> = routes.clone().flat_map(|route| &route.paths).collect();
     let paths = policy.paths.iter().filter(|path| paths.contains(&path.id));
@@ -90,7 +88,7 @@ pub(crate) fn of_outages(snapshot: &Snapshot, outages: &Outages) -> Option<Incid
         effect: format!("{}{again}.", flow::sentence(&seen.collect::<Vec<_>>())),
         since_wall_ms: Some(since),
         routes: out.values().map(|out| out.route.clone()).collect(),
-        ..of_alarm(TRAFFIC, &Alarm::new(Code::TrafficStopped, &policy.cluster, detail).with_remedy(advice))
+        ..of_alarm(TRAFFIC, &flow::stopped_alarm(policy, first, detail, raised))
     })
 }
 

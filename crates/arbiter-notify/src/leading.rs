@@ -131,13 +131,17 @@ impl Leading {
             state.has_rules_7() && affected.iter().any(|name| !known.affects.contains(name))
         };
         let due = self.recorder.due(&state.incidents, &problems, would_be_seen, reaches_more, now);
+        if due.is_empty() {
+            return;
+        }
+        let effect = incidents::effect(snapshot);
         let ago = |ms| UnixMs(snapshot.wall_ms.0.saturating_sub(ms));
         for (key, over_ms) in due.ended {
             record.ended_wall_ms.insert(key.clone(), ago(over_ms));
-            record.ended.push((key, incidents::effect(snapshot)));
+            record.ended.push((key, effect.clone()));
         }
         for (problem, lasted_ms) in due.began {
-            let mut incident = incidents::of_problem(snapshot, problem, ago(lasted_ms));
+            let mut incident = incidents::of_problem(&state.policy, problem, ago(lasted_ms), effect.clone());
             if let Some(open) =
                 state.incidents.get(&problem.key).filter(|it| it.incident.urgency <= incident.urgency)
             {

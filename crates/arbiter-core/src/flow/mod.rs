@@ -12,7 +12,7 @@ mod say;
 mod tests;
 mod way;
 
-pub use say::{Seen, alarm, evidence, instead, sentence};
+pub use say::{Seen, alarm, evidence, instead, sentence, stopped_alarm};
 
 use crate::evidence::{Evidence, Verdict};
 use crate::ids::{PathId, RouteId};

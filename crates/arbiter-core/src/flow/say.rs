@@ -88,7 +88,12 @@ pub fn alarm(policy: &Policy, flows: &Flows, others: &[Alarm]) -> Option<Alarm> 
     let (first, _) = stopped().next()?;
     let detail = evidence(stopped().map(|(route, traffic)| (route.as_str(), traffic.evidence.as_str())));
     let explains = EXPLAINING.iter().find_map(|code| others.iter().find(|alarm| alarm.code == *code));
-    let own = || Code::TrafficStopped.remedy().replace("ROUTE", first.as_str());
-    let remedy = explains.map_or_else(own, |alarm| alarm.remedy().into_owned());
-    Some(Alarm::new(Code::TrafficStopped, &policy.cluster, detail).with_remedy(remedy))
+    Some(stopped_alarm(policy, first.as_str(), detail, explains))
+}
+
+/// The alarm that traffic has stopped. It has the advice of `adviser`, or else says how to ask about `route`.
+pub fn stopped_alarm(policy: &Policy, route: &str, detail: String, adviser: Option<&Alarm>) -> Alarm {
+    let own = || Code::TrafficStopped.remedy().replace("ROUTE", route);
+    let remedy = adviser.map_or_else(own, |alarm| alarm.remedy().into_owned());
+    Alarm::new(Code::TrafficStopped, &policy.cluster, detail).with_remedy(remedy)
 }

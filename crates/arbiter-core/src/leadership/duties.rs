@@ -88,10 +88,8 @@ impl FailedMoves {
         for (id, assignment) in &state.assignments {
             let is_recent = |at| now.since_ms(at) < OWN_INTENTS_REMEMBERED_MS;
             // Also those for another target: a route whose calls fail may go back and forth with its address.
-            let since_success =
-                assignment.own.iter().rev().take_while(|own| own.outcome != Some(Outcome::Done));
-            let has_failed = |own: &&OwnIntent| own.outcome.as_ref().is_some_and(|it| !it.is_rate_limited());
-            let mut calls = since_success.filter(has_failed).filter(|own| is_recent(own.at)).peekable();
+            let mut calls =
+                assignment.failed_calls_while(|_| true).filter(|own| is_recent(own.at)).peekable();
             if calls.peek().is_none() {
                 continue;
             }

@@ -83,7 +83,7 @@ impl ProbeStatus {
     /// when its last answer is old.
     pub fn at(self, now: MonoMs) -> Self {
         let lasts_ms = self.window_ms.saturating_mul(SILENT_WINDOWS).max(SILENT_MIN_MS);
-        let ended = self.last_answer.map(|at| MonoMs(at.0.saturating_add(lasts_ms)));
+        let ended = self.last_answer.map(|at| at.plus_ms(lasts_ms));
         match ended.filter(|ended| self.state == Verdict::Up && self.window_ms > 0 && *ended < now) {
             Some(since) => {
                 let last_error = Some("the probe does not get to run; is the host overloaded?".to_owned());

@@ -224,7 +224,15 @@ impl Assignment {
 
     /// The calls for this target that have failed since the last one that succeeded, newest first. A rate limit is no failure.
     pub fn failed_calls(&self) -> impl Iterator<Item = &OwnIntent> {
-        let in_a_row = |own: &&OwnIntent| own.after == self.target && own.outcome != Some(Outcome::Done);
+        self.failed_calls_while(|own| own.after == self.target)
+    }
+
+    /// The same for the newest calls that all meet a condition.
+    pub(crate) fn failed_calls_while(
+        &self,
+        counts: impl Fn(&OwnIntent) -> bool,
+    ) -> impl Iterator<Item = &OwnIntent> {
+        let in_a_row = move |own: &&OwnIntent| counts(own) && own.outcome != Some(Outcome::Done);
         let has_failed = |own: &&OwnIntent| own.outcome.as_ref().is_some_and(|it| !it.is_rate_limited());
         self.own.iter().rev().take_while(in_a_row).filter(has_failed)
     }
