@@ -119,8 +119,9 @@ impl Leadership {
     /// silent. `idle` says that no call is in progress.
     pub fn decide(&mut self, idle: bool, observed: &mut Observed, tasks: &mut Tasks, now: MonoMs) {
         let knows_nobody = !observed.is_formed() && observed.view.voters.is_empty();
-        // One transfer at a time: another successor is chosen only if the first one did not become leader.
-        if knows_nobody || observed.leads() && self.is_transferring(now) {
+        // The first leader has no duty but to form the cluster, and a successor would have to begin again. After that, one transfer at a
+        // time: another successor is chosen only if the first one did not become leader.
+        if knows_nobody || observed.leads() && (!observed.is_formed() || self.is_transferring(now)) {
             return;
         }
         let at_rest = observed.state.is_quiet() && idle && observed.view.joint.is_none();

@@ -141,6 +141,8 @@ pub enum Bug {
     OnlyTheLeaderSends,
     /// A node without a leader tells nobody.
     SilentWithoutLeader,
+    /// A node gives the all-clear for stopped traffic although it does not see all routes.
+    AllClearUnseen,
 }
 
 thread_local! {

@@ -4,7 +4,8 @@
 use crate::host::Host;
 use crate::incidents::{self, NO_LEADER};
 use crate::message::Message;
-use crate::news::{self, wants};
+use crate::news;
+use crate::outage_news::{self, OutageNews};
 use crate::outages::Outages;
 use crate::outbox::Outboxes;
 use crate::results::Results;
@@ -13,6 +14,7 @@ use arbiter_core::command::{Episode, Incident};
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::problems::TRAFFIC;
 use arbiter_core::report::Report;
+use arbiter_core::state::{ClusterState, OpenIncident};
 use arbiter_core::time::UnixMs;
 use std::sync::Arc;
 use tokio::task::JoinSet;
@@ -26,6 +28,9 @@ const NO_LEADER_AFTER: u32 = 15;
 /// A leader that is there at so many looks in a row has come to stay.
 const LED_AFTER: u32 = 5;
 
+/// After so many, this node has that leader's records.
+const CAUGHT_UP_AFTER: u32 = 2;
+
 /// After so many, the leader has seen for itself what the traffic does, and its view counts.
 const AGREED_AFTER: u32 = 30;
 
@@ -38,6 +43,8 @@ const EPISODES_MAX: usize = 20;
 pub(crate) struct Alone {
     /// The oldest first.
     episodes: Vec<Episode>,
+    /// A leader or the last process has told of the open outage, and this process has not seen it. It may be over.
+    is_hearsay: bool,
     outboxes: Outboxes,
     /// The looks without a leader since one last came to stay, and the time of the first.
     unled: (u32, UnixMs),
@@ -57,7 +64,15 @@ fn count((looks, since): &mut (u32, UnixMs), wall: UnixMs) {
 impl Alone {
     pub fn new(episodes: Vec<Episode>, results: Results) -> Self {
         let (unled, led) = Default::default();
-        Self { episodes, outboxes: Outboxes::new(results), unled, led, handing: JoinSet::new() }
+        let (outboxes, handing) = (Outboxes::new(results), JoinSet::new());
+        let mut alone = Self { episodes, is_hearsay: false, outboxes, unled, led, handing };
+        alone.is_hearsay = alone.outage().is_some();
+        alone
+    }
+
+    /// The outage that this node has told of, and not ended.
+    pub fn outage(&self) -> Option<&Incident> {
+        self.newest(TRAFFIC).filter(|it| it.ended_wall_ms.is_none()).map(|it| &it.incident)
     }
 
     pub const fn has_episodes(&self) -> bool {
@@ -84,13 +99,16 @@ impl Alone {
             self.unled.0 = 0;
             self.end(NO_LEADER, self.led.1);
         }
-        if !is_led && may_tell(snapshot) {
-            self.begin(snapshot, outages);
-        }
-        let is_seen_to_flow = snapshot.flows.values().all(|traffic| traffic.flow.passes());
-        // Its all-clear must not end an outage of routes that only others see.
-        if outages.all().next().is_none() && (is_led || is_seen_to_flow) {
-            self.end(TRAFFIC, outages.ended);
+        self.is_hearsay &= !outages.is_seen() && self.outage().is_some();
+        if is_led {
+            if let Some(outage) = self.outage().filter(|_| outages.all().next().is_none()) {
+                self.end(TRAFFIC, outages.end_of(outage, snapshot.wall_ms));
+            }
+        } else if may_tell(snapshot) && self.unled.0 >= OUTAGE_AFTER {
+            self.follow_traffic(snapshot, outages);
+            if self.unled.0 >= NO_LEADER_AFTER && self.open(NO_LEADER).is_none() {
+                self.push(incidents::of_no_leader(snapshot, self.unled.1), snapshot.wall_ms);
+            }
         }
         match self.handing.try_join_next().map(|ended| ended.unwrap_or_else(|error| Err(error.to_string()))) {
             Some(Ok(recorded)) => self.episodes.retain(|episode| !recorded.contains(episode)),
@@ -105,13 +123,16 @@ impl Alone {
         }
         match snapshot.leader.filter(|_| is_led) {
             _ if !self.has_episodes() => self.outboxes.keep(&[]),
-            Some(leader) if self.handing.is_empty() && self.outboxes.rest() && self.is_settled(snapshot) => {
-                let (host, episodes) = (Arc::clone(host), self.episodes.clone());
-                self.handing
-                    .spawn(async move { host.hand_over(leader, episodes.clone()).await.map(|()| episodes) });
+            Some(leader) if self.handing.is_empty() && self.outboxes.rest() => {
+                let (host, episodes) = (Arc::clone(host), self.for_the_leader(snapshot));
+                if !episodes.is_empty() {
+                    self.handing.spawn(async move {
+                        host.hand_over(leader, episodes.clone()).await.map(|()| episodes)
+                    });
+                }
             }
-            Some(_) => {}
-            None => self.tell(host, snapshot),
+            None if self.unled.0 >= OUTAGE_AFTER => self.tell(host, snapshot),
+            _ => {}
         }
     }
 
@@ -129,36 +150,40 @@ impl Alone {
         }
     }
 
-    fn begin(&mut self, snapshot: &Snapshot, outages: &Outages) {
-        let me = snapshot.state.policy.node_name(snapshot.me);
-        let seen_here = |it: Incident| Incident {
-            detail: format!("{} (seen by {me}, without a leader)", it.detail),
-            ..it
-        };
-        if self.unled.0 >= OUTAGE_AFTER {
-            let recorded = snapshot.state.incidents.get(TRAFFIC).filter(|_| self.newest(TRAFFIC).is_none());
-            // The leader that has told of an outage can't tell of its end.
-            let now = incidents::of_outages(snapshot, outages).or_else(|| Some(recorded?.incident.clone()));
-            match (now.map(seen_here), self.open(TRAFFIC)) {
-                (Some(mut now), Some(Episode { incident, .. }))
-                    if !now.routes.is_subset(&incident.routes) =>
-                {
-                    now.routes.append(&mut incident.routes);
-                    now.affects.append(&mut incident.affects);
-                    now.affects.sort();
-                    now.affects.dedup();
-                    *incident = Incident { since_wall_ms: incident.since_wall_ms, ..now };
-                }
-                (Some(incident), None) => self.push(incident),
-                _ => {}
+    fn follow_traffic(&mut self, snapshot: &Snapshot, outages: &Outages) {
+        let wall = snapshot.wall_ms;
+        let recorded = snapshot.state.incidents.get(TRAFFIC).filter(|_| self.newest(TRAFFIC).is_none());
+        // The last leader can neither tell of its record now, nor end it. But it may be outdated: a node that has restarted has an old log.
+        if let Some(open) = recorded {
+            let is_news = outages.is_seen() || is_untold(&snapshot.state, open);
+            if !is_news && outages.all().next().is_some() {
+                return;
             }
+            self.is_hearsay = !is_news;
+            self.push(seen_here(snapshot, open.incident.clone()), wall);
         }
-        if self.unled.0 >= NO_LEADER_AFTER && self.open(NO_LEADER).is_none() {
-            self.push(incidents::of_no_leader(snapshot, self.unled.1));
+        let said_ms = self.newest(TRAFFIC).map_or(0, |it| wall.0.abs_diff(it.changed_wall_ms.0));
+        let known = self.outage();
+        match outage_news::since(known, said_ms, snapshot, outages, |traffic| !traffic.flow.passes()) {
+            Some(OutageNews::Over(at)) => self.end(TRAFFIC, at),
+            Some(OutageNews::Lasts(now)) if known.is_some() || outages.is_seen() => {
+                let mut now = seen_here(snapshot, *now);
+                // Who has heard of it hears of its end.
+                now.affects.extend(known.iter().flat_map(|it| it.affects.clone()));
+                now.affects.sort();
+                now.affects.dedup();
+                if let Some(first) = known.filter(|it| it.since_wall_ms != now.since_wall_ms) {
+                    self.end(TRAFFIC, outages.end_of(first, wall));
+                }
+                self.episodes.retain(|it| it.incident.key != TRAFFIC || it.ended_wall_ms.is_some());
+                self.is_hearsay &= !now.routes.is_empty();
+                self.push(now, wall);
+            }
+            _ => {}
         }
     }
 
-    fn push(&mut self, incident: Incident) {
+    fn push(&mut self, incident: Incident, changed_wall_ms: UnixMs) {
         tracing::warn!(
             key = incident.key,
             detail = incident.detail,
@@ -166,14 +191,20 @@ impl Alone {
             "{}",
             incident.what
         );
-        self.episodes.push(Episode { incident, ended_wall_ms: None });
+        self.episodes.push(Episode { incident, ended_wall_ms: None, changed_wall_ms });
     }
 
-    /// Whether the leader can take over. While the log says something else about the traffic, it would tell that again.
-    fn is_settled(&self, snapshot: &Snapshot) -> bool {
+    /// The episodes that the leader can take over now. While the log says something else about the traffic, it would tell that again.
+    fn for_the_leader(&self, snapshot: &Snapshot) -> Vec<Episode> {
         let is_out = snapshot.state.incidents.contains_key(TRAFFIC);
         let agrees = self.newest(TRAFFIC).is_none_or(|it| it.ended_wall_ms.is_none() == is_out);
-        self.led.0 >= if agrees { LED_AFTER } else { AGREED_AFTER }
+        let after = |episode: &Episode| match agrees {
+            // The leader must learn when the outage began before it ends it.
+            true if is_out && episode.incident.key == TRAFFIC => CAUGHT_UP_AFTER,
+            true => LED_AFTER,
+            false => AGREED_AFTER,
+        };
+        self.episodes.iter().filter(|episode| self.led.0 >= after(episode)).cloned().collect()
     }
 
     fn tell(&mut self, host: &Arc<dyn Host>, snapshot: &Snapshot) {
@@ -181,13 +212,27 @@ impl Alone {
         self.outboxes.keep(receivers);
         for receiver in receivers {
             let newest = [TRAFFIC, NO_LEADER].into_iter().filter_map(|key| self.newest(key));
-            let wanted = newest.filter(|episode| wants(receiver, &episode.incident));
+            let is_sure =
+                |it: &&Episode| !self.is_hearsay || it.incident.key != TRAFFIC || it.ended_wall_ms.is_some();
+            let wanted = newest.filter(is_sure).filter(|episode| episode.incident.is_for(receiver));
             let news = wanted.map(|episode| news::of_episode(snapshot.me, episode)).collect();
-            let outage = self.newest(TRAFFIC).filter(|it| it.ended_wall_ms.is_none());
-            let messages = Message::all(snapshot, news, outage.map(|it| wants(receiver, &it.incident)));
+            let messages = Message::all(snapshot, news, self.outage().map(|it| it.is_for(receiver)));
             self.outboxes.advance(host, snapshot, receiver, messages);
         }
     }
+}
+
+fn seen_here(snapshot: &Snapshot, incident: Incident) -> Incident {
+    let me = snapshot.state.policy.node_name(snapshot.me);
+    Incident { detail: format!("{} (seen by {me}, without a leader)", incident.detail), ..incident }
+}
+
+/// Whether the log lacks the note that all receivers have heard of an outage.
+fn is_untold(state: &ClusterState, open: &OpenIncident) -> bool {
+    state.policy.receivers.iter().filter(|receiver| open.incident.is_for(receiver)).any(|receiver| {
+        state.told.get(&receiver.name).is_none_or(|told| *told < open.began)
+            || state.owed.get(&receiver.name).is_some_and(|keys| keys.contains(TRAFFIC))
+    })
 }
 
 /// Whether another node leads. This one may only know that from the reports of others, which then pass its own on, too.

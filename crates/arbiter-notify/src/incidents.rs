@@ -4,15 +4,19 @@ use crate::message::line;
 use crate::outages::{Out, Outages};
 use arbiter_control::Snapshot;
 use arbiter_core::command::Incident;
-use arbiter_core::flow::{self, Flow, Seen};
+use arbiter_core::flow::{self, Flow, Seen, Traffic};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::policy::{Policy, Route};
 use arbiter_core::problems::{Problem, TRAFFIC};
 use arbiter_core::time::UnixMs;
+use arbiter_core::words::name_list;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key of the problem that a node has no leader. All nodes use the same, so that receivers merge their messages.
 pub(crate) const NO_LEADER: &str = "no-leader";
+
+/// So many subjects are in a title; the rest is counted.
+const NAMED: usize = 3;
 
 fn of_alarm(key: &str, alarm: &Alarm) -> Incident {
     Incident {
@@ -27,6 +31,7 @@ fn of_alarm(key: &str, alarm: &Alarm) -> Incident {
         advice: line(&alarm.remedy()),
         since_wall_ms: None,
         routes: BTreeSet::new(),
+        heard_by: BTreeSet::new(),
     }
 }
 
@@ -51,10 +56,18 @@ pub(crate) fn affected(policy: &Policy, problem: &Problem) -> Vec<String> {
     asked_among(policy, routes.flat_map(Route::names).chain(subjects.iter().copied()))
 }
 
+/// The title of a problem. It names all that have the fault of its cause, such as two tunnels of one gateway.
+pub(crate) fn what(problem: &Problem) -> String {
+    let alike = problem.alarms().filter(|alarm| alarm.code == problem.cause.code);
+    let subjects: BTreeSet<&str> = alike.map(|alarm| alarm.subject.as_str()).collect();
+    line(&format!("{}: {}", name_list(subjects.into_iter(), NAMED), problem.cause.code.title()))
+}
+
 pub(crate) fn of_problem(policy: &Policy, problem: &Problem, since: UnixMs, effect: String) -> Incident {
     Incident {
         urgency: problem.urgency(),
         affects: affected(policy, problem),
+        what: what(problem),
         effect,
         advice: line(&problem.remedy()),
         since_wall_ms: Some(since),
@@ -74,22 +87,51 @@ pub(crate) fn of_outages(snapshot: &Snapshot, outages: &Outages) -> Option<Incid
     let again = if out.values().any(|out| out.flaps) { ", again and again" } else { "" };
     let raised = snapshot.alarms.iter().find(|alarm| alarm.code == Code::TrafficStopped);
     let first = out.keys().next().copied().unwrap_or_default();
-    let routes = policy.routes.iter().filter(|route| out.contains_key(route.id.as_str()));
-    let paths: BTreeSet<_> = routes.clone().flat_map(|route| &route.paths).collect();
-    let paths = policy.paths.iter().filter(|path| paths.contains(&path.id));
-    let gateways = paths.clone().filter_map(|path| policy.gateway(path.gateway.as_ref()?));
-    let nodes = gateways.clone().filter_map(|gateway| Some(policy.node(gateway.node)?.name.as_str()));
-    let names = (routes.flat_map(Route::names).chain(paths.map(|path| path.id.as_str())))
-        .chain(gateways.map(|gateway| gateway.id.as_str()))
-        .chain(nodes);
     Some(Incident {
-        affects: asked_among(policy, names),
+        affects: asked_for_routes(policy, |route| out.contains_key(route)),
         what: Code::TrafficStopped.title().to_owned(),
         effect: format!("{}{again}.", flow::sentence(&seen.collect::<Vec<_>>())),
         since_wall_ms: Some(since),
         routes: out.values().map(|out| out.route.clone()).collect(),
         ..of_alarm(TRAFFIC, &flow::stopped_alarm(policy, first, detail, raised))
     })
+}
+
+/// An outage whose routes are back, while another node may be telling of others. `None` if there is no such route.
+pub(crate) fn of_unseen(
+    snapshot: &Snapshot,
+    known: &Incident,
+    is_unseen: impl Fn(&Traffic) -> bool,
+) -> Option<Incident> {
+    let policy = &*snapshot.state.policy;
+    let unseen = snapshot.flows.iter().filter(|(_, traffic)| is_unseen(traffic));
+    let unseen: BTreeMap<&str, &str> = unseen.map(|(id, it)| (id.as_str(), it.evidence.as_str())).collect();
+    let first = *unseen.keys().next()?;
+    let evidence = flow::evidence(unseen.iter().map(|(route, evidence)| (*route, *evidence)));
+    let detail =
+        format!("what had stopped is back. The all-clear waits until the rest can be seen: {evidence}");
+    let mut affects = asked_for_routes(policy, |route| unseen.contains_key(route));
+    affects.retain(|name| known.affects.contains(name));
+    Some(Incident {
+        affects,
+        what: known.what.clone(),
+        effect: effect(snapshot),
+        since_wall_ms: known.since_wall_ms,
+        ..of_alarm(TRAFFIC, &flow::stopped_alarm(policy, first, detail, None))
+    })
+}
+
+/// The names for which receivers ask, among those of some routes and of all that they could use.
+fn asked_for_routes(policy: &Policy, is_among: impl Fn(&str) -> bool) -> Vec<String> {
+    let routes: Vec<&Route> = policy.routes.iter().filter(|route| is_among(route.id.as_str())).collect();
+    let paths: BTreeSet<_> = routes.iter().flat_map(|route| &route.paths).collect();
+    let paths = policy.paths.iter().filter(|path| paths.contains(&path.id));
+    let gateways = paths.clone().filter_map(|path| policy.gateway(path.gateway.as_ref()?));
+    let nodes = gateways.clone().filter_map(|gateway| Some(policy.node(gateway.node)?.name.as_str()));
+    let names = (routes.into_iter().flat_map(Route::names).chain(paths.map(|path| path.id.as_str())))
+        .chain(gateways.map(|gateway| gateway.id.as_str()))
+        .chain(nodes);
+    asked_among(policy, names)
 }
 
 /// It affects every route.

@@ -2,29 +2,30 @@
 //!
 //! How far each receiver was told is in the log, too. So a new leader goes on there, and what it repeats has the same id.
 
+use crate::channel::ATTEMPT_TIMEOUT;
 use crate::host::Host;
 use crate::incidents;
 use crate::message::Message;
-use crate::news::{self, wants};
+use crate::news;
+use crate::outage_news::{self, OutageNews};
 use crate::outages::Outages;
 use crate::outbox::Outboxes;
-use crate::recorder::Recorder;
+use crate::recorder::{self, Recorder};
 use crate::results::Results;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Command, Episode, Incident, IncidentRecord, Proposal, Stamp};
+use arbiter_core::flow::Traffic;
 use arbiter_core::health::Code;
 use arbiter_core::ids::Epoch;
 use arbiter_core::problems::{Problem, TRAFFIC, problems};
 use arbiter_core::time::{MonoMs, UnixMs};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// An outage is recorded again when it has reached further routes, or other receivers, but no more often than this.
-const SPREADS_EVERY_MS: u64 = 5_000;
-
-/// The same when only some routes are back. EC2 moves five routes a second, and nobody wants a message for each.
-const SHRINKS_EVERY_MS: u64 = 30_000;
+/// An attempt of the last leader can arrive this long after the change.
+const CROSSES_WITHIN: Duration = ATTEMPT_TIMEOUT.saturating_add(Duration::from_secs(2));
 
 /// What only the leader of one epoch knows.
 pub(crate) struct Leading {
@@ -34,6 +35,8 @@ pub(crate) struct Leading {
     results: Results,
     /// The receivers that have yet to hear of something.
     behind: BTreeSet<String>,
+    /// For each receiver: the time of this leader's first look, and the problems that the last leader may have been telling of.
+    inherited: BTreeMap<String, (MonoMs, BTreeSet<String>)>,
     outage_recorded: MonoMs,
     /// The record that is being written. Looks go on meanwhile.
     writing: JoinSet<Result<(), String>>,
@@ -48,6 +51,7 @@ impl Leading {
             outboxes: Outboxes::new(results.clone()),
             results,
             behind: BTreeSet::new(),
+            inherited: BTreeMap::new(),
             outage_recorded: MonoMs(0),
             writing: JoinSet::new(),
             write_failed: false,
@@ -95,15 +99,20 @@ impl Leading {
         let newest =
             state.history.iter().rev().find(|entry| entry.event.incident().is_some()).map(|it| it.index);
         self.outboxes.keep(&state.policy.receivers);
+        self.inherited.retain(|name, _| state.policy.receivers.iter().any(|it| it.name == *name));
         self.behind.clear();
         for receiver in &state.policy.receivers {
             let Some(told) = state.told.get(&receiver.name).copied() else { continue };
-            let outage = state.incidents.get(TRAFFIC).map(|open| wants(receiver, &open.incident));
-            let messages = Message::all(snapshot, news::of_log(state, receiver), outage);
-            let Some(owed) = self.outboxes.advance(host, snapshot, receiver, messages) else {
+            let outage = state.incidents.get(TRAFFIC).map(|open| open.incident.is_for(receiver));
+            let mut news = news::of_log(state, receiver);
+            let mut held = self.held(&receiver.name, &news, host.now());
+            news.retain(|it| !held.contains(&it.incident.key));
+            let messages = Message::all(snapshot, news, outage);
+            let Some(mut owed) = self.outboxes.advance(host, snapshot, receiver, messages) else {
                 self.behind.insert(receiver.name.clone());
                 continue;
             };
+            owed.append(&mut held);
             let upto = newest.unwrap_or(told).max(told);
             let is_known =
                 upto == told && state.owed.get(&receiver.name).map_or(owed.is_empty(), |it| *it == owed);
@@ -113,6 +122,17 @@ impl Leading {
             }
             self.behind.extend((!owed.is_empty()).then(|| receiver.name.clone()));
         }
+    }
+
+    /// The problems whose all-clear waits. The last leader's message about their beginning must not arrive after it.
+    fn held(&mut self, receiver: &str, news: &[news::News<'_>], now: MonoMs) -> BTreeSet<String> {
+        let keys = || (now, news.iter().map(|it| it.incident.key.clone()).collect());
+        let (since, inherited) = self.inherited.entry(receiver.to_owned()).or_insert_with(keys);
+        if Duration::from_millis(now.since_ms(*since)) >= CROSSES_WITHIN {
+            inherited.clear();
+        }
+        let over = news.iter().filter(|it| it.lasted_ms.is_some()).map(|it| &it.incident.key);
+        over.filter(|key| inherited.contains(*key)).cloned().collect()
     }
 
     fn record_problems(&mut self, snapshot: &Snapshot, now: MonoMs, record: &mut IncidentRecord) {
@@ -126,11 +146,18 @@ impl Leading {
             Some(code) if code.is_examined() => snapshot.examined.is_some(),
             _ => true,
         };
-        let reaches_more = |problem: &Problem, known: &Incident| {
+        let news_after_ms = |problem: &Problem, known: &Incident| {
             let affected = incidents::affected(&state.policy, problem);
-            state.has_rules_7() && affected.iter().any(|name| !known.affects.contains(name))
+            let after_ms = if affected.iter().any(|name| !known.affects.contains(name)) {
+                Some(recorder::LASTS_MS)
+            } else if known.code == problem.cause.code.name() {
+                (known.what != incidents::what(problem)).then_some(recorder::LASTS_MS)
+            } else {
+                would_be_seen(known).then_some(recorder::OTHER_CAUSE_LASTS_MS)
+            };
+            after_ms.filter(|_| state.has_rules_7())
         };
-        let due = self.recorder.due(&state.incidents, &problems, would_be_seen, reaches_more, now);
+        let due = self.recorder.due(&state.incidents, &problems, would_be_seen, news_after_ms, now);
         if due.is_empty() {
             return;
         }
@@ -163,25 +190,24 @@ impl Leading {
         record: &mut IncidentRecord,
     ) {
         let known = snapshot.state.incidents.get(TRAFFIC).map(|open| &open.incident);
-        let incident = match (known, incidents::of_outages(snapshot, outages)) {
-            (None, None) => return,
-            (Some(_), None) => {
-                record.ended_wall_ms.insert(TRAFFIC.to_owned(), outages.ended);
-                return record.ended.push((TRAFFIC.to_owned(), incidents::effect(snapshot)));
-            }
-            (None, Some(incident)) => incident,
-            (Some(known), Some(incident)) => {
-                let spreads = !incident.routes.is_subset(&known.routes) || incident.affects != known.affects;
-                let wait_ms = if spreads { SPREADS_EVERY_MS } else { SHRINKS_EVERY_MS };
-                let differs = spreads || incident.routes != known.routes;
-                if !differs || now.since_ms(self.outage_recorded) < wait_ms || !snapshot.state.has_rules_7() {
-                    return;
-                }
-                Incident { since_wall_ms: known.since_wall_ms.or(incident.since_wall_ms), ..incident }
-            }
+        // The node of that gateway may be telling of an outage by itself.
+        let is_unseen = |traffic: &Traffic| {
+            let policy = &snapshot.state.policy;
+            let gateway =
+                traffic.path.as_ref().and_then(|id| policy.gateway(policy.path(id)?.gateway.as_ref()?));
+            traffic.is_blind && gateway.is_some_and(|gateway| !snapshot.is_fresh(gateway.node))
         };
-        self.outage_recorded = now;
-        record.began.push(incident);
+        match outage_news::since(known, now.since_ms(self.outage_recorded), snapshot, outages, is_unseen) {
+            Some(OutageNews::Lasts(incident)) => {
+                self.outage_recorded = now;
+                record.began.push(*incident);
+            }
+            Some(OutageNews::Over(at)) => {
+                record.ended_wall_ms.insert(TRAFFIC.to_owned(), at);
+                record.ended.push((TRAFFIC.to_owned(), incidents::effect(snapshot)));
+            }
+            None => {}
+        }
     }
 }
 

@@ -16,6 +16,7 @@ mod leading;
 mod message;
 mod news;
 mod notifier;
+mod outage_news;
 mod outages;
 mod outbox;
 mod recorder;

@@ -1,7 +1,6 @@
 //! What a receiver has yet to hear: for each problem, what holds now. What was outdated before it could be told is left out.
 
 use arbiter_core::command::{Episode, Incident};
-use arbiter_core::health::Code;
 use arbiter_core::ids::{LogIndex, NodeId};
 use arbiter_core::policy::Receiver;
 use arbiter_core::problems::TRAFFIC;
@@ -20,21 +19,10 @@ pub(crate) struct News<'a> {
     pub lasted_ms: Option<u64>,
 }
 
-pub(crate) fn wants(receiver: &Receiver, incident: &Incident) -> bool {
-    let Incident { urgency, code, subject, affects, key, .. } = incident;
-    // Who can't be reached need not hear of it later.
-    let is_about_itself = code == Code::NotifyFails.name() && *subject == receiver.name;
-    // The key of a gateway's problem names the gateway, whatever its cause is about.
-    let is_about =
-        |name: &String| name == subject || affects.contains(name) || key.split(' ').any(|word| word == name);
-    let is_wanted = receiver.subjects.is_empty() || receiver.subjects.iter().any(is_about);
-    *urgency >= receiver.urgency && is_wanted && !is_about_itself
-}
-
 pub(crate) fn of_episode(node: NodeId, episode: &Episode) -> News<'_> {
     let incident = &episode.incident;
     let since = incident.since_wall_ms.unwrap_or_default();
-    let state = episode.ended_wall_ms.map_or(incident.routes.len().to_string(), |_| "over".to_owned());
+    let state = episode.ended_wall_ms.map_or(episode.changed_wall_ms.0.to_string(), |_| "over".to_owned());
     let lasted_ms = episode.ended_wall_ms.map(|ended| ended.since_ms(since));
     News {
         id: format!("{node}-{}-{since}-{state}", incident.key, since = since.0),
@@ -62,10 +50,11 @@ impl<'a> Known<'a> {
             Some((place, News { id: format!("{}-{}", place.0, place.1), incident, since, lasted_ms }))
         };
         match &entry.event {
-            Event::ProblemBegan { incident } if wants(receiver, incident) => {
-                let urgency = self.lasts.as_ref().map(|(_, known)| known.incident.urgency);
+            Event::ProblemBegan { incident } if incident.is_for(receiver) => {
+                let says =
+                    |it: &'a Incident| (it.urgency, &it.what, (it.key == TRAFFIC).then_some(&it.effect));
                 // Otherwise it was recorded again for another receiver.
-                if urgency != Some(incident.urgency) || incident.key == TRAFFIC {
+                if self.lasts.as_ref().is_none_or(|(_, known)| says(known.incident) != says(incident)) {
                     self.lasts = news(incident, None);
                 }
                 // A pager keeps an alert at its highest urgency, until it is over.
@@ -78,7 +67,9 @@ impl<'a> Known<'a> {
                 }
             }
             Event::ProblemEnded { incident, lasted_ms, .. }
-                if self.lasts.take().is_some() || wants(receiver, incident) =>
+                if self.lasts.take().is_some()
+                    || incident.is_for(receiver)
+                    || incident.heard_by.contains(&receiver.name) =>
             {
                 self.over = news(incident, Some(*lasted_ms));
             }
@@ -109,7 +100,7 @@ pub(crate) fn of_log<'a>(state: &'a ClusterState, receiver: &Receiver) -> Vec<Ne
     let mut all = Vec::new();
     for (key, Known { mut over, lasts }) in known {
         // The history may have lost the beginning of a problem that is still open.
-        let open = state.incidents.get(key).filter(|open| wants(receiver, &open.incident));
+        let open = state.incidents.get(key).filter(|open| open.incident.is_for(receiver));
         let lasts = lasts.or_else(|| {
             let (incident, id) = (&open?.incident, format!("{}-{key}", open?.began).replace(' ', "-"));
             Some(((open?.began, 0), News { id, incident, since: incident.since_wall_ms?, lasted_ms: None }))

@@ -5,6 +5,8 @@ use crate::host::Host;
 use crate::leading::Leading;
 use crate::outages::Outages;
 use crate::results::Results;
+use arbiter_control::Snapshot;
+use arbiter_core::time::UnixMs;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::MissedTickBehavior;
@@ -12,12 +14,13 @@ use tokio::time::MissedTickBehavior;
 /// How often a node looks. Each look takes about as long as one plan. Times in this crate that count looks are seconds.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Runs until it is dropped.
-pub async fn run(host: Arc<dyn Host>, results: Results) {
+/// Runs until it is dropped. `shown` gets each snapshot, so that whoever else needs one each second causes no second plan.
+pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&Snapshot)) {
     let mut ticks = tokio::time::interval(LOOK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut alone = Alone::new(host.kept().await, results.clone());
     let (mut outages, mut leading) = (Outages::default(), None::<Leading>);
+    outages.adopt(alone.outage(), UnixMs::default());
     loop {
         ticks.tick().await;
         let snapshot = match host.snapshot().await {
@@ -27,6 +30,7 @@ pub async fn run(host: Arc<dyn Host>, results: Results) {
                 continue;
             }
         };
+        shown(&snapshot);
         let (state, now) = (&snapshot.state, host.now());
         outages.look(&snapshot.flows, &state.incidents, now, snapshot.wall_ms);
         // Older nodes can't read the records.

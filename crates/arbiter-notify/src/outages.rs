@@ -1,5 +1,6 @@
 //! When stopped traffic is worth waking somebody, and when that is over. Every node keeps track, so that it can take over at any time.
 
+use arbiter_core::command::Incident;
 use arbiter_core::flow::{Flow, Flows, Traffic};
 use arbiter_core::ids::RouteId;
 use arbiter_core::problems::TRAFFIC;
@@ -23,7 +24,7 @@ pub(crate) struct Outages {
     /// The routes in the log's record.
     recorded: BTreeSet<RouteId>,
     /// When the traffic of the last outage came back.
-    pub ended: UnixMs,
+    ended: UnixMs,
 }
 
 #[derive(Debug, Default)]
@@ -33,7 +34,8 @@ struct Track {
     /// The first look of each stop.
     stops: VecDeque<MonoMs>,
     is_stopped: bool,
-    evidence: String,
+    /// What has last shown it to this process.
+    evidence: Option<String>,
     /// Since when it is out.
     out_since: Option<UnixMs>,
     /// Since when its traffic is back.
@@ -53,14 +55,7 @@ pub(crate) struct Out<'a> {
 impl Outages {
     pub fn look(&mut self, flows: &Flows, open: &BTreeMap<String, OpenIncident>, now: MonoMs, wall: UnixMs) {
         let recorded = open.get(TRAFFIC).map(|open| &open.incident);
-        let routes = recorded.map(|it| it.routes.clone()).unwrap_or_default();
-        // The leader may have seen more, or this process has only just started.
-        for route in routes.difference(&self.recorded) {
-            let since = recorded.and_then(|it| it.since_wall_ms).unwrap_or(wall);
-            let told = || Track { evidence: "a leader has seen it stop".to_owned(), ..Track::default() };
-            self.routes.entry(route.clone()).or_insert_with(told).out_since.get_or_insert(since);
-        }
-        self.recorded = routes;
+        self.adopt(recorded, wall);
         for (route, _) in flows.iter().filter(|(_, traffic)| traffic.flow == Flow::Stopped) {
             self.routes.entry(route.clone()).or_default();
         }
@@ -74,11 +69,32 @@ impl Outages {
         });
     }
 
+    /// Takes over the routes that are new in a record. The leader may have seen more, or this process has only just started.
+    pub fn adopt(&mut self, recorded: Option<&Incident>, wall: UnixMs) {
+        let routes = recorded.map(|it| it.routes.clone()).unwrap_or_default();
+        for route in routes.difference(&self.recorded) {
+            let since = recorded.and_then(|it| it.since_wall_ms).unwrap_or(wall);
+            self.routes.entry(route.clone()).or_default().out_since.get_or_insert(since);
+        }
+        self.recorded = routes;
+    }
+
+    /// Whether this process has seen a route stop that is out. Otherwise it only has a record, which may be outdated.
+    pub fn is_seen(&self) -> bool {
+        self.routes.values().any(|track| track.out_since.is_some() && track.evidence.is_some())
+    }
+
+    /// When the traffic of an outage came back. `wall` if this process has not seen that.
+    pub fn end_of(&self, outage: &Incident, wall: UnixMs) -> UnixMs {
+        if Some(self.ended) > outage.since_wall_ms { self.ended } else { wall }
+    }
+
     pub fn all(&self) -> impl Iterator<Item = Out<'_>> {
         self.routes.iter().filter_map(|(route, track)| {
             let flaps = track.stops.len() > 1
                 && track.looks.front().map(|it| it.1) != track.looks.back().map(|it| it.1);
-            Some(Out { route, since: track.out_since?, evidence: &track.evidence, flaps })
+            let evidence = track.evidence.as_deref().unwrap_or("it was seen to stop, and not to return");
+            Some(Out { route, since: track.out_since?, evidence, flaps })
         })
     }
 }
@@ -94,7 +110,7 @@ impl Track {
             self.stops.extend((!was_stopped).then_some(now));
             let began = self.looks.back().filter(|_| was_stopped).map_or(changed, |(_, began)| *began);
             self.looks.push_back((now, began));
-            self.evidence.clone_from(&traffic.evidence);
+            self.evidence = Some(traffic.evidence.clone());
             let first = self.looks.front().filter(|_| self.looks.len() >= LOOKS);
             self.out_since = self.out_since.or(first.map(|(_, began)| *began));
         }

@@ -9,7 +9,10 @@ use std::collections::BTreeMap;
 
 /// A problem is recorded when it has lasted this long, and its end when it has been over for this long. By then its consequences have
 /// shown, and most short faults are over. So people get one message, and not five.
-const LASTS_MS: u64 = 5_000;
+pub(crate) const LASTS_MS: u64 = 5_000;
+
+/// The same for another cause of a recorded problem. A gateway that boots passes through several, each for some seconds.
+pub(crate) const OTHER_CAUSE_LASTS_MS: u64 = 30_000;
 
 /// So many records can be written at once, and then one in each `EVERY`. A line that fails every few seconds needs no more: later changes
 /// come in one record together.
@@ -19,8 +22,8 @@ const EVERY_MS: u64 = 20_000;
 /// What this leader has seen since the last record.
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
-    /// The keys of problems that differ from what is recorded, and since when.
-    differs: BTreeMap<String, MonoMs>,
+    /// The problems that differ from what is recorded, and since when. Each has its key, its recorded urgency, and whether that holds.
+    differs: BTreeMap<(String, Option<Urgency>, bool), MonoMs>,
     /// When all records of a burst can be written again.
     free_at: MonoMs,
 }
@@ -41,37 +44,38 @@ impl Due<'_> {
 
 impl Recorder {
     /// Compares the problems with the recorded ones. `is_over` says whether the absence of a recorded one proves that it is over.
-    /// `reaches_more` says whether a problem now concerns a receiver that its record does not.
+    /// `news_after_ms` says whether a problem that is as urgent as its record is to be recorded again, and for how long this must be so.
     pub fn due<'a>(
         &mut self,
         recorded: &BTreeMap<String, OpenIncident>,
         problems: &'a [Problem],
         is_over: impl Fn(&Incident) -> bool,
-        reaches_more: impl Fn(&Problem, &Incident) -> bool,
+        news_after_ms: impl Fn(&Problem, &Incident) -> Option<u64>,
         now: MonoMs,
     ) -> Due<'a> {
         let problems = problems.iter().filter(|problem| problem.key != TRAFFIC);
         let seen: BTreeMap<&str, &Problem> = problems.clone().map(|it| (it.key.as_str(), it)).collect();
-        let ends = |incident: &Incident| {
-            // What is left for information keeps a warning open: the route is not home yet.
-            let urgency = seen.get(incident.key.as_str()).map(|it| it.urgency().max(Urgency::Warning));
-            incident.key != TRAFFIC && urgency < Some(incident.urgency) && is_over(incident)
+        let urgency = |key: &str| seen.get(key).map(|it| it.urgency());
+        let ends = |it: &Incident| it.key != TRAFFIC && urgency(&it.key) < Some(it.urgency) && is_over(it);
+        let begins_after_ms = |problem: &Problem| match recorded.get(&problem.key).map(|open| &open.incident)
+        {
+            _ if problem.urgency() < Urgency::Warning => None,
+            Some(known) if known.urgency == problem.urgency() => news_after_ms(problem, known),
+            Some(known) => (known.urgency < problem.urgency() || ends(known)).then_some(LASTS_MS),
+            None => Some(LASTS_MS),
         };
-        let begins = |problem: &&Problem| match recorded.get(&problem.key).map(|open| &open.incident) {
-            _ if problem.urgency() < Urgency::Warning => false,
-            Some(known) if known.urgency == problem.urgency() => reaches_more(problem, known),
-            Some(known) => known.urgency < problem.urgency() || ends(known),
-            None => true,
-        };
-        let mut before = std::mem::take(&mut self.differs);
-        let mut lasted_ms = |key: &String| {
-            let since = *self.differs.entry(key.clone()).or_insert_with(|| before.remove(key).unwrap_or(now));
-            Some(now.since_ms(since)).filter(|ms| *ms >= LASTS_MS)
+        let before = std::mem::take(&mut self.differs);
+        let mut lasted_ms = |key: &String, at_least_ms: u64| {
+            let known = recorded.get(key).map(|open| open.incident.urgency);
+            let difference = (key.clone(), known, known == urgency(key));
+            let since = before.get(&difference).copied().unwrap_or(now);
+            self.differs.insert(difference, since);
+            Some(now.since_ms(since)).filter(|ms| *ms >= at_least_ms)
         };
         let ended = recorded.iter().filter(|(_, open)| ends(&open.incident));
         let due = Due {
-            began: problems.filter(begins).filter_map(|it| Some((it, lasted_ms(&it.key)?))).collect(),
-            ended: ended.filter_map(|(key, _)| Some((key.clone(), lasted_ms(key)?))).collect(),
+            began: problems.filter_map(|it| Some((it, lasted_ms(&it.key, begins_after_ms(it)?)?))).collect(),
+            ended: ended.filter_map(|(key, _)| Some((key.clone(), lasted_ms(key, LASTS_MS)?))).collect(),
         };
         if due.is_empty() || !self.take_place(now) { Due::default() } else { due }
     }
@@ -114,8 +118,8 @@ mod tests {
         is_known: bool,
     ) -> [Vec<String>; 2] {
         let mut recorder = Recorder::default();
-        recorder.due(open, problems, |_| is_known, |_, _| false, MonoMs(0));
-        let due = recorder.due(open, problems, |_| is_known, |_, _| false, MonoMs(LASTS_MS));
+        recorder.due(open, problems, |_| is_known, |_, _| None, MonoMs(0));
+        let due = recorder.due(open, problems, |_| is_known, |_, _| None, MonoMs(LASTS_MS));
         [
             due.began.iter().map(|(it, _)| it.key.clone()).collect(),
             due.ended.into_iter().map(|it| it.0).collect(),
@@ -127,12 +131,24 @@ mod tests {
         let (mut recorder, none) = (Recorder::default(), BTreeMap::new());
         let down = [problem("gateway a", Code::PathDown), problem("x", Code::AwayFromHome)];
         let mut at = |ms, problems| {
-            let due = recorder.due(&none, problems, |_| true, |_, _| false, MonoMs(ms));
+            let due = recorder.due(&none, problems, |_| true, |_, _| None, MonoMs(ms));
             due.began.iter().map(|(problem, _)| problem.key.clone()).collect::<Vec<_>>()
         };
         assert!(at(0, &down).is_empty() && at(4_999, &down).is_empty());
         assert!(at(5_000, &[]).is_empty() && at(6_000, &down).is_empty(), "it was over in between");
         assert_eq!(at(11_000, &down), ["gateway a"], "what is only for information is left out");
+    }
+
+    #[test]
+    fn the_end_must_last_too_if_it_comes_right_after_the_record() {
+        let (mut recorder, down) = (Recorder::default(), [problem("a", Code::PathDown)]);
+        let mut is_due = |ms, open: &[&str], problems| {
+            !recorder
+                .due(&recorded(open, Urgency::Warning), problems, |_| true, |_, _| None, MonoMs(ms))
+                .is_empty()
+        };
+        assert!(!is_due(0, &[], &down) && is_due(5_000, &[], &down));
+        assert!(!is_due(6_000, &["a"], &[]) && is_due(11_000, &["a"], &[]));
     }
 
     #[test]
@@ -143,7 +159,7 @@ mod tests {
             problem("c", Code::AwayFromHome),
         ];
         let all = ["a", "b", "c"];
-        assert_eq!(in_the_end(&recorded(&all, Urgency::Warning), &now, true), [vec!["a"], vec![]]);
+        assert_eq!(in_the_end(&recorded(&all, Urgency::Warning), &now, true), [vec!["a"], vec!["c"]]);
         assert_eq!(in_the_end(&recorded(&all, Urgency::Critical), &now, true), [vec!["b"], vec!["b", "c"]]);
     }
 
@@ -163,7 +179,7 @@ mod tests {
         let mut records = 0;
         for second in 0..3_600 {
             let problems = if second / 10 % 2 == 0 { &down[..] } else { &[] };
-            let due = recorder.due(&open, problems, |_| true, |_, _| false, MonoMs(second * 1_000));
+            let due = recorder.due(&open, problems, |_| true, |_, _| None, MonoMs(second * 1_000));
             if !due.is_empty() {
                 records += 1;
                 open =

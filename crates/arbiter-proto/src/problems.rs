@@ -17,10 +17,17 @@ pub struct Explained<'a> {
 }
 
 impl Explained<'_> {
+    /// All that have the fault of the cause, such as two tunnels of one gateway. None of them follows from another.
+    pub fn subjects(&self) -> String {
+        let alike = self.follows.iter().filter(|alarm| alarm.title == self.cause.title);
+        let subjects: Vec<&str> = std::iter::once(&self.cause).chain(alike).map(|it| &*it.subject).collect();
+        name_list(subjects.into_iter(), NAMED)
+    }
+
     /// What follows from the cause. Alarms that say the same about several things are one line.
     pub fn effects(&self) -> Vec<String> {
         let mut titles: Vec<(&str, Vec<&str>)> = Vec::new();
-        for alarm in &self.follows {
+        for alarm in self.follows.iter().filter(|alarm| alarm.title != self.cause.title) {
             match titles.iter_mut().find(|(title, _)| *title == alarm.title) {
                 Some((_, subjects)) => subjects.push(&alarm.subject),
                 None => titles.push((&alarm.title, vec![&alarm.subject])),
@@ -71,6 +78,9 @@ mod tests {
         assert_eq!((one.len(), &*one[0].cause.subject), (1, "tunnel-1"));
         let effects = ["private-1, private-2, private-3 and 2 more: it is away", "witness: it is silent"];
         assert_eq!(one[0].effects(), effects);
+        let both = [Problem { alarms: vec![0, 1, 6], ..Problem::default() }];
+        let both = &explained(&both, &alarms)[0];
+        assert_eq!((both.subjects(), both.effects().len()), ("private-1, private-2".to_owned(), 1));
         assert_eq!(explained(&[], &alarms).len(), 7, "an older node");
         let gone = Problem { alarms: vec![7], ..Problem::default() };
         assert!(explained(&[gone], &alarms).is_empty());

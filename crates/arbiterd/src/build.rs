@@ -184,11 +184,11 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         channels,
         clock,
     });
-    spawn(arbiter_notify::run(Arc::clone(&notifications) as _, own_alarms.notified.clone()));
+    let (diary, notified) = (Diary::default(), own_alarms.notified.clone());
+    spawn(arbiter_notify::run(Arc::clone(&notifications) as _, notified, diary.clone().writer()));
     let admin = Arc::new(AdminService::new(&local, examination, Arc::clone(&notifications)));
     if let Some(http) = http {
-        let (admin, control, diary) = (Arc::clone(&admin), control.clone(), Diary::default());
-        spawn(diary.clone().keep(control.clone()));
+        let (admin, control) = (Arc::clone(&admin), control.clone());
         let source = http::NodeSource { admin, control, own_alarms, diary, other_pages: local.pages.clone() };
         http::start(http, Arc::new(source), lease_ms, stop.clone());
     }

@@ -1,7 +1,7 @@
 //! The last 24 hours of the traffic and of each path, by the minute: whether it worked, and what it carried. The last minutes are kept by
 //! the second, too. They are only in memory, so that a restart begins them anew. Moves of routes come from the replicated history.
 
-use arbiter_control::{Control, Snapshot};
+use arbiter_control::Snapshot;
 use arbiter_core::command::Action;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::flow::Flow;
@@ -13,8 +13,6 @@ use arbiter_core::time::UnixMs;
 use arbiter_core::verdict::Prospect;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
-use tokio::time::MissedTickBehavior;
 
 /// The minutes of a day.
 pub(crate) const MINUTES: u64 = 1_440;
@@ -186,16 +184,11 @@ pub(crate) struct Diary {
 }
 
 impl Diary {
-    /// Looks at the paths until the node ends.
-    pub async fn keep(self, control: Control) {
-        let mut ticks = tokio::time::interval(Duration::from_millis(EVERY_MS));
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    /// What writes into it. It must get a snapshot each second.
+    pub fn writer(self) -> impl FnMut(&Snapshot) {
         let mut before = BTreeMap::new();
-        loop {
-            ticks.tick().await;
-            // A full mailbox is over at the next look.
-            let Ok(snapshot) = control.snapshot().await else { continue };
-            before = seen(&snapshot, &before);
+        move |snapshot| {
+            before = seen(snapshot, &before);
             self.day.lock().unwrap_or_else(PoisonError::into_inner).add(snapshot.wall_ms, 1, &before);
         }
     }

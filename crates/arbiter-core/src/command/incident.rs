@@ -1,7 +1,8 @@
 //! What the leader records about problems. No decision reads it.
 
-use crate::health::Urgency;
+use crate::health::{Code, Urgency};
 use crate::ids::{LogIndex, RouteId};
+use crate::policy::Receiver;
 use crate::time::UnixMs;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +34,29 @@ pub struct Incident {
     /// The routes whose traffic has stopped. The history does not keep them. Since rules version 7.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub routes: BTreeSet<RouteId>,
+    /// The receivers that have stopped asking for it. They still hear of its end. Since rules version 7.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub heard_by: BTreeSet<String>,
+}
+
+impl Incident {
+    /// Whether the receiver asks for it.
+    pub fn is_for(&self, receiver: &Receiver) -> bool {
+        let Self { urgency, code, subject, affects, key, .. } = self;
+        // Who can't be reached need not hear of it later.
+        let is_about_itself = code == Code::NotifyFails.name() && *subject == receiver.name;
+        // The key of a gateway's problem names the gateway, whatever its cause is about.
+        let is_about = |name: &String| {
+            name == subject || affects.contains(name) || key.split(' ').any(|word| word == name)
+        };
+        let is_wanted = receiver.subjects.is_empty() || receiver.subjects.iter().any(is_about);
+        *urgency >= receiver.urgency && is_wanted && !is_about_itself
+    }
+
+    /// Whether it affects something that the other one does not.
+    pub fn affects_more_than(&self, other: &Self) -> bool {
+        self.affects.iter().any(|name| !other.affects.contains(name))
+    }
 }
 
 /// A problem of which a node has told the receivers itself, because it had no leader.
@@ -41,12 +65,15 @@ pub struct Episode {
     pub incident: Incident,
     /// When it was over, as far as that node has seen it.
     pub ended_wall_ms: Option<UnixMs>,
+    /// When that node last had news of it.
+    #[serde(default)]
+    pub changed_wall_ms: UnixMs,
 }
 
 /// What has changed since the last record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IncidentRecord {
-    /// Problems that began, or became more urgent. Since rules version 7 also those that affect other things now.
+    /// Problems that began, or became more urgent. Since rules version 7 also those that have another cause or affect other things now.
     pub began: Vec<Incident>,
     /// The keys of the problems that are over, each with what the traffic does now.
     pub ended: Vec<(String, String)>,

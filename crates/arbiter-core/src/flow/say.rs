@@ -9,10 +9,13 @@ use std::collections::BTreeSet;
 /// So many names are in a sentence; the rest is counted.
 const NAMED: usize = 3;
 
-/// The alarms that can explain why traffic stays stopped. The remedy of the first one that is raised helps most: a route that has nowhere
-/// to go needs no leader.
+/// The alarms that can explain why traffic stays stopped. The remedy of the first one that is raised helps most: a known cause comes before
+/// "no better path", and a route that has nowhere to go needs no leader.
 const EXPLAINING: &[Code] = &[
     Code::RouteMissing,
+    Code::SourceDestCheck,
+    Code::InterfaceDetached,
+    Code::NotForwarding,
     Code::NoBetterPath,
     Code::HeldByPause,
     Code::NoLeader,
@@ -23,8 +26,6 @@ const EXPLAINING: &[Code] = &[
     Code::CallNotSent,
     Code::Frozen,
     Code::DriftWar,
-    Code::SourceDestCheck,
-    Code::InterfaceDetached,
 ];
 
 /// What a sentence needs to know of a route.

@@ -3,9 +3,9 @@
 use super::starts::{self, shown_since_start, start};
 use super::{Act, Plan, PlannedAction, Situation, restart};
 use crate::command::{Action, Cause, Mode, SlotEnding};
-use crate::evidence::{InstanceFacts, InstanceState, Verdict};
+use crate::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, Verdict};
 use crate::health::{Alarm, Code};
-use crate::ids::{NodeId, Resource, RouteId};
+use crate::ids::{GatewayId, NodeId, Resource, RouteId};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
 use crate::policy::Gateway;
@@ -339,6 +339,22 @@ fn unanswered_grace_ms(situation: &Situation<'_>, slot: &Slot) -> u64 {
     slot.unanswered.map_or(0, |ended| grace_ms.saturating_sub(situation.now.since_ms(ended)))
 }
 
+/// Probes see the gateway up. They do so for a while after its stop, too, and a stop without an answer may have taken effect at its last
+/// moment. So if EC2 shows the instance, a read from after that moment must show that it runs.
+fn closes_as_healthy(
+    situation: &Situation<'_>,
+    slot: &Slot,
+    facts: Option<&InstanceFacts>,
+) -> Option<(GatewayId, SlotEnding)> {
+    let shown_after_ms =
+        situation.state.policy.remediation.force_stop_after_ms.saturating_add(READ_STALENESS_MS);
+    let is_sure = slot.unanswered.zip(facts).is_none_or(|(ended, facts)| {
+        facts.state == InstanceState::Running
+            && situation.now.since_ms(ended) >= shown_after_ms.saturating_add(facts.age_ms)
+    });
+    is_sure.then(|| (slot.gateway.clone(), SlotEnding::Healthy))
+}
+
 /// The instance was stopped and not started yet: decides what to do next, by its state and the outcome of the stop.
 fn await_stop(
     situation: &Situation<'_>,
@@ -355,7 +371,7 @@ fn await_stop(
     // The gateway is healthy, so no start is needed, which the role may not permit.
     let enough = runs && up && over && unanswered_grace_ms(situation, slot) == 0;
     if enough && !only_a_start_closes(situation.state) {
-        plan.close = Some((slot.gateway.clone(), SlotEnding::Healthy));
+        plan.close = closes_as_healthy(situation, slot, facts);
         return;
     }
     let mut start = |why: &str| start(situation, gateway, vec![why.to_owned()], plan);
@@ -409,11 +425,12 @@ fn await_health(situation: &Situation<'_>, slot: &Slot, gateway: &Gateway, acked
         return;
     }
     let Some(judgement) = plan.gateways.get(&gateway.id).cloned() else { return };
+    let facts = verdict::fresh_instance(&state.policy, situation.evidence, gateway);
     if judgement.verdict == Verdict::Up {
-        plan.close = Some((slot.gateway.clone(), SlotEnding::Healthy));
+        plan.close = closes_as_healthy(situation, slot, facts);
         return;
     }
-    let Some(facts) = verdict::fresh_instance(&state.policy, situation.evidence, gateway) else {
+    let Some(facts) = facts else {
         // The start may have come before the end of the stop.
         if reads_fail(situation) && situation.now.since_ms(acked) >= state.policy.remediation.boot_grace_ms {
             let why = "it has not come up since its start, and EC2 does not show its state";

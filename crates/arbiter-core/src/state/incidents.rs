@@ -3,11 +3,12 @@
 use super::{ClusterState, Event};
 use crate::command::{Applied, EntryId, Episode, Incident, IncidentRecord, Refusal};
 use crate::ids::LogIndex;
-use crate::policy::Policy;
+use crate::policy::{Policy, Receiver};
 use crate::problems::TRAFFIC;
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The most recorded problems that are not over. Nobody can use more, and the state contains them all. Stopped traffic always
 /// has room.
@@ -22,6 +23,14 @@ pub struct OpenIncident {
     pub began: LogIndex,
     /// The log time of that entry.
     pub since: LogMs,
+}
+
+/// A problem that is over, as the history has it.
+struct Over<'a> {
+    began: LogIndex,
+    since: UnixMs,
+    until: UnixMs,
+    effect: &'a str,
 }
 
 impl ClusterState {
@@ -58,12 +67,13 @@ impl ClusterState {
         let has_room = self.incidents.len() < OPEN_INCIDENTS_MAX || is_new_rule && incident.key == TRAFFIC;
         match self.incidents.get_mut(&incident.key) {
             Some(OpenIncident { incident: known, .. }) => {
-                let differs = (&known.affects, &known.routes) != (&incident.affects, &incident.routes);
+                let differs = (&known.what, &known.affects, &known.routes)
+                    != (&incident.what, &incident.affects, &incident.routes);
                 // A leader that did not know of its own entry yet has proposed it twice.
                 if known.urgency >= incident.urgency && !(is_new_rule && differs) {
                     return;
                 }
-                *known = incident.clone();
+                *known = Incident { heard_by: std::mem::take(&mut known.heard_by), ..incident.clone() };
             }
             None if has_room => {
                 let open = OpenIncident { incident: incident.clone(), began: at.index, since };
@@ -76,22 +86,45 @@ impl ClusterState {
 
     /// The node's last message may have crossed those of the leader. So the newest event of this key is always what holds now.
     fn remember_episode(&mut self, at: EntryId, wall_ms: UnixMs, episode: &Episode) {
-        let open = self.incidents.get(&episode.incident.key).map(|open| for_history(&open.incident));
-        if open.is_some() && episode.ended_wall_ms.is_none() {
-            return;
+        let mut incident = for_history(&episode.incident);
+        let (mut since, mut until) =
+            (incident.since_wall_ms.unwrap_or(wall_ms), episode.ended_wall_ms.unwrap_or(wall_ms));
+        let mut open = self.incidents.get_mut(&incident.key).map(|open| &mut open.incident);
+        if let Some(open) = open.as_mut().filter(|open| open.since_wall_ms.is_some_and(|it| it <= until)) {
+            // A new leader has seen only the rest of it.
+            open.since_wall_ms = open.since_wall_ms.min(Some(since));
+            if episode.ended_wall_ms.is_none() && !incident.affects_more_than(open) {
+                return;
+            }
         }
-        let incident = for_history(&episode.incident);
-        let lasted_ms =
-            episode.ended_wall_ms.unwrap_or(wall_ms).since_ms(incident.since_wall_ms.unwrap_or(wall_ms));
-        self.remember(at, wall_ms, Event::ProblemBegan { incident: incident.clone() });
-        self.remember(
-            at,
-            wall_ms,
-            Event::ProblemEnded { incident, effect: String::new(), began: at.index, lasted_ms },
-        );
+        let open = open.map(|open| for_history(open));
+        let (mut began, mut effect) = (at.index, String::new());
+        match self.last_over(&incident.key).filter(|it| it.since <= until && since <= it.until) {
+            Some(same) => {
+                // A leader has seen the end, and what the traffic did then. The node may have learnt of it late.
+                let is_known = !same.effect.is_empty() || since == same.since;
+                (since, until) =
+                    (since.min(same.since), if is_known { same.until } else { until.max(same.until) });
+                (began, effect) = (same.began, same.effect.to_owned());
+            }
+            None => self.remember(at, wall_ms, Event::ProblemBegan { incident: incident.clone() }),
+        }
+        incident.since_wall_ms = Some(since);
+        let lasted_ms = until.since_ms(since);
+        self.remember(at, wall_ms, Event::ProblemEnded { incident, effect, began, lasted_ms });
         if let Some(incident) = open {
             self.remember(at, wall_ms, Event::ProblemBegan { incident });
         }
+    }
+
+    fn last_over(&self, key: &str) -> Option<Over<'_>> {
+        self.history.iter().rev().find_map(|entry| match &entry.event {
+            Event::ProblemEnded { incident, began, lasted_ms, effect } if incident.key == key => {
+                let since = incident.since_wall_ms?;
+                Some(Over { began: *began, since, until: since.plus_ms(*lasted_ms), effect })
+            }
+            _ => None,
+        })
     }
 
     fn note_told(&mut self, at: EntryId, record: &IncidentRecord) {
@@ -114,7 +147,13 @@ impl ClusterState {
         if !self.has_rules_7() {
             return;
         }
-        let receivers = &self.policy.receivers;
+        let policy = Arc::clone(&self.policy);
+        let receivers = &policy.receivers;
+        for old in &before.receivers {
+            if let Some(new) = receivers.iter().find(|new| new.name == old.name && *new != old) {
+                self.owe_ends(old, new);
+            }
+        }
         self.owed.retain(|name, _| receivers.iter().any(|receiver| receiver.name == *name));
         self.told.retain(|name, _| receivers.iter().any(|receiver| receiver.name == *name));
         for receiver in receivers.iter().filter(|receiver| !before.receivers.contains(receiver)) {
@@ -122,10 +161,30 @@ impl ClusterState {
             let untold =
                 self.history.iter().filter(|it| it.index > told).filter_map(|it| it.event.incident());
             let open = self.incidents.values().map(|open| &open.incident);
-            let wanted = untold.chain(open).filter(|incident| incident.urgency >= receiver.urgency);
+            let wanted = untold
+                .chain(open)
+                .filter(|it| it.urgency >= receiver.urgency || it.heard_by.contains(&receiver.name));
             let keys: BTreeSet<String> = wanted.map(|incident| incident.key.clone()).collect();
             if !keys.is_empty() {
                 self.owed.entry(receiver.name.clone()).or_default().extend(keys);
+            }
+        }
+    }
+
+    /// A receiver that asks for less now hears of the end of what it has asked for until now.
+    fn owe_ends(&mut self, old: &Receiver, new: &Receiver) {
+        let is_dropped = |incident: &Incident| incident.is_for(old) && !incident.is_for(new);
+        for open in self.incidents.values_mut().filter(|open| is_dropped(&open.incident)) {
+            open.incident.heard_by.insert(new.name.clone());
+        }
+        let (told, owed) = (self.told.get(&new.name).copied(), self.owed.get(&new.name));
+        for entry in &mut self.history {
+            let is_untold =
+                |it: &Incident| Some(entry.index) > told || owed.is_some_and(|keys| keys.contains(&it.key));
+            if entry.event.incident().is_some_and(|it| is_dropped(it) && is_untold(it))
+                && let Event::ProblemEnded { incident, .. } = &mut Arc::make_mut(entry).event
+            {
+                incident.heard_by.insert(new.name.clone());
             }
         }
     }

@@ -80,7 +80,8 @@ impl Assignment {
         let new = FailedTry { target: self.target.clone(), times, at: now, asked_again: false };
         Tries {
             unproved_since: unproved_since.or(Some(now)),
-            on_trial: !on_trial,
+            // A planned move is always a try, also if the move before it has not proved itself.
+            on_trial: cause.is_asked_for() || !on_trial,
             failed: plan_fails.then_some(new).or(failed),
         }
     }

@@ -1,5 +1,6 @@
 use super::*;
 use arbiter_core::command::{Applied, Command, EntryId, IncidentRecord, Operation, Proposal, Stamp};
+use arbiter_core::health::Code;
 use arbiter_core::health::Urgency::{self, Critical, Warning};
 use arbiter_core::ids::{ClusterId, Epoch, PolicyVersion, Term};
 use arbiter_core::policy::{Policy, ReceiverKind};
@@ -24,12 +25,20 @@ pub(crate) fn incident(n: usize, urgency: Urgency) -> Incident {
         advice: "repair it".to_owned(),
         since_wall_ms: Some(UnixMs(WALL)),
         routes: BTreeSet::new(),
+        heard_by: BTreeSet::new(),
     }
 }
 
 fn outage(routes: &[&str]) -> Incident {
     let (affects, key) = (routes.iter().map(|it| (*it).to_owned()).collect(), TRAFFIC.to_owned());
-    Incident { key, affects, routes: routes.iter().map(|it| (*it).into()).collect(), ..incident(9, Critical) }
+    let effect = format!("The traffic of {} does not flow.", routes.join(", "));
+    Incident {
+        key,
+        affects,
+        effect,
+        routes: routes.iter().map(|it| (*it).into()).collect(),
+        ..incident(9, Critical)
+    }
 }
 
 struct Log(ClusterState);
@@ -61,6 +70,21 @@ impl Log {
         let ended_wall_ms = ended.iter().map(|key| ((*key).to_owned(), UnixMs(WALL + 71_000))).collect();
         let ended = ended.iter().map(|key| ((*key).to_owned(), String::new())).collect();
         self.record(IncidentRecord { began, ended, ended_wall_ms, ..IncidentRecord::default() })
+    }
+
+    fn receivers(&mut self, receivers: Vec<Receiver>) -> &mut Self {
+        let policy = Box::new(Policy { receivers, ..Policy::clone(&self.0.policy) });
+        let operation =
+            Operation::ApplyPolicy { version: PolicyVersion(self.0.policy_version.0 + 1), policy };
+        let (request, by) = (self.0.applied.index.to_string(), "admin".to_owned());
+        self.apply(|stamp| Command::Operator { stamp, request, by, operation })
+    }
+
+    /// A node has told of this alone.
+    fn past(&mut self, incident: Incident, ended_after_ms: Option<u64>) -> &mut Self {
+        let ended_wall_ms = ended_after_ms.map(|ms| UnixMs(WALL + ms));
+        let past = vec![Episode { incident, ended_wall_ms, changed_wall_ms: UnixMs(WALL) }];
+        self.record(IncidentRecord { past, ..IncidentRecord::default() })
     }
 
     /// The receiver has heard all but these.
@@ -107,7 +131,6 @@ fn a_receiver_gets_only_what_it_wants() {
     log.change(&[], vec![incident(1, Warning), incident(2, Critical)]);
     assert_eq!(log.news(&chat()).len(), 2);
     assert_eq!(log.news(&Receiver { urgency: Critical, ..chat() }), ["critical tunnel-2"]);
-    let only = |subject: &str| Receiver { subjects: vec![subject.to_owned()], ..chat() };
     for subject in ["tunnel-1", "strongswan-1", "private-1"] {
         assert_eq!(log.news(&only(subject)), ["warning tunnel-1"], "{subject}");
     }
@@ -122,7 +145,7 @@ fn a_receiver_gets_only_what_it_wants() {
 fn who_can_not_be_reached_is_not_told_of_it() {
     let code = Code::NotifyFails.name().to_owned();
     let fails = Incident { code, subject: "chat".to_owned(), ..incident(1, Warning) };
-    assert!(!wants(&chat(), &fails) && wants(&Receiver { name: "mail".to_owned(), ..chat() }, &fails));
+    assert!(!fails.is_for(&chat()) && fails.is_for(&Receiver { name: "mail".to_owned(), ..chat() }));
 }
 
 #[test]
@@ -138,25 +161,56 @@ fn a_receiver_that_is_added_during_an_outage_hears_of_it() {
     log.change(&[], vec![incident(1, Warning), outage(&["private-1"])])
         .change(&["gateway strongswan-1"], vec![]);
     let pager = Receiver { name: "pager".to_owned(), ..chat() };
-    let policy = Box::new(Policy { receivers: vec![chat(), pager.clone()], ..Policy::clone(&log.0.policy) });
-    let operation = Operation::ApplyPolicy { version: PolicyVersion(1), policy };
-    log.apply(|stamp| Command::Operator { stamp, request: "1".to_owned(), by: "anna".to_owned(), operation });
-    assert_eq!(log.news(&pager), ["critical tunnel-9"]);
+    assert_eq!(log.receivers(vec![chat(), pager.clone()]).news(&pager), ["critical tunnel-9"]);
+}
+
+fn only(subject: &str) -> Receiver {
+    Receiver { subjects: vec![subject.to_owned()], ..chat() }
+}
+
+#[test]
+fn a_receiver_that_stops_asking_for_a_problem_hears_of_its_end() {
+    let mut log = Log::new();
+    log.receivers(vec![only("private-1")]).change(&[], vec![outage(&["private-1"]), incident(1, Warning)]);
+    log.told(&[]).change(&["gateway strongswan-1"], vec![]).receivers(vec![only("private-2")]);
+    assert_eq!(log.news(&only("private-2")), ["tunnel-1 over after 71000"], "it was over, and not told yet");
+    log.told(&[]).change(&[], vec![Incident { affects: vec![], ..outage(&["private-1"]) }]);
+    assert_eq!(log.news(&chat()), [""; 0], "nothing is new for the others");
+    assert_eq!(log.change(&[TRAFFIC], vec![]).news(&only("private-2")), ["tunnel-9 over after 71000"]);
+}
+
+#[test]
+fn a_second_fault_of_a_gateway_is_told() {
+    let mut log = Log::new();
+    let both = Incident { what: "tunnel-1, tunnel-3: a path is Down".to_owned(), ..incident(1, Warning) };
+    log.change(&[], vec![incident(1, Warning)]).told(&[]).change(&[], vec![both]);
+    assert_eq!(log.news(&chat()), ["warning tunnel-1"]);
 }
 
 #[test]
 fn what_a_node_has_told_alone_is_ended_unless_it_still_holds() {
-    let past = |ended_wall_ms| {
-        let past = vec![Episode { incident: outage(&["private-1"]), ended_wall_ms }];
-        IncidentRecord { past, ..IncidentRecord::default() }
-    };
     let mut log = Log::new();
-    assert_eq!(log.record(past(Some(UnixMs(WALL + 9_000)))).news(&chat()), ["tunnel-9 over after 9000"]);
+    assert_eq!(log.past(outage(&["private-1"]), Some(9_000)).news(&chat()), ["tunnel-9 over after 9000"]);
     log.change(&[], vec![outage(&["private-2"])]).told(&[]);
-    assert_eq!(log.record(past(None)).news(&chat()), [""; 0]);
-    assert_eq!(
-        log.record(past(Some(UnixMs(WALL)))).news(&chat()),
-        ["critical tunnel-9"],
-        "its all-clear was wrong"
-    );
+    assert_eq!(log.past(outage(&["private-2"]), None).news(&chat()), [""; 0]);
+    assert_eq!(log.past(outage(&["private-1"]), None).news(&only("private-1")).len(), 1, "its route is back");
+    log.told(&[]).past(outage(&["private-2"]), Some(0));
+    assert_eq!(log.news(&chat()), ["critical tunnel-9"], "its all-clear was wrong");
+}
+
+#[test]
+fn an_outage_that_a_node_and_a_later_leader_have_seen_is_one_and_has_its_whole_time() {
+    let late = || Incident { since_wall_ms: Some(UnixMs(WALL + 57_000)), ..outage(&["private-1"]) };
+    let mut log = Log::new();
+    log.change(&[], vec![late()]).past(outage(&["private-1"]), None).change(&[TRAFFIC], vec![]);
+    assert_eq!(log.news(&chat()), ["tunnel-9 over after 71000"]);
+
+    let mut log = Log::new();
+    log.change(&[], vec![late()])
+        .change(&[TRAFFIC], vec![])
+        .told(&[])
+        .past(outage(&["private-1"]), Some(70_000));
+    assert_eq!(log.news(&chat()), ["tunnel-9 over after 71000"]);
+    let began = log.0.history.iter().filter(|it| matches!(it.event, Event::ProblemBegan { .. }));
+    assert_eq!(began.count(), 1);
 }

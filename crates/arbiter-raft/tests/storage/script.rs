@@ -309,6 +309,7 @@ impl Script {
             advice: "repair the tunnel".to_owned(),
             since_wall_ms: None,
             routes: [].into(),
+            heard_by: [].into(),
         };
         let began = vec![incident("gateway 1"), incident("gateway 2")];
         let ended = vec![("gateway 2".to_owned(), "Traffic flows.".to_owned())];

@@ -169,7 +169,7 @@ pub(super) fn problems(page: &mut Page, problems: &[Explained<'_>]) {
         page.field("PROBLEMS", [Span::new(Style::Good, "none")]);
     }
     for problem in problems {
-        let Alarm { code, title, subject, detail, .. } = problem.cause;
+        let (Alarm { code, title, detail, .. }, subject) = (problem.cause, problem.subjects());
         let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
         let cause = Span::plain(format!("{subject}: {title}{detail} [{code}]"));
         page.styled_field(urgency_style(problem.urgency), &problem.urgency.to_uppercase(), [cause]);

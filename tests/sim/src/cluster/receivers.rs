@@ -111,7 +111,7 @@ impl SimHost {
         let host = Arc::new(self);
         host.sim.receivers.with(|it| it.nodes.insert(host.me, Arc::downgrade(&host)));
         let results = host.results.clone();
-        arbiter_notify::run(host, results).await;
+        arbiter_notify::run(host, results, |_| ()).await;
     }
 
     /// The process of a node, once it has got a call of this one. Never returns if the call is lost.

@@ -271,7 +271,8 @@ fn the_next_leader_carries_on_from_the_log() {
     // start is needed. Otherwise there is one, and it must be acknowledged.
     cluster.led_by(3);
     cluster.settles(vec![id]);
-    cluster.after(cluster.state.policy.remediation.force_stop_after_ms);
+    cluster
+        .after(cluster.state.policy.remediation.force_stop_after_ms + 2 * crate::evidence::READ_STALENESS_MS);
     assert_eq!(cluster.plan(&dead.clone().silent(1, 0)).close, Some((gateway(1), SlotEnding::Healthy)));
     cluster.does(&dead);
     assert_eq!(cluster.plan(&dead.silent(1, 0)).close, Some((gateway(1), SlotEnding::Healthy)));

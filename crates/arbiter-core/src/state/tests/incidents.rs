@@ -10,7 +10,20 @@ fn incident(key: impl ToString, urgency: Urgency) -> Incident {
     let texts = ["path-down", "tunnel-1", "w", "d", "e", "a"].map(str::to_owned);
     let [code, subject, what, detail, effect, advice] = texts;
     let (key, affects, since_wall_ms, routes) = (key.to_string(), vec![], None, [].into());
-    Incident { key, urgency, code, subject, affects, what, detail, effect, advice, since_wall_ms, routes }
+    Incident {
+        key,
+        urgency,
+        code,
+        subject,
+        affects,
+        what,
+        detail,
+        effect,
+        advice,
+        since_wall_ms,
+        routes,
+        heard_by: [].into(),
+    }
 }
 
 fn records(cluster: &mut Cluster, began: Vec<Incident>, ended: &[&str]) -> Applied {

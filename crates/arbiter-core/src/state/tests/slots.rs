@@ -8,6 +8,9 @@ use crate::ids::{IntentId, PolicyVersion};
 use crate::rules::proves;
 use crate::state::StopEnd;
 
+/// After this time, the read of the fixture is newer than what has happened.
+const SHOWN_MS: u64 = 2 * crate::evidence::READ_STALENESS_MS;
+
 /// Gateway 1 is down, its route has moved, and its stop is in progress.
 fn stopping() -> (Cluster, Evidence, IntentId) {
     let mut cluster = Cluster::reference();
@@ -277,6 +280,12 @@ fn after_a_stop_without_an_answer_the_slot_stays_open_for_a_while() {
         assert_eq!(cluster.plan(&up).close, None);
         assert!(matches!(cluster.closes(1, SlotEnding::Healthy, &up), Applied::Refused(_)));
         cluster.after(1);
+        assert_eq!(
+            cluster.plan(&up).close,
+            None,
+            "no read shows yet what a stop of the last moment has done"
+        );
+        cluster.after(SHOWN_MS);
         assert_eq!(cluster.plan(&up).close, Some((gateway(1), SlotEnding::Healthy)));
         assert_eq!(cluster.closes(1, SlotEnding::Healthy, &up), Applied::Accepted);
     }
@@ -312,7 +321,7 @@ fn a_gateway_that_runs_and_is_seen_needs_no_start_of_ours() {
         cluster.after(grace_ms - 1);
         assert_eq!(cluster.plan(&up).close, None, "a stop may still land");
         assert!(matches!(cluster.closes(1, SlotEnding::Healthy, &up), Applied::Refused(_)));
-        cluster.after(1);
+        cluster.after(1 + SHOWN_MS);
         let stopped = up.clone().instance(1, InstanceState::Stopped, 1);
         assert!(matches!(cluster.closes(1, SlotEnding::Healthy, &stopped), Applied::Refused(_)));
         assert!(matches!(cluster.closes(1, SlotEnding::Healthy, &dead), Applied::Refused(_)));

@@ -117,7 +117,7 @@ fn problems(html: &mut Html, status: &v1::StatusReply) {
             Style::Warn => "<li class=\"warn\"><b class=\"warn\">",
             _ => "<li><b>",
         });
-        html.text(urgency).raw("</b> ").text(&cause.subject).raw(": ").text(&cause.title);
+        html.text(urgency).raw("</b> ").text(&problem.subjects()).raw(": ").text(&cause.title);
         if !cause.detail.is_empty() {
             html.raw(" <span class=\"faint\">(").text(&cause.detail).raw(")</span>");
         }

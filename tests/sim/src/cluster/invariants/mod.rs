@@ -7,7 +7,7 @@ pub mod s4;
 pub mod s5;
 pub mod s6;
 pub mod s7;
-mod shown;
+pub mod shown;
 mod sight;
 pub mod t1;
 mod t2;

@@ -9,7 +9,7 @@ use arbiter_core::policy::Route;
 use std::collections::BTreeMap;
 
 /// What a read may take beyond its interval: it is late, and shows an older state.
-const READ_WITHIN_MS: u64 = 5_000;
+pub const READ_WITHIN_MS: u64 = 5_000;
 
 pub(super) struct Loss {
     /// The place of the route in the first policy.

@@ -55,6 +55,23 @@ pub fn has_heard(sim: &Sim, receiver: &str, began_ms: u64) -> bool {
     })
 }
 
+/// Whether the last word to a receiver about the traffic is that a route has none.
+pub fn knows_of_a_stop(sim: &Sim, receiver: &str) -> bool {
+    sim.receivers.with(|inboxes| {
+        let last = inboxes.heard.get(receiver).into_iter().flatten().rfind(|it| it.message.key == TRAFFIC);
+        last.is_some_and(|it| it.message.state == State::Problem && says_stopped(it))
+    })
+}
+
+/// Whether the last word to a receiver about the traffic is an all-clear.
+pub fn has_all_clear(sim: &Sim, receiver: &str) -> bool {
+    !has_heard(sim, receiver, u64::MAX)
+}
+
+fn says_stopped(heard: &Heard) -> bool {
+    ["No traffic", "does not flow"].iter().any(|words| heard.message.effect.contains(words))
+}
+
 impl Told {
     /// Returns a violation, if one is new.
     pub fn look(&mut self, sim: &Sim, sight: &Sight, losses: &[Loss]) -> Option<String> {
@@ -135,10 +152,8 @@ fn untrue(sim: &Sim, receiver: &Receiver) -> Option<String> {
     let stays = last.iter().find(|(key, it)| {
         it.message.state == State::Problem && is_single(key) && is_over(key) && !is_forgotten(it)
     });
-    let says_stopped =
-        |it: &&Heard| ["No traffic", "does not flow"].iter().any(|words| it.message.effect.contains(words));
     let wrong =
-        stays.map(|(_, it)| *it).or(heard.last().filter(says_stopped).filter(|it| !is_forgotten(it)))?;
+        stays.map(|(_, it)| *it).or(heard.last().filter(|it| says_stopped(it) && !is_forgotten(it)))?;
     Some(format!(
         "all is quiet, and {} has last heard: {} {}",
         receiver.name, wrong.message.title, wrong.message.effect

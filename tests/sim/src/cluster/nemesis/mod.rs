@@ -192,6 +192,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "receiver-refuses" if second::any => second::outages::refuses,
     "last-tunnel-flaps" if second::any => second::outages::flapping,
     "lone-survivor" if second::has_two_tunnels => second::outages::survivor,
+    "two-tellers" if second::has_two_tunnels => second::outages::two_tellers,
 };
 
 /// Waits for a random time.

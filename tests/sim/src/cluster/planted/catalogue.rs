@@ -422,4 +422,13 @@ pub const PLANTED: &[Planted] = &[
             10,
         ),
     ),
+    with_second_event(
+        "two-tellers",
+        bug(
+            "all-clear-unseen",
+            "a node gives the all-clear for stopped traffic although it does not see all routes",
+            &[Guard(Bug::AllClearUnseen)],
+            10,
+        ),
+    ),
 ];

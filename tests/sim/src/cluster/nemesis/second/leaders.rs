@@ -56,6 +56,7 @@ pub async fn no_credentials(scene: Scene) -> Option<()> {
 /// The other account answers no node. Each node may try once, and then the leadership must rest (L3).
 pub async fn account_silent(mut scene: Scene) -> Option<()> {
     let (route, sim) = (scene.route(|it| it.role.is_some())?, scene.sim.clone());
+    scene.until_read().await;
     let before = sim.tape.with(|record| record.epochs());
     sim.cloud.set_outage(Some(Outage { node: None, role: Some(role()), trouble: Trouble::Silent }));
     let cut = tokio::join!(scene.cut_in_use(&route), wait(45_000)).0;

@@ -12,6 +12,7 @@ use super::until;
 use crate::cluster::dice::Dice;
 use crate::cluster::installation::{MANY_ROUTES, site_of};
 use crate::cluster::invariants::l2::explain;
+use crate::cluster::invariants::shown::READ_WITHIN_MS;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
@@ -121,6 +122,11 @@ impl Scene {
 
     fn flows(&self, route: &Route) -> bool {
         self.sim.world().round_trip(&route.table, site_of(route)).is_ok()
+    }
+
+    /// Waits until T3 and T4 expect all nodes to know where the routes point.
+    async fn until_read(&self) {
+        wait(self.sim.policy.timing.reconcile_interval_ms + READ_WITHIN_MS + 1_000).await;
     }
 
     /// Waits for longer than T1 allows, with all routes at EC2's rate.

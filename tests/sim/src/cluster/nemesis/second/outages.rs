@@ -2,10 +2,10 @@
 
 use super::{Scene, other, wait};
 use crate::cluster::installation::site_of;
-use crate::cluster::invariants::t4::{BOUND_MS, has_heard};
-use crate::cluster::nemesis::until;
+use crate::cluster::invariants::t4::{BOUND_MS, has_all_clear, has_heard, knows_of_a_stop};
+use crate::cluster::nemesis::{others, until};
 use crate::cluster::policy::GATEWAYS;
-use arbiter_core::ids::NodeId;
+use arbiter_core::command::Operation;
 use std::time::Duration;
 
 /// Every installation has this receiver.
@@ -80,25 +80,27 @@ pub async fn flapping(mut scene: Scene) -> Option<()> {
     Some(())
 }
 
-/// All processes end, but that of the gateway in use. Then its tunnel fails.
+/// All processes end, but that of the gateway in use. Then its tunnel fails, twice.
 pub async fn survivor(mut scene: Scene) -> Option<()> {
+    const STEP_MS: u64 = 10_000 + BOUND_MS;
     let sim = scene.sim.clone();
     let route = super::over_two_tunnels(&sim.wanted())?.clone();
-    // By then it has read where the route points.
-    wait(sim.policy.timing.reconcile_interval_ms).await;
-    let (survivor, site, lasts_ms) = (scene.gateway_of(&route)?, site_of(&route), 10_000 + BOUND_MS);
+    scene.until_read().await;
+    let (survivor, site) = (scene.gateway_of(&route)?, site_of(&route));
     scene.say(&format!("only node {survivor} is left, and its tunnel to site {site} is cut"));
-    let down_for = Duration::from_millis(lasts_ms + scene.dice.between(0, 15_000));
-    let others: Vec<NodeId> = sim.nodes().into_iter().filter(|node| *node != survivor).collect();
-    others.into_iter().for_each(|node| sim.crash(node, usize::MAX, down_for));
-    let began_ms = sim.tape.now_ms();
-    sim.truth.set_cut(survivor, site, true);
-    wait(lasts_ms).await;
-    if scene.is_alone() && !has_heard(&sim, PAGER, began_ms) {
-        sim.tape.violation(
-            "T4",
-            format!("node {survivor} has no leader, and has not told of the outage of {}", route.id),
-        );
+    let steps = if scene.dice.chance(500) { &[true][..] } else { &[true, false, true] };
+    let down_for = Duration::from_millis(STEP_MS * steps.len() as u64 + scene.dice.between(0, 15_000));
+    others(&sim, survivor).into_iter().for_each(|node| sim.crash(node, usize::MAX, down_for));
+    for is_cut in steps {
+        sim.truth.set_cut(survivor, site, *is_cut);
+        wait(STEP_MS).await;
+        if scene.is_alone() && knows_of_a_stop(&sim, PAGER) != *is_cut {
+            let what = if *is_cut { "outage" } else { "return" };
+            sim.tape.violation(
+                "T4",
+                format!("node {survivor} has no leader, and has not told of the {what} of {}", route.id),
+            );
+        }
     }
     if scene.dice.chance(300) {
         sim.crash(survivor, usize::MAX, Duration::from_secs(1));
@@ -106,5 +108,32 @@ pub async fn survivor(mut scene: Scene) -> Option<()> {
     wait(scene.dice.between(0, 15_000)).await;
     sim.truth.set_cut(survivor, site, false);
     wait(15_000).await;
+    Some(())
+}
+
+/// The cluster is paused, and a firewall cuts off the node of the gateway in use, which still answers pings. All tunnels fail, and only those of the other gateway come back. So the
+/// leader's outage ends, and that of the lone node goes on.
+pub async fn two_tellers(scene: Scene) -> Option<()> {
+    let sim = scene.sim.clone();
+    let route = super::over_two_tunnels(&sim.wanted())?.clone();
+    scene.until_read().await;
+    let lone = scene.gateway_of(&route)?;
+    let firewall = |on| {
+        for (from, to) in others(&sim, lone).into_iter().flat_map(|node| [(lone, node), (node, lone)]) {
+            sim.net.line(from, to, |line| line.no_connections = on);
+        }
+    };
+    sim.retry(Operation::Pause { reason: "work on the tables".to_owned(), for_ms: None }).await;
+    firewall(true);
+    scene.outage(10_000 + BOUND_MS).await;
+    scene.say(&format!("node {lone} is cut off, and only its tunnels stay down"));
+    sim.truth.set_tunnel_down(lone, true);
+    wait(2 * BOUND_MS).await;
+    if scene.is_alone() && !scene.flows(&route) && has_all_clear(&sim, PAGER) {
+        sim.tape.violation("T4", format!("the pager has the all-clear, and {} has no traffic", route.id));
+    }
+    sim.truth.set_tunnel_down(lone, false);
+    firewall(false);
+    sim.retry(Operation::Resume).await;
     Some(())
 }
