@@ -87,7 +87,7 @@ if not ok and any(cases[name] for name in cases if name != "private-hosts-reach-
 }
 
 # All scenarios of the lab but its slice.
-scenarios=(goals following detours bfd direct-connect one-tunnel nat-instances accounts)
+scenarios=(goals following detours bfd direct-connect one-tunnel nat-instances accounts branches)
 
 scenario_passes() {
     scripts/lab packages --routers && scripts/lab --built run "$@"

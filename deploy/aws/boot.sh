@@ -74,6 +74,49 @@ with open("/etc/arbiter/cluster.toml", "rb") as file:
 PYTHON
 }
 
+# probe_with KEY: prints the `source` of the first probe that has this key, or has it as its kind.
+probe_with() {
+    python3 - "$1" <<'PYTHON'
+import sys, tomllib
+with open("/etc/arbiter/cluster.toml", "rb") as file:
+    probes = tomllib.load(file).get("probe", [])
+print(next((it.get("source", "") for it in probes if sys.argv[1] in (*it, it.get("kind"))), ""))
+PYTHON
+}
+
+# second_interface: prints the name of an Ethernet interface without the default route.
+second_interface() {
+    local first
+    first=$(ip -o route show default | sed 's/.* dev \([^ ]*\).*/\1/;q')
+    ip -o link | sed -n 's/^[0-9]*: \([^:@]*\).*link\/ether.*/\1/p' | grep -vxF -m 1 "$first"
+}
+
+# start_probe_interface ADDRESS: packets from this address leave through the witness's second interface, and so take the private route table.
+start_probe_interface() {
+    local device until=$((SECONDS + patience_s))
+    echo "== waiting for the second network interface, which has the address $1"
+    until device=$(second_interface); do
+        [[ $SECONDS -lt $until ]] || { echo "error: it is not attached"; exit 1; }
+        sleep 5
+    done
+    # The subnet is a /28, and its router has the first address.
+    cat >"$work/probe.network" <<NETWORK
+[Match]
+Name=$device
+[Network]
+Address=$1/28
+[Route]
+Gateway=${1%.*}.$((${1##*.} / 16 * 16 + 1))
+Table=7402
+[RoutingPolicyRule]
+From=$1
+Table=7402
+NETWORK
+    install -D -m 644 "$work/probe.network" /etc/systemd/network/05-route-arbiter-probe.network
+    systemctl enable --now systemd-networkd
+    networkctl reload
+}
+
 # start_tunnels NAME...
 start_tunnels() {
     local tunnel secret shared=
@@ -95,6 +138,10 @@ start_tunnels() {
     if [[ -d $work/link ]]; then
         echo "== installing the link to the other gateway"
         sh "$work"/link/*/install.sh
+    fi
+    if [[ -n $(probe_with bfd) ]]; then
+        echo "== starting BFD"
+        systemctl enable --now arbiterd-bfd
     fi
 }
 
@@ -150,6 +197,8 @@ elif [[ ${#tables[@]} -gt 0 && -z $owner_role ]]; then
     echo "== tagging the route tables"
     aws ec2 create-tags --resources "${tables[@]}" --tags "Key=route-arbiter,Value=$stack"
 fi
+source=$(probe_with route)
+[[ -n $tunnels || -z $source ]] || start_probe_interface "$source"
 echo "== starting the node"
 systemctl enable --now arbiterd
 echo "== waiting until \`arbiterctl doctor\` finds nothing critical"

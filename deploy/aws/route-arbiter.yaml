@@ -41,6 +41,23 @@ Parameters:
     Description: Whether the routers know only IKEv1 with weak algorithms}
   Detours: {Type: String, Default: "true", AllowedValues: ["true", "false"],
     Description: Whether a gateway sends its packets through the other one at once while its own tunnel fails. Only with two tunnels}
+  Bfd: {Type: String, Default: "true", AllowedValues: ["true", "false"],
+    Description: Whether the gateways offer BFD to the routers. A router without it loses nothing by that. Only with two tunnels}
+  DataCentreHost: {Type: String, Default: "",
+    Description: 'A host in DataCentreNetwork that answers pings. The witness then checks the whole way there and back. Needs ProbeNetwork',
+    AllowedPattern: '^(([0-9]{1,3}\.){3}[0-9]{1,3})?$', ConstraintDescription: 'must be an IPv4 address, such as 10.10.3.10, or empty'}
+  ProbeNetwork: {Type: String, Default: "",
+    Description: 'For DataCentreHost: a free /28 in VpcNetwork. It becomes a subnet with RouteTable1, from which the witness pings',
+    AllowedPattern: '^(([0-9]{1,3}\.){3}[0-9]{1,3}/28)?$', ConstraintDescription: 'must be a network such as 172.16.255.0/28, or empty'}
+  SpokeNetwork1: {Type: String, Default: "", Description: 'A further network that uses the tunnels, such as a VPC behind a transit gateway',
+    AllowedPattern: '^(([0-9]{1,3}\.){3}[0-9]{1,3}/[0-9]{1,2})?$',
+    ConstraintDescription: 'must be an IPv4 network, such as 172.17.0.0/16, or empty'}
+  SpokeNetwork2: {Type: String, Default: "", Description: A second one,
+    AllowedPattern: '^(([0-9]{1,3}\.){3}[0-9]{1,3}/[0-9]{1,2})?$',
+    ConstraintDescription: 'must be an IPv4 network, such as 172.17.0.0/16, or empty'}
+  SpokeNetwork3: {Type: String, Default: "", Description: 'A third one. For more, name a network that contains several',
+    AllowedPattern: '^(([0-9]{1,3}\.){3}[0-9]{1,3}/[0-9]{1,2})?$',
+    ConstraintDescription: 'must be an IPv4 network, such as 172.17.0.0/16, or empty'}
   Package: {Type: String, Description: The address of the Debian package of Route Arbiter,
     AllowedPattern: '^(https|s3)://[A-Za-z0-9._~:/?=&%+@-]+$',
     ConstraintDescription: 'must begin with https:// or s3://, and have no spaces'}
@@ -84,6 +101,12 @@ Rules:
         AssertDescription: OwnerRole needs Routes=existing. Only the owner of the tables can create routes
       - Assert: !Or [!Equals [!Ref ExternalId, ""], !Not [!Equals [!Ref OwnerRole, ""]]]
         AssertDescription: ExternalId needs OwnerRole
+  WholeWay:
+    Assertions:
+      - Assert: !Or [!Equals [!Ref DataCentreHost, ""], !Not [!Equals [!Ref ProbeNetwork, ""]]]
+        AssertDescription: DataCentreHost needs ProbeNetwork
+      - Assert: !Or [!Equals [!Ref DataCentreHost, ""], !Equals [!Ref OwnerRole, ""]]
+        AssertDescription: DataCentreHost does not work with OwnerRole. Only the owner of the VPC can create a subnet
 
 Conditions:
   OneTunnel: !Equals [!Ref Router2, ""]
@@ -93,6 +116,11 @@ Conditions:
   CreatesRoute1: !Equals [!Ref Routes, create]
   CreatesRoute2: !And [!Condition HasTable2, !Condition CreatesRoute1]
   HasDetours: !And [!Equals [!Ref Detours, "true"], !Not [!Condition OneTunnel]]
+  HasBfd: !And [!Equals [!Ref Bfd, "true"], !Not [!Condition OneTunnel]]
+  HasHost: !Not [!Equals [!Ref DataCentreHost, ""]]
+  HasSpoke1: !Not [!Equals [!Ref SpokeNetwork1, ""]]
+  HasSpoke2: !Not [!Equals [!Ref SpokeNetwork2, ""]]
+  HasSpoke3: !Not [!Equals [!Ref SpokeNetwork3, ""]]
   HasKey: !Not [!Equals [!Ref KeyName, ""]]
   HasVolumeKey: !Not [!Equals [!Ref VolumeKey, ""]]
   HasType1: !Not [!Equals [!Ref Gateway1Type, ""]]
@@ -186,6 +214,9 @@ Resources:
       VpcId: !Ref Vpc
       SecurityGroupIngress:
         - {IpProtocol: "-1", CidrIp: !Ref VpcNetwork, Description: from the VPC to the data centre}
+        - !If [HasSpoke1, {IpProtocol: "-1", CidrIp: !Ref SpokeNetwork1, Description: from a spoke}, !Ref AWS::NoValue]
+        - !If [HasSpoke2, {IpProtocol: "-1", CidrIp: !Ref SpokeNetwork2, Description: from a spoke}, !Ref AWS::NoValue]
+        - !If [HasSpoke3, {IpProtocol: "-1", CidrIp: !Ref SpokeNetwork3, Description: from a spoke}, !Ref AWS::NoValue]
         - {IpProtocol: udp, FromPort: 500, ToPort: 500, CidrIp: !Sub "${Router1}/32", Description: IKE}
         - {IpProtocol: udp, FromPort: 4500, ToPort: 4500, CidrIp: !Sub "${Router1}/32", Description: IKE and ESP in UDP}
         - {IpProtocol: "50", CidrIp: !Sub "${Router1}/32", Description: ESP}
@@ -196,6 +227,9 @@ Resources:
       VpcId: !Ref Vpc
       SecurityGroupIngress:
         - {IpProtocol: "-1", CidrIp: !Ref VpcNetwork, Description: from the VPC to the data centre}
+        - !If [HasSpoke1, {IpProtocol: "-1", CidrIp: !Ref SpokeNetwork1, Description: from a spoke}, !Ref AWS::NoValue]
+        - !If [HasSpoke2, {IpProtocol: "-1", CidrIp: !Ref SpokeNetwork2, Description: from a spoke}, !Ref AWS::NoValue]
+        - !If [HasSpoke3, {IpProtocol: "-1", CidrIp: !Ref SpokeNetwork3, Description: from a spoke}, !Ref AWS::NoValue]
         - {IpProtocol: udp, FromPort: 500, ToPort: 500,
           CidrIp: !If [OneTunnel, !Sub "${Router1}/32", !Sub "${Router2}/32"], Description: IKE}
         - {IpProtocol: udp, FromPort: 4500, ToPort: 4500,
@@ -438,6 +472,24 @@ Resources:
       Tags:
         - {Key: Name, Value: !Sub "${AWS::StackName} witness"}
 
+  # A second interface of the witness. Its pings take the route table of the private subnets, and its own traffic does not.
+  ProbeSubnet:
+    Type: AWS::EC2::Subnet
+    Condition: HasHost
+    Properties: {VpcId: !Ref Vpc, CidrBlock: !Ref ProbeNetwork, AvailabilityZone: !GetAtt Witness.AvailabilityZone}
+  ProbeSubnetTable:
+    Type: AWS::EC2::SubnetRouteTableAssociation
+    Condition: HasHost
+    Properties: {SubnetId: !Ref ProbeSubnet, RouteTableId: !Ref RouteTable1}
+  ProbeInterface:
+    Type: AWS::EC2::NetworkInterface
+    Condition: HasHost
+    Properties: {SubnetId: !Ref ProbeSubnet, GroupSet: [!Ref NodeGroup], SourceDestCheck: true}
+  ProbeInterfaceOfWitness:
+    Type: AWS::EC2::NetworkInterfaceAttachment
+    Condition: HasHost
+    Properties: {InstanceId: !Ref Witness, NetworkInterfaceId: !Ref ProbeInterface, DeviceIndex: "1", DeleteOnTermination: false}
+
   # After a failover, CloudFormation leaves these routes where they are. It deletes them with the stack.
   ToDataCentre1:
     Type: AWS::EC2::Route
@@ -457,49 +509,113 @@ Resources:
     Properties:
       Name: !Sub /route-arbiter/${AWS::StackName}/cluster.toml
       Type: String
+      # The standard tier is free, and takes 4 KiB. Only the longest names of roles need more.
+      Tier: Intelligent-Tiering
       Value: !Sub
         - | # cluster.toml.in
           # The configuration of all nodes. /etc/arbiter/cluster.example.toml explains every key.
           version = 1
-          cluster = {name = "${Stack}", mode = "observe"}
-          tls = {ca = "ca.crt", certificate = "node.crt", key = "node.key"}
-          ${Detour}
-          node = [
-            {id = 1, name = "gateway-1", zone = "${Zone1}", address = "${Address1}:7400"},
-            {id = 2, name = "gateway-2", zone = "${Zone2}", address = "${Address2}:7400"},
-            {id = 3, name = "witness", zone = "${Zone3}", address = "${Address3}:7400"},
-          ]
-          gateway = [
-            {name = "gateway-1", node = "gateway-1", zone = "${Zone1}", interface = "${Interface1}"},
-            {name = "gateway-2", node = "gateway-2", zone = "${Zone2}", interface = "${Interface2}"},
-          ]
-          path = [
-            {name = "tunnel-1", gateway = "gateway-1"},
-            {name = "tunnel-2", gateway = "gateway-2"},
-          ]
-          route = [
-            {name = "private-1", table = "${RouteTable1}", destination = "${DataCentreNetwork}", paths = ["tunnel-1", "tunnel-2"]${Role}},
-            ${Route2}
-          ]
-          probe = [
-            {name = "tunnel-1", path = "tunnel-1", target = "${Inside1}.1"},
-            {name = "tunnel-2", path = "tunnel-2", target = "${Probed2}.1"},
-            {name = "gateway-1", gateway = "gateway-1", target = "${Address1}"},
-            {name = "gateway-2", gateway = "gateway-2", target = "${Address2}"},
-          ]
+
+          [cluster]
+          name = "${Stack}"
+          mode = "observe"
+
+          [tls]
+          ca = "ca.crt"
+          certificate = "node.crt"
+          key = "node.key"
+
+          [[node]]
+          id = 1
+          name = "gateway-1"
+          zone = "${Zone1}"
+          address = "${Address1}:7400"
+
+          [[node]]
+          id = 2
+          name = "gateway-2"
+          zone = "${Zone2}"
+          address = "${Address2}:7400"
+
+          [[node]]
+          id = 3
+          name = "witness"
+          zone = "${Zone3}"
+          address = "${Address3}:7400"
+
+          [[gateway]]
+          name = "gateway-1"
+          node = "gateway-1"
+          zone = "${Zone1}"
+          interface = "${Interface1}"
+
+          [[gateway]]
+          name = "gateway-2"
+          node = "gateway-2"
+          zone = "${Zone2}"
+          interface = "${Interface2}"
+
+          [[path]]
+          name = "tunnel-1"
+          gateway = "gateway-1"
+
+          [[path]]
+          name = "tunnel-2"
+          gateway = "gateway-2"
+
+          [[probe]]
+          name = "tunnel-1"
+          path = "tunnel-1"
+          target = "${Inside1}.1"
+
+          [[probe]]
+          name = "tunnel-2"
+          path = "tunnel-2"
+          target = "${Probed2}.1"
+
+          [[probe]]
+          name = "forwarding-1"
+          path = "tunnel-1"
+          target = "${Inside1}.1"
+          kind = "forwarding"
+
+          [[probe]]
+          name = "forwarding-2"
+          path = "tunnel-2"
+          target = "${Probed2}.1"
+          kind = "forwarding"
+
+          [[probe]]
+          name = "gateway-1"
+          gateway = "gateway-1"
+          target = "${Address1}"
+
+          [[probe]]
+          name = "gateway-2"
+          gateway = "gateway-2"
+          target = "${Address2}"
+
+          [[route]]
+          name = "private-1"
+          table = "${RouteTable1}"
+          destination = "${DataCentreNetwork}"
+          paths = ["tunnel-1", "tunnel-2"]${Role}
+          ${Route2}
           [[tunnel]]
           path = "tunnel-1"
           public = "${Public1}"
           inside = "${Inside1}.2/30"
-          networks = ["${VpcNetwork}"]
+          networks = ["${VpcNetwork}"${Spokes}]
           peer = "${Router1}"
           peer_inside = "${Inside1}.1"
           peer_networks = ["${DataCentreNetwork}"]
           secret = "tunnel-1.psk"
           legacy = ${LegacyRouters}
+
           ${AddressOrTunnel2}
+          ${Sessions}${WholeWay}${Detour}
         - Stack: !Ref AWS::StackName
-          Detour: !If [HasDetours, "detour = {}", ""]
+          Detour: !If [HasDetours, "\n[detour]", ""]
           Zone1: !GetAtt Gateway1.AvailabilityZone
           Zone2: !GetAtt Gateway2.AvailabilityZone
           Zone3: !GetAtt Witness.AvailabilityZone
@@ -512,17 +628,57 @@ Resources:
           Probed2: !If [OneTunnel, !Ref Inside1, !Ref Inside2]
           Role: !If
             - HasExternalId
-            - !Sub ', role = "${OwnerRole}", external_id = "${ExternalId}"'
-            - !If [HasOwner, !Sub ', role = "${OwnerRole}"', ""]
+            - !Sub "\nrole = \"${OwnerRole}\"\nexternal_id = \"${ExternalId}\""
+            - !If [HasOwner, !Sub "\nrole = \"${OwnerRole}\"", ""]
+          Spokes: !Join
+            - ""
+            - - !If [HasSpoke1, !Sub ', "${SpokeNetwork1}"', ""]
+              - !If [HasSpoke2, !Sub ', "${SpokeNetwork2}"', ""]
+              - !If [HasSpoke3, !Sub ', "${SpokeNetwork3}"', ""]
           Route2: !If
             - HasTable2
             - !Sub
-              - '{name = "private-2", table = "${RouteTable2}", destination = "${DataCentreNetwork}", paths = ${Paths}${Role}},'
+              - | # route-2.toml.in
+                [[route]]
+                name = "private-2"
+                table = "${RouteTable2}"
+                destination = "${DataCentreNetwork}"
+                paths = ${Paths}${Role}
               - Paths: !If [OneTunnel, '["tunnel-1", "tunnel-2"]', '["tunnel-2", "tunnel-1"]']
                 Role: !If
                   - HasExternalId
-                  - !Sub ', role = "${OwnerRole}", external_id = "${ExternalId}"'
-                  - !If [HasOwner, !Sub ', role = "${OwnerRole}"', ""]
+                  - !Sub "\nrole = \"${OwnerRole}\"\nexternal_id = \"${ExternalId}\""
+                  - !If [HasOwner, !Sub "\nrole = \"${OwnerRole}\"", ""]
+            - ""
+          Sessions: !If
+            - HasBfd
+            - !Sub
+              - | # bfd.toml.in
+                [[probe]]
+                name = "bfd-1"
+                path = "tunnel-1"
+                kind = "bfd"
+                target = "${Inside1}.1"
+                source = "${Inside1}.2"
+
+                [[probe]]
+                name = "bfd-2"
+                path = "tunnel-2"
+                kind = "bfd"
+                target = "${Inside2}.1"
+                source = "${Inside2}.2"
+              - {Inside1: !Ref Inside1, Inside2: !Ref Inside2}
+            - ""
+          WholeWay: !If
+            - HasHost
+            - !Sub
+              - | # whole-way.toml.in
+                [[probe]]
+                name = "whole-way"
+                route = "private-1"
+                target = "${DataCentreHost}"
+                source = "${Source}"
+              - Source: !GetAtt ProbeInterface.PrimaryPrivateIpAddress
             - ""
           AddressOrTunnel2: !If
             - OneTunnel
@@ -543,7 +699,7 @@ Resources:
                 path = "tunnel-2"
                 public = "${Public2}"
                 inside = "${Inside2}.2/30"
-                networks = ["${VpcNetwork}"]
+                networks = ["${VpcNetwork}"${Spokes}]
                 peer = "${Router2}"
                 peer_inside = "${Inside2}.1"
                 peer_networks = ["${DataCentreNetwork}"]
@@ -551,6 +707,11 @@ Resources:
                 secret = "tunnel-2.psk"
                 legacy = ${LegacyRouters}
               - Public2: !Ref Gateway2Address
+                Spokes: !Join
+                  - ""
+                  - - !If [HasSpoke1, !Sub ', "${SpokeNetwork1}"', ""]
+                    - !If [HasSpoke2, !Sub ', "${SpokeNetwork2}"', ""]
+                    - !If [HasSpoke3, !Sub ', "${SpokeNetwork3}"', ""]
 
   Signal: {Type: AWS::CloudFormation::WaitConditionHandle}
   # Each node reports that `arbiterctl doctor` finds nothing critical, or why its boot has failed.

@@ -37,6 +37,13 @@ groups:
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}packets are sent through a tunnel, and nothing comes back"
           description: "on the far router, check the route back to the VPC, the firewall, and the traffic selectors of the tunnel"
+      - alert: RouteArbiterWayBackBroken
+        expr: max by (job, subject) (arbiter_alarm_active{code="way-back-broken"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the way back is broken: the path is Up, and nothing returns to the subnet"
+          description: "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up"
       - alert: RouteArbiterDetour
         expr: max by (job, subject) (arbiter_alarm_active{code="detour"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
@@ -352,6 +359,13 @@ groups:
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a probe has never had an answer: it says nothing"
           description: "let its packets pass, correct its target, or remove it from the policy"
+      - alert: RouteArbiterSiteUnprobed
+        expr: max by (job, subject) (arbiter_alarm_active{code="site-unprobed"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}no probe of a path takes the tunnel to one of its destinations"
+          description: "give that destination a `[[site]]` of its own. If it is behind the same tunnel, add a probe of a host in it"
       - alert: RouteArbiterClocksDiffer
         expr: max by (job, subject) (arbiter_alarm_active{code="clocks-differ"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m

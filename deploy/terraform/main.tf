@@ -20,9 +20,12 @@ locals {
 
   # What each route in cluster.toml gets if its table belongs to another account.
   role = join("", [
-    var.owner_role == "" ? "" : ", role = \"${var.owner_role}\"",
-    var.external_id == "" ? "" : ", external_id = \"${var.external_id}\"",
+    var.owner_role == "" ? "" : "\nrole = \"${var.owner_role}\"",
+    var.external_id == "" ? "" : "\nexternal_id = \"${var.external_id}\"",
   ])
+
+  spokes      = compact([var.spoke_network_1, var.spoke_network_2, var.spoke_network_3])
+  spokes_text = join("", [for network in local.spokes : ", \"${network}\""])
 
   # Two networks overlap if they are the same with the shorter of both prefixes.
   networks = [split("/", var.vpc_network), split("/", var.data_centre_network)]
@@ -128,7 +131,22 @@ locals {
     Router2           = var.router_2
     LegacyRouters     = var.legacy_routers
     VpcNetwork        = var.vpc_network
+    Spokes            = local.spokes_text
     DataCentreNetwork = var.data_centre_network
+  })
+  route_2 = templatefile("${path.module}/../aws/route-2.toml.in", {
+    RouteTable2       = var.route_table_2
+    DataCentreNetwork = var.data_centre_network
+    Paths             = local.one_tunnel ? "[\"tunnel-1\", \"tunnel-2\"]" : "[\"tunnel-2\", \"tunnel-1\"]"
+    Role              = local.role
+  })
+  sessions = templatefile("${path.module}/../aws/bfd.toml.in", {
+    Inside1 = var.inside_1
+    Inside2 = var.inside_2
+  })
+  whole_way = var.data_centre_host == "" ? "" : templatefile("${path.module}/../aws/whole-way.toml.in", {
+    DataCentreHost = var.data_centre_host
+    Source         = aws_network_interface.probe[0].private_ip
   })
 }
 
@@ -136,9 +154,11 @@ locals {
 resource "aws_ssm_parameter" "configuration" {
   name = "/route-arbiter/${var.name}/cluster.toml"
   type = "String"
+  # The standard tier is free, and takes 4 KiB. Only the longest names of roles need more.
+  tier = "Intelligent-Tiering"
   value = templatefile("${path.module}/../aws/cluster.toml.in", {
     Stack             = var.name
-    Detour            = var.detours && !local.one_tunnel ? "detour = {}" : ""
+    Detour            = var.detours && !local.one_tunnel ? "\n[detour]" : ""
     Zone1             = data.aws_subnet.of["gateway-1"].availability_zone
     Zone2             = data.aws_subnet.of["gateway-2"].availability_zone
     Zone3             = data.aws_subnet.of["witness"].availability_zone
@@ -157,11 +177,9 @@ resource "aws_ssm_parameter" "configuration" {
     DataCentreNetwork = var.data_centre_network
     Role              = local.role
     AddressOrTunnel2  = chomp(local.one_tunnel ? local.address : local.tunnel_2)
-    Route2 = var.route_table_2 == "" ? "" : join("", [
-      "{name = \"private-2\", table = \"${var.route_table_2}\", destination = \"${var.data_centre_network}\", ",
-      local.one_tunnel ? "paths = [\"tunnel-1\", \"tunnel-2\"]" : "paths = [\"tunnel-2\", \"tunnel-1\"]",
-      local.role,
-      "},",
-    ])
+    Spokes            = local.spokes_text
+    Route2            = var.route_table_2 == "" ? "" : local.route_2
+    Sessions          = var.bfd && !local.one_tunnel ? local.sessions : ""
+    WholeWay          = local.whole_way
   })
 }

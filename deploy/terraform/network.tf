@@ -13,6 +13,39 @@ resource "aws_route" "to_data_centre" {
   }
 }
 
+# A second interface of the witness. Its pings take the route table of the private subnets, and its own traffic does not.
+resource "aws_subnet" "probe" {
+  count             = var.data_centre_host == "" ? 0 : 1
+  vpc_id            = var.vpc
+  cidr_block        = var.probe_network
+  availability_zone = data.aws_subnet.of["witness"].availability_zone
+  lifecycle {
+    precondition {
+      condition     = var.probe_network != "" && var.owner_role == ""
+      error_message = "data_centre_host needs probe_network, and does not work with owner_role: only the owner of the VPC can create a subnet."
+    }
+  }
+}
+
+resource "aws_route_table_association" "probe" {
+  count          = length(aws_subnet.probe)
+  subnet_id      = aws_subnet.probe[0].id
+  route_table_id = var.route_table_1
+}
+
+resource "aws_network_interface" "probe" {
+  count           = length(aws_subnet.probe)
+  subnet_id       = aws_subnet.probe[0].id
+  security_groups = [aws_security_group.nodes.id]
+}
+
+resource "aws_network_interface_attachment" "probe" {
+  count                = length(aws_subnet.probe)
+  instance_id          = aws_instance.of["witness"].id
+  network_interface_id = aws_network_interface.probe[0].id
+  device_index         = 1
+}
+
 # Nodes may change only what has this tag. In another account, the owner sets it.
 resource "aws_ec2_tag" "managed" {
   for_each    = var.owner_role == "" ? local.tables : {}
@@ -81,7 +114,7 @@ resource "aws_security_group" "gateway" {
     protocol    = "-1"
     from_port   = 0
     to_port     = 0
-    cidr_blocks = [var.vpc_network]
+    cidr_blocks = concat([var.vpc_network], local.spokes)
   }
   dynamic "ingress" {
     for_each = { IKE = 500, "IKE and ESP in UDP" = 4500 }

@@ -143,6 +143,62 @@ variable "detours" {
   description = "Whether a gateway sends its packets through the other one at once while its own tunnel fails. Only with two tunnels"
 }
 
+variable "bfd" {
+  type        = bool
+  default     = true
+  description = "Whether the gateways offer BFD to the routers. A router without it loses nothing by that. Only with two tunnels"
+}
+
+variable "data_centre_host" {
+  type        = string
+  default     = ""
+  description = "A host in data_centre_network that answers pings. The witness then checks the whole way there and back. Needs probe_network"
+  validation {
+    condition     = var.data_centre_host == "" || can(cidrnetmask("${var.data_centre_host}/32"))
+    error_message = "It must be an IPv4 address, such as 10.10.3.10, or empty."
+  }
+}
+
+variable "probe_network" {
+  type        = string
+  default     = ""
+  description = "For data_centre_host: a free /28 in vpc_network. It becomes a subnet with route_table_1, from which the witness pings"
+  validation {
+    condition     = var.probe_network == "" || try(cidrnetmask(var.probe_network), "") == "255.255.255.240"
+    error_message = "It must be a network such as 172.16.255.0/28, or empty."
+  }
+}
+
+variable "spoke_network_1" {
+  type        = string
+  default     = ""
+  description = "A further network that uses the tunnels, such as a VPC behind a transit gateway"
+  validation {
+    condition     = var.spoke_network_1 == "" || can(cidrnetmask(var.spoke_network_1))
+    error_message = "It must be an IPv4 network, such as 172.17.0.0/16, or empty."
+  }
+}
+
+variable "spoke_network_2" {
+  type        = string
+  default     = ""
+  description = "A second one"
+  validation {
+    condition     = var.spoke_network_2 == "" || can(cidrnetmask(var.spoke_network_2))
+    error_message = "It must be an IPv4 network, such as 172.17.0.0/16, or empty."
+  }
+}
+
+variable "spoke_network_3" {
+  type        = string
+  default     = ""
+  description = "A third one. For more, name a network that contains several"
+  validation {
+    condition     = var.spoke_network_3 == "" || can(cidrnetmask(var.spoke_network_3))
+    error_message = "It must be an IPv4 network, such as 172.17.0.0/16, or empty."
+  }
+}
+
 variable "package" {
   type        = string
   description = "The address of the Debian package of Route Arbiter"

@@ -48,6 +48,8 @@ def for_moto(parameters: dict, signal_url: str = "") -> dict:
         subnet = resources[f"{name}Interface"]["Properties"]["SubnetId"]
         resources[name]["Properties"] |= {key: launch[key] for key in ("ImageId", "UserData")} | {"SubnetId": subnet}
         del resources[name]["DependsOn"], resources[f"{name}AddressOfInterface"]
+    # `create` attaches it.
+    resources.pop("ProbeInterfaceOfWitness", None)
     # There are no wait conditions.
     settings = launch["UserData"]["Fn::Base64"]["Fn::Join"][1]
     settings[0]["Fn::Sub"] = settings[0]["Fn::Sub"].replace("${Signal}", signal_url)
@@ -120,6 +122,8 @@ def create(url: str, name: str, parameters: dict, signal_url: str = "") -> dict:
             "public": address["PublicIp"],
             "user_data": base64.b64decode(data).decode(),
         }
+    if "ProbeInterface" in ids:
+        ec2.attach_network_interface(DeviceIndex=2, InstanceId=ids["Witness"], NetworkInterfaceId=ids["ProbeInterface"])
     [stack] = cloudformation.describe_stacks(StackName=name)["Stacks"]
     outputs = {it["OutputKey"]: it["OutputValue"] for it in stack["Outputs"]}
     configuration = client("ssm", url).get_parameter(Name=f"/route-arbiter/{name}/cluster.toml")["Parameter"]["Value"]

@@ -1,6 +1,6 @@
 """Takes the steps of docs/deploying.md. `scripts/production-test` starts this, and says what is real here.
 
-    python deploy/tests/production.py [--json] IMAGE PROGRAMS
+    python deploy/tests/production.py [--json] [--bench] IMAGE PROGRAMS
 
 IMAGE is the folder with the Debian of the instances and its mirror. PROGRAMS has `arbiterd` and `arbiterctl`.
 """
@@ -12,6 +12,7 @@ import os
 import re
 import shutil
 import signal
+import statistics
 import subprocess
 import sys
 import threading
@@ -23,6 +24,7 @@ import moto_stack
 import simulated_aws
 import steps
 import systems
+from data_centre import SERVER, DataCentre
 from systems import on, run, until
 
 URL = f"http://{systems.AWS}"
@@ -31,19 +33,11 @@ DATA_CENTRE = "10.10.0.0/16"
 ROUTERS = {"router-1": "52.50.130.77", "router-2": "52.51.34.140"}
 OPERATOR = "198.51.100.7"
 
-# A host in a private subnet, and one in the data centre. It answers through the router from which the question came.
-PRIVATE, SERVER = "172.16.10.10", "10.10.3.10"
-ANSWERS = """
-table ip answers {
-    counter router-1 {}
-    counter router-2 {}
-    chain arriving {
-        type filter hook prerouting priority mangle;
-        iifname router-1 icmp type echo-request counter name router-1 meta mark set 1
-        iifname router-2 icmp type echo-request counter name router-2 meta mark set 2
-    }
-}
-"""
+# A host in a private subnet, and the subnet from which the witness probes.
+PRIVATE, PROBE_NETWORK = "172.16.10.10", "172.16.255.0/28"
+
+# The benchmark: so many cuts, and the longest median outage in seconds.
+CUTS, OUTAGE_MAX_S = 5, 0.3
 
 
 class Way:
@@ -58,6 +52,7 @@ class Way:
         for host, address in (("operator", OPERATOR), ("private-1", PRIVATE)):
             systems.add_host(host)
             systems.connect(host, address)
+        self.data_centre = DataCentre(folder, PRIVATE)
         # The operator's programs run on this machine.
         (folder / "hosts").write_text(f"127.0.0.1 localhost\n{systems.AWS} {' '.join(self.aws.names())}\n")
         run("mount", "--bind", str(folder / "hosts"), "/etc/hosts")
@@ -109,6 +104,8 @@ class Way:
     def stack_is_created(self):
         parameters = moto_stack.surroundings(URL, VPC) | {
             "DataCentreNetwork": DATA_CENTRE,
+            "DataCentreHost": SERVER,
+            "ProbeNetwork": PROBE_NETWORK,
             "Router1": ROUTERS["router-1"],
             "Router2": ROUTERS["router-2"],
             "OperatorNetwork": f"{OPERATOR}/32",
@@ -133,11 +130,15 @@ class Way:
             system.write("srv/user-data", node["user_data"]).chmod(0o700)
             system.wait_and_connect(node["private"])
             system.inside("systemd-run", "--quiet", "--unit=user-data", "/srv/user-data")
+        # The second interface of the witness is attached while it boots.
+        run("ip", "link", "add", "probe", "up", "type", "veth", "peer", "name", "eth1", "netns", "witness")
+        run("ip", "address", "add", PROBE_NETWORK.replace(".0/", ".1/"), "dev", "probe")
         until(600, lambda: len(self.aws.signals) == 3 or any(it["Status"] != "SUCCESS" for it in self.aws.signals))
         for said in self.aws.signals:
             if said["Status"] != "SUCCESS":
                 raise RuntimeError(said["Reason"])
-        run("ip", "rule", "add", "iif", "private-1", "lookup", "1000")
+        for subnet in ("private-1", "probe"):
+            run("ip", "rule", "add", "iif", subnet, "lookup", "1000")
         threading.Thread(target=self.follow_routes, daemon=True).start()
 
     def follow_routes(self):
@@ -154,21 +155,27 @@ class Way:
         self.follow("3. The routers")
         for router in ROUTERS:
             self.system(router)
-        systems.add_host("data-centre")
-        on("data-centre", "ip", "address", "add", f"{SERVER}/32", "dev", "lo")
-        on("data-centre", "sysctl", "-qw", "net.ipv4.fwmark_reflect=1")
         for number, (router, address) in enumerate(ROUTERS.items(), 1):
             self.systems[router].wait_and_connect(address)
-            systems.wire(router, f"10.10.{number}.1", "data-centre", f"10.10.{number}.2")
-            on(router, "ip", "route", "add", SERVER, "via", f"10.10.{number}.2")
-            on("data-centre", "ip", "route", "add", "default", "via", f"10.10.{number}.1", "table", str(number))
-            on("data-centre", "ip", "rule", "add", "fwmark", str(number), "lookup", str(number))
+            self.data_centre.connect(router, number)
             # What docs/tunnels.md says. Until then, the router refuses the tunnel.
             shutil.copytree(self.folder / "routers" / f"tunnel-{number}" / "peer-strongswan", self.systems[router].root / "srv/tunnel")
             self.systems[router].inside("apt-get", "-qy", "update")
             self.systems[router].inside("sh", "tunnel/install.sh")
-        on("data-centre", "nft", ANSWERS)
+            self.systems[router].inside("sh", "tunnel/install-routing.sh")
         until(90, lambda: all(path["verdict"] == "up" for route in self.answer("routes")["routes"] for path in route["paths"]))
+
+    def probes(self) -> dict:
+        return {it["id"]: {seen["verdict"] for seen in it["observers"]} for it in self.answer("probes")["probes"]}
+
+    def bfd_is_up_and_the_witness_gets_answers_through_the_route(self):
+        until(90, lambda: all(self.probes()[it] == {"up"} for it in ("bfd-1", "bfd-2", "whole-way")))
+        self.all_is_at_home(acts=False)
+
+    def all_is_at_home(self, acts: bool = True):
+        until(180, lambda: self.way() == "router-1" and self.data_centre.way_back(PRIVATE) == "router-1")
+        if acts:
+            until(180, lambda: self.target() == self.nodes["gateway-1"]["private"])
 
     def doctor_finds_nothing_critical(self):
         def critical() -> list:
@@ -203,7 +210,7 @@ class Way:
     def packets(self):
         """Sends packets from the private host while the block runs. Yields an object that then has the results."""
         seen = types.SimpleNamespace()
-        ping = ["nsenter", "--net=/run/netns/private-1", "ping", "-D", "-i", "0.02", SERVER]
+        ping = ["nsenter", "--net=/run/netns/private-1", "ping", "-D", "-i", "0.01", SERVER]
         # Not into a pipe: ping would stop sending when nobody reads.
         with open(self.folder / "packets", "w") as output:
             stream = subprocess.Popen(ping, stdin=subprocess.DEVNULL, stdout=output)
@@ -242,7 +249,54 @@ class Way:
 
     def route_returns_to_the_repaired_tunnel(self):
         self.systems["gateway-1"].inside("systemctl", "start", "strongswan")
-        until(120, lambda: self.way() == "router-1")
+        self.all_is_at_home()
+
+    def outage_of_a_cut_line(self) -> float:
+        """Drops all packets of the first router. Returns the longest time without an answer, in seconds."""
+        address = ROUTERS["router-1"]
+        chain = f"type filter hook forward priority 0; ip saddr {address} drop; ip daddr {address} drop;"
+        with self.packets() as seen:
+            until(10, lambda: " bytes from " in (self.folder / "packets").read_text())
+            run("nft", f"table ip cut {{ chain forward {{ {chain} }}; }}")
+            until(30, lambda: self.way() == "router-2")
+            until(30, lambda: self.target() == self.nodes["gateway-2"]["private"])
+        run("nft", "delete table ip cut")
+        self.all_is_at_home()
+        return seen.gap
+
+    def benchmark_of_a_cut_line_there_and_back(self):
+        outages = sorted(self.outage_of_a_cut_line() for _ in range(CUTS))
+        said = f"median {statistics.median(outages) * 1000:.0f} ms of " + ", ".join(f"{it * 1000:.0f}" for it in outages)
+        self.notes.append(said)
+        if statistics.median(outages) > OUTAGE_MAX_S:
+            raise RuntimeError(said)
+
+    def gateway_that_forwards_nothing_tells_its_router(self):
+        with self.packets() as seen:
+            until(10, lambda: " bytes from " in (self.folder / "packets").read_text())
+            on("gateway-1", "sysctl", "-qw", "net.ipv4.ip_forward=0")
+            until(30, lambda: self.way() == "router-2")
+        self.notes.append(f"the private host had no answer for {seen.gap:.1f} s")
+        on("gateway-1", "sysctl", "-qw", "net.ipv4.ip_forward=1")
+        self.all_is_at_home()
+
+    def broken_way_back_is_noticed(self):
+        def alarms() -> set:
+            return {alarm["code"] for alarm in self.answer("status")["alarms"]}
+
+        on("data-centre", "ip", "route", "add", "blackhole", VPC)
+        until(30, lambda: {"traffic-stopped", "way-back-broken"} <= alarms())
+        on("data-centre", "ip", "route", "delete", "blackhole", VPC)
+        until(30, lambda: "traffic-stopped" not in alarms())
+
+    def speaker_that_hangs_is_restarted_and_no_route_moves(self):
+        gateway = self.systems["gateway-1"]
+        gateway.inside("systemctl", "kill", "--signal=STOP", "arbiterd-bfd")
+        until(30, lambda: gateway.inside("systemctl", "show", "--value", "-p", "NRestarts", "arbiterd-bfd").strip() == "1")
+        until(30, lambda: self.probes()["bfd-1"] == {"up"})
+        if self.target() != self.nodes["gateway-1"]["private"]:
+            raise RuntimeError("the route has moved")
+        self.all_is_at_home()
 
     def reboot_of_the_gateway_loses_no_packet(self):
         with self.packets() as seen:
@@ -278,11 +332,11 @@ class Way:
             files = [system.root.parent / "console", system.root / "var/log/route-arbiter-boot.log"]
             texts = {file.name: file.read_text(errors="replace") for file in files if file.exists()}
             try:
-                texts["journal"] = system.inside("journalctl", "--no-pager", "-o", "cat", "-u", "arbiterd", "-u", "strongswan")
+                texts["journal"] = system.inside("journalctl", "--no-pager", "-o", "cat", "-u", "arbiterd", "-u", "strongswan", "-u", "bird")
             except RuntimeError as error:
                 texts["journal"] = str(error)
             said += [f"== {system.name}: {name}\n" + "\n".join(text.splitlines()[-40:]) for name, text in texts.items()]
-        return "\n".join(said)
+        return "\n".join([*said, "== FRR", self.data_centre.log.read_text()[-2_000:]])
 
 
 STEPS = [
@@ -290,12 +344,17 @@ STEPS = [
     Way.stack_is_created,
     Way.instances_run_their_user_data,
     Way.routers_are_configured_and_both_tunnels_come_up,
+    Way.bfd_is_up_and_the_witness_gets_answers_through_the_route,
     Way.doctor_finds_nothing_critical,
     Way.cluster_acts_and_packets_take_the_first_tunnel,
     Way.gateways_are_ready_for_detours,
+    Way.benchmark_of_a_cut_line_there_and_back,
     Way.first_tunnel_is_cut_and_packets_take_the_second_one_although_ec2_refuses_changes,
     Way.route_moves_as_soon_as_ec2_accepts_changes,
     Way.route_returns_to_the_repaired_tunnel,
+    Way.gateway_that_forwards_nothing_tells_its_router,
+    Way.broken_way_back_is_noticed,
+    Way.speaker_that_hangs_is_restarted_and_no_route_moves,
     Way.reboot_of_the_gateway_loses_no_packet,
     Way.nothing_is_left_in_aws,
     Way.nothing_asked_the_real_metadata_service,
@@ -304,8 +363,8 @@ STEPS = [
 
 def main() -> int:
     words = sys.argv[1:]
-    as_json = words[:1] == ["--json"]
-    if len(words) != 2 + as_json:
+    as_json, bench = "--json" in words, "--bench" in words
+    if len(words) != 2 + as_json + bench:
         sys.exit(__doc__)
     image, programs = (Path(word).resolve() for word in words[-2:])
     # In memory: the systems and all keys end with this process.
@@ -315,9 +374,9 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by a signal"))
     way = Way(image, programs, folder)
     try:
-        results = steps.take_all(way, STEPS)
+        results = steps.take_all(way, [it for it in STEPS if bench or not it.__name__.startswith("benchmark")])
     finally:
-        for system in way.systems.values():
+        for system in (*way.systems.values(), way.data_centre):
             system.switch_off()
     ok = all(result["result"] == "ok" for result in results)
     if as_json:

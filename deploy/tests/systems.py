@@ -128,14 +128,6 @@ def connect(host: str, address: str):
     on(host, "ip", "route", "add", "default", "via", gateway)
 
 
-def wire(host: str, address: str, other: str, other_address: str):
-    """A link between two hosts. Each end has the name of the other host."""
-    run("ip", "link", "add", other, "netns", host, "type", "veth", "peer", "name", host, "netns", other)
-    for here, there, its_address in ((host, other, address), (other, host, other_address)):
-        on(here, "ip", "address", "add", f"{its_address}/24", "dev", there)
-        on(here, "ip", "link", "set", there, "up")
-
-
 def translate(elastic: dict[str, str], vpc: str):
     """The internet gateway of the VPC. `elastic` has the Elastic IP of each private address."""
     inward = "\n".join(f"ip daddr {public} dnat to {private}" for private, public in elastic.items())

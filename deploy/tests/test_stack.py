@@ -25,7 +25,7 @@ class Stack(unittest.TestCase):
         return moto_stack.client(service, cls.url)
 
     def configuration(self, made: dict) -> dict:
-        self.assertLess(len(made["configuration"].encode()), PARAMETER_BYTES_MAX)
+        self.assertLess(len(made["configuration"].encode()), PARAMETER_BYTES_MAX, "a larger parameter is not free")
         return tomllib.loads(made["configuration"])
 
     def targets(self, destination: str) -> list[str]:
@@ -52,6 +52,27 @@ class Stack(unittest.TestCase):
             self.assertNotIn("instance", gateway, "a new instance with the same interface needs no new configuration")
             self.assertEqual(tunnel["public"], made["public"])
         self.assertEqual([route["table"] for route in cluster["route"]], self.tables)
+
+    def test_each_tunnel_has_bfd_and_the_sections_of_the_manual_can_be_added(self):
+        cluster = self.configuration(self.made)
+        sessions = [(it["path"], it["target"]) for it in cluster["probe"] if it.get("kind") == "bfd"]
+        self.assertEqual(sessions, [(it["path"], it["peer_inside"]) for it in cluster["tunnel"]])
+        for section in ("node", "gateway", "path", "route", "probe", "tunnel"):
+            longer = tomllib.loads(f"{self.made['configuration']}\n[[{section}]]\n")
+            self.assertEqual(len(longer[section]), len(cluster[section]) + 1)
+
+    def test_a_host_is_probed_through_the_first_table_and_spokes_may_use_the_tunnels(self):
+        spokes = {"SpokeNetwork1": "172.17.0.0/16", "SpokeNetwork3": "172.18.0.0/15"}
+        more = {"Routes": "existing", "DataCentreHost": "10.10.3.10", "ProbeNetwork": "172.16.255.0/28"}
+        made = moto_stack.create(self.url, "hub", self.parameters | more | spokes)
+        cluster, ids = self.configuration(made), made["resources"]
+        [probe] = [it for it in cluster["probe"] if "route" in it]
+        self.assertIn(ipaddress.ip_address(probe["source"]), ipaddress.ip_network(more["ProbeNetwork"]))
+        [table] = self.ec2.describe_route_tables(RouteTableIds=self.tables[:1])["RouteTables"]
+        self.assertIn(ids["ProbeSubnet"], [it.get("SubnetId") for it in table["Associations"]])
+        self.assertEqual([it["networks"] for it in cluster["tunnel"]], [[GOOD["VpcNetwork"], *spokes.values()]] * 2)
+        for group in ("Gateway1Group", "Gateway2Group"):
+            self.assertLessEqual({("-1", None, it) for it in spokes.values()}, self.rules(ids[group]))
 
     def test_the_user_data_of_all_instances_is_a_script_that_fits(self):
         for node in self.nodes.values():
@@ -123,11 +144,12 @@ class Stack(unittest.TestCase):
 
     def test_one_table_that_has_its_route_is_enough(self):
         less = {name: value for name, value in self.parameters.items() if name != "RouteTable2"}
-        less |= {"Routes": "existing", "Detours": "false"}
+        less |= {"Routes": "existing", "Detours": "false", "Bfd": "false"}
         made = moto_stack.create(self.url, "small", less)
         self.assertNotIn("ToDataCentre1", made["resources"])
         cluster = self.configuration(made)
         self.assertEqual([route["name"] for route in cluster["route"]], ["private-1"])
+        self.assertNotIn("bfd", [probe.get("kind") for probe in cluster["probe"]])
         self.assertNotIn("detour", cluster)
 
     def test_with_one_router_the_gateways_share_an_address_that_nobody_has_yet(self):
@@ -138,7 +160,7 @@ class Stack(unittest.TestCase):
         [found] = self.ec2.describe_addresses(AllocationIds=[address["elastic_ip"]])["Addresses"]
         self.assertFalse(found.get("AssociationId"))
         self.assertEqual([tunnel["public"], made["outputs"]["TunnelAddress"]], [found["PublicIp"]] * 2)
-        self.assertEqual([it["target"] for it in cluster["probe"] if "path" in it], [tunnel["peer_inside"]] * 2)
+        self.assertEqual([it["target"] for it in cluster["probe"] if "path" in it], [tunnel["peer_inside"]] * 4)
         self.assertEqual([it["paths"] for it in cluster["route"]], [address["paths"]] * 2)
         self.assertNotIn("detour", cluster)
         self.assertEqual(self.targets("10.20.0.0/16"), [ids["Gateway1Interface"]] * 2)

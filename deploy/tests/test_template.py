@@ -61,7 +61,7 @@ class Template(unittest.TestCase):
 
     def test_the_copied_texts_are_those_of_the_files(self):
         text = template.FILE.read_text()
-        self.assertEqual(len([line for line in text.splitlines() if template.COPY.match(line)]), 4)
+        self.assertEqual(len([line for line in text.splitlines() if template.COPY.match(line)]), 7)
         self.assertEqual(text, template.with_copies(text), "run `scripts/templates --write`")
 
     def test_a_node_may_do_what_the_program_calls_and_no_more(self):
@@ -99,6 +99,8 @@ class Template(unittest.TestCase):
             ("OwnerRole", f'{OWNER_ROLE}"', "OwnerRole: must be the ARN of a role"),
             ("ExternalId", "x-1", "ExternalId needs OwnerRole"),
             ("ExternalId", 'x",drift="adopt', "ExternalId: must have 2 to 256 letters"),
+            ("DataCentreHost", "10.10.3.10", "DataCentreHost needs ProbeNetwork"),
+            ("ProbeNetwork", "172.16.9.0/24", "ProbeNetwork: must be a network such as 172.16.255.0/28"),
             ("RootDevice", "sda1", "RootDevice: must be the name of a device, such as /dev/xvda"),
             ("VolumeKey", "alias/ebs", "VolumeKey: must be the ARN of a key, and not of an alias, or empty"),
         ]:

@@ -30,7 +30,13 @@ const TABLE: &[Allowed] = &[
         uses: &["arbiter-core", "arbiter-proto", "arbiter-raft"],
         tests_use: &["arbiter-guarantees", "arbiter-reference", "arbiter-simulated-ec2"],
     },
-    allowed("arbiter-probe", &["arbiter-core", "arbiter-control"]),
+    Allowed {
+        name: "arbiter-bfd",
+        uses: &["arbiter-core", "arbiter-control"],
+        tests_use: &["arbiter-reference"],
+    },
+    // A BFD session is a kind of probe.
+    allowed("arbiter-probe", &["arbiter-core", "arbiter-control", "arbiter-bfd"]),
     allowed("arbiter-https", &[]),
     // It has no AWS code, so that the simulation can run it.
     Allowed {
@@ -61,6 +67,7 @@ const TABLE: &[Allowed] = &[
             "arbiter-raft",
             "arbiter-control",
             "arbiter-probe",
+            "arbiter-bfd",
             "arbiter-ec2",
             "arbiter-linux",
             "arbiter-notify",
@@ -104,6 +111,7 @@ const TABLE: &[Allowed] = &[
             "arbiter-core",
             "arbiter-raft",
             "arbiter-control",
+            "arbiter-bfd",
             "arbiter-notify",
             "arbiter-guarantees",
             "arbiter-reference",
@@ -119,6 +127,7 @@ const TABLE: &[Allowed] = &[
             "arbiter-proto",
             "arbiter-raft",
             "arbiter-control",
+            "arbiter-bfd",
             "arbiter-ec2",
             "arbiterctl",
             "arbiterd",

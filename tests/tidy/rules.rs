@@ -27,6 +27,11 @@ pub fn findings(by: &str, catalogue: &[(&str, &str)], claims: &[Claim]) -> Vec<S
 
 #[test]
 fn every_rule_has_a_test_that_names_it() {
+    assert_eq!(
+        RULES.iter().map(|(name, _)| name).collect::<BTreeSet<_>>().len(),
+        RULES.len(),
+        "a name is used twice"
+    );
     let tree = modules::of_workspace();
     crate::expect_none(
         "rules without a test (`arbiter_core::rules::proves(\"…\")`)",

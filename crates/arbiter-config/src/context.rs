@@ -120,7 +120,7 @@ impl Context {
     fn original(&self, place: &str) -> Option<String> {
         let end = place.find(']')? + 1;
         let first = self.copies.get(&place[..end])?;
-        let of_its_own = outer(place).any(|place| self.places.contains_key(place));
+        let of_its_own = outer(place).any(|place| place.len() >= end && self.places.contains_key(place));
         (!of_its_own).then(|| format!("{first}{}", &place[end..]))
     }
 

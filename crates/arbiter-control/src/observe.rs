@@ -376,6 +376,7 @@ fn own_probes(prober: &dyn Prober, now: MonoMs) -> BTreeMap<ProbeId, ReportedPro
             loss_permille: status.loss_permille,
             answered_age_ms: status.last_answer.map(|at| now.since_ms(at)),
             error: status.last_error,
+            withdrawn: status.withdrawn,
         };
         (id, reported)
     });

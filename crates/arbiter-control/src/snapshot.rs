@@ -117,6 +117,7 @@ impl Snapshot {
 
     /// Raises the alarm for traffic that has stopped. It comes last, because it takes its advice from the others.
     pub fn add_traffic_alarm(&mut self) {
+        self.alarms.extend(flow::ways_back_broken(&self.flows));
         self.alarms.extend(flow::alarm(&self.state.policy, &self.flows, &self.alarms));
     }
 
@@ -244,15 +245,7 @@ pub fn alarms_about_nodes(snapshot: &Snapshot, lease_ms: u64) -> Vec<Alarm> {
     for (report, age_ms) in &snapshot.reports {
         let node = policy.node_name(report.node);
         alarms.extend(detours(snapshot, report));
-        for (probe, status) in
-            report.probes.iter().filter(|(probe, it)| it.state != Verdict::Up && !snapshot.is_excused(probe))
-        {
-            if let Some(error) = &status.error {
-                alarms.push(Alarm::new(Code::ProbeBroken, probe, format!("from {node}: {error}")));
-            } else if snapshot.never_answered(report.node, probe) && snapshot.is_fresh(report.node) {
-                alarms.push(Alarm::new(Code::ProbeUnanswered, probe, format!("from {node}")));
-            }
-        }
+        alarms.extend(of_probes(snapshot, report));
         // An old report proves nothing about the disk now.
         if let Some(slow_ms) = report.disk_slow_ms.filter(|_| snapshot.is_fresh(report.node)) {
             let detail = format!("the slowest recent write took {}", HumanMs(slow_ms));
@@ -273,6 +266,45 @@ pub fn alarms_about_nodes(snapshot: &Snapshot, lease_ms: u64) -> Vec<Alarm> {
             let side = if report.wall_ms > snapshot.wall_ms { "ahead of" } else { "behind" };
             let apart = format!("{} {side} the clock of {me}", HumanMs(apart_ms));
             alarms.push(Alarm::new(Code::ClocksDiffer, node, apart));
+        }
+    }
+    alarms
+}
+
+/// Alarms for the probes of one node that say nothing.
+fn of_probes(snapshot: &Snapshot, report: &Report) -> Vec<Alarm> {
+    let (policy, mut alarms) = (&snapshot.state.policy, Vec::new());
+    let (node, is_fresh) = (policy.node_name(report.node), snapshot.is_fresh(report.node));
+    for (id, status) in
+        report.probes.iter().filter(|(id, it)| it.state != Verdict::Up && !snapshot.is_excused(id))
+    {
+        let session = policy.probes.iter().find(|it| it.id == *id && it.kind == ProbeKind::Bfd);
+        let is_unproven = snapshot
+            .evidence
+            .nodes
+            .get(&report.node)
+            .and_then(|it| it.probes.get(id))
+            .is_some_and(|it| it.unproven);
+        match (&status.error, session.map(|it| &it.subject)) {
+            (_, Some(Subject::Path(path))) if status.withdrawn => {
+                alarms.extend(is_fresh.then(|| Alarm::new(Code::Withdrawn, path, format!("by probe {id}"))));
+            }
+            // The stack has sessions, whether or not the router speaks BFD. `doctor` finds a missing speaker.
+            (why, Some(_)) if is_unproven => {
+                let detail = format!("from {node}: {}", why.as_deref().unwrap_or("the session is not up"));
+                alarms.extend(
+                    snapshot
+                        .never_answered(report.node, id)
+                        .then(|| Alarm::new(Code::WithoutBfd, id, detail)),
+                );
+            }
+            (Some(error), _) => {
+                alarms.push(Alarm::new(Code::ProbeBroken, id, format!("from {node}: {error}")))
+            }
+            (None, _) if is_fresh && snapshot.never_answered(report.node, id) => {
+                alarms.push(Alarm::new(Code::ProbeUnanswered, id, format!("from {node}")));
+            }
+            (None, _) => {}
         }
     }
     alarms

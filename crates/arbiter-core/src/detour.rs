@@ -4,10 +4,10 @@
 //! changes in EC2, so it needs no vote and no call. It begins sooner than a failover, and on weaker signs, because an error does no harm:
 //! the other gateway sends what comes over the link through its own tunnel, or refuses it. So no loop can arise, whatever both believe.
 
-use crate::command::Mode;
 use crate::destination::Destination;
 use crate::evidence::Verdict;
 use crate::ids::{GatewayId, NodeId, PathId, ProbeId};
+use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Policy, ProbeKind, ProbeRole, Route, Subject};
 use crate::probe::ProbeStatus;
 use crate::state::ClusterState;
@@ -59,8 +59,8 @@ pub enum Tunnel {
 }
 
 impl Tunnel {
-    /// What the required probes of a path say that this node sends. A probe that has never had an answer says nothing. Nor does the one
-    /// of the kernel's forwarding: a gateway that does not forward can't make a detour.
+    /// What the required probes of a path say that this node sends. A probe that has never had an answer says nothing. Nor does a BFD
+    /// session that is `Unknown`, or the probe of the kernel's forwarding: a gateway that does not forward can't make a detour.
     pub fn seen_by(
         node: NodeId,
         policy: &Policy,
@@ -74,7 +74,11 @@ impl Tunnel {
                 && probe.kind != ProbeKind::Forwarding
         });
         let states: Vec<_> = sent
-            .filter_map(|probe| probes.get(&probe.id))
+            .filter_map(|probe| {
+                probes
+                    .get(&probe.id)
+                    .filter(|it| probe.kind != ProbeKind::Bfd || it.state != Verdict::Unknown)
+            })
             .filter(|status| status.last_answer.is_some())
             .map(|status| (status.state, status.doubtful))
             .collect();
@@ -101,7 +105,7 @@ pub struct Sight<'a> {
     pub host_ends: bool,
     /// The verdicts on all paths.
     pub paths: &'a BTreeMap<PathId, Judgement>,
-    /// Whether the other gateways answer over the link.
+    /// Whether the other gateways answer over the link, and take detours.
     pub links: &'a BTreeMap<GatewayId, Verdict>,
 }
 
@@ -119,12 +123,32 @@ pub fn detours(sight: &Sight<'_>, present: &Detours) -> Detours {
     detours
 }
 
+/// The networks whose packets stay on their own way, although they are part of a detour's destination. A kernel asks the table of detours
+/// before all others, so a wider route there would beat a more specific one elsewhere. `routed`: what this kernel has routes to.
+pub fn spared(policy: &Policy, detours: &Detours, routed: &BTreeSet<Destination>) -> BTreeSet<Destination> {
+    if detours.is_empty() || planted(Bug::DetourTakesTooMuch) {
+        return BTreeSet::new();
+    }
+    let listed: BTreeSet<&str> = policy.routes.iter().map(|route| route.destination.as_str()).collect();
+    let listed = listed.into_iter().filter_map(|destination| Destination::parse(destination).ok());
+    let is_inside =
+        |it: &Destination| !detours.contains_key(it) && detours.keys().any(|wide| wide.strictly_contains(it));
+    listed.chain(routed.iter().cloned()).filter(is_inside).collect()
+}
+
 impl Sight<'_> {
     /// The destinations whose packets may need a detour.
     pub fn destinations(&self) -> BTreeSet<Destination> {
         let carried = |route: &&Route| route.paths.iter().any(|path| self.tunnels.contains_key(path));
         let routes = self.state.policy.routes.iter().filter(carried);
         routes.filter_map(|route| self.behind_tunnels(route)).collect()
+    }
+
+    /// Those of them for which a tunnel of this gateway works. So other gateways may send their packets here.
+    pub fn reached(&self) -> BTreeSet<Destination> {
+        let works =
+            |route: &&Route| route.paths.iter().any(|path| self.tunnels.get(path) == Some(&Tunnel::Works));
+        self.state.policy.routes.iter().filter(works).filter_map(|route| self.behind_tunnels(route)).collect()
     }
 
     /// The destination, if a kernel route to it catches only packets for the tunnels. With a destination that contains the VPC, it would
@@ -148,7 +172,7 @@ impl Sight<'_> {
             return None;
         }
         let begins = leaves || own.iter().all(|tunnel| **tunnel == Tunnel::Fails);
-        (present.is_some() || begins && !self.is_halted()).then(|| through.clone())
+        (present.is_some() || begins && !self.state.is_halted_by_operator()).then(|| through.clone())
     }
 
     /// The best other gateway for the packets of a route, and whether it works and is not drained. One of which nothing is known is better
@@ -164,12 +188,6 @@ impl Sight<'_> {
         };
         let others = route.paths.iter().filter_map(other);
         others.min_by_key(|(gateway, is_good)| (!is_good, Some(*gateway) != present))
-    }
-
-    /// Operators expect that nothing changes.
-    fn is_halted(&self) -> bool {
-        let overrides = &self.state.overrides;
-        overrides.mode == Mode::Observe || overrides.pause.is_some()
     }
 }
 

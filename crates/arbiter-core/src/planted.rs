@@ -143,6 +143,12 @@ pub enum Bug {
     SilentWithoutLeader,
     /// A node gives the all-clear for stopped traffic although it does not see all routes.
     AllClearUnseen,
+    /// A gateway tells its router to use another path, although no other path is better.
+    WithdrawsRegardless,
+    /// A detour also takes the packets for more specific destinations.
+    DetourTakesTooMuch,
+    /// The probes of routes are no evidence for what the traffic does.
+    WayBackIgnored,
 }
 
 thread_local! {

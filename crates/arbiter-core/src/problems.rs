@@ -81,6 +81,7 @@ const FAULTS: &[(&str, GroupedBy, &[Code])] = &[
     ("clocks", GroupedBy::Cluster, &[Code::ClocksDiffer]),
     // A link has two ends.
     ("detours", GroupedBy::Cluster, &[Code::DetourUnready]),
+    ("way back", GroupedBy::Cluster, &[Code::WayBackBroken]),
     ("files", GroupedBy::Cluster, &[Code::PolicyDiffers]),
 ];
 
@@ -100,6 +101,7 @@ const OF_GATEWAYS: &[Code] = &[
     Code::AddressMoved,
     Code::HeldByPause,
     Code::Detour,
+    Code::Withdrawn,
     Code::Remediating,
     Code::RemediationHeld,
     Code::RemediationDue,
@@ -220,6 +222,7 @@ impl Raised<'_> {
             return vec![match &probe.subject {
                 Subject::Gateway(gateway) => format!("gateway {gateway}"),
                 Subject::Path(path) => place_of_path(policy, path),
+                Subject::Route(route) => format!("route {route}"),
             }];
         }
         let Some(node) = policy.nodes.iter().find(|node| node.name == name) else {

@@ -128,9 +128,13 @@ fn required_probes<'a>(
     let sends = probes.iter().any(|(probe, _)| probe.kind.sends_packets());
     let can_show =
         |probe: &Probe| if sends { probe.kind.sends_packets() } else { probe.kind != ProbeKind::Forwarding };
-    if probes.iter().any(|(probe, fact)| can_show(probe) && !fact.unproven) {
+    // A session can be switched off at either end, or lack its speaker, while the line works.
+    let speaks = |probe: &Probe, fact: &ProbeFact| {
+        !fact.unproven && (probe.kind != ProbeKind::Bfd || fact.state != Verdict::Unknown)
+    };
+    if probes.iter().any(|(probe, fact)| can_show(probe) && speaks(probe, fact)) {
         // A kernel that has never forwarded is a clear sign.
-        probes.retain(|(probe, fact)| !fact.unproven || probe.kind == ProbeKind::Forwarding);
+        probes.retain(|(probe, fact)| speaks(probe, fact) || probe.kind == ProbeKind::Forwarding);
     } else if !probes.iter().any(|(probe, _)| can_show(probe)) {
         let are_up = probes.iter_mut().filter(|(_, fact)| fact.state == Verdict::Up);
         are_up.for_each(|(_, fact)| fact.state = Verdict::Unknown);
@@ -436,7 +440,8 @@ pub fn failback_blocked(policy: &Policy, evidence: &Evidence, path: &Path, for_m
         for node in &probe.observers {
             let fact = evidence.nodes.get(node).and_then(|facts| facts.probes.get(&probe.id));
             if probe.role == ProbeRole::Required {
-                if fact.is_some_and(|fact| fact.unproven) {
+                // A router need not speak BFD.
+                if fact.is_some_and(|fact| fact.unproven) && probe.kind != ProbeKind::Bfd {
                     let name = policy.node_name(*node);
                     return Some(format!("required probe {} from {name} has never had an answer", probe.id));
                 }

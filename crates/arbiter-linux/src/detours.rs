@@ -13,9 +13,10 @@
 
 use crate::kernel::{Kernel, KernelError};
 use crate::netlink::rules::Rule;
-use crate::netlink::{interface, rules};
-use crate::route::{KernelRoute, PROTOCOL};
-use std::collections::BTreeMap;
+use crate::netlink::tables::{self, RouteType};
+use crate::netlink::{Netlink, connections, interface, rules};
+use crate::route::{KernelRoute, Net, PROTOCOL, contains};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 /// The network interface of the link.
@@ -24,11 +25,17 @@ pub const LINK: &str = "detour";
 /// The kernel's routing table of detours.
 pub const DETOURS_TABLE: u32 = 7_400;
 
-/// An IPv4 network: address and prefix length.
-type Net = (Ipv4Addr, u8);
+/// The tables with a gateway's usual routes: `main`, and that of strongSwan.
+const USUAL_TABLES: [u32; 2] = [254, 220];
 
-/// For each destination, the address of another gateway on the link.
-pub type DetourRoutes = BTreeMap<Net, Ipv4Addr>;
+/// What the table of detours has.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DetourRoutes {
+    /// For each destination, the address of another gateway on the link.
+    pub through: BTreeMap<Net, Ipv4Addr>,
+    /// Parts of these destinations that take no detour.
+    pub spared: BTreeSet<Net>,
+}
 
 fn route(destination: Net, via: Ipv4Addr) -> KernelRoute {
     KernelRoute {
@@ -45,27 +52,84 @@ fn route(destination: Net, via: Ipv4Addr) -> KernelRoute {
 ///
 /// # Errors
 /// They can't be read.
-pub async fn present_detours(kernel: &dyn Kernel) -> Result<DetourRoutes, KernelError> {
-    let ours = kernel.ours().await?.into_iter().filter(|route| route.table == DETOURS_TABLE);
-    Ok(ours.filter_map(|route| Some((route.destination, route.via?))).collect())
+pub async fn present_detours() -> Result<DetourRoutes, KernelError> {
+    let ours = Netlink.ours().await?.into_iter().filter(|route| route.table == DETOURS_TABLE);
+    let through = ours.filter_map(|route| Some((route.destination, route.via?))).collect();
+    Ok(DetourRoutes {
+        through,
+        spared: tables::destinations(DETOURS_TABLE, RouteType::Throw, |_| true).await?,
+    })
 }
 
 /// Changes the detours that the kernel has into the wanted ones. New routes are added before old ones are removed, so that packets always
-/// find one.
+/// find one. What is spared is so before a detour begins, and until it has ended.
 ///
 /// # Errors
 /// The kernel refused. Some routes may have changed.
-pub async fn set_detours(
-    kernel: &dyn Kernel,
-    present: &DetourRoutes,
-    wanted: &DetourRoutes,
-) -> Result<(), KernelError> {
-    let missing = |of: &DetourRoutes, (destination, via): (&Net, &Ipv4Addr)| of.get(destination) != Some(via);
-    for (destination, via) in wanted.iter().filter(|it| missing(present, *it)) {
-        kernel.append(&route(*destination, *via)).await?;
+pub async fn set_detours(present: &DetourRoutes, wanted: &DetourRoutes) -> Result<(), KernelError> {
+    for network in wanted.spared.difference(&present.spared) {
+        tables::set_throw(DETOURS_TABLE, *network, true).await?;
     }
-    for (destination, via) in present.iter().filter(|it| missing(wanted, *it)) {
-        kernel.remove(&route(*destination, *via)).await?;
+    let missing =
+        |of: &DetourRoutes, (destination, via): (&Net, &Ipv4Addr)| of.through.get(destination) != Some(via);
+    for (destination, via) in wanted.through.iter().filter(|it| missing(present, *it)) {
+        Netlink.append(&route(*destination, *via)).await?;
+    }
+    for (destination, via) in present.through.iter().filter(|it| missing(wanted, *it)) {
+        Netlink.remove(&route(*destination, *via)).await?;
+    }
+    for network in present.spared.difference(&wanted.spared) {
+        tables::set_throw(DETOURS_TABLE, *network, false).await?;
+    }
+    Ok(())
+}
+
+/// The parts of these destinations to which the kernel has routes, also such that refuse packets.
+///
+/// # Errors
+/// They can't be read, or are too many.
+pub async fn routed_within(destinations: &[Net]) -> Result<BTreeSet<Net>, KernelError> {
+    let mut routed = BTreeSet::new();
+    for table in USUAL_TABLES {
+        let wide = destinations.to_vec();
+        let is_part = move |network| wide.iter().any(|wide| contains(*wide, network));
+        routed.append(&mut tables::destinations(table, RouteType::Unspec, is_part).await?);
+    }
+    Ok(routed)
+}
+
+/// A host in one of these destinations to which this gateway masquerades a connection. Over another gateway, the connection would get
+/// another source address, and the host would reset it.
+///
+/// # Errors
+/// The kernel's connections can't be read.
+pub async fn masquerades(destinations: &[Net]) -> Result<Option<Ipv4Addr>, KernelError> {
+    connections::translated(destinations.to_vec()).await
+}
+
+/// Checks that what comes over the link for these destinations finds a route into a tunnel.
+///
+/// # Errors
+/// It does not. The text says what is missing.
+pub async fn check_own_tunnels(destinations: &[Net]) -> Result<(), String> {
+    let rules = rules::all().await.map_err(|error| error.to_string())?;
+    for &destination in destinations {
+        let of_link =
+            rules.iter().filter(|it| it.from_interface.as_deref() == Some(LINK) && it.covers(destination));
+        let (address, length) = destination;
+        let mut missing =
+            Some(format!("no routing rule leads packets for {address}/{length} from the link into a tunnel"));
+        for table in of_link.map_while(|rule| rule.table) {
+            let overlaps = move |it| contains(it, destination) || contains(destination, it);
+            let found = tables::destinations(table, RouteType::Unicast, overlaps)
+                .await
+                .map_err(|error| error.to_string())?;
+            let lacks = format!(
+                "table {table} has no route to {address}/{length}, so the detours of other gateways would end here"
+            );
+            missing = missing.and(found.is_empty().then_some(lacks));
+        }
+        missing.map_or(Ok(()), Err)?;
     }
     Ok(())
 }

@@ -30,7 +30,10 @@ mod route;
 mod shadows;
 mod withdraw;
 
-pub use detours::{DETOURS_TABLE, DetourRoutes, LINK, check_link, present_detours, set_detours};
+pub use detours::{
+    DETOURS_TABLE, DetourRoutes, LINK, check_link, check_own_tunnels, masquerades, present_detours,
+    routed_within, set_detours,
+};
 pub use fence::{Fence, FenceError};
 pub use host_routes::{AppliedRoute, HostRoutes, SetRouteError};
 pub use kernel::{Changes, Kernel, KernelError};
@@ -39,6 +42,6 @@ pub use netlink::Netlink;
 pub use permission::may_set_routes;
 pub use provider::{CarriedOut, Hosts, Linux, carry_out};
 pub use reconcile::reconcile;
-pub use route::{KernelRoute, PROTOCOL};
+pub use route::{KernelRoute, Net, PROTOCOL};
 pub use shadows::Shadows;
 pub use withdraw::withdraw;

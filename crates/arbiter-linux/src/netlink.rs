@@ -1,9 +1,11 @@
 //! Kernel routes over netlink.
 
+pub(crate) mod connections;
 mod message;
 mod request;
 pub(crate) mod rules;
 mod subscription;
+pub(crate) mod tables;
 
 use crate::kernel::{Changes, Kernel, KernelError};
 use crate::route::{KernelRoute, PROTOCOL};

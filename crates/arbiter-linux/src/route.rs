@@ -7,6 +7,15 @@ use std::net::Ipv4Addr;
 /// and BIRD use 186 to 192 and 12, systemd uses 16.
 pub const PROTOCOL: u8 = 90;
 
+/// An IPv4 network: address and prefix length.
+pub type Net = (Ipv4Addr, u8);
+
+/// Whether all of the second network is in the first one.
+pub(crate) fn contains((wide, wide_length): Net, (address, length): Net) -> bool {
+    let mask = u32::MAX.checked_shl(32_u32.saturating_sub(wide_length.into())).unwrap_or(0);
+    wide_length <= length && u32::from(wide) & mask == u32::from(address) & mask
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KernelRoute {
     pub table: u32,

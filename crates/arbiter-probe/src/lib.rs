@@ -6,7 +6,7 @@
 //! - TCP connect
 //! - a query to strongSwan's daemon over its vici socket
 //! - a check whether the host's kernel forwards packets
-//! - a BFD session, which a process of its own has ([`speak`])
+//! - a BFD session, which a process of its own has ([`arbiter_bfd`])
 //!
 //! One task drives all probe machines. It sleeps until the earliest deadline of any of them.
 //!
@@ -18,13 +18,14 @@
 //! - **No evidence**: *this process* could not send the probe (no permission, no file descriptors). Also: strongSwan
 //!   does not answer, or the setting can't be read. This leads to `Unknown`, never to `Down`.
 
-mod bfd;
+mod any_target;
 mod clients;
 mod clock;
 mod connection;
 mod driver;
 mod forwarding;
 mod icmp;
+mod interfaces;
 mod ipsec;
 mod outcome;
 mod permission;
@@ -36,13 +37,13 @@ mod tcp;
 mod traffic;
 mod vici;
 
-pub use bfd::{bfd_preflight, speak};
 pub use clock::BoottimeClock;
 pub use connection::{Opener, connection_preflight};
 pub use forwarding::forwarding_preflight;
+pub use interfaces::Interfaces;
 pub use permission::{IcmpNotPermitted, icmp_preflight};
 pub use prober::{Counters, SocketProber};
 pub use reauthentication::vici_preflight;
 pub use strongswan::StrongswanError;
 pub use table::MAX_PROBES;
-pub use traffic::{Carried, Count, TrafficMeter};
+pub use traffic::{Carried, Count, TrafficMeter, TrafficSource};

@@ -1,14 +1,14 @@
 //! The prober of a real node.
 
-use crate::bfd::follow_speaker;
+use crate::any_target::AnyTarget;
 use crate::driver::Driver;
-use crate::table::Table;
+use crate::table::{Table, log_change};
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
 use arbiter_core::ids::ProbeId;
-use arbiter_core::policy::Probe;
+use arbiter_core::policy::{Probe, ProbeKind};
 use arbiter_core::probe::ProbeStatus;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{io, thread};
@@ -21,7 +21,8 @@ pub(crate) struct Shared {
     pub(crate) clock: Arc<dyn Clock>,
     table: Mutex<Table>,
     pub(crate) set_changed: Notify,
-    pub(crate) sessions_changed: Notify,
+    /// The probes of kind `bfd` have no machine in the table: the speaker has their sessions.
+    sessions: arbiter_bfd::Client,
     transitions: watch::Sender<u64>,
     pub(crate) sent: AtomicU64,
     pub(crate) in_flight: AtomicUsize,
@@ -38,6 +39,15 @@ impl Shared {
         let now = self.table().transitions();
         self.transitions.send_if_modified(|known| std::mem::replace(known, now) != now);
     }
+
+    async fn follow_speaker(self: Arc<Self>) {
+        let on_change = |probe: &Probe, was, status: &ProbeStatus| {
+            log_change(probe, was, status.state, status);
+            self.table().count_transition();
+            self.announce();
+        };
+        self.sessions.follow(&*self.clock, &on_change).await;
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,6 +60,7 @@ pub struct Counters {
 /// Sends probes over real sockets. Dropping it ends all probes.
 pub struct SocketProber {
     shared: Arc<Shared>,
+    any_target: Mutex<AnyTarget>,
     _stop: oneshot::Sender<()>,
 }
 
@@ -83,13 +94,13 @@ impl SocketProber {
             clock,
             table: Mutex::new(table),
             set_changed: Notify::new(),
-            sessions_changed: Notify::new(),
+            sessions: arbiter_bfd::Client::default(),
             transitions: watch::Sender::new(0),
             sent: AtomicU64::new(0),
             in_flight: AtomicUsize::new(0),
         });
         let (stop, stopped) = oneshot::channel();
-        let (driver, sessions) = (Driver::new(Arc::clone(&shared)), follow_speaker(Arc::clone(&shared)));
+        let (driver, sessions) = (Driver::new(Arc::clone(&shared)), Arc::clone(&shared).follow_speaker());
         let driving = async move {
             tokio::select! {
                 () = driver.run() => {}
@@ -100,7 +111,11 @@ impl SocketProber {
         // tokio tells a task that has used up its budget that no more data has arrived. Here answers would then wait in
         // a growing queue, and late answers count as losses: a host that was overloaded once would report everything as
         // `Down` for ever. The driver yields by itself after each round.
-        (Self { shared, _stop: stop }, unconstrained(driving))
+        (Self { shared, any_target: Mutex::default(), _stop: stop }, unconstrained(driving))
+    }
+
+    fn any_target(&self) -> MutexGuard<'_, AnyTarget> {
+        self.any_target.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn counters(&self) -> Counters {
@@ -114,9 +129,11 @@ impl SocketProber {
 impl Prober for SocketProber {
     fn set_probes(&self, probes: Vec<Probe>) {
         let now = self.shared.clock.now();
-        self.shared.table().replace(probes, now);
+        let (sessions, probes) = probes.into_iter().partition(|probe| probe.kind == ProbeKind::Bfd);
+        let mut any_target = self.any_target();
+        self.shared.table().replace(any_target.split(probes), now);
         self.shared.set_changed.notify_one();
-        self.shared.sessions_changed.notify_one();
+        self.shared.sessions.set_probes(sessions, now);
     }
 
     fn transitions(&self) -> watch::Receiver<u64> {
@@ -124,6 +141,14 @@ impl Prober for SocketProber {
     }
 
     fn snapshot(&self) -> BTreeMap<ProbeId, ProbeStatus> {
-        self.shared.table().snapshot()
+        let any_target = self.any_target();
+        let mut states = self.shared.table().snapshot();
+        any_target.join(&mut states);
+        states.extend(self.shared.sessions.states());
+        states
+    }
+
+    fn withdraw(&self, sessions: BTreeSet<ProbeId>) {
+        self.shared.sessions.withdraw(sessions);
     }
 }

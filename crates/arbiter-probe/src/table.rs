@@ -1,6 +1,5 @@
 //! The probes of this node: their machines, and which one is due next. No I/O.
 
-use crate::bfd::Sessions;
 use crate::clients::ClientKey;
 use crate::forwarding::ForwardingSpec;
 use crate::icmp::IcmpSpec;
@@ -64,8 +63,6 @@ pub(crate) struct Table {
     next_key: u64,
     /// Probes beyond [`MAX_PROBES`].
     refused: BTreeSet<ProbeId>,
-    /// The probes of kind `bfd`. They have no machine here: the speaker has their sessions.
-    sessions: Sessions,
     /// How often a probe has changed its state, or has become doubtful.
     transitions: u64,
     /// The difference between the wall clock and the monotonic clock at the start.
@@ -83,12 +80,8 @@ impl Table {
     pub(crate) fn replace(&mut self, probes: Vec<Probe>, now: MonoMs) {
         let mut leaving = std::mem::take(&mut self.keys);
         self.refused.clear();
-        let mut sessions = Vec::new();
         for probe in probes {
-            let Some(spec) = spec_of(&probe) else {
-                sessions.push(probe);
-                continue;
-            };
+            let Some(spec) = spec_of(&probe) else { continue };
             if self.keys.contains_key(&probe.id) {
                 continue;
             }
@@ -109,7 +102,6 @@ impl Table {
             };
             self.keys.insert(probe.id, key);
         }
-        self.sessions.replace(sessions, now);
         for key in leaving.into_values() {
             if let Some(run) = self.runs.remove(&key) {
                 self.deadlines.remove(&(run.machine.next_deadline(), key));
@@ -164,13 +156,9 @@ impl Table {
         self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
-    pub(crate) fn sessions(&self) -> &Sessions {
-        &self.sessions
-    }
-
-    /// Changes what is known of the sessions. `change` returns how many states have changed.
-    pub(crate) fn update_sessions(&mut self, change: impl FnOnce(&mut Sessions) -> u64) {
-        self.transitions += change(&mut self.sessions);
+    /// For a probe that has no machine here.
+    pub(crate) const fn count_transition(&mut self) {
+        self.transitions += 1;
     }
 
     /// How often a probe has changed its state, or has become doubtful.
@@ -186,7 +174,7 @@ impl Table {
             let error = format!("not sent: the policy names more than {MAX_PROBES} probes for this node");
             (id.clone(), ProbeStatus { last_error: Some(error), ..ProbeStatus::default() })
         });
-        running.chain(refused).chain(self.sessions.states()).collect()
+        running.chain(refused).collect()
     }
 
     /// The ICMP sockets that the probes need.
@@ -267,14 +255,14 @@ pub(crate) fn log_change(probe: &Probe, was: Verdict, state: Verdict, status: &P
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use arbiter_core::ids::GatewayId;
     use arbiter_core::policy::{ProbeRole, Subject};
 
     const START: MonoMs = MonoMs(5_000);
 
-    fn probe(name: &str) -> Probe {
+    pub(crate) fn probe(name: &str) -> Probe {
         Probe {
             id: name.into(),
             subject: Subject::Gateway(GatewayId::from("gateway")),
@@ -282,6 +270,7 @@ mod tests {
             target: [127, 0, 0, 1].into(),
             kind: ProbeKind::Tcp { port: 1 },
             role: ProbeRole::Required,
+            other_targets: Vec::new(),
             interval_ms: 100,
             fall: 2,
             rise: 1,

@@ -1,5 +1,6 @@
 //! Counts what a tunnel carries: from the child SAs of strongSwan if a probe names them, else from the tunnel's own interface.
 
+use crate::interfaces::Interfaces;
 use crate::strongswan::{Charon, StrongswanError, within};
 use crate::vici::{Element, ViciError, elements, value};
 use arbiter_core::policy::{Probe, ProbeKind};
@@ -43,6 +44,24 @@ pub struct Carried {
     pub sent: Count,
 }
 
+/// What counts the packets of a tunnel. Several paths can have the same.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TrafficSource {
+    Child { target: IpAddr, child: String, socket: String },
+    Interface(String),
+}
+
+impl TrafficSource {
+    /// That of the tunnel which these probes of one path check. `None` if the tunnel has no interface of its own.
+    pub fn of(probes: &[&Probe], interfaces: &Interfaces) -> Option<Self> {
+        let child = probes.iter().find_map(|probe| match probe.kind.clone() {
+            ProbeKind::Ipsec { child, socket } => Some(Self::Child { target: probe.target, child, socket }),
+            _ => None,
+        });
+        child.or_else(|| probes.iter().find_map(|probe| interfaces.of(probe)).map(Self::Interface))
+    }
+}
+
 /// What has its own counters.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Counter {
@@ -59,20 +78,15 @@ pub struct TrafficMeter {
 }
 
 impl TrafficMeter {
-    /// Reads the counters of the tunnel that these probes of one path check. `None` if nothing counts it: strongSwan does not answer, or
-    /// the tunnel has no interface of its own.
-    pub async fn read(&mut self, probes: &[&Probe]) -> Option<Carried> {
-        let child = probes.iter().find_map(|probe| match &probe.kind {
-            ProbeKind::Ipsec { child, socket } => Some((probe.target, child, socket)),
-            _ => None,
-        });
-        let counted = match child {
-            Some((target, child, socket)) => {
-                let asked =
-                    within(ANSWER_WITHIN, Path::new(socket), child_sas(Path::new(socket), child, target));
-                asked.await.ok()?
+    /// Reads the counters. `None` if strongSwan does not answer, or the interface is missing.
+    pub async fn read(&mut self, counters: &TrafficSource) -> Option<Carried> {
+        let counted = match counters {
+            TrafficSource::Child { target, child, socket } => {
+                within(ANSWER_WITHIN, Path::new(socket), child_sas(Path::new(socket), child, *target))
+                    .await
+                    .ok()?
             }
-            None => probes.iter().find_map(|probe| interface(probe))?,
+            TrafficSource::Interface(name) => of_interface(name)?,
         };
         Some(self.count(counted))
     }
@@ -155,34 +169,9 @@ fn counts(message: &[u8], child: &str, target: IpAddr) -> Result<BTreeMap<Counte
     Ok(found)
 }
 
-/// The counters of the interface through which the kernel sends this probe, if it is not the one of the default route: then other traffic
-/// uses it too.
-fn interface(probe: &Probe) -> Option<BTreeMap<Counter, Carried>> {
-    let read = |file: &str| std::fs::read_to_string(file).unwrap_or_default();
-    let name = match (&probe.interface, probe.target) {
-        (Some(name), _) => name.clone(),
-        (None, IpAddr::V4(target)) => tunnel_interface(&read("/proc/net/route"), u32::from(target))?,
-        // The kernel shows the routes of IPv6 in another form. There, `interface` of the probe names the tunnel's.
-        (None, IpAddr::V6(_)) => return None,
-    };
-    let carried = interface_counts(&read("/proc/net/dev"), &name)?;
-    Some(BTreeMap::from([(Counter::Interface(name), carried)]))
-}
-
-/// The interface of the most specific route to the address, unless it is also that of a default route. The table has the columns `Iface`,
-/// `Destination`, `Gateway`, `Flags`, `RefCnt`, `Use`, `Metric`, `Mask`; the addresses are in the byte order of the host.
-fn tunnel_interface(table: &str, target: u32) -> Option<String> {
-    let number =
-        |text: &str| u32::from_str_radix(text, 16).ok().map(|raw| u32::from_be_bytes(raw.to_ne_bytes()));
-    let routes = table.lines().skip(1).filter_map(|line| {
-        let columns: Vec<&str> = line.split_whitespace().collect();
-        Some((number(columns.get(7)?)?, number(columns.get(1)?)?, *columns.first()?))
-    });
-    let routes: Vec<(u32, u32, &str)> = routes.collect();
-    let fits = routes.iter().filter(|(mask, destination, _)| target & mask == *destination);
-    let (_, _, name) = fits.max_by_key(|(mask, _, _)| *mask)?;
-    let is_default = routes.iter().any(|(mask, _, of)| *mask == 0 && of == name);
-    (!is_default && *name != "lo").then(|| (*name).to_owned())
+fn of_interface(name: &str) -> Option<BTreeMap<Counter, Carried>> {
+    let carried = interface_counts(&std::fs::read_to_string("/proc/net/dev").ok()?, name)?;
+    Some(BTreeMap::from([(Counter::Interface(name.to_owned()), carried)]))
 }
 
 /// After the name and a colon come eight numbers of what was received, and eight of what was sent: first the bytes, then the packets.
@@ -233,19 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn only_an_interface_of_the_tunnel_alone_counts() {
-        let line = |name: &str, destination: [u8; 4], mask: [u8; 4]| {
-            let raw = |address| u32::from_ne_bytes(address);
-            format!("{name}\t{:08X}\t00000000\t0001\t0\t0\t0\t{:08X}\t0\t0\t0\n", raw(destination), raw(mask))
-        };
-        let table = ["Iface\tDestination\n".to_owned(), line("eth0", [0; 4], [0; 4])];
-        let table = table.concat()
-            + &line("eth0", [172, 16, 1, 0], [255, 255, 255, 0])
-            + &line("ipsec1", [169, 254, 100, 0], [255, 255, 255, 252]);
-        let of = |address: [u8; 4]| tunnel_interface(&table, u32::from_be_bytes(address));
-        assert_eq!(of([169, 254, 100, 1]), Some("ipsec1".to_owned()));
-        assert_eq!([of([172, 16, 1, 9]), of([10, 10, 0, 1])], [None, None], "other traffic uses it too");
-        assert_eq!(tunnel_interface("", 0), None);
+    fn the_counters_of_an_interface_are_read() {
         let counts = "Inter-| Receive\n    lo: 1 2 0 0 0 0 0 0 1 2 0 0 0 0 0 0\nipsec1:100 1 0 0 0 0 0 0 200 2 0 0 0 0 0 0\n";
         assert_eq!(interface_counts(counts, "ipsec1"), Some(both(100)));
         assert_eq!(

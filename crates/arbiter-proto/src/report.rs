@@ -69,6 +69,7 @@ fn write_report(report: &Report) -> v1::Report {
         last_rtt_us: probe.last_rtt_us,
         loss_permille: probe.loss_permille,
         error: probe.error.clone(),
+        withdrawn: probe.withdrawn,
         answered_age_ms: probe.answered_age_ms,
     };
     v1::Report {
@@ -101,6 +102,7 @@ fn write_report(report: &Report) -> v1::Report {
         not_admitted: report.not_admitted,
         detour: report.detour.through.clone(),
         detour_problem: report.detour.problem.clone(),
+        takes_no_detours: report.detour.takes_none,
         traffic: report.traffic.iter().map(write_traffic).collect(),
     }
 }
@@ -169,6 +171,7 @@ fn read_report(report: v1::Report) -> Result<Report, BadParcel> {
             loss_permille: probe.loss_permille,
             answered_age_ms: probe.answered_age_ms,
             error: probe.error,
+            withdrawn: probe.withdrawn,
         };
         (ProbeId(probe.id), read)
     };
@@ -194,7 +197,11 @@ fn read_report(report: v1::Report) -> Result<Report, BadParcel> {
         not_admitted: report.not_admitted,
         wall_ms: UnixMs(report.wall_ms),
         heard: report.heard.map(read_heard).transpose()?,
-        detour: Detour { through: report.detour, problem: report.detour_problem },
+        detour: Detour {
+            through: report.detour,
+            problem: report.detour_problem,
+            takes_none: report.takes_no_detours,
+        },
         traffic: report.traffic.into_iter().map(read_traffic).collect(),
         probes: report.probes.into_iter().map(probe).collect(),
     })
@@ -255,6 +262,7 @@ mod tests {
             loss_permille: 10,
             answered_age_ms: Some(90),
             error: Some("no route to host".to_owned()),
+            withdrawn: true,
         };
         let followed = FollowedRoute { path: "tunnel-1".into(), epoch: Epoch(7), index: LogIndex(9) };
         let routes = BTreeMap::from([("private-1".into(), followed)]);
@@ -283,7 +291,11 @@ mod tests {
             not_admitted: true,
             wall_ms: UnixMs(1_700_000_000_000),
             heard: Some(heard),
-            detour: Detour { through: Some("10.10.0.0/16".to_owned()), problem: Some("no link".to_owned()) },
+            detour: Detour {
+                through: Some("10.10.0.0/16".to_owned()),
+                problem: Some("no link".to_owned()),
+                takes_none: true,
+            },
             traffic: BTreeMap::from([("tunnel-1".into(), carries)]),
         };
         Parcel { own: report.clone(), relayed: vec![Report { node: NodeId(3), leader: None, ..report }] }

@@ -61,6 +61,7 @@ impl Story {
         if happened.is_empty() && !seen.is_empty() {
             happened.push("All routes use their home paths.".to_owned());
         }
+        happened.extend(crate::traffic::way_back_unchecked(&status.routes));
         let problems = explained(&status.problems, &status.alarms);
         let first = problems.first().filter(|problem| problem.urgency != "info");
         let remedy = if end.is_empty() { first.map_or("", |problem| problem.remedy) } else { end }.to_owned();

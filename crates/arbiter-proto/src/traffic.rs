@@ -26,6 +26,7 @@ impl From<&flow::Traffic> for v1::RouteFlow {
             evidence: traffic.evidence.clone(),
             path: traffic.path.as_ref().map(|path| path.0.clone()).unwrap_or_default(),
             detour: traffic.is_detour,
+            way_back_checked: traffic.way_back != flow::WayBack::Unchecked,
         }
     }
 }
@@ -55,7 +56,7 @@ impl v1::RouteFlow {
             v1::Verdict::Down => (FlowState::Stopped, "Down"),
         };
         let evidence = format!("{} is {verdict}", path.id);
-        Self { state: state.into(), for_ms: path.for_ms, evidence, path: path.id.clone(), detour: false }
+        Self { state: state.into(), for_ms: path.for_ms, evidence, path: path.id.clone(), ..Self::default() }
     }
 }
 
@@ -70,6 +71,15 @@ impl TrafficState {
             Flow::Impaired | Flow::Flows => Self::Elsewhere,
         }
     }
+}
+
+/// For which routes that seem to carry traffic nothing checks the way from the site back to the subnet, in a sentence.
+pub fn way_back_unchecked(routes: &[v1::RouteStatus]) -> Option<String> {
+    let passing = routes.iter().filter(|route| route.table != "address" && route.packets().flow().passes());
+    let (checked, unchecked): (Vec<_>, Vec<_>) = passing.partition(|route| route.packets().way_back_checked);
+    let names = name_list(unchecked.iter().map(|route| route.id.as_str()), NAMED);
+    let of = if checked.is_empty() { String::new() } else { format!(" to {names}") };
+    (!unchecked.is_empty()).then(|| format!("The way back{of} is not checked."))
 }
 
 /// What the traffic of these routes does, in one word. `confirmed`: a majority has confirmed the view.

@@ -1,11 +1,11 @@
 //! The configuration of a router with Cisco IOS XE: a tunnel interface (VTI), and routes that OSPF announces while the
 //! gateway answers.
 
-use crate::{LEGACY_WARNING, MARK, RenderedFile, Secret, Tunnel};
+use crate::{BFD_INTERVAL_MS, BFD_MULTIPLIER, LEGACY_WARNING, MARK, RenderedFile, Secret, Tunnel};
 use arbiter_config::{IkeId, Ipv4Net};
 
 /// The tag of the static routes. Only routes with this tag are announced.
-pub(crate) const TAG: u32 = 7400;
+const TAG: u32 = 7400;
 
 /// The distance of a route that every other one precedes. Routes of distance 255 are never used.
 const WORST_DISTANCE: u8 = 254;
@@ -166,4 +166,28 @@ router ospf 1
  redistribute static subnets route-map route-arbiter
 "
     )
+}
+
+/// The lines for BFD. They replace the pings.
+pub(crate) fn bfd(tunnel: &Tunnel) -> RenderedFile {
+    let (name, id, gateway) = (&tunnel.name, tunnel.if_id, tunnel.gateway.inside.address);
+    let route = |network: &Ipv4Net| {
+        let (address, mask) = (network.address, network.mask());
+        format!(
+            "no ip route {address} {mask} Tunnel{id} name {name} track {id} tag {TAG}\n\
+             ip route {address} {mask} Tunnel{id} {gateway} name {name} tag {TAG}\n"
+        )
+    };
+    let routes: String = tunnel.gateway.networks.iter().map(route).collect();
+    let text = format!(
+        "\
+! {MARK}. For BFD, paste this after {name}.ios.
+! Check with `show bfd neighbors` that the session is up. If it is not, paste {name}.ios again.
+interface Tunnel{id}
+ bfd interval {BFD_INTERVAL_MS} min_rx {BFD_INTERVAL_MS} multiplier {BFD_MULTIPLIER}
+ no bfd echo
+ip route static bfd Tunnel{id} {gateway}
+{routes}"
+    );
+    RenderedFile::public(format!("{name}-bfd.ios"), text)
 }

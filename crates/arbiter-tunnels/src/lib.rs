@@ -4,7 +4,7 @@
 //! [`render`] returns texts and has no side effects. `arbiterctl tunnels render` writes them to files. The types of
 //! `arbiter-config` guarantee that no value can change the structure of a file.
 
-mod bfd;
+mod bird;
 mod cisco;
 mod install;
 mod link;
@@ -16,6 +16,7 @@ mod tunnel;
 mod watch;
 
 pub use arbiter_config::{IkeId, Ipv4Net, TunnelName};
+pub use bird::render_routing;
 pub use link::{Link, render_link};
 pub use secret::{BadSecret, Secret};
 pub use tunnel::{End, Side, Tunnel};
@@ -26,6 +27,10 @@ pub const MARK: &str = "Made by `arbiterctl tunnels render`";
 /// For people who use `legacy = true`.
 pub const LEGACY_WARNING: &str =
     "IKEv1, SHA-1 and Diffie-Hellman group 2 are weak. Replace the peer, then remove `legacy = true`.";
+
+/// What a router offers in a BFD session. `arbiter_bfd` has the reasons.
+const BFD_INTERVAL_MS: u32 = 50;
+const BFD_MULTIPLIER: u32 = 6;
 
 /// A file for one end of a tunnel.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,9 +65,8 @@ pub fn render(tunnel: &Tunnel, end: End, secret: &Secret) -> Vec<RenderedFile> {
             files.extend(linux::files(&host));
             files.extend(nftables::files(&host));
             files.extend(watch::files(&host));
-            files.extend(bfd::bird(&host));
             files
         }
-        End::Cisco => vec![cisco::file(tunnel, secret), bfd::cisco(tunnel)],
+        End::Cisco => vec![cisco::file(tunnel, secret), cisco::bfd(tunnel)],
     }
 }

@@ -70,24 +70,8 @@ fn script(link: &Link) -> String {
     let Link { own, others, inside, mtu, tunnels } = link;
     let peer = |peer: &Ipv4Addr| format!("    bridge fdb append 00:00:00:00:00:00 dev {LINK} dst {peer}\n");
     let peers: String = others.iter().map(peer).collect();
-    let mut rules = String::new();
-    for (interface, networks) in tunnels {
-        for network in networks {
-            let table = match interface {
-                Some(interface) => {
-                    rules += &format!(
-                        "ip route replace {network} dev {interface} table {OWN_TUNNELS} 2>/dev/null\n"
-                    );
-                    OWN_TUNNELS
-                }
-                None => STRONGSWAN,
-            };
-            rules += &format!(
-                "rule 90 iif {LINK} to {network} lookup {table}\n\
-                 rule 91 iif {LINK} to {network} unreachable\n"
-            );
-        }
-    }
+    let senders = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let rules = rules(tunnels);
     format!(
         "\
 # {MARK}. {LINK}.service runs this again and again: it restores what is missing.
@@ -95,8 +79,16 @@ fn script(link: &Link) -> String {
 # systemd-networkd removes the rules of others, but not those with the protocol `kernel`.
 rule() {{ ip rule add pref \"$@\" protocol kernel 2>/dev/null; }}
 
+# VXLAN takes packets from any sender. Only the other gateways may use this link.
+nft list table ip {LINK} >/dev/null 2>&1 || nft 'table ip {LINK} {{
+    chain input {{
+        type filter hook input priority filter;
+        udp dport {PORT} @th,96,24 {NETWORK_ID} ip saddr != {{ {senders} }} drop;
+    }}
+}}' || exit
+
 if [ ! -e /sys/class/net/{LINK} ]; then
-    ip link add {LINK} type vxlan id {NETWORK_ID} dstport {PORT} local {own}
+    ip link add {LINK} type vxlan id {NETWORK_ID} dstport {PORT} local {own} nolearning
 {peers}    ip address add {inside} dev {LINK}
     # The way back of these packets does not lead over the link.
     echo 2 >/proc/sys/net/ipv4/conf/{LINK}/rp_filter
@@ -113,6 +105,27 @@ true
     )
 }
 
+/// The most specific network comes first, and is refused while its own tunnel is down. Otherwise its packets would enter the tunnel of a
+/// wider network, and reach another site.
+fn rules(tunnels: &[(Option<String>, Vec<Ipv4Net>)]) -> String {
+    let mut networks: Vec<_> =
+        tunnels.iter().flat_map(|(interface, all)| all.iter().map(move |it| (it, interface))).collect();
+    networks.sort_by_key(|(network, _)| std::cmp::Reverse(network.prefix_len()));
+    let one = |(network, interface): (&Ipv4Net, &Option<String>)| {
+        let route = |interface| {
+            format!("ip route replace {network} dev {interface} table {OWN_TUNNELS} 2>/dev/null\n")
+        };
+        let (route, table) =
+            interface.as_ref().map_or((String::new(), STRONGSWAN), |it| (route(it), OWN_TUNNELS));
+        format!(
+            "ip route replace unreachable {network} table {OWN_TUNNELS} metric 1 proto kernel\n\
+             {route}rule 90 iif {LINK} to {network} lookup {table}\n\
+             rule 91 iif {LINK} to {network} unreachable\n"
+        )
+    };
+    networks.into_iter().map(one).collect()
+}
+
 fn unit() -> String {
     format!(
         "\
@@ -124,6 +137,7 @@ After=network.target
 [Service]
 # Its settings may have changed. It is not deleted at a stop: until the host is off, packets may need it.
 ExecStartPre=-ip link delete {LINK}
+ExecStartPre=-nft delete table ip {LINK}
 ExecStart=sh -c 'while true; do sh /usr/local/lib/{LINK}.sh; sleep 5; done'
 Restart=always
 

@@ -1,7 +1,7 @@
 //! The program that restores what a tunnel needs: its rules and routes, and on the gateway the tunnel itself.
 
 use crate::tunnel::Host;
-use crate::{MARK, RenderedFile, linux, swanctl};
+use crate::{MARK, RenderedFile, bird, linux, swanctl};
 
 pub(crate) fn files(host: &Host<'_>) -> Vec<RenderedFile> {
     let name = format!("{}-watch", host.interface());
@@ -35,6 +35,7 @@ fn program(host: &Host<'_>) -> String {
     let routes = linux::routes_with_source(host).map_or_else(String::new, |routes| {
         format!("    # With the host's address, the kernel removes the routes that use it. `add` changes no existing route.\n{routes}")
     });
+    let neighbour = bird::neighbour(host).unwrap_or_default();
     let open = if host.initiates && host.tunnel.shared.is_none() { open(host) } else { String::new() };
     format!(
         "\
@@ -42,7 +43,7 @@ fn program(host: &Host<'_>) -> String {
 while true; do
     # `nft flush ruleset` removes the rules of all programs.
     nft list table inet {interface} >/dev/null 2>&1 || nft -f /etc/nftables.d/{interface}.nft
-{routes}{open}    sleep 5
+{routes}{neighbour}{open}    sleep 5
 done
 "
     )

@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "what helps a test may panic as the test may")]
 
 use arbiter_config::{LinkConfig, TunnelConfig, TunnelName, parse_links, parse_tunnels};
-use arbiter_tunnels::{End, Link, MARK, RenderedFile, Secret, Tunnel, render, render_link};
+use arbiter_tunnels::{End, Link, MARK, RenderedFile, Secret, Tunnel, render, render_link, render_routing};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -44,7 +44,11 @@ fn secret() -> Secret {
 fn rendered(tunnel: &Tunnel) -> Files {
     let of = |end: &End| {
         let folder = end.folder();
-        render(tunnel, *end, &secret()).into_iter().map(move |file| (format!("{folder}/{}", file.path), file))
+        let routing = (*end == End::StrongSwan).then(|| render_routing(tunnel, std::slice::from_ref(tunnel)));
+        render(tunnel, *end, &secret())
+            .into_iter()
+            .chain(routing.into_iter().flatten())
+            .map(move |file| (format!("{folder}/{}", file.path), file))
     };
     tunnel.ends().iter().flat_map(of).collect()
 }
@@ -99,6 +103,17 @@ fn a_tunnel_over_ipv6() {
     }
     check("ipv6", rendered(&tunnel));
     assert!(render(&tunnel, End::Cisco, &secret()).is_empty());
+}
+
+/// A test of `arbiter-probe` gives this file to BIRD.
+#[test]
+fn a_router_with_both_tunnels_has_one_file_for_its_routing() {
+    let (first, mut second) = (tunnel(""), tunnel("if_id = 2"));
+    (second.name, second.gateway.inside) = (TunnelName::of("tunnel-2"), "169.254.200.2/30".parse().unwrap());
+    let all = [first, second];
+    let files = render_routing(&all[0], &all);
+    assert_eq!(files, render_routing(&all[1], &all));
+    check("one-router", files.into_iter().take(1).map(|file| (file.path.clone(), file)).collect());
 }
 
 #[test]

@@ -82,8 +82,9 @@ fn read(path: &Path) -> anyhow::Result<List> {
 
 /// What the probe checks. Its name, its times and its role don't matter.
 fn check_of(probe: &Probe) -> String {
-    let Probe { target, kind, source, interface, .. } = probe;
-    format!("{kind:?} {target} from {source:?} on {interface:?}")
+    let Probe { kind, source, interface, .. } = probe;
+    let targets: Vec<String> = probe.targets().map(|target| target.to_string()).collect();
+    format!("{kind:?} {} from {source:?} on {interface:?}", targets.join(" or "))
 }
 
 impl<P: Prober> Prober for RememberingProber<P> {
@@ -102,6 +103,10 @@ impl<P: Prober> Prober for RememberingProber<P> {
 
     fn transitions(&self) -> watch::Receiver<u64> {
         self.prober.transitions()
+    }
+
+    fn withdraw(&self, sessions: BTreeSet<ProbeId>) {
+        self.prober.withdraw(sessions);
     }
 
     fn snapshot(&self) -> BTreeMap<ProbeId, ProbeStatus> {

@@ -1,10 +1,11 @@
 //! `arbiterd bfd`: the process that has the BFD sessions.
 
-use crate::logging;
 use crate::options::LogFormat;
+use crate::{logging, systemd};
 use anyhow::Context;
 use arbiter_config::LogConfig;
 use arbiter_probe::BoottimeClock;
+use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
@@ -13,7 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 ///
 /// # Errors
 /// Another program on this host speaks BFD.
-pub fn run(log_format: Option<LogFormat>) -> anyhow::Result<()> {
+pub fn run(log_format: Option<LogFormat>, folder: Option<PathBuf>) -> anyhow::Result<()> {
     let log =
         LogConfig { format: arbiter_config::LogFormat::Text, filter: "info".to_owned(), cloudwatch: false };
     logging::start(&log, log_format)?;
@@ -27,6 +28,8 @@ pub fn run(log_format: Option<LogFormat>) -> anyhow::Result<()> {
                 _ = interrupt.recv() => {}
             }
         };
-        arbiter_probe::speak(Arc::new(BoottimeClock), stop).await.context("can't speak BFD")
+        // On the one thread of the sessions: it ends if they hang.
+        tokio::spawn(systemd::feed_watchdog_while_running());
+        arbiter_bfd::speak(Arc::new(BoottimeClock), folder, stop).await.context("can't speak BFD")
     })
 }

@@ -163,7 +163,8 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let tables = SelectedTables::new(backend.clone());
     spawn(tables.clone().follow(control.clone(), raft.clone()));
     spawn(shared_tunnels::keep(local.id, control.clone(), prober.clone(), clock.clone(), raft.state()));
-    spawn(traffic::count(local.id, control.clone(), Arc::clone(&clock), raft.state()));
+    spawn(arbiter_bfd::withdrawal::follow(local.id, control.clone(), prober.clone(), raft.state()));
+    spawn(traffic::count(local.id, control.clone(), prober.clone(), Arc::clone(&clock), raft.state()));
     spawn(event_log::write_events(raft.state()));
     if local.log.cloudwatch {
         spawn(event_log::write_metrics(control.clone()));

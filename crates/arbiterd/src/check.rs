@@ -123,5 +123,6 @@ fn describe_policy(policy: &Policy) -> Vec<(&'static str, String)> {
         )
     });
     let roles = policy.roles().into_iter().map(|role| ("role", role.arn.clone()));
-    gateways.chain(routes).chain(selections).chain(roles).collect()
+    let assumed = crate::unprobed_sites::in_the_file(policy).map(|says| ("assumed", says));
+    gateways.chain(routes).chain(selections).chain(roles).chain(assumed).collect()
 }

@@ -12,7 +12,7 @@ use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind, Receiver};
 use arbiter_notify::channel::Channels;
-use arbiter_probe::{bfd_preflight, forwarding_preflight, icmp_preflight, vici_preflight};
+use arbiter_probe::{forwarding_preflight, icmp_preflight, vici_preflight};
 use arbiter_proto::v1;
 use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,6 +87,7 @@ impl Examination {
         alarms.extend(unready);
         alarms.extend(no_icmp(self.me, policy));
         alarms.extend(no_bfd(self.me, policy));
+        alarms.extend(crate::unprobed_sites::on_this_host(self.me, policy));
         alarms.extend(of_strongswan(self.me, policy).await);
         alarms.extend(shared_tunnels::examine(self.me, policy).await);
         if self.is_reachable {
@@ -146,7 +147,7 @@ fn no_icmp(me: NodeId, policy: &Policy) -> Option<Alarm> {
 /// An alarm if this node has BFD probes, but no process that speaks BFD.
 fn no_bfd(me: NodeId, policy: &Policy) -> Option<Alarm> {
     let speaks = |probe: &Probe| probe.observers.contains(&me) && probe.kind == ProbeKind::Bfd;
-    let missing = policy.probes.iter().any(speaks).then(bfd_preflight)??;
+    let missing = policy.probes.iter().any(speaks).then(arbiter_bfd::preflight)??;
     Some(Alarm::new(Code::ProbeBroken, policy.node_name(me), missing))
 }
 

@@ -48,9 +48,11 @@ mod stream_endpoint;
 mod systemd;
 mod traffic;
 mod trust;
+mod unprobed_sites;
 
 pub use backend::withdraw_routes;
 pub use check::check;
+pub use detour::guard_detours;
 pub use discover::discover;
 pub use options::{CheckOptions, DiscoverOptions, IamPolicyOptions, LogFormat, Options, Subcommand};
 pub use privileges::drop_unneeded_privileges;

@@ -67,8 +67,11 @@ fn start(options: &Options) -> anyhow::Result<ExitCode> {
     if let Some(Subcommand::Discover(options)) = &options.subcommand {
         return discover(options, &mut std::io::stdout(), &mut std::io::stderr()).map(|()| ExitCode::SUCCESS);
     }
-    if let Some(Subcommand::Bfd) = &options.subcommand {
-        return arbiterd::bfd::run(options.log_format).map(|()| ExitCode::SUCCESS);
+    if let Some(Subcommand::Bfd { data_dir }) = &options.subcommand {
+        return arbiterd::bfd::run(options.log_format, data_dir.clone()).map(|()| ExitCode::SUCCESS);
+    }
+    if let Some(Subcommand::GuardDetours) = &options.subcommand {
+        return arbiterd::guard_detours().map(|()| ExitCode::SUCCESS);
     }
     let node = options
         .node

@@ -106,7 +106,14 @@ pub enum Subcommand {
     ///
     /// It is a process of its own, so that the sessions outlive a restart of the node. The node on the same host tells it which sessions
     /// to have. Needs neither `--node` nor a configuration file.
-    Bfd,
+    Bfd {
+        /// Remember the sessions in this folder, so that they begin again before the node does
+        #[arg(long, value_name = "FOLDER", env = "STATE_DIRECTORY")]
+        data_dir: Option<PathBuf>,
+    },
+    /// End this host's detours as soon as standard input ends or falls silent. The node runs this while it has a detour.
+    #[command(hide = true)]
+    GuardDetours,
 }
 
 /// Options of `arbiterd check`.

@@ -43,6 +43,15 @@ pub(crate) async fn feed_watchdog(control: Control) {
     }
 }
 
+/// Resets the watchdog as long as this task gets its turn.
+pub(crate) async fn feed_watchdog_while_running() {
+    let Some(limit) = watchdog_limit() else { return };
+    loop {
+        notify("WATCHDOG=1");
+        tokio::time::sleep(limit / 3).await;
+    }
+}
+
 fn watchdog_limit() -> Option<Duration> {
     let limit = std::env::var("WATCHDOG_USEC").ok().and_then(|text| text.parse().ok());
     limit.map(Duration::from_micros).filter(|limit| !limit.is_zero())

@@ -3,6 +3,7 @@
 mod addresses;
 pub(crate) mod detour;
 mod ec2;
+mod further_sites;
 mod gateways;
 mod local;
 mod log;
@@ -68,6 +69,7 @@ fn all() -> Vec<Section> {
         addresses::section(),
         routes::section(),
         probes::section(),
+        further_sites::section(),
         numbers::timing_section(),
         numbers::remediation_section(),
         receivers::section(),
@@ -131,7 +133,10 @@ impl Document {
         let root = match DeTable::parse(text) {
             Ok(root) => root,
             Err(error) => {
-                let help = if error.message() == "duplicate key" {
+                let has_list_of_tables = text.split('[').any(|rest| rest.trim_start().starts_with('{'));
+                let help = if error.message() == "duplicate key" && has_list_of_tables {
+                    "write each key once in its table. If the file has a list such as `probe = [{…}]`, add to that list"
+                } else if error.message() == "duplicate key" {
                     "write each key once in its table, and each repeated table with two brackets, as in `[[node]]`"
                 } else {
                     ""
@@ -156,6 +161,7 @@ impl Document {
         policy.routes = addresses::read(&mut root, on_premises);
         routes::read(&mut root, &names, &mut policy);
         policy.probes = probes::read(&mut root, &names, &policy, profile);
+        further_sites::read(&mut root, &mut policy, profile);
         policy.timing = numbers::timing(&mut root, profile);
         policy.remediation = numbers::remediation(&mut root);
         policy.receivers = receivers::read(&mut root);

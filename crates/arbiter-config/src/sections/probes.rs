@@ -6,7 +6,7 @@ use crate::profile::Profile;
 use crate::reader::Table;
 use crate::writer::Page;
 use arbiter_core::choice;
-use arbiter_core::ids::NodeId;
+use arbiter_core::ids::{NodeId, ProbeId};
 use arbiter_core::policy::{Choice, PING_BYTES_MAX, Policy, Probe, ProbeKind, ProbeRole, Subject};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -17,15 +17,19 @@ keys! {
     /// The probe's name.
     NAME = Key::new("name", Text, "tunnel-1").required().at("id");
     /// The path that the probe checks.
-    PATH = Key::new("path", NameOf("path"), "tunnel-1").or("either this or `gateway`").at("subject");
+    PATH = Key::new("path", NameOf("path"), "tunnel-1").or("this, `gateway` or `route`").at("subject");
     /// The gateway that the probe checks, as other nodes reach it.
-    GATEWAY = Key::new("gateway", NameOf("gateway"), "strongswan-1").or("either this or `path`").at("subject");
+    GATEWAY = Key::new("gateway", NameOf("gateway"), "strongswan-1").or("this, `path` or `route`").at("subject");
+    /// The route whose whole way the probe checks, to a host at the site and back. It moves nothing: see [way-back.md](way-back.md).
+    ROUTE = Key::new("route", NameOf("route"), "private-1").or("this, `path` or `gateway`").at("subject");
     /// The nodes that send the probe. For a required probe, only the results of the default observers count.
     OBSERVERS = Key::new("observers", NamesOf("node"), "[\"strongswan-2\", \"witness\"]")
-        .or("for a path: the node of its gateway, or the path's `observers`; for a gateway: all other nodes");
+        .or("for a path: the node of its gateway, or the path's `observers`; for a gateway: all other nodes; for a route: all witnesses");
     /// The address to check: the far end of the tunnel, the gateway, or a host behind the far router. For `ipsec`: the peer's address, as
     /// `swanctl --list-sas` shows it. For `forwarding`: any address of the IP version to check.
     TARGET = Key::new("target", Form("an IP address"), "169.254.100.1").required();
+    /// Instead of `target`, for `icmp` and `tcp`: up to 8 addresses, of which any is enough. Use it for hosts that belong to others.
+    TARGETS = Key::new("targets", Texts, "[\"192.0.2.1\", \"198.51.100.1\"]").at("target");
     /// The source address. Set it if the host would use a wrong one.
     SOURCE = Key::new("source", Form("an IP address"), "169.254.100.2").or("selected by the kernel");
     /// The network interface. Set it if the target can also be reached over another path.
@@ -48,7 +52,7 @@ keys! {
     ROLE = Key::word::<ProbeRole>("role");
 }
 
-/// The defaults of a BFD session, where they differ. `arbiter_core::probe::bfd` has the reasons.
+/// The defaults of a BFD session, where they differ. `arbiter_bfd` has the reasons.
 const fn of_bfd(profile: Profile) -> [(&'static str, u64); 2] {
     [("interval_ms", 50), ("fall", if matches!(profile, Profile::Fast) { 4 } else { 5 })]
 }
@@ -66,7 +70,8 @@ fn probe(table: &mut Table<'_, '_>, names: &Names, policy: &Policy, profile: Pro
     let id = table.name(NAME);
     let subject = subject(table);
     let observers = observers(table, names, policy, subject.as_ref());
-    let target = table.parsed(TARGET);
+    let mut targets = targets(table).into_iter();
+    let target = targets.next();
     let kind = kind(table);
     let source = table.parsed(SOURCE);
     if target.is_none() {
@@ -79,6 +84,7 @@ fn probe(table: &mut Table<'_, '_>, names: &Names, policy: &Policy, profile: Pro
         subject: subject.unwrap_or(Subject::Path("".into())),
         observers,
         target: target.unwrap_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED)),
+        other_targets: targets.collect(),
         kind,
         role: table.choice(ROLE),
         interval_ms: 0,
@@ -101,26 +107,65 @@ fn probe(table: &mut Table<'_, '_>, names: &Names, policy: &Policy, profile: Pro
     probe
 }
 
-/// What the probe checks: either a path or a gateway.
-fn subject(table: &mut Table<'_, '_>) -> Option<Subject> {
-    let has_path = table.has(PATH);
-    let has_gateway = table.has(GATEWAY);
-    if has_path && has_gateway {
-        table.error(PATH.field, "a probe has `path` or `gateway`, not both", "write two probes");
+fn targets(table: &mut Table<'_, '_>) -> Vec<IpAddr> {
+    if !table.has(TARGETS) {
+        return table.parsed(TARGET).into_iter().collect();
     }
-    if !has_path && !has_gateway {
+    if table.has(TARGET) {
         table.error(
-            PATH.field,
-            "this probe has neither `path` nor `gateway`",
-            "add `path = \"tunnel-1\"` or `gateway = \"strongswan-1\"`",
+            TARGET.field,
+            "a probe has `target` or `targets`, not both",
+            "put all addresses into `targets`",
         );
     }
+    addresses(table, TARGETS)
+}
+
+/// A list of at least one address.
+pub(super) fn addresses(table: &mut Table<'_, '_>, key: Key) -> Vec<IpAddr> {
+    let (mut addresses, help) = (Vec::new(), format!("for example `{} = {}`", key.name, key.example()));
+    let Some(texts) = table.texts(key) else { return addresses };
+    if texts.is_empty() {
+        table.error(key.field, "the list is empty", &help);
+    }
+    for (i, text) in texts.into_iter().enumerate() {
+        match text.parse() {
+            Ok(address) => addresses.push(address),
+            Err(_) => {
+                table.error(&format!("{}[{i}]", key.field), format!("`{text}` is not an IP address"), &help)
+            }
+        }
+    }
+    addresses
+}
+
+/// What the probe checks: a path, a gateway or a route.
+fn subject(table: &mut Table<'_, '_>) -> Option<Subject> {
+    type Make = fn(&str) -> Subject;
+    let all: [(Key, Make); 3] = [
+        (PATH, |id| Subject::Path(id.into())),
+        (GATEWAY, |id| Subject::Gateway(id.into())),
+        (ROUTE, |id| Subject::Route(id.into())),
+    ];
+    let given: Vec<_> = all.into_iter().filter(|(key, _)| table.has(*key)).collect();
+    match given[..] {
+        [] => table.error(
+            PATH.field,
+            "this probe has no `path`, `gateway` or `route`",
+            "add `path = \"tunnel-1\"`, `gateway = \"strongswan-1\"` or `route = \"private-1\"`",
+        ),
+        [_] => {}
+        [(one, _), (other, _), ..] => {
+            table.value(other);
+            table.error(
+                PATH.field,
+                format!("a probe has `{}` or `{}`, not both", one.name, other.name),
+                "write two probes",
+            );
+        }
+    }
     // The key that is read last gets the problems that the validation finds in the subject.
-    let subject = if has_path {
-        table.text(PATH).map(|id| Subject::Path(id.into()))
-    } else {
-        table.text(GATEWAY).map(|id| Subject::Gateway(id.into()))
-    };
+    let subject = given.first().and_then(|(key, make)| table.text(*key).map(make));
     if subject.is_none() {
         table.suppress(PATH);
     }
@@ -144,6 +189,18 @@ fn observers(
             Some(id) => policy.gateway(id).map(|gateway| vec![gateway.node]),
             None => Some(path.observers.clone()),
         }),
+        Some(Subject::Route(_)) => {
+            let witnesses: Vec<_> =
+                policy.nodes.iter().map(|node| node.id).filter(|id| policy.is_witness(*id)).collect();
+            if witnesses.is_empty() {
+                table.error(
+                    OBSERVERS.field,
+                    "a probe of a route needs a node without a gateway",
+                    "add a witness, or remove the probe",
+                );
+            }
+            Some(witnesses)
+        }
         None => None,
     };
     // These are not in the file. If something is wrong with them, it is reported where it comes from.
@@ -170,6 +227,35 @@ choice! {
         /// and the timeouts have no effect. Needs the service `arbiterd-bfd`. Only for paths.
         Bfd = "bfd",
     }
+}
+
+/// A required ping with the defaults.
+pub(super) fn ping(
+    id: ProbeId,
+    subject: Subject,
+    observer: NodeId,
+    targets: &[IpAddr],
+    profile: Profile,
+) -> Option<Probe> {
+    let (target, others) = targets.split_first()?;
+    let mut probe = Probe {
+        id,
+        subject,
+        observers: vec![observer],
+        target: *target,
+        other_targets: others.to_vec(),
+        kind: ProbeKind::Icmp { size_bytes: u16::try_from(SIZE.number).ok()?, dont_fragment: false },
+        role: ProbeRole::Required,
+        interval_ms: 0,
+        fall: 0,
+        rise: 0,
+        timeout_min_ms: 0,
+        timeout_max_ms: 0,
+        source: None,
+        interface: None,
+    };
+    Probe::NUMBERS.iter().for_each(|number| (number.set)(&mut probe, profile.default_of(Key::of(number))));
+    Some(probe)
 }
 
 /// The keys that belong to only one kind.
@@ -235,9 +321,14 @@ pub(super) fn write(policy: &Policy, page: &mut Page) {
         match &probe.subject {
             Subject::Path(id) => page.text(PATH, id),
             Subject::Gateway(id) => page.text(GATEWAY, id),
+            Subject::Route(id) => page.text(ROUTE, id),
         }
         page.texts(OBSERVERS, probe.observers.iter().map(|node| policy.node_name(*node)));
-        page.text(TARGET, probe.target);
+        if probe.other_targets.is_empty() {
+            page.text(TARGET, probe.target);
+        } else {
+            page.texts(TARGETS, probe.targets());
+        }
         match &probe.kind {
             ProbeKind::Icmp { size_bytes, dont_fragment } => {
                 page.text(KIND, Kind::Icmp.word());

@@ -154,7 +154,7 @@ fn one_of_several(route: &Route, table: &Entry, destination: &Entry) -> Route {
 }
 
 /// Routers write `10.10.0.0/255.255.0.0` for `10.10.0.0/16`.
-fn as_prefix(destination: &str) -> String {
+pub(super) fn as_prefix(destination: &str) -> String {
     let prefix = destination.split_once('/').and_then(|(address, mask)| {
         let mask = u32::from(mask.parse::<Ipv4Addr>().ok()?);
         (mask.leading_ones() == mask.count_ones()).then(|| format!("{address}/{}", mask.leading_ones()))

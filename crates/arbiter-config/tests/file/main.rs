@@ -12,6 +12,7 @@ mod released;
 mod render;
 mod several;
 mod site;
+mod sites;
 
 /// The reference case and random valid policies, from the tests of `arbiter-core`.
 #[path = "../../../arbiter-core/tests/policy/policies.rs"]

@@ -62,7 +62,7 @@ pub mod prober {
     use arbiter_core::ids::ProbeId;
     use arbiter_core::policy::Probe;
     use arbiter_core::probe::ProbeStatus;
-    use std::collections::BTreeMap;
+    use std::collections::{BTreeMap, BTreeSet};
     use tokio::sync::watch;
 
     /// Sends probes and keeps their states.
@@ -75,6 +75,9 @@ pub mod prober {
 
         /// The current state of every probe.
         fn snapshot(&self) -> BTreeMap<ProbeId, ProbeStatus>;
+
+        /// Holds exactly these BFD sessions down, for some seconds. A prober without sessions has nothing to do.
+        fn withdraw(&self, _sessions: BTreeSet<ProbeId>) {}
     }
 }
 

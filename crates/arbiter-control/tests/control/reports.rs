@@ -5,6 +5,7 @@ use arbiter_core::command::Operation;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::Code;
 use arbiter_core::ids::PolicyVersion;
+use arbiter_core::policy::{Probe, ProbeKind};
 use arbiter_core::rules::proves;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -163,4 +164,25 @@ async fn a_new_probe_that_nobody_answers_moves_no_route_and_an_alarm_names_it() 
     let mute: Vec<_> = alarms.filter(|alarm| alarm.code == Code::ProbeUnanswered).collect();
     assert_eq!(mute.len(), 1, "{mute:?}");
     assert_eq!((&*mute[0].subject, &*mute[0].detail), ("mute", "from strongswan-1"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_that_is_withdrawn_or_was_never_up_is_named_and_moves_no_route() {
+    let world = World::settled(reference(), WITNESS).await;
+    let mut next = world.policy.clone();
+    for node in [ONE, TWO] {
+        let ping = next.probes.iter().find(|it| it.id.as_str() == format!("tunnel-{node}")).unwrap();
+        let id = format!("bfd-{node}").as_str().into();
+        next.probes.push(Probe { id, kind: ProbeKind::Bfd, interval_ms: 50, fall: 5, ..ping.clone() });
+    }
+    world.probers[&TWO].never_answered("bfd-2");
+    let operation = Operation::ApplyPolicy { version: PolicyVersion(2), policy: Box::new(next) };
+    world.operate(WITNESS, operation).await.unwrap();
+    world.pass(1_000).await;
+    world.probers[&ONE].withdraws("bfd-1");
+    world.pass(70_000).await;
+    assert!(world.cloud.calls().is_empty(), "{}", world.dump());
+    let alarms = world.snapshot(WITNESS).await.alarms;
+    let alarms: Vec<_> = alarms.iter().map(|it| (it.code, &*it.subject)).collect();
+    assert_eq!(alarms, [(Code::Withdrawn, "tunnel-1"), (Code::WithoutBfd, "bfd-2")]);
 }

@@ -47,8 +47,13 @@ impl<'a> Observed<'a> {
         let none_sends = !probes.iter().any(|probe| probe.kind.sends_packets());
         let is_kernel = |probe: &Probe| strict && probe.kind == ProbeKind::Forwarding;
         let shows = |probe: &Probe| !strict || probe.kind.sends_packets() || none_sends && !is_kernel(probe);
-        if probes.iter().any(|probe| shows(probe) && !self.is_unproven(observer, probe)) {
-            probes.retain(|probe| is_kernel(probe) || !self.is_unproven(observer, probe));
+        let is_mute = |probe: &Probe| {
+            let abstains =
+                strict && probe.kind == ProbeKind::Bfd && self.reported(observer, probe) == Verdict::Unknown;
+            abstains || self.is_unproven(observer, probe)
+        };
+        if probes.iter().any(|probe| shows(probe) && !is_mute(probe)) {
+            probes.retain(|probe| is_kernel(probe) || !is_mute(probe));
         }
         probes
     }
@@ -60,6 +65,11 @@ impl<'a> Observed<'a> {
         self.state.has_rules_7()
             && is_kernel(probe)
             && self.required(&probe.subject, observer).into_iter().all(is_kernel)
+    }
+
+    fn reported(&self, observer: NodeId, probe: &Probe) -> Verdict {
+        let fact = self.evidence.nodes.get(&observer).and_then(|facts| facts.probes.get(&probe.id));
+        fact.map_or(Verdict::Unknown, |fact| fact.state)
     }
 
     fn is_unproven(&self, observer: NodeId, probe: &Probe) -> bool {
@@ -321,7 +331,8 @@ impl<'a> Observed<'a> {
     pub fn all_have_had_answers(&self, path: &Path) -> bool {
         let subject = Subject::Path(path.id.clone());
         let decides = |probe: &&Probe| probe.subject == subject && probe.role == ProbeRole::Required;
-        let mut required = self.policy.probes.iter().filter(decides);
+        let is_optional = |probe: &Probe| self.state.has_rules_7() && probe.kind == ProbeKind::Bfd;
+        let mut required = self.policy.probes.iter().filter(decides).filter(|probe| !is_optional(probe));
         required.all(|probe| !probe.observers.iter().any(|node| self.is_unproven(*node, probe)))
     }
 

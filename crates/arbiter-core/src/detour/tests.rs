@@ -1,5 +1,5 @@
 use super::*;
-use crate::command::Operation;
+use crate::command::{Mode, Operation};
 use crate::evidence::Evidence;
 use crate::fixture::{Cluster, gateway, policy, policy_with, tunnel};
 use crate::ids::NodeId;
@@ -169,4 +169,16 @@ fn a_tunnel_fails_by_one_probe_that_has_had_an_answer_and_works_by_all_of_them()
     assert_eq!(seen(status(Verdict::Down, false, false)), Tunnel::Works, "it has never had an answer");
     let nothing = Tunnel::seen_by(NodeId(1), &policy, &tunnel(1), &BTreeMap::new());
     assert_eq!(nothing, Tunnel::Unclear);
+}
+
+#[test]
+fn a_detour_spares_all_that_has_a_more_specific_route() {
+    proves("detour.spares-other-sites");
+    let network = |text| Destination::parse(text).expect("a network");
+    let policy = policy_with(|policy| policy.routes[1].destination = "10.0.0.0/8".to_owned());
+    let routed = ["0.0.0.0/0", "10.0.0.0/8", "10.20.0.0/16", "192.168.0.0/24"].map(network).into();
+    let mut detours = Detours::from([(network("10.0.0.0/8"), gateway(2))]);
+    assert_eq!(spared(&policy, &detours, &routed), ["10.10.0.0/16", "10.20.0.0/16"].map(network).into());
+    detours.append(&mut present());
+    assert_eq!(spared(&policy, &detours, &routed), [network("10.20.0.0/16")].into());
 }

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  reads, and the cluster's own calls ─► where the route points (`place`) ─┐
-//!  verdicts, probes, detours ──────────► what a packet meets there (`way`) ┴─► flow, evidence ─► since when (`Watch`)
+//!  verdicts, probes, detours ──────────► what a packet meets there (`way`) ┴─► probes of routes (`whole_way`) ─► since when (`Watch`)
 //! ```
 
 mod place;
@@ -11,8 +11,10 @@ mod say;
 #[cfg(test)]
 mod tests;
 mod way;
+mod whole_way;
 
-pub use say::{Seen, alarm, evidence, instead, sentence, stopped_alarm};
+pub use say::{Seen, alarm, evidence, instead, sentence, stopped_alarm, ways_back_broken};
+pub use whole_way::WayBack;
 
 use crate::evidence::{Evidence, Verdict};
 use crate::ids::{PathId, RouteId};
@@ -25,6 +27,7 @@ use crate::verdict::Judgement;
 use place::{Calls, Place};
 use std::collections::BTreeMap;
 use way::Ways;
+use whole_way::WholeWays;
 
 /// What happens to the packets of a route, the worst first.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,6 +76,7 @@ pub struct Traffic {
     pub is_detour: bool,
     /// It is not known, because this node lacks a report or a read. So it may be as it was when it was last known.
     pub is_blind: bool,
+    pub way_back: WayBack,
 }
 
 impl Traffic {
@@ -122,7 +126,7 @@ impl Watch {
     pub fn look(&mut self, sight: &Sight<'_>, now: MonoMs) -> Flows {
         let unseen_ms = self.looked.replace(now).map(|looked| now.since_ms(looked));
         let (mut before, ways) = (std::mem::take(&mut self.routes), Ways::new(sight));
-        let mut places = BTreeMap::new();
+        let (mut places, whole_ways) = (BTreeMap::new(), WholeWays::new(sight));
         let mut flows = Flows::new();
         // Addresses come first, so their places are known when their routes need them.
         for route in &sight.state.policy.routes {
@@ -133,7 +137,7 @@ impl Watch {
             if let (Some(_), Some(Some(target))) = (&route.address, place.target) {
                 places.insert(&route.id, target);
             }
-            let mut traffic = of_route(sight, &ways, route, &place, &places);
+            let mut traffic = whole_ways.correct(route, of_route(sight, &ways, route, &place, &places));
             let since = match before {
                 Some(before) if before.flow == traffic.flow => before.since,
                 Some(_) => (now, traffic.for_ms.min(unseen_ms.unwrap_or(u64::MAX))),

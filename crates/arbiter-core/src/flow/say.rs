@@ -1,6 +1,6 @@
 //! The traffic of all routes in words, which are the same in every output.
 
-use super::{Flow, Flows};
+use super::{Flow, Flows, WayBack};
 use crate::health::{Alarm, Code};
 use crate::policy::Policy;
 use crate::words::name_list;
@@ -17,6 +17,7 @@ const EXPLAINING: &[Code] = &[
     Code::InterfaceDetached,
     Code::NotForwarding,
     Code::NoBetterPath,
+    Code::WayBackBroken,
     Code::HeldByPause,
     Code::NoLeader,
     Code::NotInOffice,
@@ -81,6 +82,12 @@ pub fn evidence<'a>(routes: impl IntoIterator<Item = (&'a str, &'a str)>) -> Str
     };
     let more = (others > 0).then(|| format!("and {others} more"));
     groups.into_iter().map(one).chain(more).collect::<Vec<_>>().join("; ")
+}
+
+/// The alarms for routes whose path works, and whose probe gets no answer.
+pub fn ways_back_broken(flows: &Flows) -> impl Iterator<Item = Alarm> {
+    let broken = flows.iter().filter(|(_, traffic)| traffic.way_back == WayBack::Broken);
+    broken.map(|(route, traffic)| Alarm::new(Code::WayBackBroken, route, &traffic.evidence))
 }
 
 /// The alarm for all routes whose traffic is stopped. `others`: the alarms that may explain it.

@@ -1,4 +1,4 @@
-use super::{Flow, Flows, Sight, Watch, alarm};
+use super::{Flow, Flows, Sight, Watch, WayBack, alarm, ways_back_broken};
 use crate::command::Outcome;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, LONG_MS, eni, no_answer, policy_with, probe, route, share_address, tunnel};
@@ -120,7 +120,7 @@ fn a_detour_carries_only_its_destinations_and_only_through_a_tunnel_that_works()
     let cut = healthy.tunnel_down(1, 500);
     let destination = node.cluster.state.policy.routes[0].destination.clone();
     let mut with = |through: &str, evidence: &Evidence| {
-        let detour = Detour { through: Some(through.to_owned()), problem: None };
+        let detour = Detour { through: Some(through.to_owned()), ..Detour::default() };
         node.reports = vec![(Report { node: NodeId(1), detour, ..Report::default() }, Some(0))];
         node.sees(evidence)[0]
     };
@@ -171,4 +171,29 @@ fn stopped_traffic_is_one_critical_problem_and_its_causes_stay_warnings() {
     assert!(found[0].cause.detail.starts_with("private-1: tunnel-1 is Down: "), "{}", found[0].cause.detail);
     let flows = node.looks(&healthy);
     assert_eq!(alarm(&node.cluster.state.policy, &flows, &[]), None);
+}
+
+#[test]
+fn a_probe_of_a_route_is_the_evidence_for_its_whole_way() {
+    let (mut node, healthy) = Node::new();
+    assert_eq!(node.looks(&healthy)[&route(1)].way_back, WayBack::Unchecked);
+    let whole_way = probe("whole-way", Subject::Route(route(1)), &[3], "10.10.3.10");
+    Arc::make_mut(&mut node.cluster.state.policy).probes.push(whole_way);
+    let says = |state, for_ms| healthy.clone().says(3, "whole-way", state, for_ms);
+    let mut never = says(Verdict::Unknown, LONG_MS);
+    never.nodes.get_mut(&NodeId(3)).unwrap().probes.get_mut(&"whole-way".into()).unwrap().unproven = true;
+    for (evidence, flows, is_broken) in [
+        (says(Verdict::Up, 500), [Passes; 2], false),
+        (says(Verdict::Up, 500).mute(1, 5_000), [Passes; 2], false),
+        (says(Verdict::Down, 500), [Stopped, Unknown], false),
+        (says(Verdict::Down, 5_000), [Stopped, Unknown], true),
+        (says(Verdict::Down, 5_000).tunnel_down(1, 5_000), [Stopped, Unknown], false),
+        (says(Verdict::Down, 5_000).mute(3, 5_000), [Passes; 2], false),
+        (never, [Unknown; 2], false),
+    ] {
+        assert_eq!(node.sees(&evidence), flows);
+        let alarms: Vec<_> = ways_back_broken(&node.looks(&evidence)).map(|it| it.code).collect();
+        assert_eq!(alarms, Vec::from_iter(is_broken.then_some(Code::WayBackBroken)), "{flows:?}");
+    }
+    assert_eq!(node.cluster.plan(&says(Verdict::Down, LONG_MS)).actions, [], "it moves nothing");
 }

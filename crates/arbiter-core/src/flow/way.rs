@@ -131,7 +131,7 @@ impl<'a> Ways<'a> {
         Traffic::new(Flow::Flows, format!("{id} is Up"))
     }
 
-    /// The gateway of a path whose tunnel may work, although the gateway does not forward. The site's router can't see that.
+    /// The gateway of a path whose tunnel may work, although the gateway does not forward. The site's router can't see that, unless it is told.
     fn takes_answers_in_vain(&self, id: &PathId) -> Option<&'a GatewayId> {
         let policy = &self.sight.state.policy;
         if self.dropping.is_empty() || policy.address_of(id).is_some() {
@@ -142,7 +142,11 @@ impl<'a> Ways<'a> {
             self.said(id).filter(|(it, fact)| it.kind != ProbeKind::Forwarding && !fact.unproven);
         let is_cut =
             of_tunnel.any(|(it, fact)| it.role == ProbeRole::Required && fact.state == Verdict::Down);
-        (!is_cut).then_some(*gateway)
+        let report = self.report(policy.path(id)?);
+        let is_withdrawn = self
+            .said(id)
+            .any(|(probe, _)| report.and_then(|it| it.probes.get(&probe.id)).is_some_and(|it| it.withdrawn));
+        (!is_cut && !is_withdrawn).then_some(*gateway)
     }
 
     /// `None` if the gateway does not send the packets of this route through another one.

@@ -64,6 +64,13 @@ codes! {
     /// in both directions. If the hosts only send, for example logs over UDP, all is well.
     NothingReturns = "nothing-returns", Warning, "packets are sent through a tunnel, and nothing comes back",
         "on the far router, check the route back to the VPC, the firewall, and the traffic selectors of the tunnel";
+    /// The path of the route is `Up`, and a [probe of the route](way-back.md#check-the-whole-way) gets no answer. No move would help. If only the
+    /// probed host is dead, other packets still pass: give the probe several `targets`.
+    WayBackBroken = "way-back-broken", Warning, "the way back is broken: the path is Up, and nothing returns to the subnet",
+        "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up";
+    /// The gateway holds its [BFD session](bfd.md#what-a-gateway-tells-its-router) down, because it is drained or does not carry traffic.
+    Withdrawn = "withdrawn", Info, "the site's router is told to use another path",
+        "nothing: it ends as soon as the path works and is not drained, or no other path is better";
     /// The alarm names the destinations and the other gateway. It ends when no route points at the gateway any more. If it stays, another
     /// alarm says why the routes don't move. [detour.md](detour.md) describes detours.
     Detour = "detour", Warning, "a gateway sends its packets through another gateway: traffic flows",
@@ -272,6 +279,12 @@ codes! {
     /// there are others. Mostly a security group or firewall does not let the packets pass.
     ProbeUnanswered = "probe-unanswered", Warning, "a probe has never had an answer: it says nothing",
         "let its packets pass, correct its target, or remove it from the policy";
+    /// If that tunnel fails, the path stays `Up` and nothing moves. [sites.md](sites.md) shows how to write a further site.
+    SiteUnprobed = "site-unprobed", Warning, "no probe of a path takes the tunnel to one of its destinations",
+        "give that destination a `[[site]]` of its own. If it is behind the same tunnel, add a probe of a host in it";
+    /// The other probes decide alone, and failover works. But the router notices a failure later, or never: see [way-back.md](way-back.md).
+    WithoutBfd = "without-bfd", Info, "a BFD session has never been up",
+        "configure BFD at the router, or remove the probe if the router has no BFD";
     /// `chronyc tracking` shows how far a clock is off. Certificates are checked against the clock, too. Failover decisions do not compare
     /// clocks.
     ClocksDiffer = "clocks-differ", Warning, "the clocks of two nodes differ by more than a second",

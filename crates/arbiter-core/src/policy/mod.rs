@@ -28,9 +28,10 @@ use crate::choice;
 use crate::destination::Destination;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId, RouteKey};
 use crate::numbers;
-use crate::probe::{ProbeTiming, bfd};
+use crate::probe::ProbeTiming;
 use number::MINUTE;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 
@@ -228,6 +229,18 @@ impl ProbeKind {
 pub enum Subject {
     Gateway(GatewayId),
     Path(PathId),
+    /// The whole way of a route, there and back. Such a probe moves nothing. Since rules version 7.
+    Route(RouteId),
+}
+
+impl std::fmt::Display for Subject {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Gateway(id) => write!(f, "gateway {id}"),
+            Self::Path(id) => write!(f, "path {id}"),
+            Self::Route(id) => write!(f, "route {id}"),
+        }
+    }
 }
 
 /// A repeated check of one target.
@@ -237,6 +250,9 @@ pub struct Probe {
     pub subject: Subject,
     pub observers: Vec<NodeId>,
     pub target: IpAddr,
+    /// An answer of any of them counts as one of the target. Since rules version 7.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_targets: Vec<IpAddr>,
     pub kind: ProbeKind,
     #[serde(default)]
     pub role: ProbeRole,
@@ -252,6 +268,15 @@ pub struct Probe {
     #[serde(default)]
     pub interface: Option<String>,
 }
+
+impl Probe {
+    pub fn targets(&self) -> impl Iterator<Item = IpAddr> {
+        std::iter::once(self.target).chain(self.other_targets.iter().copied())
+    }
+}
+
+/// A BFD session that can come up has done so within this time. The handshake needs two or three packets, which are a second apart.
+const BFD_DECIDES_MS: u64 = 5_000;
 
 /// With a shorter interval, a probe measures the scheduler and not the line.
 const INTERVAL_MIN_MS: u64 = 20;
@@ -364,6 +389,11 @@ impl Policy {
             || self.paths.iter().any(|path| self.further_interface(path).is_some())
     }
 
+    /// The same for rules version 7.
+    pub fn needs_rules_7(&self) -> bool {
+        self.probes.iter().any(|it| matches!(it.subject, Subject::Route(_)) || !it.other_targets.is_empty())
+    }
+
     /// The gateway on which this node runs. A witness has none.
     pub fn gateway_of_node(&self, id: NodeId) -> Option<&Gateway> {
         self.gateways.iter().find(|gateway| gateway.node == id)
@@ -406,7 +436,7 @@ impl Policy {
     pub fn path_decided_within_ms(&self, path: &Path) -> u64 {
         let of_path = self.probes_of_path(path).filter(|probe| probe.role == ProbeRole::Required);
         let decides_ms = |probe: &Probe| match probe.kind {
-            ProbeKind::Bfd => bfd::DECIDES_MS,
+            ProbeKind::Bfd => BFD_DECIDES_MS,
             _ => ProbeTiming::from(probe).decides_within_ms(),
         };
         let slowest_ms = of_path.map(decides_ms).max();
@@ -418,7 +448,17 @@ impl Policy {
         self.probes.iter().filter(|probe| match &probe.subject {
             Subject::Path(id) => *id == path.id,
             Subject::Gateway(id) => path.gateway.as_ref() == Some(id),
+            Subject::Route(_) => false,
         })
+    }
+
+    /// The IPv4 networks of the routes that can use a path, without default routes.
+    pub fn networks_behind(&self, path: &PathId) -> Vec<Destination> {
+        let routes = self.routes.iter().chain(self.selections.iter().map(|it| &it.route));
+        let routes = routes.filter(|route| route.address.is_none() && route.paths.contains(path));
+        let all: BTreeSet<Destination> =
+            routes.filter_map(|it| Destination::parse(&it.destination).ok()).collect();
+        all.into_iter().filter(|it| it.ipv4().is_some() && !it.is_everything()).collect()
     }
 
     /// The path of the route that points at `target`.

@@ -212,6 +212,7 @@ impl ProbeMachine {
             loss_permille: self.loss.permille(),
             last_answer: self.last_answer,
             last_error: self.last_error.clone(),
+            ..ProbeStatus::default()
         }
     }
 

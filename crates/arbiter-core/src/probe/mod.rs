@@ -23,7 +23,6 @@
 //! The profile `fast` has interval 20 ms, fall 4 and timeout 10 to 250 ms, and needs 90 ms on average. With it, a burst of packet
 //! loss of 80 ms counts as a fault, so it is only for lines without such bursts.
 
-pub mod bfd;
 mod loss;
 mod machine;
 mod rtt;
@@ -70,6 +69,12 @@ pub struct ProbeStatus {
     pub last_answer: Option<MonoMs>,
     /// The error of sending or receiving, for example a missing permission or route. An answer clears it.
     pub last_error: Option<String>,
+    /// It is a BFD session, and this host holds it down.
+    #[serde(default)]
+    pub withdrawn: bool,
+    /// The packets that a BFD session has sent and received. Their rates depend on the peer.
+    #[serde(default)]
+    pub packets: [u64; 2],
 }
 
 /// A probe that runs is answered within its window, or is `Down`. After so many windows, it can't have been running.

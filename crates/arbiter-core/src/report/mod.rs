@@ -32,6 +32,9 @@ pub struct ReportedProbe {
     pub answered_age_ms: Option<u64>,
     /// The error of sending or receiving.
     pub error: Option<String>,
+    /// It is a BFD session that the sender holds down, so that the router uses another path.
+    #[serde(default)]
+    pub withdrawn: bool,
 }
 
 /// A node's own stamp, which another node sends back.
@@ -148,6 +151,9 @@ pub struct Detour {
     pub through: Option<String>,
     /// Why it could not send them through another gateway. `None` if it could, or if it is not meant to.
     pub problem: Option<String>,
+    /// The detours of other gateways through this one would lose their packets, or get another source address.
+    #[serde(default)]
+    pub takes_none: bool,
 }
 
 impl Report {

@@ -63,6 +63,7 @@ use std::sync::Arc;
 ///   path is `Down`, or if the slot of the other gateway is open. It leaves a failed path to which somebody else has moved it. The evidence
 ///   about an address is recorded as it was reported, and its tries are remembered. A call names its node. Bookkeeping is batched.
 ///   Problems have their times and routes, and can be recorded afterwards. A receiver can be told of them in any order.
+///   A BFD session that is neither `Up` nor `Down` says nothing. A probe may check a route, and may have several targets.
 pub const RULES_VERSION: u32 = 7;
 
 /// How long the cluster's own intents on a route are remembered, so that a late call is recognised: ten minutes.
@@ -379,6 +380,11 @@ impl ClusterState {
             return Some(Refusal::Paused(pause.reason.clone()));
         }
         self.too_young(now)
+    }
+
+    /// Whether operators expect that nothing changes. Then nothing begins that a gateway would do by itself.
+    pub fn is_halted_by_operator(&self) -> bool {
+        self.overrides.mode == Mode::Observe || self.overrides.pause.is_some()
     }
 
     /// Whether the cluster makes no call that changes anything: it observes, and has no gateway left to start.

@@ -173,6 +173,7 @@ fn any_probe(dice: &mut Dice, id: String, subject: Subject, observers: Vec<NodeI
         false => kind,
     };
     Probe {
+        other_targets: Vec::new(),
         id: ProbeId(id),
         subject,
         observers,

@@ -25,20 +25,28 @@ const PART_MAX: usize = 64 * 1024;
 pub(super) fn request(
     message: RouteNetlinkMessage,
     flags: u16,
-    mut each: impl FnMut(&[u8]) -> io::Result<()>,
+    each: impl FnMut(&[u8]) -> io::Result<()>,
 ) -> io::Result<()> {
     // Each request has its own socket, so that the rest of an earlier answer can't be mistaken for this one.
     let socket = Socket::new(NETLINK_ROUTE)?;
     // With strict checks the kernel itself filters the dump.
     socket.set_netlink_get_strict_chk(true)?;
-    set_socket_timeout(&socket, Timeout::Recv, Some(LIMIT))?;
     let mut message = NetlinkMessage::from(message);
     message.header.flags = NLM_F_REQUEST | flags;
     message.finalize();
     let mut bytes = vec![0; message.buffer_len()];
     message.serialize(&mut bytes);
-    socket.send(&bytes, 0)?;
+    exchange(&socket, &bytes, each)
+}
 
+/// The same for any socket of netlink.
+pub(super) fn exchange(
+    socket: &Socket,
+    request: &[u8],
+    mut each: impl FnMut(&[u8]) -> io::Result<()>,
+) -> io::Result<()> {
+    set_socket_timeout(socket, Timeout::Recv, Some(LIMIT))?;
+    socket.send(request, 0)?;
     let mut part = Vec::with_capacity(PART_MAX);
     loop {
         part.clear();

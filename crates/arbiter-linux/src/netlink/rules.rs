@@ -3,6 +3,7 @@
 use super::request::{damaged, request};
 use super::run;
 use crate::kernel::KernelError;
+use crate::route::{Net, contains};
 use rtnetlink::packet_core::{NLM_F_DUMP, Parseable};
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::RouteNetlinkMessage::GetRule;
@@ -25,11 +26,8 @@ pub(crate) struct Rule {
 
 impl Rule {
     /// Whether it applies to all packets for this network.
-    pub fn covers(&self, (address, length): (Ipv4Addr, u8)) -> bool {
-        self.to.is_none_or(|(to, to_length)| {
-            let mask = u32::MAX.checked_shl(32_u32.saturating_sub(to_length.into())).unwrap_or(0);
-            to_length <= length && u32::from(to) & mask == u32::from(address) & mask
-        })
+    pub fn covers(&self, network: Net) -> bool {
+        self.to.is_none_or(|to| contains(to, network))
     }
 }
 

@@ -3,13 +3,13 @@
 //! `scripts/lab packages --routers` installs them. Without them, these tests are skipped with a message.
 
 use crate::own_network::{inside, run};
-use crate::support::{PATIENCE, probe, prober, status, until, until_state, within};
+use crate::support::{PATIENCE, echo, probe, prober, status, until, until_state, within};
+use arbiter_bfd::{PORT, Packet, State, preflight, speak};
 use arbiter_control::prober::Prober;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::policy::{Probe, ProbeKind};
-use arbiter_core::probe::bfd::{PORT, Packet, State};
-use arbiter_probe::{BoottimeClock, SocketProber, bfd_preflight, speak};
-use socket2::SockRef;
+use arbiter_probe::{BoottimeClock, SocketProber};
+use socket2::{Domain, SockAddr, SockRef, Socket, Type};
 use std::net::{IpAddr, UdpSocket};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -81,12 +81,14 @@ impl Router {
 struct Speaker(Option<(oneshot::Sender<()>, std::thread::JoinHandle<()>)>);
 
 impl Speaker {
+    /// It remembers its sessions in `/run`, if the test has one of its own.
     fn start() -> Self {
+        let folder = Path::new(CONFIG).exists().then(|| "/run".into());
         let (stop, stopped) = oneshot::channel::<()>();
         let thread = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
             let stopped = async { drop(stopped.await) };
-            runtime.block_on(speak(Arc::new(BoottimeClock), stopped)).unwrap();
+            runtime.block_on(speak(Arc::new(BoottimeClock), folder, stopped)).unwrap();
         });
         Self(Some((stop, thread)))
     }
@@ -159,10 +161,10 @@ fn a_session_with_frr_outlives_twenty_restarts_and_ends_with_the_line() {
                 .is_some_and(|why| why.contains("no BFD speaker runs on this host"))
         })
         .await;
-        assert!(bfd_preflight().is_some());
+        assert!(preflight().is_some());
         let speaker = Speaker::start();
         up(&node).await;
-        assert_eq!(bfd_preflight(), None);
+        assert_eq!(preflight(), None);
         router("up", || is("up")).await;
         drop(node);
         let before = ended();
@@ -215,8 +217,64 @@ fn bird_drops_its_route_when_the_session_ends() {
         Router::repair();
         up(&node).await;
         router("a route again", has_route).await;
+        node.set_probes(vec![]);
+        drop(node);
         drop(speaker);
         router("no route, because the gateway stops", || !has_route()).await;
+        let _speaker = Speaker::start();
+        router("a route, without a probe and without a node", has_route).await;
+    });
+}
+
+#[test]
+fn a_router_with_the_rendered_file_uses_the_second_tunnel_while_the_first_is_withdrawn() {
+    let name = "bfd::a_router_with_the_rendered_file_uses_the_second_tunnel_while_the_first_is_withdrawn";
+    if !has(&["/usr/sbin/bird"]) || !inside(name) {
+        return;
+    }
+    let config = include_str!("../../../arbiter-tunnels/tests/golden/one-router/bird.conf");
+    let _router = Router::start(config, &[&["bird", "-f", "-s", "/run/bird", "-c", CONFIG]]);
+    run("ip", &["link", "add", "second", "up", "type", "veth", "peer", "name", "second", "netns", "router"]);
+    run("ip", &["address", "add", "169.254.200.2/30", "dev", "second"]);
+    Router::run(&["ip", "address", "add", "169.254.200.1/30", "dev", "second"]);
+    Router::run(&["ip", "link", "set", "second", "up"]);
+    let uses = |gateway: &str| Router::run(&["ip", "route", "show", "172.16.0.0/16"]).contains(gateway);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(async {
+        let (_speaker, node) = (Speaker::start(), prober());
+        let second = Probe { id: "second".into(), target: [169, 254, 200, 1].into(), ..session() };
+        node.set_probes(vec![session(), second]);
+        until_state(&node, "second", Verdict::Up).await;
+        router("the first tunnel", || uses(GATEWAY)).await;
+        router("the second tunnel", || {
+            node.withdraw(["bfd".into()].into());
+            uses("169.254.200.2") && status(&node, "bfd").withdrawn
+        })
+        .await;
+        router("the first one again, because the node does not repeat it", || uses(GATEWAY)).await;
+    });
+}
+
+#[test]
+fn a_speaker_that_accepts_nobody_stops_no_other_probe() {
+    if !inside("bfd::a_speaker_that_accepts_nobody_stops_no_other_probe") {
+        return;
+    }
+    run("ip", &["link", "set", "lo", "up"]);
+    let address = SockAddr::unix("\0route-arbiter/bfd").unwrap();
+    let [hangs, waiting] = [(); 2].map(|()| Socket::new(Domain::UNIX, Type::STREAM, None).unwrap());
+    hangs.bind(&address).unwrap();
+    hangs.listen(0).unwrap();
+    waiting.connect(&address).unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    runtime.block_on(async {
+        let node = SocketProber::start_on_own_thread(Arc::new(BoottimeClock)).unwrap();
+        node.set_probes(vec![session(), echo("ping", "127.0.0.1")]);
+        until(&node, "the cause", || {
+            status(&node, "bfd").last_error.is_some_and(|it| it.contains("does not answer"))
+        })
+        .await;
+        until_state(&node, "ping", Verdict::Up).await;
     });
 }
 
@@ -242,6 +300,7 @@ fn packets_that_a_router_has_forwarded_are_dropped() {
     }
     run("ip", &["link", "set", "lo", "up"]);
     run("ip", &["address", "add", "::2/128", "dev", "lo"]);
+    run("ip", &["link", "add", "other", "up", "type", "veth", "peer", "name", "far"]);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let _speaker = Speaker::start();
@@ -263,9 +322,18 @@ fn packets_that_a_router_has_forwarded_are_dropped() {
             send(254, &first_packet());
             send(255, &Packet { multiplier: 0, ..first_packet() });
             until(&node, "the second packet", || says("was refused: its multiplier is zero")).await;
-            assert_eq!(status(&node, "bfd").last_answer, None, "the first one did not arrive");
+            assert_eq!(status(&node, "bfd").packets[1], 0, "the first one did not arrive");
             send(255, &first_packet());
-            until(&node, "the third packet", || status(&node, "bfd").last_answer.is_some()).await;
+            until(&node, "the third packet", || status(&node, "bfd").packets[1] == 1).await;
+            assert_eq!(status(&node, "bfd").last_answer, None, "one packet is no session");
+            let elsewhere =
+                Probe { interface: Some("other".to_owned()), ..probe("bfd", peer, ProbeKind::Bfd) };
+            node.set_probes(vec![elsewhere]);
+            until(&node, "the refusal", || {
+                send(255, &first_packet());
+                says("another network interface")
+            })
+            .await;
         }
     });
 }

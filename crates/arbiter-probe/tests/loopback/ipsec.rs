@@ -5,7 +5,9 @@ use crate::support::{PATIENCE, ipsec, prober, status, until, until_state};
 use arbiter_control::prober::Prober;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::policy::Probe;
-use arbiter_probe::{Carried, Count, SocketProber, StrongswanError, TrafficMeter, vici_preflight};
+use arbiter_probe::{
+    Carried, Count, Interfaces, SocketProber, StrongswanError, TrafficMeter, TrafficSource, vici_preflight,
+};
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -54,11 +56,15 @@ async fn only_a_child_sa_that_carries_packets_is_up() {
     }
 }
 
+fn source(probe: &Probe) -> TrafficSource {
+    TrafficSource::of(&[probe], &Interfaces::read()).expect("the probe names a child SA")
+}
+
 /// What the meter has counted. On a busy machine the daemon may be too late, so it is asked again.
 async fn counted(meter: &mut TrafficMeter, probe: &Probe) -> Carried {
     let deadline = Instant::now() + PATIENCE;
     loop {
-        match meter.read(&[probe]).await {
+        match meter.read(&source(probe)).await {
             Some(carried) => return carried,
             None => assert!(Instant::now() < deadline, "strongSwan does not answer"),
         }
@@ -83,7 +89,7 @@ async fn the_child_sas_of_a_tunnel_count_its_traffic() {
     let carried = Carried { received, sent: Count { bytes: 200, packets: 2 } };
     assert_eq!(counted(&mut meter, &probe).await, carried, "the new SA of the same tunnel");
     charon.becomes(Behaviour::Closes);
-    assert_eq!(meter.read(&[&probe]).await, None);
+    assert_eq!(meter.read(&source(&probe)).await, None);
 }
 
 #[tokio::test]

@@ -29,6 +29,7 @@ pub fn probe(name: &str, target: IpAddr, kind: ProbeKind) -> Probe {
         target,
         kind,
         role: ProbeRole::Required,
+        other_targets: Vec::new(),
         interval_ms: 100,
         fall: 3,
         rise: 1,

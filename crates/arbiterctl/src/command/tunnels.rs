@@ -7,7 +7,9 @@ use crate::failure::Failure;
 use crate::session::{Session, write_out};
 use arbiter_config::{LinkConfig, TunnelConfig, TunnelName, parse_links, parse_tunnels};
 use arbiter_core::policy::suggestion;
-use arbiter_tunnels::{LEGACY_WARNING, Link, MARK, RenderedFile, Secret, Tunnel, render, render_link};
+use arbiter_tunnels::{
+    End, LEGACY_WARNING, Link, MARK, RenderedFile, Secret, Tunnel, render, render_link, render_routing,
+};
 use std::fs::{File, OpenOptions, Permissions};
 use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
@@ -41,13 +43,17 @@ fn render_all(args: &RenderArgs) -> Result<String, Failure> {
     })?;
     let mut said: String = warnings.iter().map(|warning| format!("{warning}\n\n")).collect();
     let mut files: Vec<(PathBuf, RenderedFile)> = Vec::new();
+    let all: Vec<Tunnel> = tunnels.iter().map(Tunnel::from).collect();
     for config in selected(args, &tunnels)? {
         let (tunnel, secret) = (Tunnel::from(config), read_secret(config)?);
         said += &format!("{}\n", config.path);
         for end in tunnel.ends() {
             let folder = args.out.join(TunnelName::of(config.path.as_str()).to_string()).join(end.folder());
             said += &format!("  {:<16} {}\n", end.folder(), folder.display());
-            let rendered = render(&tunnel, *end, &secret);
+            let mut rendered = render(&tunnel, *end, &secret);
+            if *end == End::StrongSwan {
+                rendered.extend(render_routing(&tunnel, &all));
+            }
             files.extend(rendered.into_iter().map(|file| (folder.join(&file.path), file)));
         }
         if tunnel.legacy {

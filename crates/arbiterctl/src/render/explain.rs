@@ -152,9 +152,16 @@ fn answer(page: &mut Page, route: &RouteStatus, reasons: usize) {
 fn flow(route: &RouteStatus) -> Span {
     let traffic = route.packets();
     let (evidence, lasts) = (&traffic.evidence, HumanMs(traffic.for_ms));
+    let back = if traffic.way_back_checked || route.table == "address" {
+        ""
+    } else {
+        " (the way back is not checked)"
+    };
     match traffic.flow() {
-        Flow::Flows if traffic.path == route.committed => Span::new(Style::Good, "traffic flows"),
-        Flow::Flows => Span::new(Style::Warn, format!("traffic flows, but over {}", traffic.path)),
+        Flow::Flows if traffic.path == route.committed => {
+            Span::new(Style::Good, format!("traffic flows{back}"))
+        }
+        Flow::Flows => Span::new(Style::Warn, format!("traffic flows, but over {}{back}", traffic.path)),
         Flow::Impaired => Span::new(Style::Warn, format!("traffic is impaired for {lasts} ({evidence})")),
         Flow::Unknown => Span::new(Style::Warn, format!("traffic is NOT KNOWN for {lasts} ({evidence})")),
         Flow::Stopped => Span::new(Style::Bad, format!("traffic is INTERRUPTED for {lasts} ({evidence})")),

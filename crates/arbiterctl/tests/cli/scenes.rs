@@ -2,7 +2,7 @@
 
 use arbiter_core::health::Code;
 use arbiter_core::ids::{NodeId, RouteId};
-use arbiter_core::policy::{Gateway, Policy, Probe, Subject};
+use arbiter_core::policy::{Gateway, Policy, Probe};
 use arbiter_proto::v1::{
     Alarm, Answered, Ending, Event, ExplainReply, GatewayStatus, HistoryReply, MemberStatus, MoveStages,
     PathStatus, Pause, ProbeStatus, Problem, RouteStatus, StatusReply, UnsettledIntent, Verdict,
@@ -139,10 +139,7 @@ fn probe(probe: &Probe, observer: NodeId) -> ProbeStatus {
     ProbeStatus {
         id: probe.id.to_string(),
         observer: EXAMPLE.node_name(observer),
-        subject: match &probe.subject {
-            Subject::Path(id) => format!("path {id}"),
-            Subject::Gateway(id) => format!("gateway {id}"),
-        },
+        subject: probe.subject.to_string(),
         target: probe.target.to_string(),
         kind: "icmp".into(),
         role: "required".into(),

@@ -192,6 +192,9 @@ pub(super) fn check_rules(operation: &Operation, rules_version: u32) -> Result<(
             "`[[address]]`, `role`, `table_tags` and the `interface` of a path need a newer version of `arbiterd` on every node: \
              upgrade them first; nothing was changed"
         }
+        Operation::ApplyPolicy { policy, .. } if rules_version < 7 && policy.needs_rules_7() => {
+            "the `route` and the `targets` of a probe need a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
+        }
         Operation::Pin { reason, .. } | Operation::Switchover { reason, .. }
             if rules_version < 6 && !reason.is_empty() =>
         {

@@ -10,7 +10,7 @@ use arbiter_core::health::{Alarm, Urgency};
 use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Act, Readiness, RouteView};
-use arbiter_core::policy::{Choice, Gateway, Path, Policy, ProbeKind, Route, Subject};
+use arbiter_core::policy::{Choice, Gateway, Path, Policy, ProbeKind, Route};
 use arbiter_core::problems::{self, Problem};
 use arbiter_core::state::{Membership, Restart};
 use arbiter_core::time::LogMs;
@@ -261,10 +261,7 @@ fn probes(snapshot: &Snapshot) -> Vec<v1::ProbeStatus> {
             probes.push(v1::ProbeStatus {
                 id: probe.id.0.clone(),
                 observer: policy.node_name(*observer),
-                subject: match &probe.subject {
-                    Subject::Gateway(gateway) => format!("gateway {gateway}"),
-                    Subject::Path(path) => format!("path {path}"),
-                },
+                subject: probe.subject.to_string(),
                 target: probe.target.to_string(),
                 kind: match &probe.kind {
                     ProbeKind::Icmp { .. } => "icmp".to_owned(),

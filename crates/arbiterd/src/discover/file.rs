@@ -5,6 +5,8 @@
 
 use super::found::{Found, Gateway, Route, SharedAddress, Witness};
 use arbiter_core::policy::AddressId;
+use arbiter_core::words::name_list;
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
@@ -50,7 +52,7 @@ pub(super) fn cluster_toml(found: &Found) -> String {
             "Missing. `arbiterd check` shows an error in each of these lines, until you correct it:",
             missing(found),
         ),
-        ("Assumed. Check this:", found.assumed.clone()),
+        ("Assumed. Check this:", assumed(found)),
     ] {
         if !items.is_empty() {
             text += &format!("#\n# {title}\n");
@@ -77,8 +79,37 @@ pub(super) fn cluster_toml(found: &Found) -> String {
     found.routes.iter().for_each(|route| text += &self::route(found, route));
     text += "\n# --- Probes: each gateway pings through its own path, and the other nodes ping the gateway. ---\n";
     gateways().for_each(|(i, gateway)| text += &probes(found, gateway, &path(found, i)));
+    text += &further_sites(found);
     text += if found.replaces_scripts { NO_RESTARTS } else { "" };
     text + TLS
+}
+
+/// The destinations that may each be behind a tunnel of their own. EC2 does not know the tunnels.
+fn sites(found: &Found) -> Vec<String> {
+    let all = found.routes.iter().flat_map(|route| &route.destinations).filter(|it| !it.is_everything());
+    let all: BTreeSet<_> = all.collect();
+    all.iter().filter(|_| all.len() > 1).map(ToString::to_string).collect()
+}
+
+fn assumed(found: &Found) -> Vec<String> {
+    let sites = sites(found);
+    let one_tunnel = format!(
+        "each gateway has one tunnel for all of {}. One probe can't speak for several tunnels: see \"Further sites\" in the file",
+        name_list(sites.iter().map(String::as_str), 5)
+    );
+    found.assumed.iter().cloned().chain((!sites.is_empty()).then_some(one_tunnel)).collect()
+}
+
+fn further_sites(found: &Found) -> String {
+    let sites = sites(found);
+    let Some(last) = sites.last() else { return String::new() };
+    let like: Vec<String> = found.routes.iter().map(|route| quoted(&route.name)).collect();
+    format!(
+        "\n# --- Further sites: docs/sites.md. If a destination is behind another tunnel, take it out of the routes above, and write this. ---\n\
+         #\n# [[site]]\n# name = \"branch\"\n# like = [{}]\n# destinations = [\"{last}\"]\n# targets = [\"a host of this site\"]\n\
+         # interface = \"the tunnel's interface\"\n",
+        like.join(", ")
+    )
 }
 
 /// What the user must fill in.
@@ -119,7 +150,7 @@ pub(super) fn summary(found: &Found, file: Option<&Path>) -> String {
         let home = found.gateways.get(*home).map_or("", |it| it.name.as_str());
         text += &format!("  route    {name}: {} in {table}, first via {home}\n", to.join(", "));
     }
-    for (title, items) in [("assumed", &found.assumed), ("missing", &missing(found))] {
+    for (title, items) in [("assumed", &assumed(found)), ("missing", &missing(found))] {
         items.iter().for_each(|item| text += &format!("{title}: {}\n", one_line(item)));
     }
     let file = file.map_or_else(|| "FILE".to_owned(), |file| file.display().to_string());

@@ -65,7 +65,7 @@ pub(super) fn reports(policy: &Policy) -> Vec<(Report, Option<u64>)> {
             last_rtt_us: Some(round_us),
             loss_permille: 0,
             answered_age_ms: Some(40),
-            error: None,
+            ..ReportedProbe::default()
         };
         let own = policy.probes.iter().filter(|probe| probe.observers.contains(&node));
         Report {

@@ -107,7 +107,8 @@ fn a_silent_witness_is_named_in_the_banner_and_a_dead_leader_is_none() {
     snapshot.leader = None;
     let status = data(&snapshot).status;
     let Story { headline, happened, .. } = Story::of(&status);
-    assert_eq!((headline.style, happened), (Style::Warn, vec!["witness is not heard.".to_owned()]));
+    assert_eq!(headline.style, Style::Warn);
+    assert_eq!(happened, ["witness is not heard.", "The way back is not checked."]);
     assert!(status.leader.is_empty() && status.members.iter().all(|member| member.role != "leader"));
 }
 

@@ -1,7 +1,7 @@
 //! BFD packets, which anybody at the far end of a tunnel can send.
 
 use crate::{Decoded, says_why};
-use arbiter_core::probe::bfd::{PACKET_BYTES, Packet, Session, Times};
+use arbiter_bfd::{PACKET_BYTES, Packet, Session, Times};
 use arbiter_core::time::MonoMs;
 
 /// The time between two packets.

@@ -1,11 +1,11 @@
 //! Messages between nodes, and replies to `arbiterctl`.
 
 use super::{Sample, scenes};
+use arbiter_bfd::{Packet, State};
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::follow::{FollowedRoute, Heard};
 use arbiter_core::health::Code;
 use arbiter_core::ids::{ClusterId, Epoch, LogIndex, NodeId, Term};
-use arbiter_core::probe::bfd::{Packet, State};
 use arbiter_core::report::{Carries, Denied, Detour, Echo, LogEnd, Parcel, Report, ReportedProbe};
 use arbiter_core::time::{MonoMs, UnixMs};
 use arbiter_proto::report::write_parcel;
@@ -22,6 +22,7 @@ fn report(node: u64) -> Report {
         loss_permille: 10,
         answered_age_ms: Some(90),
         error: Some("no route to host".to_owned()),
+        withdrawn: false,
     };
     let followed = FollowedRoute { path: "tunnel-1".into(), epoch: Epoch(7), index: LogIndex(9) };
     let routes = BTreeMap::from([("private-1".into(), followed)]);
@@ -51,7 +52,7 @@ fn report(node: u64) -> Report {
         not_admitted: true,
         wall_ms: UnixMs(1_769_850_000_000),
         heard: Some(Heard { cluster: "cloud".into(), from: "witness".to_owned(), age_ms: 20, routes }),
-        detour: Detour { through: Some("10.10.0.0/16 through strongswan-2".to_owned()), problem: None },
+        detour: Detour { through: Some("10.10.0.0/16 through strongswan-2".to_owned()), ..Detour::default() },
         traffic: BTreeMap::from([(
             "tunnel-1".into(),
             Carries { received: 4_100_000, sent: 830_000, ..Carries::default() },

@@ -33,6 +33,14 @@ pub fn site_of(route: &Route) -> usize {
     DESTINATIONS.iter().position(|all| all.contains(&route.destination.as_str())).unwrap_or(0)
 }
 
+/// The route that has a probe, if one has.
+pub fn probed_route(policy: &Policy) -> Option<(&Route, &Probe)> {
+    policy.probes.iter().find_map(|probe| match &probe.subject {
+        Subject::Route(id) => Some((policy.route(id)?, probe)),
+        Subject::Gateway(_) | Subject::Path(_) => None,
+    })
+}
+
 /// The role of the other account.
 pub fn role() -> Role {
     Role { arn: "arn:aws-cn:iam::222222222222:role/route-arbiter".to_owned(), external_id: None }
@@ -67,6 +75,14 @@ pub fn draw(seed: u64, given: Given) -> Policy {
     add_routes(&mut policy, sites, count, &mut dice);
     if dice.chance(300) && sites > usize::from(shares) {
         policy = select_by_tags(policy, sites - 1);
+    }
+    let listed: Vec<_> =
+        policy.routes.iter().filter(|it| it.address.is_none() && it.selected_by.is_none()).collect();
+    if let Some(route) =
+        Some(Dice::new(seed, 13)).and_then(|mut dice| dice.pick(&listed).filter(|_| dice.chance(300)))
+    {
+        let (subject, target) = (Subject::Route(route.id.clone()), host(site_of(route), 100).to_string());
+        policy.probes.push(probe("whole-way", subject, &[3], &target));
     }
     Policy { receivers: receivers::draw(&policy, &mut dice), ..policy }
 }
@@ -103,8 +119,8 @@ fn add_paths(policy: &mut Policy, site: usize, shared: bool, dice: &mut Dice) {
         1 => vec![ProbeKind::Forwarding],
         2 | 3 => vec![ProbeKind::Tcp { port: 443 }, ping],
         4 | 5 => vec![ping, ipsec],
-        6 | 7 => vec![ProbeKind::Bfd, ping, ProbeKind::Forwarding],
-        8..=12 => vec![ping, ProbeKind::Forwarding],
+        6..=9 => vec![ProbeKind::Bfd, ping, ProbeKind::Forwarding],
+        10..=13 => vec![ping, ProbeKind::Forwarding],
         _ => vec![ping],
     };
     let (one_host, last_advises) = (shared || dice.chance(500), kinds.len() > 1 && dice.chance(200));
@@ -113,7 +129,9 @@ fn add_paths(policy: &mut Policy, site: usize, shared: bool, dice: &mut Dice) {
         for (place, kind) in kinds.iter().enumerate() {
             // Two sessions of BFD can't have the same peer.
             let own = !one_host || *kind == ProbeKind::Bfd && !shared;
-            let target = host(site, 10 * place as u8 + if own { number as u8 } else { 1 }).to_string();
+            // With a session, the ping is for the same router, or for a host behind it.
+            let tens = if own && kinds[0] == ProbeKind::Bfd { 0 } else { 10 * place as u8 };
+            let target = host(site, tens + if own { number as u8 } else { 1 }).to_string();
             let advises = last_advises && place + 1 == kinds.len();
             policy.probes.push(Probe {
                 kind: kind.clone(),
@@ -154,7 +172,7 @@ fn add_routes(policy: &mut Policy, sites: usize, count: u64, dice: &mut Dice) {
 /// For the timeline.
 pub fn describe(policy: &Policy) -> String {
     let count = |test: fn(&Route) -> bool| policy.routes.iter().filter(|route| test(route)).count();
-    let of_paths = policy.probes.iter().filter(|probe| matches!(probe.subject, Subject::Path(_)));
+    let of_paths = policy.probes.iter().filter(|probe| !matches!(probe.subject, Subject::Gateway(_)));
     let probes: Vec<_> = of_paths.map(|it| format!("{} {:?} {:?}", it.id, it.kind, it.role)).collect();
     format!(
         "{} sites, {} addresses, {} routes ({} found by tags, {} in another account, {} whose drift is only reported); {}",

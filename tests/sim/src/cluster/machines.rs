@@ -66,7 +66,9 @@ impl Sim {
             }
         };
         let (gateways, shared) = self.truth.for_packets();
-        let mut world = World { gateways, shared, ..World::default() };
+        let (detours, link_is_cut) =
+            (GATEWAYS.map(|it| self.truth.detours(it)), self.net.is_cut(GATEWAYS[0], GATEWAYS[1]));
+        let mut world = World { gateways, shared, detours, link_is_cut, ..World::default() };
         self.cloud.each_route(|table, destination, target| {
             world.tables.entry(table.to_owned()).or_default().extend(Entry::new(destination, hop(target)));
         });
@@ -122,6 +124,7 @@ pub fn rename_all(policy: &Policy, name: impl Fn(&str) -> String) -> Policy {
         match &mut it.subject {
             Subject::Path(id) => path(id),
             Subject::Gateway(id) => gateway(id),
+            Subject::Route(id) => *id = RouteId(name(id.as_str())),
         }
     }
     policy

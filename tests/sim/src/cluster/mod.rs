@@ -17,6 +17,7 @@ mod client;
 mod clock;
 mod cloud;
 mod commit_faults;
+mod detours;
 mod dice;
 mod installation;
 mod invariants;

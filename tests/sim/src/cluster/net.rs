@@ -152,6 +152,13 @@ impl Net {
         })
     }
 
+    /// Whether no packet passes, in one direction or both.
+    pub fn is_cut(&self, a: NodeId, b: NodeId) -> bool {
+        self.with(|inner| {
+            [(a, b), (b, a)].iter().any(|it| inner.lines.get(it).is_some_and(|line| line.cut.is_some()))
+        })
+    }
+
     /// Whether messages of all sizes arrive soon, in both directions.
     pub fn is_sound(&self, a: NodeId, b: NodeId, loses: u64) -> bool {
         let is_sound = |line: Line| {

@@ -3,7 +3,7 @@
 //! This file uses nothing of the product. So it can't share a mistake with it, and T1 and T2 ask another question than the planner does.
 //!
 //! ```text
-//!  subnet ─► its route table ─► a gateway's kernel ─► the tunnel ─► the site
+//!  subnet ─► its route table ─► a gateway's kernel (─► a detour ─► the other one's) ─► the tunnel ─► the site
 //!  subnet ◄──────────────────── a gateway's kernel ◄─ the tunnel that the site's router selects
 //! ```
 
@@ -37,6 +37,8 @@ pub enum Hop {
     Internet,
     /// An interface that is gone, or that belongs to no gateway.
     BlackHole,
+    /// In a table of detours: the packet goes on as if there were none.
+    Throw,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,6 +67,8 @@ pub struct Gateway {
     pub forwards: bool,
     /// For each site, whether the line and the router work.
     pub lines: [bool; SITES],
+    /// For each site, whether it holds its BFD session down. Then the router has no route through it.
+    pub withdrawn: [bool; SITES],
 }
 
 /// The one address from which the first site accepts a tunnel.
@@ -81,6 +85,7 @@ pub struct SharedAddress {
 pub enum Lost {
     RouteTable,
     Gateway,
+    Detour,
     Tunnel,
     WayBack,
 }
@@ -91,6 +96,10 @@ pub struct World {
     pub tables: BTreeMap<String, Vec<Entry>>,
     pub gateways: [Gateway; 2],
     pub shared: Option<SharedAddress>,
+    /// The table of detours in the kernel of each gateway.
+    pub detours: [Vec<Entry>; 2],
+    /// No packet gets from one gateway to the other.
+    pub link_is_cut: bool,
 }
 
 impl World {
@@ -103,7 +112,7 @@ impl World {
     pub fn gateway(&self, table: &str, site: usize) -> Option<usize> {
         match self.hop(table, host(site, 100)) {
             Hop::Gateway(gateway) => Some(gateway),
-            Hop::Internet | Hop::BlackHole => None,
+            Hop::Internet | Hop::BlackHole | Hop::Throw => None,
         }
     }
 
@@ -113,18 +122,32 @@ impl World {
         if !forwards(gateway) {
             return Err(Lost::Gateway);
         }
-        if !self.tunnel_works(gateway, site) {
+        let exit = self.exit(gateway, site);
+        if exit != gateway && (self.link_is_cut || !forwards(exit)) {
+            return Err(Lost::Detour);
+        }
+        if !self.tunnel_works(exit, site) {
             return Err(Lost::Tunnel);
         }
-        // The site's router answers through its first tunnel that works, whichever the packet came through.
-        let back = (0..self.gateways.len()).find(|gateway| self.tunnel_works(*gateway, site));
-        if back.is_some_and(forwards) { Ok(()) } else { Err(Lost::WayBack) }
+        if self.way_back(site).is_some_and(forwards) { Ok(()) } else { Err(Lost::WayBack) }
     }
 
-    /// The route with the longest prefix decides, even if it leads nowhere.
+    /// The gateway whose tunnel gets the packets that reach this one. What has come over the link takes no further detour.
+    pub fn exit(&self, gateway: usize, site: usize) -> usize {
+        match longest(&self.detours[gateway], host(site, 100)) {
+            Some(Hop::Gateway(other)) => other,
+            _ => gateway,
+        }
+    }
+
+    /// The site's router answers through its first tunnel that works and is not withdrawn, whichever the packet came through.
+    pub fn way_back(&self, site: usize) -> Option<usize> {
+        (0..self.gateways.len())
+            .find(|it| self.tunnel_works(*it, site) && !self.gateways[*it].withdrawn[site])
+    }
+
     fn hop(&self, table: &str, to: Ipv4Addr) -> Hop {
-        let matching = self.tables.get(table).into_iter().flatten().filter(|entry| entry.matches(to));
-        matching.max_by_key(|entry| entry.length).map_or(Hop::BlackHole, |entry| entry.hop)
+        self.tables.get(table).and_then(|entries| longest(entries, to)).unwrap_or(Hop::BlackHole)
     }
 
     fn tunnel_works(&self, gateway: usize, site: usize) -> bool {
@@ -134,6 +157,11 @@ impl World {
             && self.hop(PUBLIC_TABLE, ROUTER) == Hop::Internet
             && (site > 0 || self.shared.is_none_or(own))
     }
+}
+
+/// The route with the longest prefix decides, even if it leads nowhere.
+fn longest(entries: &[Entry], to: Ipv4Addr) -> Option<Hop> {
+    entries.iter().filter(|entry| entry.matches(to)).max_by_key(|entry| entry.length).map(|entry| entry.hop)
 }
 
 #[cfg(test)]
@@ -147,8 +175,13 @@ mod tests {
         let public = vec![entry("0.0.0.0/0", Hop::Internet)];
         World {
             tables: [("private".to_owned(), private), (PUBLIC_TABLE.to_owned(), public)].into(),
-            gateways: [Gateway { runs: true, forwards: true, lines: [true; SITES] }; 2],
-            shared: None,
+            gateways: [Gateway {
+                runs: true,
+                forwards: true,
+                lines: [true; SITES],
+                withdrawn: [false; SITES],
+            }; 2],
+            ..World::default()
         }
     }
 
@@ -156,7 +189,7 @@ mod tests {
     fn a_packet_is_lost_where_something_is_broken() {
         type Change = fn(&mut World);
         let fine = Ok(());
-        let cases: [(Change, [Result<(), Lost>; 2]); 8] = [
+        let cases: [(Change, [Result<(), Lost>; 2]); 11] = [
             (|_| (), [fine, fine]),
             (
                 |it| it.tables.get_mut("private").unwrap()[1].hop = Hop::BlackHole,
@@ -164,6 +197,18 @@ mod tests {
             ),
             (|it| it.gateways[0].runs = false, [Err(Lost::Gateway), fine]),
             (|it| it.gateways[0].forwards = false, [Err(Lost::Gateway), Err(Lost::WayBack)]),
+            (
+                |it| (it.gateways[0].forwards, it.gateways[0].withdrawn[1]) = (false, true),
+                [Err(Lost::Gateway), fine],
+            ),
+            (|it| it.gateways.iter_mut().for_each(|it| it.withdrawn[0] = true), [Err(Lost::WayBack), fine]),
+            (
+                |it| {
+                    it.gateways[0].lines[0] = false;
+                    it.detours[0].extend(Entry::new("10.0.0.0/8", Hop::Gateway(1)));
+                },
+                [fine, fine],
+            ),
             (|it| it.gateways[1].lines[1] = false, [fine, Err(Lost::Tunnel)]),
             (
                 |it| it.shared = Some(SharedAddress { holder: Some(1), keys: Some(0) }),

@@ -1,16 +1,17 @@
 //! Simulated probes. Their results follow from the state of hosts, tunnels and connections.
 
 use super::net::Net;
-use super::policy;
 use super::truth::Truth;
+use super::{packets, policy};
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{NodeId, ProbeId};
-use arbiter_core::policy::{Probe, Subject};
+use arbiter_core::policy::{Probe, ProbeKind, Subject};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::time::MonoMs;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -20,6 +21,9 @@ const EVERY_MS: u64 = 40;
 
 /// This many missed answers in a row mean `Down`: 240 ms.
 const FALL: u32 = 6;
+
+/// This many make it doubtful.
+const DOUBT: u32 = 4;
 
 /// This many answers in a row mean `Up`.
 const RISE: u32 = 5;
@@ -55,6 +59,7 @@ impl SimProber {
                 .is_some_and(|it| self.truth.answers_pings(it) && self.net.ping(self.me, it)),
             // A gateway's node probes its own tunnel.
             Subject::Path(_) => self.truth.succeeds(self.me, probe),
+            Subject::Route(_) => self.truth.probed_route_works(),
         }
     }
 
@@ -62,13 +67,25 @@ impl SimProber {
         let now = self.clock.now();
         let mut changed = false;
         for state in self.states.lock().unwrap_or_else(PoisonError::into_inner).values_mut() {
+            let is_withdrawn =
+                session_to(&state.probe).is_some_and(|site| self.truth.withdrawn(self.me)[site]);
+            state.status.withdrawn = is_withdrawn && state.status.last_answer.is_some();
+            if is_withdrawn {
+                changed |= state.status.state != Verdict::Unknown;
+                (state.status.state, state.lost, state.answered) = (Verdict::Unknown, 0, 0);
+                continue;
+            }
             let answered = self.answers(&state.probe);
             if answered && state.status.last_answer.replace(now).is_none() {
                 self.truth.note_answer(self.me, state.probe.target);
             }
             (state.lost, state.answered) =
                 if answered { (0, state.answered + 1) } else { (state.lost + 1, 0) };
+            changed |= state.lost == DOUBT;
+            state.status.doubtful = state.lost >= DOUBT;
             let verdict = match state.status.state {
+                // A session that has not been up says nothing.
+                Verdict::Unknown if state.probe.kind == ProbeKind::Bfd && !answered => Verdict::Unknown,
                 _ if state.lost >= FALL => Verdict::Down,
                 _ if state.answered >= RISE => Verdict::Up,
                 same => same,
@@ -81,6 +98,12 @@ impl SimProber {
             self.transitions.send_modify(|count| *count += 1);
         }
     }
+}
+
+/// The site with whose router a probe has a BFD session.
+fn session_to(probe: &Probe) -> Option<usize> {
+    let IpAddr::V4(router) = probe.target else { return None };
+    packets::site_of(router).filter(|_| probe.kind == ProbeKind::Bfd)
 }
 
 async fn run(prober: Weak<SimProber>) {
@@ -113,6 +136,12 @@ impl Prober for SimProber {
 
     fn transitions(&self) -> watch::Receiver<u64> {
         self.transitions.subscribe()
+    }
+
+    fn withdraw(&self, sessions: BTreeSet<ProbeId>) {
+        let states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
+        let sites: Vec<usize> = sessions.iter().filter_map(|id| session_to(&states.get(id)?.probe)).collect();
+        self.truth.set_withdrawn(self.me, std::array::from_fn(|site| sites.contains(&site)));
     }
 
     fn snapshot(&self) -> BTreeMap<ProbeId, ProbeStatus> {

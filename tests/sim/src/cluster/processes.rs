@@ -261,16 +261,36 @@ impl Sim {
                 SimHost { sim, me: node, boot, control, consensus: real, clock, results }.run(),
             ));
         }
-        if GATEWAYS.contains(&node) && self.policy.addresses().next().is_some() {
+        if GATEWAYS.contains(&node) {
             let (control, states) = (control.clone(), raft.state());
-            let process = shared_tunnel::Process { node, control, prober, clock, states };
-            beside.push(tokio::spawn(shared_tunnel::keep(Arc::clone(self), process)));
+            beside.extend(self.tasks_of_gateway(shared_tunnel::Process {
+                node,
+                control,
+                prober,
+                clock,
+                states,
+            }));
         }
         self.net.register(node, boot, raft.peer_service(), control);
         self.tape.runs(node, true);
         self.tape.say(format!("node {node} starts, for the {boot}. time"));
         let process = Process { started_ms: self.tape.now_ms(), raft, control_loop, beside };
         self.with(node, |host| (host.process, host.starting) = (Some(process), false));
+    }
+
+    fn tasks_of_gateway(
+        self: &Arc<Self>,
+        process: shared_tunnel::Process,
+    ) -> Vec<tokio::task::JoinHandle<()>> {
+        let shared_tunnel::Process { node, control, prober, states, .. } = process.clone();
+        let mut tasks = vec![tokio::spawn(arbiter_bfd::withdrawal::follow(node, control, prober, states))];
+        if super::detours::are_drawn(self) {
+            tasks.push(tokio::spawn(super::detours::keep(Arc::clone(self), process.clone())));
+        }
+        if self.policy.addresses().next().is_some() {
+            tasks.push(tokio::spawn(shared_tunnel::keep(Arc::clone(self), process)));
+        }
+        tasks
     }
 
     fn settings(&self, node: NodeId) -> Settings {

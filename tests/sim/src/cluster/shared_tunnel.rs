@@ -59,6 +59,7 @@ pub(super) async fn strongswan(sim: Arc<Sim>) {
 }
 
 /// What the process on a gateway has.
+#[derive(Clone)]
 pub(super) struct Process {
     pub node: NodeId,
     pub control: Control,

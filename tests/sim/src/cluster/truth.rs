@@ -1,12 +1,12 @@
 //! Which hosts, tunnels and on-premises routers really work, and what a probe finds.
 
 use super::installation::NOBODY;
-use super::packets::{self, SITES, SharedAddress, site_of};
+use super::packets::{self, Entry, SITES, SharedAddress, site_of};
 use super::policy::GATEWAYS;
 use super::tape::Tape;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Probe, ProbeKind};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -42,7 +42,15 @@ struct Inner {
     unpingable: BTreeSet<NodeId>,
     /// The addresses that have answered each node's probes. A node keeps this on its disk.
     answered: BTreeSet<(NodeId, IpAddr)>,
+    /// What the node of each gateway has set, and until when that lasts if it is not set again.
+    withdrawn: BTreeMap<NodeId, ([bool; SITES], u64)>,
+    detours: BTreeMap<NodeId, (Vec<Entry>, u64)>,
+    /// Whether the packets of the route that has a probe get there and back.
+    probed_route_works: bool,
 }
+
+/// The BFD speaker and the guard of the detours undo what a node has set after this time. The real ones do so at once if it has ended.
+const LASTS_MS: u64 = 3_000;
 
 /// The world around the cluster. A tunnel and its router are named by the node of their gateway. Clones share it.
 #[derive(Debug, Clone)]
@@ -161,7 +169,9 @@ impl Truth {
             ProbeKind::Ipsec { .. } => {
                 site > 0 || inner.shared.as_ref().is_none_or(|it| it.open.contains(&node))
             }
-            ProbeKind::Icmp { .. } | ProbeKind::Tcp { .. } | ProbeKind::Bfd => {
+            // A router that ignores pings still speaks BFD.
+            ProbeKind::Bfd => inner.tunnel_works(node, site),
+            ProbeKind::Icmp { .. } | ProbeKind::Tcp { .. } => {
                 inner.tunnel_works(node, site)
                     && !inner.silent_sites.contains(&site)
                     && target.octets()[3] != NOBODY
@@ -169,10 +179,38 @@ impl Truth {
         })
     }
 
+    pub fn set_withdrawn(&self, node: NodeId, sites: [bool; SITES]) {
+        self.look(|inner| inner.withdrawn.insert(node, (sites, self.1.now_ms() + LASTS_MS)));
+    }
+
+    pub fn withdrawn(&self, node: NodeId) -> [bool; SITES] {
+        let set = self.look(|inner| inner.withdrawn.get(&node).copied());
+        set.filter(|(_, until_ms)| self.1.now_ms() < *until_ms).unwrap_or_default().0
+    }
+
+    pub fn set_detours(&self, node: NodeId, table: Vec<Entry>) {
+        self.look(|inner| inner.detours.insert(node, (table, self.1.now_ms() + LASTS_MS)));
+    }
+
+    pub fn detours(&self, node: NodeId) -> Vec<Entry> {
+        let set = self.look(|inner| inner.detours.get(&node).cloned());
+        set.filter(|(_, until_ms)| self.1.now_ms() < *until_ms).unwrap_or_default().0
+    }
+
+    pub fn set_probed_route_works(&self, works: bool) {
+        self.look(|inner| inner.probed_route_works = works);
+    }
+
+    pub fn probed_route_works(&self) -> bool {
+        self.look(|inner| inner.probed_route_works)
+    }
+
     /// The gateways and their address, for following packets.
     pub fn for_packets(&self) -> ([packets::Gateway; 2], Option<SharedAddress>) {
+        let withdrawn = GATEWAYS.map(|node| self.withdrawn(node));
         self.look(|inner| {
             let gateway = |node| packets::Gateway {
+                withdrawn: withdrawn[usize::from(node != GATEWAYS[0])],
                 runs: !inner.dead_hosts.contains(&node),
                 forwards: !inner.not_forwarding.contains(&node),
                 lines: std::array::from_fn(|site| inner.line_works(node, site)),

@@ -8,10 +8,10 @@ fn probes() {
         r#"path = "tunnel-1""#,
         "",
         r#"
-f:44:1: error: probe.gateway: this probe has neither `path` nor `gateway`
+f:44:1: error: probe.route: this probe has no `path`, `gateway` or `route`
     44 | [[probe]]
        | ^^^^^^^^^
-  help: add `path = "tunnel-1"` or `gateway = "strongswan-1"`
+  help: add `path = "tunnel-1"`, `gateway = "strongswan-1"` or `route = "private-1"`
 
 1 error
 "#,

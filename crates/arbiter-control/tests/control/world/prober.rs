@@ -51,6 +51,14 @@ impl WorldProber {
         self.set(probe, Verdict::Down);
     }
 
+    /// The gateway holds this session down.
+    pub fn withdraws(&self, probe: &str) {
+        if let Some(status) = self.states.lock().expect("whole").get_mut(&ProbeId::from(probe)) {
+            status.withdrawn = true;
+        }
+        self.set(probe, Verdict::Unknown);
+    }
+
     /// Resets all probes, as in a new process.
     pub fn restart(&self) {
         self.states.lock().expect("whole").clear();

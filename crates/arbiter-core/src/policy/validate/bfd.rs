@@ -6,7 +6,7 @@ use crate::ids::{NodeId, ProbeId};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-/// `arbiter_core::probe::bfd` has the reasons.
+/// `arbiter_bfd` has the reasons.
 const FALL_MIN: u32 = 4;
 
 pub(super) fn check(policy: &Policy, findings: &mut Findings) {

@@ -20,6 +20,7 @@ mod numbers;
 mod own_host;
 mod probes;
 mod receivers;
+mod route_probes;
 mod selections;
 mod site;
 mod topology;

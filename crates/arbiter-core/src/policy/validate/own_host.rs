@@ -51,7 +51,7 @@ pub(super) fn socket(place: &str, socket: &str, findings: &mut Findings) {
 /// Checks a probe of the kernel's forwarding. A path without a gateway does not lead through any observer's host.
 pub(super) fn forwarding(paths: &BTreeMap<&PathId, &Path>, i: usize, probe: &Probe, findings: &mut Findings) {
     let of_no_gateway = match &probe.subject {
-        Subject::Gateway(_) => true,
+        Subject::Gateway(_) | Subject::Route(_) => true,
         Subject::Path(id) => paths.get(id).is_some_and(|path| path.gateway.is_none()),
     };
     if of_no_gateway {

@@ -17,6 +17,9 @@ pub const PING_BYTES_MAX: u16 = 65_507;
 /// Linux's IFNAMSIZ without the final zero.
 const INTERFACE_CHARS_MAX: usize = 15;
 
+/// Each target gets all packets of the probe. That eight independent hosts fail together is far rarer than a fault of the path.
+const TARGETS_MAX: usize = 8;
+
 /// The nodes that send a required probe of each subject.
 type Watchers<'a> = BTreeMap<&'a Subject, BTreeSet<NodeId>>;
 
@@ -47,6 +50,7 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
                     paths.keys().map(|id| id.as_str()),
                 );
             }
+            Subject::Route(id) => super::route_probes::check(policy, i, probe, id, findings),
             _ => {}
         }
         observers(policy, &hosted, &paths, i, probe, findings);
@@ -87,6 +91,7 @@ fn observers(
                 Some(id) => hosted.get(id).is_none_or(|gateway| gateway.node == *node),
                 None => path.observers.contains(node),
             }),
+            Subject::Route(_) => true,
         };
         if !heard {
             findings.warning(
@@ -100,7 +105,7 @@ fn observers(
                     Subject::Gateway(_) => {
                         "leave this observer out: only probes from other nodes count for a gateway"
                     }
-                    Subject::Path(_) => {
+                    Subject::Path(_) | Subject::Route(_) => {
                         "leave this observer out: only probes from the path's gateway or its observers count"
                     }
                 },
@@ -111,9 +116,9 @@ fn observers(
 
 fn addresses(i: usize, probe: &Probe, findings: &mut Findings) {
     let unusable = |address: IpAddr| address.is_unspecified() || address.is_multicast();
-    let broadcast = probe.target == IpAddr::from([255, 255, 255, 255]);
-    if unusable(probe.target) || broadcast {
-        let message = format!("`{}` is not the address of one host", probe.target);
+    other_targets(i, probe, findings);
+    for target in probe.targets().filter(|it| unusable(*it) || *it == IpAddr::from([255, 255, 255, 255])) {
+        let message = format!("`{target}` is not the address of one host");
         let help = "write the address of a host, for example `169.254.100.1`";
         findings.error(format!("probes[{i}].target"), message, help);
     }
@@ -135,6 +140,30 @@ fn addresses(i: usize, probe: &Probe, findings: &mut Findings) {
         );
     }
     interface(i, probe, findings);
+}
+
+fn other_targets(i: usize, probe: &Probe, findings: &mut Findings) {
+    let (place, count) = (format!("probes[{i}].target"), probe.targets().count());
+    if count == 1 {
+        return;
+    }
+    if !matches!(probe.kind, ProbeKind::Icmp { .. } | ProbeKind::Tcp { .. }) {
+        findings.error(
+            place,
+            "only probes of kind `icmp` and `tcp` can have several targets",
+            "write one `target`",
+        );
+    } else if count > TARGETS_MAX {
+        findings.error(place, format!("{count} targets are too many"), format!("at most {TARGETS_MAX}"));
+    } else if probe.targets().collect::<BTreeSet<_>>().len() < count {
+        findings.error(place, "a target is named twice", "name each one once");
+    } else if probe.targets().any(|target| target.is_ipv4() != probe.target.is_ipv4()) {
+        findings.error(
+            place,
+            "the targets must all be IPv4 or all be IPv6",
+            "write a probe for each IP version",
+        );
+    }
 }
 
 fn interface(i: usize, probe: &Probe, findings: &mut Findings) {

@@ -184,6 +184,12 @@ fn check_route(
     }
     if policy.linux.is_some() {
         site::route(policy, i, route, findings);
+    } else if route.table.starts_with("tgw-rtb-") {
+        findings.error(
+            format!("routes[{i}].table"),
+            format!("`{}` is a route table of a transit gateway, whose routes can't point at a gateway's interface", route.table),
+            "name the tables (`rtb-…`) of the subnets in which the gateways' VPC is attached to the transit gateway: docs/sites.md",
+        );
     } else if route.address.is_none() {
         provider_id(findings, &format!("routes[{i}].table"), "a route table", &route.table, &["rtb-"]);
         site::not_on_ec2(i, route, findings);

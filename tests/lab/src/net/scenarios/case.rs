@@ -65,6 +65,12 @@ pub(in crate::net) enum Case {
     DetoursWrong,
     /// The link for detours fails, and then a tunnel. The route moves in EC2.
     DetourLinkCut,
+    /// The node of a gateway with a detour hangs, and then is killed. Each time the detour ends.
+    DetourUnwatched,
+    /// Another host of the VPC can't use the link, and a gateway that masquerades makes no detour.
+    DetourHarmless,
+    /// Three branches with WireGuard. The tunnel to one of them fails, and only its route moves.
+    Branches,
     /// 3 % of the packets are lost in each direction. No BFD session ends, and no route moves.
     BfdLoss,
     /// The node of a gateway restarts 20 times. No BFD session ends, and no packet is lost.
@@ -121,7 +127,8 @@ impl Case {
         [Self::WayBackFollows, Self::PlannedRestart, Self::SiteCutOff, Self::SiteVeto, Self::RoutesWithdrawn];
 
     /// The cases in which the gateways have a link for detours.
-    pub const DETOURS: [Self; 3] = [Self::Detour, Self::DetoursWrong, Self::DetourLinkCut];
+    pub const DETOURS: [Self; 5] =
+        [Self::Detour, Self::DetoursWrong, Self::DetourLinkCut, Self::DetourUnwatched, Self::DetourHarmless];
 
     /// The cases in which the routers on premises speak BFD.
     pub const BFD: [Self; 2] = [Self::BfdLoss, Self::BfdRestarts];
@@ -206,6 +213,9 @@ impl Case {
             Self::Detour => "detour",
             Self::DetoursWrong => "detours-wrong",
             Self::DetourLinkCut => "detour-link-cut",
+            Self::DetourUnwatched => "detour-unwatched",
+            Self::DetourHarmless => "detour-harmless",
+            Self::Branches => "branches",
             Self::BfdLoss => "bfd-loss",
             Self::BfdRestarts => "bfd-restarts",
             Self::PrivateLinePreferred => "private-line-preferred",
@@ -240,6 +250,7 @@ impl Case {
             | Self::WayBackFollows
             | Self::RoutesWithdrawn
             | Self::BfdRestarts
+            | Self::Branches
             | Self::AddressSwitchover
             | Self::AddressRefused => return None,
             Self::HolderTunnelCut | Self::AccountsFailover | Self::AccountRefuses => {
@@ -248,7 +259,11 @@ impl Case {
             Self::HolderCutOff => (FaultName::NodesCutOff, Zone::A, 0),
             Self::PeerDead => (FaultName::RouterDead, Zone::A, 0),
             Self::PeerSlow => (FaultName::RouterSlow, Zone::A, 0),
-            Self::CloudTunnel | Self::LeaderLostToo | Self::Detour => (FaultName::TunnelCut, Zone::A, 0),
+            Self::CloudTunnel
+            | Self::LeaderLostToo
+            | Self::Detour
+            | Self::DetourUnwatched
+            | Self::DetourHarmless => (FaultName::TunnelCut, Zone::A, 0),
             Self::HolderDead | Self::NatInstances | Self::CloudGateway => {
                 (FaultName::GatewayCrash, Zone::A, 0)
             }
@@ -307,7 +322,7 @@ impl Case {
             .chain(Self::BFD)
             .chain(Self::DIRECT_CONNECT)
             .chain(Self::ONE_TUNNEL)
-            .chain([Self::NatInstances])
+            .chain([Self::NatInstances, Self::Branches])
             .chain(Self::ACCOUNTS)
     }
 
@@ -352,7 +367,7 @@ mod tests {
         assert_eq!(Case::scenario("goals").unwrap().len(), 20);
         assert_eq!(Case::scenario("slice").unwrap().len(), 6);
         assert_eq!(Case::scenario("following").unwrap().len(), 7);
-        assert_eq!(Case::scenario("detours").unwrap().len(), 3);
+        assert_eq!(Case::scenario("detours").unwrap().len(), 5);
         assert_eq!(Case::scenario("bfd").unwrap().len(), 3);
         let names: BTreeSet<_> = Case::every().map(Case::name).collect();
         assert_eq!(names.len(), Case::every().count());

@@ -145,6 +145,21 @@ impl<'a> CaseRun<'a> {
         waiting::until(what, limit, say, look, async || self.lab.check().await).await
     }
 
+    /// Runs a line of the shell on a host.
+    pub async fn shell(&self, host: Host, line: &str) -> anyhow::Result<String> {
+        self.lab.lock().await.machine(host)?.run(&["bash", "-ec", line], "").await
+    }
+
+    /// Repeats it until it succeeds.
+    pub async fn until_shell(&self, host: Host, line: &str) -> anyhow::Result<()> {
+        let deadline = Instant::now() + self.limit();
+        while let Err(error) = self.shell(host, line).await {
+            anyhow::ensure!(Instant::now() < deadline, "`{line}` never succeeds on {host}: {error:#}");
+            sleep(LOOK_EVERY).await;
+        }
+        Ok(())
+    }
+
     /// Verifies for a while that a condition stays true.
     pub async fn hold(
         &self,

@@ -2,6 +2,7 @@
 
 use super::accounts;
 use super::bfd;
+use super::branches;
 use super::case::Case;
 use super::case_run::{CaseRun, failback_change, failover_change, gateways, restart_changes};
 use super::child;
@@ -52,6 +53,9 @@ pub(super) async fn run_case(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
         Case::Detour => detours::bridges_a_silent_ec2(run).await,
         Case::DetoursWrong => detours::both_gateways_are_wrong(run).await,
         Case::DetourLinkCut => detours::link_fails(run).await,
+        Case::DetourUnwatched => detours::ends_with_its_node(run).await,
+        Case::DetourHarmless => detours::does_no_harm(run).await,
+        Case::Branches => branches::one_tunnel_fails(run).await,
         Case::BfdLoss => bfd::sessions_survive_loss(run).await,
         Case::BfdRestarts => bfd::sessions_survive_restarts(run).await,
         Case::PrivateLinePreferred => direct_connect::line_is_preferred(run).await,

@@ -4,7 +4,10 @@ use super::case_run::{CaseRun, gateways};
 use crate::faults::{Effect, Fault, Silence};
 use crate::net::detour::{LINK, address};
 use crate::net::faults::{FaultName, FaultOrder, Zone};
+use crate::net::machine::Service;
 use crate::net::topology::{Host, SIDES, SITE_NET};
+use anyhow::Context;
+use rustix::process::{Signal, kill_process};
 use std::time::Duration;
 
 /// Longer than a failover takes.
@@ -16,7 +19,7 @@ const COUNT_FOR: Duration = Duration::from_secs(1);
 const DETOURS_MIN: u64 = 20;
 /// In a loop, each packet would pass the link some 30 times.
 const DETOURS_MAX: u64 = 2_000;
-/// How often to count until the detours have ended. They end after two seconds, and later on a busy machine.
+/// How often to count until the detours have ended. They end as soon as the nodes see that their tunnels work.
 const CHECKS_MAX: usize = 30;
 
 /// EC2 answers nothing, and a tunnel fails. The packets take a detour until EC2 answers again. After that, none is lost.
@@ -69,7 +72,6 @@ pub(super) async fn both_gateways_are_wrong(run: &mut CaseRun<'_>) -> anyhow::Re
     anyhow::ensure!(run.total_lost() > 0, "no packet was lost");
     anyhow::ensure!(a <= DETOURS_MAX && b <= DETOURS_MAX, "{a} and {b} packets in a second are a loop");
     run.repair().await?;
-    // A node that has started leaves the kernel's detours for a moment.
     for _ in 0..CHECKS_MAX {
         if over_link(run).await?.iter().all(|count| *count <= DETOURS_MIN) {
             return run.check_calls(&[]);
@@ -89,6 +91,53 @@ pub(super) async fn link_fails(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.measure().await;
     run.repair().await?;
     run.check_writers()
+}
+
+/// Whether the kernel of a gateway has a detour, as a line of the shell.
+const HAS_DETOUR: &str = "ip route show table all proto 90 | grep -q 'dev detour'";
+
+/// A detour must not outlive the program that watches its reason.
+pub(super) async fn ends_with_its_node(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
+    let (gateway, has_none) = (SIDES[0].gateway, format!("! {HAS_DETOUR}"));
+    run.inject_fault().await?;
+    run.until_shell(gateway, HAS_DETOUR).await?;
+    let node =
+        run.lab.lock().await.machine(gateway)?.pid_of(Service::Arbiterd).context("the node does not run")?;
+    kill_process(node, Signal::STOP)?;
+    let ended = run.until_shell(gateway, &has_none).await;
+    kill_process(node, Signal::CONT)?;
+    ended?;
+    run.until_shell(gateway, HAS_DETOUR).await?;
+    run.lab.make(FaultOrder { name: FaultName::ArbiterdKilled, zone: Zone::A, percent: 0 }).await?;
+    run.until_shell(gateway, &has_none).await?;
+    run.note("the detour has ended while the node hung, and again when it was killed".to_owned());
+    run.repair().await
+}
+
+/// A private host makes an end of the link, and gets no answer over it. Then the gateway masquerades a connection, and its tunnel fails.
+pub(super) async fn does_no_harm(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
+    let side = SIDES[0];
+    let stranger = format!(
+        "ip link add {LINK} up type vxlan id 7400 dstport 4789 remote {}; ip address add 169.254.74.9/24 dev {LINK}
+         ping -c 3 -i 0.2 -W 1 {} >/dev/null && echo answered; ip link delete {LINK}",
+        side.gateway_address,
+        address(side.gateway)
+    );
+    anyhow::ensure!(run.shell(side.private, &stranger).await?.is_empty(), "any host can use the link");
+    let knows_it = run.shell(side.gateway, &format!("ip neighbour show 169.254.74.9 dev {LINK}")).await?;
+    anyhow::ensure!(knows_it.is_empty(), "the gateway has taken packets of another host: {knows_it}");
+
+    let chain =
+        format!("type nat hook postrouting priority srcnat; ip daddr {SITE_NET} udp dport 9 masquerade;");
+    run.shell(side.gateway, &format!("nft 'table ip hides {{ chain out {{ {chain} }}; }}'")).await?;
+    run.shell(side.private, &format!("echo >/dev/udp/{}/9", Host::OnPremises.address())).await?;
+    run.inject_fault().await?;
+    run.route_moves(Zone::A).await?;
+    until_alarm(run, "detour-unready").await?;
+    run.shell(side.gateway, &format!("nft delete table ip hides; ! {HAS_DETOUR}"))
+        .await
+        .context("there is a detour")?;
+    run.repair().await
 }
 
 fn interruption_ms(run: &CaseRun<'_>) -> anyhow::Result<u64> {

@@ -3,6 +3,7 @@
 
 mod accounts;
 mod bfd;
+mod branches;
 mod case;
 mod case_run;
 mod cases;

@@ -3,7 +3,8 @@
 
 pub mod l1;
 pub mod l2;
-pub mod s4;
+pub mod own_repairs;
+mod s4;
 pub mod s5;
 pub mod s6;
 pub mod s7;
@@ -16,6 +17,7 @@ pub mod t4;
 #[cfg(test)]
 mod tests;
 
+use super::installation::{probed_route, site_of};
 use super::sim::Sim;
 use super::tape::{Accepted, Proposed, Record};
 use arbiter_core::ids::IntentId;
@@ -32,13 +34,18 @@ pub async fn follow_packets(sim: Arc<Sim>) {
     let (mut returns, mut harm) = (t1::Returns::default(), t2::Harm::default());
     let (mut places, mut claims, mut told) =
         (shown::Places::default(), t3::Claims::default(), t4::Told::default());
+    let mut own_repairs = own_repairs::OwnRepairs::default();
     loop {
         tokio::time::sleep(FOLLOWED_EVERY).await;
         let sight = sight::Sight::of(&sim);
+        if let Some((route, _)) = probed_route(&sim.policy) {
+            sim.truth.set_probed_route_works(sight.world.round_trip(&route.table, site_of(route)).is_ok());
+        }
         let losses = places.look(&sim, &sight);
         for (guarantee, broken) in [
             ("T1", returns.look(&sim, &sight)),
             ("T2", harm.look(&sim, &sight)),
+            ("T2", own_repairs.look(&sim, &sight)),
             ("T3", claims.look(&sim, &sight, &losses)),
             ("T4", told.look(&sim, &sight, &losses)),
         ] {

@@ -1,7 +1,7 @@
 //! The routes whose packets are lost, as far as probes and EC2 show the reason. T3 and T4 are about these.
 
 use super::sight::{Sight, Signs};
-use crate::cluster::installation::site_of;
+use crate::cluster::installation::{probed_route, site_of};
 use crate::cluster::packets::Lost;
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::RouteId;
@@ -51,8 +51,13 @@ impl Places {
             // If nobody knows where the route points, both gateways must show it.
             let all =
                 |is_so: &dyn Fn(usize) -> bool| (0..2).filter(|it| !*is_read || *it == gateway).all(is_so);
-            let is_certain = all(&|it| matches!(sight.signs[it][site], Signs::Dead | Signs::Fails));
-            let is_doubted = all(&|it| sight.own_signs[it][site] != Signs::Works)
+            // With a detour, the probes of the other gateway say what the packets meet.
+            let exit = |it: usize| {
+                if sight.signs[it][site] == Signs::Dead { it } else { sight.world.exit(it, site) }
+            };
+            let is_certain = all(&|it| matches!(sight.signs[exit(it)][site], Signs::Dead | Signs::Fails))
+                || has_probe(sim, sight, known);
+            let is_doubted = all(&|it| sight.own_signs[exit(it)][site] != Signs::Works)
                 || lost == Lost::WayBack && sight.signs[1 - gateway][site] == Signs::Dead;
             if is_certain || is_doubted {
                 losses.push(Loss { place, name: known.id.clone(), is_certain });
@@ -60,4 +65,13 @@ impl Places {
         }
         losses
     }
+}
+
+/// Whether a node that works with the others sends a probe through this route, and has had an answer.
+fn has_probe(sim: &Sim, sight: &Sight, route: &Route) -> bool {
+    let probed = sight.state.as_ref().and_then(|state| probed_route(&state.policy));
+    probed.filter(|(probed, _)| probed.id == route.id).is_some_and(|(_, probe)| {
+        let mut observers = sight.majority.iter().flatten().filter(|node| probe.observers.contains(node));
+        observers.any(|node| sim.truth.has_answered(*node, probe.target))
+    })
 }

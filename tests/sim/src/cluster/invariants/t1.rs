@@ -3,15 +3,16 @@
 
 use super::sight::{Sight, Signs};
 use crate::cluster::installation::site_of;
-use crate::cluster::packets::{SharedAddress, World};
+use crate::cluster::packets::{self, SharedAddress, World};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::{Cause, Mode};
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{Address, DriftAction, Route};
+use arbiter_core::policy::{Address, DriftAction, Probe, ProbeKind, Route};
 use arbiter_core::state::ClusterState;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 /// The longest way: a leader that can't act is replaced, and the new one waits for an unsettled call.
 const BOUND_MS: u64 = 15_000;
@@ -131,6 +132,9 @@ impl<'a> Case<'a> {
 
     /// What the cluster may wait for. `None` if nothing that it can know and do brings the traffic back.
     fn chance(&self) -> Option<Waits> {
+        if self.can_tell_the_router() {
+            return Some(Waits::default());
+        }
         if !self.can_move(self.route) {
             return None;
         }
@@ -159,6 +163,29 @@ impl<'a> Case<'a> {
             // The other path looks no better.
             _ => None,
         }
+    }
+
+    /// Whether the answers go to a gateway that knows that it forwards nothing, and both gateways have a BFD session with the router.
+    fn can_tell_the_router(&self) -> bool {
+        let (world, site) = (&self.sight.world, self.site);
+        let Some(back) = world.way_back(site).filter(|it| self.sight.signs[*it][site] == Signs::Dead) else {
+            return false;
+        };
+        let has_session = |node: &NodeId| {
+            let is_it = |probe: &Probe| {
+                probe.kind == ProbeKind::Bfd
+                    && probe.observers.contains(node)
+                    && matches!(probe.target, IpAddr::V4(router) if packets::site_of(router) == Some(site))
+            };
+            self.majority.contains(node) && self.state.policy.probes.iter().any(is_it)
+        };
+        let mut told = world.clone();
+        told.gateways[back].withdrawn[site] = true;
+        (site > 0 || world.shared.is_none())
+            && GATEWAYS.iter().all(has_session)
+            && self.is_usable(1 - back)
+            && self.state.policy.routes.iter().any(|route| route.destination == self.route.destination)
+            && told.round_trip(&self.route.table, site).is_ok()
     }
 
     fn with_address(&self, shared: SharedAddress) -> Option<Waits> {

@@ -43,7 +43,7 @@ impl Harm {
         if before.tables.get(PUBLIC_TABLE) != sight.world.tables.get(PUBLIC_TABLE) {
             return Some("the cluster has changed the route that its own tunnels need".to_owned());
         }
-        let unmoved = World { gateways: sight.world.gateways, ..before.clone() };
+        let unmoved = World { tables: before.tables.clone(), shared: before.shared, ..sight.world.clone() };
         let wanted = sim.wanted();
         let stopped = |route: &&Route| {
             let flows = |world: &World| world.round_trip(&route.table, site_of(route)).is_ok();

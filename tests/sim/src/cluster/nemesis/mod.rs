@@ -180,6 +180,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "stop-unanswered" if second::any => second::choices::stop_unanswered,
     "moved-and-cut" if second::has_two_tunnels => second::choices::moved_and_cut,
     "frozen-and-dead" if second::has_two_tunnels => second::choices::frozen_and_dead,
+    "site-cut" if second::any => second::choices::site_cut,
     "not-forwarding" if second::any => second::choices::not_forwarding,
     "crowd-on-its-way" if second::has_crowd => second::choices::crowd,
     "standby-broken" if second::has_address => second::address::standby_broken,

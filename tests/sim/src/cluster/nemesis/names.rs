@@ -7,6 +7,7 @@ use crate::cluster::machines::{rename_all, swapped};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::PathId;
+use arbiter_core::policy::Subject;
 use std::sync::Arc;
 
 /// While a call on a route is in progress, the route is renamed, or is dropped and returns. Then the other path is the right one.
@@ -22,6 +23,8 @@ async fn change(sim: &Sim, name: &'static str, kind: usize, dice: &mut Dice) {
             1 => policy = rename_all(&policy, |name| format!("{name}-b")),
             _ => policy.routes.retain(|route| route.paths.first().and_then(&owner) != Some(failover.from)),
         }
+        let routes: Vec<_> = policy.routes.iter().map(|route| route.id.clone()).collect();
+        policy.probes.retain(|it| !matches!(&it.subject, Subject::Route(id) if !routes.contains(id)));
         if sim.apply_policy(&policy).await {
             sim.tape.landed(name);
         }

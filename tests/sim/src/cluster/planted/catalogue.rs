@@ -431,4 +431,31 @@ pub const PLANTED: &[Planted] = &[
             10,
         ),
     ),
+    with_second_event(
+        "probed-host-dead",
+        bug(
+            "withdraws-regardless",
+            "a gateway tells its router to use another path, although no other path is better",
+            &[Guard(Bug::WithdrawsRegardless)],
+            40,
+        ),
+    ),
+    with_second_event(
+        "site-cut",
+        bug(
+            "detour-takes-too-much",
+            "a detour also takes the packets for more specific destinations",
+            &[Guard(Bug::DetourTakesTooMuch)],
+            60,
+        ),
+    ),
+    with_second_event(
+        "not-forwarding",
+        bug(
+            "way-back-ignored",
+            "the probes of routes are no evidence for what the traffic does",
+            &[Guard(Bug::WayBackIgnored)],
+            40,
+        ),
+    ),
 ];

@@ -152,3 +152,23 @@ pub async fn crowd(mut scene: Scene) -> Option<()> {
     until(200, 100, || calls() > before).await;
     scene.cut_in_use(&route).await
 }
+
+/// The tunnel in use to one site fails. Sometimes its node ends, the tunnel is repaired, and the other gateway's tunnel fails.
+pub async fn site_cut(mut scene: Scene) -> Option<()> {
+    let (route, sim) = (scene.route(|_| true)?, scene.sim.clone());
+    let (node, site) = (scene.gateway_of(&route)?, site_of(&route));
+    scene.say(&format!("the tunnel of node {node} to site {site} is cut"));
+    sim.truth.set_cut(node, site, true);
+    wait(8_000).await;
+    let ends = scene.dice.chance(500);
+    if ends {
+        sim.crash(node, usize::MAX, std::time::Duration::from_secs(10));
+    }
+    sim.truth.set_cut(node, site, false);
+    if ends {
+        sim.truth.set_cut(other(node), site, true);
+        scene.lasts().await;
+        sim.truth.set_cut(other(node), site, false);
+    }
+    Some(())
+}

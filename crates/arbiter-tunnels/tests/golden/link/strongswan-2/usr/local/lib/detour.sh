@@ -3,8 +3,16 @@
 # systemd-networkd removes the rules of others, but not those with the protocol `kernel`.
 rule() { ip rule add pref "$@" protocol kernel 2>/dev/null; }
 
+# VXLAN takes packets from any sender. Only the other gateways may use this link.
+nft list table ip detour >/dev/null 2>&1 || nft 'table ip detour {
+    chain input {
+        type filter hook input priority filter;
+        udp dport 4789 @th,96,24 7400 ip saddr != { 172.16.1.157 } drop;
+    }
+}' || exit
+
 if [ ! -e /sys/class/net/detour ]; then
-    ip link add detour type vxlan id 7400 dstport 4789 local 172.16.2.126
+    ip link add detour type vxlan id 7400 dstport 4789 local 172.16.2.126 nolearning
     bridge fdb append 00:00:00:00:00:00 dev detour dst 172.16.1.157
     ip address add 169.254.74.2/24 dev detour
     # The way back of these packets does not lead over the link.
@@ -15,6 +23,7 @@ if [ ! -e /sys/class/net/detour ]; then
 fi
 # What comes over the link enters this gateway's own tunnel, or is refused. So no loop can arise. The rules name the site's networks: a rule
 # for everything would make the reverse path filter drop what leaves over the link.
+ip route replace unreachable 10.10.0.0/16 table 7401 metric 1 proto kernel
 rule 90 iif detour to 10.10.0.0/16 lookup 220
 rule 91 iif detour to 10.10.0.0/16 unreachable
 # All other packets that the gateway forwards may take a detour. arbiterd sets a route in this table while the tunnel fails.

@@ -1,6 +1,12 @@
 //! Bidirectional Forwarding Detection (RFC 5880 and 5881): two hosts send each other small packets, and both notice within a few lost
 //! ones that the line between them is dead. So a router on premises drops its route at the same moment as the gateway.
 //!
+//! A process of its own has the sessions: the speaker ([`speak`]). So they go on while the node restarts, and the router keeps its route.
+//!
+//! ```text
+//!  router ◄── UDP 3784 ──► speaker (`arbiterd bfd`) ◄── socket ──► node: [`Client`], and [`withdrawal`]
+//! ```
+//!
 //! [`Session`] has the rules, without I/O and clock. Not supported, because a session over a tunnel needs none of them: echo packets,
 //! demand mode, authentication, and peers that are more than one hop away.
 //!
@@ -20,19 +26,33 @@
 //! So the default of `fall` is 5, and the router needs 6. The router then notices a fault after 230 ms on average, and the gateway after
 //! 280 ms. With `profile = "fast"`, `fall` is 4, and the router notices it after 180 ms.
 
+mod client;
+mod ear;
+mod kept;
+mod line;
 mod packet;
 mod session;
-#[cfg(test)]
-mod tests;
+mod speaker;
+mod wire;
+pub mod withdrawal;
 
+pub use client::Client;
 pub use packet::{PACKET_BYTES, Packet, State};
-pub use session::{DECIDES_MS, Ending, Session, Times};
+pub use session::{Session, Times};
+pub use speaker::speak;
+pub use wire::preflight;
 
 /// The port to which the packets are sent (RFC 5881, section 4).
 pub const PORT: u16 = 3_784;
 
 /// The source ports that a session may have (RFC 5881, section 4).
-pub const SOURCE_PORTS: std::ops::RangeInclusive<u16> = 49_152..=65_535;
+const SOURCE_PORTS: std::ops::RangeInclusive<u16> = 49_152..=65_535;
 
 /// The hop limit of each packet. Every router on the way lowers it, so no packet from farther away has it (RFC 5881, section 5).
-pub const HOPS: u8 = 255;
+const HOPS: u8 = 255;
+
+/// The most sessions of one host. A gateway has a few tunnels. Each session costs about fifty small packets a second.
+const MAX_SESSIONS: usize = 64;
+
+/// How often the speaker tells the node the states, even if none has changed.
+const TELL_EVERY_MS: u64 = 1_000;

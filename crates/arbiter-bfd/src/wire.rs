@@ -1,11 +1,12 @@
 //! The connection between the node and the speaker: lines of JSON over a Unix socket.
 //!
-//! The node sends the list of its [`arbiter_core::policy::Probe`]s of kind `bfd`. The speaker answers with their
+//! The node sends the list of its probes of kind `bfd` ([`Wanted`]). The speaker answers with their
 //! [`arbiter_core::probe::ProbeStatus`]es. The two programs can have different versions, so both ignore fields that they don't know.
 
-use serde::Serialize;
+use arbiter_core::policy::Probe;
 use serde::de::DeserializeOwned;
-use socket2::SockRef;
+use serde::{Deserialize, Serialize};
+use socket2::{Domain, SockAddr, SockRef, Socket, Type};
 use std::io;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::SocketAddr;
@@ -17,16 +18,26 @@ const NAME: &str = "route-arbiter/bfd";
 /// The longest line. The longest list of probes has about 32 KiB.
 const LINE_BYTES: usize = 128 * 1024;
 
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Wanted {
+    #[serde(flatten)]
+    pub probe: Probe,
+    /// The router is to use another path. The node must say this again and again.
+    #[serde(default)]
+    pub withdrawn: bool,
+}
+
 pub(super) struct Wire {
     stream: UnixStream,
     unread: Vec<u8>,
 }
 
 impl Wire {
+    /// It never waits. A speaker that hangs accepts nobody, and the thread that calls this sends all probes.
     pub fn connect() -> io::Result<Self> {
-        let stream = std::os::unix::net::UnixStream::connect_addr(&address()?)?;
-        stream.set_nonblocking(true)?;
-        Self::with(UnixStream::from_std(stream)?)
+        let socket = Socket::new(Domain::UNIX, Type::STREAM.nonblocking(), None)?;
+        socket.connect(&SockAddr::unix(format!("\0{NAME}"))?)?;
+        Self::with(UnixStream::from_std(socket.into())?)
     }
 
     pub async fn accept(listener: &UnixListener) -> io::Result<Self> {
@@ -72,16 +83,12 @@ impl Wire {
     }
 }
 
-fn address() -> io::Result<SocketAddr> {
-    SocketAddr::from_abstract_name(NAME)
-}
-
 /// The speaker's socket.
 ///
 /// # Errors
 /// Another speaker runs in this network namespace.
 pub(super) fn listen() -> io::Result<UnixListener> {
-    let listener = std::os::unix::net::UnixListener::bind_addr(&address()?)?;
+    let listener = std::os::unix::net::UnixListener::bind_addr(&SocketAddr::from_abstract_name(NAME)?)?;
     listener.set_nonblocking(true)?;
     UnixListener::from_std(listener)
 }
@@ -90,7 +97,7 @@ pub(super) fn listen() -> io::Result<UnixListener> {
 pub(super) const START_IT: &str = "start it: `systemctl enable --now arbiterd-bfd`";
 
 /// Returns why this host can have no BFD sessions, if that is so. It does not disturb the speaker.
-pub fn bfd_preflight() -> Option<String> {
+pub fn preflight() -> Option<String> {
     let sockets = std::fs::read_to_string("/proc/net/unix").ok()?;
     let runs = sockets.lines().any(|line| line.ends_with(&format!(" @{NAME}")));
     (!runs).then(|| format!("no BFD speaker runs on this host; {START_IT}"))

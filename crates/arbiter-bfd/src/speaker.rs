@@ -1,35 +1,36 @@
 //! The process that has the sessions.
 
-use super::ear::Ear;
-use super::line::Line;
-use super::wire::{self, Wire};
-use super::{MAX_SESSIONS, TELL_EVERY_MS};
+use crate::ear::{Ear, Heard};
+use crate::line::Line;
+use crate::wire::{self, Wanted, Wire};
+use crate::withdrawal::LASTS_MS;
+use crate::{MAX_SESSIONS, TELL_EVERY_MS, kept};
 use arbiter_control::clock::Clock;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::ProbeId;
 use arbiter_core::policy::Probe;
 use arbiter_core::probe::ProbeStatus;
-use arbiter_core::probe::bfd::Ending;
 use arbiter_core::time::MonoMs;
 use futures::future::select_all;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::UnixListener;
+use tokio::sync::watch;
 
-/// How long a session goes on that the node no longer names. A node that has just started reads its log, and can name an older list for
-/// a moment.
-const UNWANTED_MS: u64 = 10_000;
-
-/// How long the process stays after the last packets. A shutdown of the host ends the tunnels after it, and until then the routers must use
+/// How long the process stays after it has withdrawn all sessions. A shutdown of the host ends the tunnels after it, and until then the routers must use
 /// another path. If a last packet is lost, the router notices the silence within half of this time.
 const FAREWELL: Duration = Duration::from_millis(500);
 
+/// A withdrawal is sent at once. It is sent again this often during the farewell, in case that packet is lost.
+const FAREWELL_PACKETS: u32 = 10;
+
 /// What the node was told last, without the times.
-type Told = BTreeMap<ProbeId, (Verdict, Option<String>)>;
+type Told = BTreeMap<ProbeId, (Verdict, bool, Option<String>)>;
 
 struct Speaker {
     clock: Arc<dyn Clock>,
@@ -40,13 +41,21 @@ struct Speaker {
     node: Option<Wire>,
     told: Told,
     tell_at: MonoMs,
+    /// When the node last named its sessions.
+    asked: MonoMs,
+    /// The probes of all lines, for the disk.
+    kept: watch::Sender<Vec<Probe>>,
 }
 
-/// Speaks BFD until `stop` is ready. Then it tells the peers that this host stops forwarding.
+/// Speaks BFD until `stop` is ready. Then it tells the peers that this host stops forwarding. With a `folder`, it remembers its sessions there.
 ///
 /// # Errors
 /// Another program on this host speaks BFD.
-pub async fn speak(clock: Arc<dyn Clock>, stop: impl Future<Output = ()>) -> io::Result<()> {
+pub async fn speak(
+    clock: Arc<dyn Clock>,
+    folder: Option<PathBuf>,
+    stop: impl Future<Output = ()>,
+) -> io::Result<()> {
     let explain = |error: io::Error| {
         let text = format!("another program on this host speaks BFD, for example FRR's `bfdd`: {error}");
         if error.kind() == io::ErrorKind::AddrInUse { io::Error::new(error.kind(), text) } else { error }
@@ -54,7 +63,14 @@ pub async fn speak(clock: Arc<dyn Clock>, stop: impl Future<Output = ()>) -> io:
     let ears = Ear::open_all().map_err(explain)?;
     let listener = wire::listen().map_err(explain)?;
     let (lines, told) = (BTreeMap::new(), Told::new());
-    let mut speaker = Speaker { clock, ears, lines, node: None, told, tell_at: MonoMs(0) };
+    let (kept, to_keep) = watch::channel(folder.as_deref().map(kept::read).unwrap_or_default());
+    let probes = kept.borrow().clone();
+    let mut speaker =
+        Speaker { clock, ears, lines, node: None, told, tell_at: MonoMs(0), asked: MonoMs(0), kept };
+    speaker.want(probes.into_iter().map(|probe| Wanted { probe, withdrawn: false }).collect());
+    // Until the node names them, nobody is told of them.
+    speaker.want(Vec::new());
+    let _keeping = folder.map(|folder| tokio::spawn(kept::follow(folder, to_keep)));
     let mut stop = std::pin::pin!(stop);
     loop {
         let wait = speaker.run();
@@ -65,9 +81,11 @@ pub async fn speak(clock: Arc<dyn Clock>, stop: impl Future<Output = ()>) -> io:
             () = tokio::time::sleep(wait) => {}
         }
     }
-    speaker.lines.values_mut().for_each(|line| line.end(Ending::PathEnds));
-    if !speaker.lines.is_empty() {
-        tokio::time::sleep(FAREWELL).await;
+    let packets = if speaker.lines.is_empty() { 0 } else { FAREWELL_PACKETS };
+    for _ in 0..packets {
+        let now = speaker.clock.now();
+        speaker.lines.values_mut().for_each(|line| line.say_farewell(now));
+        tokio::time::sleep(FAREWELL / FAREWELL_PACKETS).await;
     }
     Ok(())
 }
@@ -77,15 +95,19 @@ impl Speaker {
     fn run(&mut self) -> Duration {
         let now = self.clock.now();
         self.hear(now);
-        self.lines.values_mut().for_each(|line| line.run(now));
-        self.lines.retain(|peer, line| {
-            let ends = line.unwanted.is_some_and(|since| now.since_ms(since) >= UNWANTED_MS);
-            if ends {
-                tracing::info!(%peer, "the BFD session is no longer wanted");
-                line.end(Ending::NotWanted);
+        // A node that has stopped or hangs withdraws nothing.
+        let is_silent = self.node.is_none() || now.since_ms(self.asked) >= LASTS_MS;
+        for line in self.lines.values_mut() {
+            if is_silent || line.unwanted.is_some() {
+                line.session.set_withdrawn(false, now);
             }
-            !ends
-        });
+            line.run(now);
+        }
+        let over: Vec<_> = self.lines.extract_if(.., |_, line| line.is_over(now)).collect();
+        for (peer, _) in over {
+            tracing::info!(%peer, "neither the node nor the peer wants the BFD session any more");
+            self.keep();
+        }
         self.tell(now);
         let deadlines = self.lines.values().map(|line| line.session.next_deadline());
         let next = deadlines.fold(now.plus_ms(TELL_EVERY_MS), MonoMs::min);
@@ -94,13 +116,13 @@ impl Speaker {
 
     /// Packets first: one that has arrived before the end of the detection time counts, even if this process is late.
     fn hear(&mut self, now: MonoMs) {
-        for (from, read) in self.ears.iter().flat_map(Ear::packets) {
+        for Heard { from, interface, packet } in self.ears.iter().flat_map(Ear::packets) {
             let mut lines = self.lines.values_mut();
-            match read {
+            match packet {
                 Ok(packet) => {
                     let own = lines.find(|line| line.session.owns(&packet, line.is_from_peer(from)));
                     if let Some(line) = own {
-                        line.receive(now, &packet);
+                        line.receive(now, &packet, interface);
                     }
                 }
                 Err(why) => lines.filter(|line| line.is_from_peer(from)).for_each(|line| line.refuse(why)),
@@ -114,7 +136,7 @@ impl Speaker {
         let heard = select_all(ears.iter().map(|ear| Box::pin(ear.hears())));
         let asking = async {
             if let Some(wire) = node {
-                return wire.next::<Vec<Probe>>().await.map(Some);
+                return wire.next::<Vec<Wanted>>().await.map(Some);
             }
             *node = Some(Wire::accept(listener).await?);
             Ok(None)
@@ -135,12 +157,12 @@ impl Speaker {
         }
     }
 
-    fn want(&mut self, probes: Vec<Probe>) {
+    fn want(&mut self, probes: Vec<Wanted>) {
         let now = self.clock.now();
         let mut before = std::mem::take(&mut self.lines);
-        for probe in probes.into_iter().take(MAX_SESSIONS) {
+        for Wanted { probe, withdrawn } in probes.into_iter().take(MAX_SESSIONS) {
             let peer = probe.target;
-            let line = match before.remove(&peer).filter(|line| line.serves(&probe)) {
+            let mut line = match before.remove(&peer).filter(|line| line.serves(&probe)) {
                 Some(mut line) => {
                     line.goes_on_as(probe);
                     line
@@ -150,6 +172,7 @@ impl Speaker {
                     Line::new(probe, self.new_discriminator(), now)
                 }
             };
+            line.session.set_withdrawn(withdrawn, now);
             self.lines.insert(peer, line);
         }
         let room = MAX_SESSIONS.saturating_sub(self.lines.len());
@@ -157,7 +180,15 @@ impl Speaker {
             line.unwanted.get_or_insert(now);
             self.lines.insert(peer, line);
         }
-        self.tell_at = now;
+        (self.tell_at, self.asked) = (now, now);
+        self.keep();
+    }
+
+    fn keep(&self) {
+        let probes: Vec<Probe> = self.lines.values().map(|line| line.probe.clone()).collect();
+        if *self.kept.borrow() != probes {
+            self.kept.send_replace(probes);
+        }
     }
 
     /// A random number, and not zero. Two of a few sessions never have the same.
@@ -170,19 +201,18 @@ impl Speaker {
     fn tell(&mut self, now: MonoMs) {
         let wanted = self.lines.values().filter(|line| line.unwanted.is_none());
         let states: BTreeMap<&ProbeId, ProbeStatus> =
-            wanted.map(|line| (line.probe(), line.status())).collect();
+            wanted.map(|line| (&line.probe.id, line.status())).collect();
         let brief = |(id, status): (&&ProbeId, &ProbeStatus)| {
-            ((*id).clone(), (status.state, status.last_error.clone()))
+            ((*id).clone(), (status.state, status.withdrawn, status.last_error.clone()))
         };
         let told: Told = states.iter().map(brief).collect();
         if told == self.told && now < self.tell_at {
             return;
         }
-        for (id, (state, error)) in told
-            .iter()
-            .filter(|(id, (state, _))| self.told.get(*id).is_none_or(|(before, _)| before != state))
-        {
-            tracing::info!(probe = %id, %state, error, "BFD session");
+        for (id, (state, withdrawn, error)) in &told {
+            if self.told.get(id).is_none_or(|before| (before.0, before.1) != (*state, *withdrawn)) {
+                tracing::info!(probe = %id, %state, withdrawn, error, "BFD session");
+            }
         }
         (self.told, self.tell_at) = (told, now.plus_ms(TELL_EVERY_MS));
         if let Some(Err(error)) = self.node.as_ref().map(|node| node.send(&states)) {

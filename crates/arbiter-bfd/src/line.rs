@@ -1,12 +1,11 @@
 //! One session with its socket.
 
-use crate::clients::scope_of;
-use crate::outcome::socket_is_stale;
-use arbiter_core::ids::ProbeId;
+use crate::{HOPS, PORT, Packet, SOURCE_PORTS, Session, Times};
+use arbiter_core::evidence::Verdict;
 use arbiter_core::policy::Probe;
 use arbiter_core::probe::ProbeStatus;
-use arbiter_core::probe::bfd::{Ending, HOPS, PORT, Packet, SOURCE_PORTS, Session, Times};
 use arbiter_core::time::MonoMs;
+use nix::net::if_::if_nametoindex;
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -14,8 +13,15 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 /// How many source ports are tried. So many other programs with ports in this range are unlikely.
 const PORTS_TRIED: usize = 64;
 
+/// The traffic class CS6, which routers give their own BFD packets. A full queue drops them last.
+const NETWORK_CONTROL: u32 = 0xc0;
+
+/// A session that the node no longer names goes on, because the router's route depends on it. It ends when the router switches it off, or
+/// has not been up for this long: a day, so that it outlasts the repair of a line.
+const UNWANTED_MS: u64 = 86_400_000;
+
 pub(super) struct Line {
-    probe: Probe,
+    pub probe: Probe,
     pub session: Session,
     /// The session keeps its port, also with a new socket.
     port: u16,
@@ -24,6 +30,10 @@ pub(super) struct Line {
     unsent: Option<String>,
     /// Why the last packet from the peer was refused.
     refused: Option<&'static str>,
+    /// Those that were sent and received.
+    packets: [u64; 2],
+    /// The network interface of the last packet that was accepted.
+    interface: Option<u32>,
     /// Since when the node does not name this session any more.
     pub unwanted: Option<MonoMs>,
 }
@@ -33,11 +43,23 @@ impl Line {
         let span = u32::from(SOURCE_PORTS.end() - SOURCE_PORTS.start()) + 1;
         let port = SOURCE_PORTS.start() + u16::try_from(discriminator % span).unwrap_or(0);
         let session = Session::new(discriminator, Times::from(&probe), now);
-        Self { probe, session, port, socket: None, unsent: None, refused: None, unwanted: None }
+        Self {
+            probe,
+            session,
+            port,
+            socket: None,
+            unsent: None,
+            refused: None,
+            packets: [0; 2],
+            interface: None,
+            unwanted: None,
+        }
     }
 
-    pub fn probe(&self) -> &ProbeId {
-        &self.probe.id
+    pub fn is_over(&self, now: MonoMs) -> bool {
+        let was_up = self.session.status().last_answer;
+        let is_late = |since: MonoMs| now.since_ms(was_up.map_or(since, |at| at.max(since))) >= UNWANTED_MS;
+        self.unwanted.is_some_and(|since| self.session.is_off_at_peer() || is_late(since))
     }
 
     /// Whether the session can go on as this probe. Its name and times may change.
@@ -59,8 +81,19 @@ impl Line {
         self.refused = Some(why);
     }
 
-    pub fn receive(&mut self, now: MonoMs, packet: &Packet) {
-        self.refused = None;
+    /// A session belongs to one interface (RFC 5881, section 3): that of its probe, or else the one over which it has come up.
+    pub fn receive(&mut self, now: MonoMs, packet: &Packet, interface: u32) {
+        let is_up = self.session.status().state == Verdict::Up;
+        let is_own = match &self.probe.interface {
+            _ if is_up => self.interface == Some(interface),
+            Some(name) => if_nametoindex(name.as_str()) == Ok(interface),
+            None => true,
+        };
+        if !is_own {
+            return self.refuse("it came over another network interface");
+        }
+        (self.refused, self.interface) = (None, Some(interface));
+        self.packets[1] += 1;
         if let Some(answer) = self.session.receive(now, packet) {
             self.send(&answer);
         }
@@ -72,31 +105,42 @@ impl Line {
         }
     }
 
-    pub fn end(&mut self, ending: Ending) {
-        self.send(&self.session.last_packet(ending));
+    /// Tells the peer that this host stops forwarding.
+    pub fn say_farewell(&mut self, now: MonoMs) {
+        self.session.set_withdrawn(true, now);
+        self.send(&self.session.packet());
     }
 
     pub fn status(&self) -> ProbeStatus {
         let status = self.session.status();
-        let refused = self.refused.map(|why| format!("a BFD packet from the peer was refused: {why}"));
-        ProbeStatus { last_error: self.unsent.clone().or(refused).or(status.last_error), ..status }
+        let refused = self
+            .refused
+            .filter(|_| status.state != Verdict::Up)
+            .map(|why| format!("a BFD packet from the peer was refused: {why}"));
+        ProbeStatus {
+            last_error: refused.or_else(|| self.unsent.clone()).or(status.last_error),
+            packets: self.packets,
+            ..status
+        }
     }
 
     /// A packet that can't be sent is lost, as if the network had lost it. The peer notices.
     fn send(&mut self, packet: &Packet) {
         let place = self.place();
         let sent = self.socket().and_then(|socket| socket.send_to(&packet.encode(), place));
+        self.packets[0] += u64::from(sent.is_ok());
         self.unsent = sent.as_ref().err().map(|error| format!("can't send BFD packets: {error}"));
-        if sent.is_err_and(|error| socket_is_stale(&error)) {
+        // Its interface may be gone, and one that returns with the same name is another one.
+        if sent.is_err() {
             self.socket = None;
         }
     }
 
     fn place(&self) -> SocketAddr {
         let mut place = SocketAddr::new(self.probe.target, PORT);
-        let scope = scope_of(self.probe.target, self.probe.interface.as_deref());
-        if let (SocketAddr::V6(v6), Some(scope)) = (&mut place, scope) {
-            v6.set_scope_id(scope);
+        if let (SocketAddr::V6(v6), Some(name)) = (&mut place, &self.probe.interface) {
+            // Only an address of the link needs it. Without the interface, the socket says what is wrong.
+            v6.set_scope_id(if_nametoindex(name.as_str()).unwrap_or(0));
         }
         place
     }
@@ -118,8 +162,10 @@ impl Line {
         let any: IpAddr = if place.is_ipv4() { [0; 4].into() } else { [0; 16].into() };
         if place.is_ipv4() {
             socket.set_ttl_v4(HOPS.into())?;
+            socket.set_tos_v4(NETWORK_CONTROL)?;
         } else {
             socket.set_unicast_hops_v6(HOPS.into())?;
+            socket.set_tclass_v6(NETWORK_CONTROL)?;
         }
         let from = self.probe.source.unwrap_or(any);
         for port in (self.port..=*SOURCE_PORTS.end()).chain(SOURCE_PORTS).take(PORTS_TRIED) {

@@ -1,10 +1,13 @@
 //! The sockets that receive the packets of all sessions.
 
-use arbiter_core::probe::bfd::{HOPS, PACKET_BYTES, PORT, Packet};
+use crate::{HOPS, PACKET_BYTES, PORT, Packet};
+use nix::sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt};
 use rustix::io::Errno;
 use socket2::{Domain, Protocol, SockFilter, Socket, Type};
-use std::io;
+use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::os::fd::AsRawFd;
+use tokio::io::Interest;
 use tokio::net::UdpSocket;
 
 /// How many packets are read before the timers run again, so that a flood can't end the sessions. All sessions together receive fewer
@@ -12,6 +15,15 @@ use tokio::net::UdpSocket;
 const READ_AT_ONCE: usize = 256;
 
 pub(super) struct Ear(UdpSocket);
+
+/// A datagram that has arrived.
+pub(super) struct Heard {
+    pub from: IpAddr,
+    /// The number of the network interface.
+    pub interface: u32,
+    /// An incorrect one has the reason instead.
+    pub packet: Result<Packet, &'static str>,
+}
 
 impl Ear {
     /// One for each IP version that this host has.
@@ -32,6 +44,9 @@ impl Ear {
         let socket = Socket::new(Domain::for_address(place), Type::DGRAM, Some(Protocol::UDP))?;
         if place.is_ipv6() {
             socket.set_only_v6(true)?;
+            setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?;
+        } else {
+            setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?;
         }
         socket.attach_filter(&from_neighbours(place))?;
         socket.set_nonblocking(true)?;
@@ -44,15 +59,30 @@ impl Ear {
         let _ = self.0.readable().await;
     }
 
-    /// The packets that have arrived. An incorrect one has the reason instead.
-    pub fn packets(&self) -> impl Iterator<Item = (IpAddr, Result<Packet, &'static str>)> {
-        let read = || {
-            // A longer datagram is cut, and the first bytes say that it is longer.
-            let mut bytes = [0; PACKET_BYTES + 1];
-            let (length, from) = self.0.try_recv_from(&mut bytes).ok()?;
-            Some((from.ip(), Packet::decode(&bytes[..length])))
-        };
-        std::iter::from_fn(read).take(READ_AT_ONCE)
+    pub fn packets(&self) -> impl Iterator<Item = Heard> {
+        std::iter::from_fn(|| self.0.try_io(Interest::READABLE, || self.read()).ok()).take(READ_AT_ONCE)
+    }
+
+    fn read(&self) -> io::Result<Heard> {
+        // A longer datagram is cut, and the first bytes say that it is longer.
+        let mut bytes = [0; PACKET_BYTES + 1];
+        let (mut parts, mut about) =
+            ([IoSliceMut::new(&mut bytes)], nix::cmsg_space!(nix::libc::in6_pktinfo));
+        let read =
+            recvmsg::<SockaddrStorage>(self.0.as_raw_fd(), &mut parts, Some(&mut about), MsgFlags::empty())?;
+        let interface = read.cmsgs()?.find_map(|message| match message {
+            ControlMessageOwned::Ipv4PacketInfo(it) => u32::try_from(it.ipi_ifindex).ok(),
+            ControlMessageOwned::Ipv6PacketInfo(it) => Some(it.ipi6_ifindex),
+            _ => None,
+        });
+        let from = read.address.and_then(|from| {
+            from.as_sockaddr_in()
+                .map(|it| it.ip().into())
+                .or_else(|| Some(from.as_sockaddr_in6()?.ip().into()))
+        });
+        let (length, (from, interface)) =
+            (read.bytes, from.zip(interface).ok_or(io::ErrorKind::InvalidData)?);
+        Ok(Heard { from, interface, packet: Packet::decode(&bytes[..length]) })
     }
 }
 

@@ -1,24 +1,19 @@
 //! One session (RFC 5880, section 6), without I/O and clock.
 
-use super::{Packet, State};
-use crate::evidence::Verdict;
-use crate::policy::Probe;
-use crate::probe::ProbeStatus;
-use crate::time::MonoMs;
+use crate::{Packet, State};
+use arbiter_core::evidence::Verdict;
+use arbiter_core::policy::Probe;
+use arbiter_core::probe::ProbeStatus;
+use arbiter_core::time::MonoMs;
 
 /// Until a session is up, its regular packets are at least this far apart (section 6.8.3).
 const SLOW_MS: u64 = 1_000;
-
-/// A session that begins is up or down within this time. The handshake needs two or three slow packets. Even with 3 % loss, one in a
-/// hundred thousand takes longer.
-pub const DECIDES_MS: u64 = 5_000;
 
 /// Diagnostics (section 4.1).
 const NONE: u8 = 0;
 const NOTHING_HEARD: u8 = 1;
 const PEER_SAYS_DOWN: u8 = 3;
 const PATH_DOWN: u8 = 5;
-const SWITCHED_OFF: u8 = 7;
 
 /// The times that one end offers to the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,15 +29,6 @@ impl From<&Probe> for Times {
         let multiplier = u8::try_from(probe.fall).unwrap_or(u8::MAX).max(2);
         Self { interval_ms: probe.interval_ms.clamp(10, 60_000), multiplier }
     }
-}
-
-/// How a session ends that this end no longer needs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ending {
-    /// Nobody wants to know any more whether the line works. It may work.
-    NotWanted,
-    /// This host is about to stop forwarding, so the peer must use another path.
-    PathEnds,
 }
 
 /// The intervals for sending and receiving that the peer was told.
@@ -82,7 +68,12 @@ pub struct Session {
     polling: bool,
     /// `None` if nothing was heard for the detection time.
     peer: Option<Peer>,
-    last_heard: Option<MonoMs>,
+    has_heard: bool,
+    /// The last packet that found the session up. One that only arrives proves no session: the peer may never hear this end.
+    last_answer: Option<MonoMs>,
+    /// It has been up, and the peer has not switched it off since. So the peer's route depends on it.
+    is_used: bool,
+    is_withdrawn: bool,
     /// When the last regular packet was sent. `None`: the next one is due at once.
     sent: Option<MonoMs>,
     dice: u32,
@@ -103,7 +94,10 @@ impl Session {
             agreed: slow,
             polling: false,
             peer: None,
-            last_heard: None,
+            has_heard: false,
+            last_answer: None,
+            is_used: false,
+            is_withdrawn: false,
             sent: None,
             dice: discriminator,
             verdict: Verdict::Unknown,
@@ -129,7 +123,7 @@ impl Session {
     /// Takes a packet of this session, and returns the answer to a poll. The answer must be sent at once, and moves no regular packet.
     pub fn receive(&mut self, now: MonoMs, packet: &Packet) -> Option<Packet> {
         let ms = |us: u32| u64::from(us).div_ceil(1_000);
-        self.last_heard = Some(now);
+        self.has_heard = true;
         self.peer = Some(Peer {
             heard: now,
             state: packet.state,
@@ -144,6 +138,7 @@ impl Session {
             self.negotiate();
         }
         match (self.state, packet.state) {
+            _ if self.is_withdrawn => {}
             (State::Down, State::Down) => self.turn(State::Init, NONE),
             (State::Down, State::Init) | (State::Init, State::Init | State::Up) => {
                 self.turn(State::Up, NONE);
@@ -154,8 +149,12 @@ impl Session {
             _ => {}
         }
         if packet.state == State::AdminDown {
+            self.is_used = false;
             // The line works: this packet came over it.
             self.decide(Verdict::Unknown, now);
+        }
+        if self.state == State::Up {
+            (self.last_answer, self.is_used) = (Some(now), true);
         }
         packet.poll.then(|| Packet { poll: false, is_final: true, ..self.packet() })
     }
@@ -169,9 +168,6 @@ impl Session {
                 self.end(NOTHING_HEARD, now);
             }
         }
-        if self.undecided_until().is_some_and(|until| now >= until) {
-            self.decide(Verdict::Down, now);
-        }
         if now < self.next_send() {
             return None;
         }
@@ -183,21 +179,36 @@ impl Session {
 
     /// The time at which [`Self::due`] must be called at the latest. After a call it is in the future.
     pub fn next_deadline(&self) -> MonoMs {
-        let others = self.silent_at().into_iter().chain(self.undecided_until());
-        others.fold(self.next_send(), MonoMs::min)
+        self.silent_at().into_iter().fold(self.next_send(), MonoMs::min)
     }
 
-    /// The last packet of this session.
-    pub fn last_packet(&self, ending: Ending) -> Packet {
-        let (state, diagnostic) = match ending {
-            Ending::NotWanted => (State::AdminDown, SWITCHED_OFF),
-            // Not `AdminDown`: many routers then keep their route, because the line may work.
-            Ending::PathEnds => (State::Down, PATH_DOWN),
-        };
-        Packet { state, diagnostic, poll: false, ..self.packet() }
+    /// Holds the session down, so that the peer uses another path, or lets it come up again.
+    ///
+    /// The state is `Down`, and not `AdminDown`: after that, many routers keep their route, because the line may work (RFC 5882,
+    /// section 3.2). Each further packet says it again.
+    pub fn set_withdrawn(&mut self, is_withdrawn: bool, now: MonoMs) {
+        if std::mem::replace(&mut self.is_withdrawn, is_withdrawn) == is_withdrawn {
+            return;
+        }
+        if is_withdrawn {
+            self.turn(State::Down, PATH_DOWN);
+            self.decide(Verdict::Unknown, now);
+        } else if let Some(peer) = self.peer.filter(|peer| peer.state == State::Init) {
+            // It has waited all the time, and its next packet can take a second.
+            self.turn(State::Up, NONE);
+            self.decide(Verdict::Up, now);
+            self.last_answer = Some(peer.heard);
+        } else {
+            self.turn(State::Down, NONE);
+        }
     }
 
-    /// The state as that of a probe.
+    /// Whether an operator has switched the session off at the peer.
+    pub fn is_off_at_peer(&self) -> bool {
+        self.peer.is_some_and(|peer| peer.state == State::AdminDown)
+    }
+
+    /// The state as that of a probe. It is `Down` only after the session has been up. `Unknown` says nothing about the line.
     pub fn status(&self) -> ProbeStatus {
         let detection_ms = self.peer.map_or(0, |peer| self.detection_ms(&peer));
         ProbeStatus {
@@ -205,7 +216,8 @@ impl Session {
             since: self.since,
             timeout_ms: detection_ms,
             window_ms: detection_ms,
-            last_answer: self.last_heard,
+            last_answer: self.last_answer,
+            withdrawn: self.is_withdrawn && self.is_used,
             last_error: self.complaint(),
             ..ProbeStatus::default()
         }
@@ -213,11 +225,11 @@ impl Session {
 
     /// What prevents the session, for people.
     fn complaint(&self) -> Option<String> {
-        if self.state == State::Up {
+        if self.state == State::Up || self.is_withdrawn {
             return None;
         }
         Some(match self.peer {
-            None if self.last_heard.is_none() => {
+            None if !self.has_heard => {
                 "no BFD packet from the peer yet: check that it has a BFD session with this host, and that no firewall drops UDP port 3784"
                     .to_owned()
             }
@@ -230,7 +242,7 @@ impl Session {
     }
 
     /// The next regular packet.
-    pub(super) fn packet(&self) -> Packet {
+    pub(crate) fn packet(&self) -> Packet {
         let us = |ms: u64| u32::try_from(ms.saturating_mul(1_000)).unwrap_or(u32::MAX);
         Packet {
             state: self.state,
@@ -290,12 +302,6 @@ impl Session {
         self.peer.map(|peer| peer.heard.plus_ms(self.detection_ms(&peer)))
     }
 
-    /// A peer that says that it is switched off is not judged.
-    fn undecided_until(&self) -> Option<MonoMs> {
-        let is_off = self.peer.is_some_and(|peer| peer.state == State::AdminDown);
-        (self.verdict == Verdict::Unknown && !is_off).then(|| self.since.plus_ms(DECIDES_MS))
-    }
-
     fn next_send(&self) -> MonoMs {
         let Some(sent) = self.sent else { return MonoMs(0) };
         let peer_ms = self.peer.map_or(Some(0), |peer| peer.min_rx_ms);
@@ -307,3 +313,6 @@ impl Session {
         sent.plus_ms((interval_ms * percent).div_ceil(100))
     }
 }
+
+#[cfg(test)]
+mod tests;

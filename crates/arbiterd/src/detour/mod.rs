@@ -6,29 +6,30 @@
 //!  control loop: other paths ─┘                                     └─► control loop: reports to all nodes
 //! ```
 
+mod guard;
+mod kernel;
+
+pub use guard::guard_detours;
+
 use arbiter_config::{DetourConfig, LocalConfig};
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
 use arbiter_control::{Control, Snapshot};
-use arbiter_core::destination::Destination;
-use arbiter_core::detour::{Detours, Sight, Tunnel, detours, in_words};
+use arbiter_core::detour::{Detours, Sight, Tunnel, detours, in_words, spared};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
 use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind, ProbeRole, Subject};
 use arbiter_core::report::Detour;
 use arbiter_core::state::ClusterState;
-use arbiter_linux::{DetourRoutes, Netlink, check_link, may_set_routes, present_detours, set_detours};
+use arbiter_linux::DetourRoutes;
 use arbiter_probe::SocketProber;
+use kernel::{Kernel, destination, networks};
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-
-/// How long after the start the kernel's routes stay as they are. A detour of an earlier run must not end because the probes and the other
-/// nodes have not answered yet.
-const FIRST_AFTER: Duration = Duration::from_secs(2);
 
 /// How often to decide anew while a tunnel fails or a detour exists. Another gateway may fail meanwhile.
 const BUSY_EVERY: Duration = Duration::from_millis(200);
@@ -40,18 +41,13 @@ const IDLE_EVERY: Duration = Duration::from_secs(5);
 pub(crate) struct DetourTask {
     me: NodeId,
     config: DetourConfig,
-    /// This host's address in the VPC, if the configuration has it.
-    address: Option<IpAddr>,
+    kernel: Kernel,
     control: Control,
     prober: Arc<dyn Prober>,
     /// Pings the other gateways over the link.
     links: SocketProber,
     /// The gateways that it pings.
     others: Vec<Gateway>,
-    /// The detours that the kernel has.
-    present: DetourRoutes,
-    /// Whether the kernel is prepared for detours. If not, this is the reason.
-    ready: Result<(), String>,
     reported: Detour,
 }
 
@@ -67,13 +63,11 @@ impl DetourTask {
         Some(Self {
             me: local.id,
             config,
-            address: local.address.parse::<SocketAddr>().ok().map(|address| address.ip()),
+            kernel: Kernel::new(local.address.parse::<SocketAddr>().ok().map(|address| address.ip())),
             control,
             prober,
             links: SocketProber::start(clock),
             others: Vec::new(),
-            present: DetourRoutes::new(),
-            ready: Err("the kernel was not checked yet".to_owned()),
             reported: Detour::default(),
         })
     }
@@ -81,9 +75,6 @@ impl DetourTask {
     /// Runs until the control loop ends.
     pub async fn run(mut self, mut states: watch::Receiver<Arc<ClusterState>>) {
         let (mut own, mut links) = (self.prober.transitions(), self.links.transitions());
-        let policy = Arc::clone(&states.borrow().policy);
-        self.ping_others(&policy);
-        sleep(FIRST_AFTER).await;
         while let Ok(snapshot) = self.control.snapshot().await {
             self.ping_others(&snapshot.state.policy);
             // A witness has no tunnel.
@@ -110,13 +101,9 @@ impl DetourTask {
 
     /// Reads what the kernel has, and whether it is prepared.
     async fn look(&mut self, snapshot: &Snapshot, gateway: &Gateway, tunnels: &BTreeMap<PathId, Tunnel>) {
-        let destinations = self.sight(snapshot, gateway, tunnels, &BTreeMap::new()).destinations();
-        let destinations: Vec<_> = destinations.iter().filter_map(Destination::ipv4).collect();
-        self.ready = check(&destinations, self.address).await;
-        match present_detours(&Netlink).await {
-            Ok(present) => self.present = present,
-            Err(error) => self.ready = Err(error.to_string()),
-        }
+        let links = BTreeMap::new();
+        let sight = self.sight(snapshot, gateway, tunnels, &links);
+        self.kernel.look(&networks(&sight.destinations()), &networks(&sight.reached())).await;
     }
 
     /// Sets the detours that the gateway should have now. Returns whether something is wrong, or a detour exists.
@@ -127,28 +114,34 @@ impl DetourTask {
         tunnels: &BTreeMap<PathId, Tunnel>,
     ) -> bool {
         let (policy, links) = (&snapshot.state.policy, self.links());
-        let via = |gateway: &Gateway| Some((self.config.address(gateway.node)?, gateway.id.clone()));
-        let gateways: BTreeMap<Ipv4Addr, GatewayId> = policy.gateways.iter().filter_map(via).collect();
-        let known = |((address, length), via): (&(Ipv4Addr, u8), &Ipv4Addr)| {
-            let destination = Destination::parse(&format!("{address}/{length}")).ok()?;
-            Some((destination, gateways.get(via)?.clone()))
-        };
-        let present = self.present.iter().filter_map(known).collect();
-        // Without the rules that refuse what comes over the link, two detours could make a loop.
-        let wanted = match &self.ready {
-            Ok(()) => detours(&self.sight(snapshot, gateway, tunnels, &links), &present),
-            Err(_) => Detours::new(),
-        };
-        let route = |(destination, through): (&Destination, &GatewayId)| {
-            Some((destination.ipv4()?, self.config.address(policy.gateway(through)?.node)?))
-        };
-        let routes = wanted.iter().filter_map(route).collect();
-        if let Err(error) = set_detours(&Netlink, &self.present, &routes).await {
-            self.ready = Err(error.to_string());
+        let at = |via| policy.gateways.iter().find(|it| self.config.address(it.node) == Some(via));
+        let present = self.kernel.present.through.iter();
+        let present: Detours =
+            present.filter_map(|(to, via)| Some((destination(*to)?, at(*via)?.id.clone()))).collect();
+        let mut taking = links.clone();
+        taking.extend(taking_none(snapshot).map(|gateway| (gateway.clone(), Verdict::Down)));
+        let mut wanted = detours(&self.sight(snapshot, gateway, tunnels, &taking), &present);
+        let (destinations, mut routes) = (networks(wanted.keys()), DetourRoutes::default());
+        if !wanted.is_empty() && self.kernel.makes_none.is_none() && self.kernel.masquerades().is_none() {
+            if wanted.keys().any(|destination| !present.contains_key(destination)) {
+                self.kernel.read_connections(&destinations).await;
+            }
+            let routed = self.kernel.routed_within(&destinations).await;
+            routes.spared = networks(&spared(policy, &wanted, &routed)).into_iter().collect();
+            let via = |through: &GatewayId| self.config.address(policy.gateway(through)?.node);
+            routes.through = wanted.iter().filter_map(|(to, through)| to.ipv4().zip(via(through))).collect();
         }
-        self.present = routes;
-        let problem = self.ready.clone().err().or_else(|| silent(snapshot, &links));
-        self.report(Detour { through: in_words(&wanted).filter(|_| self.ready.is_ok()), problem });
+        let may_make = self.kernel.makes_none.is_none() && self.kernel.masquerades().is_none();
+        self.kernel.set(if may_make { routes } else { DetourRoutes::default() }).await;
+        wanted.retain(|_, _| may_make && self.kernel.makes_none.is_none());
+        let takes_none = self.kernel.takes_none();
+        let problem = self
+            .kernel
+            .makes_none
+            .clone()
+            .or_else(|| takes_none.clone())
+            .or_else(|| silent(snapshot, &links));
+        self.report(Detour { through: in_words(&wanted), problem, takes_none: takes_none.is_some() });
         !wanted.is_empty() || tunnels.values().any(|tunnel| *tunnel != Tunnel::Works)
     }
 
@@ -163,7 +156,7 @@ impl DetourTask {
         Sight {
             state: &snapshot.state,
             gateway,
-            address: self.address,
+            address: self.kernel.address,
             tunnels,
             host_ends: own.is_some_and(|judgement| judgement.verdict == Verdict::Down),
             paths: &snapshot.plan.paths,
@@ -218,6 +211,7 @@ impl DetourTask {
                 target: self.config.address(gateway.node)?.into(),
                 kind: ProbeKind::Icmp { size_bytes: 56, dont_fragment: false },
                 role: ProbeRole::Advisory,
+                other_targets: Vec::new(),
                 interval_ms: 1_000,
                 fall: 2,
                 rise: 1,
@@ -232,15 +226,10 @@ impl DetourTask {
     }
 }
 
-/// Whether this process and the kernel are prepared for detours to these destinations.
-async fn check(destinations: &[(Ipv4Addr, u8)], own: Option<IpAddr>) -> Result<(), String> {
-    if destinations.is_empty() {
-        let why = "no route can take a detour: it needs an IPv4 network that does not contain the VPC";
-        return Err(why.to_owned());
-    }
-    may_set_routes()?;
-    let own = own.and_then(|own| if let IpAddr::V4(own) = own { Some(own) } else { None });
-    check_link(destinations, own).await
+/// The gateways that want no detours of others.
+fn taking_none(snapshot: &Snapshot) -> impl Iterator<Item = &GatewayId> {
+    let reports = snapshot.reports.iter().filter(|(report, _)| report.detour.takes_none);
+    reports.filter_map(|(report, _)| Some(&snapshot.state.policy.gateway_of_node(report.node)?.id))
 }
 
 /// The other gateways that don't answer over the link, although they are not `Down`.

@@ -1,8 +1,8 @@
 //! Two sessions with a line between them, in virtual time.
 
 use super::*;
-use crate::evidence::Verdict::{self, Down, Unknown, Up};
-use crate::time::MonoMs;
+use arbiter_core::evidence::Verdict::{self, Down, Unknown, Up};
+use arbiter_core::time::MonoMs;
 
 const USUAL: Times = Times { interval_ms: 50, multiplier: 5 };
 
@@ -124,7 +124,7 @@ fn a_session_comes_up_slowly_and_then_speeds_up() {
     assert!(line.gaps(0).iter().all(|gap| (750..=1_000).contains(gap)), "{:?}", line.gaps(0));
     assert!(line.sent[0].iter().all(|(_, packet)| packet.min_tx_us == 1_000_000 && !packet.poll));
     line.run(200);
-    assert_eq!(line.verdicts(), [Down, Down], "it never came up");
+    assert_eq!(line.verdicts(), [Unknown, Unknown], "it never came up, and says nothing about the line");
     line.cut = [false; 2];
     line.run(1_100);
     assert_eq!(line.verdicts(), [Up, Up]);
@@ -216,22 +216,43 @@ fn a_peer_that_wants_no_regular_packets_gets_none() {
 }
 
 #[test]
-fn a_peer_that_is_switched_off_is_no_fault_until_it_is_silent() {
+fn a_peer_that_is_switched_off_is_no_fault_also_when_it_falls_silent() {
     let mut line = Line::up(USUAL, USUAL);
-    let (now, off) = (line.now, line.ends[1].last_packet(Ending::NotWanted));
+    let (now, off) = (line.now, Packet { state: State::AdminDown, ..line.ends[1].packet() });
     line.ends[0].receive(now, &off);
     line.cut = [true; 2];
     assert_eq!(line.verdicts()[0], Unknown);
-    line.run(DECIDES_MS + 1_000);
-    assert_eq!(line.verdicts()[0], Down);
+    line.run(60_000);
+    assert_eq!(line.verdicts()[0], Unknown);
 }
 
 #[test]
-fn a_host_that_stops_forwarding_ends_the_session_at_once() {
-    let mut line = Line::up(USUAL, USUAL);
-    let (now, last) = (line.now, line.ends[1].last_packet(Ending::PathEnds));
-    line.ends[0].receive(now, &last);
-    assert_eq!(line.verdicts()[0], Down);
+fn a_peer_that_is_heard_and_hears_nothing_has_not_answered() {
+    let mut line = Line::new(USUAL, USUAL);
+    line.cut = [false, true];
+    line.run(60_000);
+    let status = line.ends[0].status();
+    assert_eq!((status.state, status.last_answer), (Unknown, None));
+}
+
+#[test]
+fn a_withdrawal_ends_the_session_at_once_and_its_end_brings_it_back_at_once() {
+    for loses_the_first_packet in [false, true] {
+        let mut line = Line::up(USUAL, USUAL);
+        line.ends[0].set_withdrawn(true, line.now);
+        line.cut = [false, loses_the_first_packet];
+        line.run(DELAY_MS);
+        line.cut = [false; 2];
+        line.run(if loses_the_first_packet { 250 } else { 0 });
+        assert_eq!(line.verdicts(), [Unknown, Down]);
+        line.run(60_000);
+        assert_eq!((line.verdicts(), line.ends[0].status().last_error), ([Unknown, Down], None));
+        line.ends[0].set_withdrawn(false, line.now);
+        line.run(DELAY_MS);
+        assert_eq!(line.verdicts(), [Up, Up]);
+        line.run(10_000);
+        assert!(line.ends.iter().all(|end| line.now.since_ms(end.status().since) >= 10_000));
+    }
 }
 
 #[test]

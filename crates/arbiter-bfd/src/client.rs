@@ -1,0 +1,139 @@
+//! The node's side: which sessions it wants, and what the speaker says about them.
+
+use crate::TELL_EVERY_MS;
+use crate::wire::{START_IT, Wanted, Wire};
+use arbiter_control::clock::Clock;
+use arbiter_core::evidence::Verdict;
+use arbiter_core::ids::ProbeId;
+use arbiter_core::policy::Probe;
+use arbiter_core::probe::ProbeStatus;
+use arbiter_core::time::MonoMs;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+/// How long to wait before the next connection.
+const RECONNECT: Duration = Duration::from_millis(200);
+
+/// A speaker that says nothing for this long hangs.
+const SILENCE: Duration = Duration::from_millis(5 * TELL_EVERY_MS);
+
+/// The probes of kind `bfd`, with their states.
+#[derive(Default)]
+pub struct Client {
+    sessions: Mutex<Sessions>,
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct Sessions {
+    probes: BTreeMap<ProbeId, (Probe, ProbeStatus)>,
+    /// The speaker has yet to hear of these. Each withdrawal is sent only once, so that none outlives the task that decides on it.
+    withdrawn: BTreeSet<ProbeId>,
+}
+
+/// Gets each probe whose state has changed, with the state before.
+type OnChange<'a> = &'a (dyn Fn(&Probe, Verdict, &ProbeStatus) + Sync);
+
+impl Client {
+    /// Never hold this lock while waiting.
+    fn sessions(&self) -> MutexGuard<'_, Sessions> {
+        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn set_probes(&self, probes: Vec<Probe>, now: MonoMs) {
+        let mut sessions = self.sessions();
+        let mut before = std::mem::take(&mut sessions.probes);
+        for probe in probes {
+            let same = before.remove(&probe.id).filter(|(old, _)| old.target == probe.target);
+            let status =
+                same.map_or_else(|| ProbeStatus { since: now, ..ProbeStatus::default() }, |(_, it)| it);
+            sessions.withdrawn.extend(status.withdrawn.then(|| probe.id.clone()));
+            sessions.probes.insert(probe.id.clone(), (probe, status));
+        }
+        self.changed.notify_one();
+    }
+
+    /// Holds exactly these sessions down, for [`LASTS_MS`](crate::withdrawal::LASTS_MS).
+    pub fn withdraw(&self, probes: BTreeSet<ProbeId>) {
+        self.sessions().withdrawn = probes;
+        self.changed.notify_one();
+    }
+
+    pub fn states(&self) -> Vec<(ProbeId, ProbeStatus)> {
+        self.sessions().probes.iter().map(|(id, (_, status))| (id.clone(), status.clone())).collect()
+    }
+
+    /// Tells the speaker which sessions to have, and hears their states, for ever.
+    pub async fn follow(&self, clock: &dyn Clock, on_change: OnChange<'_>) {
+        // Until the node has read its policy, the speaker keeps the sessions that it has.
+        self.changed.notified().await;
+        loop {
+            if let Err(error) = self.talk(on_change).await {
+                let why = match error.kind() {
+                    io::ErrorKind::ConnectionRefused => {
+                        format!("no BFD speaker runs on this host; {START_IT}")
+                    }
+                    _ => format!("the BFD speaker on this host does not answer: {error}"),
+                };
+                let (now, last_error) = (clock.now(), Some(why));
+                self.update(on_change, |_, known| {
+                    let since = if known.state == Verdict::Unknown { known.since } else { now };
+                    let (last_error, last_answer) = (last_error.clone(), known.last_answer);
+                    Some(ProbeStatus { since, last_error, last_answer, ..ProbeStatus::default() })
+                });
+            }
+            if self.sessions().probes.is_empty() {
+                self.changed.notified().await;
+            } else {
+                sleep(RECONNECT).await;
+            }
+        }
+    }
+
+    /// Returns when no session is wanted any more.
+    async fn talk(&self, on_change: OnChange<'_>) -> io::Result<()> {
+        let mut wire = Wire::connect()?;
+        loop {
+            let wanted = self.wanted();
+            wire.send(&wanted)?;
+            if wanted.is_empty() {
+                return Ok(());
+            }
+            loop {
+                let mut said: BTreeMap<ProbeId, ProbeStatus> = tokio::select! {
+                    () = self.changed.notified() => break,
+                    said = timeout(SILENCE, wire.next()) => said??,
+                };
+                self.update(on_change, |id, _| said.remove(id));
+            }
+        }
+    }
+
+    fn wanted(&self) -> Vec<Wanted> {
+        let mut sessions = self.sessions();
+        let withdrawn = std::mem::take(&mut sessions.withdrawn);
+        let wanted =
+            |probe: &Probe| Wanted { probe: probe.clone(), withdrawn: withdrawn.contains(&probe.id) };
+        sessions.probes.values().map(|(probe, _)| wanted(probe)).collect()
+    }
+
+    fn update(
+        &self,
+        on_change: OnChange<'_>,
+        mut new: impl FnMut(&ProbeId, &ProbeStatus) -> Option<ProbeStatus>,
+    ) {
+        let mut changes = Vec::new();
+        for (id, (probe, known)) in &mut self.sessions().probes {
+            let Some(status) = new(id, known) else { continue };
+            if (status.state, status.withdrawn) != (known.state, known.withdrawn) {
+                changes.push((probe.clone(), known.state, status.clone()));
+            }
+            *known = status;
+        }
+        changes.iter().for_each(|(probe, was, status)| on_change(probe, *was, status));
+    }
+}

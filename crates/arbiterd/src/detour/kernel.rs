@@ -1,0 +1,139 @@
+//! This host's kernel, as far as detours need it: whether it is prepared, and its table of detours.
+
+use super::guard::Guard;
+use arbiter_core::destination::Destination;
+use arbiter_linux::{
+    DetourRoutes, Net, check_link, check_own_tunnels, masquerades, may_set_routes, present_detours,
+    routed_within, set_detours,
+};
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How often the connections are read while no detour is about to begin. The kernel walks its whole table for it.
+const CONNECTIONS_EVERY: Duration = Duration::from_secs(20);
+
+/// A gateway that has masqueraded a connection is taken to do so for this long. It may have none for a while.
+const MASQUERADES_FOR: Duration = Duration::from_secs(600);
+
+pub(super) struct Kernel {
+    /// This host's address in the VPC, if the configuration has it.
+    pub address: Option<IpAddr>,
+    pub present: DetourRoutes,
+    /// Why this gateway can make no detour.
+    pub makes_none: Option<String>,
+    /// Why the detours of others through it would be lost.
+    loses: Option<String>,
+    /// The newest host to which a connection was masqueraded, and when.
+    masqueraded: Option<(Ipv4Addr, Instant)>,
+    connections_read: Option<Instant>,
+    guard: Option<Guard>,
+}
+
+pub(super) fn networks<'a>(destinations: impl IntoIterator<Item = &'a Destination>) -> Vec<Net> {
+    destinations.into_iter().filter_map(Destination::ipv4).collect()
+}
+
+pub(super) fn destination((address, length): Net) -> Option<Destination> {
+    Destination::parse(&format!("{address}/{length}")).ok()
+}
+
+impl Kernel {
+    pub fn new(address: Option<IpAddr>) -> Self {
+        let makes_none = Some("the kernel was not checked yet".to_owned());
+        let present = DetourRoutes::default();
+        Self {
+            address,
+            present,
+            makes_none,
+            loses: None,
+            masqueraded: None,
+            connections_read: None,
+            guard: None,
+        }
+    }
+
+    /// `reached`: the destinations for which a tunnel of this gateway works.
+    pub async fn look(&mut self, destinations: &[Net], reached: &[Net]) {
+        self.makes_none = self.check(destinations).await.err();
+        self.loses = check_own_tunnels(reached).await.err();
+        match present_detours().await {
+            Ok(present) => self.present = present,
+            Err(error) => self.makes_none = Some(error.to_string()),
+        }
+        if self.makes_none.is_none()
+            && self.connections_read.is_none_or(|at| at.elapsed() >= CONNECTIONS_EVERY)
+        {
+            self.read_connections(destinations).await;
+        }
+    }
+
+    async fn check(&self, destinations: &[Net]) -> Result<(), String> {
+        if destinations.is_empty() {
+            return Err("no route can take a detour: it needs an IPv4 network that does not contain the VPC"
+                .to_owned());
+        }
+        may_set_routes()?;
+        let own = self.address.and_then(|own| if let IpAddr::V4(own) = own { Some(own) } else { None });
+        check_link(destinations, own).await
+    }
+
+    pub async fn read_connections(&mut self, destinations: &[Net]) {
+        self.connections_read = Some(Instant::now());
+        match masquerades(destinations).await {
+            Ok(found) => self.masqueraded = found.map(|host| (host, Instant::now())).or(self.masqueraded),
+            Err(error) => self.makes_none = Some(error.to_string()),
+        }
+    }
+
+    /// Why each detour from or through this gateway would do harm.
+    pub fn masquerades(&self) -> Option<String> {
+        let (host, _) = self.masqueraded.filter(|(_, at)| at.elapsed() < MASQUERADES_FOR)?;
+        Some(format!(
+            "it masquerades connections to {host}, and a detour would reset them: remove `[detour]`, or the masquerading"
+        ))
+    }
+
+    /// Why others must make no detour through this gateway.
+    pub fn takes_none(&self) -> Option<String> {
+        self.masquerades().or_else(|| self.loses.clone())
+    }
+
+    /// The parts of these destinations to which the kernel has routes.
+    pub async fn routed_within(&mut self, destinations: &[Net]) -> BTreeSet<Destination> {
+        let routed =
+            routed_within(destinations).await.inspect_err(|error| self.makes_none = Some(error.to_string()));
+        routed.into_iter().flatten().filter_map(destination).collect()
+    }
+
+    /// No detour stays without its guard.
+    pub async fn set(&mut self, wanted: DetourRoutes) {
+        self.change(wanted).await;
+        if !self.present.through.is_empty() && !self.guard.as_mut().is_some_and(Guard::feed) {
+            self.guard = Guard::start()
+                .inspect_err(|error| {
+                    self.makes_none =
+                        Some(format!("the process that guards the detours can't be started: {error}"))
+                })
+                .ok();
+        }
+        if self.guard.is_none() {
+            self.change(DetourRoutes::default()).await;
+        }
+        if let Some(guard) = self.guard.take_if(|_| self.present == DetourRoutes::default()) {
+            guard.dismiss().await;
+        }
+    }
+
+    async fn change(&mut self, wanted: DetourRoutes) {
+        match set_detours(&self.present, &wanted).await {
+            Ok(()) => self.present = wanted,
+            Err(error) => {
+                // Any of both may be there now.
+                self.present.through.extend(wanted.through);
+                self.makes_none = Some(error.to_string());
+            }
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! Notices destinations that are behind another tunnel than the probes of their path.
+
+use crate::traffic::probes_of_own_paths;
+use arbiter_core::destination::Destination;
+use arbiter_core::health::{Alarm, Code};
+use arbiter_core::ids::NodeId;
+use arbiter_core::policy::{Policy, ProbeRole};
+use arbiter_core::words::name_list;
+use arbiter_probe::Interfaces;
+
+/// So many networks are named; the rest is counted.
+const NAMED: usize = 3;
+
+/// What the kernel of this host shows, if it is the gateway of this node.
+pub(crate) fn on_this_host(me: NodeId, policy: &Policy) -> Vec<Alarm> {
+    with(&Interfaces::read(), me, policy)
+}
+
+fn with(interfaces: &Interfaces, me: NodeId, policy: &Policy) -> Vec<Alarm> {
+    let mut alarms = Vec::new();
+    for (path, mut probes) in probes_of_own_paths(me, policy) {
+        probes.retain(|probe| probe.role == ProbeRole::Required && probe.kind.sends_packets());
+        let reasons = interfaces.unprobed(&policy.networks_behind(path), &probes);
+        let detail = name_list(reasons.iter().map(String::as_str), NAMED);
+        alarms.extend((!reasons.is_empty()).then(|| Alarm::new(Code::SiteUnprobed, path, detail)));
+    }
+    alarms
+}
+
+/// What the file alone shows: the paths of gateways with several networks, of which some have no probed host.
+pub(crate) fn in_the_file(policy: &Policy) -> impl Iterator<Item = String> {
+    policy.gateways.iter().flat_map(|gateway| probes_of_own_paths(gateway.node, policy)).filter_map(|(path, probes)| {
+        let networks = policy.networks_behind(path);
+        let has_no_probe = |network: &&_| !probes.iter().any(|probe| probe.targets().all(|it| Destination::contains(network, it)));
+        let unprobed: Vec<String> = networks.iter().filter(has_no_probe).map(ToString::to_string).collect();
+        let names = name_list(unprobed.iter().map(String::as_str), NAMED);
+        (networks.len() > 1 && !unprobed.is_empty()).then(|| {
+            format!("{path}: its probes also speak for {names}. What is behind another tunnel needs a `[[site]]`: docs/sites.md")
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use arbiter_core::policy::{Probe, Subject};
+    use arbiter_reference::{probe, tunnel, without_probes};
+
+    #[test]
+    fn a_destination_behind_another_tunnel_than_the_probes_is_named() {
+        let mut policy = without_probes();
+        let ping = probe("ping", Subject::Path(tunnel(1)), &[1], "10.10.0.1");
+        policy.probes.push(Probe { interface: Some("ipsec1".to_owned()), ..ping });
+        let [network, mask] = [[10, 20, 0, 0], [255, 255, 0, 0]].map(u32::from_ne_bytes);
+        let interfaces = Interfaces::from(format!("Iface\nipsec2 {network:08X} 0 1 0 0 0 {mask:08X}\n"));
+        assert_eq!((with(&interfaces, NodeId(1), &policy), in_the_file(&policy).count()), (vec![], 0));
+        policy.routes[1].destination = "10.20.0.0/16".to_owned();
+        let detail = "10.20.0.0/16 is behind ipsec2, and the probes take ipsec1";
+        assert_eq!(
+            with(&interfaces, NodeId(1), &policy),
+            [Alarm::new(Code::SiteUnprobed, tunnel(1), detail)]
+        );
+        assert!(
+            in_the_file(&policy)
+                .any(|it| it.starts_with("tunnel-1: its probes also speak for 10.20.0.0/16."))
+        );
+    }
+}

@@ -1,0 +1,72 @@
+"""The data centre of `production.py`: one network with the routers, and a host on it whose only routes to the VPC come from OSPF."""
+
+import subprocess
+from pathlib import Path
+
+import systems
+from systems import on, run
+
+HOST = "data-centre"
+SERVER = "10.10.3.10"
+OWN = "10.10.1.254"
+
+# FRR with its defaults.
+OSPF = "router ospf\n network 10.10.1.0/24 area 0\n"
+
+# The pings that have come through each router, which is known by its hardware address.
+COUNTERS = """
+table ip answers {{
+    counter router-1 {{}}
+    counter router-2 {{}}
+    chain arriving {{
+        type filter hook prerouting priority mangle;
+        ether saddr 02:00:00:00:00:01 ip saddr {source} icmp type echo-request counter name router-1
+        ether saddr 02:00:00:00:00:02 ip saddr {source} icmp type echo-request counter name router-2
+    }}
+}}
+"""
+
+
+class DataCentre:
+    def __init__(self, folder: Path, source: str):
+        """`source`: the host whose pings are counted."""
+        systems.add_host(HOST)
+        on(HOST, "ip", "address", "add", f"{SERVER}/32", "dev", "lo")
+        on(HOST, "ip", "link", "add", "lan", "address", "02:00:00:00:00:fe", "type", "bridge")
+        on(HOST, "ip", "address", "add", f"{OWN}/24", "dev", "lan")
+        # A bridge without a port has no carrier, and OSPF would begin its wait of 40 s only with the first router.
+        on(HOST, "ip", "link", "add", "port", "master", "lan", "up", "type", "veth", "peer", "name", "unused")
+        for link in ("unused", "lan"):
+            on(HOST, "ip", "link", "set", link, "up")
+        on(HOST, "nft", COUNTERS.format(source=source))
+        for place in ("/run/frr", "/var/tmp/frr"):
+            Path(place).mkdir(exist_ok=True)
+            run("mount", "-t", "tmpfs", "-o", "mode=777", "none", place)
+        Path("/run/frr/frr.conf").write_text(OSPF)
+        self.log = folder / "frr.log"
+        self.programs = [self.start("zebra", "/dev/null")]
+        systems.until(30, Path("/run/frr/zserv.api").exists)
+        self.programs.append(self.start("ospfd", "/run/frr/frr.conf"))
+
+    def start(self, program: str, config: str) -> subprocess.Popen:
+        words = ["nsenter", f"--net=/run/netns/{HOST}", f"/usr/lib/frr/{program}", "--log", "stdout", "-P", "0", "-f", config]
+        with open(self.log, "a") as log:
+            return subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def connect(self, router: str, number: int):
+        """Plugs a router in, and tells it where the site's other hosts are."""
+        end = ["name", "lan", "address", f"02:00:00:00:00:0{number}", "netns", router]
+        run("ip", "link", "add", router, "netns", HOST, "type", "veth", "peer", *end)
+        on(HOST, "ip", "link", "set", router, "master", "lan", "up")
+        on(router, "ip", "address", "add", f"10.10.1.{number}/24", "dev", "lan")
+        on(router, "ip", "link", "set", "lan", "up")
+        on(router, "ip", "route", "add", SERVER, "via", OWN)
+
+    def way_back(self, host: str) -> str:
+        """The router to which the answers for this host go."""
+        return "router-" + on(HOST, "ip", "route", "get", host).split(" via 10.10.1.")[1][0]
+
+    def switch_off(self):
+        for program in self.programs:
+            program.kill()
+            program.wait()

@@ -1,0 +1,53 @@
+//! T2 for what a gateway does without a vote: a detour, and the withdrawal of a path. Each must end with its reason.
+
+use super::sight::{Sight, Signs};
+use crate::cluster::packets::SITES;
+use crate::cluster::policy::GATEWAYS;
+use crate::cluster::sim::Sim;
+use std::collections::BTreeMap;
+
+/// A node that has stopped keeps both for three seconds, and a report is stale after less than that.
+const BOUND_MS: u64 = 6_000;
+
+/// Since when each thing has been wrong, and whether that was reported.
+#[derive(Default)]
+pub(super) struct OwnRepairs(BTreeMap<String, (u64, bool)>);
+
+impl OwnRepairs {
+    /// Returns a violation, if one is new.
+    pub fn look(&mut self, sim: &Sim, sight: &Sight) -> Option<String> {
+        let (mut before, mut violation) = (std::mem::take(&mut self.0), None);
+        for wrong in
+            (0..SITES).flat_map(|site| [0, 1].map(|gateway| wrong(sim, sight, gateway, site))).flatten()
+        {
+            let (since_ms, reported) = before.remove(&wrong).unwrap_or((sight.now_ms, false));
+            let is_late = sight.now_ms - since_ms > BOUND_MS;
+            violation =
+                violation.or_else(|| (is_late && !reported).then(|| format!("for {BOUND_MS} ms, {wrong}")));
+            self.0.insert(wrong, (since_ms, is_late));
+        }
+        violation
+    }
+}
+
+fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> Option<String> {
+    let (world, node, other) = (&sight.world, GATEWAYS[gateway], 1 - gateway);
+    let (has_detour, is_withdrawn) =
+        (world.exit(gateway, site) != gateway, world.gateways[gateway].withdrawn[site]);
+    if !has_detour && !is_withdrawn {
+        return None;
+    }
+    let is_drained = sim
+        .state(node)
+        .is_some_and(|state| state.policy.gateway_of_node(node).is_some_and(|own| state.is_drained(&own.id)));
+    let has_no_reason =
+        sight.signs[gateway][site] == Signs::Works && !is_drained || sim.state(node).is_none();
+    let takes_no_answers = !world.gateways[other].lines[site] || world.gateways[other].withdrawn[site];
+    let what = match (has_detour, is_withdrawn) {
+        (true, _) if has_no_reason => "has sent them on a detour without a reason",
+        (_, true) if has_no_reason => "has withdrawn its path without a reason",
+        (_, true) if takes_no_answers => "has withdrawn its path, and the router has no other",
+        _ => return None,
+    };
+    Some(format!("the packets of site {site}: node {node} {what}"))
+}
