@@ -94,7 +94,9 @@ pub async fn survivor(mut scene: Scene) -> Option<()> {
     for is_cut in steps {
         sim.truth.set_cut(survivor, site, *is_cut);
         wait(STEP_MS).await;
-        if scene.is_alone() && knows_of_a_stop(&sim, PAGER) != *is_cut {
+        // A detour may carry the traffic. Without the other gateway's reports, the node can only say that it does not know.
+        let has_detour = !sim.truth.detours(survivor).is_empty();
+        if scene.is_alone() && !has_detour && knows_of_a_stop(&sim, PAGER) != *is_cut {
             let what = if *is_cut { "outage" } else { "return" };
             sim.tape.violation(
                 "T4",
