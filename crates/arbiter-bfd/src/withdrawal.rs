@@ -166,10 +166,12 @@ pub async fn follow(
     while states.wait_for(speaks).await.is_ok() {
         let has_changed = tokio::select! {
             biased;
-            _ = transitions.changed() => true,
-            _ = states.wait_for(|it| orders(it) != before) => true,
-            () = tokio::time::sleep(every) => false,
+            changed = transitions.changed() => changed.map(|()| true),
+            changed = states.wait_for(|it| orders(it) != before) => changed.map(|_| true),
+            () = tokio::time::sleep(every) => Ok(false),
         };
+        // The node ends.
+        let Ok(has_changed) = has_changed else { return };
         before = orders(&states.borrow());
         // The control loop may not have taken the change yet.
         every = if has_changed { BUSY_EVERY } else { IDLE_EVERY };
