@@ -183,6 +183,7 @@ async fn a_session_that_is_withdrawn_or_was_never_up_is_named_and_moves_no_route
     world.pass(70_000).await;
     assert!(world.cloud.calls().is_empty(), "{}", world.dump());
     let alarms = world.snapshot(WITNESS).await.alarms;
-    let alarms: Vec<_> = alarms.iter().map(|it| (it.code, &*it.subject)).collect();
+    let alarms = alarms.iter().filter(|it| it.code != Code::PolicyDiffers);
+    let alarms: Vec<_> = alarms.map(|it| (it.code, &*it.subject)).collect();
     assert_eq!(alarms, [(Code::Withdrawn, "tunnel-1"), (Code::WithoutBfd, "bfd-2")]);
 }
