@@ -476,6 +476,8 @@ Resources:
   ProbeSubnet:
     Type: AWS::EC2::Subnet
     Condition: HasHost
+    # The rule WholeWay refuses the empty default.
+    Metadata: {cfn-lint: {config: {ignore_checks: [W1030]}}}
     Properties: {VpcId: !Ref Vpc, CidrBlock: !Ref ProbeNetwork, AvailabilityZone: !GetAtt Witness.AvailabilityZone}
   ProbeSubnetTable:
     Type: AWS::EC2::SubnetRouteTableAssociation

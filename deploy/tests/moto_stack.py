@@ -124,6 +124,9 @@ def create(url: str, name: str, parameters: dict, signal_url: str = "") -> dict:
         }
     if "ProbeInterface" in ids:
         ec2.attach_network_interface(DeviceIndex=2, InstanceId=ids["Witness"], NetworkInterfaceId=ids["ProbeInterface"])
+        # moto keeps this association where no call finds it.
+        wanted = template.load()["Resources"]["ProbeSubnetTable"]["Properties"]
+        ec2.associate_route_table(SubnetId=ids[wanted["SubnetId"]["Ref"]], RouteTableId=parameters[wanted["RouteTableId"]["Ref"]])
     [stack] = cloudformation.describe_stacks(StackName=name)["Stacks"]
     outputs = {it["OutputKey"]: it["OutputValue"] for it in stack["Outputs"]}
     configuration = client("ssm", url).get_parameter(Name=f"/route-arbiter/{name}/cluster.toml")["Parameter"]["Value"]

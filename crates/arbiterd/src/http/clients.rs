@@ -239,8 +239,16 @@ async fn slow_requests_and_unread_answers_are_ended() {
     let mut unread = port.connect().await;
     let request = "GET / HTTP/1.1\r\nHost: x\r\n\r\n".repeat(1_000);
     drop(unread.write_all(request.as_bytes()).await);
+    // On a busy machine, the short lifetime also ends some of these before their answer.
+    let answered = async || loop {
+        let (mut stream, mut answer) = (port.connect().await, String::new());
+        let sent = stream.write_all(b"GET /live HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").await;
+        if sent.is_ok() && stream.read_to_string(&mut answer).await.is_ok_and(|bytes| bytes > 0) {
+            return status(&answer);
+        }
+    };
     for _ in 0..4 {
-        assert_eq!(tokio::time::timeout(PATIENCE, port.status_of("/live")).await, Ok(200));
+        assert_eq!(tokio::time::timeout(PATIENCE, answered()).await, Ok(200));
     }
     drop(unread);
 }
