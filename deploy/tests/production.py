@@ -166,10 +166,10 @@ class Way:
         until(90, lambda: all(path["verdict"] == "up" for route in self.answer("routes")["routes"] for path in route["paths"]))
 
     def probes(self) -> dict:
-        return {it["id"]: {seen["verdict"] for seen in it["observers"]} for it in self.answer("probes")["probes"]}
+        return {it["id"]: it["state"] for it in self.answer("probes")["probes"]}
 
     def bfd_is_up_and_the_witness_gets_answers_through_the_route(self):
-        until(90, lambda: all(self.probes()[it] == {"up"} for it in ("bfd-1", "bfd-2", "whole-way")))
+        until(90, lambda: all(self.probes()[it] == "up" for it in ("bfd-1", "bfd-2", "whole-way")))
         self.all_is_at_home(acts=False)
 
     def all_is_at_home(self, acts: bool = True):
@@ -293,7 +293,7 @@ class Way:
         gateway = self.systems["gateway-1"]
         gateway.inside("systemctl", "kill", "--signal=STOP", "arbiterd-bfd")
         until(30, lambda: gateway.inside("systemctl", "show", "--value", "-p", "NRestarts", "arbiterd-bfd").strip() == "1")
-        until(30, lambda: self.probes()["bfd-1"] == {"up"})
+        until(30, lambda: self.probes()["bfd-1"] == "up")
         if self.target() != self.nodes["gateway-1"]["private"]:
             raise RuntimeError("the route has moved")
         self.all_is_at_home()

@@ -137,6 +137,9 @@ pub(super) async fn does_no_harm(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.shell(side.gateway, &format!("nft delete table ip hides; ! {HAS_DETOUR}"))
         .await
         .context("there is a detour")?;
+    // The node would remember the connection for ten minutes.
+    run.shell(side.gateway, "conntrack --delete --proto udp --dport 9 2>&1").await?;
+    run.lab.make(FaultOrder { name: FaultName::ArbiterdKilled, zone: Zone::A, percent: 0 }).await?;
     run.repair().await
 }
 
