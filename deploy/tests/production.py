@@ -261,6 +261,9 @@ class Way:
             until(30, lambda: self.way() == "router-2")
             until(30, lambda: self.target() == self.nodes["gateway-2"]["private"])
         run("nft", "delete table ip cut")
+        # By itself, the route would wait longer after each failure.
+        until(60, lambda: all(self.probes()[it] == "up" for it in ("tunnel-1", "bfd-1")))
+        self.operator("arbiterctl switchover private-1 tunnel-1 --yes --wait")
         self.all_is_at_home()
         return seen.gap
 
