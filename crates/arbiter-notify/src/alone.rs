@@ -45,6 +45,8 @@ pub(crate) struct Alone {
     episodes: Vec<Episode>,
     /// A leader or the last process has told of the open outage, and this process has not seen it. It may be over.
     is_hearsay: bool,
+    /// Since this node has lost its leader, it has seen the traffic of all routes pass. Until then, an end that it has noted may be outdated.
+    has_seen_all_pass: bool,
     outboxes: Outboxes,
     /// The looks without a leader since one last came to stay, and the time of the first.
     unled: (u32, UnixMs),
@@ -65,7 +67,8 @@ impl Alone {
     pub fn new(episodes: Vec<Episode>, results: Results) -> Self {
         let (unled, led) = Default::default();
         let (outboxes, handing) = (Outboxes::new(results), JoinSet::new());
-        let mut alone = Self { episodes, is_hearsay: false, outboxes, unled, led, handing };
+        let mut alone =
+            Self { episodes, is_hearsay: false, has_seen_all_pass: false, outboxes, unled, led, handing };
         alone.is_hearsay = alone.outage().is_some();
         alone
     }
@@ -100,6 +103,8 @@ impl Alone {
             self.end(NO_LEADER, self.led.1);
         }
         self.is_hearsay &= !outages.is_seen() && self.outage().is_some();
+        let all_pass = snapshot.flows.values().all(|traffic| traffic.flow.passes());
+        self.has_seen_all_pass = !is_led && (self.has_seen_all_pass || all_pass);
         if is_led {
             if let Some(outage) = self.outage().filter(|_| outages.all().next().is_none()) {
                 self.end(TRAFFIC, outages.end_of(outage, snapshot.wall_ms));
@@ -131,7 +136,7 @@ impl Alone {
                     });
                 }
             }
-            None if self.unled.0 >= OUTAGE_AFTER => self.tell(host, snapshot),
+            None if may_tell(snapshot) && self.unled.0 >= OUTAGE_AFTER => self.tell(host, snapshot),
             _ => {}
         }
     }
@@ -212,8 +217,11 @@ impl Alone {
         self.outboxes.keep(receivers);
         for receiver in receivers {
             let newest = [TRAFFIC, NO_LEADER].into_iter().filter_map(|key| self.newest(key));
-            let is_sure =
-                |it: &&Episode| !self.is_hearsay || it.incident.key != TRAFFIC || it.ended_wall_ms.is_some();
+            let is_sure = |it: &&Episode| match it.ended_wall_ms {
+                _ if it.incident.key != TRAFFIC => true,
+                Some(_) => self.has_seen_all_pass,
+                None => !self.is_hearsay,
+            };
             let wanted = newest.filter(is_sure).filter(|episode| episode.incident.is_for(receiver));
             let news = wanted.map(|episode| news::of_episode(snapshot.me, episode)).collect();
             let messages = Message::all(snapshot, news, self.outage().map(|it| it.is_for(receiver)));
