@@ -1,5 +1,6 @@
 """The data centre of `production.py`: one network with the routers, and a host on it whose only routes to the VPC come from OSPF."""
 
+import json
 import subprocess
 from pathlib import Path
 
@@ -12,6 +13,12 @@ OWN = "10.10.1.254"
 
 # FRR with its defaults.
 OSPF = "router ospf\n network 10.10.1.0/24 area 0\n"
+
+# The metric of a router without a session.
+LAST_RESORT = 10_000
+
+# Ages of an announcement. It arrives with 1, and no newer one is accepted for a second (MinLSArrival, RFC 2328). The oldest is withdrawn.
+SETTLED_AGE, MAX_AGE = 3, 3_600
 
 # The pings that have come through each router, which is known by its hardware address.
 COUNTERS = """
@@ -65,6 +72,11 @@ class DataCentre:
     def way_back(self, host: str) -> str:
         """The router to which the answers for this host go."""
         return "router-" + on(HOST, "ip", "route", "get", host).split(" via 10.10.1.")[1][0]
+
+    def settled_ways(self) -> int:
+        """How many routers announce a working tunnel, and have done so for long enough that OSPF accepts their next update."""
+        shown = on(HOST, "vtysh", "-d", "ospfd", "-c", "show ip ospf database external json")
+        return sum(it["metric"] < LAST_RESORT and SETTLED_AGE <= it["lsaAge"] < MAX_AGE for it in json.loads(shown)["asExternalLinkStates"])
 
     def switch_off(self):
         for program in self.programs:

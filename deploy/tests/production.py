@@ -174,6 +174,7 @@ class Way:
 
     def all_is_at_home(self, acts: bool = True):
         until(180, lambda: self.way() == "router-1" and self.data_centre.way_back(PRIVATE) == "router-1")
+        until(60, lambda: self.data_centre.settled_ways() == len(ROUTERS))
         if acts:
             until(180, lambda: self.target() == self.nodes["gateway-1"]["private"])
 
@@ -251,6 +252,13 @@ class Way:
         self.systems["gateway-1"].inside("systemctl", "start", "strongswan")
         self.all_is_at_home()
 
+    def bring_home(self):
+        """By itself, the route would wait longer after each failure."""
+        until(120, lambda: all(path["verdict"] == "up" for route in self.answer("routes")["routes"] for path in route["paths"]))
+        until(60, lambda: self.probes()["bfd-1"] == "up")
+        self.operator("arbiterctl switchover private-1 tunnel-1 --yes --wait")
+        self.all_is_at_home()
+
     def outage_of_a_cut_line(self) -> float:
         """Drops all packets of the first router. Returns the longest time without an answer, in seconds."""
         address = ROUTERS["router-1"]
@@ -261,10 +269,7 @@ class Way:
             until(30, lambda: self.way() == "router-2")
             until(30, lambda: self.target() == self.nodes["gateway-2"]["private"])
         run("nft", "delete table ip cut")
-        # By itself, the route would wait longer after each failure.
-        until(60, lambda: all(self.probes()[it] == "up" for it in ("tunnel-1", "bfd-1")))
-        self.operator("arbiterctl switchover private-1 tunnel-1 --yes --wait")
-        self.all_is_at_home()
+        self.bring_home()
         return seen.gap
 
     def benchmark_of_a_cut_line_there_and_back(self):
@@ -281,7 +286,7 @@ class Way:
             until(30, lambda: self.way() == "router-2")
         self.notes.append(f"the private host had no answer for {seen.gap:.1f} s")
         on("gateway-1", "sysctl", "-qw", "net.ipv4.ip_forward=1")
-        self.all_is_at_home()
+        self.bring_home()
 
     def broken_way_back_is_noticed(self):
         def alarms() -> set:
@@ -304,7 +309,7 @@ class Way:
     def reboot_of_the_gateway_loses_no_packet(self):
         with self.packets() as seen:
             self.systems["gateway-1"].reboot(self.nodes["gateway-1"]["private"])
-            until(120, lambda: self.way() == "router-1")
+            self.bring_home()
         self.notes.append(f"{seen.lost} of {seen.sent} packets were lost")
         if seen.lost:
             raise RuntimeError(f"the longest gap was {seen.gap:.2f} s")
@@ -351,10 +356,10 @@ STEPS = [
     Way.doctor_finds_nothing_critical,
     Way.cluster_acts_and_packets_take_the_first_tunnel,
     Way.gateways_are_ready_for_detours,
-    Way.benchmark_of_a_cut_line_there_and_back,
     Way.first_tunnel_is_cut_and_packets_take_the_second_one_although_ec2_refuses_changes,
     Way.route_moves_as_soon_as_ec2_accepts_changes,
     Way.route_returns_to_the_repaired_tunnel,
+    Way.benchmark_of_a_cut_line_there_and_back,
     Way.gateway_that_forwards_nothing_tells_its_router,
     Way.broken_way_back_is_noticed,
     Way.speaker_that_hangs_is_restarted_and_no_route_moves,

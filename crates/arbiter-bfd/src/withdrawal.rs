@@ -81,11 +81,10 @@ impl<'a> Sight<'a> {
             other.is_some_and(|(other, age_ms)| other > rank && age_ms < for_ms)
                 || planted(Bug::WithdrawsRegardless)
         };
-        let better: BTreeSet<&PathId> =
-            self.state.policy.paths.iter().map(|it| &it.id).filter(|id| is_better(id)).collect();
-        let mut routes =
-            self.state.policy.routes.iter().filter(|route| route.paths.contains(&path.id)).peekable();
-        routes.peek().is_some() && routes.all(|route| route.paths.iter().any(|id| better.contains(id)))
+        let routes = self.state.policy.routes.iter().filter(|route| route.paths.contains(&path.id));
+        // Hundreds of routes share a few lists of paths.
+        let choices: BTreeSet<&[PathId]> = routes.map(|route| route.paths.as_slice()).collect();
+        !choices.is_empty() && choices.iter().all(|paths| paths.iter().any(is_better))
     }
 
     /// What is wrong with a path of this gateway, and for how long that is sure to have been so. `None` if nothing is.

@@ -42,6 +42,11 @@ impl Destination {
         Self::Network(Network { address, prefix_len })
     }
 
+    /// The reverse of [`Self::ipv4`]. `None` if the prefix is too long.
+    pub fn of_ipv4((address, prefix_len): (Ipv4Addr, u8)) -> Option<Self> {
+        Some(Self::Network(Network { address: masked(address.into(), prefix_len)?, prefix_len }))
+    }
+
     /// Whether an address is in it. Always false for a prefix list, because its content is not known here.
     pub fn contains(&self, address: IpAddr) -> bool {
         matches!(self, Self::Network(network) if network.contains(address))

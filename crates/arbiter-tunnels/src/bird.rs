@@ -50,20 +50,18 @@ fn configuration(tunnels: &[(usize, &Tunnel)]) -> String {
     let announced: String = tunnels.iter().map(announce).collect();
     let last_resort: String = vpc.iter().map(|network| format!("    route {network} blackhole;\n")).collect();
     let worst = METRIC_WITHOUT_SESSION + tunnels.first().map_or(0, |(place, _)| *place);
-    let (kernel, import) = if all().any(|it| it.policy_based) {
+    let kernel = if all().any(|it| it.policy_based) {
         // IPsec policies would take the packets whatever a route says. So only the other routers of the site choose.
-        (String::new(), "none".to_owned())
+        ""
     } else {
-        let kernel = "# Before the routes of the tunnels' own units, which stay while a tunnel is down.\n\
-                      protocol kernel {\n    metric 5;\n    ipv4 { export where proto != \"last_resort\"; };\n}\n";
-        (
-            kernel.to_owned(),
-            format!(
-                "where net ~ [ {} ] && source = RTS_OSPF_EXT2 && ospf_metric2 < {METRIC_WITHOUT_SESSION}",
-                vpc.join(", ")
-            ),
-        )
+        "# Before the routes of the tunnels' own units, which stay while a tunnel is down.\n\
+         protocol kernel {\n    metric 5;\n    ipv4 { export where proto != \"last_resort\"; };\n}\n"
     };
+    // With the route of another router, this one takes its announcement back at once. A new metric would wait for up to 5 s (MinLSInterval).
+    let import = format!(
+        "where net ~ [ {} ] && source = RTS_OSPF_EXT2 && ospf_metric2 < {METRIC_WITHOUT_SESSION}",
+        vpc.join(", ")
+    );
     let site = site.join(", ");
     format!(
         "\
@@ -87,7 +85,8 @@ protocol ospf v2 site {{
         }};
     }};
     area 0 {{
-        interface {site} {{}};
+        # Routers ignore an update within a second after the last one. It is repeated after this many seconds.
+        interface {site} {{ retransmit 2; }};
     }};
 }}
 "

@@ -35,10 +35,6 @@ pub(super) fn networks<'a>(destinations: impl IntoIterator<Item = &'a Destinatio
     destinations.into_iter().filter_map(Destination::ipv4).collect()
 }
 
-pub(super) fn destination((address, length): Net) -> Option<Destination> {
-    Destination::parse(&format!("{address}/{length}")).ok()
-}
-
 impl Kernel {
     pub fn new(address: Option<IpAddr>) -> Self {
         let makes_none = Some("the kernel was not checked yet".to_owned());
@@ -104,7 +100,7 @@ impl Kernel {
     pub async fn routed_within(&mut self, destinations: &[Net]) -> BTreeSet<Destination> {
         let routed =
             routed_within(destinations).await.inspect_err(|error| self.makes_none = Some(error.to_string()));
-        routed.into_iter().flatten().filter_map(destination).collect()
+        routed.into_iter().flatten().filter_map(Destination::of_ipv4).collect()
     }
 
     /// No detour stays without its guard.

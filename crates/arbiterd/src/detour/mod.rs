@@ -15,6 +15,7 @@ use arbiter_config::{DetourConfig, LocalConfig};
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
 use arbiter_control::{Control, Snapshot};
+use arbiter_core::destination::Destination;
 use arbiter_core::detour::{Detours, Sight, Tunnel, detours, in_words, spared};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
@@ -23,7 +24,7 @@ use arbiter_core::report::Detour;
 use arbiter_core::state::ClusterState;
 use arbiter_linux::DetourRoutes;
 use arbiter_probe::SocketProber;
-use kernel::{Kernel, destination, networks};
+use kernel::{Kernel, networks};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -116,8 +117,9 @@ impl DetourTask {
         let (policy, links) = (&snapshot.state.policy, self.links());
         let at = |via| policy.gateways.iter().find(|it| self.config.address(it.node) == Some(via));
         let present = self.kernel.present.through.iter();
-        let present: Detours =
-            present.filter_map(|(to, via)| Some((destination(*to)?, at(*via)?.id.clone()))).collect();
+        let present: Detours = present
+            .filter_map(|(to, via)| Some((Destination::of_ipv4(*to)?, at(*via)?.id.clone())))
+            .collect();
         let mut taking = links.clone();
         taking.extend(taking_none(snapshot).map(|gateway| (gateway.clone(), Verdict::Down)));
         let mut wanted = detours(&self.sight(snapshot, gateway, tunnels, &taking), &present);

@@ -89,11 +89,14 @@ impl Open {
     }
 
     /// The whole answer to one request, head and body.
+    /// Empty if the connection was ended before the answer.
     async fn asked(&self, method: &str, path: &str) -> String {
         let mut stream = self.connect().await;
         let request = format!("{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.unwrap();
-        rest(&mut stream).await
+        match stream.write_all(request.as_bytes()).await {
+            Ok(()) => rest(&mut stream).await,
+            Err(_) => String::new(),
+        }
     }
 
     async fn status_of(&self, path: &str) -> u16 {
@@ -241,9 +244,8 @@ async fn slow_requests_and_unread_answers_are_ended() {
     drop(unread.write_all(request.as_bytes()).await);
     // On a busy machine, the short lifetime also ends some of these before their answer.
     let answered = async || loop {
-        let (mut stream, mut answer) = (port.connect().await, String::new());
-        let sent = stream.write_all(b"GET /live HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").await;
-        if sent.is_ok() && stream.read_to_string(&mut answer).await.is_ok_and(|bytes| bytes > 0) {
+        let answer = port.asked("GET", "/live").await;
+        if !answer.is_empty() {
             return status(&answer);
         }
     };

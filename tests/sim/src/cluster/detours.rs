@@ -80,7 +80,7 @@ pub(super) async fn keep(sim: Arc<Sim>, process: Process) {
 
 fn set(sim: &Sim, node: NodeId, other: NodeId, wanted: &Detours, policy: &arbiter_core::policy::Policy) {
     // The kernel has a route into the tunnel of each site but the last, whose network may contain the others.
-    let routed = (0..SITES - 1).filter_map(|site| Destination::parse(&format!("{}/16", host(site, 0))).ok());
+    let routed = (0..SITES - 1).filter_map(|site| Destination::of_ipv4((host(site, 0), 16)));
     let spared = spared(policy, wanted, &routed.collect());
     let through = wanted.keys().filter_map(|it| Entry::new(&it.to_string(), Hop::Gateway(number_of(other)?)));
     sim.truth.set_detours(
