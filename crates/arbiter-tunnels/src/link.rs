@@ -72,6 +72,15 @@ fn script(link: &Link) -> String {
     let peers: String = others.iter().map(peer).collect();
     let senders = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let rules = rules(tunnels);
+    let userland = if tunnels.iter().any(|(interface, _)| interface.is_none()) {
+        format!(
+            "# If strongSwan does IPsec itself, answers arrive on ipsec0. Without an address there, the reverse path filter drops them during a detour.\n\
+             ip address add {}/32 dev ipsec0 scope host 2>/dev/null\n",
+            inside.address
+        )
+    } else {
+        String::new()
+    };
     format!(
         "\
 # {MARK}. {LINK}.service runs this again and again: it restores what is missing.
@@ -100,7 +109,7 @@ fi
 # for everything would make the reverse path filter drop what leaves over the link.
 {rules}# All other packets that the gateway forwards may take a detour. arbiterd sets a route in this table while the tunnel fails.
 rule 92 not iif lo lookup {DETOURS}
-true
+{userland}true
 "
     )
 }

@@ -28,4 +28,6 @@ rule 90 iif detour to 10.10.0.0/16 lookup 220
 rule 91 iif detour to 10.10.0.0/16 unreachable
 # All other packets that the gateway forwards may take a detour. arbiterd sets a route in this table while the tunnel fails.
 rule 92 not iif lo lookup 7400
+# If strongSwan does IPsec itself, answers arrive on ipsec0. Without an address there, the reverse path filter drops them during a detour.
+ip address add 169.254.74.2/32 dev ipsec0 scope host 2>/dev/null
 true
