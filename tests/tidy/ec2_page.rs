@@ -1,10 +1,10 @@
-//! Each fact in `docs/ec2.md` names a file and a test that exist.
+//! Each fact in `docs/internals/ec2.md` names a file and a test that exist.
 
 use crate::repository;
 use crate::rust_text::mask;
 use std::collections::BTreeSet;
 
-const PAGE: &str = "docs/ec2.md";
+const PAGE: &str = "docs/internals/ec2.md";
 
 fn tests(text: &str) -> Vec<String> {
     let mut found = Vec::new();
@@ -65,10 +65,10 @@ fn a_fact_without_code_or_test_is_found() {
                 | A. | Page | `a.rs` | `one` |\n| B. | Page | `b.rs` | `two` |\n| C. | | `a.rs` | `one` |\n| D. |\n";
     let tests = BTreeSet::from(["one".to_owned(), "three".to_owned()]);
     let expected = [
-        "docs/ec2.md:6: there is no file `b.rs`",
-        "docs/ec2.md:6: there is no test `two`",
-        "docs/ec2.md:7: a fact needs a source",
-        "docs/ec2.md:8: 1 cells instead of 4",
+        "docs/internals/ec2.md:6: there is no file `b.rs`",
+        "docs/internals/ec2.md:6: there is no test `two`",
+        "docs/internals/ec2.md:7: a fact needs a source",
+        "docs/internals/ec2.md:8: 1 cells instead of 4",
     ];
     assert_eq!(findings(page, |path| path == "a.rs", &tests), expected);
 }

@@ -14,7 +14,7 @@ mod ec2_calls;
 mod ec2_page;
 mod generated;
 mod import_cycles;
-mod json_pages;
+mod json_page;
 mod modules;
 mod monitoring;
 mod named_files;

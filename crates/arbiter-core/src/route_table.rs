@@ -1,4 +1,4 @@
-//! Which route of an EC2 route table takes which traffic. `docs/ec2.md` names the pages of AWS that say so.
+//! Which route of an EC2 route table takes which traffic. `docs/internals/ec2.md` names the pages of AWS that say so.
 
 use crate::destination::Destination;
 use crate::policy::Target;

@@ -1,4 +1,4 @@
-//! Writes results into `docs/benchmarks.md`, between the marks of each suite. The rest of the document is written by hand.
+//! Writes results into `docs/internals/results.md`, between the marks of each suite. The rest of the document is written by hand.
 
 use crate::render;
 use crate::results::Results;
@@ -47,7 +47,7 @@ mod tests {
     use crate::figures::FIGURES;
 
     fn document() -> String {
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/benchmarks.md")).unwrap()
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/internals/results.md")).unwrap()
     }
 
     #[test]

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  measure ──► measurements ──► evaluation ◄── figures (bounds), explanations
-//!                                   └──► results ──► table, JSON, docs/benchmarks.md
+//!                                   └──► results ──► table, JSON, docs/internals/results.md
 //! ```
 //!
 //! The suite `loss` does not depend on the machine: it simulates lines in virtual time. The suite `outage` measures outages in the lab's

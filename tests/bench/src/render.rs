@@ -1,4 +1,4 @@
-//! Formats the results: the table for the terminal, and the results in `docs/benchmarks.md`.
+//! Formats the results: the table for the terminal, and the results in `docs/internals/results.md`.
 
 use crate::results::{Results, Row, Verdict};
 

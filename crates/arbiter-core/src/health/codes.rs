@@ -270,7 +270,7 @@ codes! {
     NamesSlow = "names-slow", Warning, "the name servers of a node are slow or don't answer",
         "repair the name server that the alarm names, or remove it from /etc/resolv.conf";
     /// For ICMP, the setting `net.ipv4.ping_group_range` is enough, too. For `ipsec`, see [strongSwan's
-    /// socket](strongswan.md). If strongSwan has no child SA, its log says why. If the host does not have the address or
+    /// socket](tunnels.md#the-socket-for-probes-of-kind-ipsec). If strongSwan has no child SA, its log says why. If the host does not have the address or
     /// interface of the probe, correct the policy. [BFD](bfd.md) needs a service of its own.
     ProbeBroken = "probe-broken", Warning, "a probe can't be sent or received",
         "read the error in the alarm. ICMP probes need `CAP_NET_RAW`, `ipsec` probes need access to strongSwan's \
@@ -389,7 +389,7 @@ codes! {
     /// `RTT` in `arbiterctl probes` shows the round trips.
     RttHigh = "rtt-high", Warning, "a probe's round trip takes more than half of timeout_max",
         "find the cause on the network path. If the time is normal there, raise `timeout_max` in the policy";
-    /// The alarm names a connection. [strongswan.md](strongswan.md#reauthentication) has the settings. The
+    /// The alarm names a connection. [tunnels.md](tunnels.md#reauthentication) has the settings. The
     /// other end can interrupt the tunnel too, which is not visible here. Only nodes with a probe of kind `ipsec` check this.
     /// strongSwan 5 does not report `make_before_break`, so the alarm also shows when that is on.
     Reauthentication = "reauthentication", Warning,

@@ -128,11 +128,11 @@ mod tests {
     #[test]
     fn the_documents_match_the_published_runs() {
         let top = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
-        let results = Results::read(&top.join("docs/outage.jsonl")).unwrap();
+        let results = Results::read(&top.join("docs/internals/outage.jsonl")).unwrap();
         let report = table::Report::of(&results, &cells::chosen(&[], &[], &[]), RUNS as usize, true);
         let folder = tempfile::tempdir().unwrap();
         let again = folder.path().join("page.md");
-        for (page, text) in [("docs/benchmarks.md", report.page()), ("README.md", report.first_table())] {
+        for (page, text) in [("docs/internals/results.md", report.page()), ("docs/benchmarks.md", report.first_table())] {
             let published = std::fs::read_to_string(top.join(page)).unwrap();
             std::fs::write(&again, &published).unwrap();
             document::put(&again, "outage", &text).unwrap();

@@ -1,10 +1,9 @@
-//! Generates the tables of `docs/json.md` and `docs/json-objects.md` from the messages, with the comments in `proto/`.
+//! Generates the tables of `docs/json.md` from the messages, with the comments in `proto/`.
 
 use crate::generated;
 use arbiter_proto::json::{Field, OBJECTS, Object};
 
-const DOCUMENTS: &str = "docs/json.md";
-const PARTS: &str = "docs/json-objects.md";
+const PAGE: &str = "docs/json.md";
 
 fn named(name: &str) -> Option<&'static Object> {
     OBJECTS.iter().find(|object| object.name == name)
@@ -54,8 +53,8 @@ fn meaning(field: &Field) -> &'static str {
 fn kind(field: &Field) -> String {
     let of = match named(field.of) {
         None => field.of.to_owned(),
-        Some(Object { name, kind: "", .. }) => format!("[{name}](json-objects.md#{})", name.to_lowercase()),
-        Some(Object { kind, .. }) => format!("[document `{kind}`](json.md#document-{kind})"),
+        Some(Object { name, kind: "", .. }) => format!("[{name}](#{})", name.to_lowercase()),
+        Some(Object { kind, .. }) => format!("[document `{kind}`](#document-{kind})"),
     };
     format!("{}{of}{}", if field.list { "list of " } else { "" }, if field.null { " or null" } else { "" })
 }
@@ -65,12 +64,9 @@ fn the_page_says_what_the_messages_have() {
     let (mut documents, parts): (Vec<&Object>, Vec<&Object>) =
         OBJECTS.iter().partition(|object| !object.kind.is_empty());
     documents.sort_by_key(|object| object.kind);
-    let mut all = Vec::new();
-    for (page, objects) in [(DOCUMENTS, documents), (PARTS, parts)] {
-        let (text, findings) = sections(&objects);
-        all.extend(findings);
-        all.extend(generated::difference(page, &text));
-    }
+    let ((documents, mut all), (parts, findings)) = (sections(&documents), sections(&parts));
+    all.extend(findings);
+    all.extend(generated::difference(PAGE, &format!("{documents}\n## Objects\n{parts}")));
     crate::expect_none("JSON", &all);
 }
 
