@@ -76,7 +76,8 @@ class DataCentre:
     def settled_ways(self) -> int:
         """How many routers announce a working tunnel, and have done so for long enough that OSPF accepts their next update."""
         shown = on(HOST, "vtysh", "-d", "ospfd", "-c", "show ip ospf database external json")
-        return sum(it["metric"] < LAST_RESORT and SETTLED_AGE <= it["lsaAge"] < MAX_AGE for it in json.loads(shown)["asExternalLinkStates"])
+        announced = json.loads(shown)["asExternalLinkStates"]
+        return sum(it["metric"] < LAST_RESORT and SETTLED_AGE <= it["lsaAge"] < MAX_AGE for it in announced)
 
     def switch_off(self):
         for program in self.programs:

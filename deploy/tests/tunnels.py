@@ -2,7 +2,7 @@
 
     python deploy/tests/tunnels.py IMAGE
 
-IMAGE is the folder with the Debian of both systems. The files come from crates/arbiter-tunnels/tests/golden, which has what the command
+IMAGE is the folder with the Debian of both systems. The files come from crates/arbiter-setup/tests/golden, which has what the command
 writes. Where the kernel has xfrm interfaces, a tunnel with such an interface is tested too.
 """
 
@@ -16,7 +16,7 @@ import steps
 import systems
 from systems import on, run, until
 
-GOLDEN = systems.REPOSITORY / "crates/arbiter-tunnels/tests/golden"
+GOLDEN = systems.REPOSITORY / "crates/arbiter-setup/tests/golden"
 
 # Both ends, as in the files. The name of the peer's folder is another one.
 ENDS = {"gateway": ("172.16.1.157", "54.223.192.238"), "peer-strongswan": ("10.10.1.100", "52.50.130.77")}

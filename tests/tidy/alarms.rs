@@ -6,7 +6,8 @@ use arbiter_core::health::Code;
 /// These only show or group alarms. Neither their code nor their tests count.
 const SHOWING: &[&str] = &[
     "crates/arbiterctl/",
-    "crates/arbiterd/src/http/",
+    "crates/arbiter-web/",
+    "crates/arbiterd/src/status_port/",
     "crates/arbiter-core/src/problems",
     "crates/arbiter-core/src/plan/hindrance.rs",
 ];

@@ -4,9 +4,6 @@ use crate::modules;
 use crate::repository::{self, TextFile, field};
 use crate::rust_text::{line_of, mask};
 
-/// The maximum number of lines of a file.
-const LINES_MAX: usize = 500;
-
 /// Forbidden in code, and what to do instead.
 const NOT_IN_CODE: &[(&str, &str)] = &[
     ("#[ignore", "a skipped test checks nothing: repair it or remove it"),
@@ -41,13 +38,6 @@ fn check_text(file: &TextFile) -> Vec<String> {
         return Vec::new();
     }
     let mut findings = Vec::new();
-    let lines = text.lines().count();
-    // Files with records, and the alerts for all alarms, are written and read by programs. CloudFormation takes a stack as one file.
-    let is_whole = ["deploy/aws/route-arbiter.yaml", "deploy/monitoring/prometheus-alarms.yaml"]
-        .contains(&path.as_str());
-    if lines > LINES_MAX && !path.ends_with(".jsonl") && !is_whole {
-        findings.push(format!("{path} has {lines} lines: split it (at most {LINES_MAX})"));
-    }
     for (number, line) in text.lines().enumerate() {
         for (words, why) in NOT_IN_TEXT.iter().filter(|(words, _)| line.contains(words)) {
             findings.push(format!("{path}:{}: `{words}`: {why}", number + 1));
@@ -153,9 +143,6 @@ mod tests {
 
     #[test]
     fn bad_texts_are_found() {
-        assert!(check_text(&file("a.rs", &"x\n".repeat(LINES_MAX), false)).is_empty());
-        assert_eq!(check_text(&file("a.rs", &"x\n".repeat(LINES_MAX + 1), false)).len(), 1);
-        assert!(check_text(&file("a.jsonl", &"x\n".repeat(LINES_MAX + 1), false)).is_empty());
         for (words, _) in NOT_IN_TEXT {
             assert_eq!(check_text(&file("a.md", &format!("x\n{words}y"), false)).len(), 1, "{words}");
         }

@@ -55,8 +55,10 @@ const TABLE: &[Allowed] = &[
     Allowed { name: "arbiter-tls", uses: &["arbiter-core"], tests_use: &["arbiter-pki"] },
     // It creates the files that `tls` reads.
     allowed("arbiter-pki", &["arbiter-tls"]),
-    // It writes files from the `[[tunnel]]` sections that `config` reads.
-    allowed("arbiter-tunnels", &["arbiter-config"]),
+    // It writes files from the `[[tunnel]]` sections that `config` reads, and from what EC2 shows.
+    allowed("arbiter-setup", &["arbiter-core", "arbiter-config", "arbiter-control", "arbiter-ec2"]),
+    // It shows snapshots of the control loop, and the answers that `arbiterctl` gets.
+    allowed("arbiter-web", &["arbiter-core", "arbiter-control", "arbiter-proto"]),
     // Only this crate uses all parts. Its tests start real processes against the lab's endpoint, and send commands with `arbiterctl`.
     Allowed {
         name: "arbiterd",
@@ -71,13 +73,15 @@ const TABLE: &[Allowed] = &[
             "arbiter-ec2",
             "arbiter-linux",
             "arbiter-notify",
+            "arbiter-setup",
             "arbiter-tls",
+            "arbiter-web",
         ],
         tests_use: &["arbiter-lab", "arbiter-pki", "arbiter-reference", "arbiterctl"],
     },
     allowed(
         "arbiterctl",
-        &["arbiter-core", "arbiter-proto", "arbiter-config", "arbiter-tls", "arbiter-pki", "arbiter-tunnels"],
+        &["arbiter-core", "arbiter-proto", "arbiter-config", "arbiter-tls", "arbiter-pki", "arbiter-setup"],
     ),
     // It knows only calls, so that simulated and real clusters are checked alike.
     allowed("arbiter-guarantees", &[]),
@@ -88,7 +92,7 @@ const TABLE: &[Allowed] = &[
     // those of users.
     allowed(
         "arbiter-lab",
-        &["arbiter-core", "arbiter-config", "arbiter-proto", "arbiter-tunnels", "arbiter-guarantees"],
+        &["arbiter-core", "arbiter-config", "arbiter-proto", "arbiter-setup", "arbiter-guarantees"],
     ),
     // It measures decisions, the log, and the finished programs.
     allowed(

@@ -32,8 +32,14 @@ fn quoted(text: &str) -> String {
 }
 
 /// Each node finds these on itself, and the leader only by an examination. For all others, the leader's view counts.
-const OF_EACH_NODE: &[Code] =
-    &[Code::CertificateEnds, Code::CertificateOver, Code::DiskFills, Code::NamesSlow, Code::PolicyDiffers];
+const OF_EACH_NODE: &[Code] = &[
+    Code::CertificateEnds,
+    Code::CertificateOver,
+    Code::DiskFills,
+    Code::NamesSlow,
+    Code::PolicyDiffers,
+    Code::TaskDied,
+];
 
 /// Leaves out the nodes that don't lead, if one does. A node that is cut off has alarms that are true only for itself.
 const UNLESS_LED: &str = " unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1)";

@@ -62,6 +62,13 @@ impl Control {
         self.ask(Message::Snapshot).await
     }
 
+    /// The same for a task of the node itself: it waits while the loop is busy. `None` if the loop has ended.
+    pub async fn snapshot_in_turn(&self) -> Option<Snapshot> {
+        let (reply, answer) = oneshot::channel();
+        self.mailbox.send(Message::Snapshot(reply)).await.ok()?;
+        answer.await.ok()
+    }
+
     /// Examines the whole cluster, if this node leads. Clients that ask during an examination or shortly after it get the same result.
     pub async fn examine(&self) -> Result<Examined, AskError> {
         self.ask(Message::Examine).await?

@@ -9,6 +9,7 @@ use crate::provider_view::{ProviderView, Reads};
 use crate::tasks::Tasks;
 use arbiter_core::command::Note;
 use arbiter_core::evidence::{Ending, Evidence};
+use arbiter_core::feature::Feature;
 use arbiter_core::follow;
 use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId, Resource};
 use arbiter_core::majority::{is_majority, majority_of};
@@ -333,7 +334,7 @@ impl Observed {
 
     /// The detours that gateways report, as notes for the history. Older nodes could not read them.
     pub fn detours(&self, now: MonoMs) -> Vec<(NodeId, Note)> {
-        let gateways = self.policy().gateways.iter().filter(|_| self.state.rules_version >= 6);
+        let gateways = self.policy().gateways.iter().filter(|_| self.state.has(Feature::DetourEvents));
         let detours = gateways.filter_map(|gateway| {
             let through = self.picture.report(gateway.node)?.detour.through.clone()?;
             self.hears(gateway.node, now)

@@ -8,6 +8,7 @@ use crate::planted::{Bug, planted};
 use crate::tasks::{AnswerTo, EntryKind, Proposed, Tasks};
 use arbiter_core::command::{Applied, Command, Note, Record, Stamp};
 use arbiter_core::evidence::Evidence;
+use arbiter_core::feature::Feature;
 use arbiter_core::ids::{NodeId, Resource, RouteId};
 use arbiter_core::plan::{Adoption, Plan, PlannedAction};
 use arbiter_core::state::{BATCH_LIMIT, ClusterState};
@@ -178,7 +179,7 @@ impl Proposals {
         if !self.is_free(EntryKind::Records, by.now) {
             return;
         }
-        let most = if by.state.has_rules_7() { BATCH_LIMIT } else { 1 };
+        let most = if by.state.has(Feature::BatchedBookkeeping) { BATCH_LIMIT } else { 1 };
         let proved = plan
             .proved
             .iter()

@@ -3,6 +3,7 @@
 //! All times here are *ages* at the moment when the evidence was gathered, never clock readings. So they mean the same on every
 //! node and at any later time. The one exception is the date of a [`ScheduledEvent`], which only people read.
 
+use crate::feature::Feature;
 use crate::follow::Heard;
 use crate::ids::{GatewayId, NodeId, ProbeId, RouteId};
 use crate::policy::{Policy, Subject, Target};
@@ -255,7 +256,7 @@ impl Evidence {
     /// Without the facts that older versions of the rules don't have. All nodes must decide alike while one of them is older.
     #[must_use]
     pub fn for_rules(mut self, rules_version: u32) -> Self {
-        if rules_version < 3 {
+        if !Feature::UnansweredProbes.is_in(rules_version) {
             self.behind.clear();
             for fact in self.nodes.values_mut().flat_map(|facts| facts.probes.values_mut()) {
                 (fact.unproven, fact.not_up_ms) = (false, None);

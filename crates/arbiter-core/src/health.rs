@@ -72,6 +72,7 @@ impl Code {
                 | Self::NotExamined
                 // Each node finds its own without an examination. A leader needs one for those of others.
                 | Self::DiskFills
+                | Self::TaskDied
                 | Self::CertificateEnds
                 | Self::CertificateOver
         )

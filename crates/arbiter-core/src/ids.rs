@@ -1,6 +1,5 @@
 //! Names and numbers that identify things. Each has its own type, so that they can't be confused.
 
-use crate::planted::{Bug, planted};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -167,12 +166,6 @@ pub enum Resource {
 }
 
 impl Resource {
-    /// Only a planted bug makes this true.
-    pub(crate) fn is_unguarded_address(&self) -> bool {
-        planted(Bug::AddressDoubtIgnored)
-            && matches!(self, Self::Route(key) if key.destination.starts_with("eipalloc-"))
-    }
-
     /// Whether a call on one may change the other. A name alone could mean any route.
     pub fn may_be(&self, other: &Self) -> bool {
         match (self, other) {

@@ -3,8 +3,7 @@
 //! Each guard that the safety proof needs calls [`planted`] to ask whether it is left out. The test on this thread selects the bug.
 //!
 //! The tested guards must be exactly the lines that ship, but no program that ships may contain a switch for them. So the switches work only
-//! with `--cfg planted`, which the scripts set for development builds. Without it the answer is the constant `false`. A release build with
-//! it fails (`build.rs`).
+//! in development builds (`build.rs`). In a release build the answer is the constant `false`.
 
 use std::cell::Cell;
 

@@ -99,12 +99,16 @@ pub async fn routed_within(destinations: &[Net]) -> Result<BTreeSet<Net>, Kernel
 }
 
 /// A host in one of these destinations to which this gateway masquerades a connection. Over another gateway, the connection would get
-/// another source address, and the host would reset it.
+/// another source address, and the host would reset it. `left_out`: the networks that take no detour anyway.
 ///
 /// # Errors
 /// The kernel's connections can't be read.
-pub async fn masquerades(destinations: &[Net]) -> Result<Option<Ipv4Addr>, KernelError> {
-    connections::translated(destinations.to_vec()).await
+pub async fn masquerades(destinations: &[Net], left_out: &[Net]) -> Result<Option<Ipv4Addr>, KernelError> {
+    let (destinations, left_out) = (destinations.to_vec(), left_out.to_vec());
+    // The most specific network decides.
+    let longest =
+        |networks: &[Net], host| networks.iter().filter(|it| contains(**it, (host, 32))).map(|it| it.1).max();
+    connections::translated(move |host| longest(&destinations, host) > longest(&left_out, host)).await
 }
 
 /// Checks that what comes over the link for these destinations finds a route into a tunnel.
@@ -134,17 +138,39 @@ pub async fn check_own_tunnels(destinations: &[Net]) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks that a detour to these destinations would work, and that no loop could arise. `own` is this host's address in the VPC.
+/// Those of these destinations for which a detour would work, without a loop and without reaching another site. `own` is this host's address
+/// in the VPC.
 ///
 /// # Errors
-/// It would not. The text says what is missing.
-pub async fn check_link(destinations: &[Net], own: Option<Ipv4Addr>) -> Result<(), String> {
+/// There is none. The text says what is missing.
+pub async fn check_link(destinations: &[Net], own: Option<Ipv4Addr>) -> Result<Vec<Net>, String> {
     interface(LINK).map_err(|error| error.to_string())?;
     let rules = rules::all().await.map_err(|error| error.to_string())?;
-    destinations.iter().try_for_each(|destination| is_ready(&rules, *destination, own))
+    let (mut ready, mut missing) = (Vec::new(), None);
+    for &destination in destinations {
+        match is_ready(&rules, destination, own) {
+            Ok(named) if has_another_way(destination, named).await? => {
+                let (address, length) = destination;
+                missing.get_or_insert(format!(
+                    "{address}/{length} has a route of its own, and no routing rule for the link names it"
+                ));
+            }
+            Ok(_) => ready.push(destination),
+            Err(why) => drop(missing.get_or_insert(why)),
+        }
+    }
+    missing.filter(|_| ready.is_empty()).map_or(Ok(ready), Err)
 }
 
-fn is_ready(rules: &[Rule], destination: Net, own: Option<Ipv4Addr>) -> Result<(), String> {
+/// Whether a part of the network that a rule names has a route of its own. Over the link, its packets would enter the tunnel of the whole.
+async fn has_another_way(part: Net, named: Option<Net>) -> Result<bool, String> {
+    let Some(whole) = named.filter(|named| *named != part) else { return Ok(false) };
+    let routed = routed_within(&[whole]).await.map_err(|error| error.to_string())?;
+    Ok(routed.into_iter().any(|route| route != whole && contains(route, part)))
+}
+
+/// Returns the network that the refusing rule names.
+fn is_ready(rules: &[Rule], destination: Net, own: Option<Ipv4Addr>) -> Result<Option<Net>, String> {
     let leaves = rules.iter().find(|rule| rule.table == Some(DETOURS_TABLE));
     let leaves = leaves.ok_or_else(|| format!("no routing rule uses the table {DETOURS_TABLE}"))?;
     let refuses = |rule: &&Rule, network: Net| {
@@ -157,7 +183,7 @@ fn is_ready(rules: &[Rule], destination: Net, own: Option<Ipv4Addr>) -> Result<(
         return Err(why.to_owned());
     }
     match rules.iter().find(|rule| refuses(rule, destination)) {
-        Some(refuses) if refuses.priority < leaves.priority => Ok(()),
+        Some(refuses) if refuses.priority < leaves.priority => Ok(refuses.to),
         _ => {
             let (address, length) = destination;
             Err(format!("no routing rule refuses packets for {address}/{length} that come over the link"))
@@ -188,8 +214,12 @@ mod tests {
             let rules: Vec<_> = rules.iter().map(|rule| (*rule).clone()).collect();
             is_ready(&rules, destination, Some([172, 16, 1, 157].into()))
         };
-        assert_eq!(check(&[&refuses, &leaves], SITE), Ok(()));
-        assert_eq!(check(&[&refuses, &leaves], ([10, 10, 4, 0].into(), 24)), Ok(()), "a part of the site");
+        assert_eq!(check(&[&refuses, &leaves], SITE), Ok(Some(SITE)));
+        assert_eq!(
+            check(&[&refuses, &leaves], ([10, 10, 4, 0].into(), 24)),
+            Ok(Some(SITE)),
+            "a part of the site"
+        );
         assert!(check(&[&refuses], SITE).unwrap_err().contains("table 7400"));
         for (rules, destination) in [
             (vec![&leaves], SITE),

@@ -11,6 +11,7 @@ use crate::outbox::Outboxes;
 use crate::results::Results;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Episode, Incident};
+use arbiter_core::feature::Feature;
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::problems::TRAFFIC;
 use arbiter_core::report::Report;
@@ -256,5 +257,5 @@ fn is_led_by_another(snapshot: &Snapshot) -> bool {
 fn may_tell(snapshot: &Snapshot) -> bool {
     let view = &snapshot.view;
     let is_member = view.voters.contains(&snapshot.me) && !view.not_admitted;
-    is_member && snapshot.state.has_rules_7() && !planted(Bug::SilentWithoutLeader)
+    is_member && snapshot.state.has(Feature::Outages) && !planted(Bug::SilentWithoutLeader)
 }

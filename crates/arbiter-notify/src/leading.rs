@@ -14,6 +14,7 @@ use crate::recorder::{self, Recorder};
 use crate::results::Results;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Command, Episode, Incident, IncidentRecord, Proposal, Stamp};
+use arbiter_core::feature::Feature;
 use arbiter_core::flow::Traffic;
 use arbiter_core::health::Code;
 use arbiter_core::ids::Epoch;
@@ -116,7 +117,7 @@ impl Leading {
             let upto = newest.unwrap_or(told).max(told);
             let is_known =
                 upto == told && state.owed.get(&receiver.name).map_or(owed.is_empty(), |it| *it == owed);
-            if !is_known && (owed.is_empty() || state.has_rules_7()) {
+            if !is_known && (owed.is_empty() || state.has(Feature::Outages)) {
                 record.told.insert(receiver.name.clone(), upto);
                 record.owed.extend((!owed.is_empty()).then(|| (receiver.name.clone(), owed.clone())));
             }
@@ -155,7 +156,7 @@ impl Leading {
             } else {
                 would_be_seen(known).then_some(recorder::OTHER_CAUSE_LASTS_MS)
             };
-            after_ms.filter(|_| state.has_rules_7())
+            after_ms.filter(|_| state.has(Feature::Outages))
         };
         let due = self.recorder.due(&state.incidents, &problems, would_be_seen, news_after_ms, now);
         if due.is_empty() {
@@ -214,7 +215,7 @@ impl Leading {
 /// The entry for a record. Older nodes would ignore the newer fields, and then their states would differ.
 fn proposal(snapshot: &Snapshot, mut record: IncidentRecord) -> Proposal {
     let state = &snapshot.state;
-    if !state.has_rules_7() {
+    if !state.has(Feature::Outages) {
         record.ended_wall_ms.clear();
         record.began.iter_mut().for_each(|it| (it.since_wall_ms, it.routes) = (None, BTreeSet::new()));
     }
@@ -229,7 +230,7 @@ fn proposal(snapshot: &Snapshot, mut record: IncidentRecord) -> Proposal {
 /// This node does not lead, or the entry was not committed in time.
 pub async fn record_episodes(host: &dyn Host, past: Vec<Episode>) -> Result<(), String> {
     let snapshot = host.snapshot().await?;
-    if !snapshot.leads() || !snapshot.state.has_rules_7() {
+    if !snapshot.leads() || !snapshot.state.has(Feature::Outages) {
         return Err("this node does not lead".to_owned());
     }
     host.propose(proposal(&snapshot, IncidentRecord { past, ..IncidentRecord::default() })).await

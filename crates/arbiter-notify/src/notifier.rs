@@ -6,6 +6,7 @@ use crate::leading::Leading;
 use crate::outages::Outages;
 use crate::results::Results;
 use arbiter_control::Snapshot;
+use arbiter_core::feature::Feature;
 use arbiter_core::time::UnixMs;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +35,8 @@ pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&S
         let (state, now) = (&snapshot.state, host.now());
         outages.look(&snapshot.flows, &state.incidents, now, snapshot.wall_ms);
         // Older nodes can't read the records.
-        let epoch = snapshot.epoch.filter(|epoch| *epoch == state.tenure.epoch && state.rules_version >= 5);
+        let epoch =
+            snapshot.epoch.filter(|epoch| *epoch == state.tenure.epoch && state.has(Feature::Problems));
         if leading.as_ref().map(Leading::epoch) != epoch {
             // This also ends everything that is being sent. The next leader repeats it.
             leading = epoch.map(|epoch| Leading::new(epoch, results.clone()));

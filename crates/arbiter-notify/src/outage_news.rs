@@ -7,6 +7,7 @@ use crate::incidents;
 use crate::outages::Outages;
 use arbiter_control::Snapshot;
 use arbiter_core::command::Incident;
+use arbiter_core::feature::Feature;
 use arbiter_core::flow::{Flow, Traffic};
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::time::UnixMs;
@@ -50,5 +51,5 @@ pub(crate) fn since(
     }
     let is_due = (spreads || now.routes != known.routes) && said_ms >= wait_ms;
     // Older rules record neither routes nor changes.
-    (is_due && snapshot.state.has_rules_7()).then(|| OutageNews::Lasts(Box::new(now)))
+    (is_due && snapshot.state.has(Feature::Outages)).then(|| OutageNews::Lasts(Box::new(now)))
 }

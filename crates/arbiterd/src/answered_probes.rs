@@ -170,7 +170,7 @@ mod tests {
     }
 
     fn last_answer(folder: &Path, in_this_run: Option<MonoMs>, port: u16) -> Option<MonoMs> {
-        let any = crate::http::canned::policy().probes.remove(0);
+        let any = crate::status_port::canned::policy().probes.remove(0);
         let probe = Probe { id: "inner".into(), kind: ProbeKind::Tcp { port }, ..any };
         let prober = RememberingProber::new(OneProbe(in_this_run), Arc::new(FixedClock), folder);
         prober.set_probes(vec![probe]);

@@ -3,6 +3,7 @@
 use crate::admin::forward::Peers;
 use crate::hosts::{HandService, OtherHosts};
 use crate::selected_tables;
+use crate::tasks::Tasks;
 use anyhow::Context;
 use arbiter_config::LocalConfig;
 use arbiter_control::provider::{Provider, ProviderError};
@@ -44,11 +45,14 @@ impl Backend {
         me: NodeId,
         peers: &Peers,
         state: &watch::Receiver<Arc<ClusterState>>,
+        tasks: &Tasks,
     ) -> Arc<dyn Provider> {
         match self {
             Self::Ec2(ec2) => Arc::clone(ec2) as _,
             Self::Linux(hand) => {
-                tokio::spawn(reconcile(Arc::clone(hand), state.clone()));
+                tasks.keep("kernel routes", (Arc::clone(hand), state.clone()), |(hand, state)| {
+                    reconcile(hand, state)
+                });
                 let others = Arc::new(OtherHosts(peers.clone()));
                 Arc::new(Linux::new(me, Arc::clone(hand), others, state.clone()))
             }

@@ -17,13 +17,11 @@ use crate::admin::forward::Peers;
 use crate::answered_probes::RememberingProber;
 use crate::assignments::AssignmentsService;
 use crate::backend::Backend;
-use crate::day::Diary;
 use crate::detour::DetourTask;
 use crate::event_log;
 use crate::examination::Examination;
 use crate::following::FollowedCluster;
 use crate::gateway_instances;
-use crate::http;
 use crate::joining::log_when_ready;
 use crate::leaving::Leaving;
 use crate::limits::{self, Limits, REQUEST_BYTES};
@@ -38,11 +36,14 @@ use crate::rights::Authorization;
 use crate::selected_tables::SelectedTables;
 use crate::shared_tunnels;
 use crate::shutdown::Signals;
+use crate::status_port;
+use crate::tasks::Tasks;
 use crate::traffic;
 use crate::trust::Trust;
 use anyhow::Context;
 use arbiter_config::{Config, LocalConfig};
 use arbiter_control::clock::Clock;
+use arbiter_control::prober::Prober;
 use arbiter_control::upstream::{NoUpstream, Upstream};
 use arbiter_control::{Control, Ports, RaftConsensus};
 use arbiter_core::command::Mode;
@@ -59,14 +60,13 @@ use arbiter_proto::v1::hand_server::HandServer;
 use arbiter_proto::v1::notify_server::NotifyServer;
 use arbiter_proto::v1::reports_server::ReportsServer;
 use arbiter_raft::{MemberSettings, RaftNode};
-use futures::FutureExt as _;
+use arbiter_web::day::Diary;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio_util::sync::CancellationToken;
 use tonic::transport::Server;
 
 /// The most streams and calls at once on one connection: a peer needs five, an operator one.
@@ -97,7 +97,7 @@ pub(crate) struct Node {
     control_loop: JoinHandle<()>,
     leaving: Leaving,
     server: JoinHandle<Result<(), tonic::transport::Error>>,
-    stop: CancellationToken,
+    tasks: Tasks,
 }
 
 /// Builds a node and starts it.
@@ -107,18 +107,19 @@ pub(crate) struct Node {
 pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let Config { local, raft: timing, policy, seed } = config;
     let cluster = policy.cluster.clone();
-    let trust = Trust::open(&local, &cluster)?;
+    let tasks = Tasks::default();
+    let trust = Trust::open(&local, &cluster, &tasks)?;
     // The port first: a second process for this node must fail before it touches the data folder.
     let listener = port::listen(local.listen, "listen", "is arbiterd running already?").await?;
     let address = listener.local_addr()?;
-    let http = http::listen(local.http).await?;
+    let http = status_port::listen(local.http).await?;
     let clock: Arc<dyn Clock> = Arc::new(BoottimeClock);
     let backend = Arc::new(Backend::open(&local, &policy).await?);
     let addresses = PeerAddresses::new(&local.peers);
     let peers = Peers::new(&addresses, &trust)?;
     let channels = notify::channels(file, Arc::clone(&clock));
     let file = Arc::new(PolicyFile::new(file.to_owned(), local.name.clone(), policy.clone(), seed.mode));
-    spawn(Arc::clone(&file).keep_reading());
+    tasks.keep("reading the file", Arc::clone(&file), PolicyFile::keep_reading);
     let examination = Examination::new(
         &local,
         Arc::clone(&backend),
@@ -126,18 +127,21 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         Arc::clone(&file),
         trust.clone(),
         channels.clone(),
+        tasks.clone(),
     );
     let examination = Arc::new(examination);
     let mode = seed.mode;
     let raft = RaftNode::open_dialing(raft_settings(&local, &timing, &policy, seed), trust.dial()).await?;
-    spawn(preflight(Arc::clone(&examination), policy, mode, raft.state()));
+    let parts = (Arc::clone(&examination), policy, raft.state());
+    tasks.finish("first examination", parts, move |(it, policy, states)| preflight(it, policy, mode, states));
     addresses.follow(raft.view());
     let (lease_ms, vote_lease_ms) = (timing.election_timeout_max_ms, timing.vote_lease_ms());
-    spawn(log_when_ready(raft.clone(), lease_ms));
-    spawn(Arc::clone(&file).watch(raft.state()));
-    spawn(policy_file::pass_on(local.data_dir.clone(), raft.state()));
+    tasks.finish("joining", raft.clone(), move |raft| log_when_ready(raft, lease_ms));
+    tasks.keep("comparing the file", (Arc::clone(&file), raft.state()), |(file, states)| file.watch(states));
+    let parts = (local.data_dir.clone(), raft.state());
+    tasks.keep("writing the policy", parts, |(folder, states)| policy_file::pass_on(folder, states));
     let consensus = Arc::new(RaftConsensus::new(raft.clone(), vote_lease_ms));
-    let provider = backend.provider(local.id, &peers, &raft.state());
+    let provider = backend.provider(local.id, &peers, &raft.state(), &tasks);
     let send_errors = SendErrors::default();
     // On its own thread, so that no other work delays a probe.
     let prober = SocketProber::start_on_own_thread(Arc::clone(&clock))?;
@@ -146,8 +150,8 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         consensus: Arc::clone(&consensus) as _,
         provider: Arc::clone(&provider),
         prober: Arc::clone(&prober) as _,
-        transport: Arc::new(ReportSender::start(&addresses, &raft.state(), &trust, &send_errors)?),
-        upstream: upstream(&local, &clock, &trust)?,
+        transport: Arc::new(ReportSender::start(&addresses, &raft.state(), &trust, &send_errors, &tasks)?),
+        upstream: upstream(&local, &clock, &trust, &tasks)?,
         examiner: Arc::clone(&examination) as _,
         clock: Arc::clone(&clock),
     };
@@ -159,23 +163,32 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         file: file.follow(),
     };
     let (control, control_loop) = arbiter_control::start(settings, ports);
-    spawn(gateway_instances::follow(control.clone(), raft.clone(), backend.clone(), file.clone()));
+    let parts = (control.clone(), raft.clone(), backend.clone(), file.clone());
+    tasks.keep("instances of gateways", parts, |(control, raft, backend, file)| {
+        gateway_instances::follow(control, raft, backend, file)
+    });
     let tables = SelectedTables::new(backend.clone());
-    spawn(tables.clone().follow(control.clone(), raft.clone()));
-    spawn(shared_tunnels::keep(local.id, control.clone(), prober.clone(), clock.clone(), raft.state()));
-    spawn(arbiter_bfd::withdrawal::follow(local.id, control.clone(), prober.clone(), raft.state()));
-    spawn(traffic::count(local.id, control.clone(), prober.clone(), Arc::clone(&clock), raft.state()));
-    spawn(event_log::write_events(raft.state()));
-    if local.log.cloudwatch {
-        spawn(event_log::write_metrics(control.clone()));
-    }
-    if let Some(detour) = DetourTask::new(&local, control.clone(), prober, Arc::clone(&clock)) {
-        spawn(detour.run(raft.state()));
-    }
+    let parts = (tables.clone(), control.clone(), raft.clone());
+    tasks.finish("tables by tag", parts, |(tables, control, raft)| tables.follow(control, raft));
+    let parts = Parts {
+        me: local.id,
+        control: control.clone(),
+        prober,
+        clock: Arc::clone(&clock),
+        states: raft.state(),
+    };
+    start_followers(&tasks, &local, &parts);
     let leaving = Leaving::new(control.clone(), raft.clone(), provider);
-    let stop = CancellationToken::new();
     let (data_dir, notified) = (local.data_dir.clone(), Results::default());
-    let own_alarms = OwnAlarms { file, trust: trust.clone(), send_errors, data_dir, notified, tables };
+    let own_alarms = OwnAlarms {
+        file,
+        trust: trust.clone(),
+        send_errors,
+        data_dir,
+        notified,
+        tables,
+        tasks: tasks.clone(),
+    };
     let notifications = Arc::new(Notifications {
         me: local.id,
         control: control.clone(),
@@ -186,17 +199,21 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         clock,
     });
     let (diary, notified) = (Diary::default(), own_alarms.notified.clone());
-    spawn(arbiter_notify::run(Arc::clone(&notifications) as _, notified, diary.clone().writer()));
+    let parts = (Arc::clone(&notifications), notified, diary.clone());
+    tasks.keep("notifications", parts, |(host, results, diary)| {
+        arbiter_notify::run(host, results, diary.writer())
+    });
     let admin = Arc::new(AdminService::new(&local, examination, Arc::clone(&notifications)));
     if let Some(http) = http {
         let (admin, control) = (Arc::clone(&admin), control.clone());
-        let source = http::NodeSource { admin, control, own_alarms, diary, other_pages: local.pages.clone() };
-        http::start(http, Arc::new(source), lease_ms, stop.clone());
+        let source =
+            status_port::NodeSource { admin, control, own_alarms, diary, other_pages: local.pages.clone() };
+        status_port::start(&tasks, http, source, lease_ms);
     }
     let reports = ReportService::new(control.clone(), raft.clone());
     let assignments = AssignmentsService::new(&local.name, consensus);
-    let node_ips = NodeAddresses::at(local.peers.values().map(String::as_str));
-    spawn(node_ips.clone().follow(raft.view()));
+    let node_ips = NodeAddresses::at(local.peers.values().map(String::as_str), &tasks);
+    tasks.keep("addresses of members", (node_ips.clone(), raft.view()), |(ips, view)| ips.follow(view));
     let hand = backend.service(raft.state()).map(HandServer::new);
     let server = Server::builder()
         .layer(Limits::new(limits::Bounds::USUAL))
@@ -211,13 +228,41 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         .add_service(NotifyServer::from_arc(notifications).max_decoding_message_size(PARCEL_BYTES))
         .add_optional_service(hand)
         .add_service(AdminServer::from_arc(admin).max_decoding_message_size(REQUEST_BYTES))
-        .serve_with_incoming_shutdown(trust.incoming(listener, node_ips), stop.clone().cancelled_owned());
-    Ok(Node { address, raft, control, control_loop, leaving, server: tokio::spawn(server), stop })
+        .serve_with_incoming_shutdown(trust.incoming(listener, node_ips), tasks.stop().cancelled_owned());
+    Ok(Node { address, raft, control, control_loop, leaving, server: tokio::spawn(server), tasks })
 }
 
-/// Starts a task that nothing waits for. With the box, tokio's code for a task is compiled once, and not for each of them.
-fn spawn(task: impl Future<Output = ()> + Send + 'static) {
-    tokio::spawn(task.boxed());
+/// What the tasks beside the control loop work with.
+#[derive(Clone)]
+struct Parts {
+    me: NodeId,
+    control: Control,
+    prober: Arc<dyn Prober>,
+    clock: Arc<dyn Clock>,
+    states: watch::Receiver<Arc<ClusterState>>,
+}
+
+/// Starts the tasks that follow the log and the probes, and act only on this host.
+fn start_followers(tasks: &Tasks, local: &LocalConfig, parts: &Parts) {
+    tasks.keep("shared tunnels", parts.clone(), |it| {
+        shared_tunnels::keep(it.me, it.control, it.prober, it.clock, it.states)
+    });
+    tasks.keep("BFD withdrawals", parts.clone(), |it| {
+        arbiter_bfd::withdrawal::follow(it.me, it.control, it.prober, it.states)
+    });
+    tasks.keep("traffic counters", parts.clone(), |it| {
+        traffic::count(it.me, it.control, it.prober, it.clock, it.states)
+    });
+    tasks.keep("event log", parts.states.clone(), event_log::write_events);
+    if local.log.cloudwatch {
+        tasks.keep("metrics for CloudWatch", parts.control.clone(), event_log::write_metrics);
+    }
+    if let Some(config) = local.detour {
+        let address = local.address.clone();
+        tasks.keep("detours", parts.clone(), move |it| {
+            DetourTask::new(it.me, &address, config, it.control, it.prober, it.clock).run(it.states)
+        });
+    }
 }
 
 impl Node {
@@ -228,6 +273,10 @@ impl Node {
 
     pub(crate) fn control(&self) -> Control {
         self.control.clone()
+    }
+
+    pub(crate) const fn tasks(&self) -> &Tasks {
+        &self.tasks
     }
 
     pub(crate) fn leaving(&self) -> Leaving {
@@ -252,7 +301,7 @@ impl Node {
             }),
             ended = &mut self.server => Err(anyhow::anyhow!("the gRPC server ended unexpectedly: {ended:?}")),
         };
-        self.stop.cancel();
+        self.tasks.stop().cancel();
         if tokio::time::timeout(SERVER_END_TIMEOUT, &mut self.server).await.is_err() {
             self.server.abort();
         }
@@ -299,9 +348,16 @@ fn raft_settings(
 }
 
 /// The connection to the cluster that this one follows, if there is one.
-fn upstream(local: &LocalConfig, clock: &Arc<dyn Clock>, trust: &Trust) -> anyhow::Result<Arc<dyn Upstream>> {
+fn upstream(
+    local: &LocalConfig,
+    clock: &Arc<dyn Clock>,
+    trust: &Trust,
+    tasks: &Tasks,
+) -> anyhow::Result<Arc<dyn Upstream>> {
     Ok(match &local.follow {
-        Some(follow) => Arc::new(FollowedCluster::start(&local.name, follow, Arc::clone(clock), trust)?),
+        Some(follow) => {
+            Arc::new(FollowedCluster::start(&local.name, follow, Arc::clone(clock), trust, tasks)?)
+        }
         None => Arc::new(NoUpstream::new()),
     })
 }

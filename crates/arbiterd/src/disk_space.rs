@@ -45,7 +45,7 @@ mod tests {
         ] {
             assert_eq!(is_little(free, all), expected, "{free} of {all}");
         }
-        let mut snapshot = crate::http::canned::trouble();
+        let mut snapshot = crate::status_port::canned::trouble();
         let node = snapshot.state.policy.node_name(snapshot.me);
         snapshot.alarms.push(Alarm::new(Code::DiskFills, node, "an hour ago"));
         warn_in(Path::new("/proc"), &mut snapshot);

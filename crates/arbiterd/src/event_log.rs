@@ -72,7 +72,7 @@ fn write(state: &ClusterState, event: &v1::Event) {
 /// Writes the metrics of this node's tunnels every minute.
 pub(crate) async fn write_metrics(control: Control) {
     let mut carried = Carried::new();
-    while let Ok(snapshot) = control.snapshot().await {
+    while let Some(snapshot) = control.snapshot_in_turn().await {
         for line in metrics(&snapshot, &mut carried) {
             let fields = [("SYSLOG_IDENTIFIER", METRICS), ("PRIORITY", "7"), ("MESSAGE", &line)];
             if !journal::is_connected() || journal::send(&fields).is_err() {
@@ -135,7 +135,7 @@ fn values(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::canned;
+    use crate::status_port::canned;
     use arbiter_core::ids::NodeId;
     use arbiter_core::report::Carries;
 

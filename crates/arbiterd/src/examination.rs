@@ -5,6 +5,7 @@ use crate::backend::Backend;
 use crate::disk_space;
 use crate::policy_file::PolicyFile;
 use crate::shared_tunnels;
+use crate::tasks::Tasks;
 use crate::trust::Trust;
 use arbiter_config::LocalConfig;
 use arbiter_control::examiner::Examiner;
@@ -37,6 +38,7 @@ pub(crate) struct Examination {
     file: Arc<PolicyFile>,
     trust: Trust,
     channels: Channels,
+    tasks: Tasks,
     data_dir: PathBuf,
     /// The last result. Locked during an examination, so that only one runs at a time.
     last: Mutex<Option<Found>>,
@@ -57,6 +59,7 @@ impl Examination {
         file: Arc<PolicyFile>,
         trust: Trust,
         channels: Channels,
+        tasks: Tasks,
     ) -> Self {
         let is_reachable = !local.listen.ip().is_loopback();
         let data_dir = local.data_dir.clone();
@@ -68,6 +71,7 @@ impl Examination {
             file,
             trust,
             channels,
+            tasks,
             data_dir,
             last: Mutex::new(None),
         }
@@ -96,6 +100,7 @@ impl Examination {
         let differs = |detail| Alarm::new(Code::PolicyDiffers, policy.node_name(self.me), detail);
         alarms.extend(self.file.difference(policy).map(differs));
         alarms.extend(self.trust.alarms(&policy.node_name(self.me)));
+        alarms.extend(self.tasks.alarm(&policy.node_name(self.me)));
         alarms.extend(disk_space::alarm(&self.data_dir, &policy.node_name(self.me)));
         *last = Some(Found { at: Instant::now(), policy: policy.clone(), alarms: alarms.clone() });
         alarms

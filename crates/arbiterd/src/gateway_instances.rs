@@ -5,6 +5,7 @@ use crate::backend::Backend;
 use crate::policy_file::PolicyFile;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::{Applied, Operation};
+use arbiter_core::feature::Feature;
 use arbiter_core::policy::Gateway;
 use arbiter_raft::RaftNode;
 use std::collections::BTreeSet;
@@ -30,7 +31,7 @@ pub(crate) async fn follow(control: Control, raft: RaftNode, backend: Arc<Backen
         // Usually the file names every instance. Then no snapshot is needed, which includes a plan for all routes.
         let is_open = !followed.is_empty() || !state.policy.gateways.iter().all(Gateway::has_instance);
         // Older nodes would refuse a policy that lacks an instance.
-        if !is_open || state.rules_version < 2 || !raft.view().borrow().leads() {
+        if !is_open || !state.has(Feature::ValidatedOnce) || !raft.view().borrow().leads() {
             continue;
         }
         let error = update(&control, &backend, &followed).await.err();

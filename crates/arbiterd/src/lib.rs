@@ -9,7 +9,6 @@ pub mod bfd;
 mod build;
 mod causes;
 mod check;
-mod day;
 mod detour;
 mod discover;
 mod disk_space;
@@ -21,7 +20,6 @@ mod following;
 pub mod foreign;
 mod gateway_instances;
 mod hosts;
-mod http;
 mod joining;
 pub mod journal;
 mod kernel;
@@ -44,8 +42,10 @@ mod selected_tables;
 mod shared_tunnels;
 mod shutdown;
 mod small_file;
+mod status_port;
 mod stream_endpoint;
 mod systemd;
+mod tasks;
 mod traffic;
 mod trust;
 mod unprobed_sites;
@@ -111,10 +111,11 @@ async fn run_node(config: Config, file: &Path) -> anyhow::Result<()> {
     };
     tracing::info!(node = %name, address = %node.address(), "started");
     systemd::notify_started();
-    tokio::spawn(systemd::feed_watchdog(node.control()));
+    node.tasks().finish("watchdog", node.control(), systemd::feed_watchdog);
     // Only a service may delay the shutdown of its host, and not a node that somebody tries out.
     if systemd::is_a_unit() {
-        tokio::spawn(logind::delay_shutdowns(logind::system_bus, node.leaving(), logind::Times::USUAL));
+        let delay = |leaving| logind::delay_shutdowns(logind::system_bus, leaving, logind::Times::USUAL);
+        node.tasks().keep("delay of shutdowns", node.leaving(), delay);
     }
     node.until_ended(signals).await
 }

@@ -1,6 +1,7 @@
 //! The IP addresses of the cluster's nodes. A connection from one of them may use the places that are reserved for nodes
 //! before the TLS handshake says who it is. Without TLS the address is all that is ever known.
 
+use crate::tasks::Tasks;
 use arbiter_raft::RaftView;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -25,7 +26,7 @@ pub(crate) struct NodeAddresses {
 
 impl NodeAddresses {
     /// Takes addresses `host:port`. Starts a task that looks up the host names among them, so it needs a runtime.
-    pub fn at<'a>(addresses: impl Iterator<Item = &'a str>) -> Self {
+    pub fn at<'a>(addresses: impl Iterator<Item = &'a str>, tasks: &Tasks) -> Self {
         let (mut fixed, mut names) = (BTreeSet::new(), Vec::new());
         // Connections from this host itself normally have these addresses.
         fixed.extend([IpAddr::from(Ipv4Addr::LOCALHOST), IpAddr::from(Ipv6Addr::LOCALHOST)]);
@@ -37,7 +38,7 @@ impl NodeAddresses {
         }
         let addresses = Self { fixed, looked_up: Arc::default(), members: Arc::default() };
         if !names.is_empty() {
-            tokio::spawn(addresses.clone().keep_looking_up(names));
+            tasks.keep("names of peers", (addresses.clone(), names), |(it, names)| it.keep_looking_up(names));
         }
         addresses
     }
@@ -99,7 +100,10 @@ mod tests {
 
     #[tokio::test(start_paused = false)]
     async fn nodes_are_known_by_their_addresses_and_names() {
-        let addresses = NodeAddresses::at(["10.0.0.1:7400", "[fd00::1]:7400", "localhost:7400"].into_iter());
+        let addresses = NodeAddresses::at(
+            ["10.0.0.1:7400", "[fd00::1]:7400", "localhost:7400"].into_iter(),
+            &Tasks::default(),
+        );
         let has = |address: &str| addresses.has(address.parse().unwrap());
         assert!(has("10.0.0.1") && has("fd00::1") && has("127.0.0.1") && has("::1"));
         assert!(!has("10.0.0.2") && !has("127.0.0.2"));

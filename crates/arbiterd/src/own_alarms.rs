@@ -1,10 +1,12 @@
 //! Alarms from outside of the control loop: this node's file differs from the policy in force, its certificates expire, its disk is almost
-//! full, reports can't reach a silent peer, tags select the wrong route tables, or a receiver of notifications can't be reached.
+//! full, reports can't reach a silent peer, a task has died, tags select the wrong route tables, or a receiver
+//! of notifications can't be reached.
 
 use crate::disk_space;
 use crate::policy_file::PolicyFile;
 use crate::reports::SendErrors;
 use crate::selected_tables::SelectedTables;
+use crate::tasks::Tasks;
 use crate::trust::Trust;
 use arbiter_control::Snapshot;
 use arbiter_notify::Results;
@@ -19,6 +21,7 @@ pub(crate) struct OwnAlarms {
     pub send_errors: SendErrors,
     pub notified: Results,
     pub tables: SelectedTables,
+    pub tasks: Tasks,
     pub data_dir: PathBuf,
 }
 
@@ -30,6 +33,7 @@ impl OwnAlarms {
         self.send_errors.explain_in(snapshot);
         self.tables.warn_in(snapshot);
         self.notified.add_to(&mut snapshot.alarms);
+        self.tasks.warn_in(snapshot);
         disk_space::warn_in(&self.data_dir, snapshot);
     }
 }

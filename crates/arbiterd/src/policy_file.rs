@@ -230,7 +230,7 @@ fn compare<T: PartialEq>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::canned::policy as reference;
+    use crate::status_port::canned::policy as reference;
     use arbiter_core::ids::{ClusterId, PolicyVersion};
 
     fn file_with(policy: Policy) -> PolicyFile {

@@ -3,6 +3,7 @@
 use crate::backend::Backend;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::{Applied, Operation};
+use arbiter_core::feature::Feature;
 use arbiter_core::health::{self, Alarm, Code};
 use arbiter_core::ids::PolicyVersion;
 use arbiter_core::policy::{Policy, Selection};
@@ -44,7 +45,9 @@ impl SelectedTables {
         loop {
             let state = Arc::clone(&states.borrow());
             // Older nodes would not know which routes are selected.
-            if state.rules_version >= 6 && !state.policy.selections.is_empty() && raft.view().borrow().leads()
+            if state.has(Feature::AddressesAndAccounts)
+                && !state.policy.selections.is_empty()
+                && raft.view().borrow().leads()
             {
                 let next = follower.next(&state, list(ec2, &state.policy).await.0);
                 self.publish(follower.alarms());

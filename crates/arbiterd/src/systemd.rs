@@ -35,9 +35,9 @@ pub(crate) async fn feed_watchdog(control: Control) {
     loop {
         // Three times per limit, so that one slow answer does not trigger the watchdog.
         tokio::time::sleep(limit / 3).await;
-        match tokio::time::timeout(limit, control.snapshot()).await {
-            Ok(Ok(_)) => notify("WATCHDOG=1"),
-            Ok(Err(_)) => return,
+        match tokio::time::timeout(limit, control.snapshot_in_turn()).await {
+            Ok(Some(_)) => notify("WATCHDOG=1"),
+            Ok(None) => return,
             Err(_) => tracing::error!(?limit, "the control loop hangs: systemd will restart this node"),
         }
     }

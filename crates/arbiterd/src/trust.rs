@@ -2,6 +2,7 @@
 
 use crate::expiry;
 use crate::node_addresses::NodeAddresses;
+use crate::tasks::Tasks;
 use anyhow::Context;
 use arbiter_config::{LocalConfig, TlsFiles};
 use arbiter_control::Snapshot;
@@ -55,7 +56,7 @@ impl Trust {
     }
 
     /// Reads the certificates that the file names, and reloads them when they change: this needs a runtime.
-    pub fn open(local: &LocalConfig, cluster: &str) -> anyhow::Result<Self> {
+    pub fn open(local: &LocalConfig, cluster: &str, tasks: &Tasks) -> anyhow::Result<Self> {
         let Some(TlsFiles { ca, certificate, key }) = local.tls.files.clone() else {
             must_be_alone(local)?;
             return Ok(Self::none(cluster));
@@ -64,7 +65,7 @@ impl Trust {
         let credentials =
             Credentials::open(Files { ca, certificate, key }, holder, local.tls.followers.clone())
                 .context("can't use the certificates")?;
-        tokio::spawn(keep_fresh(credentials.clone()));
+        tasks.keep("certificates", credentials.clone(), keep_fresh);
         Ok(Self { cluster: cluster.to_owned(), credentials: Some(credentials) })
     }
 

@@ -47,7 +47,8 @@ mod tests {
     use crate::figures::FIGURES;
 
     fn document() -> String {
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/internals/results.md")).unwrap()
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/internals/results.md"))
+            .unwrap()
     }
 
     #[test]

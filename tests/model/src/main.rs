@@ -29,7 +29,10 @@ struct Cli {
 
 fn main() -> anyhow::Result<ExitCode> {
     let cli = Cli::parse();
-    anyhow::ensure!(arbiter_core::planted::POSSIBLE, "this build can't leave out guards: use `scripts/sim`");
+    anyhow::ensure!(
+        arbiter_core::planted::POSSIBLE,
+        "a release build can't leave out guards: use `scripts/sim`"
+    );
     if cli.list {
         let lines = CLAUSES.iter().map(|clause| format!("{:42} {}", clause.name, clause.says));
         print(&lines.collect::<Vec<_>>().join("\n"))?;

@@ -76,7 +76,12 @@ struct Cli {
 
 pub fn run() -> anyhow::Result<ExitCode> {
     let args = &Cli::parse();
-    anyhow::ensure!(arbiter_core::planted::POSSIBLE, "this build can't plant bugs: use `scripts/sim`");
+    anyhow::ensure!(arbiter_core::planted::POSSIBLE, "a release build can't plant bugs: use `scripts/sim`");
+    let is_repeatable = cfg!(tokio_unstable);
+    anyhow::ensure!(
+        is_repeatable,
+        "RUSTFLAGS has replaced the flags of .cargo/config.toml: add `--cfg tokio_unstable`"
+    );
     if args.nemesis.iter().any(|name| name == "list") {
         print(&NEMESES.iter().map(|nemesis| nemesis.name).collect::<Vec<_>>().join("\n"))?;
         return Ok(ExitCode::SUCCESS);

@@ -6,6 +6,7 @@ use crate::context::Context;
 use crate::keys::{Holds::*, Key, keys};
 use crate::problem::Refused;
 use crate::reader::Table;
+use arbiter_core::destination::Destination;
 use arbiter_core::policy::Policy;
 use std::net::IpAddr;
 use std::path::Path;
@@ -33,7 +34,26 @@ pub(super) fn read(root: &mut Table<'_, '_>, policy: &Policy) -> Option<DetourCo
         let message = "kernel routes on premises need no detour";
         table.error("", message, "leave out `[detour]` or `[linux]`");
     }
+    if let Some(what) = used_by_another(detour.network, policy) {
+        let message = format!("`{network}` is also used by {what}: the link would take its packets");
+        root.context.warning_at(
+            "detour.network",
+            message,
+            "write a network that is used nowhere else".to_owned(),
+        );
+    }
     Some(detour)
+}
+
+/// The targets of probes are the gateways themselves, and the far ends of their tunnels.
+fn used_by_another(network: Ipv4Net, policy: &Policy) -> Option<String> {
+    let link = Destination::parse(&network.to_string()).ok()?;
+    let overlaps = |it: Destination| !it.is_everything() && it.overlaps(&link);
+    let route = policy.routes.iter().find(|route| Destination::parse(&route.destination).is_ok_and(overlaps));
+    let probe = policy.probes.iter().find(|probe| probe.targets().any(|target| link.contains(target)));
+    route
+        .map(|it| format!("the route `{}`", it.id))
+        .or(probe.map(|it| format!("the target of probe `{}`", it.id)))
 }
 
 /// The links that a file asks for: one for each gateway with a `[[tunnel]]`, if it has the section `[detour]`.

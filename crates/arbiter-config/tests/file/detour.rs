@@ -37,3 +37,16 @@ fn a_network_that_is_wrong_or_too_small_is_refused() {
         assert!(refused.contains(expected) && refused.contains("detour.network"), "{refused}");
     }
 }
+
+#[test]
+fn a_network_that_is_in_use_gets_a_warning() {
+    let warnings = |network| {
+        let loaded = read(&format!("[detour]\nnetwork = \"{network}\"\n"))
+            .unwrap_or_else(|refused| panic!("{refused}"));
+        format!("{:?}", loaded.warnings)
+    };
+    for used in ["169.254.100.0/24", "10.10.5.0/24", "172.16.1.0/24"] {
+        assert!(warnings(used).contains("is also used by"), "{used}");
+    }
+    assert!(!warnings("169.254.74.0/24").contains("is also used by"));
+}

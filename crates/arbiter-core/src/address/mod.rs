@@ -13,6 +13,7 @@ pub use keeper::{Keeper, Order, Sight};
 
 use crate::command::Outcome;
 use crate::evidence::{Evidence, ProbeFact, READ_STALENESS_MS, RouteFacts, Verdict};
+use crate::feature::Feature;
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Address, Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
@@ -28,8 +29,9 @@ pub const SHOWN_LATE_MS: u64 = 60_000;
 /// be from the last time that it was there.
 pub fn has_arrived(state: &ClusterState, evidence: &Evidence, now: LogMs, route: &Route) -> bool {
     let Some(assignment) = state.assignments.get(&route.id) else { return false };
-    let is_newer =
-        |facts: &&RouteFacts| facts.age_ms <= now.since_ms(assignment.since) || !state.has_rules_7();
+    let is_newer = |facts: &&RouteFacts| {
+        facts.age_ms <= now.since_ms(assignment.since) || !state.has(Feature::AddressTries)
+    };
     let seen = evidence.routes.get(&route.id).filter(is_newer).and_then(|facts| facts.target.as_ref());
     let call = assignment.own.back().filter(|own| own.after == assignment.target);
     seen == Some(&assignment.target) || call.is_none_or(|own| own.outcome == Some(Outcome::Done))
@@ -140,7 +142,7 @@ impl Held<'_> {
         let arrived = has_arrived(self.state, self.evidence, self.now, self.route);
         if let Some(seen) = self.read_elsewhere().filter(|_| arrived && holder.says.verdict != Verdict::Up) {
             if other.says.verdict == Verdict::Up {
-                if self.state.has_rules_7() || rules_6::can_record(holder) {
+                if self.state.has(Feature::AddressTries) || rules_6::can_record(holder) {
                     holder.fails("has lost the address");
                 }
                 return;
@@ -190,7 +192,7 @@ impl Held<'_> {
     }
 
     fn rests_for_ms(&self, holder: &Side<'_>) -> u64 {
-        match self.state.has_rules_7() {
+        match self.state.has(Feature::AddressTries) {
             true => self.assignment.rests_for_ms(self.address),
             false => rules_6::rests_for_ms(self, holder),
         }

@@ -4,6 +4,7 @@
 use super::{Held, Side, judge, needing_it};
 use crate::command::Cause;
 use crate::evidence::{Evidence, Excuse, ProbeFact, Verdict};
+use crate::feature::Feature;
 use crate::state::ClusterState;
 use crate::time::LogMs;
 use crate::verdict::{self, Prospect};
@@ -26,7 +27,7 @@ impl Evidence {
     /// concluded from them.
     pub fn to_record(&self, state: &ClusterState, now: LogMs) -> Cow<'_, Self> {
         let (policy, mut recorded) = (&*state.policy, Cow::Borrowed(self));
-        if state.has_rules_7() {
+        if state.has(Feature::AddressTries) {
             return recorded;
         }
         let of_addresses = || policy.paths.iter().filter(|path| policy.address_of(&path.id).is_some());

@@ -3,6 +3,7 @@
 use super::observed::Observed;
 use crate::command::Outcome;
 use crate::evidence::{ProbeFact, READ_STALENESS_MS};
+use crate::feature::Feature;
 use crate::planted::{Bug, planted};
 use crate::policy::{Address, Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
 use crate::state::{Assignment, OwnIntent};
@@ -21,7 +22,7 @@ pub(super) struct Shared<'a> {
 impl<'a> Observed<'a> {
     /// `None` if the path needs no address, or if its address has no assignment.
     pub fn shared(&'a self, path: &Path) -> Option<Shared<'a>> {
-        let route = self.policy.address_of(&path.id).filter(|_| self.state.has_rules_7())?;
+        let route = self.policy.address_of(&path.id).filter(|_| self.state.has(Feature::AddressTries))?;
         let assigned = self.state.assignments.get(&route.id).filter(|it| route.paths.contains(&it.path))?;
         let other = self.policy.path(route.paths.iter().find(|id| **id != assigned.path)?)?;
         let (address, holder) = (route.address.as_ref()?, self.policy.path(&assigned.path)?);
@@ -30,7 +31,9 @@ impl<'a> Observed<'a> {
 
     /// Whether the path has lacked nothing but its address for at least this long, as far as anybody can know.
     pub fn stands_by(&self, path: &Path, at_least_ms: u64) -> bool {
-        let Some(address) = self.policy.address_of(&path.id).filter(|_| self.state.has_rules_7()) else {
+        let Some(address) =
+            self.policy.address_of(&path.id).filter(|_| self.state.has(Feature::AddressTries))
+        else {
             return false;
         };
         let is_heard = self.gateway_of(path).is_some_and(|gateway| self.hears_for(gateway.node, at_least_ms));
@@ -47,7 +50,7 @@ impl<'a> Observed<'a> {
         let since_ms = self.state.log_now().since_ms(assigned.since);
         let is_shown = self.evidence.routes.get(&address.id).is_some_and(|read| {
             read.target.as_ref() == Some(&assigned.target)
-                && (read.age_ms <= since_ms || !self.state.has_rules_7())
+                && (read.age_ms <= since_ms || !self.state.has(Feature::AddressTries))
         });
         assigned.own.back().is_some_and(is_open) && !is_shown
     }

@@ -4,6 +4,7 @@ use super::observed::Observed;
 use super::require;
 use crate::command::{Cause, Outcome};
 use crate::evidence::{Evidence, READ_STALENESS_MS, RouteFacts};
+use crate::feature::Feature;
 use crate::follow::Preference;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
@@ -81,7 +82,7 @@ impl<'a> Case<'a> {
         let is_last =
             self.is_led() || !is_free && !self.open().any(|path| self.observed.path_can_take(path, 0));
         let is_up = self.observed.gateway_is_up(gateway) && !self.state.is_about_to_stop(&gateway.id);
-        require(self.state.has_rules_7() && is_last && is_up, || {
+        require(self.state.has(Feature::LeavesDeadGateway) && is_last && is_up, || {
             format!("gateway {} is being stopped and started", gateway.id)
         })
     }
@@ -99,13 +100,15 @@ impl<'a> Case<'a> {
 
     /// The route may leave its assigned path, or the one to which somebody else has moved it.
     fn leaves(&self, may_leave: impl Fn(&Path) -> Result<(), String>) -> Result<(), String> {
-        let found_on = self.found_on().filter(|_| self.state.has_rules_7());
+        let found_on = self.found_on().filter(|_| self.state.has(Feature::LeavesFoundPath));
         self.moves().and_then(&may_leave).or_else(|why| found_on.map_or(Err(why), &may_leave))
     }
 
     /// A path whose probes are lost is better than a dead one.
     fn is_better_than_dead(&self, from: &Path) -> bool {
-        self.state.has_rules_7() && self.observed.path_is_dead(from) && !self.observed.path_is_dead(self.to)
+        self.state.has(Feature::LeavesDeadGateway)
+            && self.observed.path_is_dead(from)
+            && !self.observed.path_is_dead(self.to)
     }
 
     fn can_take(&self) -> Result<(), String> {
@@ -155,7 +158,8 @@ impl<'a> Case<'a> {
 
     /// A call that only brings the route to its assigned path needs no more than that this path is no worse than where the route is.
     fn is_worth_a_call(&self) -> Result<(), String> {
-        let has_address = self.state.has_rules_7() && self.observed.policy.address_of(&self.to.id).is_some();
+        let has_address =
+            self.state.has(Feature::AddressTries) && self.observed.policy.address_of(&self.to.id).is_some();
         let is_better = has_address && !self.observed.path_is_dead(self.to)
             || self.found_on().is_some_and(|from| self.is_better_than_dead(from));
         require(is_better || !self.observed.path_is_down(self.to), || format!("path {} is Down", self.to.id))
@@ -229,7 +233,7 @@ impl<'a> Case<'a> {
                 self.restores(seen)?;
                 self.changed_by_others(seen)
             }
-            Cause::Reissue if self.state.rules_version >= 3 && self.seen().is_err() => {
+            Cause::Reissue if self.state.has(Feature::RepeatsUnread) && self.seen().is_err() => {
                 let assigned = self.assigned.ok_or("the route has no assignment")?;
                 require(assigned.path == self.to.id, || {
                     format!("the route is assigned to {}", assigned.path)
@@ -352,7 +356,8 @@ impl<'a> Case<'a> {
         require(self.observed.no_advisory_fails(self.to, wait_ms), || {
             format!("an advisory probe of {} is not up", self.to.id)
         })?;
-        let proven = self.state.rules_version < 4 || self.observed.all_have_had_answers(self.to);
+        let proven =
+            !self.state.has(Feature::AnsweredBeforeReturn) || self.observed.all_have_had_answers(self.to);
         require(proven, || format!("a required probe of {} has never had an answer", self.to.id))
     }
 
@@ -385,8 +390,12 @@ impl<'a> Case<'a> {
 
     /// What the provider last showed of the route, at any age, if that was a path that is not `Up` now.
     fn last_seen_on_failed_path(&self) -> Option<&'a RouteFacts> {
-        let facts =
-            self.observed.evidence.routes.get(&self.route.id).filter(|_| self.state.rules_version >= 6)?;
+        let facts = self
+            .observed
+            .evidence
+            .routes
+            .get(&self.route.id)
+            .filter(|_| self.state.has(Feature::RepairsUnread))?;
         let mut paths = self.route.paths.iter().filter_map(|id| self.observed.policy.path(id));
         let is_there = |path: &Path| Some(&path.target) == facts.target.as_ref();
         paths.any(|path| is_there(path) && !self.observed.path_is_up(path, 0)).then_some(facts)

@@ -139,7 +139,22 @@ fn a_gateway_that_does_not_forward_may_still_get_the_answers() {
     Arc::make_mut(&mut node.cluster.state.policy).probes.push(forwards);
     let drops = healthy.says(1, "kernel", Verdict::Down, 500);
     assert_eq!(node.sees(&drops), [Stopped, Unknown]);
-    assert_eq!(node.sees(&drops.tunnel_down(1, 500)), [Stopped, Passes]);
+    assert_eq!(node.sees(&drops.clone().tunnel_down(1, 500)), [Stopped, Passes]);
+    let mut silent = drops;
+    silent.nodes.get_mut(&NodeId(1)).unwrap().age_ms = Some(6_000);
+    assert_eq!(node.sees(&silent), [Unknown, Unknown], "its node hangs, and withdraws nothing");
+}
+
+#[test]
+fn without_any_bfd_session_the_site_may_answer_through_the_dead_tunnel() {
+    let (mut node, healthy) = Node::new();
+    let session =
+        Probe { kind: ProbeKind::Bfd, ..probe("bfd-2", Subject::Path(tunnel(2)), &[2], "169.254.200.1") };
+    Arc::make_mut(&mut node.cluster.state.policy).probes.push(session);
+    let second = |session| healthy.clone().says(2, "bfd-2", session, LONG_MS);
+    assert_eq!(node.sees(&second(Verdict::Unknown)), [Passes, Passes]);
+    assert_eq!(node.sees(&second(Verdict::Up).tunnel_down(1, 500)), [Stopped, Passes]);
+    assert_eq!(node.sees(&second(Verdict::Unknown).tunnel_down(1, 500)), [Stopped, Unknown]);
 }
 
 #[test]

@@ -117,6 +117,14 @@ impl<'a> Ways<'a> {
             let evidence = format!("answers may return through {gateway}, which does not forward packets");
             return Traffic::new(Flow::Unknown, evidence);
         }
+        if let Some(doubt) = route
+            .paths
+            .iter()
+            .find_map(|other| self.last_known_to_drop(other))
+            .or_else(|| self.site_is_blind(route, id))
+        {
+            return Traffic::new(Flow::Unknown, doubt);
+        }
         if let Some((lost, _)) = self.said(id).find(|(_, it)| it.state == Verdict::Down && !it.unproven) {
             let others_pass = self.said(id).any(|(probe, _)| decides_by_packets(probe));
             let flow = if others_pass { Flow::Impaired } else { Flow::Unknown };
@@ -147,6 +155,41 @@ impl<'a> Ways<'a> {
             .said(id)
             .any(|(probe, _)| report.and_then(|it| it.probes.get(&probe.id)).is_some_and(|it| it.withdrawn));
         (!is_cut && !is_withdrawn).then_some(*gateway)
+    }
+
+    /// A node that falls silent no longer tells its router that its gateway does not forward. Its last word counts while the host lives.
+    fn last_known_to_drop(&self, id: &PathId) -> Option<String> {
+        let (policy, judged) = (&self.sight.state.policy, self.sight.paths.get(id)?);
+        if judged.verdict != Verdict::Unknown || policy.address_of(id).is_some() {
+            return None;
+        }
+        let gateway =
+            policy.gateway(policy.path(id)?.gateway.as_ref()?).filter(|it| !self.is_heard(it.node))?;
+        let (facts, subject) = (self.sight.evidence.nodes.get(&gateway.node)?, Subject::Path(id.clone()));
+        let mut kernels = policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Forwarding);
+        let drops =
+            kernels.any(|probe| facts.probes.get(&probe.id).is_some_and(|it| it.state == Verdict::Down));
+        drops.then(|| {
+            format!(
+                "answers may return through {}, which did not forward packets when it was last heard",
+                gateway.id
+            )
+        })
+    }
+
+    /// Routers that choose by BFD can't tell a working tunnel from a dead one if they have no session through either.
+    fn site_is_blind<'p>(&self, route: &'p Route, used: &'p PathId) -> Option<String> {
+        let sessions =
+            |id| self.said(id).filter(|(probe, fact)| probe.kind == ProbeKind::Bfd && !fact.unproven);
+        sessions(used).next()?;
+        if route.paths.iter().flat_map(sessions).any(|(_, fact)| fact.state == Verdict::Up) {
+            return None;
+        }
+        let is_down = |id: &&PathId| self.sight.paths.get(*id).is_some_and(|it| it.verdict == Verdict::Down);
+        let dead = route.paths.iter().find(is_down)?;
+        Some(format!(
+            "no BFD session with the site is up, so answers may return through {dead}, which is Down"
+        ))
     }
 
     /// `None` if the gateway does not send the packets of this route through another one.

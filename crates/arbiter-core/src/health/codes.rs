@@ -298,6 +298,10 @@ codes! {
     /// space.
     DiskFills = "disk-fills", Warning, "the disk of a node is almost full",
         "free space on the file system with the node's data folder: `df -h` and `du -xh --max-depth=2 /`";
+    /// The alarm names the tasks, such as detours or notifications, and lasts for two hours. The node starts a task again after a second, and
+    /// later if it keeps dying. Until then, its work is not done.
+    TaskDied = "task-died", Warning, "a background task of a node has died",
+        "look for the error in the node's log, and report it: `journalctl -p err -u arbiterd`";
     /// The host is overloaded, or its burstable instance type has no CPU credits left. The node leads only if no other node can.
     ProcessorShort = "processor-short", Warning, "a node gets too little processor time",
         "see what else runs on its host: `top`. For a burstable instance type, see its CPU credits in CloudWatch";

@@ -3,6 +3,7 @@
 use super::{Plan, Situation};
 use crate::command::Cause;
 use crate::evidence::Verdict;
+use crate::feature::Feature;
 use crate::follow::Preference;
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
@@ -132,7 +133,7 @@ impl<'a> Chooser<'a> {
         let mut undecided = Vec::new();
         let to = self.best(|it| match it.judgement.prospect {
             prospect if prospect <= here.judgement.prospect || prospect == Prospect::Opening => false,
-            Prospect::Failing => state.has_rules_7() && !planted(Bug::DeadIsNoWorse),
+            Prospect::Failing => state.has(Feature::LeavesDeadGateway) && !planted(Bug::DeadIsNoWorse),
             Prospect::Unsure => {
                 let because = verdict::undecided(&state.policy, evidence, it.path);
                 undecided.extend(because.iter().map(|because| format!("not {} yet: {because}", it.path.id)));
@@ -336,7 +337,7 @@ pub(super) fn may_use(
             .and_then(|id| plan.gateways.get(id))
             .is_some_and(|it| it.verdict == Verdict::Up);
         let is_last = state.policy.moves_with(route).is_some() || !any_open(Plan::can_take);
-        if !(state.has_rules_7() && is_up && is_last) {
+        if !(state.has(Feature::LeavesDeadGateway) && is_up && is_last) {
             return Err(format!("the gateway of {} is being stopped and started", to.id));
         }
     }

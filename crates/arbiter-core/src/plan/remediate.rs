@@ -4,6 +4,7 @@ use super::starts::{self, shown_since_start, start};
 use super::{Act, Plan, PlannedAction, Situation, restart};
 use crate::command::{Action, Cause, Mode, SlotEnding};
 use crate::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, Verdict};
+use crate::feature::Feature;
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, NodeId, Resource, RouteId};
 use crate::majority::majority_of;
@@ -171,7 +172,7 @@ pub(super) fn no_other_gateway(situation: &Situation<'_>, gateway: &Gateway) -> 
         verdict::Freshness::NotYet => Some(0),
     };
     let gateway_ms = silent_ms(gateway.node).unwrap_or(0);
-    let by_newer_rules = situation.state.rules_version >= 3;
+    let by_newer_rules = situation.state.has(Feature::CarefulStops);
     let failed_with_it = |node: &&crate::policy::NodePolicy| {
         let same = node.zone == gateway.zone && node.id != gateway.node;
         let silent_ms = silent_ms(node.id).filter(|_| same);
@@ -196,7 +197,7 @@ pub(super) fn costs_majority(situation: &Situation<'_>, gateway: &Gateway) -> Op
     let others = evidence.voters.iter().copied().filter(|voter| *voter != gateway.node);
     let (working, missing): (Vec<NodeId>, Vec<NodeId>) = others.partition(helps);
     let enough = working.len() >= majority_of(evidence.voters.len()) || planted(Bug::MajoritySpent);
-    if state.rules_version < 3 || enough {
+    if !state.has(Feature::CarefulStops) || enough {
         return None;
     }
     let names: Vec<_> = missing.into_iter().map(|voter| state.policy.node_name(voter)).collect();
@@ -208,7 +209,7 @@ pub(super) fn costs_majority(situation: &Situation<'_>, gateway: &Gateway) -> Op
 
 /// Why a gateway that EC2 has started gets more time.
 pub(super) fn still_boots(state: &ClusterState, facts: &InstanceFacts) -> Option<String> {
-    let boots = facts.initializing && state.rules_version >= 3;
+    let boots = facts.initializing && state.has(Feature::CarefulStops);
     boots.then(|| "it still boots: EC2's status checks have not ended".to_owned())
 }
 
@@ -251,7 +252,7 @@ pub(super) fn stop(gateway: &Gateway, force: bool, cause: Cause, reasons: Vec<St
 
 /// Whether the slot stays open until EC2 has acknowledged a start, even if no stop happened. This is so under rules version 1.
 fn only_a_start_closes(state: &ClusterState) -> bool {
-    planted(Bug::RefusedStopHolds) || state.rules_version < 2
+    planted(Bug::RefusedStopHolds) || !state.has(Feature::StopOutcomes)
 }
 
 /// Continues an open slot, also one that an earlier leader has opened.

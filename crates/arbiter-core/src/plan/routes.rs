@@ -8,6 +8,7 @@ use super::with_address::Together;
 use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
 use crate::command::{Action, Cause, Mode, Refusal};
 use crate::evidence::{RouteFacts, Verdict};
+use crate::feature::Feature;
 use crate::health::{Alarm, Code};
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
@@ -237,8 +238,10 @@ impl Case<'_, '_> {
         let is_steady = |it: &Judgement| it.prospect.can_take() && it.for_ms >= after_ms;
         let must_leave = assignment.tries.on_trial || self.plan.prospect(&assignment.path) == Prospect::Dead;
         let fails = matches!(cause, Cause::Failover | Cause::UnknownGrace);
-        let leaves = state.rules_version >= 3 && fails && !planted(Bug::FrozenOnDeadPath);
-        leaves && (self.plan.paths.get(to).is_some_and(is_steady) || state.has_rules_7() && must_leave)
+        let leaves = state.has(Feature::FrozenLeavesDown) && fails && !planted(Bug::FrozenOnDeadPath);
+        leaves
+            && (self.plan.paths.get(to).is_some_and(is_steady)
+                || state.has(Feature::LeavesDeadGateway) && must_leave)
     }
 
     /// Alarms of a route that stays.
@@ -347,10 +350,9 @@ impl Case<'_, '_> {
             key: state.key_for(self.route),
         };
         let waits = state.unsettled_on(&resource).find(|(id, doubt)| {
-            let ignored = planted(Bug::NewestDoubtOnly) && !state.is_newest(&action, **id);
             let waits =
                 doubt.intent.id.epoch >= state.tenure.epoch || !doubt.intent.action.same_after(&action);
-            waits && !ignored && !resource.is_unguarded_address()
+            waits && !state.bug_hides(**id, &action)
         });
         if let Some((id, _)) = waits {
             self.why([format!("it waits until intent {id} is settled")]);

@@ -4,6 +4,7 @@ use super::remediate::{IMPORTANCE, busy};
 use super::{Act, Plan, PlannedAction, Situation};
 use crate::command::{Action, Cause};
 use crate::evidence::{FAILED_STARTS, InstanceFacts, InstanceState, READ_STALENESS_MS, SCHEDULED_STOP};
+use crate::feature::Feature;
 use crate::health::{Alarm, Code};
 use crate::ids::Resource;
 use crate::policy::Gateway;
@@ -36,7 +37,7 @@ fn was_started_lately(situation: &Situation<'_>, gateway: &Gateway) -> bool {
 /// Whether an instance may be started that the cluster has not stopped.
 fn may_start(situation: &Situation<'_>, gateway: &Gateway) -> bool {
     let state = situation.state;
-    state.rules_version >= 2
+    state.has(Feature::CountedStarts)
         && state.policy.remediation.enabled
         && gateway.remediate
         && !state.overrides.drains.contains_key(&gateway.id)

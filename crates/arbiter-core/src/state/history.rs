@@ -3,6 +3,7 @@
 use super::START_SERIES_MS;
 use crate::command::{Action, Cause, Incident, MemberStep, Mode, Operation, Outcome, Refusal, SlotEnding};
 use crate::evidence::Evidence;
+use crate::feature::Feature;
 use crate::follow::Preference;
 use crate::ids::{
     ClusterId, Epoch, GatewayId, Incarnation, IntentId, LogIndex, NodeId, PathId, PolicyVersion, RouteId,
@@ -371,12 +372,12 @@ pub(super) fn push(history: &mut VecDeque<Arc<Entry>>, mut entry: Entry, rules_v
     if counted(history, &entry.event) {
         return;
     }
-    if rules_version >= 2 && history.len() >= HISTORY_LIMIT {
+    if Feature::RefusedTargets.is_in(rules_version) && history.len() >= HISTORY_LIMIT {
         replace_attempt_before(history, &mut entry);
     }
     history.push_back(Arc::new(entry));
     if history.len() > HISTORY_LIMIT {
-        let oldest = if rules_version >= 5 { oldest_to_drop(history) } else { 0 };
+        let oldest = if Feature::Problems.is_in(rules_version) { oldest_to_drop(history) } else { 0 };
         history.remove(oldest);
     }
     // Entries arrive one by one, so at most one at a time becomes too old for its evidence.

@@ -2,6 +2,7 @@
 
 use super::{ClusterState, Event};
 use crate::command::{Applied, EntryId, Episode, Incident, IncidentRecord, Refusal};
+use crate::feature::Feature;
 use crate::ids::LogIndex;
 use crate::policy::{Policy, Receiver};
 use crate::problems::TRAFFIC;
@@ -40,7 +41,7 @@ impl ClusterState {
         wall_ms: UnixMs,
         record: &IncidentRecord,
     ) -> Result<Applied, Refusal> {
-        if self.rules_version < 5 {
+        if !self.has(Feature::Problems) {
             return Err(Refusal::Other("problems are recorded since rules version 5".to_owned()));
         }
         for (key, effect) in &record.ended {
@@ -63,7 +64,7 @@ impl ClusterState {
     }
 
     fn open_incident(&mut self, at: EntryId, wall_ms: UnixMs, incident: &Incident) {
-        let (is_new_rule, since) = (self.has_rules_7(), self.log_now());
+        let (is_new_rule, since) = (self.has(Feature::Outages), self.log_now());
         let has_room = self.incidents.len() < OPEN_INCIDENTS_MAX || is_new_rule && incident.key == TRAFFIC;
         match self.incidents.get_mut(&incident.key) {
             Some(OpenIncident { incident: known, .. }) => {
@@ -144,7 +145,7 @@ impl ClusterState {
 
     /// A receiver that is new, or has another address, is told of all problems that are open.
     pub(super) fn greet_receivers(&mut self, at: EntryId, before: &Policy) {
-        if !self.has_rules_7() {
+        if !self.has(Feature::Outages) {
             return;
         }
         let policy = Arc::clone(&self.policy);

@@ -10,6 +10,7 @@ use crate::command::{
     Action, Applied, Cause, EntryId, Intent, IntentBatch, Mode, Note, Outcome, Record, Refusal, SlotEnding,
 };
 use crate::evidence::Evidence;
+use crate::feature::Feature;
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Route, Target};
@@ -76,12 +77,7 @@ impl ClusterState {
         for (id, doubt) in self.unsettled_on(&resource) {
             let older = doubt.intent.id.epoch < self.tenure.epoch;
             let same = doubt.intent.action.same_after(&intent.action);
-            let ignored = !older && planted(Bug::OwnDoubtIgnored)
-                || older && !same && planted(Bug::OtherAfterAccepted)
-                || planted(Bug::NewestDoubtOnly) && !self.is_newest(&intent.action, *id)
-                || resource.is_unguarded_address()
-                || ignores_instance(&doubt.intent.action, &intent.action);
-            if (!older || !same) && !ignored {
+            if !(older && same || self.bug_overlooks(&doubt.intent, &intent.action)) {
                 return Err(Refusal::Unsettled(*id));
             }
         }
@@ -109,12 +105,6 @@ impl ClusterState {
             }
         }
         check::intent(self, intent, evidence, now).map_err(Refusal::Unsupported)
-    }
-
-    /// Whether this is the newest intent on the route. Only for a planted bug.
-    pub(crate) fn is_newest(&self, action: &Action, id: IntentId) -> bool {
-        let Action::SetRoute { route, .. } = action else { return true };
-        self.assignments.get(route).and_then(|a| a.own.back()).is_none_or(|newest| newest.id == id)
     }
 
     fn route_guards(
@@ -150,7 +140,7 @@ impl ClusterState {
 
     /// Whether even a frozen route may fail over to this path.
     fn leaves_while_frozen(&self, route: &RouteId, path: &PathId, evidence: &Evidence) -> bool {
-        self.rules_version >= 3
+        self.has(Feature::FrozenLeavesDown)
             && !planted(Bug::FrozenOnDeadPath)
             && check::outweighs_freeze(self, evidence, route, path)
     }
@@ -207,7 +197,7 @@ impl ClusterState {
         let old = self.assignments.get(route);
         let counted = |most: u32| {
             let most = usize::try_from(most).unwrap_or(usize::MAX);
-            let all = self.rules_version >= 2 && !planted(Bug::ShortMemory);
+            let all = self.has(Feature::ExactBudgets) && !planted(Bug::ShortMemory);
             if all { most.max(REMEMBERED_LIMIT) } else { REMEMBERED_LIMIT }
         };
         let moves = |path_changed: bool| {
@@ -224,10 +214,11 @@ impl ClusterState {
         let changed = old.is_none_or(|assignment| assignment.path != *path);
         let failed = changed && cause.is_failure();
         let flap = failed && !old.is_some_and(Assignment::tries_a_plan);
-        let is_try =
-            changed && self.has_rules_7() && self.policy.address_of(path).is_some_and(|it| it.id == *route);
+        let is_try = changed
+            && self.has(Feature::AddressTries)
+            && self.policy.address_of(path).is_some_and(|it| it.id == *route);
         let tries = old.map(|old| if is_try { old.tries_after_move(cause, now) } else { old.tries.clone() });
-        let is_counted = self.rules_version < 2 || cause.can_be_frozen();
+        let is_counted = !self.has(Feature::ExactBudgets) || cause.can_be_frozen();
         let assignment = Assignment {
             path: path.clone(),
             target: target.clone(),
@@ -263,7 +254,7 @@ impl ClusterState {
     }
 
     fn remember_own(&mut self, route: &RouteId, id: IntentId, before: Option<&Target>, after: &Target) {
-        let (now, by) = (self.log_now(), self.has_rules_7().then_some(self.tenure.node));
+        let (now, by) = (self.log_now(), self.has(Feature::CallsNameTheirNode).then_some(self.tenure.node));
         if let Some(assignment) = self.assignments.get_mut(route) {
             assignment.own.retain(|own| now.since_ms(own.at) < OWN_INTENTS_REMEMBERED_MS);
             let own =
@@ -433,16 +424,6 @@ impl ClusterState {
         };
         self.remember(at, wall_ms, event);
         Ok(Applied::Accepted)
-    }
-}
-
-/// Whether a planted bug ignores this unsettled action on the same instance.
-fn ignores_instance(doubt: &Action, action: &Action) -> bool {
-    match (doubt, action) {
-        (Action::Stop { .. }, Action::Stop { .. }) => planted(Bug::UnsettledStopIgnored),
-        (Action::Start { .. }, Action::Stop { .. }) => planted(Bug::UnsettledStartIgnored),
-        (Action::Stop { .. }, Action::Start { .. }) => planted(Bug::StartBeforeStopSettled),
-        _ => false,
     }
 }
 

@@ -10,6 +10,7 @@ mod incidents;
 mod intents;
 mod members;
 mod operations;
+mod overlooked;
 mod policy_change;
 mod recovery;
 mod remediation;
@@ -19,6 +20,7 @@ mod shared;
 mod tests;
 mod tries;
 
+pub use crate::feature::RULES_VERSION;
 pub use history::{Entry, Event, HISTORY_LIMIT, complete_since};
 pub use incidents::{OPEN_INCIDENTS_MAX, OpenIncident};
 pub use intents::BATCH_LIMIT;
@@ -30,6 +32,7 @@ pub use restart::{RESTART_WAITS_MS, Restart};
 pub use tries::{FailedTry, Tries};
 
 use crate::command::{Cause, EntryId, Intent, Mode, Outcome, Refusal};
+use crate::feature::Feature;
 use crate::follow::Preference;
 use crate::ids::{
     ClusterId, Epoch, GatewayId, InstanceId, IntentId, LogIndex, NodeId, PathId, PolicyVersion, Resource,
@@ -41,30 +44,6 @@ use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-
-/// The highest version of the rules of `apply` that this program knows. It is raised when a change would make old and
-/// new nodes compute different states.
-///
-/// * 1: calls, assignments and unsettled intents belong to the name of a route.
-/// * 2: they belong to its route table and destination, and a slot belongs to its instance. A policy is validated before it is proposed,
-///   and not by each node. A stop that did not happen closes its slot. Moves that operators ask for do not count towards a freeze.
-///   Starts are counted until the gateway is healthy, and an instance that no person has stopped may be started.
-/// * 3: a stop must leave a majority that works. A frozen route may leave a `Down` path for one that has been `Up` for a while. The
-///   cluster's own failed call on a route may be repeated although nobody has read the route. A gateway that boots, according to EC2's
-///   status checks, is not stopped. A node that was silent long before a gateway is no sign that their zone has failed. Probes that never
-///   had an answer don't count.
-/// * 4: a policy may have probes of the kind `bfd`, which older programs can't read. No route returns to a path with a
-///   required probe that has never had an answer.
-/// * 5: the leader records problems, and who was told of them. A policy may have receivers of notifications. In a full history, what
-///   people did and what went wrong keep their places.
-/// * 6: a pin and a switchover may have a reason. A policy may have addresses, roles, tables by their tags, and further interfaces.
-///   The history has detours.
-/// * 7: only a probe through a path shows that it works. A route leaves a dead gateway for a living one, also if it is frozen, if the other
-///   path is `Down`, or if the slot of the other gateway is open. It leaves a failed path to which somebody else has moved it. The evidence
-///   about an address is recorded as it was reported, and its tries are remembered. A call names its node. Bookkeeping is batched.
-///   Problems have their times and routes, and can be recorded afterwards. A receiver can be told of them in any order.
-///   A BFD session that is neither `Up` nor `Down` says nothing. A probe may check a route, and may have several targets.
-pub const RULES_VERSION: u32 = 7;
 
 /// How long the cluster's own intents on a route are remembered, so that a late call is recognised: ten minutes.
 pub const OWN_INTENTS_REMEMBERED_MS: u64 = 600_000;
@@ -290,17 +269,17 @@ impl ClusterState {
 
     /// Whether calls, assignments and slots belong to a table, destination or instance, and not to a name.
     pub(crate) fn by_identity(&self) -> bool {
-        self.rules_version >= 2 && !planted(Bug::KnownByName)
+        self.has(Feature::ResourceIdentity) && !planted(Bug::KnownByName)
     }
 
-    /// Whether all nodes know the rules of version 7.
-    pub const fn has_rules_7(&self) -> bool {
-        self.rules_version >= 7
+    /// Whether the log has this feature yet.
+    pub const fn has(&self, feature: Feature) -> bool {
+        feature.is_in(self.rules_version)
     }
 
     /// The key for an intent on this route, which identifies the route whatever name a later policy gives it.
     pub fn key_for(&self, route: &Route) -> Option<RouteKey> {
-        (self.rules_version >= 2).then(|| route.key())
+        (self.has(Feature::ResourceIdentity)).then(|| route.key())
     }
 
     /// The resource that a call on this route changes.
@@ -349,7 +328,7 @@ impl ClusterState {
 
     /// The end of the freeze, if it applies to a move by this rule. Moves that operators ask for are never frozen.
     pub fn frozen_for(&self, cause: Cause, route: &RouteId, now: LogMs) -> Option<LogMs> {
-        self.frozen_until(route, now).filter(|_| self.rules_version < 2 || cause.can_be_frozen())
+        self.frozen_until(route, now).filter(|_| !self.has(Feature::ExactBudgets) || cause.can_be_frozen())
     }
 
     /// The failovers of a route that are still remembered at `now`.

@@ -3,6 +3,7 @@
 use super::restart::Asked;
 use super::{ClusterState, DrainTime, Event, Pause};
 use crate::command::{Applied, EntryId, Mode, Operation, Refusal};
+use crate::feature::Feature;
 use crate::ids::{GatewayId, PathId, Resource, RouteId};
 use crate::policy::Policy;
 use crate::time::{LogMs, UnixMs};
@@ -129,7 +130,7 @@ impl ClusterState {
             (Some(old), Some(new)) => old > new,
         };
         let longer = self.overrides.pause.as_ref().is_some_and(outlasts);
-        if !(longer && self.rules_version >= 2) {
+        if !(longer && self.has(Feature::FirmPauses)) {
             self.overrides.pause = Some(asked);
         }
     }
@@ -138,7 +139,7 @@ impl ClusterState {
         self.known_gateway(gateway)?;
         let reason = shortened(reason);
         self.overrides.drains.insert(gateway.clone(), reason);
-        if self.rules_version >= 2 {
+        if self.has(Feature::TimedDrains) {
             let time = DrainTime { since: self.log_now(), until };
             self.overrides.drain_times.insert(gateway.clone(), time);
         }

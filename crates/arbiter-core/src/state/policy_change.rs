@@ -5,6 +5,7 @@
 
 use super::{Assignment, ClusterState};
 use crate::command::{Action, Refusal, SlotEnding};
+use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, PathId, PolicyVersion, Resource, RouteId, RouteKey};
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Path, Policy, Problem, Route, Severity, Target};
@@ -104,12 +105,14 @@ impl ClusterState {
         let taken = |other: &&Gateway| {
             other.id != *id && (other.instance == *instance || other.interface == interface)
         };
-        if let Some(other) = self.policy.gateways.iter().find(taken).filter(|_| self.rules_version >= 2) {
+        if let Some(other) =
+            self.policy.gateways.iter().find(taken).filter(|_| self.has(Feature::ResourceIdentity))
+        {
             let other = &other.id;
             return Err(Refusal::Other(format!("{instance} or {interface} is already gateway {other}'s")));
         }
         // An instance that the cluster has stopped must be started again, whatever interface it has now.
-        let same = self.rules_version >= 2
+        let same = self.has(Feature::ResourceIdentity)
             && !planted(Bug::SlotLostWithInterface)
             && slot.is_some_and(|slot| slot.instance == *instance);
         gateway.instance = instance.clone();
@@ -124,7 +127,7 @@ impl ClusterState {
         }
         let old = std::mem::replace(&mut self.policy, Arc::new(policy));
         self.policy_version.0 = self.policy_version.0.saturating_add(1);
-        if self.rules_version >= 2 {
+        if self.has(Feature::ResourceIdentity) {
             self.note_installed(&old);
         }
         self.forget_restart();
@@ -134,7 +137,7 @@ impl ClusterState {
     /// Under rules version 1, each node validates a policy itself. So the error checks can never change for a cluster
     /// that still follows these rules. Since rules version 2, the node that proposes a policy validates it once.
     fn refuse_errors(&self, policy: &Policy) -> Result<(), Refusal> {
-        if self.rules_version >= 2 {
+        if self.has(Feature::ValidatedOnce) {
             return Ok(());
         }
         refuse(&policy.problems_by_first_rules())

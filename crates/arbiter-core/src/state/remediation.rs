@@ -8,6 +8,7 @@ use super::ClusterState;
 use crate::check;
 use crate::command::{Action, Cause, Outcome, Refusal, SlotEnding};
 use crate::evidence::Evidence;
+use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, IntentId};
 use crate::planted::{Bug, planted};
 use crate::time::{HumanMs, LogMs};
@@ -285,11 +286,12 @@ impl ClusterState {
         let now = self.log_now();
         self.forget_instances(now);
         let record = self.instances.entry(instance.clone()).or_default();
-        let before = record.last_stop.replace(now).filter(|_| self.rules_version >= 2);
+        let before =
+            record.last_stop.replace(now).filter(|_| Feature::StopOutcomes.is_in(self.rules_version));
         let forced = cause == Cause::ForceStop;
         if !forced {
             // Only an instance that runs is stopped without force.
-            if self.rules_version >= 2 {
+            if Feature::StopOutcomes.is_in(self.rules_version) {
                 record.end_series();
             }
             if record.stops.len() >= STOPS_REMEMBERED {
@@ -311,7 +313,7 @@ impl ClusterState {
             before,
         });
         // A stop is forced only if it takes too long, so an acknowledged start has not ended it.
-        let stands = slot.start_acked.is_none() || forced && self.rules_version >= 2;
+        let stands = slot.start_acked.is_none() || forced && Feature::StopOutcomes.is_in(self.rules_version);
         slot.earlier = slot.stop_end.filter(|(end, _)| stands && *end != StopEnd::DidNotHappen);
         slot.stop = (id, now);
         slot.stop_end = None;
@@ -337,7 +339,7 @@ impl ClusterState {
     /// Records an accepted start. All stops are settled, or it would have been refused.
     pub(super) fn start_accepted(&mut self, id: IntentId, instance: &InstanceId) {
         let now = self.log_now();
-        let by_newer_rules = self.rules_version >= 2;
+        let by_newer_rules = self.has(Feature::CountedStarts);
         let record = self.instances.entry(instance.clone()).or_default();
         let last = record.last_start.replace(now);
         if by_newer_rules && last.is_none_or(|at| now.since_ms(at) >= START_SERIES_MS) {
@@ -364,7 +366,7 @@ impl ClusterState {
                 let rules_version = self.rules_version;
                 if let Some(record) = self.instances.get_mut(instance) {
                     record.last_stop = Some(now);
-                    if rules_version >= 2 {
+                    if Feature::StopOutcomes.is_in(rules_version) {
                         record.missed = missed(record.missed.take(), end, outcome, now);
                     }
                 }
@@ -379,7 +381,7 @@ impl ClusterState {
                 }
             }
             Action::Start { instance, .. } => {
-                let by_newer_rules = self.rules_version >= 2;
+                let by_newer_rules = self.has(Feature::CountedStarts);
                 if let Some(Outcome::Failed { code, message }) = outcome.filter(|it| !it.is_throttled())
                     && let Some(record) = self.instances.get_mut(instance).filter(|_| by_newer_rules)
                 {
@@ -418,7 +420,7 @@ impl ClusterState {
         if let Some(slot) = self.slot.take() {
             let record = self.instances.entry(slot.instance).or_default();
             record.closed = Some(now);
-            if ending == SlotEnding::Healthy && self.rules_version >= 2 {
+            if ending == SlotEnding::Healthy && Feature::CountedStarts.is_in(self.rules_version) {
                 record.end_series();
             }
         }

@@ -6,6 +6,7 @@
 use super::remediation::blocking_slot;
 use super::{ClusterState, Event};
 use crate::command::{EntryId, Refusal};
+use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId};
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -58,7 +59,7 @@ impl ClusterState {
             return refuse(format!("the policy forbids to stop {id}"));
         }
         // Otherwise the restart would begin when somebody resumes the cluster, and nobody expects it any more.
-        if let Some(halted) = self.halted(self.log_now()).filter(|_| self.rules_version >= 2) {
+        if let Some(halted) = self.halted(self.log_now()).filter(|_| self.has(Feature::FirmPauses)) {
             return refuse(format!("{halted}: ask again when the cluster acts"));
         }
         if let Some(slot) = blocking_slot(self) {

@@ -3,7 +3,6 @@
 use super::request::exchange;
 use super::run;
 use crate::kernel::KernelError;
-use crate::route::{Net, contains};
 use rtnetlink::packet_core::{NLM_F_DUMP, NLM_F_REQUEST, NlasIterator};
 use rtnetlink::sys::{Socket, protocols::NETLINK_NETFILTER};
 use rustix::io::Errno;
@@ -27,12 +26,14 @@ const FAMILY: [u8; 4] = [2, 0, 0, 0];
 /// So many connections are read, in some milliseconds. A detour waits for this.
 const CONNECTIONS_MAX: usize = 10_000;
 
-/// The destination of a connection into one of these networks whose source is translated.
-pub(crate) async fn translated(networks: Vec<Net>) -> Result<Option<Ipv4Addr>, KernelError> {
+/// The destination of a connection whose source is translated, if it is a wanted one.
+pub(crate) async fn translated(
+    is_wanted: impl Fn(Ipv4Addr) -> bool + Send + 'static,
+) -> Result<Option<Ipv4Addr>, KernelError> {
     run("reading the kernel's connections", move || {
         let (mut found, mut count) = (None, 0);
         let each = |message: &[u8]| {
-            found = destination(message).filter(|to| networks.iter().any(|it| contains(*it, (*to, 32))));
+            found = destination(message).filter(|to| is_wanted(*to));
             count += 1;
             if found.is_some() || count >= CONNECTIONS_MAX {
                 Err(io::ErrorKind::Interrupted.into())

@@ -49,7 +49,7 @@ fn packets_take_at_most_one_detour() {
         assert!(check_own_tunnels(&[SITE]).await.unwrap_err().contains("table 7401 has no route"));
         ip("route add 10.10.0.0/16 dev tunnel table 7401");
         assert_eq!(check_own_tunnels(&[SITE]).await, Ok(()));
-        assert_eq!(check().await, Ok(()));
+        assert_eq!(check().await, Ok(vec![SITE]));
         let ways = || ["vpc", LINK].map(leaves);
         let some = |name: &str| Some(name.to_owned());
         assert_eq!(ways(), [some("tunnel"), some("tunnel")]);
@@ -67,6 +67,10 @@ fn packets_take_at_most_one_detour() {
 
         // A partner with a part of the site's network has a tunnel of its own.
         ip("route add 10.10.3.0/24 dev vpc table 220");
+        let [partner, part, branch] =
+            [[10, 10, 3, 0], [10, 10, 4, 0], [10, 20, 0, 0]].map(|it| (it.into(), 24));
+        let ready = check_link(&[branch, partner, part, SITE], None).await;
+        assert_eq!(ready, Ok(vec![part, SITE]), "other sites take no detour, and prevent none");
         let mut spared = routed_within(&[SITE]).await.unwrap();
         assert!(spared.remove(&SITE) && ways()[0] == some(LINK));
         let sparing = DetourRoutes { spared, ..over_link(3) };
@@ -106,7 +110,9 @@ fn a_connection_that_is_masqueraded_is_noticed() {
     let socket = std::net::UdpSocket::bind("172.16.1.157:0").unwrap();
     ["10.10.0.1:9", "10.20.0.1:9"].iter().for_each(|to| assert_eq!(socket.send_to(b"x", to).unwrap(), 1));
     run(async {
-        assert_eq!(masquerades(&[SITE]).await, Ok(None));
-        assert_eq!(masquerades(&[([10, 20, 0, 0].into(), 16)]).await, Ok(Some([10, 20, 0, 1].into())));
+        let (branch, wide) = (([10, 20, 0, 0].into(), 16), ([10, 0, 0, 0].into(), 8));
+        assert_eq!(masquerades(&[SITE], &[]).await, Ok(None));
+        assert_eq!(masquerades(&[branch], &[wide]).await, Ok(Some([10, 20, 0, 1].into())));
+        assert_eq!(masquerades(&[wide], &[branch]).await, Ok(None));
     });
 }

@@ -232,7 +232,7 @@ fn a_router_with_the_rendered_file_uses_the_second_tunnel_while_the_first_is_wit
     if !has(&["/usr/sbin/bird"]) || !inside(name) {
         return;
     }
-    let config = include_str!("../../../arbiter-tunnels/tests/golden/one-router/bird.conf");
+    let config = include_str!("../../../arbiter-setup/tests/golden/one-router/bird.conf");
     let _router = Router::start(config, &[&["bird", "-f", "-s", "/run/bird", "-c", CONFIG]]);
     run("ip", &["link", "add", "second", "up", "type", "veth", "peer", "name", "second", "netns", "router"]);
     run("ip", &["address", "add", "169.254.200.2/30", "dev", "second"]);

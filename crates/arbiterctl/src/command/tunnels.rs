@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::session::{Session, write_out};
 use arbiter_config::{LinkConfig, TunnelConfig, TunnelName, parse_links, parse_tunnels};
 use arbiter_core::policy::suggestion;
-use arbiter_tunnels::{
+use arbiter_setup::tunnels::{
     End, LEGACY_WARNING, Link, MARK, RenderedFile, Secret, Tunnel, render, render_link, render_routing,
 };
 use std::fs::{File, OpenOptions, Permissions};

@@ -2,6 +2,7 @@
 
 use arbiter_config::Refused;
 use arbiter_core::command::{Mode, Operation};
+use arbiter_core::feature::Feature;
 use arbiter_core::ids::{GatewayId, InstanceId, PathId, PolicyVersion, RouteId};
 use arbiter_core::policy::{Policy, ProbeKind, Severity};
 use arbiter_core::words::name_list;
@@ -178,25 +179,31 @@ fn error_message(refused: &Refused) -> String {
 pub(super) fn check_rules(operation: &Operation, rules_version: u32) -> Result<(), Status> {
     let speaks_bfd = |policy: &Policy| policy.probes.iter().any(|probe| probe.kind == ProbeKind::Bfd);
     let message = match operation {
-        Operation::DrainFor { .. } if rules_version < 2 => {
+        Operation::DrainFor { .. } if !Feature::TimedDrains.is_in(rules_version) => {
             "a drain that ends by itself needs a newer version of `arbiterd` on every node: upgrade them first, or drain without `--for`; \
              nothing was changed"
         }
-        Operation::ApplyPolicy { policy, .. } if rules_version < 4 && speaks_bfd(policy) => {
+        Operation::ApplyPolicy { policy, .. } if !Feature::Bfd.is_in(rules_version) && speaks_bfd(policy) => {
             "a probe of the kind `bfd` needs a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
         }
-        Operation::ApplyPolicy { policy, .. } if rules_version < 5 && !policy.receivers.is_empty() => {
+        Operation::ApplyPolicy { policy, .. }
+            if !Feature::Problems.is_in(rules_version) && !policy.receivers.is_empty() =>
+        {
             "`[[notify]]` needs a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
         }
-        Operation::ApplyPolicy { policy, .. } if rules_version < 6 && policy.needs_rules_6() => {
+        Operation::ApplyPolicy { policy, .. }
+            if !Feature::AddressesAndAccounts.is_in(rules_version) && policy.needs_rules_6() =>
+        {
             "`[[address]]`, `role`, `table_tags` and the `interface` of a path need a newer version of `arbiterd` on every node: \
              upgrade them first; nothing was changed"
         }
-        Operation::ApplyPolicy { policy, .. } if rules_version < 7 && policy.needs_rules_7() => {
+        Operation::ApplyPolicy { policy, .. }
+            if !Feature::ProbesOfRoutes.is_in(rules_version) && policy.needs_rules_7() =>
+        {
             "the `route` and the `targets` of a probe need a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
         }
         Operation::Pin { reason, .. } | Operation::Switchover { reason, .. }
-            if rules_version < 6 && !reason.is_empty() =>
+            if !Feature::ReasonsOfMoves.is_in(rules_version) && !reason.is_empty() =>
         {
             "a reason for this command needs a newer version of `arbiterd` on every node: upgrade them first, or leave out `--reason`; \
              nothing was changed"

@@ -262,7 +262,7 @@ fn probes(snapshot: &Snapshot) -> Vec<v1::ProbeStatus> {
                 id: probe.id.0.clone(),
                 observer: policy.node_name(*observer),
                 subject: probe.subject.to_string(),
-                target: probe.target.to_string(),
+                target: probe.targets().map(|it| it.to_string()).collect::<Vec<_>>().join(" or "),
                 kind: match &probe.kind {
                     ProbeKind::Icmp { .. } => "icmp".to_owned(),
                     ProbeKind::Tcp { port } => format!("tcp/{port}"),

@@ -23,6 +23,8 @@ pub(super) struct Kernel {
     pub present: DetourRoutes,
     /// Why this gateway can make no detour.
     pub makes_none: Option<String>,
+    /// The destinations for which the link is not prepared. They take no detour, and prevent no other one.
+    pub left_out: Vec<Net>,
     /// Why the detours of others through it would be lost.
     loses: Option<String>,
     /// The newest host to which a connection was masqueraded, and when.
@@ -43,6 +45,7 @@ impl Kernel {
             address,
             present,
             makes_none,
+            left_out: Vec::new(),
             loses: None,
             masqueraded: None,
             connections_read: None,
@@ -52,8 +55,13 @@ impl Kernel {
 
     /// `reached`: the destinations for which a tunnel of this gateway works.
     pub async fn look(&mut self, destinations: &[Net], reached: &[Net]) {
-        self.makes_none = self.check(destinations).await.err();
-        self.loses = check_own_tunnels(reached).await.err();
+        let ready = self.check(destinations).await;
+        // If nothing is ready, other gateways must learn of all that would be lost here.
+        let is_left_out = |it: &Net| ready.as_ref().is_ok_and(|ready| !ready.contains(it));
+        self.left_out = destinations.iter().copied().filter(is_left_out).collect();
+        let reached: Vec<Net> = reached.iter().copied().filter(|it| !is_left_out(it)).collect();
+        self.loses = check_own_tunnels(&reached).await.err();
+        self.makes_none = ready.err();
         match present_detours().await {
             Ok(present) => self.present = present,
             Err(error) => self.makes_none = Some(error.to_string()),
@@ -65,7 +73,7 @@ impl Kernel {
         }
     }
 
-    async fn check(&self, destinations: &[Net]) -> Result<(), String> {
+    async fn check(&self, destinations: &[Net]) -> Result<Vec<Net>, String> {
         if destinations.is_empty() {
             return Err("no route can take a detour: it needs an IPv4 network that does not contain the VPC"
                 .to_owned());
@@ -77,7 +85,7 @@ impl Kernel {
 
     pub async fn read_connections(&mut self, destinations: &[Net]) {
         self.connections_read = Some(Instant::now());
-        match masquerades(destinations).await {
+        match masquerades(destinations, &self.left_out).await {
             Ok(found) => self.masqueraded = found.map(|host| (host, Instant::now())).or(self.masqueraded),
             Err(error) => self.makes_none = Some(error.to_string()),
         }

@@ -11,7 +11,7 @@ mod kernel;
 
 pub use guard::guard_detours;
 
-use arbiter_config::{DetourConfig, LocalConfig};
+use arbiter_config::DetourConfig;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
 use arbiter_control::{Control, Snapshot};
@@ -53,30 +53,31 @@ pub(crate) struct DetourTask {
 }
 
 impl DetourTask {
-    /// `None` if the configuration has no `[detour]`.
+    /// `address`: this node's own, `host:port`.
     pub fn new(
-        local: &LocalConfig,
+        me: NodeId,
+        address: &str,
+        config: DetourConfig,
         control: Control,
         prober: Arc<dyn Prober>,
         clock: Arc<dyn Clock>,
-    ) -> Option<Self> {
-        let config = local.detour?;
-        Some(Self {
-            me: local.id,
+    ) -> Self {
+        Self {
+            me,
             config,
-            kernel: Kernel::new(local.address.parse::<SocketAddr>().ok().map(|address| address.ip())),
+            kernel: Kernel::new(address.parse::<SocketAddr>().ok().map(|address| address.ip())),
             control,
             prober,
             links: SocketProber::start(clock),
             others: Vec::new(),
             reported: Detour::default(),
-        })
+        }
     }
 
     /// Runs until the control loop ends.
     pub async fn run(mut self, mut states: watch::Receiver<Arc<ClusterState>>) {
         let (mut own, mut links) = (self.prober.transitions(), self.links.transitions());
-        while let Ok(snapshot) = self.control.snapshot().await {
+        while let Some(snapshot) = self.control.snapshot_in_turn().await {
             self.ping_others(&snapshot.state.policy);
             // A witness has no tunnel.
             let Some(gateway) = snapshot.state.policy.gateway_of_node(self.me) else {
@@ -123,6 +124,7 @@ impl DetourTask {
         let mut taking = links.clone();
         taking.extend(taking_none(snapshot).map(|gateway| (gateway.clone(), Verdict::Down)));
         let mut wanted = detours(&self.sight(snapshot, gateway, tunnels, &taking), &present);
+        wanted.retain(|to, _| to.ipv4().is_some_and(|it| !self.kernel.left_out.contains(&it)));
         let (destinations, mut routes) = (networks(wanted.keys()), DetourRoutes::default());
         if !wanted.is_empty() && self.kernel.makes_none.is_none() && self.kernel.masquerades().is_none() {
             if wanted.keys().any(|destination| !present.contains_key(destination)) {

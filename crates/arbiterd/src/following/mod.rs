@@ -8,6 +8,7 @@ mod stream;
 mod tests;
 
 use crate::stream_endpoint::{CONNECT_TIMEOUT, endpoint};
+use crate::tasks::Tasks;
 use crate::trust::Trust;
 use arbiter_config::FollowConfig;
 use arbiter_control::clock::Clock;
@@ -91,6 +92,7 @@ impl FollowedCluster {
         follow: &FollowConfig,
         clock: Arc<dyn Clock>,
         trust: &Trust,
+        tasks: &Tasks,
     ) -> Result<Self, tonic::transport::Error> {
         let received = Arc::new(Received {
             began: clock.now(),
@@ -108,7 +110,7 @@ impl FollowedCluster {
                 line: trust.line_to_cluster(endpoint(address)?, CONNECT_TIMEOUT, &follow.cluster),
                 received: Arc::clone(&received),
             };
-            tokio::spawn(subscriber.run(routes.subscribe()));
+            tasks.finish("followed cluster", (subscriber, routes.subscribe()), |(it, routes)| it.run(routes));
         }
         Ok(Self { received, routes })
     }

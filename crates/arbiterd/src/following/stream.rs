@@ -32,6 +32,7 @@ const MESSAGE_BYTES: usize = 256 * 1024;
 const NAME_CHARS: usize = 200;
 
 /// Keeps a stream open to one address.
+#[derive(Clone)]
 pub(super) struct Subscriber {
     pub follower: String,
     /// The name of the cluster to follow.

@@ -123,7 +123,8 @@ fn upstream(nodes: &[&Cloud]) -> FollowedCluster {
 fn upstream_with(nodes: &[&Cloud], trust: &Trust) -> FollowedCluster {
     let nodes = nodes.iter().map(|cloud| cloud.address.to_string()).collect();
     let follow = FollowConfig { cluster: "vpn".to_owned(), nodes };
-    let upstream = FollowedCluster::start("core", &follow, Arc::new(BoottimeClock), trust).unwrap();
+    let upstream =
+        FollowedCluster::start("core", &follow, Arc::new(BoottimeClock), trust, &Default::default()).unwrap();
     upstream.subscribe(BTreeSet::from(["private-1".into()]));
     upstream
 }

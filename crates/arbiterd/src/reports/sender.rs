@@ -5,6 +5,7 @@ use crate::causes::innermost;
 use crate::peer_addresses::PeerAddresses;
 use crate::reports::SendErrors;
 use crate::stream_endpoint::{CONNECT_TIMEOUT, LOOK_UP_AND_CONNECT_TIMEOUT, endpoint};
+use crate::tasks::Tasks;
 use crate::trust::Trust;
 use arbiter_control::transport::Transport;
 use arbiter_core::ids::{ClusterId, NodeId};
@@ -45,6 +46,7 @@ type Peer = (String, watch::Sender<Option<Parcel>>);
 
 /// Sends reports to all peers.
 pub(crate) struct ReportSender {
+    tasks: Tasks,
     addresses: PeerAddresses,
     state: watch::Receiver<Arc<ClusterState>>,
     trust: Trust,
@@ -60,12 +62,14 @@ impl ReportSender {
         state: &watch::Receiver<Arc<ClusterState>>,
         trust: &Trust,
         send_errors: &SendErrors,
+        tasks: &Tasks,
     ) -> Result<Self, tonic::transport::Error> {
         let sender = Self {
             addresses: addresses.clone(),
             state: state.clone(),
             trust: trust.clone(),
             send_errors: send_errors.clone(),
+            tasks: tasks.clone(),
             peers: Mutex::default(),
         };
         for (peer, address) in addresses.own() {
@@ -87,7 +91,10 @@ impl ReportSender {
     ) -> Result<watch::Sender<Option<Parcel>>, tonic::transport::Error> {
         let line = self.trust.line(endpoint(address)?, CONNECT_TIMEOUT, peer);
         let (sender, newest) = watch::channel(None);
-        tokio::spawn(keep_sending(peer, line, newest, self.state.clone(), self.send_errors.clone()));
+        let parts = (line, newest, self.state.clone(), self.send_errors.clone());
+        self.tasks.finish("reports", parts, move |(line, newest, state, errors)| {
+            keep_sending(peer, line, newest, state, errors)
+        });
         Ok(sender)
     }
 }

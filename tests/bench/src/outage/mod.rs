@@ -132,7 +132,9 @@ mod tests {
         let report = table::Report::of(&results, &cells::chosen(&[], &[], &[]), RUNS as usize, true);
         let folder = tempfile::tempdir().unwrap();
         let again = folder.path().join("page.md");
-        for (page, text) in [("docs/internals/results.md", report.page()), ("docs/benchmarks.md", report.first_table())] {
+        for (page, text) in
+            [("docs/internals/results.md", report.page()), ("docs/benchmarks.md", report.first_table())]
+        {
             let published = std::fs::read_to_string(top.join(page)).unwrap();
             std::fs::write(&again, &published).unwrap();
             document::put(&again, "outage", &text).unwrap();

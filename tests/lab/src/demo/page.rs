@@ -21,9 +21,10 @@ pub(super) fn words(html: &str) -> anyhow::Result<String> {
         found.map(|it| it.as_str()).with_context(|| format!("the page has no {name}"))
     };
     let tags = Regex::new("<[^>]*>")?;
-    let banner = tags.replace_all(part("banner", "(?s)(<h1>.*?)</div>")?, "");
+    let banner = part("banner", "(?s)(<h1>.*?)</div>")?.replace("<p>", "\n");
+    let banner = tags.replace_all(&banner, "");
     let picture = part("picture", r#"(?s)<section class="picture">.*?aria-label="([^"]*)""#)?;
-    let nodes = tags.replace_all(part("leader", "(Leader: .*)</p>")?, "");
+    let nodes = tags.replace_all(part("leader", "(Leader: .*?)</p>")?, "");
     let banner = banner.lines().map(|line| format!("BANNER  {line}\n"));
     let picture = picture.split(". ").chain([&*nodes]).map(|line| format!("PICTURE  {line}\n"));
     Ok(banner.chain(picture).collect())

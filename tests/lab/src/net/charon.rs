@@ -6,7 +6,7 @@
 use super::machine::{Machine, Service};
 use super::topology::{Host, SIDES, SITE_NET, Side, VPC_NET};
 use anyhow::Context;
-use arbiter_tunnels::{End, Ipv4Net, Secret, Tunnel, TunnelName, render};
+use arbiter_setup::tunnels::{End, Ipv4Net, Secret, Tunnel, TunnelName, render};
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -77,12 +77,17 @@ fn tunnel(side: &Side, ikev1: bool) -> anyhow::Result<Tunnel> {
     })
 }
 
-fn end(public: &str, private: &str, inside: &str, network: &str) -> anyhow::Result<arbiter_tunnels::Side> {
+fn end(
+    public: &str,
+    private: &str,
+    inside: &str,
+    network: &str,
+) -> anyhow::Result<arbiter_setup::tunnels::Side> {
     let public: IpAddr = public.parse()?;
     let inside = Ipv4Net::new(inside.parse()?, INSIDE_PREFIX).context("the prefix is too long")?;
     let network: Ipv4Net = network.parse().ok().with_context(|| format!("{network} is no network"))?;
     let private = Some(private.parse()?);
-    Ok(arbiter_tunnels::Side { public, private, id: public.into(), inside, networks: vec![network] })
+    Ok(arbiter_setup::tunnels::Side { public, private, id: public.into(), inside, networks: vec![network] })
 }
 
 /// Writes the configuration of a gateway or router into its folder; does nothing for other hosts. Must be called before the host is

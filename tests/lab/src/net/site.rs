@@ -290,7 +290,7 @@ mod tests {
     #[test]
     fn the_tracking_has_the_times_of_the_rendered_file() {
         let text =
-            include_str!("../../../../crates/arbiter-tunnels/tests/golden/modern/peer-cisco/tunnel-1.ios");
+            include_str!("../../../../crates/arbiter-setup/tests/golden/modern/peer-cisco/tunnel-1.ios");
         let (every, delay) = (SLA_EVERY.as_secs(), SLA_DELAY.as_secs());
         let (timeout, read_every) = (SLA_TIMEOUT.as_millis(), SLA_READ_EVERY.as_millis());
         for line in [

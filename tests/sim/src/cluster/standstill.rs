@@ -10,8 +10,8 @@ const POLLS_MAX: u64 = 1_000_000;
 /// Unwinds out of the runtime.
 struct Standstill;
 
-/// Runs `work` on a runtime from this builder, whose clock is paused. Fails if time stands still. Only with `tokio_unstable`, which all
-/// scripts set, can polls be counted.
+/// Runs `work` on a runtime from this builder, whose clock is paused. Fails if time stands still. Only with `tokio_unstable`, which
+/// `.cargo/config.toml` sets, can polls be counted.
 pub(super) fn block_on<T>(mut builder: Builder, work: impl Future<Output = T>) -> io::Result<T> {
     #[cfg(tokio_unstable)]
     {

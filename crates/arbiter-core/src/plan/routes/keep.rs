@@ -7,6 +7,7 @@ use super::Case;
 use crate::address::SHOWN_LATE_MS;
 use crate::command::{Cause, Outcome};
 use crate::evidence::{READ_STALENESS_MS, RouteFacts, Verdict};
+use crate::feature::Feature;
 use crate::health::{Alarm, Code};
 use crate::ids::PathId;
 use crate::plan::Situation;
@@ -99,7 +100,7 @@ impl Case<'_, '_> {
         };
         match self.plan.prospect(&path.id) {
             Prospect::Dead => false,
-            Prospect::Failing => now == Prospect::Dead && state.has_rules_7(),
+            Prospect::Failing => now == Prospect::Dead && state.has(Feature::LeavesDeadGateway),
             // Of two paths about which nothing is known, the route does not go to one whose gateway may be dead, or whose
             // probes have only just begun.
             Prospect::Unsure if now == Prospect::Unsure && found.is_some() => {
@@ -137,7 +138,7 @@ impl Case<'_, '_> {
         let last = assignment.own.back().filter(|own| own.after == path.target);
         let Some(last) = last.filter(|own| own.outcome != Some(Outcome::Done)) else { return };
         let wait_ms = reissue_wait_ms(state, assignment);
-        let may_repeat = state.rules_version >= 3 && !planted(Bug::RepeatsWaitForReads);
+        let may_repeat = state.has(Feature::RepeatsUnread) && !planted(Bug::RepeatsWaitForReads);
         if may_repeat && self.is_worth_a_call(path) && now.since_ms(last.at) >= wait_ms {
             let why = "the last call was not acknowledged, and the route can't be read".to_owned();
             self.plan_move(&path.id, Cause::Reissue, vec![why]);
@@ -148,10 +149,11 @@ impl Case<'_, '_> {
     /// repair does no harm.
     fn repair_unread(&mut self, assignment: &Assignment, path: &Path) {
         let Situation { state, now, .. } = *self.situation;
-        let Some(facts) = self.facts.filter(|_| state.rules_version >= 6) else { return };
+        let Some(facts) = self.facts.filter(|_| state.has(Feature::RepairsUnread)) else { return };
         let Some(seen) = facts.target.as_ref().filter(|seen| **seen != path.target) else { return };
         // Before rules version 7, the log calls a standby `Up`.
-        let works = |id| if state.has_rules_7() { self.plan.is_up(id) } else { self.plan.can_take(id) };
+        let works =
+            |id| if state.has(Feature::AddressTries) { self.plan.is_up(id) } else { self.plan.can_take(id) };
         let fails = self.found_on().is_some_and(|found| !works(&found.id));
         // A call that was not acknowledged is repeated instead. A read soon after a call may show old data, but no later read will tell.
         let was_read =
@@ -165,7 +167,7 @@ impl Case<'_, '_> {
     /// not help, so the route gets the next best path that is `Up` and whose target was not refused recently.
     fn instead_of_refused(&self, assignment: &Assignment, path: &Path) -> Option<(PathId, Vec<String>)> {
         let Situation { state, now, .. } = *self.situation;
-        if state.rules_version < 2 || self.address().is_some() {
+        if !state.has(Feature::RefusedTargets) || self.address().is_some() {
             return None;
         }
         let refused = |target: &Target| {
@@ -228,7 +230,10 @@ impl Case<'_, '_> {
 
     /// The change is not repaired. But a route leaves a path of its own that fails, whoever has put it there.
     fn leave_if_it_fails(&mut self, assigned: &Path) {
-        let Some(found) = self.found_on().filter(|_| self.situation.state.has_rules_7()) else { return };
+        let Some(found) = self.found_on().filter(|_| self.situation.state.has(Feature::LeavesFoundPath))
+        else {
+            return;
+        };
         let state = self.situation.state;
         let is_there = |address: &Route| {
             let assignment = state.assignments.get(&address.id);

@@ -1,6 +1,6 @@
 //! Probes of a route. They must take the way that a subnet's packets take.
 
-use super::super::{Policy, Probe, ProbeKind};
+use super::super::{Policy, Probe, ProbeKind, Route};
 use super::Findings;
 use super::topology::unknown;
 use crate::destination::Destination;
@@ -8,6 +8,14 @@ use crate::ids::RouteId;
 
 pub(super) fn check(policy: &Policy, i: usize, probe: &Probe, id: &RouteId, findings: &mut Findings) {
     let place = |field: &str| format!("probes[{i}].{field}");
+    let is_selected = |route: &Route| route.id == *id && route.selected_by.is_some();
+    if policy.selections.iter().any(|it| it.route.id == *id) || policy.routes.iter().any(is_selected) {
+        let message =
+            format!("the tables of `{id}` are selected by tag, and a probe needs a table that stays");
+        let help =
+            "give the table of the probing node a `[[route]]` of its own, with `table`, and name that route";
+        return findings.error(place("subject"), message, help);
+    }
     let in_tables = || policy.routes.iter().filter(|it| it.address.is_none() && it.selected_by.is_none());
     let Some(route) = in_tables().find(|route| route.id == *id) else {
         return unknown(
@@ -71,5 +79,10 @@ mod tests {
         for (change, words) in wrong {
             assert!(said(change).contains(words), "{words}: {}", said(change));
         }
+        let by_tag = policy_with(|policy| {
+            policy.routes[0].selected_by = Some("private".into());
+            policy.probes.push(probe("whole-way", Subject::Route(route(1)), &[3], "10.10.3.10"));
+        });
+        assert!(by_tag.problems().iter().any(|it| it.message.contains("selected by tag, and a probe")));
     }
 }

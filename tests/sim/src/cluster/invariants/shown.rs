@@ -55,8 +55,9 @@ impl Places {
             let exit = |it: usize| {
                 if sight.signs[it][site] == Signs::Dead { it } else { sight.world.exit(it, site) }
             };
-            let is_certain = all(&|it| matches!(sight.signs[exit(it)][site], Signs::Dead | Signs::Fails))
-                || has_probe(sim, sight, known);
+            let fails = |it: usize| matches!(sight.signs[it][site], Signs::Dead | Signs::Fails);
+            // Only the reports of a gateway tell the majority of its detour.
+            let is_certain = all(&|it| fails(it) && fails(exit(it))) || has_probe(sim, sight, known);
             let is_doubted = all(&|it| sight.own_signs[exit(it)][site] != Signs::Works)
                 || lost == Lost::WayBack && sight.signs[1 - gateway][site] == Signs::Dead;
             if is_certain || is_doubted {

@@ -75,7 +75,7 @@ pub(super) fn port(bug: Port) -> bool {
     PORT.get() == Some(bug)
 }
 
-/// Plants this bug on the current thread and removes any other. Without `--cfg planted`, only bugs in ports take effect.
+/// Plants this bug on the current thread and removes any other. In a release build, only bugs in ports take effect.
 pub(super) fn plant(bug: Option<&'static Planted>) {
     PLANTED_HERE.set(bug);
     set_switches(bug.map_or(&[], |bug| bug.switches));

@@ -1,0 +1,101 @@
+//! What each version of the rules of `apply` has added. All other code asks for a feature, and knows no version.
+//!
+//! A log follows one version at a time, so that old and new nodes compute the same state. The leader raises it when all nodes know the next.
+
+/// The highest version that this program knows. It is raised when a change would make old and new nodes compute different states.
+pub const RULES_VERSION: u32 = 7;
+
+/// Something that a log has from some version of the rules on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Feature {
+    /// Calls, assignments and unsettled intents belong to a route table and destination, and a slot to its instance. Before, they belong to
+    /// names.
+    ResourceIdentity,
+    /// A policy is validated before it is proposed, and not by each node. It may lack the instance of a gateway.
+    ValidatedOnce,
+    /// A stop that EC2 would refuse is not made, and one that did not happen closes its slot.
+    StopOutcomes,
+    /// Starts are counted until the gateway is healthy, and an instance that no person has stopped may be started.
+    CountedStarts,
+    /// As many moves are remembered as the policy allows. Those that operators ask for do not count towards a freeze.
+    ExactBudgets,
+    /// The longer of two pauses applies, and a pause refuses a restart.
+    FirmPauses,
+    /// A drain has its times, and can end by itself.
+    TimedDrains,
+    /// A route leaves a target that the provider refuses. In a full history, repeated attempts share one event.
+    RefusedTargets,
+    /// A stop must leave a majority that works, and spares a gateway that boots. A node that was silent long before a gateway is no sign
+    /// that their zone has failed.
+    CarefulStops,
+    /// A frozen route may leave a `Down` path for one that has been `Up` for a while.
+    FrozenLeavesDown,
+    /// The cluster's own failed call on a route may be repeated although nobody has read the route.
+    RepeatsUnread,
+    /// Probes that never had an answer don't count. The evidence says which nodes are behind.
+    UnansweredProbes,
+    /// A policy may have probes of the kind `bfd`.
+    Bfd,
+    /// No route returns to a path with a required probe that has never had an answer.
+    AnsweredBeforeReturn,
+    /// The leader records problems, and who was told of them. A policy may have receivers. In a full history, what people did and what went
+    /// wrong keep their places.
+    Problems,
+    /// A policy may have addresses, roles, tables by their tags, and further interfaces.
+    AddressesAndAccounts,
+    /// A pin and a switchover may have a reason.
+    ReasonsOfMoves,
+    /// The history has detours.
+    DetourEvents,
+    /// A route that was last seen on a failed path, to which somebody else had moved it, returns without a new read.
+    RepairsUnread,
+    /// Only a probe through a path shows that it works. A BFD session that is neither `Up` nor `Down` says nothing.
+    ProofThroughPath,
+    /// A route leaves a dead gateway for a living one, also if it is frozen, if the other path is `Down`, or if the slot of the other
+    /// gateway is open.
+    LeavesDeadGateway,
+    /// A route leaves a failed path to which somebody else has moved it.
+    LeavesFoundPath,
+    /// The evidence about an address is recorded as it was reported, and its tries are remembered. Before, the log calls a standby `Up`.
+    AddressTries,
+    /// The record of a call names the node that has made it.
+    CallsNameTheirNode,
+    /// One entry may have many records.
+    BatchedBookkeeping,
+    /// Problems have their times and routes, and can be recorded afterwards. A receiver can be told of them in any order.
+    Outages,
+    /// A probe may check a route, and may have several targets.
+    ProbesOfRoutes,
+}
+
+impl Feature {
+    /// Whether this version of the rules has it.
+    pub const fn is_in(self, rules_version: u32) -> bool {
+        rules_version >= self.since()
+    }
+
+    const fn since(self) -> u32 {
+        match self {
+            Self::ResourceIdentity
+            | Self::ValidatedOnce
+            | Self::StopOutcomes
+            | Self::CountedStarts
+            | Self::ExactBudgets
+            | Self::FirmPauses
+            | Self::TimedDrains
+            | Self::RefusedTargets => 2,
+            Self::CarefulStops | Self::FrozenLeavesDown | Self::RepeatsUnread | Self::UnansweredProbes => 3,
+            Self::Bfd | Self::AnsweredBeforeReturn => 4,
+            Self::Problems => 5,
+            Self::AddressesAndAccounts | Self::ReasonsOfMoves | Self::DetourEvents | Self::RepairsUnread => 6,
+            Self::ProofThroughPath
+            | Self::LeavesDeadGateway
+            | Self::LeavesFoundPath
+            | Self::AddressTries
+            | Self::CallsNameTheirNode
+            | Self::BatchedBookkeeping
+            | Self::Outages
+            | Self::ProbesOfRoutes => 7,
+        }
+    }
+}

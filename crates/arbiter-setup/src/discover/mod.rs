@@ -1,0 +1,105 @@
+//! `arbiterd discover`: writes a `cluster.toml` for the gateways that a VPC has.
+//!
+//! It only reads from EC2. The decisions are pure functions:
+//!
+//! ```text
+//!  options, scripts ─► Wanted ─┬──────────────┬──────────────┐
+//!                              ▼              ▼              ▼
+//!  EC2 ─► route tables ─► vpc_of ─► interfaces ─► choose ─► instances ─► describe ─► Found ─► cluster.toml
+//! ```
+
+mod address;
+mod file;
+mod found;
+mod gateways;
+mod output;
+mod scripts;
+#[cfg(test)]
+mod tests;
+mod wanted;
+
+use anyhow::Context;
+use arbiter_control::provider::{ProviderError, ProviderErrorKind};
+use arbiter_core::destination::Destination;
+use arbiter_ec2::{Ec2, Settings};
+use found::Found;
+use scripts::Script;
+use std::io::Write;
+use std::path::PathBuf;
+use wanted::Wanted;
+
+/// The timeout of one read with all its pages. A VPC with 25,000 interfaces has fifty pages, and each takes about a second.
+const READ_TIMEOUT_MS: u64 = 90_000;
+
+/// What the user has named. Each part is optional.
+#[derive(Debug, Clone)]
+pub struct Request {
+    pub vpc: Option<String>,
+    pub destinations: Vec<Destination>,
+    /// Instances that are gateways, although no route points to them.
+    pub gateways: Vec<String>,
+    /// An address that should move between the gateways.
+    pub address: Option<String>,
+    /// The monitor scripts whose settings are used.
+    pub scripts: Vec<PathBuf>,
+    /// The new file.
+    pub out: Option<PathBuf>,
+}
+
+/// Reads a VPC and writes its configuration to the file of the request, or to `out`. The summary goes to `notes`.
+///
+/// # Errors
+/// EC2 can't be read, it is not clear which gateways are meant, or the file exists. The error says what to do.
+pub async fn discover(request: &Request, out: &mut dyn Write, notes: &mut dyn Write) -> anyhow::Result<()> {
+    if let Some(file) = &request.out {
+        output::must_be_new(file)?;
+    }
+    let scripts = request.scripts.iter().map(|file| Script::open(file)).collect::<anyhow::Result<_>>()?;
+    let wanted = Wanted {
+        vpc: request.vpc.clone(),
+        destinations: request.destinations.iter().cloned().collect(),
+        gateways: request.gateways.iter().cloned().collect(),
+        scripts,
+    };
+    let found = look(&wanted, request.address.as_deref()).await?;
+    output::write(&file::cluster_toml(&found), request.out.as_deref(), out)?;
+    let summary = file::summary(&found, request.out.as_deref());
+    notes.write_all(summary.as_bytes()).context("can't write the summary")
+}
+
+async fn look(wanted: &Wanted, address: Option<&str>) -> anyhow::Result<Found> {
+    let settings = Settings { describe_timeout_ms: READ_TIMEOUT_MS, ..Settings::default() };
+    let ec2 = Ec2::connect(settings).await?;
+    let mut tables = ec2.tables_in(wanted.vpc.as_deref()).await.map_err(unreadable)?;
+    let vpc = gateways::vpc_of(&tables, wanted)?;
+    tables.retain(|table| table.vpc == vpc);
+    let interfaces = ec2.interfaces_in(&vpc).await.map_err(unreadable)?;
+    let chosen = gateways::choose(&tables, &interfaces, wanted)?;
+    let ids = chosen.interfaces.iter().map(|interface| interface.instance.clone()).collect();
+    let instances = ec2.instances_in(&vpc, &ids).await.map_err(unreadable)?;
+    let mut found = found::describe(&tables, &interfaces, &instances, chosen, wanted);
+    address::add(&mut found, &interfaces, address)?;
+    Ok(found)
+}
+
+/// The error, with what to do.
+fn unreadable(error: ProviderError) -> anyhow::Error {
+    let remedy = match error.kind {
+        ProviderErrorKind::Denied => {
+            "allow this action to the user or role that runs the command: `arbiterd iam-policy --observe` prints a sufficient policy"
+        }
+        // The error already says how to log in.
+        ProviderErrorKind::NoCredentials if error.to_string().contains("`aws ") => {
+            return anyhow::anyhow!("can't read the VPC: {error}");
+        }
+        ProviderErrorKind::NoCredentials => "set AWS_PROFILE, or run the command on an instance with a role",
+        ProviderErrorKind::Unreachable => "check the connection to the EC2 API (region, DNS, proxy)",
+        ProviderErrorKind::SlowNames => "check the name servers in /etc/resolv.conf",
+        ProviderErrorKind::Throttled | ProviderErrorKind::Failing => {
+            "wait a minute, and run the command again"
+        }
+        kind @ ProviderErrorKind::WrongClock => kind.remedy().unwrap_or_default(),
+        ProviderErrorKind::Rejected => "check the region (AWS_REGION) and the account (AWS_PROFILE)",
+    };
+    anyhow::anyhow!("can't read the VPC: {error}; {remedy}")
+}

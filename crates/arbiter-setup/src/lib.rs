@@ -1,0 +1,5 @@
+//! Writes the files of a new installation. No running node needs any of this.
+
+#[cfg(feature = "discover")]
+pub mod discover;
+pub mod tunnels;

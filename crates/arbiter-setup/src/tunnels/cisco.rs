@@ -1,0 +1,193 @@
+//! The configuration of a router with Cisco IOS XE: a tunnel interface (VTI), and routes that OSPF announces while the
+//! gateway answers.
+
+use crate::tunnels::{BFD_INTERVAL_MS, BFD_MULTIPLIER, LEGACY_WARNING, MARK, RenderedFile, Secret, Tunnel};
+use arbiter_config::{IkeId, Ipv4Net};
+
+/// The tag of the static routes. Only routes with this tag are announced.
+const TAG: u32 = 7400;
+
+/// The distance of a route that every other one precedes. Routes of distance 255 are never used.
+const WORST_DISTANCE: u8 = 254;
+
+pub(crate) fn file(tunnel: &Tunnel, secret: &Secret) -> RenderedFile {
+    let keys = if tunnel.legacy { isakmp(tunnel, secret) } else { ikev2(tunnel, secret) };
+    let text = format!(
+        "\
+! {MARK}. Keep this file secret.
+! Before you paste it in configuration mode:
+! - adapt the number of the OSPF process
+! - check that Tunnel{id}, `ip sla {id}` and `track {id}` are unused; `if_id` in cluster.toml changes this number
+!
+{keys}!
+{}!
+{}",
+        interface(tunnel),
+        routes(tunnel),
+        id = tunnel.if_id
+    );
+    RenderedFile::secret(format!("{}.ios", tunnel.name), text)
+}
+
+fn ikev2(tunnel: &Tunnel, secret: &Secret) -> String {
+    let (name, gateway, key) = (&tunnel.name, tunnel.gateway.public, secret.expose());
+    let identity = |id: &IkeId, mask: &str| match id.address() {
+        Some(address) => format!("address {address}{mask}"),
+        None => format!("fqdn {id}"),
+    };
+    let (remote, local) = (identity(&tunnel.gateway.id, " 255.255.255.255"), identity(&tunnel.peer.id, ""));
+    format!(
+        "\
+crypto ikev2 proposal {name}
+ encryption aes-gcm-256
+ prf sha384
+ group 20
+crypto ikev2 policy {name}
+ proposal {name}
+crypto ikev2 keyring {name}
+ peer gateway
+  address {gateway}
+  pre-shared-key {key}
+crypto ikev2 profile {name}
+ match identity remote {remote}
+ identity local {local}
+ authentication remote pre-share
+ authentication local pre-share
+ keyring local {name}
+ lifetime 86400
+ dpd 10 3 on-demand
+crypto ipsec transform-set {name} esp-gcm 256
+ mode tunnel
+crypto ipsec profile {name}
+ set transform-set {name}
+ set pfs group20
+ set ikev2-profile {name}
+{LIFETIME}"
+    )
+}
+
+/// The gateway renews the keys each hour. The router would do it only after these limits.
+const LIFETIME: &str = " set security-association lifetime seconds 28800
+ set security-association lifetime kilobytes disable
+";
+
+fn isakmp(tunnel: &Tunnel, secret: &Secret) -> String {
+    let (name, gateway, key) = (&tunnel.name, tunnel.gateway.public, secret.expose());
+    let remote = match tunnel.gateway.id.address() {
+        Some(address) => format!("address {address} 255.255.255.255"),
+        None => format!("host {}", tunnel.gateway.id),
+    };
+    let local = if tunnel.peer.id.address().is_some() { "address" } else { "fqdn" };
+    format!(
+        "\
+! WARNING: {LEGACY_WARNING}
+crypto isakmp policy {priority}
+ encryption aes
+ hash sha
+ authentication pre-share
+ group 2
+ lifetime 86400
+crypto isakmp keepalive 10 3 on-demand
+crypto keyring {name}
+ pre-shared-key address {gateway} key {key}
+crypto isakmp profile {name}
+ keyring {name}
+ self-identity {local}
+ match identity {remote}
+crypto ipsec transform-set {name} esp-aes esp-sha-hmac
+ mode tunnel
+crypto ipsec profile {name}
+ set transform-set {name}
+ set pfs group2
+ set isakmp-profile {name}
+{LIFETIME}",
+        priority = tunnel.if_id
+    )
+}
+
+fn interface(tunnel: &Tunnel) -> String {
+    let Tunnel { name, gateway, peer, if_id, mtu, .. } = tunnel;
+    let (inside, mask) = (peer.inside.address, peer.inside.mask());
+    let (source, destination, mss) = (peer.private.unwrap_or(peer.public), gateway.public, tunnel.mss());
+    format!(
+        "\
+interface Tunnel{if_id}
+ description {name}
+ ip address {inside} {mask}
+ ip mtu {mtu}
+ ip tcp adjust-mss {mss}
+ tunnel source {source}
+ tunnel destination {destination}
+ tunnel mode ipsec ipv4
+ tunnel protection ipsec profile {name}
+"
+    )
+}
+
+/// A route exists while the gateway answers pings through the tunnel. Without this route, one of another router counts, and after that
+/// `Null0`.
+///
+/// These are the shortest times that lose no route to a single lost ping, as long as a round trip takes less than 400 ms. IOS XE sends at
+/// most one ping a second, and reads the result at most every 500 ms. By default, it reads it every 5 s. A lost ping counts until the next
+/// answer, which is less than the delay of a second. The order of the SLA's times matters: none may be longer than the next one at any
+/// moment.
+fn routes(tunnel: &Tunnel) -> String {
+    let (name, id) = (&tunnel.name, tunnel.if_id);
+    let (target, source) = (tunnel.gateway.inside.address, tunnel.peer.inside.address);
+    let route = |network: &Ipv4Net| {
+        format!(
+            "ip route {} {} Tunnel{id} name {name} track {id} tag {TAG}\n",
+            network.address,
+            network.mask()
+        )
+    };
+    let drop = |network: &Ipv4Net| {
+        format!("ip route {} {} Null0 {WORST_DISTANCE}\n", network.address, network.mask())
+    };
+    let routes: String = tunnel.gateway.networks.iter().map(route).collect();
+    let dropped: String = tunnel.gateway.networks.iter().map(drop).collect();
+    format!(
+        "\
+ip sla {id}
+ icmp-echo {target} source-ip {source}
+ threshold 900
+ timeout 900
+ frequency 1
+ip sla schedule {id} life forever start-time now
+! This holds for all pings that the router tracks.
+track timer ip sla msec 500
+track {id} ip sla {id} reachability
+ delay down 1 up 30
+{routes}! Without a tunnel, packets are dropped. They would leave unencrypted by the default route.
+{dropped}!
+route-map route-arbiter permit 10
+ match tag {TAG}
+router ospf 1
+ redistribute static subnets route-map route-arbiter
+"
+    )
+}
+
+/// The lines for BFD. They replace the pings.
+pub(crate) fn bfd(tunnel: &Tunnel) -> RenderedFile {
+    let (name, id, gateway) = (&tunnel.name, tunnel.if_id, tunnel.gateway.inside.address);
+    let route = |network: &Ipv4Net| {
+        let (address, mask) = (network.address, network.mask());
+        format!(
+            "no ip route {address} {mask} Tunnel{id} name {name} track {id} tag {TAG}\n\
+             ip route {address} {mask} Tunnel{id} {gateway} name {name} tag {TAG}\n"
+        )
+    };
+    let routes: String = tunnel.gateway.networks.iter().map(route).collect();
+    let text = format!(
+        "\
+! {MARK}. For BFD, paste this after {name}.ios.
+! Check with `show bfd neighbors` that the session is up. If it is not, paste {name}.ios again.
+interface Tunnel{id}
+ bfd interval {BFD_INTERVAL_MS} min_rx {BFD_INTERVAL_MS} multiplier {BFD_MULTIPLIER}
+ no bfd echo
+ip route static bfd Tunnel{id} {gateway}
+{routes}"
+    );
+    RenderedFile::public(format!("{name}-bfd.ios"), text)
+}

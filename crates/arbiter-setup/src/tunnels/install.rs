@@ -1,0 +1,117 @@
+//! The script that installs the files of an end. It refuses what would not work, before it changes anything.
+
+use crate::tunnels::tunnel::Host;
+use crate::tunnels::{MARK, RenderedFile};
+
+/// How an installation begins, for this script and that of the link.
+pub(crate) const BEGINNING: &str = r#"set -eu
+cd "$(dirname "$0")"
+
+refuse() {
+    echo "install.sh: $1. Nothing was changed." >&2
+    exit 1
+}
+
+[ "$(id -u)" = 0 ] || refuse "this needs root"
+"#;
+
+pub(crate) fn file(host: &Host<'_>) -> RenderedFile {
+    let (name, interface) = (&host.tunnel.name, host.interface());
+    let kernel = if host.tunnel.policy_based {
+        String::new()
+    } else {
+        needs_xfrm_interfaces(&interface, host.tunnel.if_id)
+    };
+    let text = format!(
+        "\
+# {MARK}.
+# Installs strongSwan and this end of the tunnel {name}: `sudo sh install.sh`. Run it again after each change of these files.
+{BEGINNING}# Only one program can have the UDP port 500. With two, each boot decides anew which tunnels work.
+for other in strongswan-starter ipsec; do
+    if systemctl --quiet is-active $other || [ \"$(systemctl is-enabled $other 2>/dev/null)\" = enabled ]; then
+        refuse \"$other.service is active or enabled, and can't run beside strongswan.service. Move its connections from /etc/ipsec.conf \\
+to /etc/swanctl/conf.d, and run \\`systemctl disable --now $other\\`\"
+    fi
+done
+if ! systemctl --quiet is-active strongswan && [ -n \"$(ss -Hlun 'sport = :500')\" ]; then
+    refuse \"another program has the UDP port 500: \\`ss -lunp\\` shows which\"
+fi
+{kernel}command -v apt-get >/dev/null || command -v swanctl >/dev/null || refuse \"install the packages strongswan and nftables first\"
+
+# Amazon Linux and Fedora have strongSwan's files in a folder of its own.
+strongswan=/etc
+[ ! -d /etc/strongswan/swanctl ] || strongswan=/etc/strongswan
+place() {{
+    case $1 in
+        etc/swanctl/* | etc/strongswan.d/*) echo \"$strongswan/${{1#etc/}}\" ;;
+        *) echo \"/$1\" ;;
+    esac
+}}
+files=$(find etc usr -type f)
+for file in $files; do
+    place=$(place \"$file\")
+    [ ! -e \"$place\" ] || grep -qF '{MARK}' \"$place\" || refuse \"$place belongs to something else. Rename it\"
+done
+
+install_packages() {{
+    # An upgrade would restart strongSwan. Another installation may be under way, above all on a new host.
+    DEBIAN_FRONTEND=noninteractive apt-get -qy -o DPkg::Lock::Timeout=300 -o Acquire::Retries=5 --no-upgrade install \\
+        charon-systemd libstrongswan-standard-plugins nftables strongswan-swanctl
+}}
+if command -v apt-get >/dev/null; then
+    install_packages || {{ apt-get -q update && install_packages; }}
+fi
+
+# What the files that are now replaced have made.
+if systemctl --quiet is-active {interface}; then
+    systemctl stop {interface}
+fi
+# Earlier versions made the interface with systemd-networkd, and had another unit for the rules of nftables.
+rm -f /etc/systemd/network/50-{interface}.netdev
+if [ -e /etc/systemd/system/{interface}-mss.service ]; then
+    systemctl --quiet disable --now {interface}-mss
+    rm /etc/systemd/system/{interface}-mss.service
+fi
+
+same=no
+! cmp -s etc/strongswan.d/tunnels.conf $strongswan/strongswan.d/tunnels.conf || same=yes
+for file in $files; do
+    mode=644
+    case $file in *-secret.conf) mode=600 ;; esac
+    install -D -m $mode \"$file\" \"$(place \"$file\")\"
+done
+systemctl daemon-reload
+if systemctl --quiet is-active systemd-networkd; then
+    networkctl reload
+fi
+systemctl --quiet enable strongswan {interface} {interface}-watch
+systemctl restart {interface}
+# The `sysctl` of Ubuntu 22.04 does not accept the `*` in these names.
+/lib/systemd/systemd-sysctl /etc/sysctl.d/90-tunnels.conf
+# Only a restart reads the settings, and it closes all tunnels of this host for a moment.
+if [ $same = yes ] && systemctl --quiet is-active strongswan; then
+    swanctl --load-all --noprompt
+    # The tunnel may still be open, with the old connection.
+    swanctl --terminate --ike {name} --force >/dev/null 2>&1 || true
+else
+    systemctl restart strongswan
+fi
+systemctl restart {interface}-watch
+"
+    );
+    RenderedFile::public("install.sh".to_owned(), text)
+}
+
+/// An interface of an earlier installation need not be made again.
+fn needs_xfrm_interfaces(interface: &str, id: u32) -> String {
+    format!(
+        "\
+if [ ! -e /sys/class/net/{interface} ] || ! grep -qsF '{MARK}' /etc/systemd/system/{interface}.service; then
+    said=$(ip link add {interface} type xfrm if_id {id} 2>&1) ||
+        refuse \"the network interface {interface} can't be made ($said). If it exists, set another \\`if_id\\` in cluster.toml. \\
+If the kernel has no xfrm interfaces, set \\`policy_based = true\\`. Then render the files of both ends again\"
+    ip link delete {interface}
+fi
+"
+    )
+}

@@ -1,0 +1,182 @@
+//! Every generated file, and that no name changes its structure.
+
+#![expect(clippy::unwrap_used, reason = "what helps a test may panic as the test may")]
+
+use arbiter_config::{LinkConfig, TunnelConfig, TunnelName, parse_links, parse_tunnels};
+use arbiter_setup::tunnels::{
+    End, Link, MARK, RenderedFile, Secret, Tunnel, render, render_link, render_routing,
+};
+use proptest::prelude::*;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+const EXAMPLE: &str = include_str!("../../../cluster.example.toml");
+const TUNNEL: &str = include_str!("../../../tests/reference/tunnel-1.toml");
+const SECOND: &str = include_str!("../../../tests/reference/tunnel-2.toml");
+
+/// Generated files, by their paths.
+type Files = BTreeMap<String, RenderedFile>;
+
+/// The first tunnel of the reference case with a second network and a router behind NAT, and with other keys in addition.
+fn tunnel(more: &str) -> Tunnel {
+    let two_networks = TUNNEL.replace("\"10.10.0.0/16\"", "\"10.10.0.0/16\", \"10.20.0.0/16\"");
+    let text = format!("{EXAMPLE}{two_networks}peer_private = \"10.10.1.100\"\n{more}");
+    let (tunnels, _) =
+        parse_tunnels(Path::new("cluster.toml"), &text).unwrap_or_else(|refused| panic!("{refused}"));
+    let first: &TunnelConfig = &tunnels[0];
+    first.into()
+}
+
+/// The link of each gateway, if the second tunnel has no interface of its own.
+fn links(more: &str) -> Files {
+    let text = format!("{EXAMPLE}{TUNNEL}{SECOND}policy_based = true\nmtu = 1300\n{more}");
+    let links = parse_links(Path::new("cluster.toml"), &text).unwrap_or_else(|refused| panic!("{refused}"));
+    let of = |link: &LinkConfig| {
+        let gateway = &link.gateway;
+        let files = render_link(&Link::of(link, &links)).into_iter();
+        files.map(move |file| (format!("{gateway}/{}", file.path), file)).collect::<Vec<_>>()
+    };
+    links.iter().flat_map(of).collect()
+}
+
+fn secret() -> Secret {
+    Secret::parse("a-key-for-tests-only").unwrap()
+}
+
+fn rendered(tunnel: &Tunnel) -> Files {
+    let of = |end: &End| {
+        let folder = end.folder();
+        let routing = (*end == End::StrongSwan).then(|| render_routing(tunnel, std::slice::from_ref(tunnel)));
+        render(tunnel, *end, &secret())
+            .into_iter()
+            .chain(routing.into_iter().flatten())
+            .map(move |file| (format!("{folder}/{}", file.path), file))
+    };
+    tunnel.ends().iter().flat_map(of).collect()
+}
+
+/// Compares all files with `tests/golden/CASE`, or rewrites them if `UPDATE_GOLDEN` is set.
+#[track_caller]
+fn check(case: &str, files: Files) {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(case);
+    for (path, file) in files {
+        let golden = folder.join(&path);
+        if std::env::var_os("UPDATE_GOLDEN").is_some() {
+            std::fs::create_dir_all(golden.parent().unwrap()).unwrap();
+            std::fs::write(&golden, &file.text).unwrap();
+        }
+        let expected = std::fs::read_to_string(&golden).unwrap_or_default();
+        assert!(
+            file.text == expected,
+            "{case}/{path} differs; if that is meant: UPDATE_GOLDEN=1 cargo test -p arbiter-setup\n\
+             --- expected\n{expected}\n--- found\n{}",
+            file.text
+        );
+    }
+}
+
+#[test]
+fn a_tunnel_with_current_algorithms() {
+    check("modern", rendered(&tunnel("")));
+}
+
+#[test]
+fn a_tunnel_with_ikev1() {
+    check("legacy", rendered(&tunnel("legacy = true\nif_id = 2")));
+}
+
+#[test]
+fn a_tunnel_without_an_xfrm_interface() {
+    check("policy-based", rendered(&tunnel("policy_based = true")));
+}
+
+/// With IKEv1, each pair of an address or network at one end and one at the other has its own child SA.
+#[test]
+fn a_tunnel_with_ikev1_and_without_an_xfrm_interface() {
+    check("legacy-policy-based", rendered(&tunnel("policy_based = true\nlegacy = true")));
+}
+
+#[test]
+fn a_tunnel_over_ipv6() {
+    let mut tunnel = tunnel("");
+    for (side, address) in [(&mut tunnel.gateway, "2001:db8:1::1"), (&mut tunnel.peer, "2001:db8:2::1")] {
+        side.public = address.parse().unwrap();
+        (side.private, side.id) = (None, address.parse().unwrap());
+    }
+    check("ipv6", rendered(&tunnel));
+    assert!(render(&tunnel, End::Cisco, &secret()).is_empty());
+}
+
+/// A test of `arbiter-probe` gives this file to BIRD.
+#[test]
+fn a_router_with_both_tunnels_has_one_file_for_its_routing() {
+    let (first, mut second) = (tunnel(""), tunnel("if_id = 2"));
+    (second.name, second.gateway.inside) = (TunnelName::of("tunnel-2"), "169.254.200.2/30".parse().unwrap());
+    let all = [first, second];
+    let files = render_routing(&all[0], &all);
+    assert_eq!(files, render_routing(&all[1], &all));
+    check("one-router", files.into_iter().take(1).map(|file| (file.path.clone(), file)).collect());
+}
+
+#[test]
+fn with_detours_each_gateway_has_a_link_to_the_other_one() {
+    assert!(links("").is_empty());
+    let files = links("[detour]\n");
+    for script in files.values().filter(|file| file.path.ends_with("detour.sh")) {
+        let at = |rule: &str| script.text.find(rule).unwrap_or_else(|| panic!("{rule}\n{}", script.text));
+        assert!(at("rule 91") < at("rule 92"), "at no time can a packet from the link take a detour");
+    }
+    check("link", files);
+}
+
+#[test]
+fn only_files_for_their_owner_contain_the_secret() {
+    for more in ["", "legacy = true", "policy_based = true"] {
+        let files = rendered(&tunnel(more));
+        let with_secret = files.values().filter(|file| file.text.contains(secret().expose())).count();
+        assert_eq!(with_secret, tunnel(more).ends().len(), "{more}");
+        for (path, file) in files {
+            let mode = if file.text.contains(secret().expose()) { 0o600 } else { 0o644 };
+            assert_eq!(file.mode, mode, "{path}");
+            assert!(file.text.lines().next().unwrap().contains(MARK), "{path}");
+        }
+    }
+}
+
+proptest! {
+    /// The files for a name are those for another name, with the name replaced. The name itself is one word.
+    #[test]
+    fn no_name_changes_the_structure_of_a_file(path in "\\PC{0,20}(\n\\PC{0,9})?|[\"'{}#!\\\\$%\n\t .:=,;]{1,9}") {
+        let mut tunnel = tunnel("");
+        tunnel.name = TunnelName::of("UNUSED");
+        let before = rendered(&tunnel);
+        tunnel.name = TunnelName::of(&path);
+        let name = tunnel.name.to_string();
+        prop_assert!(!name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_".contains(c)));
+        let after = rendered(&tunnel);
+        prop_assert_eq!(before.len(), after.len());
+        for (path, file) in before {
+            let (path, text) = (path.replace("UNUSED", &name), file.text.replace("UNUSED", &name));
+            prop_assert_eq!(&after[&path].text, &text);
+        }
+    }
+}
+
+#[test]
+fn a_shared_tunnel_has_two_gateways_that_do_not_open_it_and_one_peer() {
+    let text = include_str!("../../../deploy/one-tunnel.example.toml");
+    let (tunnels, _) = parse_tunnels(Path::new("cluster.toml"), text).unwrap();
+    let files: Vec<_> = tunnels.iter().map(|it| rendered(&it.into())).collect();
+    let peers: Vec<_> = files.iter().map(|it| it.contains_key("peer-strongswan/install.sh")).collect();
+    assert_eq!(peers, [true, false]);
+    for (files, own) in files.iter().zip(["172.16.1.50", "172.16.2.50"]) {
+        let connection = &files["gateway/etc/swanctl/conf.d/site.conf"].text;
+        for line in [&format!("local_addrs = {own}"), "id = 54.223.192.238", "start_action = none"] {
+            assert!(connection.contains(line), "{connection}");
+        }
+        assert!(
+            files["gateway/etc/systemd/system/ipsec1.service"].text.contains(&format!("{own}/32 dev lo"))
+        );
+        assert!(!files["gateway/usr/local/lib/ipsec1-watch.sh"].text.contains("--initiate"));
+    }
+}

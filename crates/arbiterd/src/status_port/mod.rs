@@ -1,0 +1,92 @@
+//! Connects the status port (`arbiter_web`) with this node. The tests here give it the real answers of the `Admin` service.
+
+#[cfg(test)]
+pub(crate) mod canned;
+#[cfg(test)]
+mod clients;
+#[cfg(test)]
+mod situations;
+#[cfg(test)]
+mod tests;
+
+use crate::admin::AdminService;
+use crate::own_alarms::OwnAlarms;
+use crate::port;
+use crate::tasks::Tasks;
+use arbiter_control::{Control, Snapshot};
+use arbiter_proto::v1;
+use arbiter_proto::v1::admin_server::Admin;
+use arbiter_web::day::{Diary, Today};
+use arbiter_web::{Bounds, Source};
+use async_trait::async_trait;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::net::TcpListener;
+use tonic::Request;
+
+/// Opens the port, if it is configured.
+///
+/// # Errors
+/// The node can't listen on the address.
+pub(crate) async fn listen(on: Option<SocketAddr>) -> anyhow::Result<Option<std::net::TcpListener>> {
+    let Some(on) = on else { return Ok(None) };
+    let listener = port::listen(on, "http", "does another program use this port?").await?;
+    tracing::info!(address = %listener.local_addr()?, "status page and metrics");
+    Ok(Some(listener.into_std()?))
+}
+
+/// Serves requests until the node ends.
+pub(crate) fn start(tasks: &Tasks, listener: std::net::TcpListener, source: NodeSource, lease_ms: u64) {
+    let parts = (Arc::new(listener), Arc::new(source), tasks.stop());
+    tasks.keep("status port", parts, move |(listener, source, stop)| async move {
+        match listener.try_clone().and_then(TcpListener::from_std) {
+            Ok(listener) => arbiter_web::serve(listener, Bounds::USUAL, source, lease_ms, stop).await,
+            Err(error) => tracing::error!(%error, "can't use the socket of the status port"),
+        }
+    });
+}
+
+/// The source of a running node: its control loop and its `Admin` service.
+pub(crate) struct NodeSource {
+    pub admin: Arc<AdminService>,
+    pub control: Control,
+    pub own_alarms: OwnAlarms,
+    pub diary: Diary,
+    pub other_pages: BTreeMap<String, String>,
+}
+
+#[async_trait]
+impl Source for NodeSource {
+    async fn snapshot(&self) -> Result<Snapshot, String> {
+        let mut snapshot = self.control.snapshot().await.map_err(|error| error.to_string())?;
+        self.own_alarms.add_to(&mut snapshot);
+        Ok(snapshot)
+    }
+
+    fn certificate_days_left(&self) -> Option<u64> {
+        self.own_alarms.trust.days_left()
+    }
+
+    fn other_pages(&self) -> BTreeMap<String, String> {
+        self.other_pages.clone()
+    }
+
+    async fn status(&self, stale: bool) -> Result<v1::StatusReply, String> {
+        let asking = Some(v1::Asking { stale, forwarded: false });
+        let reply = self.admin.status(Request::new(v1::StatusRequest { asking })).await;
+        reply.map(tonic::Response::into_inner).map_err(|status| status.message().to_owned())
+    }
+
+    async fn history(&self, stale: bool, limit: u32) -> Result<Vec<v1::Event>, String> {
+        let asking = Some(v1::Asking { stale, forwarded: false });
+        let request = v1::HistoryRequest { asking, limit, ..v1::HistoryRequest::default() };
+        let reply = self.admin.history(Request::new(request)).await;
+        reply.map(|reply| reply.into_inner().events).map_err(|status| status.message().to_owned())
+    }
+
+    async fn today(&self) -> Result<Today, String> {
+        let snapshot = self.control.snapshot().await.map_err(|error| error.to_string())?;
+        Ok(self.diary.today(&snapshot))
+    }
+}
