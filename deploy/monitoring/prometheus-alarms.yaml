@@ -387,6 +387,13 @@ groups:
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the disk of a node is almost full"
           description: "free space on the file system with the node's data folder: `df -h` and `du -xh --max-depth=2 /`"
+      - alert: RouteArbiterTaskDied
+        expr: max by (job, subject) (arbiter_alarm_active{code="task-died"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a background task of a node has died"
+          description: "look for the error in the node's log, and report it: `journalctl -p err -u arbiterd`"
       - alert: RouteArbiterProcessorShort
         expr: max by (job, subject) (arbiter_alarm_active{code="processor-short"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
