@@ -244,10 +244,11 @@ fn is_untold(state: &ClusterState, open: &OpenIncident) -> bool {
     })
 }
 
-/// Whether another node leads. This one may only know that from the reports of others, which then pass its own on, too.
+/// Whether another node leads, and hears this one. This one may only know that from reports that others pass on. A report is fresh only if its
+/// sender has heard this node.
 fn is_led_by_another(snapshot: &Snapshot) -> bool {
-    let follows =
-        |report: &Report| report.leader.is_some_and(|(it, ms)| it != snapshot.me && ms <= HEARD_WITHIN_MS);
+    let leads = |(it, ms)| it != snapshot.me && ms <= HEARD_WITHIN_MS && snapshot.is_fresh(it);
+    let follows = |report: &Report| report.leader.is_some_and(leads);
     let mut others = snapshot.reports.iter().map(|(report, _)| report).filter(|it| it.node != snapshot.me);
     snapshot.leader.is_some_and(|leader| leader != snapshot.me)
         || others.any(|report| follows(report) && snapshot.is_fresh(report.node))

@@ -2,7 +2,7 @@
 
 use super::last_contact::LastContact;
 use super::replaced_log::check_still_leads;
-use super::transfer::{AppendResult, SHORT_BYTES, Transfer, heartbeat, last_of, timeout_for};
+use super::transfer::{AppendResult, SHORT_BYTES, Span, Transfer, heartbeat, last_of, timeout_for};
 use super::{Answer, Call, Wire, WireError, payload};
 use crate::admission::AdmissionControl;
 use crate::types::{TypeConfig, Vote};
@@ -54,7 +54,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
     async fn new_client(&mut self, target: u64, node: &BasicNode) -> PeerNetwork {
         let connection = PeerConnection { network: self.clone(), target, address: node.addr.clone() };
-        PeerNetwork { connection, transfer: Mutex::new(None) }
+        PeerNetwork { connection, transfer: Mutex::new(None), unanswered: None }
     }
 }
 
@@ -62,6 +62,8 @@ pub struct PeerNetwork {
     connection: PeerConnection,
     /// A message with entries that takes longer than one heartbeat interval. The lock is never contended.
     transfer: Mutex<Option<Transfer>>,
+    /// The last short message with entries, if its time has run out.
+    unanswered: Option<Span>,
 }
 
 #[derive(Clone)]
@@ -158,7 +160,7 @@ impl PeerConnection {
 impl RaftNetwork<TypeConfig> for PeerNetwork {
     async fn append_entries(
         &mut self,
-        rpc: AppendEntriesRequest<TypeConfig>,
+        mut rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> AppendResult {
         let (kind, deadline) = (RPCTypes::AppendEntries, deadline(&option));
@@ -167,8 +169,13 @@ impl RaftNetwork<TypeConfig> for PeerNetwork {
         }
         let newest = *self.connection.network.vote.borrow();
         check_still_leads(&rpc, newest).map_err(|why| Unreachable::from(AnyError::error(why)))?;
+        let wanted = last_of(&rpc);
+        if let Some(before) = self.unanswered.take().filter(|before| before.has_same_start(&rpc)) {
+            before.cut(&mut rpc);
+        }
+        let span = Span::of(&rpc);
         let transfer = self.transfer.get_mut().unwrap_or_else(PoisonError::into_inner);
-        transfer.take_if(|transfer| !transfer.has_same_start(&rpc));
+        transfer.take_if(|transfer| !transfer.span.has_same_start(&rpc));
         let under_way = match transfer {
             Some(under_way) => {
                 // openraft takes the result as proof that the peer renewed the lease with *this* call. So the peer is
@@ -184,11 +191,15 @@ impl RaftNetwork<TypeConfig> for PeerNetwork {
                 let request = self.connection.encode(&rpc, Vec::new())?;
                 let timeout = timeout_for(request.payload.len(), deadline);
                 if request.payload.len() <= SHORT_BYTES {
-                    return self.connection.send(kind, request, deadline).await;
+                    // Set before the call, because openraft may cancel it.
+                    self.unanswered = Some(span);
+                    let answer = self.connection.send(kind, request, deadline).await;
+                    self.unanswered.take_if(|_| !matches!(answer, Err(RPCError::Timeout(_))));
+                    return answer.map(|answer| span.as_answer_to(wanted, answer));
                 }
                 let connection = self.connection.clone();
                 let answer = async move { connection.send(kind, request, timeout).await };
-                transfer.insert(Transfer::new(&rpc, answer.boxed()))
+                transfer.insert(Transfer { span, answer: answer.boxed() })
             }
         };
         let Ok(answer) = tokio::time::timeout(deadline, &mut under_way.answer).await else {
@@ -197,7 +208,7 @@ impl RaftNetwork<TypeConfig> for PeerNetwork {
             let target = self.connection.target;
             return Err(Timeout { action: kind, id, target, timeout: deadline }.into());
         };
-        let answer = answer.map(|answer| under_way.as_answer_to(last_of(&rpc), answer));
+        let answer = answer.map(|answer| under_way.span.as_answer_to(wanted, answer));
         *transfer = None;
         answer
     }

@@ -4,6 +4,9 @@
 //! from the start. On a slow network they would never arrive, and neither would anything behind them. So a long message
 //! continues when openraft cancels it. When openraft sends the same entries again, the peer gets a heartbeat, so that
 //! it still hears its leader, and openraft waits for the message that is already being sent.
+//!
+//! A short message is sent again, but without the entries that have come since. A peer with a slow disk answers at once if it has stored all
+//! entries of a message. If each repetition had a new one, it would never answer in time, and nothing would be committed.
 
 use super::client::Failure;
 use crate::types::{LogId, TypeConfig, Vote};
@@ -21,27 +24,35 @@ const SLOWEST_BYTES_PER_MS: usize = 1024;
 
 pub(super) type AppendResult = Result<AppendEntriesResponse<u64>, Failure<RaftError<u64>>>;
 
-/// A long message to one peer. Each peer has at most one. Dropping it cancels it; openraft does this with the whole
-/// connection when the leadership or the membership changes.
-pub(super) struct Transfer {
+/// Which entries a message has.
+#[derive(Clone, Copy)]
+pub(super) struct Span {
     vote: Vote,
     after: Option<LogId>,
     last: Option<LogId>,
+}
+
+/// A long message to one peer. Each peer has at most one. Dropping it cancels it; openraft does this with the whole
+/// connection when the leadership or the membership changes.
+pub(super) struct Transfer {
+    pub(super) span: Span,
+    /// The peer's answer. It must end by itself, after [`timeout_for`].
     pub(super) answer: BoxFuture<'static, AppendResult>,
 }
 
-impl Transfer {
-    /// `answer` is the peer's answer to the request. It must end by itself, after [`timeout_for`].
-    pub(super) fn new(
-        request: &AppendEntriesRequest<TypeConfig>,
-        answer: BoxFuture<'static, AppendResult>,
-    ) -> Self {
-        Self { vote: request.vote, after: request.prev_log_id, last: last_of(request), answer }
+impl Span {
+    pub(super) fn of(request: &AppendEntriesRequest<TypeConfig>) -> Self {
+        Self { vote: request.vote, after: request.prev_log_id, last: last_of(request) }
     }
 
     /// Whether the request starts with the same entries. A leader has only one log, so it is enough to compare the position.
     pub(super) fn has_same_start(&self, request: &AppendEntriesRequest<TypeConfig>) -> bool {
         (self.vote, self.after) == (request.vote, request.prev_log_id)
+    }
+
+    /// Removes the later entries from a request with the same start.
+    pub(super) fn cut(&self, request: &mut AppendEntriesRequest<TypeConfig>) {
+        request.entries.retain(|entry| Some(entry.log_id) <= self.last);
     }
 
     /// Converts the answer to this message into an answer to a request that may contain more entries.
@@ -82,7 +93,6 @@ pub(super) fn heartbeat(request: &AppendEntriesRequest<TypeConfig>) -> AppendEnt
 mod tests {
     use super::*;
     use crate::network::replaced_log::tests::{self, at};
-    use futures::FutureExt;
 
     fn request(after: u64, last: u64) -> AppendEntriesRequest<TypeConfig> {
         tests::request(after, after + 1..=last)
@@ -90,7 +100,7 @@ mod tests {
 
     #[test]
     fn the_answer_covers_only_the_entries_in_the_message() {
-        let sent = Transfer::new(&request(3, 5), futures::future::pending().boxed());
+        let sent = Span::of(&request(3, 5));
         let success = || AppendEntriesResponse::Success;
         assert!(sent.has_same_start(&request(3, 7)) && !sent.has_same_start(&request(4, 7)));
         assert_eq!(sent.as_answer_to(last_of(&request(3, 5)), success()), success());

@@ -246,3 +246,24 @@ async fn after_a_failed_barrier_a_node_acknowledges_nothing_and_reports_a_fatal_
     assert!(propose(&node, 3).await.is_err());
     assert!(!remembers(&node, 2));
 }
+
+/// Each write takes longer than the leader waits for an answer, and new entries come faster than the follower stores them.
+#[tokio::test]
+async fn a_follower_with_a_slow_disk_acknowledges_while_proposals_go_on() {
+    let (network, disks) = (LocalNetwork::default(), [MemStore::new(), MemStore::new()]);
+    let nodes = [start(1, 2, &disks[0], &network).await, start(2, 2, &disks[1], &network).await];
+    let leads = |node: &RaftNode| node.view().borrow().leads() && node.state().borrow().cluster_id.is_some();
+    until("somebody leads a formed cluster", || nodes.iter().any(leads)).await;
+    let leader = usize::from(leads(&nodes[1]));
+    disks[1 - leader].set_sync_latency(Duration::from_millis(300));
+    // A message has at most 64 entries, so from then on the messages would not grow anyway.
+    for number in 1..=60 {
+        let node = nodes[leader].clone();
+        tokio::spawn(async move { propose(&node, number).await });
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        if remembers(&nodes[leader], 10) {
+            return;
+        }
+    }
+    panic!("the tenth entry is not committed after fifty more");
+}
