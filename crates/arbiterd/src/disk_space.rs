@@ -1,7 +1,6 @@
 //! A warning before the disk of a node is full. Without space the node ends, because it can't store the log.
 
-use arbiter_control::Snapshot;
-use arbiter_core::health::{self, Alarm, Code};
+use arbiter_core::health::{Alarm, Code};
 use std::path::Path;
 
 /// Less free space than this, and than a tenth of the file system, is little. The node itself needs some MiB: what fills a disk is something
@@ -19,14 +18,6 @@ pub(crate) fn alarm(folder: &Path, node: &str) -> Option<Alarm> {
 
 const fn is_little(free: u64, all: u64) -> bool {
     free < LITTLE_BYTES && free < all / 10
-}
-
-/// Replaces this node's alarm from the last examination with the current one.
-pub(crate) fn warn_in(folder: &Path, snapshot: &mut Snapshot) {
-    let node = snapshot.state.policy.node_name(snapshot.me);
-    snapshot.alarms.retain(|alarm| alarm.code != Code::DiskFills || alarm.subject != node);
-    snapshot.alarms.extend(alarm(folder, &node));
-    health::sort(&mut snapshot.alarms);
 }
 
 #[cfg(test)]
@@ -47,8 +38,13 @@ mod tests {
         }
         let mut snapshot = crate::status_port::canned::trouble();
         let node = snapshot.state.policy.node_name(snapshot.me);
-        snapshot.alarms.push(Alarm::new(Code::DiskFills, node, "an hour ago"));
-        warn_in(Path::new("/proc"), &mut snapshot);
+        snapshot.alarms.push(Alarm::new(Code::DiskFills, &node, "an hour ago"));
+        crate::own_alarms::replace(
+            &mut snapshot,
+            &node,
+            &[Code::DiskFills],
+            alarm(Path::new("/proc"), &node),
+        );
         assert!(
             !snapshot.alarms.iter().any(|alarm| alarm.code == Code::DiskFills),
             "the kernel's files need no space"

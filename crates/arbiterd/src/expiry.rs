@@ -1,7 +1,6 @@
 //! Alarms for certificates of this node that expire soon or have expired.
 
-use arbiter_control::Snapshot;
-use arbiter_core::health::{self, Alarm, Code};
+use arbiter_core::health::{Alarm, Code};
 use arbiter_tls::{Credentials, SECONDS_PER_DAY, days, wall_seconds};
 
 /// The warning starts 30 days before the end. The log warns at the same time.
@@ -30,18 +29,6 @@ pub(crate) fn alarms(credentials: &Credentials, node: &str) -> Vec<Alarm> {
         Alarm::new(Code::CertificateOver, node, detail).with_remedy(remedy)
     });
     alarms_at(&ends, node, wall_seconds()).into_iter().chain(refused).collect()
-}
-
-/// Replaces the certificate alarms of this node from the last examination with current ones.
-pub(crate) fn warn_in(credentials: &Credentials, snapshot: &mut Snapshot) {
-    let node = snapshot.state.policy.node_name(snapshot.me);
-    let found = alarms(credentials, &node);
-    let is_stale = |alarm: &Alarm| {
-        matches!(alarm.code, Code::CertificateEnds | Code::CertificateOver) && alarm.subject == node
-    };
-    snapshot.alarms.retain(|alarm| !is_stale(alarm));
-    snapshot.alarms.extend(found);
-    health::sort(&mut snapshot.alarms);
 }
 
 fn alarms_at(ends: &Ends, node: &str, now: u64) -> Vec<Alarm> {

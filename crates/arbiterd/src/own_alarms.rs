@@ -9,6 +9,7 @@ use crate::selected_tables::SelectedTables;
 use crate::tasks::Tasks;
 use crate::trust::Trust;
 use arbiter_control::Snapshot;
+use arbiter_core::health::{self, Alarm, Code};
 use arbiter_notify::Results;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -29,11 +30,24 @@ impl OwnAlarms {
     /// Adds the alarms to a snapshot of the control loop.
     pub fn add_to(&self, snapshot: &mut Snapshot) {
         self.file.warn_in(snapshot);
-        self.trust.warn_in(snapshot);
+        let node = snapshot.state.policy.node_name(snapshot.me);
+        replace(snapshot, &node, &[Code::CertificateEnds, Code::CertificateOver], self.trust.alarms(&node));
         self.send_errors.explain_in(snapshot);
         self.tables.warn_in(snapshot);
         self.notified.add_to(&mut snapshot.alarms);
-        self.tasks.warn_in(snapshot);
-        disk_space::warn_in(&self.data_dir, snapshot);
+        replace(snapshot, &node, &[Code::TaskDied], self.tasks.alarm(&node));
+        replace(snapshot, &node, &[Code::DiskFills], disk_space::alarm(&self.data_dir, &node));
+        health::sort(&mut snapshot.alarms);
     }
+}
+
+/// Replaces what the last examination has found on this node with what is so now.
+pub(crate) fn replace(
+    snapshot: &mut Snapshot,
+    node: &str,
+    codes: &[Code],
+    current: impl IntoIterator<Item = Alarm>,
+) {
+    snapshot.alarms.retain(|alarm| !codes.contains(&alarm.code) || alarm.subject != node);
+    snapshot.alarms.extend(current);
 }

@@ -3,8 +3,7 @@
 //! The node goes on meanwhile. A defect in notifications or metrics is the same on all nodes, and must not cost the cluster its majority.
 //! Only without Raft, the control loop or the gRPC server does a node end (`Node::until_ended`).
 
-use arbiter_control::Snapshot;
-use arbiter_core::health::{self, Alarm, Code};
+use arbiter_core::health::{Alarm, Code};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -101,14 +100,6 @@ impl Tasks {
         let named: Vec<String> =
             recent.map(|(name, (count, _))| format!("{name} ({count} so far)")).collect();
         (!named.is_empty()).then(|| Alarm::new(Code::TaskDied, node, named.join(", ")))
-    }
-
-    /// Replaces this node's alarm from the last examination with the current one.
-    pub fn warn_in(&self, snapshot: &mut Snapshot) {
-        let node = snapshot.state.policy.node_name(snapshot.me);
-        snapshot.alarms.retain(|alarm| alarm.code != Code::TaskDied || alarm.subject != node);
-        snapshot.alarms.extend(self.alarm(&node));
-        health::sort(&mut snapshot.alarms);
     }
 }
 

@@ -5,7 +5,6 @@ use crate::node_addresses::NodeAddresses;
 use crate::tasks::Tasks;
 use anyhow::Context;
 use arbiter_config::{LocalConfig, TlsFiles};
-use arbiter_control::Snapshot;
 use arbiter_core::health::Alarm;
 use arbiter_core::ids::NodeId;
 use arbiter_raft::network::Dial;
@@ -96,13 +95,6 @@ impl Trust {
     /// The alarms for this node's certificates at this moment.
     pub fn alarms(&self, node: &str) -> Vec<Alarm> {
         self.credentials.as_ref().map(|credentials| expiry::alarms(credentials, node)).unwrap_or_default()
-    }
-
-    /// Updates these alarms in a snapshot.
-    pub fn warn_in(&self, snapshot: &mut Snapshot) {
-        if let Some(credentials) = &self.credentials {
-            expiry::warn_in(credentials, snapshot);
-        }
     }
 
     /// Accepts connections, and checks their certificates.
