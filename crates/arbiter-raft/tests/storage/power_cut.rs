@@ -248,7 +248,7 @@ async fn after_a_failed_barrier_a_node_acknowledges_nothing_and_reports_a_fatal_
 }
 
 /// Each write takes longer than the leader waits for an answer, and new entries come faster than the follower stores them.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_follower_with_a_slow_disk_acknowledges_while_proposals_go_on() {
     let (network, disks) = (LocalNetwork::default(), [MemStore::new(), MemStore::new()]);
     let nodes = [start(1, 2, &disks[0], &network).await, start(2, 2, &disks[1], &network).await];
