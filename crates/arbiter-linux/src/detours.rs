@@ -16,6 +16,7 @@ use crate::netlink::rules::Rule;
 use crate::netlink::tables::{self, RouteType};
 use crate::netlink::{Netlink, connections, interface, rules};
 use crate::route::{KernelRoute, Net, PROTOCOL, contains};
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
@@ -146,10 +147,10 @@ pub async fn check_own_tunnels(destinations: &[Net]) -> Result<(), String> {
 pub async fn check_link(destinations: &[Net], own: Option<Ipv4Addr>) -> Result<Vec<Net>, String> {
     interface(LINK).map_err(|error| error.to_string())?;
     let rules = rules::all().await.map_err(|error| error.to_string())?;
-    let (mut ready, mut missing) = (Vec::new(), None);
+    let (mut ready, mut missing, mut read) = (Vec::new(), None, BTreeMap::new());
     for &destination in destinations {
         match is_ready(&rules, destination, own) {
-            Ok(named) if has_another_way(destination, named).await? => {
+            Ok(named) if has_another_way(destination, named, &mut read).await? => {
                 let (address, length) = destination;
                 missing.get_or_insert(format!(
                     "{address}/{length} has a route of its own, and no routing rule for the link names it"
@@ -163,10 +164,18 @@ pub async fn check_link(destinations: &[Net], own: Option<Ipv4Addr>) -> Result<V
 }
 
 /// Whether a part of the network that a rule names has a route of its own. Over the link, its packets would enter the tunnel of the whole.
-async fn has_another_way(part: Net, named: Option<Net>) -> Result<bool, String> {
+/// `read`: the routes within each such network, so that they are read once for all its parts.
+async fn has_another_way(
+    part: Net,
+    named: Option<Net>,
+    read: &mut BTreeMap<Net, BTreeSet<Net>>,
+) -> Result<bool, String> {
     let Some(whole) = named.filter(|named| *named != part) else { return Ok(false) };
-    let routed = routed_within(&[whole]).await.map_err(|error| error.to_string())?;
-    Ok(routed.into_iter().any(|route| route != whole && contains(route, part)))
+    let routed = match read.entry(whole) {
+        Entry::Occupied(known) => known.into_mut(),
+        Entry::Vacant(new) => new.insert(routed_within(&[whole]).await.map_err(|error| error.to_string())?),
+    };
+    Ok(routed.iter().any(|route| *route != whole && contains(*route, part)))
 }
 
 /// Returns the network that the refusing rule names.

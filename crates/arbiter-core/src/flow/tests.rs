@@ -140,8 +140,7 @@ fn a_gateway_that_does_not_forward_may_still_get_the_answers() {
     let drops = healthy.says(1, "kernel", Verdict::Down, 500);
     assert_eq!(node.sees(&drops), [Stopped, Unknown]);
     assert_eq!(node.sees(&drops.clone().tunnel_down(1, 500)), [Stopped, Passes]);
-    let mut silent = drops;
-    silent.nodes.get_mut(&NodeId(1)).unwrap().age_ms = Some(6_000);
+    let silent = drops.silent(1, 6_000);
     assert_eq!(node.sees(&silent), [Unknown, Unknown], "its node hangs, and withdraws nothing");
 }
 

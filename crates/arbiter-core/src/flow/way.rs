@@ -7,7 +7,7 @@ use crate::ids::{GatewayId, NodeId, PathId, RouteId};
 use crate::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
 use crate::report::Report;
 use crate::verdict::{self, Freshness, Judgement, Prospect};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn decides_by_packets(probe: &Probe) -> bool {
     probe.role == ProbeRole::Required && probe.kind.sends_packets()
@@ -19,19 +19,27 @@ pub(super) struct Ways<'a> {
     said: BTreeMap<&'a PathId, Vec<(&'a Probe, &'a ProbeFact)>>,
     /// The gateways that don't forward packets, each with what shows it.
     dropping: BTreeMap<&'a GatewayId, String>,
+    /// The paths whose `forwarding` probe was `Down` in the last report of a node that is not heard, each with this node.
+    last_dropping: BTreeSet<(&'a PathId, NodeId)>,
 }
 
 impl<'a> Ways<'a> {
     pub fn new(sight: &'a Sight<'a>) -> Self {
         let (policy, evidence) = (&*sight.state.policy, sight.evidence);
-        let mut ways = Self { sight, said: BTreeMap::new(), dropping: BTreeMap::new() };
+        let mut ways =
+            Self { sight, said: BTreeMap::new(), dropping: BTreeMap::new(), last_dropping: BTreeSet::new() };
         for probe in &policy.probes {
             let Subject::Path(path) = &probe.subject else { continue };
             for node in &probe.observers {
                 let fact = evidence.nodes.get(node).and_then(|facts| facts.probes.get(&probe.id));
-                let Some(fact) = fact.filter(|_| ways.is_heard(*node)) else { continue };
+                let Some(fact) = fact else { continue };
+                let drops = probe.kind == ProbeKind::Forwarding && fact.state == Verdict::Down;
+                if !ways.is_heard(*node) {
+                    ways.last_dropping.extend(drops.then_some((path, *node)));
+                    continue;
+                }
                 ways.said.entry(path).or_default().push((probe, fact));
-                if probe.kind == ProbeKind::Forwarding && fact.state == Verdict::Down {
+                if drops {
                     let gateway = policy.gateway_of_node(*node).map(|gateway| &gateway.id);
                     ways.dropping.extend(gateway.map(|id| (id, format!("probe {} is Down", probe.id))));
                 }
@@ -159,16 +167,14 @@ impl<'a> Ways<'a> {
 
     /// A node that falls silent no longer tells its router that its gateway does not forward. Its last word counts while the host lives.
     fn last_known_to_drop(&self, id: &PathId) -> Option<String> {
-        let (policy, judged) = (&self.sight.state.policy, self.sight.paths.get(id)?);
-        if judged.verdict != Verdict::Unknown || policy.address_of(id).is_some() {
+        if self.last_dropping.is_empty() {
             return None;
         }
-        let gateway =
-            policy.gateway(policy.path(id)?.gateway.as_ref()?).filter(|it| !self.is_heard(it.node))?;
-        let (facts, subject) = (self.sight.evidence.nodes.get(&gateway.node)?, Subject::Path(id.clone()));
-        let mut kernels = policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Forwarding);
-        let drops =
-            kernels.any(|probe| facts.probes.get(&probe.id).is_some_and(|it| it.state == Verdict::Down));
+        let (policy, judged) = (&self.sight.state.policy, self.sight.paths.get(id)?);
+        let gateway = policy.gateway(policy.path(id)?.gateway.as_ref()?)?;
+        let drops = self.last_dropping.contains(&(id, gateway.node))
+            && judged.verdict == Verdict::Unknown
+            && policy.address_of(id).is_none();
         drops.then(|| {
             format!(
                 "answers may return through {}, which did not forward packets when it was last heard",
