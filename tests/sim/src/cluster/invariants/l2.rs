@@ -154,11 +154,14 @@ async fn wait_until(sim: &Sim, most_ms: u64, has_come: impl Fn() -> bool) -> boo
     true
 }
 
-/// Whether a majority can find that a gateway is dead. Members that were added later send no probes in these runs.
+/// Whether a majority can find that a gateway is dead. That takes two other voters. Members that were added later send no probes in these
+/// runs.
 pub(crate) fn majority_probes(sim: &Sim) -> bool {
     let voters =
         sim.leader().and_then(|leader| sim.raft(leader)).map(|raft| raft.view().borrow().voters.clone());
-    voters.is_some_and(|voters| voters.iter().all(|voter| sim.policy.node(*voter).is_some()))
+    voters.is_some_and(|voters| {
+        voters.len() >= 3 && voters.iter().all(|voter| sim.policy.node(*voter).is_some())
+    })
 }
 
 /// Makes the gateway the leader, and waits until all nodes have its log, because a witness without the newest entry could not succeed it.
