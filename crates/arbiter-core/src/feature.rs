@@ -66,6 +66,8 @@ pub enum Feature {
     Outages,
     /// A probe may check a route, and may have several targets.
     ProbesOfRoutes,
+    /// A cluster can be formed with these rules. Before, it begins with the first ones.
+    FormedByRules,
 }
 
 impl Feature {
@@ -95,7 +97,8 @@ impl Feature {
             | Self::CallsNameTheirNode
             | Self::BatchedBookkeeping
             | Self::Outages
-            | Self::ProbesOfRoutes => 7,
+            | Self::ProbesOfRoutes
+            | Self::FormedByRules => 7,
         }
     }
 }

@@ -12,7 +12,9 @@ mod obstacles;
 use obstacles::Progress;
 pub(crate) use obstacles::{Answers, has_been_led, several_clusters, wait_for, wait_for_leader};
 
-use crate::formation::{ASK_EVERY, MEMBER_CHECK_EVERY, NO_LEADER_TIMEOUT, REFUSED_EVERY, query_peers};
+use crate::formation::{
+    ASK_EVERY, MEMBER_CHECK_EVERY, NO_LEADER_TIMEOUT, REFUSED_EVERY, query_disk, query_peers,
+};
 use crate::identity::Identity;
 use crate::network::{Answer, Call};
 use crate::node::Inner;
@@ -20,6 +22,7 @@ use crate::propose::propose_on;
 use crate::settings::{MemberSettings, QUESTION_TIMEOUT, Settings};
 use crate::view::Standing;
 use arbiter_core::command::{Command, Proposal};
+use arbiter_core::feature::{Feature, RULES_VERSION};
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use arbiter_proto::v1::{FormationReply, FormationState, FoundRequest, Founder};
 use futures::future::join_all;
@@ -173,15 +176,25 @@ async fn send_record(node: &Inner, founders: &BTreeMap<NodeId, Incarnation>) -> 
 /// Proposes the cluster's first command. If another leader commits it again, `apply` refuses it and changes nothing.
 async fn commit_record(node: &Inner, founders: &BTreeMap<NodeId, Incarnation>) {
     let Ok(cluster_id) = node.admission.cluster() else { return };
-    let command = Command::Form {
-        cluster_id,
-        policy: Box::new(node.settings.seed_policy.clone()),
-        members: founders.iter().map(|(id, disk)| (*id, *disk)).collect(),
-        mode: node.settings.seed_mode,
+    let (policy, mode) = (Box::new(node.settings.seed_policy.clone()), node.settings.seed_mode);
+    let members = founders.iter().map(|(id, disk)| (*id, *disk)).collect();
+    let rules_version = common_rules(node, founders).await;
+    let command = if Feature::FormedByRules.is_in(rules_version) {
+        Command::FormByRules { rules_version, cluster_id, policy, members, mode }
+    } else {
+        Command::Form { cluster_id, policy, members, mode }
     };
     let proposal = Proposal { wall_ms: (node.wall_ms)(), command };
     match propose_on(&node.raft, &node.proposals, proposal, FORM_TIMEOUT).await {
         Ok((at, _)) => tracing::info!(index = at.index.0, "the cluster is formed"),
         Err(error) => node.admission.log_refusal("the cluster is not formed yet", &error.to_string()),
     }
+}
+
+/// The newest rules that all founding nodes know. 0 if one of them does not say so now: then a leader raises the rules later.
+async fn common_rules(node: &Inner, founders: &BTreeMap<NodeId, Incarnation>) -> u32 {
+    let others = founders.keys().filter(|id| **id != node.settings.node);
+    let answers = join_all(others.map(|id| query_disk(node, *id))).await;
+    let known = answers.into_iter().map(|answer| answer.ok().flatten().map_or(0, |it| it.rules_supported));
+    known.fold(RULES_VERSION, u32::min)
 }

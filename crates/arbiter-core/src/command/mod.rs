@@ -61,6 +61,17 @@ pub enum Command {
         #[serde(default)]
         mode: Mode,
     },
+    /// The same, with later rules than the first. Since rules version 7.
+    ///
+    /// It is a command of its own, because an older node that joins later would ignore a new field, and then compute another state.
+    FormByRules {
+        /// The newest that all founding members know.
+        rules_version: u32,
+        cluster_id: ClusterId,
+        policy: Box<Policy>,
+        members: Vec<(NodeId, Incarnation)>,
+        mode: Mode,
+    },
     /// An operator admits a node's new disk, after its old one was lost.
     Readmit {
         node: NodeId,

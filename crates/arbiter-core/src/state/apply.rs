@@ -29,8 +29,11 @@ impl ClusterState {
         let wall_ms = proposal.wall_ms;
         match &proposal.command {
             Command::Form { cluster_id, policy, members, mode } => {
-                self.form(cluster_id, policy, members, *mode)?;
-                self.remember(at, wall_ms, Event::Formed { cluster_id: cluster_id.clone() });
+                self.form(at, wall_ms, cluster_id, policy, members, *mode)
+            }
+            Command::FormByRules { rules_version, cluster_id, policy, members, mode } => {
+                self.form(at, wall_ms, cluster_id, policy, members, *mode)?;
+                self.rules_version = *rules_version;
                 Ok(Applied::Accepted)
             }
             _ if self.cluster_id.is_none() => Err(Refusal::NotFormed),
@@ -99,11 +102,13 @@ impl ClusterState {
 
     fn form(
         &mut self,
+        at: EntryId,
+        wall_ms: UnixMs,
         cluster_id: &ClusterId,
         policy: &Policy,
         members: &[(NodeId, Incarnation)],
         mode: Mode,
-    ) -> Result<(), Refusal> {
+    ) -> Answer {
         if let Some(formed) = &self.cluster_id {
             return Err(Refusal::AlreadyFormed(formed.clone()));
         }
@@ -114,7 +119,8 @@ impl ClusterState {
         self.members = members.iter().map(|(node, disk)| (*node, Member::with(*disk))).collect();
         self.formed_at = self.log_now();
         self.overrides.mode = mode;
-        Ok(())
+        self.remember(at, wall_ms, Event::Formed { cluster_id: cluster_id.clone() });
+        Ok(Applied::Accepted)
     }
 
     /// The epoch is the index of this entry. Log time continues where the entries of the last epoch left it, so the

@@ -13,6 +13,7 @@ use crate::settings::QUESTION_TIMEOUT;
 use crate::types::TypeConfig;
 use crate::view::Standing;
 use arbiter_core::command::{Applied, Command, Proposal, Refusal};
+use arbiter_core::feature::RULES_VERSION;
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use arbiter_proto::v1::{
     Admission, AdmitReply, AdmitRequest, CallElectionReply, CallElectionRequest, FormationReply,
@@ -226,6 +227,7 @@ fn formation(node: &Inner, request: &FormationRequest) -> Result<Answer, WireErr
             index: last.index,
         }),
         founder,
+        rules_supported: RULES_VERSION,
     }))
 }
 

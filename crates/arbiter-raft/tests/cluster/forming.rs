@@ -2,6 +2,7 @@
 
 use crate::found_alone::found_alone;
 use crate::harness::Cluster;
+use arbiter_core::feature::RULES_VERSION;
 use arbiter_core::ids::{Incarnation, NodeId};
 use arbiter_raft::{OpenError, RaftNode, Standing};
 use std::collections::BTreeMap;
@@ -32,6 +33,7 @@ async fn three_nodes_form_a_cluster_by_themselves() {
     let mut cluster = Cluster::new(3).await;
     cluster.start_all().await;
     assert_formed_once(&cluster).await;
+    assert_eq!(cluster.state(1).rules_version, RULES_VERSION, "it begins with the newest rules");
 }
 
 /// With one thread, no task of the node runs between its start and the assertion.

@@ -322,7 +322,7 @@ impl Script {
         }
     }
 
-    /// Several records in one entry. Only the note takes effect.
+    /// The commands of rules version 7. Only the note takes effect.
     fn bookkeeping(&mut self) {
         for version in 6..=7 {
             let (stamp, supported_by) = (self.stamp(), [1, 2, 3, 4].map(NodeId).to_vec());
@@ -334,5 +334,7 @@ impl Script {
             Record::Proved { address: route(9), index: LogIndex(40) },
         ];
         self.accept(Command::Records { stamp: self.stamp(), records });
+        let Command::Form { cluster_id, policy, members, mode } = Self::form() else { panic!("it forms") };
+        self.refuse(Command::FormByRules { rules_version: 7, cluster_id, policy, members, mode });
     }
 }

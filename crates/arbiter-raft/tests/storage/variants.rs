@@ -53,7 +53,9 @@ pub fn in_log(entries: &[Entry]) -> BTreeSet<Variant> {
 /// Collects the variants in a command. For a new kind of command, add its variants here and an entry in `script.rs`.
 fn collect(command: &Command, found: &mut BTreeSet<Variant>) {
     match command {
-        Command::Form { mode, .. } => found.extend([variant("mode", mode)]),
+        Command::Form { mode, .. } | Command::FormByRules { mode, .. } => {
+            found.extend([variant("mode", mode)])
+        }
         Command::Member { step, .. } => found.extend([variant("step", step)]),
         Command::Intents(batch) => {
             for intent in &batch.intents {
