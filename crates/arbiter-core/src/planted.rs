@@ -146,6 +146,8 @@ pub enum Bug {
     WithdrawsRegardless,
     /// A detour also takes the packets for more specific destinations.
     DetourTakesTooMuch,
+    /// Gateways that masquerade make detours.
+    MasqueradingIgnored,
     /// The probes of routes are no evidence for what the traffic does.
     WayBackIgnored,
 }

@@ -1,4 +1,4 @@
-//! Kernel routes of Linux hosts: the provider of a cluster in a data centre.
+//! Kernel routes of Linux hosts: the provider of a cluster in a data centre, and the detours of a gateway ([`DetourTask`]).
 //!
 //! EC2 accepts calls from every permitted client, in any order. A kernel accepts route changes only from its own host.
 //! So the node on a host sets that host's routes, from the log as it has applied it. It records on its disk which log
@@ -15,7 +15,7 @@
 //!
 //! Routes of Route Arbiter have their own protocol number ([`PROTOCOL`]). No other route is ever changed or removed.
 
-mod detours;
+mod detour;
 mod fence;
 mod host_routes;
 mod kernel;
@@ -30,9 +30,9 @@ mod route;
 mod shadows;
 mod withdraw;
 
-pub use detours::{
-    DETOURS_TABLE, DetourRoutes, LINK, check_link, check_own_tunnels, masquerades, present_detours,
-    routed_within, set_detours,
+pub use detour::{
+    DETOURS_TABLE, DetourHost, DetourRoutes, DetourTask, LINK, Link, ThisHost, check_link, check_own_tunnels,
+    guard_detours, masquerades, present_detours, routed_within, set_detours,
 };
 pub use fence::{Fence, FenceError};
 pub use host_routes::{AppliedRoute, HostRoutes, SetRouteError};

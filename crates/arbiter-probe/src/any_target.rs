@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 /// The parts of each such probe.
 #[derive(Default)]
-pub(crate) struct AnyTarget(BTreeMap<ProbeId, Vec<ProbeId>>);
+pub struct AnyTarget(BTreeMap<ProbeId, Vec<ProbeId>>);
 
 impl AnyTarget {
     /// Returns probes with one target each.

@@ -37,6 +37,7 @@ mod tcp;
 mod traffic;
 mod vici;
 
+pub use any_target::AnyTarget;
 pub use clock::BoottimeClock;
 pub use connection::{Opener, connection_preflight};
 pub use forwarding::forwarding_preflight;

@@ -17,7 +17,6 @@ use crate::admin::forward::Peers;
 use crate::answered_probes::RememberingProber;
 use crate::assignments::AssignmentsService;
 use crate::backend::Backend;
-use crate::detour::DetourTask;
 use crate::event_log;
 use crate::examination::Examination;
 use crate::following::FollowedCluster;
@@ -52,6 +51,7 @@ use arbiter_core::health::Urgency;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
+use arbiter_linux::{DetourTask, Link, ThisHost};
 use arbiter_notify::Results;
 use arbiter_probe::{BoottimeClock, SocketProber};
 use arbiter_proto::v1::admin_server::AdminServer;
@@ -258,9 +258,12 @@ fn start_followers(tasks: &Tasks, local: &LocalConfig, parts: &Parts) {
         tasks.keep("metrics for CloudWatch", parts.control.clone(), event_log::write_metrics);
     }
     if let Some(config) = local.detour {
-        let address = local.address.clone();
+        let address = local.address.parse::<SocketAddr>().ok().map(|address| address.ip());
         tasks.keep("detours", parts.clone(), move |it| {
-            DetourTask::new(it.me, &address, config, it.control, it.prober, it.clock).run(it.states)
+            let prober = Arc::new(SocketProber::start(it.clock));
+            let link = Link { address: Box::new(move |node| config.address(node)), prober };
+            DetourTask::new(it.me, address, Box::<ThisHost>::default(), link, it.control, it.prober)
+                .run(it.states)
         });
     }
 }

@@ -9,7 +9,6 @@ pub mod bfd;
 mod build;
 mod causes;
 mod check;
-mod detour;
 mod discover;
 mod disk_space;
 mod event_log;
@@ -52,7 +51,6 @@ mod unprobed_sites;
 
 pub use backend::withdraw_routes;
 pub use check::check;
-pub use detour::guard_detours;
 pub use discover::discover;
 pub use options::{CheckOptions, DiscoverOptions, IamPolicyOptions, LogFormat, Options, Subcommand};
 pub use privileges::drop_unneeded_privileges;

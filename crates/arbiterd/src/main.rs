@@ -71,7 +71,7 @@ fn start(options: &Options) -> anyhow::Result<ExitCode> {
         return arbiterd::bfd::run(options.log_format, data_dir.clone()).map(|()| ExitCode::SUCCESS);
     }
     if let Some(Subcommand::GuardDetours) = &options.subcommand {
-        return arbiterd::guard_detours().map(|()| ExitCode::SUCCESS);
+        return arbiter_linux::guard_detours().map(|()| ExitCode::SUCCESS).context("can't end the detours");
     }
     let node = options
         .node

@@ -1,90 +1,166 @@
-//! The detours of a gateway. The product decides on them, and the kernel and the link are simulated.
+//! The detours of a gateway. The product's own task sets them. The kernel, the guard and the link are simulated.
 
 use super::dice::Dice;
-use super::packets::{Entry, Hop, SITES, host};
-use super::policy::{GATEWAYS, gateway_address};
+use super::packets::{Entry, Hop, LinkSetup, SITES, host};
+use super::policy::{GATEWAYS, gateway_address, node_at};
 use super::shared_tunnel::Process;
 use super::sim::Sim;
 use super::truth::number_of;
-use arbiter_core::destination::Destination;
-use arbiter_core::detour::{Detours, Sight, Tunnel, detours, in_words, spared};
+use arbiter_control::prober::Prober;
 use arbiter_core::evidence::Verdict;
-use arbiter_core::ids::NodeId;
-use arbiter_core::report::Detour;
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use arbiter_core::ids::{NodeId, ProbeId};
+use arbiter_core::policy::{Policy, Probe};
+use arbiter_core::probe::ProbeStatus;
+use arbiter_linux::{DetourHost, DetourRoutes, DetourTask, KernelError, Link, Net};
+use async_trait::async_trait;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::sync::watch;
 
-/// How often `arbiterd` decides if no probe changes: while something is wrong, and otherwise. The real one also wakes at each log entry.
-const BUSY_EVERY: Duration = Duration::from_millis(200);
-const IDLE_EVERY: Duration = Duration::from_secs(1);
+/// A ping goes over the link this often, and the link is `Down` after this many lost ones.
+const PING_EVERY: Duration = Duration::from_secs(1);
+const FALL: u32 = 3;
 
-/// The pings over the link are `Down` after this time.
-const LINK_DOWN_AFTER: Duration = Duration::from_secs(3);
-
-/// Whether this run has detours. The reference case has none, and no receivers.
-pub(super) fn are_drawn(sim: &Sim) -> bool {
-    !sim.policy.receivers.is_empty() && Dice::new(sim.seed, 14).chance(500)
+/// How the gateways of this run are prepared for detours. `None` if they make none, as in the reference case, which has no receivers.
+pub(super) fn draw(seed: u64, policy: &Policy) -> Option<LinkSetup> {
+    let mut dice = Dice::new(seed, 14);
+    (!policy.receivers.is_empty() && dice.chance(500)).then(|| match dice.between(0, 9) {
+        0 => LinkSetup::Masquerading,
+        1 => LinkSetup::EndsAt(usize::from(dice.chance(500))),
+        _ => LinkSetup::Sound,
+    })
 }
 
 /// Sets the detours until the process ends.
 pub(super) async fn keep(sim: Arc<Sim>, process: Process) {
-    let (node, mut transitions) = (process.node, process.prober.transitions());
-    let other = GATEWAYS[usize::from(node == GATEWAYS[0])];
-    let (mut present, mut link_answered) = (Detours::new(), Instant::now());
-    while let Ok(snapshot) = process.control.snapshot().await {
-        sim.net.thawed(node).await;
-        let (policy, probes) = (&snapshot.state.policy, process.prober.snapshot());
-        if !sim.net.is_cut(node, other) && !sim.truth.host_is_dead(other) {
-            link_answered = Instant::now();
-        }
-        if sim.truth.detours(node).is_empty() {
-            present.clear();
-        }
-        let mut is_busy = false;
-        if let Some(gateway) = policy.gateway_of_node(node) {
-            let own = policy.paths.iter().filter(|path| path.gateway.as_ref() == Some(&gateway.id));
-            let tunnels: BTreeMap<_, _> =
-                own.map(|it| (it.id.clone(), Tunnel::seen_by(node, policy, &it.id, &probes))).collect();
-            let link = if link_answered.elapsed() < LINK_DOWN_AFTER { Verdict::Up } else { Verdict::Down };
-            let sight = Sight {
-                state: &snapshot.state,
-                gateway,
-                address: Some(gateway_address(node.0).into()),
-                tunnels: &tunnels,
-                host_ends: snapshot
-                    .plan
-                    .gateways
-                    .get(&gateway.id)
-                    .is_some_and(|it| it.verdict == Verdict::Down),
-                paths: &snapshot.plan.paths,
-                links: &policy.gateway_of_node(other).map(|it| (it.id.clone(), link)).into_iter().collect(),
-            };
-            let wanted = detours(&sight, &present);
-            is_busy = !wanted.is_empty() || tunnels.values().any(|it| *it == Tunnel::Fails);
-            if wanted != present {
-                sim.tape.say(format!("the detours of node {node}: {:?}", in_words(&wanted)));
+    let Process { node, control, prober, states, .. } = process;
+    let pings = Arc::new(Pings::default());
+    let link =
+        Link { address: Box::new(|node| Some(gateway_address(node.0))), prober: Arc::clone(&pings) as _ };
+    let host = Box::new(Kernel { sim: Arc::clone(&sim), node, routes: DetourRoutes::default() });
+    let task = DetourTask::new(node, Some(gateway_address(node.0).into()), host, link, control, prober);
+    tokio::select! {
+        biased;
+        () = task.run(states) => {}
+        () = pings.send(&sim, node) => {}
+    }
+}
+
+struct Kernel {
+    sim: Arc<Sim>,
+    node: NodeId,
+    routes: DetourRoutes,
+}
+
+impl Kernel {
+    /// The world forgets them after a while, as the guard does.
+    fn tell_the_world(&self) {
+        let entry = |(address, length): &Net, hop| Entry::new(&format!("{address}/{length}"), hop);
+        let through = (self.routes.through.iter())
+            .filter_map(|(to, via)| entry(to, Hop::Gateway(number_of(node_at((*via).into())?)?)));
+        let spared = self.routes.spared.iter().filter_map(|to| entry(to, Hop::Throw));
+        self.sim.truth.set_detours(self.node, through.chain(spared).collect());
+    }
+}
+
+#[async_trait]
+impl DetourHost for Kernel {
+    async fn check_link(&self, destinations: &[Net], _: Option<Ipv4Addr>) -> Result<Vec<Net>, String> {
+        Ok(destinations.to_vec())
+    }
+
+    async fn check_own_tunnels(&self, destinations: &[Net]) -> Result<(), String> {
+        match self.sim.link {
+            Some(LinkSetup::EndsAt(it)) if GATEWAYS[it] == self.node && !destinations.is_empty() => {
+                Err("the table for the link has no route".to_owned())
             }
-            process.control.report_detour(Detour { through: in_words(&wanted), ..Detour::default() });
-            present = wanted;
+            _ => Ok(()),
         }
-        set(&sim, node, other, &present, policy);
-        tokio::select! {
-            biased;
-            _ = transitions.changed() => {}
-            () = sleep(if is_busy { BUSY_EVERY } else { IDLE_EVERY }) => {}
+    }
+
+    async fn masquerades(&self, destinations: &[Net], _: &[Net]) -> Result<Option<Ipv4Addr>, KernelError> {
+        Ok(destinations.first().map(|it| it.0).filter(|_| self.sim.link == Some(LinkSetup::Masquerading)))
+    }
+
+    /// The kernel has a route into the tunnel of each site but the last, whose network may contain the others.
+    async fn routed_within(&self, _: &[Net]) -> Result<BTreeSet<Net>, KernelError> {
+        Ok((0..SITES - 1).map(|site| (host(site, 0), 16)).collect())
+    }
+
+    async fn present_detours(&self) -> Result<DetourRoutes, KernelError> {
+        self.sim.net.thawed(self.node).await;
+        let is_forgotten = self.sim.truth.detours(self.node).is_empty();
+        Ok(if is_forgotten { DetourRoutes::default() } else { self.routes.clone() })
+    }
+
+    async fn set_detours(
+        &mut self,
+        present: &DetourRoutes,
+        wanted: &DetourRoutes,
+    ) -> Result<(), KernelError> {
+        self.routes = self.present_detours().await?;
+        // Only the difference reaches a kernel.
+        if wanted != present {
+            self.sim.tape.say(format!("the detours of node {}: {:?}", self.node, wanted.through));
+            self.routes.clone_from(wanted);
+            self.tell_the_world();
+        }
+        Ok(())
+    }
+
+    fn guard(&mut self) -> std::io::Result<()> {
+        self.tell_the_world();
+        Ok(())
+    }
+
+    async fn dismiss_guard(&mut self) {
+        self.tell_the_world();
+    }
+}
+
+/// The pings to the other gateway.
+#[derive(Default)]
+struct Pings {
+    states: Mutex<BTreeMap<ProbeId, ProbeStatus>>,
+    transitions: watch::Sender<u64>,
+}
+
+impl Pings {
+    fn states(&self) -> MutexGuard<'_, BTreeMap<ProbeId, ProbeStatus>> {
+        self.states.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn send(&self, sim: &Sim, node: NodeId) {
+        let (other, mut lost) = (GATEWAYS[usize::from(node == GATEWAYS[0])], 0);
+        loop {
+            tokio::time::sleep(PING_EVERY).await;
+            sim.net.thawed(node).await;
+            lost = if sim.net.is_cut(node, other) || sim.truth.host_is_dead(other) { lost + 1 } else { 0 };
+            let verdict = match lost {
+                0 => Verdict::Up,
+                FALL.. => Verdict::Down,
+                _ => continue,
+            };
+            for status in self.states().values_mut().filter(|status| status.state != verdict) {
+                status.state = verdict;
+                self.transitions.send_modify(|count| *count += 1);
+            }
         }
     }
 }
 
-fn set(sim: &Sim, node: NodeId, other: NodeId, wanted: &Detours, policy: &arbiter_core::policy::Policy) {
-    // The kernel has a route into the tunnel of each site but the last, whose network may contain the others.
-    let routed = (0..SITES - 1).filter_map(|site| Destination::of_ipv4((host(site, 0), 16)));
-    let spared = spared(policy, wanted, &routed.collect());
-    let through = wanted.keys().filter_map(|it| Entry::new(&it.to_string(), Hop::Gateway(number_of(other)?)));
-    sim.truth.set_detours(
-        node,
-        through.chain(spared.iter().filter_map(|it| Entry::new(&it.to_string(), Hop::Throw))).collect(),
-    );
+impl Prober for Pings {
+    fn set_probes(&self, probes: Vec<Probe>) {
+        *self.states() = probes.into_iter().map(|probe| (probe.id, ProbeStatus::default())).collect();
+    }
+
+    fn transitions(&self) -> watch::Receiver<u64> {
+        self.transitions.subscribe()
+    }
+
+    fn snapshot(&self) -> BTreeMap<ProbeId, ProbeStatus> {
+        self.states().clone()
+    }
 }

@@ -1,7 +1,7 @@
 //! Draws the installation of a run: its sites, routes, accounts, tags, probes and receivers.
 
 use super::dice::Dice;
-use super::packets::{SITES, host};
+use super::packets::{self, SITES, host};
 use super::policy::{Nodes, reference, with_address};
 use super::receivers;
 use arbiter_core::ids::{PathId, RouteId};
@@ -10,6 +10,7 @@ use arbiter_core::policy::{
 };
 use arbiter_reference::{a_route, eni, gateway, probe};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 /// The names of each site's paths, without the number of the gateway.
 const PATHS: [&str; SITES] = ["tunnel", "branch", "office"];
@@ -19,6 +20,9 @@ const DESTINATIONS: [&[&str]; SITES] = [&["10.10.0.0/16"], &["10.20.0.0/16"], &[
 
 /// The last byte of an address at which no host answers.
 pub const NOBODY: u8 = 99;
+
+/// The same for a further target of a probe.
+pub const RETIRED: u8 = 98;
 
 /// From this number of routes on, a failover waits for EC2's rate limit.
 pub const MANY_ROUTES: usize = 50;
@@ -84,7 +88,19 @@ pub fn draw(seed: u64, given: Given) -> Policy {
         let (subject, target) = (Subject::Route(route.id.clone()), host(site_of(route), 100).to_string());
         policy.probes.push(probe("whole-way", subject, &[3], &target));
     }
+    if Dice::new(seed, 15).chance(200) {
+        policy.probes.iter_mut().for_each(add_retired_target);
+    }
     Policy { receivers: receivers::draw(&policy, &mut dice), ..policy }
+}
+
+/// Any target is enough, so one that never answers must change nothing.
+fn add_retired_target(probe: &mut Probe) {
+    if let (Subject::Path(_), ProbeKind::Icmp { .. }, IpAddr::V4(target)) =
+        (&probe.subject, &probe.kind, probe.target)
+    {
+        probe.other_targets.extend(packets::site_of(target).map(|site| IpAddr::V4(host(site, RETIRED))));
+    }
 }
 
 /// The tables with a route to this site are no longer listed, but found by their tags.

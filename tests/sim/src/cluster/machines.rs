@@ -68,7 +68,8 @@ impl Sim {
         let (gateways, shared) = self.truth.for_packets();
         let (detours, link_is_cut) =
             (GATEWAYS.map(|it| self.truth.detours(it)), self.net.is_cut(GATEWAYS[0], GATEWAYS[1]));
-        let mut world = World { gateways, shared, detours, link_is_cut, ..World::default() };
+        let link = self.link.unwrap_or_default();
+        let mut world = World { gateways, shared, detours, link_is_cut, link, ..World::default() };
         self.cloud.each_route(|table, destination, target| {
             world.tables.entry(table.to_owned()).or_default().extend(Entry::new(destination, hop(target)));
         });

@@ -80,6 +80,17 @@ pub struct SharedAddress {
     pub keys: Option<usize>,
 }
 
+/// What the gateways do to a packet that takes the link between them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum LinkSetup {
+    #[default]
+    Sound,
+    /// It gets another source address than the packets before it, so the site resets its connection.
+    Masquerading,
+    /// This gateway has no route from the link into its tunnels.
+    EndsAt(usize),
+}
+
 /// Where a packet is lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lost {
@@ -100,6 +111,7 @@ pub struct World {
     pub detours: [Vec<Entry>; 2],
     /// No packet gets from one gateway to the other.
     pub link_is_cut: bool,
+    pub link: LinkSetup,
 }
 
 impl World {
@@ -123,7 +135,8 @@ impl World {
             return Err(Lost::Gateway);
         }
         let exit = self.exit(gateway, site);
-        if exit != gateway && (self.link_is_cut || !forwards(exit)) {
+        let is_unfit = [LinkSetup::Masquerading, LinkSetup::EndsAt(exit)].contains(&self.link);
+        if exit != gateway && (self.link_is_cut || is_unfit || !forwards(exit)) {
             return Err(Lost::Detour);
         }
         if !self.tunnel_works(exit, site) {

@@ -10,6 +10,7 @@ use arbiter_core::ids::{NodeId, ProbeId};
 use arbiter_core::policy::{Probe, ProbeKind, Subject};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::time::MonoMs;
+use arbiter_probe::AnyTarget;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -41,14 +42,16 @@ pub struct SimProber {
     truth: Truth,
     clock: Arc<dyn Clock>,
     states: Mutex<BTreeMap<ProbeId, State>>,
+    any_target: Mutex<AnyTarget>,
     transitions: watch::Sender<u64>,
 }
 
 impl SimProber {
     /// Starts the probes. They end when the returned `Arc` is dropped.
     pub fn start(me: NodeId, net: Net, truth: Truth, clock: Arc<dyn Clock>) -> Arc<Self> {
-        let states = Mutex::default();
-        let prober = Arc::new(Self { me, net, truth, clock, states, transitions: watch::Sender::new(0) });
+        let (states, any_target) = Default::default();
+        let prober =
+            Arc::new(Self { me, net, truth, clock, states, any_target, transitions: watch::Sender::new(0) });
         tokio::spawn(run(Arc::downgrade(&prober)));
         prober
     }
@@ -70,7 +73,7 @@ impl SimProber {
             let is_withdrawn =
                 session_to(&state.probe).is_some_and(|site| self.truth.withdrawn(self.me)[site]);
             state.status.withdrawn = is_withdrawn && state.status.last_answer.is_some();
-            if is_withdrawn {
+            if is_withdrawn || session_to(&state.probe).is_some_and(|site| !self.truth.speaks_bfd(site)) {
                 changed |= state.status.state != Verdict::Unknown;
                 (state.status.state, state.lost, state.answered) = (Verdict::Unknown, 0, 0);
                 continue;
@@ -118,6 +121,7 @@ async fn run(prober: Weak<SimProber>) {
 
 impl Prober for SimProber {
     fn set_probes(&self, probes: Vec<Probe>) {
+        let probes = self.any_target.lock().unwrap_or_else(PoisonError::into_inner).split(probes);
         let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
         states.retain(|id, _| probes.iter().any(|probe| probe.id == *id));
         for probe in probes {
@@ -146,6 +150,8 @@ impl Prober for SimProber {
 
     fn snapshot(&self) -> BTreeMap<ProbeId, ProbeStatus> {
         let states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
-        states.iter().map(|(id, state)| (id.clone(), state.status.clone())).collect()
+        let mut all = states.iter().map(|(id, state)| (id.clone(), state.status.clone())).collect();
+        self.any_target.lock().unwrap_or_else(PoisonError::into_inner).join(&mut all);
+        all
     }
 }

@@ -284,7 +284,7 @@ impl Sim {
     ) -> Vec<tokio::task::JoinHandle<()>> {
         let shared_tunnel::Process { node, control, prober, states, .. } = process.clone();
         let mut tasks = vec![tokio::spawn(arbiter_bfd::withdrawal::follow(node, control, prober, states))];
-        if super::detours::are_drawn(self) {
+        if self.link.is_some() {
             tasks.push(tokio::spawn(super::detours::keep(Arc::clone(self), process.clone())));
         }
         if self.policy.addresses().next().is_some() {

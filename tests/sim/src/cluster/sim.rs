@@ -7,6 +7,7 @@ use super::dice::Dice;
 use super::machines::Wanted;
 use super::members::Members;
 use super::net::Net;
+use super::packets::LinkSetup;
 use super::receivers::Receivers;
 use super::tape::Tape;
 use super::truth::Truth;
@@ -72,6 +73,8 @@ pub struct Sim {
     pub truth: Truth,
     pub cloud: Cloud,
     pub commit_faults: CommitFaults,
+    /// `None` if the gateways make no detours.
+    pub link: Option<LinkSetup>,
     pub seed: u64,
     /// The longest time between the beginnings of two faults. Long faults last for a multiple of it.
     pub pause: Duration,
@@ -93,6 +96,7 @@ impl Sim {
             truth: Truth::new(tape.clone()),
             cloud: Cloud::new(seed, &policy, tape.clone()),
             commit_faults: CommitFaults::new(tape.clone()),
+            link: super::detours::draw(seed, &policy),
             wanted: Wanted::new(&policy),
             policy,
             members: Members::new(nodes),

@@ -1,6 +1,6 @@
 //! Which hosts, tunnels and on-premises routers really work, and what a probe finds.
 
-use super::installation::NOBODY;
+use super::installation::{NOBODY, RETIRED};
 use super::packets::{self, Entry, SITES, SharedAddress, site_of};
 use super::policy::GATEWAYS;
 use super::tape::Tape;
@@ -37,6 +37,8 @@ struct Inner {
     not_forwarding: BTreeSet<NodeId>,
     /// Sites whose probed hosts don't answer, although all other hosts do.
     silent_sites: BTreeSet<usize>,
+    /// Sites whose routers have switched BFD off, and say `AdminDown`.
+    without_bfd: BTreeSet<usize>,
     shared: Option<Shared>,
     /// Hosts whose security group permits no pings.
     unpingable: BTreeSet<NodeId>,
@@ -143,6 +145,14 @@ impl Truth {
         self.change(|inner| set(&mut inner.silent_sites, site, silent));
     }
 
+    pub fn set_speaks_bfd(&self, site: usize, speaks: bool) {
+        self.look(|inner| set(&mut inner.without_bfd, site, !speaks));
+    }
+
+    pub fn speaks_bfd(&self, site: usize) -> bool {
+        self.look(|inner| !inner.without_bfd.contains(&site))
+    }
+
     /// From now on the gateways share the address of the first site's tunnel. This one has it, and its tunnel is open.
     pub fn share_address(&self, holder: NodeId) {
         let (open, holder) = (BTreeSet::from([holder]), Some(holder));
@@ -174,7 +184,7 @@ impl Truth {
             ProbeKind::Icmp { .. } | ProbeKind::Tcp { .. } => {
                 inner.tunnel_works(node, site)
                     && !inner.silent_sites.contains(&site)
-                    && target.octets()[3] != NOBODY
+                    && ![NOBODY, RETIRED].contains(&target.octets()[3])
             }
         })
     }
@@ -210,7 +220,9 @@ impl Truth {
         let withdrawn = GATEWAYS.map(|node| self.withdrawn(node));
         self.look(|inner| {
             let gateway = |node| packets::Gateway {
-                withdrawn: withdrawn[usize::from(node != GATEWAYS[0])],
+                withdrawn: std::array::from_fn(|site| {
+                    withdrawn[usize::from(node != GATEWAYS[0])][site] && !inner.without_bfd.contains(&site)
+                }),
                 runs: !inner.dead_hosts.contains(&node),
                 forwards: !inner.not_forwarding.contains(&node),
                 lines: std::array::from_fn(|site| inner.line_works(node, site)),
@@ -259,6 +271,7 @@ impl Truth {
             inner.dead_routers.clear();
             inner.not_forwarding.clear();
             inner.silent_sites.clear();
+            inner.without_bfd.clear();
         });
         self.shared(|shared| shared.wrong_key = None);
     }

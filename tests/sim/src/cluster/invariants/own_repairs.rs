@@ -1,7 +1,7 @@
 //! T2 for what a gateway does without a vote: a detour, and the withdrawal of a path. Each must end with its reason.
 
 use super::sight::{Sight, Signs};
-use crate::cluster::packets::SITES;
+use crate::cluster::packets::{LinkSetup, SITES};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use std::collections::BTreeMap;
@@ -45,6 +45,9 @@ fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> Option<String
     let takes_no_answers = !world.gateways[other].lines[site] || world.gateways[other].withdrawn[site];
     let what = match (has_detour, is_withdrawn) {
         (true, _) if has_no_reason => "has sent them on a detour without a reason",
+        (true, _) if world.link == LinkSetup::Masquerading => {
+            "has sent them on a detour that resets their connections"
+        }
         (_, true) if has_no_reason => "has withdrawn its path without a reason",
         (_, true) if takes_no_answers => "has withdrawn its path, and the router has no other",
         _ => return None,

@@ -76,6 +76,7 @@ fn signs(sim: &Sim, policy: &Policy, working: &[NodeId], node: NodeId, site: usi
         matches!(probe.subject, Subject::Path(_))
             && probe.role == ProbeRole::Required
             && probe.observers.contains(&node)
+            && (probe.kind != ProbeKind::Bfd || sim.truth.speaks_bfd(site))
             && matches!(probe.target, IpAddr::V4(target) if packets::site_of(target) == Some(site))
     };
     let probes = || policy.probes.iter().filter(decides);

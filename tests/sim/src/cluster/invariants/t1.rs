@@ -182,6 +182,7 @@ impl<'a> Case<'a> {
         let mut told = world.clone();
         told.gateways[back].withdrawn[site] = true;
         (site > 0 || world.shared.is_none())
+            && self.sim.truth.speaks_bfd(site)
             && GATEWAYS.iter().all(has_session)
             && self.is_usable(1 - back)
             && self.state.policy.routes.iter().any(|route| route.destination == self.route.destination)

@@ -182,6 +182,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "frozen-and-dead" if second::has_two_tunnels => second::choices::frozen_and_dead,
     "site-cut" if second::any => second::choices::site_cut,
     "not-forwarding" if second::any => second::choices::not_forwarding,
+    "bfd-off" if second::has_bfd => second::choices::bfd_off,
     "crowd-on-its-way" if second::has_crowd => second::choices::crowd,
     "standby-broken" if second::has_address => second::address::standby_broken,
     "routes-refused" if second::has_address_and_role => second::address::routes_refused,

@@ -450,6 +450,15 @@ pub const PLANTED: &[Planted] = &[
         ),
     ),
     with_second_event(
+        "site-cut",
+        bug(
+            "masquerading-ignored",
+            "gateways that masquerade make detours",
+            &[Guard(Bug::MasqueradingIgnored)],
+            120,
+        ),
+    ),
+    with_second_event(
         "not-forwarding",
         bug(
             "way-back-ignored",

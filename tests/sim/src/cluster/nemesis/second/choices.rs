@@ -5,7 +5,7 @@ use crate::cluster::installation::site_of;
 use crate::cluster::invariants::l2::majority_probes;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::nemesis::until;
-use crate::cluster::packets::host;
+use crate::cluster::packets::{SITES, host};
 use crate::cluster::policy::GATEWAYS;
 use arbiter_core::command::Operation;
 use arbiter_core::ids::{NodeId, ProbeId};
@@ -51,7 +51,11 @@ pub async fn never_answered(mut scene: Scene) -> Option<()> {
     let path =
         route.paths.iter().find(|id| wanted.path(id).is_some_and(|it| it.gateway == Some(broken.clone())))?;
     let subject = Subject::Path(path.clone());
-    let like = Probe { role: ProbeRole::Required, ..wanted.probes_of(&subject).next()?.clone() };
+    let like = Probe {
+        role: ProbeRole::Required,
+        other_targets: Vec::new(),
+        ..wanted.probes_of(&subject).next()?.clone()
+    };
     let mut policy = wanted.as_ref().clone();
     policy.probes.retain(|probe| probe.subject != subject);
     let ping = ProbeKind::Icmp { size_bytes: 56, dont_fragment: false };
@@ -141,6 +145,17 @@ pub async fn not_forwarding(mut scene: Scene) -> Option<()> {
     scene.lasts().await;
     scene.sim.truth.set_forwarding(node, true);
     Some(())
+}
+
+/// The routers switch BFD off, while pings are answered. Then a tunnel in use fails.
+pub async fn bfd_off(mut scene: Scene) -> Option<()> {
+    let route = scene.route(|_| true)?;
+    scene.say("the routers say AdminDown");
+    (0..SITES).for_each(|site| scene.sim.truth.set_speaks_bfd(site, false));
+    wait(scene.dice.between(1_000, 8_000)).await;
+    let played = scene.cut_in_use(&route).await;
+    (0..SITES).for_each(|site| scene.sim.truth.set_speaks_bfd(site, true));
+    played
 }
 
 /// The many routes of the first site are on their way home, when the tunnel to another site fails.

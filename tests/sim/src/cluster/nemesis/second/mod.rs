@@ -44,6 +44,10 @@ pub(super) fn has_address_and_role(policy: &Policy) -> bool {
     has_address(policy) && policy.routes.iter().any(|route| site_of(route) == 0 && route.role.is_some())
 }
 
+pub(super) fn has_bfd(policy: &Policy) -> bool {
+    policy.probes.iter().any(|probe| probe.kind == ProbeKind::Bfd)
+}
+
 pub(super) fn has_two_tunnels(policy: &Policy) -> bool {
     over_two_tunnels(policy).is_some()
 }

@@ -1,11 +1,10 @@
 //! This host's kernel, as far as detours need it: whether it is prepared, and its table of detours.
 
-use super::guard::Guard;
+use super::host::DetourHost;
+use super::routes::DetourRoutes;
+use crate::route::Net;
 use arbiter_core::destination::Destination;
-use arbiter_linux::{
-    DetourRoutes, Net, check_link, check_own_tunnels, masquerades, may_set_routes, present_detours,
-    routed_within, set_detours,
-};
+use arbiter_core::planted::{Bug, planted};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -30,7 +29,7 @@ pub(super) struct Kernel {
     /// The newest host to which a connection was masqueraded, and when.
     masqueraded: Option<(Ipv4Addr, Instant)>,
     connections_read: Option<Instant>,
-    guard: Option<Guard>,
+    host: Box<dyn DetourHost>,
 }
 
 pub(super) fn networks<'a>(destinations: impl IntoIterator<Item = &'a Destination>) -> Vec<Net> {
@@ -38,7 +37,7 @@ pub(super) fn networks<'a>(destinations: impl IntoIterator<Item = &'a Destinatio
 }
 
 impl Kernel {
-    pub fn new(address: Option<IpAddr>) -> Self {
+    pub fn new(host: Box<dyn DetourHost>, address: Option<IpAddr>) -> Self {
         let makes_none = Some("the kernel was not checked yet".to_owned());
         let present = DetourRoutes::default();
         Self {
@@ -49,7 +48,7 @@ impl Kernel {
             loses: None,
             masqueraded: None,
             connections_read: None,
-            guard: None,
+            host,
         }
     }
 
@@ -60,9 +59,9 @@ impl Kernel {
         let is_left_out = |it: &Net| ready.as_ref().is_ok_and(|ready| !ready.contains(it));
         self.left_out = destinations.iter().copied().filter(is_left_out).collect();
         let reached: Vec<Net> = reached.iter().copied().filter(|it| !is_left_out(it)).collect();
-        self.loses = check_own_tunnels(&reached).await.err();
+        self.loses = self.host.check_own_tunnels(&reached).await.err();
         self.makes_none = ready.err();
-        match present_detours().await {
+        match self.host.present_detours().await {
             Ok(present) => self.present = present,
             Err(error) => self.makes_none = Some(error.to_string()),
         }
@@ -78,14 +77,13 @@ impl Kernel {
             return Err("no route can take a detour: it needs an IPv4 network that does not contain the VPC"
                 .to_owned());
         }
-        may_set_routes()?;
         let own = self.address.and_then(|own| if let IpAddr::V4(own) = own { Some(own) } else { None });
-        check_link(destinations, own).await
+        self.host.check_link(destinations, own).await
     }
 
     pub async fn read_connections(&mut self, destinations: &[Net]) {
         self.connections_read = Some(Instant::now());
-        match masquerades(destinations, &self.left_out).await {
+        match self.host.masquerades(destinations, &self.left_out).await {
             Ok(found) => self.masqueraded = found.map(|host| (host, Instant::now())).or(self.masqueraded),
             Err(error) => self.makes_none = Some(error.to_string()),
         }
@@ -93,7 +91,9 @@ impl Kernel {
 
     /// Why each detour from or through this gateway would do harm.
     pub fn masquerades(&self) -> Option<String> {
-        let (host, _) = self.masqueraded.filter(|(_, at)| at.elapsed() < MASQUERADES_FOR)?;
+        let (host, _) = self
+            .masqueraded
+            .filter(|(_, at)| at.elapsed() < MASQUERADES_FOR && !planted(Bug::MasqueradingIgnored))?;
         Some(format!(
             "it masquerades connections to {host}, and a detour would reset them: remove `[detour]`, or the masquerading"
         ))
@@ -106,32 +106,30 @@ impl Kernel {
 
     /// The parts of these destinations to which the kernel has routes.
     pub async fn routed_within(&mut self, destinations: &[Net]) -> BTreeSet<Destination> {
-        let routed =
-            routed_within(destinations).await.inspect_err(|error| self.makes_none = Some(error.to_string()));
+        let routed = self
+            .host
+            .routed_within(destinations)
+            .await
+            .inspect_err(|error| self.makes_none = Some(error.to_string()));
         routed.into_iter().flatten().filter_map(Destination::of_ipv4).collect()
     }
 
     /// No detour stays without its guard.
     pub async fn set(&mut self, wanted: DetourRoutes) {
         self.change(wanted).await;
-        if !self.present.through.is_empty() && !self.guard.as_mut().is_some_and(Guard::feed) {
-            self.guard = Guard::start()
-                .inspect_err(|error| {
-                    self.makes_none =
-                        Some(format!("the process that guards the detours can't be started: {error}"))
-                })
-                .ok();
-        }
-        if self.guard.is_none() {
+        if !self.present.through.is_empty()
+            && let Err(error) = self.host.guard()
+        {
+            self.makes_none = Some(format!("the process that guards the detours can't be started: {error}"));
             self.change(DetourRoutes::default()).await;
         }
-        if let Some(guard) = self.guard.take_if(|_| self.present == DetourRoutes::default()) {
-            guard.dismiss().await;
+        if self.present == DetourRoutes::default() {
+            self.host.dismiss_guard().await;
         }
     }
 
     async fn change(&mut self, wanted: DetourRoutes) {
-        match set_detours(&self.present, &wanted).await {
+        match self.host.set_detours(&self.present, &wanted).await {
             Ok(()) => self.present = wanted,
             Err(error) => {
                 // Any of both may be there now.

@@ -2,8 +2,7 @@
 //!
 //! While a node has a detour, it runs a second process, and writes a byte to it at each decision.
 
-use anyhow::Context;
-use arbiter_linux::{DetourRoutes, present_detours, set_detours};
+use super::routes::{DetourRoutes, present_detours, set_detours};
 use std::io;
 use std::os::fd::AsFd;
 use std::process::Stdio;
@@ -53,7 +52,7 @@ impl Guard {
 ///
 /// # Errors
 /// The kernel refuses to remove a detour.
-pub fn guard_detours() -> anyhow::Result<()> {
+pub fn guard_detours() -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         // They are for the node, which may need its detours until it has ended.
@@ -62,8 +61,7 @@ pub fn guard_detours() -> anyhow::Result<()> {
         if let Ok(mut alive) = pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?) {
             while matches!(timeout(SILENT_AFTER, alive.read(&mut [0; 64])).await, Ok(Ok(1..))) {}
         }
-        set_detours(&present_detours().await?, &DetourRoutes::default())
-            .await
-            .context("can't end the detours")
+        let present = present_detours().await.map_err(io::Error::other)?;
+        set_detours(&present, &DetourRoutes::default()).await.map_err(io::Error::other)
     })
 }

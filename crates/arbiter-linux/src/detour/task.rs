@@ -1,18 +1,8 @@
-//! The detours of this node's gateway: while its own tunnel fails, its packets for the site go through another gateway.
-//!
-//! ```text
-//!  probes of the own tunnel ──┐
-//!  probes of the link ────────┼─► decision (`arbiter_core::detour`) ─► a route in this host's kernel
-//!  control loop: other paths ─┘                                     └─► control loop: reports to all nodes
-//! ```
+//! The task that decides on the detours of a gateway, and reports them.
 
-mod guard;
-mod kernel;
-
-pub use guard::guard_detours;
-
-use arbiter_config::DetourConfig;
-use arbiter_control::clock::Clock;
+use super::host::DetourHost;
+use super::kernel::{Kernel, networks};
+use super::routes::DetourRoutes;
 use arbiter_control::prober::Prober;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::destination::Destination;
@@ -22,11 +12,8 @@ use arbiter_core::ids::{GatewayId, NodeId, PathId};
 use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind, ProbeRole, Subject};
 use arbiter_core::report::Detour;
 use arbiter_core::state::ClusterState;
-use arbiter_linux::DetourRoutes;
-use arbiter_probe::SocketProber;
-use kernel::{Kernel, networks};
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -38,45 +25,43 @@ const BUSY_EVERY: Duration = Duration::from_millis(200);
 /// How often to check the link when everything works. A link that fails costs nothing until a tunnel fails too.
 const IDLE_EVERY: Duration = Duration::from_secs(5);
 
+/// The link between the gateways.
+pub struct Link {
+    /// The address of a node's gateway on the link.
+    pub address: Box<dyn Fn(NodeId) -> Option<Ipv4Addr> + Send + Sync>,
+    /// Pings the other gateways over the link. It has no other probes.
+    pub prober: Arc<dyn Prober>,
+}
+
 /// Decides on the detours of this host's gateway, and sets them.
-pub(crate) struct DetourTask {
+pub struct DetourTask {
     me: NodeId,
-    config: DetourConfig,
     kernel: Kernel,
     control: Control,
     prober: Arc<dyn Prober>,
-    /// Pings the other gateways over the link.
-    links: SocketProber,
+    link: Link,
     /// The gateways that it pings.
     others: Vec<Gateway>,
     reported: Detour,
 }
 
 impl DetourTask {
-    /// `address`: this node's own, `host:port`.
+    /// `address`: that of this host in the VPC, if it is known.
     pub fn new(
         me: NodeId,
-        address: &str,
-        config: DetourConfig,
+        address: Option<IpAddr>,
+        host: Box<dyn DetourHost>,
+        link: Link,
         control: Control,
         prober: Arc<dyn Prober>,
-        clock: Arc<dyn Clock>,
     ) -> Self {
-        Self {
-            me,
-            config,
-            kernel: Kernel::new(address.parse::<SocketAddr>().ok().map(|address| address.ip())),
-            control,
-            prober,
-            links: SocketProber::start(clock),
-            others: Vec::new(),
-            reported: Detour::default(),
-        }
+        let kernel = Kernel::new(host, address);
+        Self { me, kernel, control, prober, link, others: Vec::new(), reported: Detour::default() }
     }
 
     /// Runs until the control loop ends.
     pub async fn run(mut self, mut states: watch::Receiver<Arc<ClusterState>>) {
-        let (mut own, mut links) = (self.prober.transitions(), self.links.transitions());
+        let (mut own, mut links) = (self.prober.transitions(), self.link.prober.transitions());
         while let Some(snapshot) = self.control.snapshot_in_turn().await {
             self.ping_others(&snapshot.state.policy);
             // A witness has no tunnel.
@@ -116,7 +101,7 @@ impl DetourTask {
         tunnels: &BTreeMap<PathId, Tunnel>,
     ) -> bool {
         let (policy, links) = (&snapshot.state.policy, self.links());
-        let at = |via| policy.gateways.iter().find(|it| self.config.address(it.node) == Some(via));
+        let at = |via| policy.gateways.iter().find(|it| (self.link.address)(it.node) == Some(via));
         let present = self.kernel.present.through.iter();
         let present: Detours = present
             .filter_map(|(to, via)| Some((Destination::of_ipv4(*to)?, at(*via)?.id.clone())))
@@ -132,7 +117,7 @@ impl DetourTask {
             }
             let routed = self.kernel.routed_within(&destinations).await;
             routes.spared = networks(&spared(policy, &wanted, &routed)).into_iter().collect();
-            let via = |through: &GatewayId| self.config.address(policy.gateway(through)?.node);
+            let via = |through: &GatewayId| (self.link.address)(policy.gateway(through)?.node);
             routes.through = wanted.iter().filter_map(|(to, through)| to.ipv4().zip(via(through))).collect();
         }
         let may_make = self.kernel.makes_none.is_none() && self.kernel.masquerades().is_none();
@@ -177,7 +162,7 @@ impl DetourTask {
 
     /// Whether the other gateways answer over the link.
     fn links(&self) -> BTreeMap<GatewayId, Verdict> {
-        self.links.snapshot().into_iter().map(|(id, status)| (GatewayId(id.0), status.state)).collect()
+        self.link.prober.snapshot().into_iter().map(|(id, status)| (GatewayId(id.0), status.state)).collect()
     }
 
     /// Tells the other nodes, and the log, what has changed.
@@ -212,7 +197,7 @@ impl DetourTask {
                 id: gateway.id.as_str().into(),
                 subject: Subject::Gateway(gateway.id.clone()),
                 observers: vec![self.me],
-                target: self.config.address(gateway.node)?.into(),
+                target: (self.link.address)(gateway.node)?.into(),
                 kind: ProbeKind::Icmp { size_bytes: 56, dont_fragment: false },
                 role: ProbeRole::Advisory,
                 other_targets: Vec::new(),
@@ -225,7 +210,7 @@ impl DetourTask {
                 interface: None,
             })
         };
-        self.links.set_probes(others.iter().filter_map(ping).collect());
+        self.link.prober.set_probes(others.iter().filter_map(ping).collect());
         self.others = others;
     }
 }
