@@ -36,7 +36,11 @@ const TABLE: &[Allowed] = &[
         tests_use: &["arbiter-reference"],
     },
     // A BFD session is a kind of probe.
-    allowed("arbiter-probe", &["arbiter-core", "arbiter-control", "arbiter-bfd"]),
+    Allowed {
+        name: "arbiter-probe",
+        uses: &["arbiter-core", "arbiter-control", "arbiter-bfd"],
+        tests_use: &["arbiter-reference"],
+    },
     allowed("arbiter-https", &[]),
     // It has no AWS code, so that the simulation can run it.
     Allowed {

@@ -24,7 +24,7 @@ use arbiter_core::command::{
     Action, Applied, Cause, Command, EntryId, Intent, IntentBatch, Outcome, Refusal,
 };
 use arbiter_core::evidence::Evidence;
-use arbiter_core::ids::{Epoch, IntentId, LogIndex, Resource};
+use arbiter_core::ids::{Epoch, IntentId, LogIndex, ResourceId};
 use arbiter_core::plan::PlannedAction;
 use arbiter_core::policy::Role;
 use arbiter_core::state::ClusterState;
@@ -88,7 +88,7 @@ impl Record {
         Self { stages, progress, role: None, not_before: None, unsettled_since: None }
     }
 
-    fn resource(&self) -> Resource {
+    fn resource(&self) -> ResourceId {
         self.stages.action.resource()
     }
 
@@ -117,7 +117,7 @@ pub(crate) struct Calls {
 impl Calls {
     /// Notes which intents are unsettled in the newest state. Returns the resources of earlier epochs' calls that were settled since the
     /// last time. The outcome of such a call is unknown, so its resource must be read again.
-    pub fn observe(&mut self, state: &ClusterState, now: MonoMs) -> Vec<Resource> {
+    pub fn observe(&mut self, state: &ClusterState, now: MonoMs) -> Vec<ResourceId> {
         for (id, unsettled) in &state.unsettled {
             let seen = || Record::new(&unsettled.intent, Progress::Elsewhere, 0, now);
             self.calls.entry(*id).or_insert_with(seen).unsettled_since.get_or_insert(now);
@@ -155,7 +155,7 @@ impl Calls {
     }
 
     /// The resources that a plan must not change, because a proposal or a call for them is in progress.
-    pub fn in_flight(&self) -> BTreeSet<Resource> {
+    pub fn in_flight(&self) -> BTreeSet<ResourceId> {
         self.open().map(Record::resource).collect()
     }
 

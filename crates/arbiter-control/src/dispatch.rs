@@ -6,7 +6,7 @@ use crate::ports::provider::{Call, Mutation, Provider};
 use arbiter_core::command::{Action, Intent, Outcome};
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{GatewayId, LogIndex, NodeId};
-use arbiter_core::policy::{Policy, Role};
+use arbiter_core::policy::{AddressId, Policy, Resource, Role};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::{MonoMs, UnixMs};
 use arbiter_core::verdict;
@@ -93,19 +93,17 @@ pub(crate) fn role_for<'a>(policy: &'a Policy, action: &Action) -> Option<&'a Ro
 fn mutation(policy: &Policy, action: &Action, evidence: &Evidence) -> Option<Mutation> {
     Some(match action {
         Action::SetRoute { route, path, after, .. } => {
-            let route = policy.route(route)?;
-            if let Some(address) = route.address_id() {
-                return Some(Mutation::SetAddress {
-                    address,
-                    target: after.clone(),
+            let (route, target) = (policy.route(route)?, after.clone());
+            match route.resource.clone() {
+                Resource::VpcRoute { table, destination }
+                | Resource::KernelRoute { table, destination, .. } => {
+                    Mutation::SetRoute { route: route.id.clone(), table, destination, target }
+                }
+                Resource::Address { id, .. } => Mutation::SetAddress {
+                    address: AddressId::of(&id),
+                    target,
                     arrives_at: route.arrives_at(path),
-                });
-            }
-            Mutation::SetRoute {
-                route: route.id.clone(),
-                table: route.table.clone(),
-                destination: route.destination.clone(),
-                target: after.clone(),
+                },
             }
         }
         Action::Stop { gateway, instance, force } => Mutation::Stop {

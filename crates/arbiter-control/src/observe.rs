@@ -11,7 +11,7 @@ use arbiter_core::command::Note;
 use arbiter_core::evidence::{Ending, Evidence};
 use arbiter_core::feature::Feature;
 use arbiter_core::follow;
-use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId, Resource};
+use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId, ResourceId};
 use arbiter_core::majority::{is_majority, majority_of};
 use arbiter_core::plan::Lack;
 use arbiter_core::policy::{Policy, Probe};
@@ -140,7 +140,7 @@ impl Observed {
     }
 
     /// Takes the newest changes of Raft, of the state and of the policy. `settled` are resources that must be read again.
-    pub fn update(&mut self, settled: Vec<Resource>, tasks: &mut Tasks, now: MonoMs) {
+    pub fn update(&mut self, settled: Vec<ResourceId>, tasks: &mut Tasks, now: MonoMs) {
         let view = tasks.ports.consensus.view();
         if (view.role, view.leader) != (self.view.role, self.view.leader) {
             // Elections depend on what all nodes report about the leader.

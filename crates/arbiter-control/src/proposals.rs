@@ -9,7 +9,7 @@ use crate::tasks::{AnswerTo, EntryKind, Proposed, Tasks};
 use arbiter_core::command::{Applied, Command, Note, Record, Stamp};
 use arbiter_core::evidence::Evidence;
 use arbiter_core::feature::Feature;
-use arbiter_core::ids::{NodeId, Resource, RouteId};
+use arbiter_core::ids::{NodeId, ResourceId, RouteId};
 use arbiter_core::plan::{Adoption, Plan, PlannedAction};
 use arbiter_core::state::{BATCH_LIMIT, ClusterState};
 use arbiter_core::time::MonoMs;
@@ -55,7 +55,7 @@ pub(crate) struct Proposals {
 enum Topic {
     Drift(RouteId),
     Detour(NodeId),
-    Advice(Resource),
+    Advice(ResourceId),
 }
 
 /// The reasons of an advice change all the time.
@@ -127,7 +127,7 @@ impl Proposals {
     }
 
     /// The routes whose observed path is being adopted. A plan must not change them.
-    pub fn adopting(&self, state: &ClusterState) -> impl Iterator<Item = Resource> {
+    pub fn adopting(&self, state: &ClusterState) -> impl Iterator<Item = ResourceId> {
         self.adopting
             .iter()
             .filter_map(|route| state.policy.route(route).map(|route| state.resource_of(route)))

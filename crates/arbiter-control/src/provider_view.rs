@@ -12,7 +12,7 @@ use crate::ports::provider::{InstanceSeen, Observation, ProviderError, ProviderE
 use crate::tasks::Tasks;
 use arbiter_core::command::{Action, Cause, Outcome};
 use arbiter_core::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, RouteFacts};
-use arbiter_core::ids::{GatewayId, InstanceId, NodeId, Resource, RouteId};
+use arbiter_core::ids::{GatewayId, InstanceId, NodeId, ResourceId, RouteId};
 use arbiter_core::plan::PlannedAction;
 use arbiter_core::policy::{Policy, Target};
 use arbiter_core::time::MonoMs;
@@ -235,15 +235,15 @@ impl ProviderView {
     }
 
     /// The current name of a route that a call changes, if it still has one.
-    fn name_of(&self, touched: &Resource) -> Option<RouteId> {
+    fn name_of(&self, touched: &ResourceId) -> Option<RouteId> {
         match touched {
-            Resource::Route(key) => self.policy.route_by_key(key).map(|route| route.id.clone()),
-            Resource::NamedRoute(name) => self.policy.route(name).map(|route| route.id.clone()),
-            Resource::Instance(_) => None,
+            ResourceId::Route(key) => self.policy.route_by_key(key).map(|route| route.id.clone()),
+            ResourceId::NamedRoute(name) => self.policy.route(name).map(|route| route.id.clone()),
+            ResourceId::Instance(_) => None,
         }
     }
 
-    pub fn read_at(&self, route: &Resource) -> Option<MonoMs> {
+    pub fn read_at(&self, route: &ResourceId) -> Option<MonoMs> {
         self.name_of(route).and_then(|name| self.routes.get(&name)).map(|held| held.read)
     }
 
@@ -262,7 +262,7 @@ impl ProviderView {
     }
 
     /// Notes the target of a route after a call, or that it is unknown.
-    fn set_target(&mut self, route: &Resource, target: Option<Target>, now: MonoMs) {
+    fn set_target(&mut self, route: &ResourceId, target: Option<Target>, now: MonoMs) {
         let Some(id) = self.name_of(route) else { return };
         if let Some(target) = &target {
             let seen = RouteSeen { target: Some(target.clone()), blackhole: false, shadowed_by: None };
@@ -272,7 +272,7 @@ impl ProviderView {
     }
 
     /// Requires a read that begins after `now` before this route is changed.
-    pub fn require_read(&mut self, route: &Resource, now: MonoMs) {
+    pub fn require_read(&mut self, route: &ResourceId, now: MonoMs) {
         if let Some(name) = self.name_of(route) {
             self.must_read.insert(name, now);
         }

@@ -10,7 +10,7 @@ use arbiter_core::command::{Command, EntryId, Operation, Proposal, Stamp};
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::flow::{self, Flows, Seen, Sight, Watch};
 use arbiter_core::health::{Alarm, Code};
-use arbiter_core::ids::{Epoch, GatewayId, IntentId, LogIndex, NodeId, ProbeId, Resource, RouteId};
+use arbiter_core::ids::{Epoch, GatewayId, IntentId, LogIndex, NodeId, ProbeId, ResourceId, RouteId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Lack, Plan, Preview, Situation};
 use arbiter_core::policy::{Path, Policy, ProbeKind, Route, Subject};
@@ -33,7 +33,7 @@ pub struct PlanInputs {
     /// Log time.
     pub now: LogMs,
     /// Resources for which a proposal or a call is in progress.
-    pub in_flight: BTreeSet<Resource>,
+    pub in_flight: BTreeSet<ResourceId>,
     /// How long each unsettled intent has been known.
     pub known_for_ms: BTreeMap<IntentId, u64>,
     /// Routes that must be read before they are changed.

@@ -129,7 +129,7 @@ pub fn spared(policy: &Policy, detours: &Detours, routed: &BTreeSet<Destination>
     if detours.is_empty() || planted(Bug::DetourTakesTooMuch) {
         return BTreeSet::new();
     }
-    let listed: BTreeSet<&str> = policy.routes.iter().map(|route| route.destination.as_str()).collect();
+    let listed: BTreeSet<&str> = policy.routes.iter().map(|route| route.destination()).collect();
     let listed = listed.into_iter().filter_map(|destination| Destination::parse(destination).ok());
     let is_inside =
         |it: &Destination| !detours.contains_key(it) && detours.keys().any(|wide| wide.strictly_contains(it));
@@ -158,7 +158,7 @@ impl Sight<'_> {
         if self.state.policy.moves_with(route).is_some() {
             return None;
         }
-        let destination = Destination::parse(&route.destination).ok()?;
+        let destination = route.network()?;
         let has_vpc = self.address.is_some_and(|address| destination.contains(address));
         (destination.ipv4().is_some() && !destination.is_everything() && !has_vpc).then_some(destination)
     }

@@ -30,8 +30,8 @@ pub struct ApiWay {
 pub fn judge_api_way(policy: &Policy, way: &ApiWay, tables: &Tables) -> Option<Alarm> {
     policy.routes.iter().find_map(|route| {
         // The validation of the policy refuses other texts.
-        let destination = Destination::parse(&route.destination).ok()?;
-        let table = tables.get(&route.table).map(Vec::as_slice).unwrap_or_default();
+        let destination = route.network()?;
+        let table = tables.get(route.table()).map(Vec::as_slice).unwrap_or_default();
         let depends = |address: &&IpAddr| !is_own(**address) && takes(table, &destination, **address);
         let address = way.addresses.iter().find(depends)?;
         let detail = format!("{address} lies in {destination}, the destination of route {}", route.id);

@@ -155,9 +155,9 @@ pub struct RouteKey {
     pub host: Option<NodeId>,
 }
 
-/// What a call changes. No other call may change it while the intent is unsettled.
+/// Identifies what a call changes. No other call may change it while the intent is unsettled.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Resource {
+pub enum ResourceId {
     Route(RouteKey),
     /// A route of which only the name is known, from an intent of before rules version 2.
     NamedRoute(RouteId),
@@ -165,7 +165,7 @@ pub enum Resource {
     Instance(InstanceId),
 }
 
-impl Resource {
+impl ResourceId {
     /// Whether a call on one may change the other. A name alone could mean any route.
     pub fn may_be(&self, other: &Self) -> bool {
         match (self, other) {

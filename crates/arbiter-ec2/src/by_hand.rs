@@ -1,24 +1,28 @@
 //! Commands of the AWS CLI that change a route, for people.
 
-use arbiter_core::policy::{AddressId, Path, Route, Target};
+use arbiter_core::policy::{AddressId, Path, Resource, Route, Target};
 
-/// The command that moves a route or an address to this path. The AWS CLI has no option for a role, so a comment names it.
-pub fn move_command(route: &Route, path: &Path) -> String {
-    let command = command_in_its_account(route, path);
-    match &route.role {
+/// The command that moves a route or an address to this path. The AWS CLI has no option for a role, so a comment names it. `None` if
+/// it is not in EC2.
+pub fn move_command(route: &Route, path: &Path) -> Option<String> {
+    let command = match &route.resource {
+        Resource::VpcRoute { .. } => route_command("replace-route", route, &path.target),
+        Resource::Address { id, .. } => address_command(AddressId::of(id), route, path),
+        Resource::KernelRoute { .. } => return None,
+    };
+    Some(match &route.role {
         Some(role) => format!("{command} # as {}", role.arn),
         None => command,
-    }
+    })
 }
 
-fn command_in_its_account(route: &Route, path: &Path) -> String {
+fn address_command(id: AddressId, route: &Route, path: &Path) -> String {
     let to = format!("--network-interface-id {}", path.target);
-    match route.address_id() {
-        None => route_command("replace-route", route, &path.target),
-        Some(AddressId::Private(address)) => format!(
+    match id {
+        AddressId::Private(address) => format!(
             "aws ec2 assign-private-ip-addresses {to} --private-ip-addresses {address} --allow-reassignment"
         ),
-        Some(AddressId::Elastic(id)) => {
+        AddressId::Elastic(id) => {
             let at = route
                 .arrives_at(&path.id)
                 .map(|at| format!(" --private-ip-address {at}"))
@@ -30,7 +34,7 @@ fn command_in_its_account(route: &Route, path: &Path) -> String {
 
 /// The command that points a route at this target. `action` is `replace-route`, or `create-route` for a route that does not exist.
 pub(crate) fn route_command(action: &str, route: &Route, target: &Target) -> String {
-    let Route { table, destination, .. } = route;
+    let (table, destination) = route.resource.place();
     let (to, at) = (destination_option(destination), target_option(target));
     format!("aws ec2 {action} --route-table-id {table} {to} {destination} {at} {target}")
 }

@@ -148,7 +148,7 @@ fn unresolved(host: &str, why: String) -> Alarm {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use arbiter_core::policy::{DriftAction, Route};
+    use arbiter_core::policy::{DriftAction, Resource, Route};
     use std::collections::BTreeMap;
 
     /// Whether an examination finds that the API is behind the managed route, if its table also has `other`.
@@ -169,8 +169,7 @@ mod tests {
         ec2.endpoint.api.set(api).expect("no request was made yet");
         let route = Route {
             id: "private-1".into(),
-            table: "rtb-1".to_owned(),
-            destination: "10.10.0.0/16".to_owned(),
+            resource: Resource::in_vpc("rtb-1", "10.10.0.0/16"),
             paths: Vec::new(),
             drift: DriftAction::Repair,
             importance: 100,

@@ -43,12 +43,7 @@ impl Ec2 {
         scope: Scope,
         memory: &Mutex<Memory>,
     ) -> Result<(Observation, Tables), ProviderError> {
-        let ids = policy
-            .routes
-            .iter()
-            .filter(|route| route.address.is_none())
-            .map(|route| route.table.clone())
-            .collect();
+        let ids = policy.vpc_routes().map(|route| route.table.clone()).collect();
         let mut by_zone: BTreeMap<&str, Vec<&Gateway>> = BTreeMap::new();
         for gateway in policy.gateways.iter().filter(|_| scope == Scope::All) {
             by_zone.entry(&gateway.zone).or_default().push(gateway);
@@ -154,8 +149,8 @@ fn add_routes(policy: &Policy, answers: &Answers<RouteTable>, seen: &mut Observa
     let tables = tables.filter_map(|it| Some((it.route_table_id()?.to_owned(), table_routes(it))));
     let tables: Tables = tables.collect();
     let mut managed: BTreeMap<&str, BTreeSet<Destination>> = BTreeMap::new();
-    for route in policy.routes.iter().filter(|route| route.address.is_none()) {
-        managed.entry(&route.table).or_default().extend(Destination::parse(&route.destination));
+    for route in policy.vpc_routes() {
+        managed.entry(&route.table).or_default().extend(route.network());
     }
     for route in &policy.routes {
         let table = tables.get(&route.table).zip(managed.get(route.table.as_str()));

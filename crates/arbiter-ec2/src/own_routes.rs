@@ -73,7 +73,7 @@ impl<'a> Candidate<'a> {
         // That is mostly the interface of a gateway that has been replaced.
         let is_gone = |target: &&Target| seen.blackhole && matches!(target, Target::Interface(_));
         let target = seen.target.as_ref().filter(|target| !is_gone(target))?;
-        let destination = Destination::parse(&route.destination).ok().filter(|_| route.address.is_none())?;
+        let destination = route.network()?;
         if !takes_own_traffic(&destination, target, &[]) {
             return None;
         }

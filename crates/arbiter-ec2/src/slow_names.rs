@@ -8,7 +8,7 @@ use arbiter_control::provider::{
 use arbiter_core::command::Outcome;
 use arbiter_core::health::Code;
 use arbiter_core::ids::{Epoch, IntentId, LogIndex};
-use arbiter_core::policy::{DriftAction, Policy, Route};
+use arbiter_core::policy::{DriftAction, Policy, Resource, Route};
 use arbiter_https::names::{Names, Resolver};
 use arbiter_https::proxy::Proxy;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
@@ -77,8 +77,7 @@ impl Node {
     async fn reads(&self) -> Result<Observation, ProviderError> {
         let route = Route {
             id: "private-1".into(),
-            table: TABLE_1.to_owned(),
-            destination: ON_PREMISES.to_owned(),
+            resource: Resource::in_vpc(TABLE_1, ON_PREMISES),
             paths: Vec::new(),
             drift: DriftAction::Repair,
             importance: 100,

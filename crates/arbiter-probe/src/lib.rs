@@ -31,10 +31,13 @@ mod outcome;
 mod permission;
 mod prober;
 mod reauthentication;
+pub mod shared_tunnels;
 mod strongswan;
 mod table;
 mod tcp;
 mod traffic;
+pub mod traffic_reports;
+pub mod unprobed_sites;
 mod vici;
 
 pub use any_target::AnyTarget;

@@ -3,6 +3,7 @@
 use crate::v1::{self, FlowState, TrafficState};
 use crate::words::{Span, Style, counted};
 use arbiter_core::flow::{self, Flow, Seen};
+use arbiter_core::policy::Address;
 use arbiter_core::words::name_list;
 use std::borrow::Cow;
 
@@ -75,7 +76,7 @@ impl TrafficState {
 
 /// For which routes that seem to carry traffic nothing checks the way from the site back to the subnet, in a sentence.
 pub fn way_back_unchecked(routes: &[v1::RouteStatus]) -> Option<String> {
-    let passing = routes.iter().filter(|route| route.table != "address" && route.packets().flow().passes());
+    let passing = routes.iter().filter(|route| !route.is_address() && route.packets().flow().passes());
     let (checked, unchecked): (Vec<_>, Vec<_>) = passing.partition(|route| route.packets().way_back_checked);
     let names = name_list(unchecked.iter().map(|route| route.id.as_str()), NAMED);
     let of = if checked.is_empty() { String::new() } else { format!(" to {names}") };
@@ -141,6 +142,10 @@ impl v1::Quorum {
 }
 
 impl v1::RouteStatus {
+    pub fn is_address(&self) -> bool {
+        self.table == Address::TABLE
+    }
+
     /// What happens to its packets.
     pub fn packets(&self) -> Cow<'_, v1::RouteFlow> {
         self.flow.as_ref().map_or_else(|| Cow::Owned(v1::RouteFlow::of_older_node(self)), Cow::Borrowed)

@@ -16,6 +16,7 @@ mod caller;
 mod certificate_recheck;
 mod connection_limits;
 mod credentials;
+pub mod expiry;
 mod hangup;
 mod identity;
 mod incoming;

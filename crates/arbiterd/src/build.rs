@@ -33,11 +33,9 @@ use crate::port;
 use crate::reports::{ReportSender, ReportService, SendErrors};
 use crate::rights::Authorization;
 use crate::selected_tables::SelectedTables;
-use crate::shared_tunnels;
 use crate::shutdown::Signals;
 use crate::status_port;
 use crate::tasks::Tasks;
-use crate::traffic;
 use crate::trust::Trust;
 use anyhow::Context;
 use arbiter_config::{Config, LocalConfig};
@@ -53,7 +51,7 @@ use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
 use arbiter_linux::{DetourTask, Link, ThisHost};
 use arbiter_notify::Results;
-use arbiter_probe::{BoottimeClock, SocketProber};
+use arbiter_probe::{BoottimeClock, SocketProber, shared_tunnels, traffic_reports};
 use arbiter_proto::v1::admin_server::AdminServer;
 use arbiter_proto::v1::assignments_server::AssignmentsServer;
 use arbiter_proto::v1::hand_server::HandServer;
@@ -251,7 +249,7 @@ fn start_followers(tasks: &Tasks, local: &LocalConfig, parts: &Parts) {
         arbiter_bfd::withdrawal::follow(it.me, it.control, it.prober, it.states)
     });
     tasks.keep("traffic counters", parts.clone(), |it| {
-        traffic::count(it.me, it.control, it.prober, it.clock, it.states)
+        traffic_reports::count(it.me, it.control, it.prober, it.clock, it.states)
     });
     tasks.keep("event log", parts.states.clone(), event_log::write_events);
     if local.log.cloudwatch {

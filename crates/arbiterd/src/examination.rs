@@ -4,7 +4,6 @@ use crate::admin::forward::{self, Peers};
 use crate::backend::Backend;
 use crate::disk_space;
 use crate::policy_file::PolicyFile;
-use crate::shared_tunnels;
 use crate::tasks::Tasks;
 use crate::trust::Trust;
 use arbiter_config::LocalConfig;
@@ -14,6 +13,7 @@ use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind, Receiver};
 use arbiter_notify::channel::Channels;
 use arbiter_probe::{forwarding_preflight, icmp_preflight, vici_preflight};
+use arbiter_probe::{shared_tunnels, unprobed_sites};
 use arbiter_proto::v1;
 use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
@@ -91,7 +91,7 @@ impl Examination {
         alarms.extend(unready);
         alarms.extend(no_icmp(self.me, policy));
         alarms.extend(no_bfd(self.me, policy));
-        alarms.extend(crate::unprobed_sites::on_this_host(self.me, policy));
+        alarms.extend(unprobed_sites::on_this_host(self.me, policy));
         alarms.extend(of_strongswan(self.me, policy).await);
         alarms.extend(shared_tunnels::examine(self.me, policy).await);
         if self.is_reachable {
@@ -225,7 +225,7 @@ mod tests {
         assert_eq!(found(&policy, 1), [expected]);
         assert_eq!(found(&policy, 3), [], "the witness");
         for route in &mut policy.routes {
-            route.destination = "2001:db8::/32".to_owned();
+            route.set_destination("2001:db8::/32");
         }
         assert_eq!(found(&policy, 1), [], "its routes are of another family");
     }

@@ -13,7 +13,6 @@ mod discover;
 mod disk_space;
 mod event_log;
 mod examination;
-mod expiry;
 mod following;
 #[doc(hidden)]
 pub mod foreign;
@@ -38,16 +37,13 @@ mod recover;
 mod reports;
 mod rights;
 mod selected_tables;
-mod shared_tunnels;
 mod shutdown;
 mod small_file;
 mod status_port;
 mod stream_endpoint;
 mod systemd;
 mod tasks;
-mod traffic;
 mod trust;
-mod unprobed_sites;
 
 pub use backend::withdraw_routes;
 pub use check::check;

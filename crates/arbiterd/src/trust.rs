@@ -1,6 +1,5 @@
 //! The TLS credentials of this node: they prove who it is, and check who the others are.
 
-use crate::expiry;
 use crate::node_addresses::NodeAddresses;
 use crate::tasks::Tasks;
 use anyhow::Context;
@@ -8,6 +7,7 @@ use arbiter_config::{LocalConfig, TlsFiles};
 use arbiter_core::health::Alarm;
 use arbiter_core::ids::NodeId;
 use arbiter_raft::network::Dial;
+use arbiter_tls::expiry;
 use arbiter_tls::{
     Bounds, Credentials, Files, Holder, Incoming, Line, Meant, days_left, incoming, keep_fresh, wall_seconds,
 };

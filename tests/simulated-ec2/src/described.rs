@@ -2,7 +2,7 @@
 
 use arbiter_control::provider::{Call, Mutation};
 use arbiter_core::command::Action;
-use arbiter_core::ids::{NodeId, Resource};
+use arbiter_core::ids::{NodeId, ResourceId};
 use arbiter_core::policy::{Address, Policy, Target};
 use arbiter_guarantees::{After, Change, Intent};
 
@@ -58,10 +58,10 @@ pub fn described_intent(action: &Action, by: NodeId, policy: &Policy, committed_
         Action::Start { .. } => After::Started,
     };
     let resource = match action.resource() {
-        Resource::Route(key) => Some(format!("{} {}", key.table, key.destination)),
-        Resource::Instance(instance) => Some(instance.to_string()),
+        ResourceId::Route(key) => Some(format!("{} {}", key.table, key.destination)),
+        ResourceId::Instance(instance) => Some(instance.to_string()),
         // Under version 1 of the rules, an intent has the name of its route only.
-        Resource::NamedRoute(name) => {
+        ResourceId::NamedRoute(name) => {
             policy.route(&name).map(|route| format!("{} {}", route.table, route.destination))
         }
     };

@@ -6,7 +6,7 @@ use crate::profile::Profile;
 use crate::reader::Table;
 use crate::writer::Page;
 use arbiter_core::ids::PathId;
-use arbiter_core::policy::{Address, AddressId, Connection, Policy, Route};
+use arbiter_core::policy::{Address, AddressId, Connection, Policy, Resource, Route};
 use std::net::Ipv4Addr;
 
 keys! {
@@ -45,13 +45,11 @@ pub(super) fn read(root: &mut Table<'_, '_>, on_premises: bool) -> Vec<Route> {
         table.numbers(Address::NUMBERS, Profile::Normal, &mut address);
         routes.push(Route {
             id: table.name(NAME),
-            table: Address::TABLE.to_owned(),
-            destination: id(&mut table),
+            resource: Resource::Address { id: id(&mut table), settings: address },
             paths: table.texts(PATHS).into_iter().flatten().map(PathId::from).collect(),
             // Its routes wait for it.
             importance: 0,
             role: role::read(&mut table, on_premises),
-            address: Some(address),
             ..Route::default()
         });
     }
@@ -92,7 +90,7 @@ pub(super) fn write(policy: &Policy, page: &mut Page) {
         page.table("[[address]]");
         page.text(NAME, &route.id);
         let is_private = matches!(route.address_id(), Some(AddressId::Private(_)));
-        page.text(if is_private { PRIVATE_IP } else { ELASTIC_IP }, &route.destination);
+        page.text(if is_private { PRIVATE_IP } else { ELASTIC_IP }, route.destination());
         page.texts(PATHS, &route.paths);
         if !address.associate_with.is_empty() {
             page.texts(ASSOCIATE_WITH, &address.associate_with);

@@ -49,7 +49,7 @@ pub(super) fn read(root: &mut Table<'_, '_>, policy: &Policy) -> Option<DetourCo
 fn used_by_another(network: Ipv4Net, policy: &Policy) -> Option<String> {
     let link = Destination::of_ipv4((network.address, network.prefix_len()))?;
     let overlaps = |it: Destination| !it.is_everything() && it.overlaps(&link);
-    let route = policy.routes.iter().find(|route| Destination::parse(&route.destination).is_ok_and(overlaps));
+    let route = policy.routes.iter().find(|route| route.network().is_some_and(overlaps));
     let probe = policy.probes.iter().find(|probe| probe.targets().any(|target| link.contains(target)));
     route
         .map(|it| format!("the route `{}`", it.id))

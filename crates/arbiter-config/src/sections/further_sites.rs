@@ -68,7 +68,7 @@ fn listed<'d>(table: &mut Table<'_, 'd>, key: Key) -> Vec<&'d str> {
 
 impl Site<'_> {
     fn add(&self, table: &mut Table<'_, '_>, like: &[&str], models: &Policy, policy: &mut Policy) {
-        let listed = models.routes.iter().filter(|route| route.address.is_none()).map(|route| (route, None));
+        let listed = models.routes.iter().filter(|route| route.is_in_table()).map(|route| (route, None));
         let all = listed.chain(models.selections.iter().map(|it| (&it.route, Some(&it.filter))));
         let known: BTreeSet<&str> = all.clone().flat_map(|(route, _)| route.names()).collect();
         if let Some(name) = like.iter().find(|name| !known.contains(**name)) {
@@ -81,13 +81,14 @@ impl Site<'_> {
         let mut tables = Vec::new();
         for (model, filter) in all.filter(|(route, _)| route.names().any(|name| like.contains(&name))) {
             // A table has one route for each destination of the model.
-            if tables.contains(&(&model.table, filter)) {
+            if tables.contains(&(model.table(), filter)) {
                 continue;
             }
-            tables.push((&model.table, filter));
+            tables.push((model.table(), filter));
             let paths: Vec<PathId> =
                 model.paths.iter().filter_map(|id| self.path(table, models.path(id)?, policy)).collect();
-            let of_table = Route::suffix_for(if filter.is_some() { model.id.as_str() } else { &model.table });
+            let of_table =
+                Route::suffix_for(if filter.is_some() { model.id.as_str() } else { model.table() });
             // A few lines could define a million routes.
             for destination in self
                 .destinations
@@ -99,7 +100,7 @@ impl Site<'_> {
                 let id = RouteId(format!("{}{of_table}{of_destination}", self.name));
                 let route = Route {
                     id,
-                    destination: as_prefix(destination),
+                    resource: model.resource.at(model.table(), as_prefix(destination)),
                     paths: paths.clone(),
                     follows: None,
                     ..model.clone()

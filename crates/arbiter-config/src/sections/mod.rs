@@ -158,7 +158,7 @@ impl Document {
         let on_premises = policy.linux.is_some();
         policy.gateways = gateways::read(&mut root, &names, on_premises);
         policy.paths = paths::read(&mut root, &names, &policy.gateways, on_premises);
-        policy.routes = addresses::read(&mut root, on_premises);
+        policy.routes = addresses::read(&mut root, on_premises).into();
         routes::read(&mut root, &names, &mut policy);
         policy.probes = probes::read(&mut root, &names, &policy, profile);
         further_sites::read(&mut root, &mut policy, profile);

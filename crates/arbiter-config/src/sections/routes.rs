@@ -6,8 +6,8 @@ use super::{role, site};
 use crate::keys::{Holds::*, Key, keys};
 use crate::reader::{TABLES_MAX, Table};
 use crate::writer::Page;
-use arbiter_core::ids::{NodeId, PathId, RouteId};
-use arbiter_core::policy::{Choice, DriftAction, Policy, Route, Selection, TableFilter};
+use arbiter_core::ids::{PathId, RouteId};
+use arbiter_core::policy::{Choice, DriftAction, Policy, Resource, Route, Selection, TableFilter};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
@@ -71,7 +71,7 @@ pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, policy: &mut Policy)
         }
         let route = Route {
             id: table.name(NAME),
-            host: host(&mut table, names, on_premises),
+            resource: kind(&mut table, names, on_premises),
             paths: paths.into_iter().flatten().map(PathId::from).collect(),
             drift: table.choice(DRIFT),
             importance: table.integer(IMPORTANCE).unwrap_or_default(),
@@ -147,8 +147,7 @@ fn tags(table: &mut Table<'_, '_>) -> BTreeMap<String, String> {
 fn one_of_several(route: &Route, table: &Entry, destination: &Entry) -> Route {
     Route {
         id: RouteId(format!("{}{}{}", route.id, table.suffix, destination.suffix)),
-        table: table.value.clone(),
-        destination: as_prefix(&destination.value),
+        resource: route.resource.at(&table.value, as_prefix(&destination.value)),
         ..route.clone()
     }
 }
@@ -162,32 +161,33 @@ pub(super) fn as_prefix(destination: &str) -> String {
     prefix.unwrap_or_else(|| destination.to_owned())
 }
 
-/// The node on whose host the kernel route is.
-fn host(table: &mut Table<'_, '_>, names: &Names, on_premises: bool) -> Option<NodeId> {
+/// The resource, without its table and destination.
+fn kind(table: &mut Table<'_, '_>, names: &Names, on_premises: bool) -> Resource {
     if !on_premises {
         site::only_on_premises(table, [HOST]);
         table.suppress(HOST);
-        return None;
+        return Resource::in_vpc("", "");
     }
     let name: String = table.name(HOST.required());
-    Some(names.resolve(table, HOST.field, &name))
+    let host = names.resolve(table, HOST.field, &name);
+    Resource::KernelRoute { host, table: String::new(), destination: String::new() }
 }
 
 pub(super) fn write(policy: &Policy, page: &mut Page) {
-    let listed = policy.routes.iter().filter(|route| route.address.is_none() && route.selected_by.is_none());
+    let listed = policy.routes.iter().filter(|route| route.is_in_table() && route.selected_by.is_none());
     let selections = policy.selections.iter().map(|it| (&it.route, Some(&it.filter)));
     for (route, filter) in listed.map(|route| (route, None)).chain(selections) {
         page.table("[[route]]");
         page.text(NAME, &route.id);
-        page.some(HOST, route.host.map(|host| policy.node_name(host)));
+        page.some(HOST, route.host().map(|host| policy.node_name(host)));
         match filter {
-            None => page.text(TABLE, &route.table),
+            None => page.text(TABLE, route.table()),
             Some(TableFilter { vpc, tags }) => {
                 page.text(VPC, vpc);
                 page.texts(TABLE_TAGS, tags.iter().map(|(key, value)| format!("{key}={value}")));
             }
         }
-        page.text(DESTINATION, &route.destination);
+        page.text(DESTINATION, route.destination());
         page.texts(PATHS, &route.paths);
         page.text(DRIFT, route.drift.word());
         page.raw(IMPORTANCE, route.importance);

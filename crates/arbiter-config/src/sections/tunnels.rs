@@ -103,7 +103,7 @@ fn for_other_gateway(tunnel: &TunnelConfig, policy: &Policy, nodes: &[NodeEntry]
 
 fn shared(path: &PathId, policy: &Policy) -> Option<SharedTunnel> {
     let route = policy.address_of(path)?;
-    let connection = route.address.as_ref()?.connection.as_ref()?.name.clone();
+    let connection = route.address()?.connection.as_ref()?.name.clone();
     Some(SharedTunnel { connection, secondary: route.arrives_at(path), is_copy: false })
 }
 

@@ -64,7 +64,7 @@ fn tables_are_added_removed_and_reordered_in_every_form() {
         |policy| policy.nodes.reverse(),
         |policy| policy.routes.truncate(1),
         |policy| policy.routes.iter_mut().for_each(|route| route.importance = 7),
-        |policy| policy.routes[0].table = "rtb-00000009".to_owned(),
+        |policy| policy.routes[0].set_table("rtb-00000009"),
         |policy| policy.probes[3].id.0.push('x'),
         |policy| policy.probes.iter_mut().for_each(|probe| probe.id.0.push('x')),
         |policy| policy.remediation.attempts = 2,

@@ -9,7 +9,11 @@ fn routes(from: &str, to: &str) -> Vec<[String; 3]> {
     assert!(BASE.contains(from), "the base has no `{from}`");
     let text = BASE.replacen(from, to, 1);
     let (policy, _) = parse_policy(Path::new("f"), &text).unwrap_or_else(|refused| panic!("{refused}"));
-    policy.routes.into_iter().map(|route| [route.id.0, route.table, route.destination]).collect()
+    policy
+        .routes
+        .iter()
+        .map(|route| [route.id.as_str(), route.table(), route.destination()].map(str::to_owned))
+        .collect()
 }
 
 #[test]

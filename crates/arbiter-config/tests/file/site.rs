@@ -44,8 +44,8 @@ fn the_example_is_the_other_side_of_the_reference_case() {
     assert_eq!(config.policy.linux, Some(Linux::default()));
     for (ours, name) in config.policy.routes.iter().zip(["private-1", "private-2"]) {
         let theirs = cloud.policy.route(&name.into()).expect("a route of the cloud's");
-        assert_eq!((ours.host, ours.follows.as_ref()), (Some(NodeId(3)), Some(&theirs.id)));
-        assert_eq!(ours.table, "main");
+        assert_eq!((ours.host(), ours.follows.as_ref()), (Some(NodeId(3)), Some(&theirs.id)));
+        assert_eq!(ours.table(), "main");
         // Without the other cluster, each return route prefers the same tunnel as the route of the other direction.
         let stands = ours.paths.iter().map(|path| config.policy.path(path).unwrap().follows.clone().unwrap());
         assert_eq!(stands.collect::<Vec<_>>(), theirs.paths);

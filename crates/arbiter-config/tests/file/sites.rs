@@ -28,7 +28,7 @@ fn read(more: &str) -> Result<Policy, String> {
 fn a_site_has_paths_and_probes_of_its_own_and_the_tables_of_other_routes() {
     let policy = read(BRANCH).unwrap();
     let of_site = policy.routes.iter().filter(|route| route.names().any(|name| name == "branch"));
-    let homes: Vec<_> = of_site.map(|it| (it.table.as_str(), it.paths[0].as_str())).collect();
+    let homes: Vec<_> = of_site.map(|it| (it.table(), it.paths[0].as_str())).collect();
     assert_eq!(homes, [("rtb-468f5222", "branch-strongswan-1"), ("rtb-4b8f522f", "branch-strongswan-2")]);
     let probe = policy.probes.last().unwrap();
     assert_eq!((&probe.observers[..], probe.targets().count()), (&[NodeId(2)][..], 2));

@@ -1,12 +1,11 @@
 use super::*;
-use arbiter_core::policy::Route;
+use arbiter_core::policy::{Resource, Route};
 use arbiter_core::rules::proves;
 
 fn policy(name: &str, table: &str) -> Arc<Policy> {
     let route = Route {
         id: name.into(),
-        table: table.into(),
-        destination: "10.10.0.0/16".into(),
+        resource: Resource::in_vpc(table, "10.10.0.0/16"),
         paths: Vec::new(),
         drift: arbiter_core::policy::DriftAction::Repair,
         importance: 100,
@@ -28,8 +27,8 @@ fn at(target: &str) -> Observation {
     Observation { routes: BTreeMap::from([("r".into(), seen)]), ..Observation::default() }
 }
 
-fn route() -> Resource {
-    Resource::Route(policy("r", "rtb-1").routes[0].key())
+fn route() -> ResourceId {
+    ResourceId::Route(policy("r", "rtb-1").routes[0].key())
 }
 
 fn shown(view: &ProviderView, name: &str) -> Option<String> {

@@ -201,7 +201,7 @@ async fn a_policy_that_is_applied_before_the_call_does_not_change_it() {
     // The policy follows the intent before anything is sent. It gives the name to another table, and lets calls take longer than the W of
     // the intent allows.
     let mut next = world.policy.clone();
-    next.routes[0].table = "rtb-00000bad".to_owned();
+    next.routes[0].set_table("rtb-00000bad");
     next.timing.call_timeout_ms = 9_000;
     let operation = Operation::ApplyPolicy { version: PolicyVersion(2), policy: Box::new(next) };
     world.log.commit_after_intents(operator(&world, operation));

@@ -25,7 +25,7 @@ impl<'a> Observed<'a> {
         let route = self.policy.address_of(&path.id).filter(|_| self.state.has(Feature::AddressTries))?;
         let assigned = self.state.assignments.get(&route.id).filter(|it| route.paths.contains(&it.path))?;
         let other = self.policy.path(route.paths.iter().find(|id| **id != assigned.path)?)?;
-        let (address, holder) = (route.address.as_ref()?, self.policy.path(&assigned.path)?);
+        let (address, holder) = (route.address()?, self.policy.path(&assigned.path)?);
         Some(Shared { observed: self, route, address, assigned, holder, other })
     }
 

@@ -197,7 +197,7 @@ pub(super) fn check_close(
     evidence: &Evidence,
 ) -> Result<(), String> {
     let observed = Observed::new(state, evidence);
-    let resource = crate::ids::Resource::Instance(slot.instance.clone());
+    let resource = crate::ids::ResourceId::Instance(slot.instance.clone());
     if let Some((id, _)) = state.unsettled_on(&resource).next() {
         return Err(format!("intent {id} on it is unsettled"));
     }

@@ -130,7 +130,7 @@ impl<'a> Case<'a> {
     /// The address is on trial. Its path has not come up in time, or a route can't follow.
     fn taken_back(&self) -> Result<(), String> {
         let from = self.moves()?;
-        let tried = self.assigned.filter(|it| it.tries.on_trial).zip(self.route.address.as_ref());
+        let tried = self.assigned.filter(|it| it.tries.on_trial).zip(self.route.address());
         let (assigned, address) = tried.ok_or("it is not on trial")?;
         let stays_closed = assigned.cause.is_some_and(Cause::is_asked_for)
             && self.observed.shared(from).is_some_and(|shared| shared.has_had_its_time())
@@ -149,7 +149,7 @@ impl<'a> Case<'a> {
     /// A planned move of an address that had to be taken back is repeated only on request, and after a wait.
     fn may_try_again(&self) -> Result<(), String> {
         let failed =
-            self.assigned.and_then(|it| it.tries.failed_on(&self.to.target)).zip(self.route.address.as_ref());
+            self.assigned.and_then(|it| it.tries.failed_on(&self.to.target)).zip(self.route.address());
         require(
             failed.is_none_or(|(failed, address)| failed.next(address).is_some_and(|at| at <= self.now)),
             || format!("its last move to {} had to be taken back", self.to.id),
@@ -269,7 +269,7 @@ impl<'a> Case<'a> {
         use Cause::{DriftRepair, Initial, PolicyChange, Reissue, WithAddress};
         let fits = match self.is_led() {
             true => matches!(cause, WithAddress | Initial | PolicyChange | DriftRepair | Reissue),
-            false => self.route.address.is_none() || cause != Cause::Failback,
+            false => self.route.address().is_none() || cause != Cause::Failback,
         };
         require(fits, || format!("{cause} is no cause to move an address, or what moves with one"))
     }

@@ -1,6 +1,6 @@
 //! One change: what it does, which rule led to it, and how its call ended.
 
-use crate::ids::{GatewayId, InstanceId, IntentId, PathId, Resource, RouteId, RouteKey};
+use crate::ids::{GatewayId, InstanceId, IntentId, PathId, ResourceId, RouteId, RouteKey};
 use crate::planted::{Bug, planted};
 use crate::policy::Target;
 use serde::{Deserialize, Serialize};
@@ -47,14 +47,14 @@ pub enum Action {
 
 impl Action {
     /// What no other call may change while this one is unsettled.
-    pub fn resource(&self) -> Resource {
+    pub fn resource(&self) -> ResourceId {
         match self {
             Self::SetRoute { key: Some(key), .. } if !planted(Bug::KnownByName) => {
-                Resource::Route(key.clone())
+                ResourceId::Route(key.clone())
             }
-            Self::SetRoute { route, .. } => Resource::NamedRoute(route.clone()),
+            Self::SetRoute { route, .. } => ResourceId::NamedRoute(route.clone()),
             Self::Stop { instance, .. } | Self::Start { instance, .. } => {
-                Resource::Instance(instance.clone())
+                ResourceId::Instance(instance.clone())
             }
         }
     }

@@ -126,7 +126,7 @@ fn only_packets_for_the_site_take_a_detour() {
         ("pl-0123abcd", false),
     ] {
         let policy = policy_with(|policy| {
-            policy.routes.iter_mut().for_each(|route| route.destination = destination.to_owned());
+            policy.routes.iter_mut().for_each(|route| route.set_destination(destination));
         });
         assert_eq!(!Case::of(&policy).detours().is_empty(), makes_one, "{destination}");
     }
@@ -175,7 +175,7 @@ fn a_tunnel_fails_by_one_probe_that_has_had_an_answer_and_works_by_all_of_them()
 fn a_detour_spares_all_that_has_a_more_specific_route() {
     proves("detour.spares-other-sites");
     let network = |text| Destination::parse(text).expect("a network");
-    let policy = policy_with(|policy| policy.routes[1].destination = "10.0.0.0/8".to_owned());
+    let policy = policy_with(|policy| policy.routes[1].set_destination("10.0.0.0/8"));
     let routed = ["0.0.0.0/0", "10.0.0.0/8", "10.20.0.0/16", "192.168.0.0/24"].map(network).into();
     let mut detours = Detours::from([(network("10.0.0.0/8"), gateway(2))]);
     assert_eq!(spared(&policy, &detours, &routed), ["10.10.0.0/16", "10.20.0.0/16"].map(network).into());

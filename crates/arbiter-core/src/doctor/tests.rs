@@ -27,7 +27,7 @@ fn an_api_within_a_destination_of_ours_is_found_once() {
 
 #[test]
 fn an_address_that_never_leaves_the_host_depends_on_no_route() {
-    let all = policy_with(|policy| policy.routes[0].destination = "0.0.0.0/0".into());
+    let all = policy_with(|policy| policy.routes[0].set_destination("0.0.0.0/0"));
     for own in ["127.0.0.1", "169.254.169.254", "::1"] {
         assert_eq!(judge_api_way(&all, &way(own), &none_read()), None, "{own}");
     }
@@ -46,7 +46,7 @@ fn an_api_that_a_more_specific_route_reaches_depends_on_no_route_of_ours() {
     let found = |more: &[TableRoute]| {
         let always = [to("10.10.0.0/16", Source::Static), to("0.0.0.0/0", Source::Static)];
         let routes = [&always[..], more].concat();
-        let tables = Tables::from([(policy.routes[0].table.clone(), routes)]);
+        let tables = Tables::from([(policy.routes[0].table().to_owned(), routes)]);
         judge_api_way(&policy, &way("10.10.3.4"), &tables).is_some()
     };
     assert!(found(&[]));

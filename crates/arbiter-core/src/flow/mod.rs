@@ -134,7 +134,7 @@ impl Watch {
             let known = before.as_ref().map(|it| &it.calls);
             let calls = Calls::of(sight.state.assignments.get(&route.id), known, now);
             let place = Place::of(sight, route, &calls, now);
-            if let (Some(_), Some(Some(target))) = (&route.address, place.target) {
+            if let (Some(_), Some(Some(target))) = (route.address(), place.target) {
                 places.insert(&route.id, target);
             }
             let mut traffic = whole_ways.correct(route, of_route(sight, &ways, route, &place, &places));
@@ -176,7 +176,7 @@ fn of_route(
         None if *target != Target::nowhere() => {
             Traffic::new(Flow::Unknown, format!("it points at {target}, which nothing probes"))
         }
-        None if route.address.is_some() => {
+        None if route.address().is_some() => {
             Traffic::new(Flow::Stopped, "no gateway has the address".to_owned())
         }
         None => Traffic::new(Flow::Unknown, "its kernel route is not set yet".to_owned()),
@@ -187,7 +187,7 @@ fn of_route(
         }
         Some(Some(target)) => to(target),
         Some(None) => {
-            Traffic::new(Flow::Stopped, format!("{} has no route to {}", route.table, route.destination))
+            Traffic::new(Flow::Stopped, format!("{} has no route to {}", route.table(), route.destination()))
         }
         None => {
             let stopped = committed.map(to).filter(|it| it.flow == Flow::Stopped);

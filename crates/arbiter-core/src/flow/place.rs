@@ -89,7 +89,7 @@ impl<'a> Place<'a> {
 /// Only the gateway with an address gets answers through its tunnel. They say more than a read, which can be a minute late.
 fn answered_at<'a>(sight: &Sight<'a>, route: &Route) -> Option<&'a Target> {
     let policy = &sight.state.policy;
-    route.address.as_ref().filter(|_| policy.moves_with(route).is_none())?;
+    route.address().filter(|_| policy.moves_with(route).is_none())?;
     let mut answered = route.paths.iter().filter(|id| {
         let subject = Subject::Path((*id).clone());
         sight.paths.get(id).is_some_and(|it| it.verdict == Verdict::Up)

@@ -118,7 +118,7 @@ fn a_route_that_stays_on_the_standby_of_an_address_has_no_traffic() {
 fn a_detour_carries_only_its_destinations_and_only_through_a_tunnel_that_works() {
     let (mut node, healthy) = Node::new();
     let cut = healthy.tunnel_down(1, 500);
-    let destination = node.cluster.state.policy.routes[0].destination.clone();
+    let destination = node.cluster.state.policy.routes[0].destination().to_owned();
     let mut with = |through: &str, evidence: &Evidence| {
         let detour = Detour { through: Some(through.to_owned()), ..Detour::default() };
         node.reports = vec![(Report { node: NodeId(1), detour, ..Report::default() }, Some(0))];

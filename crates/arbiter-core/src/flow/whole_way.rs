@@ -54,7 +54,7 @@ impl<'a> WholeWays<'a> {
             }
         }
         for (route, said) in ways.of_routes.iter().filter_map(|(id, said)| Some((policy.route(id)?, *said))) {
-            let known = ways.of_destinations.entry(&route.destination).or_insert(said);
+            let known = ways.of_destinations.entry(route.destination()).or_insert(said);
             *known = std::cmp::max_by_key(*known, said, |(_, fact)| rank(fact));
         }
         ways
@@ -63,8 +63,7 @@ impl<'a> WholeWays<'a> {
     /// `traffic`: what the route's place and its path show.
     pub fn correct(&self, route: &Route, traffic: Traffic) -> Traffic {
         let own = self.of_routes.get(&route.id);
-        let Some((Probe { id, .. }, fact)) =
-            own.or_else(|| self.of_destinations.get(route.destination.as_str()))
+        let Some((Probe { id, .. }, fact)) = own.or_else(|| self.of_destinations.get(route.destination()))
         else {
             return traffic;
         };

@@ -269,7 +269,7 @@ impl<'a> Chooser<'a> {
     }
 
     fn fail_back(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
-        if self.route.address.is_some() {
+        if self.route.address().is_some() {
             why.push("an address stays where it works, because each move interrupts its traffic".to_owned());
             return None;
         }

@@ -80,7 +80,7 @@ impl Situation<'_> {
     /// The one of these tables and roles that a move of the route needs.
     fn denial_of<'t>(&self, route: &Route, denied: &'t BTreeSet<String>) -> Option<&'t String> {
         let mut moved = std::iter::once(route).chain(self.state.policy.moves_with(route));
-        moved.find_map(|it| denied.get(&it.table).or_else(|| denied.get(&it.role.as_ref()?.arn)))
+        moved.find_map(|it| denied.get(it.table()).or_else(|| denied.get(&it.role.as_ref()?.arn)))
     }
 
     /// What keeps the cluster from making this call now.

@@ -28,7 +28,7 @@ use crate::command::{Action, Cause, Mode, SlotEnding};
 use crate::evidence::{Evidence, ScheduledEvent, Verdict};
 use crate::follow::{self, Preference};
 use crate::health::{Alarm, Code};
-use crate::ids::{GatewayId, IntentId, LogIndex, NodeId, PathId, Resource, RouteId};
+use crate::ids::{GatewayId, IntentId, LogIndex, NodeId, PathId, ResourceId, RouteId};
 use crate::majority::majority_of;
 use crate::policy::{Gateway, Policy, Route, Target};
 use crate::state::ClusterState;
@@ -51,7 +51,7 @@ pub struct Situation<'a> {
     /// Log time. Only the leader knows it exactly.
     pub now: LogMs,
     /// Resources for which this process has a proposal or a call under way.
-    pub in_flight: &'a BTreeSet<Resource>,
+    pub in_flight: &'a BTreeSet<ResourceId>,
     /// How long this process has known of each unsettled intent.
     pub known_for_ms: &'a BTreeMap<IntentId, u64>,
     /// Routes that must be read before they are changed, because a call of an earlier leader was settled without its outcome.
@@ -165,7 +165,7 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
     let mut order: Vec<_> = policy.routes.iter().collect();
     // An address has the importance 0. It comes before its routes, because they look at its plan.
-    order.sort_by_key(|route| (route.importance, route.address.is_none(), &route.id));
+    order.sort_by_key(|route| (route.importance, route.is_in_table(), &route.id));
     for route in order {
         routes::plan(situation, route, &mut plan);
     }
@@ -187,7 +187,7 @@ fn order_actions(policy: &Policy, plan: &mut Plan) {
         let seen = plan.routes.get(&route.id).and_then(|view| view.observed.as_ref());
         let path = seen.and_then(|seen| policy.path_by_target(route, seen));
         // Routes wait for their address.
-        route.address.is_none() && path.is_some_and(|path| plan.is_up(&path.id))
+        route.is_in_table() && path.is_some_and(|path| plan.is_up(&path.id))
     };
     let flowing: BTreeSet<&RouteId> = policy.routes.iter().filter(flows).map(|route| &route.id).collect();
     plan.actions.sort_by_cached_key(|planned| {

@@ -15,10 +15,10 @@ const AT_ONCE: usize = 50;
 /// What happens to a route next, and when; `None` if it is where it belongs.
 pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<String> {
     let Some(case) = Case::of(situation, plan, route) else {
-        let hindrance = situation.hindrance_of(&route.id).filter(|_| route.address.is_some())?;
+        let hindrance = situation.hindrance_of(&route.id).filter(|_| route.address().is_some())?;
         return Some(format!("no gateway gets it now: {hindrance}"));
     };
-    if route.address.is_some()
+    if route.address().is_some()
         && case.is_up(case.on)
         && let Some(why) = plan.why_it_stays(&route.id)
     {
@@ -142,8 +142,7 @@ impl<'a> Case<'a> {
         if route.id != self.route.id {
             return Some(format!("it moves when the address {} moves", route.id));
         }
-        let (address, other) =
-            (route.address.as_ref()?, policy.path(route.paths.iter().find(|path| *path != on)?)?);
+        let (address, other) = (route.address()?, policy.path(route.paths.iter().find(|path| *path != on)?)?);
         if self.plan.gateways.get(other.gateway.as_ref()?)?.verdict != Verdict::Up {
             return None;
         }
@@ -229,7 +228,7 @@ pub(super) fn kept_away(state: &ClusterState, route: &Route, home: &PathId) -> O
     if drained {
         return Some(format!("{gateway} is drained. To end that: `arbiterctl undrain {gateway}`"));
     }
-    let stays = route.address.is_some() && !state.overrides.pins.contains_key(id);
+    let stays = route.address().is_some() && !state.overrides.pins.contains_key(id);
     stays.then(|| {
         format!("an address does not return by itself. To move it home: `arbiterctl switchover {id} {home}`")
     })

@@ -6,7 +6,7 @@ use crate::command::{Action, Cause, Mode, SlotEnding};
 use crate::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, Verdict};
 use crate::feature::Feature;
 use crate::health::{Alarm, Code};
-use crate::ids::{GatewayId, NodeId, Resource, RouteId};
+use crate::ids::{GatewayId, NodeId, ResourceId, RouteId};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
 use crate::policy::Gateway;
@@ -68,7 +68,7 @@ pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
 }
 
 pub(super) fn busy(situation: &Situation<'_>, gateway: &Gateway) -> bool {
-    situation.in_flight.contains(&Resource::Instance(gateway.instance.clone()))
+    situation.in_flight.contains(&ResourceId::Instance(gateway.instance.clone()))
 }
 
 fn begin(situation: &Situation<'_>, gateway: &Gateway, facts: &InstanceFacts, plan: &mut Plan) {
@@ -275,7 +275,7 @@ fn carry_on(situation: &Situation<'_>, slot: &Slot, plan: &mut Plan) {
     if let Some(facts) = facts.filter(|facts| facts.state == InstanceState::Stopping) {
         warn_of_hanging(situation, slot, facts.state_for_ms, plan);
     }
-    let resource = Resource::Instance(slot.instance.clone());
+    let resource = ResourceId::Instance(slot.instance.clone());
     if situation.in_flight.contains(&resource) || state.unsettled_on(&resource).next().is_some() {
         return;
     }

@@ -91,24 +91,25 @@ impl Case<'_, '_> {
     fn provider_alarms(&mut self) {
         match self.read {
             None => {
-                let place = format!("{} {}", self.route.table, self.route.destination);
+                let place = format!("{} {}", self.route.table(), self.route.destination());
                 let alarm = Alarm::new(Code::RouteUnread, &self.route.id, place);
-                self.plan.alarms.push(match self.route.host {
+                self.plan.alarms.push(match self.route.host() {
                     Some(_) => alarm.with_remedy(Code::HostUnread.remedy()),
                     None => alarm,
                 });
             }
             Some(facts) => {
                 if facts.target.is_none() {
-                    let place = format!("{} has no route to {}", self.route.table, self.route.destination);
+                    let place =
+                        format!("{} has no route to {}", self.route.table(), self.route.destination());
                     self.alarm(Code::RouteMissing, place);
                 }
                 if facts.blackhole {
                     let target = facts.target.as_ref().map(ToString::to_string).unwrap_or_default();
-                    self.alarm(Code::Blackhole, format!("{} → {target}", self.route.destination));
+                    self.alarm(Code::Blackhole, format!("{} → {target}", self.route.destination()));
                 }
                 if let Some(shadow) = &facts.shadowed_by {
-                    let on_premises = self.route.host.is_some();
+                    let on_premises = self.route.host().is_some();
                     let code = if on_premises { Code::RouteConflict } else { Code::Shadowed };
                     self.alarm(code, shadow.clone());
                 }
@@ -266,7 +267,7 @@ impl Case<'_, '_> {
     fn tell_of_last_move(&mut self, assignment: &Assignment) {
         let Situation { state, now, .. } = *self.situation;
         let is_recent = now.since_ms(assignment.since) < state.policy.timing.flap_decay_ms;
-        let failed = self.route.address.is_some() && assignment.cause.is_some_and(Cause::is_failure);
+        let failed = self.route.address().is_some() && assignment.cause.is_some_and(Cause::is_failure);
         let left = self.route.paths.iter().find(|path| **path != assignment.path);
         let Some(left) =
             left.filter(|_| failed && is_recent && self.plan.why_it_stays(&self.route.id).is_none())
@@ -368,7 +369,7 @@ impl Case<'_, '_> {
 /// Describes a route that has no assignment yet and is on none of its paths.
 fn as_found(route: &Route, target: &Target) -> String {
     if *target == Target::nowhere() {
-        return if route.address.is_some() { "no gateway has it yet" } else { "it does not exist yet" }
+        return if route.address().is_some() { "no gateway has it yet" } else { "it does not exist yet" }
             .to_owned();
     }
     format!("it points at {target}, which is not one of its paths")

@@ -6,7 +6,7 @@ use crate::command::{Action, Cause};
 use crate::evidence::{FAILED_STARTS, InstanceFacts, InstanceState, READ_STALENESS_MS, SCHEDULED_STOP};
 use crate::feature::Feature;
 use crate::health::{Alarm, Code};
-use crate::ids::Resource;
+use crate::ids::ResourceId;
 use crate::policy::Gateway;
 use crate::state::{InstanceRecord, START_SERIES_MS};
 use crate::time::HumanMs;
@@ -51,7 +51,7 @@ pub(super) fn shown_since_start(situation: &Situation<'_>, gateway: &Gateway, fa
 }
 
 pub(super) fn start(situation: &Situation<'_>, gateway: &Gateway, reasons: Vec<String>, plan: &mut Plan) {
-    let resource = Resource::Instance(gateway.instance.clone());
+    let resource = ResourceId::Instance(gateway.instance.clone());
     // An unsettled stop or start must be settled first, also one of an older epoch.
     let doubtful = situation.state.unsettled_on(&resource).next().is_some();
     if busy(situation, gateway) || doubtful || situation.state.too_young(situation.now).is_some() {

@@ -47,8 +47,7 @@ pub(super) struct Together<'a> {
 impl<'a> Together<'a> {
     /// `None` for a route, and for an address that moves with another one.
     pub fn of(situation: &'a Situation<'a>, route: &'a Route) -> Option<Self> {
-        let address =
-            route.address.as_ref().filter(|_| situation.state.policy.moves_with(route).is_none())?;
+        let address = route.address().filter(|_| situation.state.policy.moves_with(route).is_none())?;
         Some(Self { situation, route, address, assignment: situation.state.assignments.get(&route.id)? })
     }
 

@@ -1,11 +1,9 @@
 //! Addresses that move between two gateways: an Elastic IP, or a secondary private address.
 //!
-//! For the rules, an address is a [`Route`] in the table [`Address::TABLE`]: it points at the interface of one of its paths. So the same
-//! intents, guards and waits protect both. [`crate::address`] has what is different.
+//! Like a route, an address points at the interface of one of its paths. So the same intents, guards and waits protect both.
+//! [`crate::address`] has what is different.
 
 use super::number::MINUTE;
-use super::{Policy, Route};
-use crate::ids::PathId;
 use crate::numbers;
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
@@ -40,7 +38,7 @@ numbers! {
 }
 
 impl Address {
-    /// The table of each address. Its destination is the allocation id of the Elastic IP, or the private address.
+    /// What stands for the table of an address, where it is stored or printed like a route.
     pub const TABLE: &str = "address";
 }
 
@@ -52,49 +50,18 @@ pub enum AddressId {
     Private(Ipv4Addr),
 }
 
+impl AddressId {
+    /// What is no IPv4 address is taken for an allocation id.
+    pub fn of(text: &str) -> Self {
+        text.parse().map_or_else(|_| Self::Elastic(text.to_owned()), Self::Private)
+    }
+}
+
 impl std::fmt::Display for AddressId {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Elastic(id) => id.fmt(f),
             Self::Private(address) => address.fmt(f),
         }
-    }
-}
-
-impl Route {
-    /// `None` for a route in a route table.
-    pub fn address_id(&self) -> Option<AddressId> {
-        self.address.as_ref()?;
-        Some(
-            self.destination
-                .parse()
-                .map_or_else(|_| AddressId::Elastic(self.destination.clone()), AddressId::Private),
-        )
-    }
-
-    /// The private address at which the packets for this address arrive on a path. `None` for the primary one of the interface.
-    pub fn arrives_at(&self, path: &PathId) -> Option<Ipv4Addr> {
-        let place = self.paths.iter().position(|id| id == path)?;
-        match self.address_id()? {
-            AddressId::Private(address) => Some(address),
-            AddressId::Elastic(_) => self.address.as_ref()?.associate_with.get(place).copied(),
-        }
-    }
-}
-
-impl Policy {
-    /// The addresses. They come first in the list of routes, so this is fast however many routes there are.
-    pub fn addresses(&self) -> impl Iterator<Item = (&Route, &Address)> {
-        self.routes.iter().map_while(|route| Some((route, route.address.as_ref()?)))
-    }
-
-    /// The address without which this path carries nothing. Of several, the first one decides.
-    pub fn address_of(&self, path: &PathId) -> Option<&Route> {
-        self.addresses().map(|(route, _)| route).find(|route| route.paths.contains(path))
-    }
-
-    /// The address with which this route, or this further address, moves.
-    pub fn moves_with(&self, route: &Route) -> Option<&Route> {
-        route.paths.iter().find_map(|path| self.address_of(path)).filter(|address| address.id != route.id)
     }
 }

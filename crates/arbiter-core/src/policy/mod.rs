@@ -8,7 +8,10 @@ mod address;
 mod choice;
 mod number;
 mod receiver;
+mod resource;
 mod role;
+mod route;
+mod routes;
 mod selection;
 mod site;
 mod timing;
@@ -18,7 +21,10 @@ pub use address::{Address, AddressId, Connection};
 pub use choice::Choice;
 pub use number::{Least, Number, Plain, outside};
 pub use receiver::{Receiver, ReceiverKind};
+pub use resource::Resource;
 pub use role::Role;
+pub use route::{DriftAction, Route};
+pub use routes::Routes;
 pub use selection::{Selection, TableFilter};
 pub use site::{FOLLOWING_ROUTES_MAX, Linux, kernel_table};
 pub use timing::{Remediation, Timing};
@@ -45,7 +51,7 @@ pub struct Policy {
     pub gateways: Vec<Gateway>,
     pub paths: Vec<Path>,
     /// Addresses first, and routes in selected tables last.
-    pub routes: Vec<Route>,
+    pub routes: Routes,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub selections: Vec<Selection>,
     pub probes: Vec<Probe>,
@@ -144,45 +150,6 @@ pub struct Path {
     pub observers: Vec<NodeId>,
     #[serde(default)]
     pub follows: Option<PathId>,
-}
-
-choice! {
-    /// What happens if somebody else changes a route of the policy.
-    #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-    #[serde(rename_all = "kebab-case")]
-    pub enum DriftAction {
-        /// The route is restored, as `drift_grace` and `drift_repairs` allow.
-        Repair = "repair",
-        /// An alarm shows the change, and the route stays as it is. It still leaves one of its own paths when that fails.
-        Report = "report",
-    }
-}
-
-/// A destination in a route table, and the paths that can carry its traffic.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Route {
-    pub id: RouteId,
-    pub table: String,
-    pub destination: String,
-    /// Best first. The first one is the home path.
-    pub paths: Vec<PathId>,
-    #[serde(default)]
-    pub drift: DriftAction,
-    #[serde(default = "default_importance")]
-    pub importance: u32,
-    /// The node on whose host the kernel route is. `None` for a route in EC2.
-    #[serde(default)]
-    pub host: Option<NodeId>,
-    #[serde(default)]
-    pub follows: Option<RouteId>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub role: Option<Role>,
-    /// Set if this is an address, and no route in a route table.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub address: Option<Address>,
-    /// The selection for which the leader has added this route. It is in no file.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub selected_by: Option<RouteId>,
 }
 
 choice! {
@@ -300,55 +267,6 @@ numbers! {
     }
 }
 
-impl Default for Route {
-    fn default() -> Self {
-        Self {
-            id: RouteId::default(),
-            table: String::new(),
-            destination: String::new(),
-            paths: Vec::new(),
-            drift: DriftAction::Repair,
-            importance: Self::IMPORTANCE,
-            host: None,
-            follows: None,
-            role: None,
-            address: None,
-            selected_by: None,
-        }
-    }
-}
-
-impl Route {
-    /// The default importance.
-    pub const IMPORTANCE: u32 = 100;
-
-    /// The end of a route's name, for one of the `tables` or `destinations` of a `[[route]]`.
-    pub fn suffix_for(table_or_destination: &str) -> String {
-        let typeable = |c: char| if c.is_ascii_alphanumeric() || matches!(c, '.' | '_') { c } else { '-' };
-        std::iter::once('-').chain(table_or_destination.chars().map(typeable)).collect()
-    }
-
-    /// Its own name, and that of the `[[route]]` that defines it together with others.
-    pub fn names(&self) -> impl Iterator<Item = &str> {
-        let [table, destination] = [&self.table, &self.destination].map(|it| Self::suffix_for(it));
-        let mut shared = self.id.as_str();
-        // A selected table comes after the destination, and a listed one before it.
-        for suffix in [&table, &destination, &table] {
-            shared = shared.strip_suffix(suffix.as_str()).unwrap_or(shared);
-        }
-        [self.id.as_str(), shared].into_iter().chain(self.selected_by.as_ref().map(RouteId::as_str))
-    }
-
-    /// Identifies the route, whatever its name is.
-    pub fn key(&self) -> RouteKey {
-        let destination = match Destination::parse(&self.destination) {
-            Ok(destination) => destination.to_string(),
-            Err(_unreadable) => self.destination.clone(),
-        };
-        RouteKey { table: self.table.clone(), destination, host: self.host }
-    }
-}
-
 impl Policy {
     pub fn gateway(&self, id: &GatewayId) -> Option<&Gateway> {
         self.gateways.iter().find(|gateway| gateway.id == *id)
@@ -404,12 +322,31 @@ impl Policy {
     }
 
     pub fn route(&self, id: &RouteId) -> Option<&Route> {
-        self.routes.iter().find(|route| route.id == *id)
+        self.routes.named(id)
     }
 
     /// The route with this key, whatever its name is.
     pub fn route_by_key(&self, key: &RouteKey) -> Option<&Route> {
-        self.routes.iter().find(|route| route.key() == *key)
+        self.routes.with_key(key)
+    }
+
+    /// The routes in route tables of EC2.
+    pub fn vpc_routes(&self) -> impl Iterator<Item = &Route> + Clone {
+        self.routes.iter().filter(|route| matches!(route.resource, Resource::VpcRoute { .. }))
+    }
+
+    pub fn addresses(&self) -> impl Iterator<Item = (&Route, &Address)> {
+        self.routes.addresses()
+    }
+
+    /// The address without which this path carries nothing. Of several, the first one decides.
+    pub fn address_of(&self, path: &PathId) -> Option<&Route> {
+        self.addresses().map(|(route, _)| route).find(|route| route.paths.contains(path))
+    }
+
+    /// The address with which this route, or this further address, moves.
+    pub fn moves_with(&self, route: &Route) -> Option<&Route> {
+        route.paths.iter().find_map(|path| self.address_of(path)).filter(|address| address.id != route.id)
     }
 
     pub fn node(&self, id: NodeId) -> Option<&NodePolicy> {
@@ -455,9 +392,8 @@ impl Policy {
     /// The IPv4 networks of the routes that can use a path, without default routes.
     pub fn networks_behind(&self, path: &PathId) -> Vec<Destination> {
         let routes = self.routes.iter().chain(self.selections.iter().map(|it| &it.route));
-        let routes = routes.filter(|route| route.address.is_none() && route.paths.contains(path));
-        let all: BTreeSet<Destination> =
-            routes.filter_map(|it| Destination::parse(&it.destination).ok()).collect();
+        let routes = routes.filter(|route| route.paths.contains(path));
+        let all: BTreeSet<Destination> = routes.filter_map(|it| it.network()).collect();
         all.into_iter().filter(|it| it.ipv4().is_some() && !it.is_everything()).collect()
     }
 
@@ -469,8 +405,4 @@ impl Policy {
 
 const fn yes() -> bool {
     true
-}
-
-const fn default_importance() -> u32 {
-    Route::IMPORTANCE
 }

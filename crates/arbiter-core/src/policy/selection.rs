@@ -27,7 +27,7 @@ impl Selection {
         let id = &self.route.id;
         Route {
             id: RouteId(format!("{id}-{table}")),
-            table: table.to_owned(),
+            resource: self.route.resource.at(table, self.route.destination()),
             selected_by: Some(id.clone()),
             ..self.route.clone()
         }
@@ -53,7 +53,7 @@ impl Policy {
     /// The tables that this policy has for the selection with this name.
     pub fn tables_of(&self, selection: &RouteId) -> BTreeSet<String> {
         let selected = self.routes.iter().filter(|route| route.selected_by.as_ref() == Some(selection));
-        selected.map(|route| route.table.clone()).collect()
+        selected.map(|route| route.table().to_owned()).collect()
     }
 
     /// This policy with these tables for its selections. A route that the file lists, or an earlier selection, comes first.

@@ -13,7 +13,6 @@ mod words;
 pub use own_traffic::takes_own_traffic;
 pub use words::{alarms, cautions, fate};
 
-use crate::destination::Destination;
 use crate::health::Alarm;
 use crate::ids::{Epoch, RouteId, RouteKey};
 use crate::policy::{Path, Policy, Route, Selection, Target};
@@ -76,7 +75,7 @@ impl Follower {
             for route in routes_of(policy, selection) {
                 let so_far = before.get(&route.id).copied().unwrap_or(0);
                 let missed = match &tagged {
-                    Some(tagged) if tagged.contains(&route.table) => 0,
+                    Some(tagged) if tagged.contains(route.table()) => 0,
                     Some(_) => so_far.saturating_add(1),
                     None => so_far,
                 };
@@ -88,7 +87,7 @@ impl Follower {
     /// Whether a route leaves the policy. Its table is not among those with the tags.
     fn releases(&self, state: &ClusterState, route: &Route, found: &[FoundTable]) -> bool {
         let earlier_lists = self.missed.get(&route.id).map_or(0, |missed| missed.saturating_sub(1));
-        if found.iter().any(|table| table.id == route.table && table.is_deleted) {
+        if found.iter().any(|table| table.id == route.table() && table.is_deleted) {
             // For a moment, EC2 may deny a table that is new.
             return earlier_lists > 0;
         }
@@ -128,22 +127,25 @@ fn inherited(carried: &Policy, before: &Policy, selection: &Selection, listed: &
     let alike = || carried.selections.iter().filter(|other| other.has_destination_of(&selection.route));
     let own = found(listed, selection).map(tagged_ids);
     let of_all: BTreeSet<_> = alike().filter_map(|other| found(listed, other)).flat_map(tagged_ids).collect();
-    tables.retain(|table| own.as_ref().is_none_or(|own| own.contains(table) || !of_all.contains(table)));
+    tables.retain(|table| {
+        own.as_ref().is_none_or(|own| own.contains(table.as_str()) || !of_all.contains(table.as_str()))
+    });
     if own.as_ref().is_some_and(|own| !own.is_empty()) {
         return tables;
     }
     // Nothing shows which tables are meant. So it takes over the routes that would be dropped, if their paths are its own.
     let kept: BTreeSet<RouteKey> = carried.routes.iter().map(Route::key).collect();
-    let is_dropped = |route: &&Route| !kept.contains(&route.key()) && !of_all.contains(&route.table);
+    let is_dropped = |route: &&Route| !kept.contains(&route.key()) && !of_all.contains(route.table());
     let may_be_meant = |route: &&Route| {
         let targets = || route.paths.iter().filter_map(|id| before.path(id)).map(|path| &path.target);
         let fits_another = || alike().any(|other| other.route.paths == route.paths);
         selection.has_destination_of(route)
-            && (route.selected_by.is_some() || own.is_none() && route.address.is_none())
+            && (route.selected_by.is_some() || own.is_none() && route.is_in_table())
             && targets().any(|target| carried.path_by_target(&selection.route, target).is_some())
             && (selection.route.paths == route.paths || !fits_another())
     };
-    tables.extend(before.routes.iter().filter(is_dropped).filter(may_be_meant).map(|it| it.table.clone()));
+    tables
+        .extend(before.routes.iter().filter(is_dropped).filter(may_be_meant).map(|it| it.table().to_owned()));
     tables
 }
 
@@ -170,9 +172,10 @@ fn with_found(
             }
         };
         let ids = tagged_ids(found);
-        let kept = routes_of(policy, selection).filter(|it| !ids.contains(&it.table) && !releases(it, found));
-        let taken = tagged(found).filter(is_taken).map(|table| &table.id);
-        taken.chain(kept.map(|route| &route.table)).cloned().collect()
+        let kept =
+            routes_of(policy, selection).filter(|it| !ids.contains(it.table()) && !releases(it, found));
+        let taken = tagged(found).filter(is_taken).map(|table| table.id.as_str());
+        taken.chain(kept.map(Route::table)).map(str::to_owned).collect()
     });
     if next == *policy || next.errors().is_empty() {
         return next;
@@ -208,7 +211,7 @@ fn standing<'a>(policy: &'a Policy, selection: &Selection, table: &'a FoundTable
 impl FoundTable {
     /// The route that the selection would manage. A propagated route can't be replaced.
     pub fn route_for(&self, selection: &Selection) -> Option<&TableRoute> {
-        let destination = Destination::parse(&selection.route.destination).ok()?;
+        let destination = selection.route.network()?;
         self.routes.iter().find(|it| it.destination == destination && it.source != Source::Propagated)
     }
 }
@@ -221,8 +224,8 @@ fn tagged(found: &[FoundTable]) -> impl Iterator<Item = &FoundTable> {
     found.iter().filter(|table| !table.is_deleted)
 }
 
-fn tagged_ids(found: &[FoundTable]) -> BTreeSet<&String> {
-    tagged(found).map(|table| &table.id).collect()
+fn tagged_ids(found: &[FoundTable]) -> BTreeSet<&str> {
+    tagged(found).map(|table| table.id.as_str()).collect()
 }
 
 fn routes_of<'a>(policy: &'a Policy, selection: &'a Selection) -> impl Iterator<Item = &'a Route> {

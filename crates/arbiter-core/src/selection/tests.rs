@@ -1,8 +1,9 @@
 use super::*;
 use crate::command::{Command, Operation};
+use crate::destination::Destination;
 use crate::fixture::{Cluster, a_route, eni, policy_with, tunnel};
 use crate::ids::PolicyVersion;
-use crate::policy::TableFilter;
+use crate::policy::{Resource, TableFilter};
 
 const SITE: &str = "10.20.0.0/16";
 const EVERYTHING: &str = "0.0.0.0/0";
@@ -10,10 +11,9 @@ const A: &str = "rtb-0000000a";
 const B: &str = "rtb-0000000b";
 
 fn selection(name: &str, tag: &str, destination: &str, tunnels: &[u64]) -> Selection {
-    let (table, destination) = (String::new(), destination.to_owned());
     let tags = BTreeMap::from([("Name".to_owned(), tag.to_owned())]);
     Selection {
-        route: Route { id: name.into(), table, destination, ..a_route(0, tunnels) },
+        route: Route { id: name.into(), resource: Resource::in_vpc("", destination), ..a_route(0, tunnels) },
         filter: TableFilter { vpc: "vpc-1".to_owned(), tags },
     }
 }
@@ -52,7 +52,7 @@ fn managing(destination: &str, tables: &[&str]) -> Cluster {
     let policy =
         file(&[apps(destination)]).with_tables(|_| tables.iter().map(|id| (*id).to_owned()).collect());
     let mut cluster = Cluster::new(&policy);
-    for route in policy.routes {
+    for route in policy.routes.iter().cloned() {
         let stamp = cluster.stamp();
         cluster.applies(Command::Adopt { stamp, route: route.id, path: tunnel(1), reason: String::new() });
     }
@@ -205,7 +205,7 @@ fn a_selection_that_is_split_gives_each_table_to_the_part_that_has_its_tags() {
 #[test]
 fn listed_tables_stay_when_tags_take_their_place_and_no_other_destination_gets_them() {
     let cluster = Cluster::reference();
-    let by_tags = |destination| Policy { routes: Vec::new(), ..file(&[apps(destination)]) };
+    let by_tags = |destination| Policy { routes: Vec::new().into(), ..file(&[apps(destination)]) };
     let tables =
         |destination, listed| selected(&completed(by_tags(destination), &cluster.state, &listed)).len();
     assert_eq!(tables("10.10.0.0/16", no_list("apps")), 2);

@@ -43,7 +43,7 @@ fn of_tables(
     selection: &Selection,
     found: &[FoundTable],
 ) -> Vec<Alarm> {
-    let Route { id, destination, .. } = &selection.route;
+    let (id, destination) = (&selection.route.id, selection.route.destination());
     let alarm = |detail, remedy: &str| Alarm::new(Code::TablesUnselected, id, detail).with_remedy(remedy);
     let (held, mut alarms) = (policy.tables_of(id), Vec::new());
     for table in tagged(found) {
@@ -72,7 +72,7 @@ fn of_tables(
 
 /// Why a table is not taken, and what to do.
 fn left_out(selection: &Selection, standing: Standing<'_>) -> Option<(String, String)> {
-    let destination = &selection.route.destination;
+    let destination = selection.route.destination();
     let otherwise = "If the table is not meant, change its tags or `table_tags`";
     Some(match standing {
         Standing::On(_) => return None,

@@ -35,7 +35,7 @@ use crate::command::{Cause, EntryId, Intent, Mode, Outcome, Refusal};
 use crate::feature::Feature;
 use crate::follow::Preference;
 use crate::ids::{
-    ClusterId, Epoch, GatewayId, InstanceId, IntentId, LogIndex, NodeId, PathId, PolicyVersion, Resource,
+    ClusterId, Epoch, GatewayId, InstanceId, IntentId, LogIndex, NodeId, PathId, PolicyVersion, ResourceId,
     RouteId, RouteKey, Term,
 };
 use crate::planted::{Bug, planted};
@@ -283,14 +283,18 @@ impl ClusterState {
     }
 
     /// The resource that a call on this route changes.
-    pub fn resource_of(&self, route: &Route) -> Resource {
-        if self.by_identity() { Resource::Route(route.key()) } else { Resource::NamedRoute(route.id.clone()) }
+    pub fn resource_of(&self, route: &Route) -> ResourceId {
+        if self.by_identity() {
+            ResourceId::Route(route.key())
+        } else {
+            ResourceId::NamedRoute(route.id.clone())
+        }
     }
 
     /// The unsettled intents on a resource.
     pub fn unsettled_on<'a>(
         &'a self,
-        resource: &'a Resource,
+        resource: &'a ResourceId,
     ) -> impl Iterator<Item = (&'a IntentId, &'a Unsettled)> {
         self.unsettled.iter().filter(move |(_, doubt)| doubt.intent.action.resource().may_be(resource))
     }

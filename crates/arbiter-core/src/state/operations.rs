@@ -4,7 +4,7 @@ use super::restart::Asked;
 use super::{ClusterState, DrainTime, Event, Pause};
 use crate::command::{Applied, EntryId, Mode, Operation, Refusal};
 use crate::feature::Feature;
-use crate::ids::{GatewayId, PathId, Resource, RouteId};
+use crate::ids::{GatewayId, PathId, ResourceId, RouteId};
 use crate::policy::Policy;
 use crate::time::{LogMs, UnixMs};
 use std::collections::BTreeSet;
@@ -193,12 +193,12 @@ impl ClusterState {
     /// normal rules bring the routes home.
     fn set_mode(&mut self, mode: Mode) {
         if self.overrides.mode == Mode::Observe && mode == Mode::Act {
-            let doubted: Vec<Resource> =
+            let doubted: Vec<ResourceId> =
                 self.unsettled.values().map(|doubt| doubt.intent.action.resource()).collect();
             let in_doubt = |name: &&RouteId| {
                 let route = self.policy.route(name);
                 let touched =
-                    route.map_or_else(|| Resource::NamedRoute((*name).clone()), |it| self.resource_of(it));
+                    route.map_or_else(|| ResourceId::NamedRoute((*name).clone()), |it| self.resource_of(it));
                 doubted.iter().any(|doubt| doubt.may_be(&touched))
             };
             let kept: BTreeSet<RouteId> = self.assignments.keys().filter(in_doubt).cloned().collect();

@@ -2,7 +2,7 @@
 
 use super::ClusterState;
 use crate::command::{Action, Intent};
-use crate::ids::{IntentId, Resource};
+use crate::ids::{IntentId, ResourceId};
 use crate::planted::{Bug, planted};
 
 impl ClusterState {
@@ -25,8 +25,7 @@ impl ClusterState {
     pub(crate) fn bug_hides(&self, doubt: IntentId, action: &Action) -> bool {
         let Action::SetRoute { route, .. } = action else { return false };
         let newest = || self.assignments.get(route).and_then(|assignment| assignment.own.back());
-        let is_address =
-            || matches!(action.resource(), Resource::Route(key) if key.destination.starts_with("eipalloc-"));
+        let is_address = || matches!(action.resource(), ResourceId::Route(key) if key.destination.starts_with("eipalloc-"));
         planted(Bug::NewestDoubtOnly) && newest().is_some_and(|newest| newest.id != doubt)
             || planted(Bug::AddressDoubtIgnored) && is_address()
     }

@@ -6,7 +6,7 @@
 use super::{Assignment, ClusterState};
 use crate::command::{Action, Refusal, SlotEnding};
 use crate::feature::Feature;
-use crate::ids::{GatewayId, InstanceId, PathId, PolicyVersion, Resource, RouteId, RouteKey};
+use crate::ids::{GatewayId, InstanceId, PathId, PolicyVersion, ResourceId, RouteId, RouteKey};
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Path, Policy, Problem, Route, Severity, Target};
 use serde::{Deserialize, Serialize};
@@ -90,14 +90,14 @@ impl ClusterState {
         let Some(gateway) = policy.gateways.iter_mut().find(|gateway| gateway.id == *id) else {
             return Err(Refusal::Unknown { kind: "gateway".to_owned(), name: id.to_string() });
         };
-        let old = Resource::Instance(gateway.instance.clone());
+        let old = ResourceId::Instance(gateway.instance.clone());
         let in_doubt =
             |resource| self.unsettled_on(resource).next().filter(|_| !planted(Bug::ReplacedInDoubt));
         if let Some((doubt, _)) = in_doubt(&old) {
             return Err(Refusal::Unsettled(*doubt));
         }
         let slot = self.slot.as_ref().filter(|slot| slot.gateway == *id);
-        let stopped = slot.map(|slot| Resource::Instance(slot.instance.clone()));
+        let stopped = slot.map(|slot| ResourceId::Instance(slot.instance.clone()));
         if let Some((doubt, _)) = stopped.as_ref().and_then(in_doubt) {
             return Err(Refusal::Unsettled(*doubt));
         }
@@ -146,15 +146,15 @@ impl ClusterState {
     /// Under rules version 1, assignments belong to the name of a route, unless the name now means another route.
     fn keep_by_name(&mut self, old: &Policy) {
         let policy = Arc::clone(&self.policy);
-        let doubted: Vec<Resource> =
+        let doubted: Vec<ResourceId> =
             self.unsettled.values().map(|doubt| doubt.intent.action.resource()).collect();
         let same = |id: &RouteId| {
             old.route(id).zip(policy.route(id)).is_some_and(|(old, new)| {
-                (&old.table, &old.destination, old.host) == (&new.table, &new.destination, new.host)
+                (old.table(), old.destination(), old.host()) == (new.table(), new.destination(), new.host())
             })
         };
         self.assignments
-            .retain(|route, _| same(route) || doubted.contains(&Resource::NamedRoute(route.clone())));
+            .retain(|route, _| same(route) || doubted.contains(&ResourceId::NamedRoute(route.clone())));
     }
 
     /// Moves everything that is remembered about a route to the name that the route has now.
@@ -174,7 +174,7 @@ impl ClusterState {
             if let Some(route) = by_key.get(&key) {
                 assignment.path = renamed(&assignment.path, &assignment.target, &policy, route);
                 self.assignments.insert(route.id.clone(), assignment);
-            } else if self.unsettled_on(&Resource::Route(key.clone())).next().is_some() {
+            } else if self.unsettled_on(&ResourceId::Route(key.clone())).next().is_some() {
                 self.retired.push(Retired { key, assignment });
             }
         }

@@ -2,8 +2,8 @@
 
 use arbiter_core::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
 use arbiter_core::policy::{
-    DriftAction, Gateway, NodePolicy, Path, Policy, Probe, ProbeKind, ProbeRole, Remediation, Route, Subject,
-    Target, Timing,
+    DriftAction, Gateway, NodePolicy, Path, Policy, Probe, ProbeKind, ProbeRole, Remediation, Resource,
+    Route, Subject, Target, Timing,
 };
 use proptest::prelude::*;
 use std::net::{IpAddr, Ipv6Addr};
@@ -21,7 +21,7 @@ pub fn reference() -> Policy {
         policy.gateways[at].instance = instance.into();
         policy.gateways[at].interface = interface.into();
         policy.paths[at].target = Target::Interface(interface.into());
-        policy.routes[at].table = table.into();
+        policy.routes[at].set_table(table);
     }
     policy.probes = vec![
         probe("tunnel-1", Subject::Path("tunnel-1".into()), &[1], "169.254.100.1"),
@@ -142,8 +142,10 @@ fn any_route(dice: &mut Dice, table: usize, paths: &[Path]) -> Route {
     paths.rotate_left(first);
     Route {
         id: RouteId(format!("route-{table}")),
-        table: format!("rtb-{:08x}", table / 2),
-        destination: if table.is_multiple_of(2) { "10.10.0.0/16".into() } else { "2001:db8::/32".into() },
+        resource: Resource::in_vpc(
+            format!("rtb-{:08x}", table / 2),
+            if table.is_multiple_of(2) { "10.10.0.0/16" } else { "2001:db8::/32" },
+        ),
         paths,
         drift: if dice.flag() { DriftAction::Repair } else { DriftAction::Report },
         importance: dice.next(u32::MAX),

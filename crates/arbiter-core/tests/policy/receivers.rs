@@ -92,7 +92,7 @@ fn topics_of_every_partition_have_a_region() {
 fn a_subject_must_exist_and_may_be_the_name_of_several_routes() {
     let mut policy = crate::policies::reference();
     let route = &mut policy.routes[0];
-    route.id = format!("offices-{}-{}", route.table, route.destination.replace('/', "-")).as_str().into();
+    route.id = format!("offices-{}-{}", route.table(), route.destination().replace('/', "-")).as_str().into();
     let subjects = ["offices", "tunel-1", "witness"].map(str::to_owned).to_vec();
     policy.receivers.push(Receiver { subjects, secret: some("a"), ..receiver(ReceiverKind::Slack) });
     let said = "receivers[0].subjects: `tunel-1` is no route, path, gateway or node, so nothing is told about it (write `tunnel-1`)";

@@ -175,11 +175,11 @@ fn paths_name_a_gateway_or_their_observers() {
 #[test]
 fn routes_name_their_table_destination_and_paths() {
     after(
-        |p| p.routes[0].table = "468f5222".into(),
+        |p| p.routes[0].set_table("468f5222"),
         &["error: routes[0].table: `468f5222` is not the id of a route table (for example `rtb-0a1b2c3d`)"],
     );
     after(
-        |p| p.routes[0].destination = "10.10.0.1/16".into(),
+        |p| p.routes[0].set_destination("10.10.0.1/16"),
         &[
             "error: routes[0].destination: `10.10.0.1/16` has bits set beyond its prefix (write `10.10.0.0/16`)",
         ],
@@ -216,7 +216,7 @@ fn routes_name_known_paths_once() {
         &["error: routes[0].paths[1]: path `tunnel-1` is listed twice (leave the second out)"],
     );
     after(
-        |p| p.routes[1].table = p.routes[0].table.clone(),
+        |p| p.routes[1].resource = p.routes[0].resource.clone(),
         &[
             "error: routes[1].destination: route `private-1` already manages `10.10.0.0/16` in `rtb-468f5222` \
            (leave out one of the two routes)",
@@ -241,7 +241,7 @@ fn unused_paths_and_gateways_cause_a_warning() {
         |p| {
             p.paths.pop();
             p.probes.remove(1);
-            for route in &mut p.routes {
+            for route in p.routes.iter_mut() {
                 route.paths = vec!["tunnel-1".into()];
             }
         },

@@ -16,7 +16,7 @@ fn if_there_are_too_many_entries_no_other_error_is_reported() {
     after(
         |p| {
             p.nodes = vec![p.nodes[0].clone(); 10];
-            p.routes = vec![p.routes[0].clone(); 2_001];
+            p.routes = vec![p.routes[0].clone(); 2_001].into();
             p.probes = vec![p.probes[0].clone(); 5_001];
         },
         &[
@@ -45,7 +45,7 @@ fn all_errors_are_reported_at_once() {
         |p| {
             p.nodes[0].zone = "cn-north-1c".into();
             p.gateways[0].zone = "cn-north-1c".into();
-            p.routes[0].destination = "10.10.0.0".into();
+            p.routes[0].set_destination("10.10.0.0");
             p.routes[1].paths[0] = "tunnel-3".into();
             p.probes[1].fall = 0;
             p.timing.call_timeout_ms = u64::MAX;

@@ -79,7 +79,7 @@ impl Ec2 {
         most: usize,
     ) -> (Vec<Option<Alarm>>, Option<Alarm>) {
         let mut requests = BTreeMap::new();
-        for route in policy.routes.iter().filter(|route| route.address.is_none()) {
+        for route in policy.vpc_routes() {
             let target = seen.routes.get(&route.id).and_then(|seen| seen.target.as_ref());
             if let Some(request) =
                 target.and_then(|it| self.replacement(&route.table, &route.destination, it).ok())

@@ -2,7 +2,7 @@ use super::*;
 use crate::rate_limit::Api;
 use arbiter_control::provider::Provider;
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{DriftAction, Path};
+use arbiter_core::policy::{DriftAction, Path, Resource};
 
 fn policy() -> Policy {
     let gateway = Gateway {
@@ -23,8 +23,7 @@ fn policy() -> Policy {
     };
     let route = Route {
         id: "private-1".into(),
-        table: "rtb-1".to_owned(),
-        destination: "10.10.0.0/16".to_owned(),
+        resource: Resource::in_vpc("rtb-1", "10.10.0.0/16"),
         paths: vec!["tunnel-1".into()],
         drift: DriftAction::Repair,
         importance: 100,

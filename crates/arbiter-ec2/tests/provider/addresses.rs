@@ -4,7 +4,7 @@ use crate::calls::*;
 use arbiter_control::provider::{Mutation, Provider, Scope};
 use arbiter_core::command::Outcome;
 use arbiter_core::health::Code;
-use arbiter_core::policy::{Address, Policy, Route, Target};
+use arbiter_core::policy::{Address, Policy, Resource, Route, Target};
 use arbiter_ec2::Ec2;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use arbiter_lab::iam::{IamPolicy, Roles};
@@ -36,13 +36,14 @@ async fn lab() -> (EndpointHandle, Ec2) {
 
 fn policy(id: &str, associate_with: &[&str]) -> Policy {
     let associate_with = associate_with.iter().map(|it| it.parse().unwrap()).collect();
-    let address = Some(Address { associate_with, ..Address::default() });
+    let resource =
+        Resource::Address { id: id.to_owned(), settings: Address { associate_with, ..Address::default() } };
     Policy {
         paths: vec![
             path("one", Some("a"), interface(INTERFACE_1)),
             path("two", Some("b"), interface(INTERFACE_2)),
         ],
-        routes: vec![Route { address, ..route("shared", Address::TABLE, id, &["one", "two"]) }],
+        routes: vec![Route { resource, ..route("shared", "", "", &["one", "two"]) }],
         ..Policy::default()
     }
 }

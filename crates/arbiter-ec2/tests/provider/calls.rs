@@ -3,7 +3,7 @@
 use arbiter_control::provider::{Call, Mutation, Provider};
 use arbiter_core::command::Outcome;
 use arbiter_core::ids::{Epoch, IntentId, LogIndex, NodeId};
-use arbiter_core::policy::{DriftAction, Gateway, Path, Policy, Route, Target};
+use arbiter_core::policy::{DriftAction, Gateway, Path, Policy, Resource, Route, Target};
 use arbiter_ec2::{Ec2, Settings};
 use aws_credential_types::Credentials;
 use tokio::time::{Duration, Instant};
@@ -51,8 +51,7 @@ pub fn path(name: &str, gateway: Option<&str>, target: Target) -> Path {
 pub fn route(name: &str, table: &str, destination: &str, paths: &[&str]) -> Route {
     Route {
         id: name.into(),
-        table: table.to_owned(),
-        destination: destination.to_owned(),
+        resource: Resource::in_vpc(table, destination),
         paths: paths.iter().map(|path| (*path).into()).collect(),
         drift: DriftAction::Repair,
         importance: 100,

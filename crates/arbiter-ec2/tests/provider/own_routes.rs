@@ -50,7 +50,7 @@ async fn moves(lab: &Lab, nat_is_a_path: bool) -> bool {
     let ec2 =
         connect(Settings { node_hosts: vec![WITNESS.to_owned()], ..settings(&lab.fixture().url) }).await;
     let mut policy = suite::policy(lab.fixture());
-    policy.routes[0].destination = EVERYTHING.to_owned();
+    policy.routes[0].set_destination(EVERYTHING);
     if nat_is_a_path {
         policy.paths.push(path("direct", None, Target::of_id(NAT)));
         policy.routes[0].paths.push("direct".into());

@@ -1,7 +1,7 @@
 //! The state of a cluster in a data centre.
 
 use arbiter_core::ids::{ClusterId, Epoch, LogIndex, NodeId, PathId, RouteId};
-use arbiter_core::policy::{DriftAction, Linux, Path, Policy, Route, Target};
+use arbiter_core::policy::{DriftAction, Linux, Path, Policy, Resource, Route, Target};
 use arbiter_core::state::{Assignment, ClusterState};
 use std::sync::Arc;
 
@@ -22,12 +22,14 @@ pub fn policy() -> Policy {
     };
     let route = |n: u8| Route {
         id: RouteId(format!("to-private-{n}")),
-        table: "main".to_owned(),
-        destination: format!("172.16.{}.0/24", n + 2),
+        resource: Resource::KernelRoute {
+            host: CORE,
+            table: "main".to_owned(),
+            destination: format!("172.16.{}.0/24", n + 2),
+        },
         paths: vec!["tunnel-1".into(), "tunnel-2".into()],
         drift: DriftAction::Repair,
         importance: 100,
-        host: Some(CORE),
         ..Route::default()
     };
     Policy {

@@ -3,7 +3,6 @@
 use super::action::{Goal, Setback, all_drained, no_moves, route};
 use crate::view::who;
 use arbiter_core::health::Code;
-use arbiter_core::policy::Address;
 use arbiter_core::words::name_list;
 use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply};
 use std::collections::BTreeSet;
@@ -19,7 +18,7 @@ pub(super) fn until_route_on(id: &str, path: &str) -> Goal {
             return Some(format!("{route_id} is no longer in the policy"));
         };
         let moves_too =
-            |other: &&RouteStatus| is_address(named) && other.paths.iter().any(|path| path.id == to);
+            |other: &&RouteStatus| named.is_address() && other.paths.iter().any(|path| path.id == to);
         std::iter::once(named).chain(status.routes.iter().filter(moves_too)).find_map(|route| {
             let elsewhere = route.committed != to || route.observed != to;
             let late = elsewhere.then(|| format!("{} is not on {to} yet", route.id));
@@ -121,10 +120,6 @@ fn committed(route: &RouteStatus) -> Option<&PathStatus> {
     route.paths.iter().find(|path| path.id == route.committed)
 }
 
-fn is_address(route: &RouteStatus) -> bool {
-    route.table == Address::TABLE
-}
-
 /// The addresses that were seen where a command wants them. One that comes back stays for a long time, because each try interrupts the
 /// traffic. An ordinary route moves again as soon as its path works.
 #[derive(Default)]
@@ -143,7 +138,7 @@ impl Trips {
         is_wanted: impl Fn(&PathStatus) -> bool,
     ) -> Option<String> {
         // A stale view may be from before the move.
-        let path = committed(route).filter(|_| is_address(route) && who(&status.answered).linearizable)?;
+        let path = committed(route).filter(|_| route.is_address() && who(&status.answered).linearizable)?;
         if is_wanted(path) {
             self.0.insert(route.id.clone());
             return None;

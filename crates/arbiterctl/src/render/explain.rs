@@ -152,11 +152,8 @@ fn answer(page: &mut Page, route: &RouteStatus, reasons: usize) {
 fn flow(route: &RouteStatus) -> Span {
     let traffic = route.packets();
     let (evidence, lasts) = (&traffic.evidence, HumanMs(traffic.for_ms));
-    let back = if traffic.way_back_checked || route.table == "address" {
-        ""
-    } else {
-        " (the way back is not checked)"
-    };
+    let back =
+        if traffic.way_back_checked || route.is_address() { "" } else { " (the way back is not checked)" };
     match traffic.flow() {
         Flow::Flows if traffic.path == route.committed => {
             Span::new(Style::Good, format!("traffic flows{back}"))

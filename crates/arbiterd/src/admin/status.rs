@@ -130,7 +130,7 @@ fn route_status(snapshot: &Snapshot, route: &Route) -> v1::RouteStatus {
         host: route.host.map(|host| policy.node_name(host)).unwrap_or_default(),
         next: plan::next(&snapshot.situation(), &snapshot.plan, route).unwrap_or_default(),
         by_hand: plan::by_hand(&snapshot.situation(), &snapshot.plan, route)
-            .map(|path| move_command(route, path))
+            .and_then(|path| move_command(route, path))
             .unwrap_or_default(),
         ..v1::RouteStatus::default()
     }

@@ -113,7 +113,11 @@ fn select_by_tags(mut policy: Policy, site: usize) -> Policy {
     let tables: BTreeSet<String> =
         policy.routes.extract_if(.., is_selected).map(|route| route.table).collect();
     policy.selections.push(Selection {
-        route: Route { id: RouteId::from("tagged"), table: String::new(), ..first },
+        route: Route {
+            id: RouteId::from("tagged"),
+            resource: first.resource.at("", first.destination()),
+            ..first
+        },
         filter: TableFilter {
             vpc: "vpc-1".to_owned(),
             tags: [("tier".to_owned(), "private".to_owned())].into(),
@@ -174,13 +178,14 @@ fn add_routes(policy: &mut Policy, sites: usize, count: u64, dice: &mut Dice) {
         let (table, site) = further.map_or((number, 0), |(it, of)| (it / of, 1 + (it % of) as usize));
         let at_first = one_home || shares && site == 0 || table % 2 == 0;
         let reports = dice.chance(reported.unwrap_or(0));
+        let like = a_route(table + 1, &[]);
         policy.routes.push(Route {
             id: RouteId(format!("private-{site}-{table}")),
-            destination: destinations[site].to_owned(),
+            resource: like.resource.at(like.table(), destinations[site]),
             paths: if at_first { [1, 2] } else { [2, 1] }.map(|it| path(site, it)).to_vec(),
             drift: if reports { DriftAction::Report } else { DriftAction::Repair },
             role: accounts[table as usize].then(role),
-            ..a_route(table + 1, &[])
+            ..like
         });
     }
 }

@@ -173,13 +173,14 @@ fn networks(found: &mut Found, place: &str, tunnel: &TunnelConfig) {
 /// The gateway drops or returns traffic that a route sends to it, if it has no network for it.
 fn routes(found: &mut Found, place: &str, tunnel: &TunnelConfig, policy: &Policy) {
     let on_path =
-        policy.routes.iter().filter(|route| route.address.is_none() && route.paths.contains(&tunnel.path));
+        policy.routes.iter().filter(|route| route.is_in_table() && route.paths.contains(&tunnel.path));
     // Nobody but EC2 knows what a prefix list contains.
-    for route in on_path.filter(|route| !route.destination.starts_with("pl-")) {
-        if !route.destination.parse().is_ok_and(|destination| covers(&tunnel.peer_networks, destination)) {
+    for route in on_path.filter(|route| !route.destination().starts_with("pl-")) {
+        if !route.destination().parse().is_ok_and(|destination| covers(&tunnel.peer_networks, destination)) {
             let message = format!(
                 "no network contains `{}`, which the route `{}` sends through this tunnel",
-                route.destination, route.id
+                route.destination(),
+                route.id
             );
             let help = "add it, if it is an IPv4 network: a tunnel carries nothing else".to_owned();
             found.add(Severity::Warning, place, "peer_networks", message, help);

@@ -65,7 +65,7 @@ impl Case<'_, '_> {
             return;
         }
         // Answers to its probes say more about an address than a read does that may be old.
-        let is_heard_there = self.route.address.is_some()
+        let is_heard_there = self.route.address().is_some()
             && self.plan.is_up(&path.id)
             && last.is_some_and(|own| {
                 own.before.as_ref() == Some(&seen) && now.since_ms(own.at) < SHOWN_LATE_MS
@@ -75,7 +75,7 @@ impl Case<'_, '_> {
             // Each change of leader loses some log time. But an older epoch's call that was acknowledged has ended before this one began.
             let is_newer = last.is_some_and(|own| own.id.epoch < state.tenure.epoch)
                 && now.since_ms(state.tenure.began) > facts.age_ms.saturating_add(READ_STALENESS_MS);
-            if is_newer && self.route.address.is_none() {
+            if is_newer && self.route.address().is_none() {
                 self.leave_if_it_fails(&path);
             }
             return;
@@ -247,7 +247,7 @@ impl Case<'_, '_> {
             }
             Some(_) => None,
             // Answers to its probes show that the address is where it belongs.
-            None if self.route.address.is_some() && self.plan.is_up(&assigned.id) => None,
+            None if self.route.address().is_some() && self.plan.is_up(&assigned.id) => None,
             None => Chooser::new(self.situation, self.plan, self.route).must_leave(&found.id),
         };
         if let Some(Choice::Move { to, cause, reasons }) = choice {

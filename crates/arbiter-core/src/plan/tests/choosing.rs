@@ -416,7 +416,7 @@ fn the_most_important_routes_move_first() {
     let actions: Vec<_> = cluster.does(&dead).iter().map(|planned| planned.action.resource()).collect();
     assert_eq!(
         actions,
-        [2, 1].map(|n| crate::ids::Resource::Route(crate::fixture::key(n))),
+        [2, 1].map(|n| crate::ids::ResourceId::Route(crate::fixture::key(n))),
         "the Stop comes after both"
     );
 }

@@ -264,7 +264,9 @@ fn routes_of_hosts_on_premises_have_their_own_alarms() {
     proves("kernel.others-untouched");
     let (mut cluster, healthy) = follower();
     let mut policy = (*cluster.state.policy).clone();
-    policy.routes[0].host = Some(crate::ids::NodeId(3));
+    let crate::ids::RouteKey { table, destination, .. } = policy.routes[0].key();
+    policy.routes[0].resource =
+        crate::policy::Resource::KernelRoute { host: crate::ids::NodeId(3), table, destination };
     cluster.state.policy = std::sync::Arc::new(policy);
     let mut shadowed = healthy.clone();
     for n in [1, 2] {

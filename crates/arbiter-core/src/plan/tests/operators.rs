@@ -172,7 +172,7 @@ fn no_two_commands_make_a_route_move_back_and_forth() {
                         .does(&seen)
                         .iter()
                         .filter(|planned| {
-                            planned.action.resource() == crate::ids::Resource::Route(crate::fixture::key(1))
+                            planned.action.resource() == crate::ids::ResourceId::Route(crate::fixture::key(1))
                         })
                         .count();
                     cluster.after(100_000);

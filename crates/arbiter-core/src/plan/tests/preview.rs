@@ -157,7 +157,11 @@ fn a_thousand_routes_are_planned_in_batches() {
     let policy = policy_with(|policy| {
         let one = policy.routes[0].clone();
         policy.routes = (1..=350)
-            .map(|n| crate::policy::Route { id: route(n), table: format!("rtb-{n}"), ..one.clone() })
+            .map(|n| crate::policy::Route {
+                id: route(n),
+                resource: one.resource.at(format!("rtb-{n}"), one.destination()),
+                ..one.clone()
+            })
             .collect();
     });
     let cluster = Cluster::formed(&policy);

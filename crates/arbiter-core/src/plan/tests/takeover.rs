@@ -3,7 +3,7 @@ use crate::command::{Cause, Mode, Operation, Outcome};
 use crate::evidence::Verdict::Up;
 use crate::fixture::{eni, no_answer, route, set, tunnel};
 use crate::health::Code;
-use crate::ids::Resource;
+use crate::ids::ResourceId;
 use crate::rules::proves;
 
 #[test]
@@ -65,7 +65,7 @@ fn the_takeover_wait_is_strictly_longer_than_its_bound() {
 fn no_second_action_is_planned_while_one_is_in_progress() {
     proves("intent.once-per-id");
     let (mut cluster, healthy) = reference();
-    cluster.in_flight.insert(Resource::Route(crate::fixture::key(1)));
+    cluster.in_flight.insert(ResourceId::Route(crate::fixture::key(1)));
     assert_eq!(cluster.action_for(1, &healthy.clone().tunnel_down(1, 9)), None);
     assert!(cluster.action_for(2, &healthy.tunnel_down(2, 9)).is_some());
 }

@@ -22,8 +22,9 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     }
     for (i, route) in policy.routes.iter().enumerate() {
         let place = format!("routes[{i}]");
-        if let Some(address) = &route.address {
-            if i >= count || route.table != Address::TABLE || policy.linux.is_some() {
+        if let Some(address) = route.address() {
+            // Older nodes find only the addresses before the first route.
+            if i >= count || policy.linux.is_some() {
                 findings.error(
                     &place,
                     format!("address `{}` can't be used here", route.id),
@@ -88,7 +89,7 @@ fn gateways(policy: &Policy, place: &str, route: &Route, findings: &mut Findings
 
 fn id(place: &str, route: &Route, address: &Address, findings: &mut Findings) {
     let is_private = matches!(route.address_id(), Some(AddressId::Private(_)));
-    if !is_private && !is_provider_id(&route.destination, "eipalloc-") {
+    if !is_private && !is_provider_id(route.destination(), "eipalloc-") {
         findings.error(
             format!("{place}.destination"),
             format!(
@@ -108,7 +109,7 @@ fn id(place: &str, route: &Route, address: &Address, findings: &mut Findings) {
 /// A private address has one Elastic IP at most. EC2 removes the old one when it associates another.
 fn displaces(policy: &Policy, i: usize, route: &Route, findings: &mut Findings) {
     let own = landings(policy, route);
-    let earlier = policy.addresses().take(i).filter(|(other, _)| other.destination != route.destination);
+    let earlier = policy.addresses().take(i).filter(|(other, _)| other.destination() != route.destination());
     for (other, _) in earlier {
         if let Some((interface, private)) = landings(policy, other).into_iter().find(|it| own.contains(it)) {
             let private =
@@ -124,7 +125,7 @@ fn displaces(policy: &Policy, i: usize, route: &Route, findings: &mut Findings) 
 
 /// For each path of an Elastic IP: the interface, and the private address there. `None` is the primary one.
 fn landings<'a>(policy: &'a Policy, route: &Route) -> Vec<(&'a Target, Option<Ipv4Addr>)> {
-    let given = route.address.as_ref().map_or(0, |address| address.associate_with.len());
+    let given = route.address().map_or(0, |address| address.associate_with.len());
     // Other numbers of paths and of private addresses are reported elsewhere.
     if !matches!((route.address_id(), route.paths.len(), given), (Some(AddressId::Elastic(_)), 2, 0 | 2)) {
         return Vec::new();

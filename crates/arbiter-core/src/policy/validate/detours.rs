@@ -13,8 +13,7 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     let mut reached: BTreeMap<&PathId, Vec<Destination>> = BTreeMap::new();
     for route in policy.routes.iter().filter(|route| route.paths.len() > 1) {
         // A default route contains every address, so it proves nothing. Invalid destinations are reported elsewhere.
-        let Some(destination) = Destination::parse(&route.destination).ok().filter(|it| !it.is_everything())
-        else {
+        let Some(destination) = route.network().filter(|it| !it.is_everything()) else {
             continue;
         };
         for path in &route.paths {
@@ -85,7 +84,7 @@ mod tests {
         assert!(!warned(advisory));
         let of_everything = |policy: &mut Policy| {
             inside(policy);
-            policy.routes.iter_mut().for_each(|route| route.destination = "0.0.0.0/0".to_owned());
+            policy.routes.iter_mut().for_each(|route| route.set_destination("0.0.0.0/0"));
         };
         assert!(!warned(of_everything));
     }

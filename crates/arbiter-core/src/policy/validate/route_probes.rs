@@ -3,7 +3,6 @@
 use super::super::{Policy, Probe, ProbeKind, Route};
 use super::Findings;
 use super::topology::unknown;
-use crate::destination::Destination;
 use crate::ids::RouteId;
 
 pub(super) fn check(policy: &Policy, i: usize, probe: &Probe, id: &RouteId, findings: &mut Findings) {
@@ -16,7 +15,7 @@ pub(super) fn check(policy: &Policy, i: usize, probe: &Probe, id: &RouteId, find
             "give the table of the probing node a `[[route]]` of its own, with `table`, and name that route";
         return findings.error(place("subject"), message, help);
     }
-    let in_tables = || policy.routes.iter().filter(|it| it.address.is_none() && it.selected_by.is_none());
+    let in_tables = || policy.routes.iter().filter(|it| it.is_in_table() && it.selected_by.is_none());
     let Some(route) = in_tables().find(|route| route.id == *id) else {
         return unknown(
             findings,
@@ -32,14 +31,13 @@ pub(super) fn check(policy: &Policy, i: usize, probe: &Probe, id: &RouteId, find
         findings.error(place("subject"), message, "write `kind = \"icmp\"` or `kind = \"tcp\"`");
     }
     // A prefix list does not say which addresses it has.
-    let network =
-        Destination::parse(&route.destination).ok().filter(|_| !route.destination.starts_with("pl-"));
+    let network = route.network().filter(|_| !route.destination().starts_with("pl-"));
     if let Some(target) =
         probe.targets().find(|it| network.as_ref().is_some_and(|network| !network.contains(*it)))
     {
         let message = format!(
             "`{target}` is not in {}, so the probe does not take the route `{id}`",
-            route.destination
+            route.destination()
         );
         findings.error(place("target"), message, "write the address of a host at the site");
     }

@@ -38,15 +38,15 @@ pub(super) fn path(place: &str, path: &Path, findings: &mut Findings) {
 /// A kernel route needs a routing table and a host with a node.
 pub(super) fn route(policy: &Policy, i: usize, route: &Route, findings: &mut Findings) {
     let place = |field: &str| format!("routes[{i}].{field}");
-    if kernel_table(&route.table).is_none() {
-        let message = format!("`{}` is not a routing table of the kernel", route.table);
+    if kernel_table(route.table()).is_none() {
+        let message = format!("`{}` is not a routing table of the kernel", route.table());
         findings.error(place("table"), message, "write `main`, or the number of the table");
     }
-    if !is_ipv4_cidr(&route.destination) {
-        let message = format!("`{}` is not an IPv4 network", route.destination);
+    if !is_ipv4_cidr(route.destination()) {
+        let message = format!("`{}` is not an IPv4 network", route.destination());
         findings.error(place("destination"), message, "write an IPv4 network, for example `172.16.3.0/24`");
     }
-    match route.host {
+    match route.host() {
         Some(host) => known_node(policy, findings, &place("host"), host),
         None => findings.error(
             place("host"),
@@ -58,7 +58,7 @@ pub(super) fn route(policy: &Policy, i: usize, route: &Route, findings: &mut Fin
 
 /// A route in EC2 has no host.
 pub(super) fn not_on_ec2(i: usize, route: &Route, findings: &mut Findings) {
-    if route.host.is_some() {
+    if route.host().is_some() {
         let message = format!("route `{}` is an EC2 route, which has no host", route.id);
         let help = "leave `host` out or, for kernel routes, add the section `[linux]`";
         findings.error(format!("routes[{i}].host"), message, help);

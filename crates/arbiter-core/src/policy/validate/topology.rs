@@ -1,6 +1,6 @@
 //! Gateways, paths and routes: whether their references exist and fit together.
 
-use super::super::{Gateway, Path, Policy, Route, Target};
+use super::super::{Gateway, Path, Policy, Resource, Route, Target};
 use super::names::provider_id;
 use super::{Findings, PATHS_PER_ROUTE_MAX, SUGGESTIONS_MAX, cidr, site};
 use crate::ids::{GatewayId, NodeId, PathId};
@@ -23,10 +23,12 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     for (i, route) in policy.routes.iter().enumerate() {
         check_route(policy, &paths, i, route, findings);
         check_paths_of_route(&paths, i, route, findings);
-        if let Some(first) = destinations.insert((route.host, &route.table, &route.destination), &route.id) {
+        if let Some(first) =
+            destinations.insert((route.host(), route.table(), route.destination()), &route.id)
+        {
             findings.error(
                 format!("routes[{i}].destination"),
-                format!("route `{first}` already manages `{}` in `{}`", route.destination, route.table),
+                format!("route `{first}` already manages `{}` in `{}`", route.destination(), route.table()),
                 "leave out one of the two routes",
             );
         }
@@ -170,6 +172,31 @@ fn is_free_interface(policy: &Policy, target: &Target) -> bool {
     matches!(target, Target::Interface(id) if policy.gateways.iter().all(|gateway| gateway.interface != *id))
 }
 
+fn check_resource(policy: &Policy, i: usize, route: &Route, findings: &mut Findings) {
+    let (table, destination) = match &route.resource {
+        Resource::VpcRoute { table, destination } | Resource::KernelRoute { table, destination, .. } => {
+            (table, destination)
+        }
+        // It has checks of its own.
+        Resource::Address { .. } => return,
+    };
+    if let Err(bad) = cidr::check(destination) {
+        findings.error(format!("routes[{i}].destination"), bad.message, bad.help);
+    }
+    if policy.linux.is_some() {
+        site::route(policy, i, route, findings);
+    } else if table.starts_with("tgw-rtb-") {
+        findings.error(
+            format!("routes[{i}].table"),
+            format!("`{table}` is a route table of a transit gateway, whose routes can't point at a gateway's interface"),
+            "name the tables (`rtb-…`) of the subnets in which the gateways' VPC is attached to the transit gateway: docs/sites.md",
+        );
+    } else {
+        provider_id(findings, &format!("routes[{i}].table"), "a route table", table, &["rtb-"]);
+        site::not_on_ec2(i, route, findings);
+    }
+}
+
 fn check_route(
     policy: &Policy,
     paths: &BTreeMap<&PathId, &Path>,
@@ -177,23 +204,7 @@ fn check_route(
     route: &Route,
     findings: &mut Findings,
 ) {
-    if route.address.is_none()
-        && let Err(bad) = cidr::check(&route.destination)
-    {
-        findings.error(format!("routes[{i}].destination"), bad.message, bad.help);
-    }
-    if policy.linux.is_some() {
-        site::route(policy, i, route, findings);
-    } else if route.table.starts_with("tgw-rtb-") {
-        findings.error(
-            format!("routes[{i}].table"),
-            format!("`{}` is a route table of a transit gateway, whose routes can't point at a gateway's interface", route.table),
-            "name the tables (`rtb-…`) of the subnets in which the gateways' VPC is attached to the transit gateway: docs/sites.md",
-        );
-    } else if route.address.is_none() {
-        provider_id(findings, &format!("routes[{i}].table"), "a route table", &route.table, &["rtb-"]);
-        site::not_on_ec2(i, route, findings);
-    }
+    check_resource(policy, i, route, findings);
     site::follows(policy, i, route, findings);
     let place = format!("routes[{i}].paths");
     match route.paths.len() {

@@ -67,7 +67,7 @@ fn under_the_first_rules_a_renamed_route_is_a_new_one() {
 fn an_assignment_stays_with_its_table_if_the_name_gets_another_one() {
     proves("policy.names-are-for-people");
     let (mut cluster, _, id) = failing_over();
-    cluster.changes(policy_with(|policy| policy.routes[0].table = "rtb-99999999".into()));
+    cluster.changes(policy_with(|policy| policy.routes[0].set_table("rtb-99999999")));
     assert!(!cluster.state.assignments.contains_key(&route(1)), "nothing is agreed of the other table");
     assert_eq!(cluster.state.retired[0].key, key(1));
     // It is added again while the call is unsettled, and is recognised.

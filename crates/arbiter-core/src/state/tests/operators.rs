@@ -80,7 +80,7 @@ fn a_new_policy_keeps_the_mode() {
 fn a_route_that_gets_another_table_loses_its_assignment() {
     proves("policy.versions");
     let mut cluster = failed_over();
-    let policy = Box::new(policy_with(|policy| policy.routes[0].table = "rtb-99999999".into()));
+    let policy = Box::new(policy_with(|policy| policy.routes[0].set_table("rtb-99999999")));
     cluster.told(Operation::ApplyPolicy { version: PolicyVersion(2), policy });
     assert!(!cluster.state.assignments.contains_key(&route(1)));
     assert!(cluster.state.assignments.contains_key(&route(2)));

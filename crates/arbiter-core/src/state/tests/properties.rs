@@ -6,7 +6,7 @@ use crate::command::{
 };
 use crate::evidence::Evidence;
 use crate::fixture::{Cluster, Dice, dice, eni, gateway, instance, policy, route, set, start, stop, tunnel};
-use crate::ids::{Epoch, Incarnation, IntentId, LogIndex, NodeId, PolicyVersion, Resource, Term};
+use crate::ids::{Epoch, Incarnation, IntentId, LogIndex, NodeId, PolicyVersion, ResourceId, Term};
 use crate::rules::proves;
 use crate::state::{ClusterState, HISTORY_LIMIT};
 use crate::time::UnixMs;
@@ -131,7 +131,7 @@ fn doubts_agree(state: &ClusterState) -> Result<(), TestCaseError> {
         for (other, its) in state.unsettled_on(&resource) {
             prop_assert!(doubt.intent.action.same_after(&its.intent.action));
             prop_assert!(other == id || other.epoch != id.epoch);
-            prop_assert!(other == id || matches!(resource, Resource::Route(_)), "stops and starts wait");
+            prop_assert!(other == id || matches!(resource, ResourceId::Route(_)), "stops and starts wait");
         }
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! Alarms for certificates of this node that expire soon or have expired.
 
+use crate::{Credentials, SECONDS_PER_DAY, days, wall_seconds};
 use arbiter_core::health::{Alarm, Code};
-use arbiter_tls::{Credentials, SECONDS_PER_DAY, days, wall_seconds};
 
 /// The warning starts 30 days before the end. The log warns at the same time.
 const WARN_BEFORE: u64 = 30 * SECONDS_PER_DAY;
@@ -20,7 +20,7 @@ struct Ends {
 }
 
 /// The alarms for a node's certificates at this moment.
-pub(crate) fn alarms(credentials: &Credentials, node: &str) -> Vec<Alarm> {
+pub fn alarms(credentials: &Credentials, node: &str) -> Vec<Alarm> {
     let (own, issuer) = (credentials.not_after(), credentials.issuer_end());
     let ends = Ends { own, issuer, authorities: credentials.authorities_end() };
     let refused = credentials.refused_files().map(|why| {

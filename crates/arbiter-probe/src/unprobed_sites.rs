@@ -1,18 +1,18 @@
 //! Notices destinations that are behind another tunnel than the probes of their path.
 
-use crate::traffic::probes_of_own_paths;
+use crate::Interfaces;
+use crate::traffic_reports::probes_of_own_paths;
 use arbiter_core::destination::Destination;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Policy, ProbeRole};
 use arbiter_core::words::name_list;
-use arbiter_probe::Interfaces;
 
 /// So many networks are named; the rest is counted.
 const NAMED: usize = 3;
 
 /// What the kernel of this host shows, if it is the gateway of this node.
-pub(crate) fn on_this_host(me: NodeId, policy: &Policy) -> Vec<Alarm> {
+pub fn on_this_host(me: NodeId, policy: &Policy) -> Vec<Alarm> {
     with(&Interfaces::read(), me, policy)
 }
 
@@ -28,7 +28,7 @@ fn with(interfaces: &Interfaces, me: NodeId, policy: &Policy) -> Vec<Alarm> {
 }
 
 /// What the file alone shows: the paths of gateways with several networks, of which some have no probed host.
-pub(crate) fn in_the_file(policy: &Policy) -> impl Iterator<Item = String> {
+pub fn in_the_file(policy: &Policy) -> impl Iterator<Item = String> {
     policy.gateways.iter().flat_map(|gateway| probes_of_own_paths(gateway.node, policy)).filter_map(|(path, probes)| {
         let networks = policy.networks_behind(path);
         let has_no_probe = |network: &&_| !probes.iter().any(|probe| probe.targets().all(|it| Destination::contains(network, it)));
@@ -54,7 +54,7 @@ mod tests {
         let [network, mask] = [[10, 20, 0, 0], [255, 255, 0, 0]].map(u32::from_ne_bytes);
         let interfaces = Interfaces::from(format!("Iface\nipsec2 {network:08X} 0 1 0 0 0 {mask:08X}\n"));
         assert_eq!((with(&interfaces, NodeId(1), &policy), in_the_file(&policy).count()), (vec![], 0));
-        policy.routes[1].destination = "10.20.0.0/16".to_owned();
+        policy.routes[1].set_destination("10.20.0.0/16");
         let detail = "10.20.0.0/16 is behind ipsec2, and the probes take ipsec1";
         assert_eq!(
             with(&interfaces, NodeId(1), &policy),

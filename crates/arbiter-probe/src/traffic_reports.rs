@@ -1,5 +1,6 @@
 //! Counts what the tunnels of this node's gateway carry, for its reports.
 
+use crate::{Carried, Interfaces, TrafficMeter, TrafficSource};
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
@@ -8,7 +9,6 @@ use arbiter_core::policy::{Policy, Probe, ProbeKind, Subject};
 use arbiter_core::report::Carries;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
-use arbiter_probe::{Carried, Interfaces, TrafficMeter, TrafficSource};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,7 @@ struct Tunnel {
 }
 
 /// Sends the rates to the control loop, until the node ends.
-pub(crate) async fn count(
+pub async fn count(
     me: NodeId,
     control: Control,
     prober: Arc<dyn Prober>,
@@ -173,7 +173,7 @@ impl Answers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use arbiter_probe::Count;
+    use crate::Count;
 
     /// The counters after these packets of 100 bytes.
     fn after(received: u64, sent: u64) -> Carried {

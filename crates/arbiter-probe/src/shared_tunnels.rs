@@ -1,5 +1,6 @@
 //! Tells strongSwan to open a tunnel while this node's gateway has its address, and to close it otherwise. `arbiter_core::address` decides.
 
+use crate::{Opener, StrongswanError, connection_preflight};
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
@@ -10,7 +11,6 @@ use arbiter_core::ids::{NodeId, RouteKey};
 use arbiter_core::policy::{Connection, Path, Policy, Route};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
-use arbiter_probe::{Opener, StrongswanError, connection_preflight};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,7 @@ fn of_node(policy: &Policy, me: NodeId) -> Vec<(&Route, &Path, &Connection)> {
 }
 
 /// Alarms for the tunnels that this node could not open.
-pub(crate) async fn examine(me: NodeId, policy: &Policy) -> Vec<Alarm> {
+pub async fn examine(me: NodeId, policy: &Policy) -> Vec<Alarm> {
     let mut alarms = Vec::new();
     for (address, _, connection) in of_node(policy, me) {
         if let Err(error) = connection_preflight(connection).await {
@@ -50,7 +50,7 @@ pub(crate) async fn examine(me: NodeId, policy: &Policy) -> Vec<Alarm> {
 }
 
 /// Runs until the node ends.
-pub(crate) async fn keep(
+pub async fn keep(
     me: NodeId,
     control: Control,
     prober: Arc<dyn Prober>,
