@@ -1,7 +1,6 @@
 //! The host of the EC2 API that the client actually uses, after region, profile and environment are applied, its
 //! addresses, and the proxy in front of it.
 
-use crate::provider::Ec2;
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
 use arbiter_core::doctor::{ApiWay, judge_api_way};
 use arbiter_core::health::{Alarm, Code};
@@ -113,6 +112,19 @@ impl ApiEndpoint {
         let Address { host, proxy, .. } = self.api.get()?;
         Some(Alarm::new(Code::ApiProxy, host, proxy.as_ref()?))
     }
+
+    /// Checks whether the connection to the API, or to the proxy in front of it, depends on a route that Route Arbiter
+    /// moves. Returns nothing before the first request.
+    pub(crate) async fn check_api_path(&self, policy: &Policy, tables: &Tables) -> Option<Alarm> {
+        // A host behind a proxy need not know the name of the API.
+        let (host, _) = self.api.get()?.next_hop();
+        let addresses = match tokio::time::timeout(RESOLVE_TIMEOUT, self.names.addresses(&host)).await {
+            Ok(Ok(addresses)) => addresses.into_iter().collect(),
+            Ok(Err(error)) => return Some(unresolved(&host, error)),
+            Err(_) => return Some(unresolved(&host, format!("no answer within {RESOLVE_TIMEOUT:?}"))),
+        };
+        judge_api_way(policy, &ApiWay { host, addresses }, tables)
+    }
 }
 
 fn host_and_port(uri: &str) -> (String, u16) {
@@ -121,22 +133,6 @@ fn host_and_port(uri: &str) -> (String, u16) {
     let split = authority.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
     let (host, port) = split.unwrap_or((authority, HTTPS_PORT));
     (host.trim_matches(['[', ']']).to_owned(), port)
-}
-
-impl Ec2 {
-    /// Checks whether the connection to the API, or to the proxy in front of it, depends on a route that Route Arbiter
-    /// moves. Returns nothing before the first request.
-    pub(crate) async fn check_api_path(&self, policy: &Policy, tables: &Tables) -> Option<Alarm> {
-        // A host behind a proxy need not know the name of the API.
-        let (host, _) = self.endpoint.api.get()?.next_hop();
-        let addresses =
-            match tokio::time::timeout(RESOLVE_TIMEOUT, self.endpoint.names.addresses(&host)).await {
-                Ok(Ok(addresses)) => addresses.into_iter().collect(),
-                Ok(Err(error)) => return Some(unresolved(&host, error)),
-                Err(_) => return Some(unresolved(&host, format!("no answer within {RESOLVE_TIMEOUT:?}"))),
-            };
-        judge_api_way(policy, &ApiWay { host, addresses }, tables)
-    }
 }
 
 fn unresolved(host: &str, why: String) -> Alarm {
@@ -148,6 +144,7 @@ fn unresolved(host: &str, why: String) -> Alarm {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::provider::Ec2;
     use arbiter_core::policy::{DriftAction, Resource, Route};
     use std::collections::BTreeMap;
 

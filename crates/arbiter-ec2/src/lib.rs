@@ -28,6 +28,7 @@ mod preflight;
 mod provider;
 pub mod rate_limit;
 mod response_limit;
+mod route_guards;
 mod settings;
 #[cfg(test)]
 mod slow_names;
@@ -40,7 +41,7 @@ pub use accounts::Account;
 pub use by_hand::move_command;
 pub use canned::Answers;
 pub use connect::StartError;
-pub use own_routes::OwnTable;
 pub use provider::{Ec2, WarmUpError};
+pub use route_guards::OwnTable;
 pub use settings::Settings;
 pub use vpc::{VpcElasticIp, VpcInstance, VpcInterface, VpcTable};

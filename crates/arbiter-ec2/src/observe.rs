@@ -43,7 +43,7 @@ impl Ec2 {
         scope: Scope,
         memory: &Mutex<Memory>,
     ) -> Result<(Observation, Tables), ProviderError> {
-        let ids = policy.vpc_routes().map(|route| route.table.clone()).collect();
+        let ids = policy.vpc_routes().map(|route| route.table().to_owned()).collect();
         let mut by_zone: BTreeMap<&str, Vec<&Gateway>> = BTreeMap::new();
         for gateway in policy.gateways.iter().filter(|_| scope == Scope::All) {
             by_zone.entry(&gateway.zone).or_default().push(gateway);
@@ -138,7 +138,7 @@ fn add_addresses(policy: &Policy, addresses: &Addresses, seen: &mut Observation)
     for (route, _) in policy.addresses() {
         seen.routes.extend(addresses.seen(policy, route).map(|it| (route.id.clone(), it)));
         if addresses.lacks(route) {
-            let what = format!("Elastic IP {} of address {}", route.destination, route.id);
+            let what = format!("Elastic IP {} of address {}", route.destination(), route.id);
             seen.problems.push(missing(Api::DescribeAddresses, "InvalidAllocationID.NotFound", &what));
         }
     }
@@ -150,18 +150,18 @@ fn add_routes(policy: &Policy, answers: &Answers<RouteTable>, seen: &mut Observa
     let tables: Tables = tables.collect();
     let mut managed: BTreeMap<&str, BTreeSet<Destination>> = BTreeMap::new();
     for route in policy.vpc_routes() {
-        managed.entry(&route.table).or_default().extend(route.network());
+        managed.entry(route.table()).or_default().extend(route.network());
     }
     for route in &policy.routes {
-        let table = tables.get(&route.table).zip(managed.get(route.table.as_str()));
+        let table = tables.get(route.table()).zip(managed.get(route.table()));
         if let Some((table, managed)) = table {
-            seen.routes.insert(route.id.clone(), route_seen(table, &route.destination, managed));
+            seen.routes.insert(route.id.clone(), route_seen(table, route.destination(), managed));
         }
     }
     let missing_tables =
         managed.keys().filter(|id| !tables.contains_key(**id) && !answers.unread.contains(**id));
     seen.problems.extend(missing_tables.map(|id| {
-        let routes = policy.routes.iter().filter(|route| route.table == **id);
+        let routes = policy.routes.iter().filter(|route| route.table() == *id);
         let what = format!("route table {id} of route {}", summarize(routes.map(|route| route.id.as_str())));
         missing(Api::DescribeRouteTables, "InvalidRouteTableID.NotFound", &what)
     }));

@@ -5,17 +5,14 @@
 use crate::describe::{PAGE_SIZE, filter};
 use crate::provider::Ec2;
 use crate::rate_limit::Api;
+use crate::route_guards::{Candidate, OwnRoutes, OwnTable, OwnTables};
 use crate::vpc::VpcTable;
 use arbiter_control::provider::{Call, Mutation, Observation, ProviderError};
 use arbiter_core::command::Outcome;
-use arbiter_core::destination::Destination;
-use arbiter_core::policy::{Gateway, Policy, Role, Route, Target};
-use arbiter_core::route_table::TableRoute;
-use arbiter_core::selection::takes_own_traffic;
-use arbiter_core::time::MonoMs;
+use arbiter_core::policy::{Gateway, Policy, Role, Route};
 use aws_sdk_ec2::types::NetworkInterface;
 use futures::future::{BoxFuture, join_all};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -31,80 +28,6 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The code of a call that was refused here.
 const REFUSED: &str = "OwnTraffic";
 
-/// A route table that the subnet of a gateway or of a node uses.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OwnTable {
-    has_gateway: bool,
-    routes: Vec<TableRoute>,
-}
-
-/// By their ids.
-type OwnTables = BTreeMap<String, OwnTable>;
-
-#[derive(Debug, Default)]
-pub(crate) struct OwnRoutes {
-    /// `None` until a look-up has succeeded.
-    tables: Option<OwnTables>,
-    due: Option<MonoMs>,
-    /// The tables in which, at the last look-up, such a route pointed at no path.
-    asked_for: BTreeSet<String>,
-    /// By table and destination.
-    guards: BTreeMap<(String, String), Guard>,
-}
-
-#[derive(Debug)]
-struct Guard {
-    allowed: Vec<Target>,
-    why: String,
-}
-
-/// A route of the policy that nodes would need if their subnet used its table.
-struct Candidate<'a> {
-    route: &'a Route,
-    destination: Destination,
-    target: &'a Target,
-    is_on_path: bool,
-}
-
-impl<'a> Candidate<'a> {
-    /// `None` also for a route that points at a gateway already: another gateway is no worse.
-    fn of(policy: &Policy, route: &'a Route, seen: &'a Observation) -> Option<Self> {
-        let seen = seen.routes.get(&route.id)?;
-        // That is mostly the interface of a gateway that has been replaced.
-        let is_gone = |target: &&Target| seen.blackhole && matches!(target, Target::Interface(_));
-        let target = seen.target.as_ref().filter(|target| !is_gone(target))?;
-        let destination = route.network()?;
-        if !takes_own_traffic(&destination, target, &[]) {
-            return None;
-        }
-        let path = policy.path_by_target(route, target);
-        let candidate = Self { route, destination, target, is_on_path: path.is_some() };
-        path.is_none_or(|path| path.gateway.is_none()).then_some(candidate)
-    }
-
-    /// A failover from one path to another never waits for a look-up. It is refused only if it would send a gateway's packets to a gateway.
-    fn guard(&self, policy: &Policy, tables: Option<&OwnTables>) -> Option<Guard> {
-        let Self { route, destination, target, is_on_path } = self;
-        let Some(tables) = tables else {
-            let why = "not sent: a gateway or node may need this route for its own traffic, and EC2 does not say \
-                       which tables their subnets use";
-            return (!is_on_path).then(|| Guard { allowed: Vec::new(), why: why.to_owned() });
-        };
-        // A witness may live behind the gateways, and an interface may be that of an earlier gateway.
-        let binds_witness = !is_on_path && !matches!(target, Target::Interface(_));
-        let table = tables.get(&route.table).filter(|table| table.has_gateway || binds_witness)?;
-        let paths = route.paths.iter().filter_map(|id| policy.path(id));
-        let allowed = paths.filter(|path| *is_on_path && path.gateway.is_none());
-        let why = format!(
-            "not sent: a gateway or node needs the route to {target} in {} for its own traffic. Remove the route \
-             from the policy, or give the subnets of the nodes a table of their own",
-            route.table
-        );
-        takes_own_traffic(destination, target, &table.routes)
-            .then(|| Guard { allowed: allowed.map(|path| path.target.clone()).collect(), why })
-    }
-}
-
 impl Ec2 {
     fn own_routes(&self) -> MutexGuard<'_, OwnRoutes> {
         // Each field is replaced as a whole, so a panic elsewhere can't leave them in a harmful state.
@@ -116,7 +39,7 @@ impl Ec2 {
         let candidates: Vec<_> =
             policy.routes.iter().filter_map(|it| Candidate::of(policy, it, seen)).collect();
         let off_path = candidates.iter().filter(|it| !it.is_on_path);
-        let off_path: BTreeSet<String> = off_path.map(|it| it.route.table.clone()).collect();
+        let off_path: BTreeSet<String> = off_path.map(|it| it.route.table().to_owned()).collect();
         let is_due = {
             let own = self.own_routes();
             own.due.is_none_or(|due| self.now() >= due) || !off_path.is_subset(&own.asked_for)
@@ -124,7 +47,7 @@ impl Ec2 {
         if is_due && !candidates.is_empty() {
             self.look_up_own_tables(policy, off_path).await;
         }
-        let key = |route: &Route| (route.table.clone(), route.destination.clone());
+        let key = |route: &Route| (route.table().to_owned(), route.destination().to_owned());
         let mut own = self.own_routes();
         let mut guards = std::mem::take(&mut own.guards);
         // A route that this read lacks keeps its guard.

@@ -6,6 +6,7 @@
 //! targets of the routes, so an endpoint that ignores `DryRun` changes nothing either. Other targets are tested only
 //! after the endpoint has proved that it does not ignore it.
 
+mod dry_run;
 mod interfaces;
 mod permissions;
 mod targets;
@@ -23,11 +24,9 @@ use arbiter_core::evidence::InstanceState;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::policy::{Gateway, Policy, Route, Target};
 use arbiter_core::route_table::Tables;
+use dry_run::OWN_ROLE;
 use futures::future::BoxFuture;
 use std::sync::Mutex;
-
-/// How remedies name the role that lacks a permission.
-const OWN_ROLE: &str = "the node's role";
 
 impl Ec2 {
     /// Checks everything that the policy needs from EC2. Returns no alarms if all is well.
@@ -83,7 +82,7 @@ impl Ec2 {
                 Err(failure) => (vec![read_failed(&failure)], Tables::new()),
             };
             // Also if the API does not answer, because this may be the reason.
-            findings.extend(self.check_api_path(policy, &tables).await);
+            findings.extend(self.endpoint.check_api_path(policy, &tables).await);
             findings
         })
     }
@@ -136,7 +135,7 @@ fn part_failed(failure: &ProviderError) -> Alarm {
 }
 
 fn finding(failure: &ProviderError, code: Code) -> Alarm {
-    let detail = permissions::normalize_denial(&failure.to_string());
+    let detail = dry_run::normalize_denial(&failure.to_string());
     let allow = format!("allow ec2:{} to {OWN_ROLE}", failure.operation);
     let remedy = match failure.kind {
         _ if matches!(code, Code::ProviderFailing | Code::NamesSlow) => {
@@ -164,7 +163,7 @@ fn missing(problem: &ProviderError) -> Alarm {
 
 fn check_route(policy: &Policy, route: &Route, seen: &RouteSeen, findings: &mut Vec<Alarm>) {
     let Some(target) = &seen.target else {
-        let detail = format!("{} has no route to {}", route.table, route.destination);
+        let detail = format!("{} has no route to {}", route.table(), route.destination());
         let first = route.paths.first().and_then(|id| policy.path(id));
         let target = first.map_or_else(|| Target::Interface("TARGET".to_owned()), |path| path.target.clone());
         let remedy = format!("create it once: {}", route_command("create-route", route, &target));
@@ -179,7 +178,7 @@ fn check_route(policy: &Policy, route: &Route, seen: &RouteSeen, findings: &mut 
     if let Some(shadow) = &seen.shadowed_by {
         let remedy = format!(
             "remove it from {}, or stop the route propagation there. If it is meant, add it to the policy",
-            route.table
+            route.table()
         );
         findings.push(Alarm::new(Code::Shadowed, &route.id, shadow).with_remedy(remedy));
     }

@@ -86,7 +86,7 @@ impl HostRoutes {
 
     pub fn local_routes<'a>(&self, policy: &'a Policy) -> impl Iterator<Item = &'a Route> + use<'a> {
         let me = self.me;
-        policy.routes.iter().filter(move |route| route.host == Some(me))
+        policy.routes.iter().filter(move |route| route.host() == Some(me))
     }
 
     /// The routes of this host with their keys in the kernel.
@@ -127,7 +127,7 @@ impl HostRoutes {
     /// changed.
     pub async fn carry_out(&self, state: &ClusterState, id: &RouteId) -> Result<AppliedRoute, SetRouteError> {
         let not_here = |why: String| SetRouteError::NotHere(why);
-        let route = state.policy.route(id).filter(|route| route.host == Some(self.me));
+        let route = state.policy.route(id).filter(|route| route.host() == Some(self.me));
         let route = route.ok_or_else(|| not_here(format!("route {id} is not on this host")))?;
         let assigned = state.assignments.get(id);
         let assigned = assigned.ok_or_else(|| not_here(format!("route {id} is not assigned yet")))?;

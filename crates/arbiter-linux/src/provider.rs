@@ -99,7 +99,7 @@ fn unreachable(operation: &str, host: &str, message: String) -> ProviderError {
 #[async_trait]
 impl Provider for Linux {
     async fn observe(&self, policy: &Policy, _: Scope) -> Result<Observation, ProviderError> {
-        let hosts: BTreeSet<NodeId> = policy.routes.iter().filter_map(|route| route.host).collect();
+        let hosts: BTreeSet<NodeId> = policy.routes.iter().filter_map(|route| route.host()).collect();
         let asked = hosts.iter().map(async |host| (*host, self.show(policy, *host).await));
         let mut look = Observation::default();
         let (mut answered, mut first_error) = (false, None);
@@ -128,7 +128,7 @@ impl Provider for Linux {
             };
         };
         let state = self.states.borrow().clone();
-        let Some(host) = state.policy.route(route).and_then(|route| route.host) else {
+        let Some(host) = state.policy.route(route).and_then(|route| route.host()) else {
             return Outcome::NotSent { reason: format!("route {route} belongs to no host") };
         };
         let asked =
@@ -156,7 +156,7 @@ impl Provider for Linux {
 /// Adds the answer of one host. Only its own routes count.
 fn add(policy: &Policy, host: NodeId, shown: Shown, look: &mut Observation) {
     for (id, found) in shown.routes {
-        let Some(route) = policy.route(&id).filter(|route| route.host == Some(host)) else { continue };
+        let Some(route) = policy.route(&id).filter(|route| route.host() == Some(host)) else { continue };
         let path = |id: &PathId| policy.path(id).map(|path| path.target.clone());
         let targets: Vec<Target> = route.paths.iter().filter_map(path).collect();
         look.routes.insert(id, found.as_seen(&targets));

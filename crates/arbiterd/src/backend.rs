@@ -39,6 +39,13 @@ impl Backend {
         Ok(Self::Linux(Arc::new(HostRoutes::new(local.id, Arc::new(Netlink), fence))))
     }
 
+    pub fn ec2(&self) -> Option<Arc<Ec2>> {
+        match self {
+            Self::Ec2(ec2) => Some(Arc::clone(ec2)),
+            Self::Linux(_) => None,
+        }
+    }
+
     /// The provider for the control loop. On premises it also starts the task that keeps this host's kernel routes.
     pub fn provider(
         &self,

@@ -165,7 +165,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     tasks.keep("instances of gateways", parts, |(control, raft, backend, file)| {
         gateway_instances::follow(control, raft, backend, file)
     });
-    let tables = SelectedTables::new(backend.clone());
+    let tables = SelectedTables::new(backend.ec2());
     let parts = (tables.clone(), control.clone(), raft.clone());
     tasks.finish("tables by tag", parts, |(tables, control, raft)| tables.follow(control, raft));
     let parts = Parts {

@@ -1,6 +1,5 @@
 //! Lists the route tables that the policy selects by their tags, and applies what [`arbiter_core::selection`] makes of the lists.
 
-use crate::backend::Backend;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::{Applied, Operation};
 use arbiter_core::feature::Feature;
@@ -28,19 +27,20 @@ const LISTS_WITHIN: Duration = Duration::from_secs(3);
 /// The tables of this node's cluster. Clones share the alarms.
 #[derive(Clone)]
 pub(crate) struct SelectedTables {
-    backend: Arc<Backend>,
+    /// `None` on premises.
+    ec2: Option<Arc<Ec2>>,
     /// What the last lists have shown. Empty unless this node leads.
     alarms: watch::Sender<Vec<Alarm>>,
 }
 
 impl SelectedTables {
-    pub fn new(backend: Arc<Backend>) -> Self {
-        Self { backend, alarms: watch::Sender::default() }
+    pub fn new(ec2: Option<Arc<Ec2>>) -> Self {
+        Self { ec2, alarms: watch::Sender::default() }
     }
 
     /// Runs until the node ends.
     pub async fn follow(self, control: Control, raft: RaftNode) {
-        let Backend::Ec2(ec2) = &*self.backend else { return };
+        let Some(ec2) = &self.ec2 else { return };
         let (mut states, mut follower, mut logged) = (raft.state(), Follower::default(), None);
         loop {
             let state = Arc::clone(&states.borrow());
@@ -92,8 +92,8 @@ impl SelectedTables {
             let in_force = &state.policy;
             policy.selections != in_force.selections || policy.routes != in_force.routes
         };
-        match (operation, &*self.backend) {
-            (Operation::ApplyPolicy { version, policy }, Backend::Ec2(ec2)) if has_other_routes(&policy) => {
+        match (operation, &self.ec2) {
+            (Operation::ApplyPolicy { version, policy }, Some(ec2)) if has_other_routes(&policy) => {
                 let listed = match tokio::time::timeout(LISTS_WITHIN, list(ec2, &policy).boxed()).await {
                     Ok((listed, _)) => listed,
                     Err(_) => {

@@ -109,7 +109,7 @@ pub fn next_policy(setting: Setting, version: PolicyVersion) -> Policy {
             policy.gateways.truncate(1);
             policy.paths.truncate(1);
             policy.probes.truncate(2);
-            for route in &mut policy.routes {
+            for route in policy.routes.iter_mut() {
                 route.paths.truncate(1);
             }
         }

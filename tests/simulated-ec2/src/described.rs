@@ -62,7 +62,7 @@ pub fn described_intent(action: &Action, by: NodeId, policy: &Policy, committed_
         ResourceId::Instance(instance) => Some(instance.to_string()),
         // Under version 1 of the rules, an intent has the name of its route only.
         ResourceId::NamedRoute(name) => {
-            policy.route(&name).map(|route| format!("{} {}", route.table, route.destination))
+            policy.route(&name).map(|route| format!("{} {}", route.table(), route.destination()))
         }
     };
     Intent { by: Some(format!("node {by}")), resource, after, committed_ms }

@@ -38,7 +38,7 @@ pub struct Ec2 {
 }
 
 fn key(route: &Route) -> RouteKey {
-    (route.table.clone(), route.destination.clone())
+    (route.table().to_owned(), route.destination().to_owned())
 }
 
 impl Ec2 {

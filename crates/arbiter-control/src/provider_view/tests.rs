@@ -11,7 +11,7 @@ fn policy(name: &str, table: &str) -> Arc<Policy> {
         importance: 100,
         ..Route::default()
     };
-    Arc::new(Policy { routes: vec![route], ..Policy::default() })
+    Arc::new(Policy { routes: vec![route].into(), ..Policy::default() })
 }
 
 fn view() -> (ProviderView, Arc<Policy>) {

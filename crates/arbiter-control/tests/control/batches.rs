@@ -152,7 +152,7 @@ async fn many_changes_by_hand_are_noted_in_few_entries_and_delay_no_failover() {
         is_noted.then_some(crate::world::Fate::Commits { after_ms: 1_500 })
     });
     for route in &world.policy.routes[1..] {
-        world.cloud.set_target(&route.table, &route.destination, "eni-2");
+        world.cloud.set_target(route.table(), route.destination(), "eni-2");
     }
     let noted = |w: &World| {
         let notes = |(_, command)| match command {

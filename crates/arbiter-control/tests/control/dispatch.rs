@@ -210,7 +210,7 @@ async fn a_policy_that_is_applied_before_the_call_does_not_change_it() {
     assert_eq!(world.state().policy_version, PolicyVersion(2));
     let first = &world.cloud.calls()[0];
     let Mutation::SetRoute { table, target, .. } = &first.call.mutation else { panic!("{first:?}") };
-    assert_eq!(*table, world.policy.routes[0].table, "it was intended for this table");
+    assert_eq!(*table, world.policy.routes[0].table(), "it was intended for this table");
     assert_eq!(target.to_string(), "eni-2");
     assert_eq!(first.timeout_ms, world.policy.timing.call_timeout_ms);
 }

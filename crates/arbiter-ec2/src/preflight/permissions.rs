@@ -1,35 +1,18 @@
 //! Tests this node's permissions with dry runs.
 
-use super::OWN_ROLE;
 use super::targets::without_gateway;
-use super::turns::not_tried;
-use crate::failure::read_error;
+use super::turns::{Tags, Turns, not_tried};
+use crate::iam::TAG;
 use crate::provider::Ec2;
-use crate::rate_limit::{Api, RateLimited};
-use arbiter_control::provider::{Observation, ProviderError, ProviderErrorKind};
+use crate::rate_limit::Api;
+use arbiter_control::provider::Observation;
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::InstanceId;
 use arbiter_core::policy::{AddressId, Policy};
-use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
-use aws_smithy_runtime_api::client::orchestrator::HttpResponse;
+use aws_sdk_ec2::types::RouteTable;
 use std::collections::BTreeMap;
-use std::error::Error;
-
-/// How a dry run ended.
-pub(super) enum DryRun {
-    /// The call would be carried out.
-    Accepted,
-    /// EC2 answered as if the call had taken effect.
-    Ignored,
-    Refused(ProviderError),
-    /// Too few tokens are left.
-    NotTried(RateLimited),
-}
-
-/// EC2's error codes for an instance that no caller can stop: it has stop protection, or belongs to a one-time Spot
-/// request.
-const UNSTOPPABLE: [&str; 2] = ["OperationNotPermitted", "UnsupportedOperation"];
+use std::sync::{MutexGuard, PoisonError};
 
 impl Ec2 {
     /// Makes at most `tries` dry runs of `ReplaceRoute`. Half of them at least are for tables, because those must come before the targets.
@@ -82,9 +65,9 @@ impl Ec2 {
         for route in policy.vpc_routes() {
             let target = seen.routes.get(&route.id).and_then(|seen| seen.target.as_ref());
             if let Some(request) =
-                target.and_then(|it| self.replacement(&route.table, &route.destination, it).ok())
+                target.and_then(|it| self.replacement(route.table(), route.destination(), it).ok())
             {
-                requests.entry(route.table.as_str()).or_insert(request);
+                requests.entry(route.table()).or_insert(request);
             }
         }
         let turn = self.begin_turn(requests.keys().copied().collect(), most).await;
@@ -146,80 +129,42 @@ impl Ec2 {
         );
         stop.into_iter().chain(start).collect()
     }
+}
 
-    async fn try_dry_run<T, E>(
-        &self,
-        api: Api,
-        subject: &str,
-        request: impl Future<Output = Result<T, SdkError<E, HttpResponse>>>,
-    ) -> Option<Alarm>
-    where
-        E: ProvideErrorMetadata + Error + 'static,
-    {
-        evaluate(api, subject, &self.dry_run(api, request).await)
+/// The tables of one examination.
+struct Turn<'a> {
+    tried: Vec<&'a str>,
+    left: Vec<&'a str>,
+    tags: Tags,
+}
+
+impl Ec2 {
+    fn turns(&self) -> MutexGuard<'_, Turns> {
+        // It decides only the order, so a panic elsewhere can't leave it in a harmful state.
+        self.turns.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sends one dry run, if enough tokens are left for a failover that begins now.
-    pub(super) async fn dry_run<T, E>(
-        &self,
-        api: Api,
-        request: impl Future<Output = Result<T, SdkError<E, HttpResponse>>>,
-    ) -> DryRun
-    where
-        E: ProvideErrorMetadata + Error + 'static,
-    {
-        if let Err(limited) = self.take_spare(api) {
-            return DryRun::NotTried(limited);
+    /// Chooses at most `most` of these tables.
+    async fn begin_turn<'a>(&self, mut tried: Vec<&'a str>, most: usize) -> Turn<'a> {
+        let mut tags = Tags::new();
+        if tried.len() > most {
+            // Tags that can't be read only change the order. The examination has read the same tables, and reports a failure.
+            let read = self.route_tables(&tried.iter().map(|id| (*id).to_owned()).collect()).await;
+            tags = read.items.iter().filter_map(tag_of).collect();
         }
-        match request.await {
-            Ok(_) => DryRun::Ignored,
-            Err(err) => match read_error(api, &err) {
-                // The error with which EC2 answers a permitted dry run.
-                answer if answer.code == "DryRunOperation" => DryRun::Accepted,
-                failure => DryRun::Refused(failure),
-            },
-        }
+        self.turns().order(&mut tried, &tags);
+        let left = tried.split_off(most.min(tried.len()));
+        Turn { tried, left, tags }
+    }
+
+    /// Takes the finding for each table that was tried.
+    fn end_turn(&self, turn: &Turn<'_>, findings: &[Option<Alarm>]) {
+        let results = turn.tried.iter().copied().zip(findings.iter().map(Option::is_none));
+        self.turns().note(results, &turn.tags);
     }
 }
 
-/// Removes from EC2's message of a denial what differs between callers and calls: the user, and the encoded text. So
-/// the same problem on several nodes is one finding, and does not change.
-pub(super) fn normalize_denial(message: &str) -> String {
-    let message = message.split(" Encoded authorization failure message:").next().unwrap_or_default();
-    let said = message.split_once(" User: ").and_then(|(before, after)| {
-        let (_, what) = after.split_once(" is not authorized to perform: ")?;
-        Some(format!("{before} Not allowed: {what}"))
-    });
-    said.unwrap_or_else(|| message.to_owned())
-}
-
-/// What a dry run shows about a permission.
-pub(super) fn evaluate(api: Api, subject: &str, tried: &DryRun) -> Option<Alarm> {
-    let alarm = |code, detail: &str| Alarm::new(code, api.name(), format!("on {subject}: {detail}"));
-    Some(match tried {
-        DryRun::Accepted => return None,
-        DryRun::Ignored => {
-            alarm(Code::DryRunIgnored, "EC2 ignored DryRun, and answered as if the call had taken effect")
-        }
-        DryRun::NotTried(limited) => {
-            let detail = format!("not tried, the EC2 rate limit allows it in {} ms", limited.wait_ms);
-            alarm(Code::PermissionUnclear, &detail)
-        }
-        DryRun::Refused(failure) => {
-            let detail = format!("{}: {}", failure.code, normalize_denial(&failure.message));
-            match (failure.kind, failure.kind.remedy()) {
-                (ProviderErrorKind::Denied, _) => {
-                    let remedy = format!("allow ec2:{api} on {subject} to {OWN_ROLE}");
-                    alarm(Code::NotPermitted, &detail).with_remedy(remedy)
-                }
-                (kind, Some(remedy)) => alarm(kind.code(), &detail).with_remedy(remedy),
-                _ if matches!(api, Api::StopInstances | Api::StartInstances)
-                    && UNSTOPPABLE.contains(&failure.code.as_str()) =>
-                {
-                    alarm(Code::NotStoppable, &detail)
-                }
-                _ => alarm(Code::PermissionUnclear, &detail),
-            }
-        }
-    })
+fn tag_of(table: &RouteTable) -> Option<(String, String)> {
+    let value = table.tags().iter().find(|tag| tag.key() == Some(TAG))?.value()?;
+    Some((table.route_table_id()?.to_owned(), value.to_owned()))
 }

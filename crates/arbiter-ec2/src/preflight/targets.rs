@@ -3,7 +3,7 @@
 //! No other call is needed for it, and so no other permission. AWS documents a dry run only as a test of permissions: if
 //! EC2 refuses the target, it is wrong, but if EC2 accepts it, only a switchover proves that it works.
 
-use super::permissions::{DryRun, evaluate};
+use super::dry_run::{DryRun, evaluate};
 use crate::failure::is_refused_request;
 use crate::mutate::explain_target;
 use crate::provider::Ec2;
@@ -33,16 +33,16 @@ impl Ec2 {
     }
 
     async fn try_target(&self, route: &Route, path: &Path) -> Option<Alarm> {
-        let request = self.replacement(&route.table, &route.destination, &path.target).ok()?;
+        let request = self.replacement(route.table(), route.destination(), &path.target).ok()?;
         match self.dry_run(Api::ReplaceRoute, request.dry_run(true).send()).await {
             DryRun::Refused(refusal) if is_refused_request(&refusal) => Some(refused(route, path, refusal)),
-            other => evaluate(Api::ReplaceRoute, &route.table, &other),
+            other => evaluate(Api::ReplaceRoute, route.table(), &other),
         }
     }
 }
 
 fn refused(route: &Route, path: &Path, refusal: ProviderError) -> Alarm {
-    let said = explain_target(&refusal.code, refusal.message, &route.table);
-    let detail = format!("target {} on {}: {}: {said}", path.target, route.table, refusal.code);
+    let said = explain_target(&refusal.code, refusal.message, route.table());
+    let detail = format!("target {} on {}: {}: {said}", path.target, route.table(), refusal.code);
     Alarm::new(Code::TargetRefused, &path.id, detail)
 }

@@ -119,13 +119,13 @@ fn only_a_refused_stop_or_start_means_that_an_instance_can_not_be_stopped() {
         code: "UnsupportedOperation".to_owned(),
         message: "This operation is not supported.".to_owned(),
     };
-    let refused = permissions::DryRun::Refused(failure);
+    let refused = dry_run::DryRun::Refused(failure);
     for (api, code) in [
         (Api::ReplaceRoute, Code::PermissionUnclear),
         (Api::StopInstances, Code::NotStoppable),
         (Api::StartInstances, Code::NotStoppable),
     ] {
-        let alarm = permissions::evaluate(api, "it", &refused).unwrap();
+        let alarm = dry_run::evaluate(api, "it", &refused).unwrap();
         assert_eq!(alarm.code, code, "{api}");
     }
 }
@@ -153,7 +153,7 @@ fn that_command_has_the_option_for_each_kind_of_target() {
 #[test]
 fn the_text_of_a_denial_is_the_same_for_every_node_and_call() {
     let said = |user: &str, encoded: &str| {
-        permissions::normalize_denial(&format!(
+        dry_run::normalize_denial(&format!(
             "You are not authorized to perform this operation. User: {user} is not authorized to perform: \
              ec2:StopInstances on resource: i-1 because no identity-based policy allows the ec2:StopInstances action{encoded}"
         ))
@@ -164,6 +164,6 @@ fn the_text_of_a_denial_is_the_same_for_every_node_and_call() {
     let encoded = ". Encoded authorization failure message: Zm9v";
     assert_eq!(said("arn:aws:sts::123456789012:assumed-role/vpn/i-2", encoded), format!("{expected}."));
     for other in ["You are not authorized to perform this operation.", "", " User: x"] {
-        assert_eq!(permissions::normalize_denial(other), other);
+        assert_eq!(dry_run::normalize_denial(other), other);
     }
 }

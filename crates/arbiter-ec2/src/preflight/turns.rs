@@ -1,12 +1,8 @@
 //! Which route tables an examination tries. Each dry run takes a token from the bucket that failovers use, so a node can't try many at once.
 
-use crate::iam::TAG;
-use crate::provider::Ec2;
 use crate::rate_limit::Api;
 use arbiter_core::health::{Alarm, Code};
-use aws_sdk_ec2::types::RouteTable;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{MutexGuard, PoisonError};
 
 /// So many of those that were not tried are named. That is about what a terminal shows at once.
 const NAMED: usize = 100;
@@ -19,7 +15,7 @@ pub(super) fn replacements_tried(nodes: usize) -> usize {
 }
 
 /// The value of the tag that the IAM policy asks for, by table.
-type Tags = BTreeMap<String, String>;
+pub(super) type Tags = BTreeMap<String, String>;
 
 /// The tables whose last dry run was accepted.
 #[derive(Debug, Default)]
@@ -32,7 +28,7 @@ pub(crate) struct Turns {
 impl Turns {
     /// First come the tables that were never accepted with the tag that they have now, and of these the ones with the rarest tag. So a table
     /// without the tag is found at once. The others take turns.
-    fn order(&mut self, tables: &mut [&str], tags: &Tags) {
+    pub(super) fn order(&mut self, tables: &mut [&str], tags: &Tags) {
         let all: BTreeSet<&str> = tables.iter().copied().collect();
         self.accepted
             .retain(|table, (_, tag)| all.contains(table.as_str()) && tag.as_ref() == tags.get(table));
@@ -43,7 +39,7 @@ impl Turns {
         });
     }
 
-    fn note<'a>(&mut self, results: impl Iterator<Item = (&'a str, bool)>, tags: &Tags) {
+    pub(super) fn note<'a>(&mut self, results: impl Iterator<Item = (&'a str, bool)>, tags: &Tags) {
         self.examinations += 1;
         for (table, is_accepted) in results {
             match is_accepted {
@@ -52,44 +48,6 @@ impl Turns {
             };
         }
     }
-}
-
-/// The tables of one examination.
-pub(super) struct Turn<'a> {
-    pub tried: Vec<&'a str>,
-    pub left: Vec<&'a str>,
-    tags: Tags,
-}
-
-impl Ec2 {
-    fn turns(&self) -> MutexGuard<'_, Turns> {
-        // It decides only the order, so a panic elsewhere can't leave it in a harmful state.
-        self.turns.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Chooses at most `most` of these tables.
-    pub(super) async fn begin_turn<'a>(&self, mut tried: Vec<&'a str>, most: usize) -> Turn<'a> {
-        let mut tags = Tags::new();
-        if tried.len() > most {
-            // Tags that can't be read only change the order. The examination has read the same tables, and reports a failure.
-            let read = self.route_tables(&tried.iter().map(|id| (*id).to_owned()).collect()).await;
-            tags = read.items.iter().filter_map(tag_of).collect();
-        }
-        self.turns().order(&mut tried, &tags);
-        let left = tried.split_off(most.min(tried.len()));
-        Turn { tried, left, tags }
-    }
-
-    /// Takes the finding for each table that was tried.
-    pub(super) fn end_turn(&self, turn: &Turn<'_>, findings: &[Option<Alarm>]) {
-        let results = turn.tried.iter().copied().zip(findings.iter().map(Option::is_none));
-        self.turns().note(results, &turn.tags);
-    }
-}
-
-fn tag_of(table: &RouteTable) -> Option<(String, String)> {
-    let value = table.tags().iter().find(|tag| tag.key() == Some(TAG))?.value()?;
-    Some((table.route_table_id()?.to_owned(), value.to_owned()))
 }
 
 /// The finding for the tables or targets for which no dry run was left.

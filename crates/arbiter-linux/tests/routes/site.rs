@@ -34,7 +34,7 @@ pub fn policy() -> Policy {
     };
     Policy {
         paths: vec![path(1), path(2)],
-        routes: vec![route(1), route(2)],
+        routes: vec![route(1), route(2)].into(),
         linux: Some(Linux::default()),
         ..Policy::default()
     }

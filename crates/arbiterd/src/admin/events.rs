@@ -8,6 +8,9 @@ use arbiter_core::time::{HumanMs, Utc};
 use arbiter_proto::v1;
 use prost::Message;
 
+/// The events in one answer if the request sets no limit.
+pub(super) const EVENTS_DEFAULT: usize = 100;
+
 /// The most bytes of events in one answer. A thousand events with their evidence can have several MiB, and clients accept
 /// four by default.
 const ANSWER_BYTES: usize = 3 * 1024 * 1024;

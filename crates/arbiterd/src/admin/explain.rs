@@ -1,6 +1,6 @@
 //! The call `Explain`: why a route uses its path, why a path is Up or not, or why a gateway is restarted or not.
 
-use super::{EVENTS_DEFAULT, events, operation, status};
+use super::{events, operation, status};
 use arbiter_control::Snapshot;
 use arbiter_core::health::{self, Alarm};
 use arbiter_core::problems::{self, Problem};
@@ -29,7 +29,7 @@ pub(super) fn reply(
     let mut subjects: Vec<&str> = paths.flat_map(|path| [&*path.id, &*path.gateway]).collect();
     subjects.push(name);
     let (problems, alarms) = concerning(snapshot, &subjects);
-    let events = events::newest(&snapshot.state, 0, EVENTS_DEFAULT, name);
+    let events = events::newest(&snapshot.state, 0, events::EVENTS_DEFAULT, name);
     Ok(v1::ExplainReply {
         answered: Some(answered),
         route,

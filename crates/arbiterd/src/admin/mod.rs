@@ -7,6 +7,7 @@ mod following;
 pub(crate) mod forward;
 mod handover;
 mod long_work;
+mod member_change;
 mod members;
 mod next_failure;
 mod notify;
@@ -45,9 +46,6 @@ const SNAPSHOTS_MAX: usize = 16;
 
 /// The most events in one answer.
 const EVENTS_LIMIT: usize = 1_000;
-
-/// The events in one answer if the request sets no limit.
-const EVENTS_DEFAULT: usize = 100;
 
 pub(crate) struct AdminService {
     me: String,
@@ -243,7 +241,7 @@ impl Admin for AdminService {
         }
         let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
         let limit = match usize::try_from(request.limit).unwrap_or(EVENTS_LIMIT) {
-            0 => EVENTS_DEFAULT,
+            0 => events::EVENTS_DEFAULT,
             limit => limit.min(EVENTS_LIMIT),
         };
         let events = events::newest(&snapshot.state, request.after, limit, &request.subject);
@@ -290,7 +288,7 @@ impl Admin for AdminService {
                 "`request_id` and `by` are required, and must not be longer than {NAME_LIMIT} bytes"
             )));
         }
-        if members::is_change(request.operation.as_ref()) {
+        if member_change::is_change(request.operation.as_ref()) {
             self.require_majority().await?;
             return self.change_members(request.operation, by).await;
         }
@@ -423,7 +421,7 @@ impl Admin for AdminService {
         }
         let snapshot = self.control.snapshot().await.map_err(unavailable)?;
         let policy = &snapshot.state.policy;
-        let to = members::node_of(policy, &request.to)?;
+        let to = member_change::node_of(policy, &request.to)?;
         if to.id != snapshot.me || snapshot.view.leader != Some(snapshot.me) {
             self.transfer_leadership(&snapshot, to.id, request.by).await?;
         }

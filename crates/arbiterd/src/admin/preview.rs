@@ -2,7 +2,7 @@
 
 use super::events::{action_subject, action_text};
 use super::long_work::LongWork;
-use super::{members, operation};
+use super::{member_change, operation};
 use crate::selected_tables::SelectedTables;
 use arbiter_control::Snapshot;
 use arbiter_core::command::Applied;
@@ -13,7 +13,7 @@ use arbiter_core::time::HumanMs;
 use arbiter_proto::v1;
 use arbiter_proto::v1::preview_request::Change;
 use arbiter_raft::RaftNode;
-use members::node_of;
+use member_change::node_of;
 use tonic::Status;
 
 /// The preview of one change. The caller adds which node answers.
@@ -26,8 +26,8 @@ pub(super) async fn reply(
 ) -> Result<v1::PreviewReply, Status> {
     match change {
         Some(Change::HandOver(request)) => hand_over(&snapshot, &request.to),
-        Some(Change::Operate(request)) if members::is_change(request.operation.as_ref()) => {
-            members::preview(&snapshot, raft, request.operation)
+        Some(Change::Operate(request)) if member_change::is_change(request.operation.as_ref()) => {
+            member_change::preview(&snapshot, raft, request.operation)
         }
         Some(Change::Operate(request)) => {
             let operation = work.run(move || operation::read(request.operation)).await??;

@@ -1,6 +1,6 @@
 //! The stream from one node of the followed cluster. It is opened again whenever it ends.
 
-use super::{Received, Update};
+use super::received::{Received, Update};
 use crate::assignments::{ASSIGNED_VERSION, SEND_INTERVAL};
 use crate::causes::innermost;
 use crate::stream_endpoint::LOOK_UP_AND_CONNECT_TIMEOUT;

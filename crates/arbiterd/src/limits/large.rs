@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 use tonic::body::Body;
@@ -25,18 +25,6 @@ const WAIT: Duration = Duration::from_secs(3);
 
 /// gRPC begins each message with a flag and the length of the message.
 const HEADER_BYTES: usize = 5;
-
-/// The places for large requests. People who may only look can't take the place of an operator.
-pub(super) struct LargePlaces {
-    reads: Arc<Semaphore>,
-    changes: Arc<Semaphore>,
-}
-
-impl LargePlaces {
-    pub fn new() -> Self {
-        Self { reads: Arc::new(Semaphore::new(1)), changes: Arc::new(Semaphore::new(1)) }
-    }
-}
 
 /// Taken by a large request until it is answered. Dropping it frees the place.
 pub(super) type LargePlace = oneshot::Receiver<OwnedSemaphorePermit>;
@@ -103,7 +91,7 @@ impl Limits {
                 wait,
             })?;
         }
-        let places = if kind == Kind::Read { &shared.large.reads } else { &shared.large.changes };
+        let places = if kind == Kind::Read { &shared.large_reads } else { &shared.large_changes };
         match timeout(WAIT, Arc::clone(places).acquire_owned()).await {
             Ok(Ok(place)) => Ok(place),
             Ok(Err(_)) | Err(_) => {

@@ -11,23 +11,17 @@
 
 mod held;
 mod large;
+mod layer;
 #[cfg(test)]
 mod tests;
 
 use arbiter_tls::{Caller, Client, Full, Hangup, Pace, Quota, QuotaGuard, Rate};
-use held::Held;
 pub(crate) use large::REQUEST_BYTES;
-use large::{LargePlaces, Measured};
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
-use tonic::body::Body;
-use tonic::codegen::{Service, http};
-use tower_layer::Layer;
 
 /// The limits.
 #[derive(Debug, Clone, Copy)]
@@ -112,7 +106,9 @@ struct Shared {
     pace_of_unknown_node: Pace<Client>,
     pace_of_all: Pace<()>,
     pace_of_large: Pace<Client>,
-    large: LargePlaces,
+    /// The places for large requests. People who may only look can't take the place of an operator.
+    large_reads: Arc<Semaphore>,
+    large_changes: Arc<Semaphore>,
     calls: Quota<Client>,
     reads: Arc<Semaphore>,
     logged: Pace<Client>,
@@ -125,7 +121,8 @@ impl Limits {
             pace_of_unknown_node: Pace::new(bounds.pace_of_unknown_node, CLIENTS_MAX),
             pace_of_all: Pace::new(bounds.pace_of_all, 1),
             pace_of_large: Pace::new(bounds.pace_of_large, CLIENTS_MAX),
-            large: LargePlaces::new(),
+            large_reads: Arc::new(Semaphore::new(1)),
+            large_changes: Arc::new(Semaphore::new(1)),
             calls: Quota::new(bounds.calls, bounds.calls_of_all),
             reads: Arc::new(Semaphore::new(bounds.reads)),
             logged: Pace::new(LOG_RATE, CLIENTS_MAX),
@@ -177,6 +174,18 @@ impl Limits {
         }
         refused.status()
     }
+
+    /// Waits until a read may start. Other calls need no permit.
+    async fn wait_for_read(&self, kind: Kind) -> Result<Option<OwnedSemaphorePermit>, ()> {
+        if kind != Kind::Read {
+            return Ok(None);
+        }
+        let reads = Arc::clone(&self.shared.reads);
+        match timeout(self.bounds.read_wait, reads.acquire_owned()).await {
+            Ok(Ok(permit)) => Ok(Some(permit)),
+            Ok(Err(_)) | Err(_) => Err(()),
+        }
+    }
 }
 
 const fn rate(rate: Rate) -> u128 {
@@ -204,92 +213,5 @@ impl Refused {
             status.metadata_mut().insert("grpc-retry-pushback-ms", wait);
         }
         status
-    }
-}
-
-impl<S> Layer<S> for Limits {
-    type Service = Limited<S>;
-
-    fn layer(&self, inner: S) -> Limited<S> {
-        Limited { inner, limits: self.clone() }
-    }
-}
-
-/// A service with limits.
-#[derive(Clone)]
-pub(crate) struct Limited<S> {
-    inner: S,
-    limits: Limits,
-}
-
-type Answering<S> = Pin<
-    Box<dyn Future<Output = Result<http::Response<Body>, <S as Service<http::Request<Body>>>::Error>> + Send>,
->;
-
-impl<S> Service<http::Request<Body>> for Limited<S>
-where
-    S: Service<http::Request<Body>, Response = http::Response<Body>> + Clone + Send + 'static,
-    S::Future: Send + 'static,
-    S::Error: Send + 'static,
-{
-    type Response = S::Response;
-    type Error = S::Error;
-    type Future = Answering<S>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(context)
-    }
-
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let caller = request.extensions().get::<Caller>();
-        let kind = Kind::of(request.uri().path());
-        let Some(caller) = caller.filter(|caller| !(caller.node && kind == Kind::BetweenNodes)) else {
-            return Box::pin(self.inner.call(request));
-        };
-        let place = match self.limits.admit(caller, kind) {
-            Ok(place) => place,
-            Err(refused) => {
-                let status = self.limits.refuse(caller, &refused);
-                return Box::pin(std::future::ready(Ok(status.into_http())));
-            }
-        };
-        if kind == Kind::BetweenNodes {
-            return Box::pin(self.inner.call(request));
-        }
-        let (caller, limits) = (caller.clone(), self.limits.clone());
-        // Call the service that is ready, and keep its copy for the next call.
-        let copy = self.inner.clone();
-        let mut inner = std::mem::replace(&mut self.inner, copy);
-        Box::pin(async move {
-            let held = place.map(|place| Held::new(place, caller.hangup.clone(), limits.bounds.deadline));
-            let Ok(permit) = limits.wait_for_read(kind).await else {
-                let why = format!("this node already has {} reads in progress", limits.bounds.reads);
-                let refused = Refused { why, wait: Duration::from_secs(1) };
-                return Ok(limits.refuse(&caller, &refused).into_http());
-            };
-            let client = caller.client().filter(|_| !caller.node);
-            let (parts, body) = request.into_parts();
-            let (body, large) = Measured::new(body, &limits, client, kind);
-            let answer = inner.call(http::Request::from_parts(parts, Body::new(body))).await?;
-            drop((permit, large));
-            Ok(match held {
-                Some(held) => answer.map(|body| Body::new(held.with(body))),
-                None => answer,
-            })
-        })
-    }
-}
-
-impl Limits {
-    /// Waits until a read may start. Other calls need no permit.
-    async fn wait_for_read(&self, kind: Kind) -> Result<Option<OwnedSemaphorePermit>, ()> {
-        if kind != Kind::Read {
-            return Ok(None);
-        }
-        let reads = Arc::clone(&self.shared.reads);
-        match timeout(self.bounds.read_wait, reads.acquire_owned()).await {
-            Ok(Ok(permit)) => Ok(Some(permit)),
-            Ok(Err(_)) | Err(_) => Err(()),
-        }
     }
 }

@@ -1,10 +1,16 @@
+use super::layer::Limited;
 use super::*;
 use arbiter_core::ids::NodeId;
 use arbiter_tls::{Identity, Role};
 use std::convert::Infallible;
+use std::pin::Pin;
+use std::task::{Context, Poll};
 use tokio::sync::Notify;
 use tonic::Code;
+use tonic::body::Body;
 use tonic::codegen::Bytes;
+use tonic::codegen::{Service, http};
+use tower_layer::Layer;
 
 const STATUS: &str = "/arbiter.v1.Admin/Status";
 const OPERATE: &str = "/arbiter.v1.Admin/Operate";

@@ -255,7 +255,7 @@ impl Cloud {
         self.with(|inner| {
             inner.unread_edits.insert(key(route), target.clone());
             inner.changed_by.remove(&key(route));
-            inner.ec2.set_target(&route.table, &route.destination, target);
+            inner.ec2.set_target(route.table(), route.destination(), target);
         });
     }
 
@@ -395,7 +395,7 @@ impl Cloud {
 }
 
 fn key(route: &Route) -> (String, String) {
-    (route.table.clone(), route.destination.clone())
+    (route.table().to_owned(), route.destination().to_owned())
 }
 
 impl Inner {

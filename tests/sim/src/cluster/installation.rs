@@ -34,7 +34,7 @@ pub const fn is_drawn(seed: u64) -> bool {
 
 /// The site to which a route leads. An address belongs to the first one.
 pub fn site_of(route: &Route) -> usize {
-    DESTINATIONS.iter().position(|all| all.contains(&route.destination.as_str())).unwrap_or(0)
+    DESTINATIONS.iter().position(|all| all.contains(&route.destination())).unwrap_or(0)
 }
 
 /// The route that has a probe, if one has.
@@ -72,7 +72,7 @@ pub fn draw(seed: u64, given: Given) -> Policy {
     let sites = dice.between(1, count.min(SITES as u64)) as usize;
     policy.paths.clear();
     policy.probes.retain(|probe| matches!(probe.subject, Subject::Gateway(_)));
-    policy.routes.retain(|route| route.address.is_some());
+    policy.routes.retain(|route| route.address().is_some());
     for site in 0..sites {
         add_paths(&mut policy, site, shares && site == 0, &mut dice);
     }
@@ -81,7 +81,7 @@ pub fn draw(seed: u64, given: Given) -> Policy {
         policy = select_by_tags(policy, sites - 1);
     }
     let listed: Vec<_> =
-        policy.routes.iter().filter(|it| it.address.is_none() && it.selected_by.is_none()).collect();
+        policy.routes.iter().filter(|it| it.is_in_table() && it.selected_by.is_none()).collect();
     if let Some(route) =
         Some(Dice::new(seed, 13)).and_then(|mut dice| dice.pick(&listed).filter(|_| dice.chance(300)))
     {
@@ -105,13 +105,13 @@ fn add_retired_target(probe: &mut Probe) {
 
 /// The tables with a route to this site are no longer listed, but found by their tags.
 fn select_by_tags(mut policy: Policy, site: usize) -> Policy {
-    let Some(first) = policy.routes.iter().find(|it| it.address.is_none() && site_of(it) == site).cloned()
-    else {
+    let Some(first) = policy.routes.iter().find(|it| it.is_in_table() && site_of(it) == site).cloned() else {
         return policy;
     };
-    let is_selected = |route: &mut Route| route.destination == first.destination && route.role == first.role;
+    let is_selected =
+        |route: &mut Route| route.destination() == first.destination() && route.role == first.role;
     let tables: BTreeSet<String> =
-        policy.routes.extract_if(.., is_selected).map(|route| route.table).collect();
+        policy.routes.extract_if(.., is_selected).map(|route| route.table().to_owned()).collect();
     policy.selections.push(Selection {
         route: Route {
             id: RouteId::from("tagged"),
@@ -198,8 +198,8 @@ pub fn describe(policy: &Policy) -> String {
     format!(
         "{} sites, {} addresses, {} routes ({} found by tags, {} in another account, {} whose drift is only reported); {}",
         policy.paths.len() / 2,
-        count(|route| route.address.is_some()),
-        count(|route| route.address.is_none()),
+        count(|route| route.address().is_some()),
+        count(|route| route.is_in_table()),
         count(|route| route.selected_by.is_some()),
         count(|route| route.role.is_some()),
         count(|route| route.drift == DriftAction::Report),

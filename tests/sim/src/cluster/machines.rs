@@ -115,7 +115,7 @@ pub fn rename_all(policy: &Policy, name: impl Fn(&str) -> String) -> Policy {
         path(&mut it.id);
         it.gateway.iter_mut().for_each(gateway);
     }
-    for it in &mut policy.routes {
+    for it in policy.routes.iter_mut() {
         it.id = RouteId(name(it.id.as_str()));
         it.paths.iter_mut().for_each(path);
     }

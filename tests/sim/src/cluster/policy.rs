@@ -3,7 +3,7 @@
 
 use super::packets;
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{NodePolicy, Policy, Remediation, Subject, Timing};
+use arbiter_core::policy::{NodePolicy, Policy, Remediation, Resource, Subject, Timing};
 use arbiter_reference::{gateway, probe, share_address, tunnel, without_probes};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -105,8 +105,10 @@ pub const fn has_address(seed: u64) -> bool {
 pub fn with_address(nodes: Nodes) -> Policy {
     let mut policy = reference(nodes);
     share_address(&mut policy);
-    for address in policy.routes.iter_mut().filter_map(|route| route.address.as_mut()) {
-        (address.opens_within_ms, address.retry_after_ms) = (4_000, 8_000);
+    for route in policy.routes.iter_mut() {
+        if let Resource::Address { settings, .. } = &mut route.resource {
+            (settings.opens_within_ms, settings.retry_after_ms) = (4_000, 8_000);
+        }
     }
     policy
 }

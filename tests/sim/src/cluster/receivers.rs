@@ -31,7 +31,7 @@ pub fn draw(policy: &Policy, dice: &mut Dice) -> Vec<Receiver> {
     let url = Some("https://example.org/alerts".to_owned());
     let pager = Receiver { urgency, url: url.clone(), ..receiver("pager", ReceiverKind::Webhook) };
     let chat = Receiver { secret: Some("chat".to_owned()), ..receiver("chat", ReceiverKind::Slack) };
-    let routes: Vec<_> = policy.routes.iter().filter(|route| route.address.is_none()).collect();
+    let routes: Vec<_> = policy.routes.iter().filter(|route| route.is_in_table()).collect();
     let subjects = Vec::from_iter(dice.pick(&routes).map(|route| route.id.to_string()));
     let team = Receiver { subjects, url, ..receiver("team", ReceiverKind::Webhook) };
     [Some(pager), dice.chance(700).then_some(chat), dice.chance(400).then_some(team)]

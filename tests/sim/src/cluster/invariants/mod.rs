@@ -39,7 +39,7 @@ pub async fn follow_packets(sim: Arc<Sim>) {
         tokio::time::sleep(FOLLOWED_EVERY).await;
         let sight = sight::Sight::of(&sim);
         if let Some((route, _)) = probed_route(&sim.policy) {
-            sim.truth.set_probed_route_works(sight.world.round_trip(&route.table, site_of(route)).is_ok());
+            sim.truth.set_probed_route_works(sight.world.round_trip(route.table(), site_of(route)).is_ok());
         }
         let losses = places.look(&sim, &sight);
         for (guarantee, broken) in [

@@ -30,9 +30,9 @@ impl Places {
         let read_ms = sim.policy.timing.reconcile_interval_ms + READ_WITHIN_MS;
         let all_work = sight.majority.as_ref().is_some_and(|nodes| nodes.len() == sim.nodes().len());
         let is_shown = all_work && sim.cloud.shows_routes() && sim.cloud.reads_are_new();
-        for (place, route) in wanted.routes.iter().enumerate().filter(|(_, it)| it.address.is_none()) {
+        for (place, route) in wanted.routes.iter().enumerate().filter(|(_, it)| it.is_in_table()) {
             let site = site_of(route);
-            let gateway = sight.world.gateway(&route.table, site);
+            let gateway = sight.world.gateway(route.table(), site);
             let (was, since_ms, is_read) = self.0.entry(place).or_insert((gateway, sight.now_ms, false));
             if std::mem::replace(was, gateway) != gateway {
                 (*since_ms, *is_read) = (sight.now_ms, false);
@@ -41,9 +41,9 @@ impl Places {
                 *since_ms = sight.now_ms;
             }
             *is_read |= sight.now_ms - *since_ms >= read_ms;
-            let Err(lost) = sight.world.round_trip(&route.table, site) else { continue };
+            let Err(lost) = sight.world.round_trip(route.table(), site) else { continue };
             let is_it =
-                |known: &&Route| (&known.table, &known.destination) == (&route.table, &route.destination);
+                |known: &&Route| (known.table(), known.destination()) == (route.table(), route.destination());
             let Some(known) = sight.state.as_ref().and_then(|it| it.policy.routes.iter().find(is_it)) else {
                 continue;
             };

@@ -56,8 +56,8 @@ impl Returns {
     /// Returns a violation, if one is new.
     pub fn look(&mut self, sim: &Sim, sight: &Sight) -> Option<String> {
         let wanted = sim.wanted();
-        let routes = wanted.routes.iter().enumerate().filter(|(_, route)| route.address.is_none());
-        let lost = |route: &Route| sight.world.round_trip(&route.table, site_of(route)).err();
+        let routes = wanted.routes.iter().enumerate().filter(|(_, route)| route.is_in_table());
+        let lost = |route: &Route| sight.world.round_trip(route.table(), site_of(route)).err();
         let lost: Vec<_> = routes.filter_map(|(place, route)| Some((place, route, lost(route)?))).collect();
         self.watch_address(sight, lost.iter().all(|(_, route, _)| site_of(route) > 0));
         let (mut before, mut violation) = (std::mem::take(&mut self.stopped), None);
@@ -141,7 +141,7 @@ impl<'a> Case<'a> {
         if let Some(shared) = self.sight.world.shared.filter(|_| self.site == 0) {
             return self.with_address(shared);
         }
-        let here = self.sight.world.gateway(&self.route.table, self.site);
+        let here = self.sight.world.gateway(self.route.table(), self.site);
         let works = |to: &usize| {
             Some(*to) != here
                 && self.is_usable(*to)
@@ -185,8 +185,8 @@ impl<'a> Case<'a> {
             && self.sim.truth.speaks_bfd(site)
             && GATEWAYS.iter().all(has_session)
             && self.is_usable(1 - back)
-            && self.state.policy.routes.iter().any(|route| route.destination == self.route.destination)
-            && told.round_trip(&self.route.table, site).is_ok()
+            && self.state.policy.routes.iter().any(|route| route.destination() == self.route.destination())
+            && told.round_trip(self.route.table(), site).is_ok()
     }
 
     fn with_address(&self, shared: SharedAddress) -> Option<Waits> {
@@ -223,7 +223,8 @@ impl<'a> Case<'a> {
     /// Whether the cluster manages this route, knows where it points, may change that, and has a node that can.
     fn can_move(&self, route: &Route) -> bool {
         let (state, cloud) = (self.state, &self.sim.cloud);
-        let is_it = |known: &&Route| (&known.table, &known.destination) == (&route.table, &route.destination);
+        let is_it =
+            |known: &&Route| (known.table(), known.destination()) == (route.table(), route.destination());
         let Some(known) = state.policy.routes.iter().find(is_it) else { return false };
         let Some(target) = cloud.target(route) else { return false };
         // Somebody has pointed it at something else than a path. That may be on purpose.

@@ -46,8 +46,8 @@ impl Harm {
         let unmoved = World { tables: before.tables.clone(), shared: before.shared, ..sight.world.clone() };
         let wanted = sim.wanted();
         let stopped = |route: &&Route| {
-            let flows = |world: &World| world.round_trip(&route.table, site_of(route)).is_ok();
-            route.address.is_none() && flows(&before) && !flows(&sight.world)
+            let flows = |world: &World| world.round_trip(route.table(), site_of(route)).is_ok();
+            route.is_in_table() && flows(&before) && !flows(&sight.world)
         };
         let mut found = Vec::new();
         let mut address = wanted
@@ -56,8 +56,8 @@ impl Harm {
             .filter(|_| before.shared.map(|it| it.holder) != sight.world.shared.map(|it| it.holder));
         for route in wanted.routes.iter().filter(stopped) {
             let site = site_of(route);
-            let from = before.gateway(&route.table, site)?;
-            if unmoved.round_trip(&route.table, site).is_err() {
+            let from = before.gateway(route.table(), site)?;
+            if unmoved.round_trip(route.table(), site).is_err() {
                 found.extend(self.of_stop(sim, from, site));
             } else if site > 0 || before.shared.is_none() {
                 found.extend(self.of_route(sim, route, from));

@@ -117,8 +117,8 @@ impl Told {
 pub async fn last_words_are_true(sim: &Sim) {
     let wanted = sim.wanted();
     let flows = || {
-        let (world, mut routes) = (sim.world(), wanted.routes.iter().filter(|it| it.address.is_none()));
-        routes.all(|route| world.round_trip(&route.table, site_of(route)).is_ok())
+        let (world, mut routes) = (sim.world(), wanted.routes.iter().filter(|it| it.is_in_table()));
+        routes.all(|route| world.round_trip(route.table(), site_of(route)).is_ok())
     };
     let mut wrong = None;
     for _ in 0..QUIET_WITHIN_S {

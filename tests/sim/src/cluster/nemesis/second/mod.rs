@@ -115,17 +115,17 @@ impl Scene {
     /// Any route in a table for which this is true.
     fn route(&mut self, suits: impl Fn(&Route) -> bool) -> Option<Route> {
         let wanted = self.sim.wanted();
-        let routes: Vec<_> = wanted.routes.iter().filter(|it| it.address.is_none() && suits(it)).collect();
+        let routes: Vec<_> = wanted.routes.iter().filter(|it| it.is_in_table() && suits(it)).collect();
         self.dice.pick(&routes).cloned()
     }
 
     /// The gateway at which a route points.
     fn gateway_of(&self, route: &Route) -> Option<NodeId> {
-        self.sim.world().gateway(&route.table, site_of(route)).map(|number| GATEWAYS[number])
+        self.sim.world().gateway(route.table(), site_of(route)).map(|number| GATEWAYS[number])
     }
 
     fn flows(&self, route: &Route) -> bool {
-        self.sim.world().round_trip(&route.table, site_of(route)).is_ok()
+        self.sim.world().round_trip(route.table(), site_of(route)).is_ok()
     }
 
     /// Waits until T3 and T4 expect all nodes to know where the routes point.

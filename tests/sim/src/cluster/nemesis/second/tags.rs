@@ -11,8 +11,8 @@ pub async fn change(mut scene: Scene) -> Option<()> {
     let path = route.paths.last()?.clone();
     sim.retry(Operation::Pin { route: route.id.clone(), path, reason: String::new() }).await;
     if scene.dice.chance(500) {
-        scene.say(&format!("{} loses its tags", route.table));
-        sim.cloud.with(|inner| inner.untagged.insert(route.table.clone()));
+        scene.say(&format!("{} loses its tags", route.table()));
+        sim.cloud.with(|inner| inner.untagged.insert(route.table().to_owned()));
     } else if let Some(state) = state() {
         scene.say("the policy names other tags");
         let mut policy = sim.wanted().as_ref().clone().with_tables(|_| Default::default());

@@ -1,0 +1,153 @@
+//! A requested change of the membership: how it is read, and what it would do.
+
+use super::operation;
+use arbiter_control::Snapshot;
+use arbiter_core::command::{Applied, Command, MemberStep, Proposal};
+use arbiter_core::ids::NodeId;
+use arbiter_core::policy::{NodePolicy, Policy};
+use arbiter_core::state::ClusterState;
+use arbiter_proto::v1;
+use arbiter_proto::v1::operate_request::Operation as Wire;
+use arbiter_raft::RaftNode;
+use tonic::Status;
+
+/// The requested change.
+pub(super) enum Change {
+    /// Admit the next disk of a node.
+    Readmit(NodeId),
+    /// Add, promote or remove a node. The text is the address of an added node.
+    Step(NodeId, MemberStep, String),
+}
+
+/// Whether an operation changes the membership.
+pub(super) const fn is_change(operation: Option<&Wire>) -> bool {
+    matches!(
+        operation,
+        Some(Wire::Readmit(_) | Wire::AddMember(_) | Wire::PromoteMember(_) | Wire::RemoveMember(_))
+    )
+}
+
+/// What the change would do: the same checks, and the same `apply` on a copy of the state.
+pub(super) fn preview(
+    snapshot: &Snapshot,
+    raft: &RaftNode,
+    operation: Option<Wire>,
+) -> Result<v1::PreviewReply, Status> {
+    let refused = |refusal| v1::PreviewReply { refusal, ..v1::PreviewReply::default() };
+    let change = match read(snapshot, operation)? {
+        Ok(change) => change,
+        Err(refusal) => return Ok(refused(refusal)),
+    };
+    let name = |node| snapshot.state.policy.node_name(node);
+    let checked = match &change {
+        Change::Step(node, step, _) => raft.may_change(*node, *step),
+        Change::Readmit(node) => raft.may_replace(*node),
+    };
+    let checked = checked.map_err(|error| error.words(&name));
+    let by = String::new();
+    let command = match &change {
+        Change::Readmit(node) => Command::Readmit { node: *node, incarnation: None, by },
+        Change::Step(node, step, _) => Command::Member { node: *node, step: *step, by },
+    };
+    let applied = ClusterState::clone(&snapshot.state)
+        .apply(snapshot.state.applied, &Proposal { wall_ms: snapshot.wall_ms, command });
+    let refusal = match (checked, applied) {
+        (Err(refusal), _) => refusal,
+        (_, Applied::Refused(refusal)) => refusal.to_string(),
+        _ => String::new(),
+    };
+    let accepted = refusal.is_empty();
+    let cautions = if accepted { cautions(snapshot, &change) } else { Vec::new() };
+    Ok(v1::PreviewReply { accepted, refusal, cautions, ..v1::PreviewReply::default() })
+}
+
+/// What the operator should know before the change.
+fn cautions(snapshot: &Snapshot, change: &Change) -> Vec<String> {
+    let voters = snapshot.view.voters.len();
+    let even = |voters: usize, advice: &str| {
+        let caution = || format!("{voters} voters tolerate no more failures than {}: {advice}", voters - 1);
+        (voters > 0 && voters.is_multiple_of(2)).then(caution)
+    };
+    let name = |node: &NodeId| snapshot.state.policy.node_name(*node);
+    match change {
+        Change::Readmit(node) => {
+            let recorded = snapshot.state.recorded_disk(*node);
+            vec![match recorded {
+                Some(_) => format!(
+                    "the recorded disk of {0} is removed from the cluster for good, and can never return",
+                    name(node)
+                ),
+                None => format!("no disk is recorded for {}: it can join without this command", name(node)),
+            }]
+        }
+        Change::Step(_, MemberStep::Promote, _) => {
+            even(voters + 1, "promote another learner or remove a voter").into_iter().collect()
+        }
+        Change::Step(node, MemberStep::Remove | MemberStep::Removed, _) => {
+            let used_up = format!("the id {node} is never used again, not even by the same machine");
+            let votes = snapshot.view.voters.contains(node);
+            let even =
+                even(voters.saturating_sub(1), "remove another voter or promote a learner").filter(|_| votes);
+            std::iter::once(used_up).chain(even).collect()
+        }
+        Change::Step(_, MemberStep::Add, _) => Vec::new(),
+    }
+}
+
+/// Parses the request. The inner error is a refusal that the operator sees.
+pub(super) fn read(snapshot: &Snapshot, operation: Option<Wire>) -> Result<Result<Change, String>, Status> {
+    let policy = &snapshot.state.policy;
+    Ok(Ok(match operation {
+        Some(Wire::Readmit(readmit)) => Change::Readmit(node_of(policy, &readmit.node)?.id),
+        Some(Wire::AddMember(v1::AddMember { node, id, address })) => {
+            let (node, address) = (operation::name("node", node)?, operation::name("address", address)?);
+            let reachable = arbiter_config::host_and_port(&address)
+                .map_err(|help| format!("{address:?} is not a host and a port: {help}"));
+            match reachable.and_then(|()| addable(policy, &node, NodeId(id))) {
+                Ok(()) => Change::Step(NodeId(id), MemberStep::Add, address),
+                Err(refusal) => return Ok(Err(refusal)),
+            }
+        }
+        Some(Wire::PromoteMember(promote)) => {
+            Change::Step(member_of(snapshot, &promote.node)?, MemberStep::Promote, String::new())
+        }
+        Some(Wire::RemoveMember(remove)) => {
+            Change::Step(member_of(snapshot, &remove.node)?, MemberStep::Remove, String::new())
+        }
+        _ => return Err(Status::internal("not a membership change")),
+    }))
+}
+
+/// A node may join only if the policy has it, because its name and zone come from the policy.
+fn addable(policy: &Policy, name: &str, id: NodeId) -> Result<(), String> {
+    let by_name = policy.nodes.iter().find(|node| node.name == name);
+    match (by_name, policy.node(id)) {
+        (Some(node), _) if node.id == id => Ok(()),
+        (Some(node), _) => Err(format!("the policy has {name} as node {}, not as node {id}", node.id)),
+        (None, Some(node)) => Err(format!("the policy has node {id} as {}, not as {name}", node.name)),
+        (None, None) => Err(format!(
+            "the policy in force has no node {name}: first apply a policy that has it, with the id {id} and \
+             its zone (`arbiterctl policy apply`)"
+        )),
+    }
+}
+
+/// A member by its name, or by its id if the policy does not have it.
+fn member_of(snapshot: &Snapshot, name: &str) -> Result<NodeId, Status> {
+    let by_id = name.parse().ok().map(NodeId).filter(|id| {
+        snapshot.view.voters.contains(id)
+            || snapshot.view.learners.contains(id)
+            || snapshot.state.members.contains_key(id)
+    });
+    match by_id {
+        Some(id) => Ok(id),
+        None => node_of(&snapshot.state.policy, name).map(|node| node.id),
+    }
+}
+
+/// A node of the policy.
+pub(super) fn node_of<'a>(policy: &'a Policy, name: &str) -> Result<&'a NodePolicy, Status> {
+    let known = || policy.nodes.iter().map(|node| &*node.name);
+    let node = policy.nodes.iter().find(|node| node.name == name);
+    node.ok_or_else(|| operation::unknown("node", name, known()))
+}
