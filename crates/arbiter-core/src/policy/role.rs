@@ -1,8 +1,6 @@
 //! The role through which the nodes reach what belongs to another AWS account.
 
-use super::Policy;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 
 /// An IAM role that the nodes assume. Since rules version 6.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -33,13 +31,4 @@ impl Role {
 
 fn is_word(text: &str, length: std::ops::RangeInclusive<usize>) -> bool {
     length.contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "_+=,.@:/-".contains(c))
-}
-
-impl Policy {
-    /// All roles that the policy names.
-    pub fn roles(&self) -> BTreeSet<&Role> {
-        let routes = self.routes.iter().chain(self.selections.iter().map(|selection| &selection.route));
-        let gateways = self.gateways.iter().map(|gateway| &gateway.role);
-        routes.map(|route| &route.role).chain(gateways).flatten().collect()
-    }
 }

@@ -1,10 +1,10 @@
 //! Routes whose tables are selected by their tags. The leader looks the tables up, and adds an ordinary route for each to the policy. So no
 //! failover depends on a look-up.
 
-use super::{Policy, Route};
+use super::Route;
 use crate::ids::RouteId;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// One route for each table that a filter selects. Since rules version 6.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,28 +46,5 @@ impl Selection {
             && self.filter.vpc == old.filter.vpc
             && self.has_destination_of(&old.route);
         has_its_tags(self) || has_its_name && !all.iter().any(has_its_tags)
-    }
-}
-
-impl Policy {
-    /// The tables that this policy has for the selection with this name.
-    pub fn tables_of(&self, selection: &RouteId) -> BTreeSet<String> {
-        let selected = self.routes.iter().filter(|route| route.selected_by.as_ref() == Some(selection));
-        selected.map(|route| route.table().to_owned()).collect()
-    }
-
-    /// This policy with these tables for its selections. A route that the file lists, or an earlier selection, comes first.
-    #[must_use]
-    pub fn with_tables(mut self, mut tables: impl FnMut(&Selection) -> BTreeSet<String>) -> Self {
-        if self.selections.is_empty() {
-            return self;
-        }
-        self.routes.retain(|route| route.selected_by.is_none());
-        let mut keys: BTreeSet<_> = self.routes.iter().map(Route::key).collect();
-        for selection in &self.selections {
-            let routes = tables(selection).into_iter().map(|table| selection.route_in(&table));
-            self.routes.extend(routes.filter(|route| keys.insert(route.key())));
-        }
-        self
     }
 }

@@ -1,7 +1,5 @@
 //! The parts of a policy for a cluster on premises: kernel routes of Linux hosts, and following another cluster.
 
-use super::{Path, Policy, Route, Target};
-use crate::ids::PathId;
 use crate::numbers;
 use serde::{Deserialize, Serialize};
 
@@ -26,25 +24,4 @@ const TABLES: [(&str, u32); 3] = [("default", 253), ("main", 254), ("local", 255
 pub fn kernel_table(text: &str) -> Option<u32> {
     let named = TABLES.iter().find(|(name, _)| *name == text).map(|(_, number)| *number);
     named.or_else(|| text.parse().ok().filter(|number| *number != 0))
-}
-
-impl Target {
-    /// A kernel route that does not exist. The cluster creates kernel routes, so a provider reports a missing one as
-    /// this target, and not as no target. The same holds for an address that no interface has.
-    pub fn nowhere() -> Self {
-        Self::Other("nowhere".to_owned())
-    }
-}
-
-impl Policy {
-    /// The path of the route that matches this path of the followed cluster.
-    pub fn path_standing_for(&self, route: &Route, theirs: &PathId) -> Option<&Path> {
-        let stands = |path: &&Path| path.follows.as_ref() == Some(theirs);
-        route.paths.iter().filter_map(|id| self.path(id)).find(stands)
-    }
-
-    /// Whether any route follows another cluster.
-    pub fn follows(&self) -> bool {
-        self.routes.iter().any(|route| route.follows.is_some())
-    }
 }

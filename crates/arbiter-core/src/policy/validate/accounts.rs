@@ -1,7 +1,7 @@
 //! Roles in other accounts.
 
 use super::super::{Policy, Role};
-use super::Findings;
+use super::findings::Findings;
 
 /// Each node reads each account for itself, all at the same time, and keeps credentials for each.
 const ROLES_MAX: usize = 32;

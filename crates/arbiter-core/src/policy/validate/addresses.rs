@@ -1,8 +1,9 @@
 //! Addresses, and the routes that move with them.
 
 use super::super::{Address, AddressId, Path, Policy, Route, Subject, Target};
+use super::findings::Findings;
 use super::names::is_provider_id;
-use super::{Findings, numbers, own_host};
+use super::{numbers, own_host};
 use std::net::Ipv4Addr;
 
 /// Each route is compared with each address in each decision. An account has five Elastic IPs, unless it asks for more.

@@ -1,7 +1,7 @@
 //! Probes that are BFD sessions.
 
 use super::super::{Policy, Probe, ProbeKind, Subject};
-use super::Findings;
+use super::findings::Findings;
 use crate::ids::{NodeId, ProbeId};
 use std::collections::BTreeMap;
 use std::net::IpAddr;

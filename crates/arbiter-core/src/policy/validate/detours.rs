@@ -4,7 +4,7 @@
 //! path while its own tunnel is down, unless the probe is bound to the tunnel's interface.
 
 use super::super::{Policy, Probe, ProbeKind, ProbeRole, Subject};
-use super::Findings;
+use super::findings::Findings;
 use crate::destination::Destination;
 use crate::ids::PathId;
 use std::collections::BTreeMap;

@@ -13,6 +13,7 @@ mod addresses;
 mod bfd;
 mod cidr;
 mod detours;
+mod findings;
 mod names;
 mod nearest;
 mod nodes;
@@ -20,17 +21,19 @@ mod numbers;
 mod own_host;
 mod probes;
 mod receivers;
+mod references;
 mod route_probes;
 mod selections;
 mod site;
 mod topology;
 
+pub use findings::{Problem, Severity};
 pub use nearest::{nearest, suggestion};
 pub use probes::PING_BYTES_MAX;
 pub use receivers::region_of_topic;
 
 use super::Policy;
-use std::fmt;
+use findings::Findings;
 
 /// More voters make every commit slower, and do not help to survive more failures.
 const NODES_MAX: usize = 9;
@@ -38,50 +41,9 @@ const NODES_MAX: usize = 9;
 const ROUTES_MAX: usize = 2_000;
 /// A path without a route is a mistake, so there can't be many more paths than routes.
 const PATHS_MAX: usize = ROUTES_MAX;
-/// The planner evaluates all paths of a route for each decision.
-const PATHS_PER_ROUTE_MAX: usize = 16;
-/// Only this many wrong names get a suggestion, because each one is compared with all known names. Otherwise a policy
-/// with only wrong names would keep `apply` busy.
-const SUGGESTIONS_MAX: usize = 20;
 /// All probes of all nodes. Each report contains the sender's probes, and must stay far below the maximum size of a
 /// message.
 const PROBES_MAX: usize = 5_000;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Severity {
-    /// The policy is refused.
-    Error,
-    /// The policy is accepted.
-    Warning,
-}
-
-impl fmt::Display for Severity {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Error => "error",
-            Self::Warning => "warning",
-        })
-    }
-}
-
-/// A problem of a policy.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Problem {
-    pub severity: Severity,
-    /// For example `gateways[0].zone`.
-    pub place: String,
-    /// What is wrong.
-    pub message: String,
-    /// How to correct it.
-    pub help: Option<String>,
-}
-
-impl fmt::Display for Problem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}: {}", self.severity, self.place, self.message)?;
-        self.help.as_ref().map_or(Ok(()), |help| write!(f, " ({help})"))
-    }
-}
 
 impl Policy {
     /// All problems of this policy.
@@ -143,46 +105,5 @@ fn sizes(policy: &Policy, findings: &mut Findings) {
         if count > most {
             findings.error(what, format!("{count} {what} are too many"), format!("at most {most}"));
         }
-    }
-}
-
-#[derive(Debug, Default)]
-struct Findings {
-    problems: Vec<Problem>,
-    /// How many wrong names have got a suggestion.
-    suggestions: usize,
-    /// Accept only what rules version 1 accepts.
-    by_first_rules: bool,
-    /// Refuse also what older versions have accepted.
-    is_new: bool,
-}
-
-impl Findings {
-    fn error(&mut self, place: impl Into<String>, message: impl Into<String>, help: impl Into<String>) {
-        self.push(Severity::Error, place, message, help);
-    }
-
-    fn warning(&mut self, place: impl Into<String>, message: impl Into<String>, help: impl Into<String>) {
-        self.push(Severity::Warning, place, message, help);
-    }
-
-    fn error_if_new(
-        &mut self,
-        place: impl Into<String>,
-        message: impl Into<String>,
-        help: impl Into<String>,
-    ) {
-        self.push(if self.is_new { Severity::Error } else { Severity::Warning }, place, message, help);
-    }
-
-    fn push(
-        &mut self,
-        severity: Severity,
-        place: impl Into<String>,
-        message: impl Into<String>,
-        help: impl Into<String>,
-    ) {
-        let help = Some(help.into()).filter(|help| !help.is_empty());
-        self.problems.push(Problem { severity, place: place.into(), message: message.into(), help });
     }
 }

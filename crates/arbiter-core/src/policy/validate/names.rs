@@ -1,7 +1,7 @@
 //! Names must exist, have a valid form and be unique. Ids of the provider must have the provider's form.
 
 use super::super::Policy;
-use super::Findings;
+use super::findings::Findings;
 use std::collections::BTreeSet;
 
 /// Enough for an availability zone and a purpose, and short enough for the column of a table.

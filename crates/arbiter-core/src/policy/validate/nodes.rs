@@ -1,7 +1,7 @@
 //! Nodes: at least three, an odd number, and no zone with a majority.
 
 use super::super::Policy;
-use super::Findings;
+use super::findings::Findings;
 use crate::ids::NodeId;
 use crate::majority::majority_of;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,9 @@
 //! Durations and counts. None may be zero, and all have an upper limit, so that no sum or product can overflow. Those that depend on
 //! each other must fit together.
 
-use super::super::{INTERVAL_MIN_MS, Number, Policy, Probe, Remediation, Timing};
-use super::Findings;
+use super::super::probe::INTERVAL_MIN_MS;
+use super::super::{Number, Policy, Probe, Remediation, Timing};
+use super::findings::Findings;
 use crate::probe::{BURST_FACTOR, MAX_PENDING};
 use crate::time::ExactMs;
 

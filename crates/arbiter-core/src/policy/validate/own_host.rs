@@ -1,7 +1,7 @@
 //! Probes that send no packets, but ask strongSwan or the kernel on the observer's own host.
 
 use super::super::{Path, Policy, Probe, ProbeKind, ProbeRole, Subject};
-use super::Findings;
+use super::findings::Findings;
 use crate::ids::PathId;
 use std::collections::BTreeMap;
 

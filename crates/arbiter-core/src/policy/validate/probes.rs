@@ -4,9 +4,9 @@
 //! can't decide that a gateway is `Down`: a majority of the other nodes must probe it, or the gateway is never `Down`.
 
 use super::super::{Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Subject};
-use super::Findings;
+use super::findings::Findings;
 use super::own_host;
-use super::topology::{known_node, repeated, unknown};
+use super::references::{known_node, repeated, unknown};
 use crate::ids::{GatewayId, NodeId, PathId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

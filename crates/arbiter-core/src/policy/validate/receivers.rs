@@ -1,8 +1,9 @@
 //! Receivers of notifications.
 
 use super::super::{Policy, Receiver, ReceiverKind};
+use super::findings::{Findings, SUGGESTIONS_MAX};
 use super::names::{named, typeable};
-use super::{Findings, SUGGESTIONS_MAX, suggestion};
+use super::suggestion;
 use std::collections::BTreeSet;
 
 /// The leader has a task for each, and the state says how far each one is.

@@ -1,8 +1,8 @@
 //! Probes of a route. They must take the way that a subnet's packets take.
 
 use super::super::{Policy, Probe, ProbeKind, Route};
-use super::Findings;
-use super::topology::unknown;
+use super::findings::Findings;
+use super::references::unknown;
 use crate::ids::RouteId;
 
 pub(super) fn check(policy: &Policy, i: usize, probe: &Probe, id: &RouteId, findings: &mut Findings) {

@@ -1,8 +1,9 @@
 //! Selections of route tables. Each is checked as one more route, in a table that stands for those that will be found.
 
 use super::super::{Policy, Route};
+use super::Problem;
+use super::findings::Findings;
 use super::names::{named, provider_id};
-use super::{Findings, Problem};
 use std::borrow::Cow;
 
 /// The leader can make one request for each in a round, and EC2's bucket has a hundred tokens.

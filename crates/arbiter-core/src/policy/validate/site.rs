@@ -1,8 +1,8 @@
 //! The parts that only a policy on premises has: kernel routes, next hops, hosts, and following another cluster.
 
 use super::super::{FOLLOWING_ROUTES_MAX, Gateway, Path, Policy, Route, Target, kernel_table};
-use super::Findings;
-use super::topology::known_node;
+use super::findings::Findings;
+use super::references::known_node;
 use crate::ids::PathId;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;

@@ -1,10 +1,15 @@
 //! Gateways, paths and routes: whether their references exist and fit together.
 
 use super::super::{Gateway, Path, Policy, Resource, Route, Target};
+use super::findings::Findings;
 use super::names::provider_id;
-use super::{Findings, PATHS_PER_ROUTE_MAX, SUGGESTIONS_MAX, cidr, site};
-use crate::ids::{GatewayId, NodeId, PathId};
+use super::references::{known_node, repeated, unknown};
+use super::{cidr, site};
+use crate::ids::{GatewayId, PathId};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The planner evaluates all paths of a route for each decision.
+const PATHS_PER_ROUTE_MAX: usize = 16;
 
 /// How the ids of the targets begin that a path without a gateway can have.
 const TARGETS: [&str; 7] = ["eni-", "vgw-", "igw-", "tgw-", "nat-", "pcx-", "vpce-"];
@@ -277,46 +282,6 @@ fn unused(policy: &Policy, findings: &mut Findings) {
         if all_known && !used.contains(&gateway.id) {
             let message = format!("no path uses gateway `{}`", gateway.id);
             findings.warning(format!("gateways[{i}]"), message, "leave it out, or use it");
-        }
-    }
-}
-
-/// Reports an unknown name, with the one that was probably meant.
-pub(super) fn unknown<'a>(
-    findings: &mut Findings,
-    place: &str,
-    kind: &str,
-    name: &str,
-    known: impl Iterator<Item = &'a str> + Clone,
-) {
-    let mut help = String::new();
-    if findings.suggestions < SUGGESTIONS_MAX {
-        findings.suggestions += 1;
-        help = super::nearest::suggestion(name, known);
-    }
-    findings.error(place, format!("unknown {kind} `{name}`"), help);
-}
-
-/// Reports a node that the policy does not have.
-pub(super) fn known_node(policy: &Policy, findings: &mut Findings, place: &str, id: NodeId) {
-    if policy.node(id).is_none() {
-        let known: Vec<String> =
-            policy.nodes.iter().map(|node| format!("{} (`{}`)", node.id, node.name)).collect();
-        findings.error(place, format!("unknown node {id}"), format!("known: {}", known.join(", ")));
-    }
-}
-
-/// Reports a node that a list contains twice.
-pub(super) fn repeated(policy: &Policy, findings: &mut Findings, place: &str, nodes: &[NodeId]) {
-    let mut seen = BTreeSet::new();
-    for (k, node) in nodes.iter().enumerate() {
-        if !seen.insert(node) {
-            let name = policy.node_name(*node);
-            findings.error(
-                format!("{place}[{k}]"),
-                format!("node `{name}` is listed twice"),
-                "leave the second out",
-            );
         }
     }
 }

@@ -1,0 +1,215 @@
+//! The policy of a whole cluster, and the look-ups across its parts.
+
+use super::{
+    Address, Gateway, Linux, NodePolicy, Path, Probe, ProbeKind, ProbeRole, Receiver, Remediation, Resource,
+    Role, Route, Routes, Selection, Subject, Target, Timing,
+};
+use crate::destination::Destination;
+use crate::ids::{GatewayId, InstanceId, NodeId, PathId, RouteId, RouteKey};
+use crate::probe::ProbeTiming;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// A BFD session that can come up has done so within this time. The handshake needs two or three packets, which are a second apart.
+const BFD_DECIDES_MS: u64 = 5_000;
+
+/// Everything that an operator decides for the whole cluster. It is in the log, with a version.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Policy {
+    /// The name of the cluster.
+    pub cluster: String,
+    /// Raft's membership, and not the policy, says which of them vote.
+    pub nodes: Vec<NodePolicy>,
+    pub gateways: Vec<Gateway>,
+    pub paths: Vec<Path>,
+    /// Addresses first, and routes in selected tables last.
+    pub routes: Routes,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub selections: Vec<Selection>,
+    pub probes: Vec<Probe>,
+    #[serde(default)]
+    pub timing: Timing,
+    #[serde(default)]
+    pub remediation: Remediation,
+    /// How kernel routes are written; `None` if routes are in EC2.
+    #[serde(default)]
+    pub linux: Option<Linux>,
+    /// Who is told of problems. Since rules version 5.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub receivers: Vec<Receiver>,
+}
+
+impl Policy {
+    pub fn gateway(&self, id: &GatewayId) -> Option<&Gateway> {
+        self.gateways.iter().find(|gateway| gateway.id == *id)
+    }
+
+    pub fn gateway_of_instance(&self, id: &InstanceId) -> Option<&Gateway> {
+        self.gateways.iter().find(|gateway| gateway.instance == *id && gateway.has_instance())
+    }
+
+    /// This policy with what the leader has looked up for `known`: the instances of the same interfaces, where this one names none, and the
+    /// tables of the same selections.
+    #[must_use]
+    pub fn completed_by(mut self, known: &Self) -> Self {
+        for gateway in self.gateways.iter_mut().filter(|gateway| !gateway.has_instance()) {
+            let same = known.gateways.iter().find(|other| other.interface == gateway.interface);
+            if let Some(same) = same {
+                gateway.instance = same.instance.clone();
+            }
+        }
+        let selections = self.selections.clone();
+        self.with_tables(|selection| {
+            let same = known.selections.iter().filter(|old| selection.continues(old, &selections));
+            same.flat_map(|old| known.tables_of(&old.route.id)).collect()
+        })
+    }
+
+    /// The interface of a path, if it is not the one that its gateway names.
+    pub fn further_interface<'a>(&self, path: &'a Path) -> Option<&'a str> {
+        let Target::Interface(interface) = &path.target else { return None };
+        (self.gateway(path.gateway.as_ref()?)?.interface != *interface).then_some(interface)
+    }
+
+    /// Whether the policy has something that programs before rules version 6 would ignore.
+    pub fn needs_rules_6(&self) -> bool {
+        self.addresses().next().is_some()
+            || !self.selections.is_empty()
+            || !self.roles().is_empty()
+            || self.paths.iter().any(|path| self.further_interface(path).is_some())
+    }
+
+    /// The same for rules version 7.
+    pub fn needs_rules_7(&self) -> bool {
+        self.probes.iter().any(|it| matches!(it.subject, Subject::Route(_)) || !it.other_targets.is_empty())
+    }
+
+    /// The gateway on which this node runs. A witness has none.
+    pub fn gateway_of_node(&self, id: NodeId) -> Option<&Gateway> {
+        self.gateways.iter().find(|gateway| gateway.node == id)
+    }
+
+    pub fn path(&self, id: &PathId) -> Option<&Path> {
+        self.paths.iter().find(|path| path.id == *id)
+    }
+
+    pub fn route(&self, id: &RouteId) -> Option<&Route> {
+        self.routes.named(id)
+    }
+
+    /// The route with this key, whatever its name is.
+    pub fn route_by_key(&self, key: &RouteKey) -> Option<&Route> {
+        self.routes.with_key(key)
+    }
+
+    /// The routes in route tables of EC2.
+    pub fn vpc_routes(&self) -> impl Iterator<Item = &Route> + Clone {
+        self.routes.iter().filter(|route| matches!(route.resource, Resource::VpcRoute { .. }))
+    }
+
+    pub fn addresses(&self) -> impl Iterator<Item = (&Route, &Address)> {
+        self.routes.addresses()
+    }
+
+    /// The address without which this path carries nothing. Of several, the first one decides.
+    pub fn address_of(&self, path: &PathId) -> Option<&Route> {
+        self.addresses().map(|(route, _)| route).find(|route| route.paths.contains(path))
+    }
+
+    /// The address with which this route, or this further address, moves.
+    pub fn moves_with(&self, route: &Route) -> Option<&Route> {
+        route.paths.iter().find_map(|path| self.address_of(path)).filter(|address| address.id != route.id)
+    }
+
+    pub fn node(&self, id: NodeId) -> Option<&NodePolicy> {
+        self.nodes.iter().find(|node| node.id == id)
+    }
+
+    /// The name of a node, for people. If the policy does not know it, its number.
+    pub fn node_name(&self, id: NodeId) -> String {
+        self.node(id).map_or_else(|| format!("node {id}"), |node| node.name.clone())
+    }
+
+    /// A witness is a node without a gateway.
+    pub fn is_witness(&self, id: NodeId) -> bool {
+        self.gateway_of_node(id).is_none()
+    }
+
+    /// The probes that check `subject`.
+    pub fn probes_of<'a>(&'a self, subject: &'a Subject) -> impl Iterator<Item = &'a Probe> + 'a {
+        self.probes.iter().filter(move |probe| probe.subject == *subject)
+    }
+
+    /// How long it takes after a start until a path is `Up` or `Down`: the slowest of its required probes and those of
+    /// its gateway, plus the maximum age of a report.
+    pub fn path_decided_within_ms(&self, path: &Path) -> u64 {
+        let of_path = self.probes_of_path(path).filter(|probe| probe.role == ProbeRole::Required);
+        let decides_ms = |probe: &Probe| match probe.kind {
+            ProbeKind::Bfd => BFD_DECIDES_MS,
+            _ => ProbeTiming::from(probe).decides_within_ms(),
+        };
+        let slowest_ms = of_path.map(decides_ms).max();
+        slowest_ms.unwrap_or(0).saturating_add(self.timing.report_stale_after_ms)
+    }
+
+    /// The probes of a path and those of its gateway.
+    fn probes_of_path<'a>(&'a self, path: &'a Path) -> impl Iterator<Item = &'a Probe> + 'a {
+        self.probes.iter().filter(|probe| match &probe.subject {
+            Subject::Path(id) => *id == path.id,
+            Subject::Gateway(id) => path.gateway.as_ref() == Some(id),
+            Subject::Route(_) => false,
+        })
+    }
+
+    /// The IPv4 networks of the routes that can use a path, without default routes.
+    pub fn networks_behind(&self, path: &PathId) -> Vec<Destination> {
+        let routes = self.routes.iter().chain(self.selections.iter().map(|it| &it.route));
+        let routes = routes.filter(|route| route.paths.contains(path));
+        let all: BTreeSet<Destination> = routes.filter_map(|it| it.network()).collect();
+        all.into_iter().filter(|it| it.ipv4().is_some() && !it.is_everything()).collect()
+    }
+
+    /// The path of the route that points at `target`.
+    pub fn path_by_target(&self, route: &Route, target: &Target) -> Option<&Path> {
+        route.paths.iter().filter_map(|id| self.path(id)).find(|path| path.target == *target)
+    }
+
+    /// All roles that the policy names.
+    pub fn roles(&self) -> BTreeSet<&Role> {
+        let routes = self.routes.iter().chain(self.selections.iter().map(|selection| &selection.route));
+        let gateways = self.gateways.iter().map(|gateway| &gateway.role);
+        routes.map(|route| &route.role).chain(gateways).flatten().collect()
+    }
+
+    /// The tables that this policy has for the selection with this name.
+    pub fn tables_of(&self, selection: &RouteId) -> BTreeSet<String> {
+        let selected = self.routes.iter().filter(|route| route.selected_by.as_ref() == Some(selection));
+        selected.map(|route| route.table().to_owned()).collect()
+    }
+
+    /// This policy with these tables for its selections. A route that the file lists, or an earlier selection, comes first.
+    #[must_use]
+    pub fn with_tables(mut self, mut tables: impl FnMut(&Selection) -> BTreeSet<String>) -> Self {
+        if self.selections.is_empty() {
+            return self;
+        }
+        self.routes.retain(|route| route.selected_by.is_none());
+        let mut keys: BTreeSet<_> = self.routes.iter().map(Route::key).collect();
+        for selection in &self.selections {
+            let routes = tables(selection).into_iter().map(|table| selection.route_in(&table));
+            self.routes.extend(routes.filter(|route| keys.insert(route.key())));
+        }
+        self
+    }
+
+    /// The path of the route that matches this path of the followed cluster.
+    pub fn path_standing_for(&self, route: &Route, theirs: &PathId) -> Option<&Path> {
+        let stands = |path: &&Path| path.follows.as_ref() == Some(theirs);
+        route.paths.iter().filter_map(|id| self.path(id)).find(stands)
+    }
+
+    /// Whether any route follows another cluster.
+    pub fn follows(&self) -> bool {
+        self.routes.iter().any(|route| route.follows.is_some())
+    }
+}
