@@ -1,7 +1,7 @@
 //! The conditions for stopping or starting an instance, and for closing the slot.
 
-use super::observed::Observed;
-use super::{require, restart};
+use super::observed::{Observed, require};
+use super::restart;
 use crate::command::{Cause, SlotEnding};
 use crate::evidence::{Evidence, FAILED_STARTS, InstanceFacts, InstanceState, SCHEDULED_STOP};
 use crate::feature::Feature;

@@ -23,6 +23,7 @@ use crate::ids::{GatewayId, InstanceId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::state::{ClusterState, Slot};
 use crate::time::LogMs;
+use observed::require;
 use std::collections::BTreeSet;
 
 /// Whether the evidence supports the intent. If not, the error says which condition is not met.
@@ -115,8 +116,4 @@ pub fn evidence_for<'a>(
         }
     }
     evidence.restricted_to(&state.policy, &routes, &gateways)
-}
-
-fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), String> {
-    if holds { Ok(()) } else { Err(otherwise()) }
 }

@@ -350,3 +350,8 @@ impl<'a> Observed<'a> {
         })
     }
 }
+
+/// Turns the answer to a question into a condition. The error says what is not met.
+pub(super) fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), String> {
+    if holds { Ok(()) } else { Err(otherwise()) }
+}

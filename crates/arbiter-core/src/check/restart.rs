@@ -1,8 +1,7 @@
 //! The conditions for stopping a gateway because an operator has requested its restart: the request is in the replicated state, and
 //! no route loses a working path.
 
-use super::observed::Observed;
-use super::require;
+use super::observed::{Observed, require};
 use crate::ids::GatewayId;
 use crate::policy::{Gateway, Path, Policy, Route};
 use crate::state::ClusterState;

@@ -1,7 +1,6 @@
 //! The conditions for changing a route, for each cause.
 
-use super::observed::Observed;
-use super::require;
+use super::observed::{Observed, require};
 use crate::command::{Cause, Outcome};
 use crate::evidence::{Evidence, READ_STALENESS_MS, RouteFacts};
 use crate::feature::Feature;

@@ -1,30 +1,18 @@
 //! The recorded problems, and who was told of them. No decision reads them.
 
-use super::{ClusterState, Event};
+use super::{ClusterState, Event, OpenIncident};
 use crate::command::{Applied, EntryId, Episode, Incident, IncidentRecord, Refusal};
 use crate::feature::Feature;
 use crate::ids::LogIndex;
 use crate::policy::{Policy, Receiver};
 use crate::problems::TRAFFIC;
-use crate::time::{LogMs, UnixMs};
-use serde::{Deserialize, Serialize};
+use crate::time::UnixMs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The most recorded problems that are not over. Nobody can use more, and the state contains them all. Stopped traffic always
 /// has room.
 pub const OPEN_INCIDENTS_MAX: usize = 100;
-
-/// A recorded problem that is not over.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OpenIncident {
-    /// As it was recorded last.
-    pub incident: Incident,
-    /// The entry that recorded its beginning.
-    pub began: LogIndex,
-    /// The log time of that entry.
-    pub since: LogMs,
-}
 
 /// A problem that is over, as the history has it.
 struct Over<'a> {

@@ -1,37 +1,9 @@
 //! The nodes of the cluster according to the log: the disk of each, and the ids that were removed.
 
-use super::{ClusterState, Event};
+use super::{ClusterState, Event, Member, Membership};
 use crate::command::{Applied, EntryId, MemberStep, Refusal};
 use crate::ids::{Incarnation, NodeId};
 use crate::time::UnixMs;
-use serde::{Deserialize, Serialize};
-
-/// The disk of a node, and whether the node is a member.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
-    /// The recorded disk. Messages from another disk of this node are refused.
-    pub incarnation: Option<Incarnation>,
-    #[serde(default)]
-    pub place: Membership,
-}
-
-impl Member {
-    pub const fn with(incarnation: Incarnation) -> Self {
-        Self { incarnation: Some(incarnation), place: Membership::In }
-    }
-}
-
-/// Whether a node is a member of the cluster.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Membership {
-    #[default]
-    In,
-    /// Its removal has begun.
-    Leaving,
-    /// Its id is never given to another node, so this entry stays.
-    Removed,
-}
 
 type Answer = Result<Applied, Refusal>;
 

@@ -3,22 +3,14 @@
 //! Since rules version 2, an assignment belongs to a route table and a destination. A slot, a restart and a drain belong to an
 //! instance. So a policy can rename a route or gateway, drop it, and add it again while calls are under way. Names are only for people.
 
-use super::{Assignment, ClusterState};
+use super::{ClusterState, Retired};
 use crate::command::{Action, Refusal, SlotEnding};
 use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, PathId, PolicyVersion, ResourceId, RouteId, RouteKey};
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Path, Policy, Problem, Route, Severity, Target};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// The assignment of a route that the policy has dropped. It is kept while a call on the route is unsettled.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Retired {
-    pub key: RouteKey,
-    pub assignment: Assignment,
-}
 
 impl ClusterState {
     /// Applies a new policy. A gateway or route that it drops keeps its slot and its unsettled intents until they end.

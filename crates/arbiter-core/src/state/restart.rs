@@ -4,33 +4,15 @@
 //! `Stop` is accepted. From then on the slot controls the restart, as after every other `Stop`.
 
 use super::remediation::blocking_slot;
-use super::{ClusterState, Event};
+use super::{ClusterState, Event, Restart};
 use crate::command::{EntryId, Refusal};
 use crate::feature::Feature;
-use crate::ids::{GatewayId, InstanceId};
-use crate::time::{LogMs, UnixMs};
-use serde::{Deserialize, Serialize};
+use crate::ids::GatewayId;
+use crate::time::UnixMs;
 
 /// A requested restart expires if it has not begun after ten minutes. Routes move within seconds, and a frozen route is
 /// free again after a minute. The operator should still be present when the gateway is stopped.
 pub const RESTART_WAITS_MS: u64 = 600_000;
-
-/// A restart that an operator has requested and that has not begun.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Restart {
-    pub gateway: GatewayId,
-    /// The gateway's instance when it was requested. The request is not valid for another one.
-    pub instance: InstanceId,
-    pub reason: String,
-    pub by: String,
-    /// Restart it even if a route loses its last working path.
-    pub force: bool,
-    /// The wall clock, for people.
-    pub wall_ms: UnixMs,
-    pub since: LogMs,
-    /// When it expires.
-    pub until: LogMs,
-}
 
 /// An operator's request for a restart.
 pub(super) struct Asked<'a> {
@@ -41,13 +23,6 @@ pub(super) struct Asked<'a> {
 }
 
 impl ClusterState {
-    /// The requested restart of a gateway.
-    pub fn restart_of(&self, gateway: &GatewayId) -> Option<&Restart> {
-        let instance = &self.policy.gateway(gateway)?.instance;
-        let asked = self.overrides.restart.as_ref();
-        asked.filter(|asked| asked.gateway == *gateway && asked.instance == *instance)
-    }
-
     /// Records the request. The leader checks the evidence before, and `apply` checks it when the gateway is to be
     /// stopped.
     pub(super) fn ask_restart(&mut self, wall_ms: UnixMs, asked: Asked<'_>) -> Result<(), Refusal> {

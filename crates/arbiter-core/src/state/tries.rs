@@ -1,59 +1,15 @@
-//! What is remembered of the moves of an address that did not help. Since rules version 7.
+//! How the moves of an address that did not help are remembered. Since rules version 7.
 //!
 //! Nothing can test the standby, so each move of an address is a try, and interrupts the traffic. A try that fails is taken back. The next
 //! one waits longer.
 
-use super::{Assignment, ClusterState};
+use super::assignment::WAIT_MAX_MS;
+use super::{Assignment, ClusterState, FailedTry, Tries};
 use crate::command::{Applied, Cause, Operation, Refusal};
 use crate::ids::{GatewayId, LogIndex, RouteId};
 use crate::planted::{Bug, planted};
-use crate::policy::{Address, Path, Policy, Route, Target};
+use crate::policy::{Address, Path, Policy, Route};
 use crate::time::LogMs;
-use serde::{Deserialize, Serialize};
-
-/// The longest wait for a try: a day. So an address whose probes never answer again is moved twice a day.
-const WAIT_MAX_MS: u64 = 86_400_000;
-
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tries {
-    /// The time of the first move since the address was last seen to carry traffic. `None` if it has done so since its last move.
-    pub unproved_since: Option<LogMs>,
-    /// The last move was a try, and it has not succeeded yet. The next move is its way back.
-    pub on_trial: bool,
-    pub failed: Option<FailedTry>,
-}
-
-/// A move that an operator asked for, and that had to be taken back.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FailedTry {
-    /// Where the address was to go.
-    pub target: Target,
-    /// How often that has failed in a row.
-    pub times: u32,
-    /// When it was last taken back.
-    pub at: LogMs,
-    /// An operator has asked for another try since.
-    pub asked_again: bool,
-}
-
-impl Tries {
-    pub(super) fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
-
-    /// The planned move to this target that has failed, if the last one did.
-    pub fn failed_on(&self, target: &Target) -> Option<&FailedTry> {
-        self.failed.as_ref().filter(|failed| failed.target == *target && !planted(Bug::FailedTryForgotten))
-    }
-}
-
-impl FailedTry {
-    /// When the next planned try may be made. `None` until an operator asks for one.
-    pub fn next(&self, address: &Address) -> Option<LogMs> {
-        let wait_ms = address.retry_after_ms.saturating_mul(1 << self.times.saturating_sub(1).min(32));
-        self.asked_again.then(|| self.at.plus_ms(wait_ms.min(WAIT_MAX_MS)))
-    }
-}
 
 impl Assignment {
     /// How long after its last call an address stays, although its probes have had no answer since it left a path that failed. A try is

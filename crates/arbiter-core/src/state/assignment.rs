@@ -1,0 +1,143 @@
+//! The committed path of a route, with the calls and tries that are remembered of it.
+
+use crate::command::{Cause, Outcome};
+use crate::ids::{Epoch, IntentId, LogIndex, NodeId, PathId, RouteKey};
+use crate::planted::{Bug, planted};
+use crate::policy::{Address, Target};
+use crate::time::{LogMs, UnixMs};
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+
+/// How long the cluster's own intents on a route are remembered, so that a late call is recognised: ten minutes.
+pub const OWN_INTENTS_REMEMBERED_MS: u64 = 600_000;
+
+/// The committed path of a route, and the past of the route that the rules need.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Assignment {
+    pub path: PathId,
+    /// What the route must point at.
+    pub target: Target,
+    pub since: LogMs,
+    /// The same by the wall clock, for people.
+    pub wall_ms: UnixMs,
+    /// The rule that chose the path; `None` if the assignment was adopted.
+    pub cause: Option<Cause>,
+    /// The newest entry that set or confirmed it. Of two assignments of a route, the one with the higher index is
+    /// newer.
+    #[serde(default)]
+    pub index: LogIndex,
+    /// The epoch of that entry.
+    #[serde(default)]
+    pub epoch: Epoch,
+    /// The log times of the moves within the freeze window, newest last.
+    pub moves: VecDeque<LogMs>,
+    /// The failovers that are remembered.
+    pub flaps: u32,
+    /// When the last failover was counted or forgotten.
+    pub flapped: LogMs,
+    /// The log times of the drift repairs within their window, newest last.
+    pub repairs: VecDeque<LogMs>,
+    /// The cluster's own intents of the last ten minutes, newest last.
+    pub own: VecDeque<OwnIntent>,
+    /// For an address: its moves that did not help.
+    #[serde(default, skip_serializing_if = "Tries::is_empty")]
+    pub tries: Tries,
+}
+
+impl Assignment {
+    /// When its newest call was accepted, or when it was adopted.
+    pub fn called(&self) -> LogMs {
+        self.own.back().map_or(self.since, |own| own.at.max(self.since))
+    }
+
+    /// The calls for this target that have failed since the last one that succeeded, newest first. A rate limit is no failure.
+    pub fn failed_calls(&self) -> impl Iterator<Item = &OwnIntent> {
+        self.failed_calls_while(|own| own.after == self.target)
+    }
+
+    /// The same for the newest calls that all meet a condition.
+    pub(crate) fn failed_calls_while(
+        &self,
+        counts: impl Fn(&OwnIntent) -> bool,
+    ) -> impl Iterator<Item = &OwnIntent> {
+        let in_a_row = move |own: &&OwnIntent| counts(own) && own.outcome != Some(Outcome::Done);
+        let has_failed = |own: &&OwnIntent| own.outcome.as_ref().is_some_and(|it| !it.is_rate_limited());
+        self.own.iter().rev().take_while(in_a_row).filter(has_failed)
+    }
+}
+
+/// One of the cluster's own intents on a route. It is remembered to distinguish a late call of the cluster from a
+/// change by somebody else.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OwnIntent {
+    pub id: IntentId,
+    /// The target that was observed.
+    pub before: Option<Target>,
+    /// The new target.
+    pub after: Target,
+    /// When it was accepted.
+    pub at: LogMs,
+    /// `None` while it is unsettled, or if a newer epoch settled it.
+    pub outcome: Option<Outcome>,
+    /// The node that made the call. Set since rules version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<NodeId>,
+}
+
+impl OwnIntent {
+    /// Whether its call may take effect, or may have done so, without an acknowledgement.
+    pub const fn may_stray(&self) -> bool {
+        matches!(self.outcome, None | Some(Outcome::NoAnswer { .. }))
+    }
+}
+
+/// The longest wait for a try: a day. So an address whose probes never answer again is moved twice a day.
+pub(super) const WAIT_MAX_MS: u64 = 86_400_000;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tries {
+    /// The time of the first move since the address was last seen to carry traffic. `None` if it has done so since its last move.
+    pub unproved_since: Option<LogMs>,
+    /// The last move was a try, and it has not succeeded yet. The next move is its way back.
+    pub on_trial: bool,
+    pub failed: Option<FailedTry>,
+}
+
+/// A move that an operator asked for, and that had to be taken back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedTry {
+    /// Where the address was to go.
+    pub target: Target,
+    /// How often that has failed in a row.
+    pub times: u32,
+    /// When it was last taken back.
+    pub at: LogMs,
+    /// An operator has asked for another try since.
+    pub asked_again: bool,
+}
+
+impl Tries {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// The planned move to this target that has failed, if the last one did.
+    pub fn failed_on(&self, target: &Target) -> Option<&FailedTry> {
+        self.failed.as_ref().filter(|failed| failed.target == *target && !planted(Bug::FailedTryForgotten))
+    }
+}
+
+impl FailedTry {
+    /// When the next planned try may be made. `None` until an operator asks for one.
+    pub fn next(&self, address: &Address) -> Option<LogMs> {
+        let wait_ms = address.retry_after_ms.saturating_mul(1 << self.times.saturating_sub(1).min(32));
+        self.asked_again.then(|| self.at.plus_ms(wait_ms.min(WAIT_MAX_MS)))
+    }
+}
+
+/// The assignment of a route that the policy has dropped. It is kept while a call on the route is unsettled.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Retired {
+    pub key: RouteKey,
+    pub assignment: Assignment,
+}

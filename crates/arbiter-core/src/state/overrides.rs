@@ -1,0 +1,67 @@
+//! What operators have set: the mode, a pause, drains, pins, switchovers and a requested restart.
+
+use crate::command::Mode;
+use crate::ids::{GatewayId, InstanceId, PathId, RouteId};
+use crate::time::{LogMs, UnixMs};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// What operators have set with commands.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Overrides {
+    pub mode: Mode,
+    pub pause: Option<Pause>,
+    /// The drained gateways, with the reasons.
+    pub drains: BTreeMap<GatewayId, String>,
+    /// When the drains began, and when they end. Not known for drains from before rules version 2.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub drain_times: BTreeMap<GatewayId, DrainTime>,
+    /// Paths that are preferred to all others.
+    pub pins: BTreeMap<RouteId, PathId>,
+    /// Paths to which an operator has switched a route. Each holds until the path is `Down`.
+    pub switchovers: BTreeMap<RouteId, PathId>,
+    /// The reasons that operators gave for pins.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub pin_reasons: BTreeMap<RouteId, String>,
+    /// The same for switchovers. The reason of one that has ended by itself stays until an operator's next command.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub switchover_reasons: BTreeMap<RouteId, String>,
+    /// The requested restart that has not begun yet. There is only one at a time, because there is one slot.
+    #[serde(default)]
+    pub restart: Option<Restart>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DrainTime {
+    pub since: LogMs,
+    /// When it ends automatically.
+    pub until: Option<LogMs>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pause {
+    pub reason: String,
+    pub by: String,
+    /// When it began, for people.
+    pub wall_ms: UnixMs,
+    pub since: LogMs,
+    /// When it ends automatically.
+    pub until: Option<LogMs>,
+}
+
+/// A restart that an operator has requested and that has not begun.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restart {
+    pub gateway: GatewayId,
+    /// The gateway's instance when it was requested. The request is not valid for another one.
+    pub instance: InstanceId,
+    pub reason: String,
+    pub by: String,
+    /// Restart it even if a route loses its last working path.
+    pub force: bool,
+    /// The wall clock, for people.
+    pub wall_ms: UnixMs,
+    pub since: LogMs,
+    /// When it expires.
+    pub until: LogMs,
+}
