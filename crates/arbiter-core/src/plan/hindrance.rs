@@ -1,7 +1,7 @@
 //! What keeps the cluster from carrying out its plan. Every text about the future asks for it first, so that none promises what won't
 //! happen.
 
-use super::Situation;
+use super::{Lack, Situation};
 use crate::command::{Action, Mode};
 use crate::health::{Alarm, Code};
 use crate::ids::RouteId;
@@ -11,25 +11,6 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 const GRANT: &str = "Grant the permission that `arbiterctl doctor` names";
-
-/// What the cluster lacks to carry out a plan, as far as a node knows. A leader tries all the same, unless the try would stop traffic.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Lack {
-    #[default]
-    Nothing,
-    /// A leader that a majority follows.
-    Majority {
-        /// The voters that are heard and store log entries.
-        working: usize,
-        voters: usize,
-    },
-    /// A node that reaches the provider.
-    Provider,
-    /// A node that may make every call that moves a route.
-    Moves,
-    /// A node that may stop and start every gateway.
-    Restarts,
-}
 
 /// What the cluster may be about to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

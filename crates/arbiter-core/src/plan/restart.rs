@@ -2,8 +2,9 @@
 //!
 //! The guards are those of remediation, except that the gateway may be healthy or drained.
 
-use super::remediate::{busy, costs_majority, no_other_gateway, still_boots, stop, unfit};
-use super::{Act, Plan, Situation};
+use super::situation::busy;
+use super::stops::{costs_majority, no_other_gateway, still_boots, stop, unfit};
+use super::{Act, Plan, Readiness, Situation};
 use crate::command::{Cause, Refusal};
 use crate::evidence::{InstanceFacts, InstanceState, Verdict};
 use crate::health::{Alarm, Code};
@@ -12,17 +13,6 @@ use crate::policy::{Gateway, Path, Route};
 use crate::state::{Restart, stop_guards};
 use crate::time::HumanMs;
 use crate::verdict::{self, Prospect};
-
-/// The status of a requested restart.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Readiness {
-    /// It begins now.
-    Now,
-    /// It begins automatically when this is over.
-    Waits(String),
-    /// It can't begin until a person changes something.
-    Blocked(String),
-}
 
 pub(super) fn plan(
     situation: &Situation<'_>,

@@ -1,6 +1,7 @@
 //! Starts stopped instances: which ones, how often, and the alarm if EC2 does not start them.
 
-use super::remediate::{IMPORTANCE, busy};
+use super::situation::busy;
+use super::stops::IMPORTANCE;
 use super::{Act, Plan, PlannedAction, Situation};
 use crate::command::{Action, Cause};
 use crate::evidence::{FAILED_STARTS, InstanceFacts, InstanceState, READ_STALENESS_MS, SCHEDULED_STOP};

@@ -1,0 +1,116 @@
+//! The alarms that follow from the state and the verdicts, whatever is planned.
+
+use super::{Plan, Situation};
+use crate::command::Mode;
+use crate::evidence::{ScheduledEvent, Verdict};
+use crate::health::{Alarm, Code};
+use crate::ids::NodeId;
+use crate::majority::majority_of;
+use crate::policy::{Gateway, Policy};
+use crate::time::HumanMs;
+use crate::verdict;
+
+/// A drain without an end raises an alarm after an hour. An upgrade or a new kernel takes less.
+const DRAIN_LASTS_MS: u64 = 3_600_000;
+
+/// What to do about a dead gateway on premises: only instances of EC2 are stopped and started.
+const REPAIR_HOST: &str = "repair its host: gateways on premises are not restarted automatically";
+
+/// An event that AWS has scheduled for a gateway's instance, and what to do before its date.
+fn scheduled(policy: &Policy, gateway: &Gateway, event: &ScheduledEvent) -> Alarm {
+    let (id, instance) = (&gateway.id, &gateway.instance);
+    let alarm = Alarm::new(Code::EventScheduled, id, format!("instance {instance}: {event}"));
+    if policy.remediation.enabled && gateway.remediate {
+        return alarm;
+    }
+    alarm.with_remedy(format!("stop and start {instance} before that date: it then moves to another host"))
+}
+
+pub(super) fn standing_alarms(situation: &Situation<'_>, policy: &Policy, plan: &mut Plan) {
+    let state = situation.state;
+    if let Some(pause) = &state.overrides.pause {
+        plan.alarms.push(Alarm::new(
+            Code::Paused,
+            &policy.cluster,
+            format!("by {}: {}", pause.by, pause.reason),
+        ));
+    } else if state.overrides.mode == Mode::Observe {
+        plan.alarms.push(Alarm::new(Code::Observing, &policy.cluster, String::new()));
+    } else if let Some(refusal) = state.halted(situation.now) {
+        plan.alarms.push(Alarm::new(Code::NewCluster, &policy.cluster, refusal.to_string()));
+    }
+    for (gateway, drain) in &state.overrides.drain_times {
+        let lasts_ms = situation.now.since_ms(drain.since);
+        if drain.until.is_none() && lasts_ms >= DRAIN_LASTS_MS {
+            let reason = state.overrides.drains.get(gateway).map_or("", String::as_str);
+            plan.alarms.push(Alarm::new(
+                Code::DrainLasts,
+                gateway,
+                format!("for {}: {reason}", HumanMs(lasts_ms)),
+            ));
+        }
+    }
+    for (id, judgement) in &plan.gateways {
+        if judgement.verdict == Verdict::Down {
+            let alarm = Alarm::new(Code::GatewayDown, id, judgement.reasons.join("; "));
+            let held = plan.alarms.iter().find(|it| it.code == Code::RemediationHeld && it.subject == id.0);
+            plan.alarms.push(match held {
+                _ if policy.linux.is_some() => alarm.with_remedy(REPAIR_HOST),
+                Some(held) => alarm.with_remedy(format!(
+                    "it is not restarted now: {}. Remove this cause, or repair it by hand",
+                    held.detail
+                )),
+                None => alarm,
+            });
+        }
+    }
+    for (id, judgement) in &plan.paths {
+        if judgement.verdict == Verdict::Down {
+            plan.alarms.push(Alarm::new(Code::PathDown, id, judgement.reasons.join("; ")));
+        }
+    }
+    for gateway in &policy.gateways {
+        let Some(judgement) = plan.gateways.get(&gateway.id).filter(|it| it.verdict == Verdict::Up) else {
+            continue;
+        };
+        let mut words = verdict::dissent(policy, situation.evidence, gateway);
+        if !words.is_empty() {
+            words.extend(judgement.reasons.iter().cloned());
+            plan.alarms.push(Alarm::new(Code::ObserversDisagree, &gateway.id, words.join("; ")));
+        }
+    }
+    for gateway in &policy.gateways {
+        let Some(facts) = verdict::fresh_instance(policy, situation.evidence, gateway) else { continue };
+        if facts.source_dest_check {
+            plan.alarms.push(Alarm::new(Code::SourceDestCheck, &gateway.id, gateway.interface.clone()));
+        }
+        if !facts.interface_attached {
+            plan.alarms.push(Alarm::new(Code::InterfaceDetached, &gateway.id, gateway.interface.clone()));
+        }
+        plan.alarms.extend(facts.event.as_ref().map(|event| scheduled(policy, gateway, event)));
+    }
+    for (id, doubt) in &state.unsettled {
+        let known_ms = situation.known_for_ms.get(id).copied().unwrap_or(0);
+        let detail = format!("intent {id}, known for {}", HumanMs(known_ms));
+        plan.alarms.push(Alarm::new(Code::Unsettled, doubt.intent.action.subject(), detail));
+    }
+    // Raft's voters. The policy may not name all of them.
+    let voters = &situation.evidence.voters;
+    let is_silent = |voter: &&NodeId| {
+        verdict::freshness(policy, situation.evidence, **voter) != verdict::Freshness::Fresh
+    };
+    let silent: Vec<NodeId> = voters.iter().filter(is_silent).copied().collect();
+    for node in &silent {
+        let zone = policy.node(*node).map(|node| format!("zone {}", node.zone));
+        let detail = zone.unwrap_or_else(|| "the policy does not name it".to_owned());
+        plan.alarms.push(Alarm::new(Code::NodeSilent, policy.node_name(*node), detail));
+    }
+    let voters = voters.len();
+    let heard = voters.saturating_sub(silent.len());
+    let needed = majority_of(voters);
+    // With fewer there is no quorum any more, and `no-leader` says so.
+    if heard == needed {
+        let detail = format!("{heard} of {voters} voters are heard, {needed} are needed");
+        plan.alarms.push(Alarm::new(Code::QuorumAtRisk, &policy.cluster, detail));
+    }
+}

@@ -1,0 +1,110 @@
+//! The output of the planner: the [`Plan`] and its parts.
+
+use crate::command::{Action, Cause, SlotEnding};
+use crate::evidence::Verdict;
+use crate::follow::Preference;
+use crate::health::{Alarm, Code};
+use crate::ids::{GatewayId, IntentId, LogIndex, PathId, RouteId};
+use crate::policy::Target;
+use crate::verdict::{Judgement, Prospect};
+use std::collections::BTreeMap;
+
+/// A call that the plan proposes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlannedAction {
+    pub action: Action,
+    /// The rule that led to it.
+    pub cause: Cause,
+    /// The evidence, for people: which node reports what.
+    pub reasons: Vec<String>,
+    /// Actions with a lower number come first.
+    pub importance: u32,
+}
+
+/// A route whose assignment becomes the path that it is observed on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Adoption {
+    pub route: RouteId,
+    pub path: PathId,
+    pub reason: String,
+}
+
+/// The state of one route, for people.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RouteView {
+    /// The committed path.
+    pub committed: Option<PathId>,
+    /// The path that the planner wants for it now.
+    pub desired: Option<PathId>,
+    /// Where it points, as the provider last showed it.
+    pub observed: Option<Target>,
+    /// The age of that read.
+    pub observed_age_ms: Option<u64>,
+    /// Why it is on this path, and not on another one.
+    pub why: Vec<String>,
+}
+
+/// The result of planning.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Plan {
+    /// Calls: first those that bring traffic back, and of these the most important first.
+    pub actions: Vec<PlannedAction>,
+    pub adoptions: Vec<Adoption>,
+    /// Addresses whose move has succeeded, each with the entry of its assignment.
+    pub proved: Vec<(RouteId, LogIndex)>,
+    /// Intents of older epochs whose settling time is over.
+    pub settle: Vec<IntentId>,
+    /// Assignments of the followed cluster that are not in the state yet.
+    pub follow: Vec<(RouteId, Preference)>,
+    /// The slot to close, and how it ended.
+    pub close: Option<(GatewayId, SlotEnding)>,
+    /// The status of the restart that an operator has requested.
+    pub restart: Option<Readiness>,
+    /// Routes that do not point where they are assigned, with the observed target.
+    pub drift: BTreeMap<RouteId, Option<Target>>,
+    pub routes: BTreeMap<RouteId, RouteView>,
+    pub gateways: BTreeMap<GatewayId, Judgement>,
+    pub paths: BTreeMap<PathId, Judgement>,
+    pub alarms: Vec<Alarm>,
+}
+
+impl Plan {
+    /// Why an address has not made the move that an operator has asked for.
+    pub(super) fn why_it_stays(&self, address: &RouteId) -> Option<&str> {
+        let is_it = |alarm: &&Alarm| alarm.code == Code::AddressStays && alarm.subject == address.as_str();
+        self.alarms.iter().find(is_it).map(|alarm| alarm.detail.as_str())
+    }
+
+    pub(super) fn path_verdict(&self, path: &PathId) -> Option<Verdict> {
+        self.paths.get(path).map(|judgement| judgement.verdict)
+    }
+
+    pub(super) fn is_up(&self, path: &PathId) -> bool {
+        self.path_verdict(path) == Some(Verdict::Up)
+    }
+
+    pub(super) fn prospect(&self, path: &PathId) -> Prospect {
+        self.paths.get(path).map_or(Prospect::Dead, |judgement| judgement.prospect)
+    }
+
+    /// Whether the path is `Up`, or stands by.
+    pub fn can_take(&self, path: &PathId) -> bool {
+        self.prospect(path).can_take()
+    }
+
+    /// Whether the path is `Up` or `Unknown`.
+    pub(super) fn may_work(&self, path: &PathId) -> bool {
+        self.path_verdict(path).is_some_and(|verdict| verdict != Verdict::Down)
+    }
+}
+
+/// The status of a requested restart.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Readiness {
+    /// It begins now.
+    Now,
+    /// It begins automatically when this is over.
+    Waits(String),
+    /// It can't begin until a person changes something.
+    Blocked(String),
+}

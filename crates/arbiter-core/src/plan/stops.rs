@@ -1,0 +1,103 @@
+//! The stop of a gateway, and what forbids it. Remediation and requested restarts share this.
+
+use super::{PlannedAction, Situation};
+use crate::command::{Action, Cause};
+use crate::evidence::{InstanceFacts, InstanceState};
+use crate::feature::Feature;
+use crate::ids::NodeId;
+use crate::majority::majority_of;
+use crate::planted::{Bug, planted};
+use crate::policy::Gateway;
+use crate::state::ClusterState;
+use crate::verdict;
+
+/// Nodes whose silence began within this time may have failed together with their zone: a zone fails within minutes.
+const ZONE_FAILS_WITHIN_MS: u64 = 300_000;
+
+/// A gateway that was silent for this long is stopped and started although its zone may have failed. It is of no use as it is, and the
+/// start is repeated until the zone works again.
+const ZONE_HOLDS_MS: u64 = 900_000;
+
+/// Stops and starts come after all routes.
+pub(super) const IMPORTANCE: u32 = u32::MAX;
+
+/// Why a stop could leave no working gateway: no other one runs, or the whole zone may have failed.
+pub(super) fn no_other_gateway(situation: &Situation<'_>, gateway: &Gateway) -> Option<String> {
+    let policy = &situation.state.policy;
+    let mut others = policy.gateways.iter().filter(|other| other.id != gateway.id).peekable();
+    let alone = others.peek().is_none();
+    let runs = |other: &Gateway| {
+        let facts = verdict::fresh_instance(policy, situation.evidence, other);
+        facts.is_some_and(|facts| facts.state == InstanceState::Running)
+    };
+    if !alone && !others.any(runs) {
+        return Some("no other gateway is running".to_owned());
+    }
+    let silent_ms = |node: NodeId| match verdict::freshness(policy, situation.evidence, node) {
+        verdict::Freshness::Fresh => None,
+        verdict::Freshness::Stale { for_ms } => Some(for_ms),
+        verdict::Freshness::NotYet => Some(0),
+    };
+    let gateway_ms = silent_ms(gateway.node).unwrap_or(0);
+    let by_newer_rules = situation.state.has(Feature::CarefulStops);
+    let failed_with_it = |node: &&crate::policy::NodePolicy| {
+        let same = node.zone == gateway.zone && node.id != gateway.node;
+        let silent_ms = silent_ms(node.id).filter(|_| same);
+        silent_ms.is_some_and(|ms| !by_newer_rules || zone_may_have_failed(ms, gateway_ms))
+    };
+    let node = policy.nodes.iter().find(failed_with_it)?;
+    Some(format!("{} in the same zone is silent too: the whole zone may have failed", node.name))
+}
+
+/// Whether a node's silence may have the same cause as that of a gateway in its zone.
+const fn zone_may_have_failed(node_ms: u64, gateway_ms: u64) -> bool {
+    node_ms < gateway_ms.saturating_add(ZONE_FAILS_WITHIN_MS) && gateway_ms < ZONE_HOLDS_MS
+}
+
+/// Why the stop of a gateway would leave the cluster without a majority, which must start it again.
+pub(super) fn costs_majority(situation: &Situation<'_>, gateway: &Gateway) -> Option<String> {
+    let (state, evidence) = (situation.state, situation.evidence);
+    let helps = |voter: &NodeId| {
+        verdict::freshness(&state.policy, evidence, *voter) == verdict::Freshness::Fresh
+            && !evidence.behind.contains(voter)
+    };
+    let others = evidence.voters.iter().copied().filter(|voter| *voter != gateway.node);
+    let (working, missing): (Vec<NodeId>, Vec<NodeId>) = others.partition(helps);
+    let enough = working.len() >= majority_of(evidence.voters.len()) || planted(Bug::MajoritySpent);
+    if !state.has(Feature::CarefulStops) || enough {
+        return None;
+    }
+    let names: Vec<_> = missing.into_iter().map(|voter| state.policy.node_name(voter)).collect();
+    Some(format!(
+        "without it, the cluster has no majority, and nobody could start it again: {} must come back first",
+        names.join(" and ")
+    ))
+}
+
+/// Why a gateway that EC2 has started gets more time.
+pub(super) fn still_boots(state: &ClusterState, facts: &InstanceFacts) -> Option<String> {
+    let boots = facts.initializing && state.has(Feature::CarefulStops);
+    boots.then(|| "it still boots: EC2's status checks have not ended".to_owned())
+}
+
+/// Why this instance could not be stopped and started, or would not work afterwards.
+pub(super) fn unfit(facts: &InstanceFacts) -> Option<String> {
+    if !facts.keeps_address {
+        let why = "its public address is no Elastic IP: a stop would change it, and the tunnel would never come back. To \
+                   solve this, associate one, or restart the gateway by hand";
+        return Some(why.to_owned());
+    }
+    if let Some(why) = &facts.restart_refused {
+        return Some(format!("it could not be stopped and started again: {why}"));
+    }
+    let group = facts.auto_scaling_group.as_ref()?;
+    Some(format!(
+        "it belongs to the Auto Scaling group `{group}`, which terminates stopped instances: detach it from the group, or \
+         let the group replace it and run `arbiterctl gateway replace`"
+    ))
+}
+
+pub(super) fn stop(gateway: &Gateway, force: bool, cause: Cause, reasons: Vec<String>) -> PlannedAction {
+    let action = Action::Stop { gateway: gateway.id.clone(), instance: gateway.instance.clone(), force };
+    PlannedAction { action, cause, reasons, importance: IMPORTANCE }
+}
