@@ -1,6 +1,6 @@
 //! What the probes of routes say. Only they take a route table, and the way from the site back to a subnet.
 
-use super::{Flow, Sight, Traffic};
+use super::{Flow, Sight, Traffic, WayBack};
 use crate::evidence::{ProbeFact, Verdict};
 use crate::ids::RouteId;
 use crate::planted::{Bug, planted};
@@ -10,17 +10,6 @@ use std::collections::BTreeMap;
 
 /// A site has changed its routes within this time after a failover, if it changes them at all.
 const SITE_FOLLOWS_MS: u64 = 5_000;
-
-/// What is known of the way from the site back to a subnet.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum WayBack {
-    /// No probe of a route to this destination says anything.
-    #[default]
-    Unchecked,
-    Checked,
-    /// A probe gets no answer, although the path has worked for a while.
-    Broken,
-}
 
 pub(super) struct WholeWays<'a> {
     /// For each route with a probe, the observer that is heard and has the best result.

@@ -4,12 +4,14 @@ mod duties;
 mod slow_votes;
 mod witnesses;
 
+use super::standing::{SUCCESSOR_FIRST_MS, VOTE_WRITES, WITHOUT_MAJORITY_MS};
 use super::*;
-use crate::evidence::Ending;
+use crate::evidence::{Ending, Verdict};
 use crate::ids::{GatewayId, LogIndex, Term};
-use crate::policy::{Gateway, NodePolicy};
-use crate::report::ReportedProbe;
+use crate::policy::{Gateway, NodePolicy, Policy};
+use crate::report::{Denied, LogEnd, Picture, ReportedProbe};
 use crate::rules::proves;
+use std::collections::BTreeSet;
 
 const SILENCE_MS: u64 = 900;
 const VOTE_LEASE_MS: u64 = 300;

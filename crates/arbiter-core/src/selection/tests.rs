@@ -2,8 +2,11 @@ use super::*;
 use crate::command::{Command, Operation};
 use crate::destination::Destination;
 use crate::fixture::{Cluster, a_route, eni, policy_with, tunnel};
-use crate::ids::PolicyVersion;
-use crate::policy::{Resource, TableFilter};
+use crate::health::Alarm;
+use crate::ids::{PolicyVersion, RouteId};
+use crate::policy::{Policy, Resource, Route, Selection, TableFilter, Target};
+use crate::route_table::{Source, TableRoute};
+use std::collections::BTreeMap;
 
 const SITE: &str = "10.20.0.0/16";
 const EVERYTHING: &str = "0.0.0.0/0";

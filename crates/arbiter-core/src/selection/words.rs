@@ -1,6 +1,7 @@
 //! What people are told about the tables of selections.
 
-use super::{FoundTable, KEPT_MS, Listed, Standing, found, routes_of, standing, tagged};
+use super::tables::{Standing, found, routes_of, standing, tagged};
+use super::{FoundTable, KEPT_MS, Listed};
 use crate::health::{Alarm, Code};
 use crate::ids::RouteKey;
 use crate::policy::{Policy, Route, Selection};

@@ -1,0 +1,95 @@
+//! What can be said about the traffic of a route, and the knowledge that it rests on.
+
+use crate::evidence::Evidence;
+use crate::ids::{PathId, RouteId};
+use crate::report::Report;
+use crate::state::ClusterState;
+use crate::verdict::Judgement;
+use std::collections::BTreeMap;
+
+/// What happens to the packets of a route, the worst first.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Flow {
+    /// Probes or the provider show that they are lost.
+    Stopped,
+    /// Nothing shows whether they arrive.
+    #[default]
+    Unknown,
+    /// They arrive, but over a detour, or not all of them.
+    Impaired,
+    Flows,
+}
+
+impl Flow {
+    /// All, the worst first.
+    pub const ALL: [Self; 4] = [Self::Stopped, Self::Unknown, Self::Impaired, Self::Flows];
+
+    /// The stable name.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Stopped => "stopped",
+            Self::Unknown => "unknown",
+            Self::Impaired => "impaired",
+            Self::Flows => "flows",
+        }
+    }
+
+    /// Whether an output may say that traffic flows.
+    pub fn passes(self) -> bool {
+        self >= Self::Impaired
+    }
+}
+
+/// The traffic of one route.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Traffic {
+    pub flow: Flow,
+    /// The minimum time for which this has been so.
+    pub for_ms: u64,
+    /// What shows it, for people.
+    pub evidence: String,
+    /// The path to which the route sends it.
+    pub path: Option<PathId>,
+    /// The gateway of that path sends it through another gateway.
+    pub is_detour: bool,
+    /// It is not known, because this node lacks a report or a read. So it may be as it was when it was last known.
+    pub is_blind: bool,
+    pub way_back: WayBack,
+}
+
+impl Traffic {
+    pub(super) fn new(flow: Flow, evidence: String) -> Self {
+        Self { flow, evidence, ..Self::default() }
+    }
+
+    pub(super) fn blind(evidence: String) -> Self {
+        Self { is_blind: true, ..Self::new(Flow::Unknown, evidence) }
+    }
+}
+
+/// The traffic of all routes.
+pub type Flows = BTreeMap<RouteId, Traffic>;
+
+/// What is known of the way from the site back to a subnet.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum WayBack {
+    /// No probe of a route to this destination says anything.
+    #[default]
+    Unchecked,
+    Checked,
+    /// A probe gets no answer, although the path has worked for a while.
+    Broken,
+}
+
+/// Everything that a node knows about traffic at one moment.
+#[derive(Debug, Clone, Copy)]
+pub struct Sight<'a> {
+    pub state: &'a ClusterState,
+    pub evidence: &'a Evidence,
+    /// The verdicts on all paths.
+    pub paths: &'a BTreeMap<PathId, Judgement>,
+    /// The newest report of each node, with its age.
+    pub reports: &'a [(Report, Option<u64>)],
+    /// The node leads, and a majority follows it. So no other node moves routes.
+    pub leads: bool,
+}

@@ -1,0 +1,122 @@
+//! Decides what the traffic of each route does, and remembers since when.
+
+use super::place::{Calls, Place};
+use super::way::Ways;
+use super::whole_way::WholeWays;
+use super::{Flow, Flows, Sight, Traffic};
+use crate::evidence::Verdict;
+use crate::ids::{PathId, RouteId};
+use crate::planted::{Bug, planted};
+use crate::policy::{Route, Target};
+use crate::time::{HumanMs, MonoMs};
+use crate::verdict::Judgement;
+use std::collections::BTreeMap;
+
+/// What one process remembers between two looks. Log time is of no use here: it stands still on a follower.
+#[derive(Debug, Default)]
+pub struct Watch {
+    looked: Option<MonoMs>,
+    routes: BTreeMap<RouteId, Watched>,
+    /// Since when each path is known to be `Down`.
+    down: BTreeMap<PathId, MonoMs>,
+}
+
+#[derive(Debug)]
+struct Watched {
+    calls: Calls,
+    flow: Flow,
+    /// When this process first saw that flow, and how long it had lasted by then.
+    since: (MonoMs, u64),
+}
+
+impl Watch {
+    pub fn look(&mut self, sight: &Sight<'_>, now: MonoMs) -> Flows {
+        let unseen_ms = self.looked.replace(now).map(|looked| now.since_ms(looked));
+        let (mut before, ways) = (std::mem::take(&mut self.routes), Ways::new(sight));
+        let (mut places, whole_ways) = (BTreeMap::new(), WholeWays::new(sight));
+        let mut flows = Flows::new();
+        // Addresses come first, so their places are known when their routes need them.
+        for route in &sight.state.policy.routes {
+            let before = before.remove(&route.id);
+            let known = before.as_ref().map(|it| &it.calls);
+            let calls = Calls::of(sight.state.assignments.get(&route.id), known, now);
+            let place = Place::of(sight, route, &calls, now);
+            if let (Some(_), Some(Some(target))) = (route.address(), place.target) {
+                places.insert(&route.id, target);
+            }
+            let mut traffic = whole_ways.correct(route, of_route(sight, &ways, route, &place, &places));
+            let since = match before {
+                Some(before) if before.flow == traffic.flow => before.since,
+                Some(_) => (now, traffic.for_ms.min(unseen_ms.unwrap_or(u64::MAX))),
+                None => (now, traffic.for_ms),
+            };
+            traffic.for_ms = now.since_ms(since.0).saturating_add(since.1);
+            self.routes.insert(route.id.clone(), Watched { calls, flow: traffic.flow, since });
+            flows.insert(route.id.clone(), traffic);
+        }
+        flows
+    }
+
+    /// The provider does not say since when an interface is broken. So a path is `Down` at least since this process has seen that.
+    pub fn date(&mut self, paths: &mut BTreeMap<PathId, Judgement>, now: MonoMs) {
+        let mut before = std::mem::take(&mut self.down);
+        for (id, path) in paths.iter_mut().filter(|(_, it)| it.verdict == Verdict::Down && it.for_ms == 0) {
+            let since = before.remove(id).unwrap_or(now);
+            path.for_ms = now.since_ms(since);
+            self.down.insert(id.clone(), since);
+        }
+    }
+}
+
+/// `addresses`: the interface that has each address, as far as this is known.
+fn of_route(
+    sight: &Sight<'_>,
+    ways: &Ways<'_>,
+    route: &Route,
+    place: &Place<'_>,
+    addresses: &BTreeMap<&RouteId, &Target>,
+) -> Traffic {
+    let policy = &sight.state.policy;
+    let committed = sight.state.assignments.get(&route.id).map(|assignment| &assignment.target);
+    let to = |target: &Target| match policy.path_by_target(route, target) {
+        Some(path) => ways.of(route, path, addresses),
+        None if *target != Target::nowhere() => {
+            Traffic::new(Flow::Unknown, format!("it points at {target}, which nothing probes"))
+        }
+        None if route.address().is_some() => {
+            Traffic::new(Flow::Stopped, "no gateway has the address".to_owned())
+        }
+        None => Traffic::new(Flow::Unknown, "its kernel route is not set yet".to_owned()),
+    };
+    let traffic = match place.target {
+        _ if planted(Bug::CommittedIsWhereItIs) && committed.is_some() => {
+            committed.map(to).unwrap_or_default()
+        }
+        Some(Some(target)) => to(target),
+        Some(None) => {
+            Traffic::new(Flow::Stopped, format!("{} has no route to {}", route.table(), route.destination()))
+        }
+        None => {
+            let stopped = committed.map(to).filter(|it| it.flow == Flow::Stopped);
+            stopped.unwrap_or_else(|| Traffic::blind("it was not read yet".to_owned()))
+        }
+    };
+    let path = traffic.path.clone();
+    let instead = |other: Traffic| Traffic { path: path.clone(), ..other };
+    if place.is_blackhole(&traffic) {
+        return instead(Traffic::new(Flow::Stopped, "EC2 reports a blackhole".to_owned()));
+    }
+    if !traffic.flow.passes() {
+        return traffic;
+    }
+    if let Some(doubt) = place.doubt.filter(|doubt| !to(doubt).flow.passes()) {
+        return instead(Traffic::blind(format!("a call without an answer may have pointed it at {doubt}")));
+    }
+    if let Some(age_ms) = place.outdated_ms.filter(|_| !sight.leads) {
+        return instead(Traffic::blind(format!("this node has not read it for {}", HumanMs(age_ms))));
+    }
+    match place.read.and_then(|read| read.shadowed_by.as_ref()).filter(|_| traffic.flow == Flow::Flows) {
+        Some(other) => instead(Traffic::new(Flow::Impaired, format!("another route takes a part: {other}"))),
+        None => traffic,
+    }
+}
