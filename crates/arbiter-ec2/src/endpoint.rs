@@ -172,7 +172,7 @@ mod tests {
             importance: 100,
             ..Route::default()
         };
-        let findings = ec2.preflight(&Policy { routes: vec![route], ..Policy::default() }).await;
+        let findings = ec2.preflight(&Policy { routes: vec![route].into(), ..Policy::default() }).await;
         findings.iter().any(|finding| finding.code == Code::ApiPath)
     }
 

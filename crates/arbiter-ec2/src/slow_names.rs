@@ -83,7 +83,7 @@ impl Node {
             importance: 100,
             ..Route::default()
         };
-        self.ec2.observe(&Policy { routes: vec![route], ..Policy::default() }, Scope::Routes).await
+        self.ec2.observe(&Policy { routes: vec![route].into(), ..Policy::default() }, Scope::Routes).await
     }
 
     /// EC2 closes the connection of the next request, so that a new one is needed.

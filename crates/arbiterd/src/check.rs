@@ -119,7 +119,7 @@ fn describe_policy(policy: &Policy) -> Vec<(&'static str, String)> {
             format!(
                 "{}: {} in the tagged tables of {} {}",
                 route.id,
-                route.destination,
+                route.destination(),
                 filter.vpc,
                 via(route)
             ),

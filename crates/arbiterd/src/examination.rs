@@ -161,7 +161,7 @@ fn not_forwarding(me: NodeId, policy: &Policy, preflight: impl Fn(IpAddr) -> Opt
     let Some(gateway) = policy.gateways.iter().find(|gateway| gateway.node == me) else { return vec![] };
     let families = [IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V6(Ipv6Addr::UNSPECIFIED)];
     let is_used = |family: &IpAddr| {
-        policy.routes.iter().any(|route| route.destination.contains(':') == family.is_ipv6())
+        policy.routes.iter().any(|route| route.destination().contains(':') == family.is_ipv6())
     };
     let alarm = |why| Alarm::new(Code::NotForwarding, &gateway.id, why);
     families.into_iter().filter(is_used).filter_map(preflight).map(alarm).collect()
@@ -224,7 +224,7 @@ mod tests {
         let expected = Alarm::new(Code::NotForwarding, "strongswan-1", "ip_forward is 0");
         assert_eq!(found(&policy, 1), [expected]);
         assert_eq!(found(&policy, 3), [], "the witness");
-        for route in &mut policy.routes {
+        for route in policy.routes.iter_mut() {
             route.set_destination("2001:db8::/32");
         }
         assert_eq!(found(&policy, 1), [], "its routes are of another family");

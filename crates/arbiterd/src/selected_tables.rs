@@ -168,7 +168,7 @@ async fn apply(control: &Control, state: &ClusterState, policy: Policy) -> Resul
     let only_in = |one: &Policy, other: &Policy, did: &str| {
         let known: BTreeSet<_> = other.routes.iter().map(|route| &route.id).collect();
         let tables: BTreeSet<_> =
-            one.routes.iter().filter(|it| !known.contains(&it.id)).map(|it| it.table.as_str()).collect();
+            one.routes.iter().filter(|it| !known.contains(&it.id)).map(|it| it.table()).collect();
         (!tables.is_empty()).then(|| format!("{did} {}", name_list(tables.into_iter(), NAMED)))
     };
     let changes = [only_in(&policy, &state.policy, "added"), only_in(&state.policy, &policy, "removed")];

@@ -208,7 +208,7 @@ mod tests {
                 let policy = loaded.config.policy;
                 assert_eq!((policy.routes.len(), policy.probes.len()), (routes, probes));
                 let world = case.world().unwrap();
-                assert!(policy.routes.iter().all(|route| world.tables.contains_key(&route.table)));
+                assert!(policy.routes.iter().all(|route| world.tables.contains_key(route.table())));
             }
         }
     }

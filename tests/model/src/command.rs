@@ -37,15 +37,15 @@ pub fn beginning(setting: Setting) -> Vec<Command> {
     let stamp = Stamp { epoch: Epoch(2), elapsed_ms: 100_000 };
     // No disk is recorded, so no node has to support them.
     let raise = |version| Command::RaiseRules { stamp, version, supported_by: vec![] };
-    let adopt = |route: Route| {
+    let adopt = |route: &Route| {
         let (path, reason) = (reference::path(1), "found there".to_owned());
-        Command::Adopt { stamp, route: route.id, path, reason }
+        Command::Adopt { stamp, route: route.id.clone(), path, reason }
     };
-    let routes = reference::policy(setting).routes.into_iter();
+    let routes = reference::policy(setting).routes;
     [form, Command::BeginEpoch { node: NodeId(1) }]
         .into_iter()
         .chain((2..=RULES_VERSION).map(raise))
-        .chain(routes.map(adopt))
+        .chain(routes.iter().map(adopt))
         .collect()
 }
 

@@ -29,7 +29,7 @@ fn policy() -> Policy {
         importance: 100,
         ..Route::default()
     };
-    Policy { gateways: vec![gateway], paths: vec![path], routes: vec![route], ..Policy::default() }
+    Policy { gateways: vec![gateway], paths: vec![path], routes: vec![route].into(), ..Policy::default() }
 }
 
 fn sound() -> Observation {

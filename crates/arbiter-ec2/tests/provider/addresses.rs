@@ -43,7 +43,7 @@ fn policy(id: &str, associate_with: &[&str]) -> Policy {
             path("one", Some("a"), interface(INTERFACE_1)),
             path("two", Some("b"), interface(INTERFACE_2)),
         ],
-        routes: vec![Route { resource, ..route("shared", "", "", &["one", "two"]) }],
+        routes: vec![Route { resource, ..route("shared", "", "", &["one", "two"]) }].into(),
         ..Policy::default()
     }
 }

@@ -39,7 +39,8 @@ pub fn policy(world: &Fixture) -> Policy {
         routes: vec![
             route("private-1", &world.tables[0], ON_PREMISES, &["tunnel-1", "tunnel-2"]),
             route("private-2", &world.tables[1], ON_PREMISES, &["tunnel-2", "tunnel-1"]),
-        ],
+        ]
+        .into(),
         ..Policy::default()
     }
 }

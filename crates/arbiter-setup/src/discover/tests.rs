@@ -143,7 +143,7 @@ fn routes_of(found: &Found) -> Vec<String> {
     assert_eq!(loaded.config.seed.mode, Mode::Observe);
     let routes = loaded.config.policy.routes.iter().map(|route| {
         let paths: Vec<&str> = route.paths.iter().map(|path| path.as_str()).collect();
-        format!("{} {} {} {}", route.id, route.table, route.destination, paths.join(","))
+        format!("{} {} {} {}", route.id, route.table(), route.destination(), paths.join(","))
     });
     routes.collect()
 }
@@ -468,6 +468,6 @@ fn a_shared_address_is_suggested_and_written_if_it_is_named() {
     assert!(wrong_lines(&text).iter().any(|line| line.starts_with("connection")), "{text}");
     let policy = load(&filled(&text.replace("the name of the connection", "site"))).unwrap().config.policy;
     let address = policy.moves_with(&policy.routes[2]).unwrap();
-    assert_eq!((&*address.destination, address.paths[0].as_str()), ("eipalloc-f", "tunnel-2"));
+    assert_eq!((address.destination(), address.paths[0].as_str()), ("eipalloc-f", "tunnel-2"));
     assert_eq!(address.arrives_at(&"tunnel-1".into()).map(Into::into), Some(free));
 }

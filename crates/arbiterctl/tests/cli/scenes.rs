@@ -69,8 +69,8 @@ fn route(number: u64) -> RouteStatus {
     let route = EXAMPLE.route(&RouteId(format!("private-{number}"))).unwrap();
     RouteStatus {
         id: route.id.to_string(),
-        table: route.table.clone(),
-        destination: route.destination.clone(),
+        table: route.table().to_owned(),
+        destination: route.destination().to_owned(),
         desired: format!("tunnel-{number}"),
         committed: format!("tunnel-{number}"),
         observed: format!("tunnel-{number}"),

@@ -93,8 +93,8 @@ fn route_status(snapshot: &Snapshot, route: &Route) -> v1::RouteStatus {
             .map(|(holds, all)| holds.and(all.get(&route.id)).cloned().unwrap_or_default());
     v1::RouteStatus {
         id: route.id.0.clone(),
-        table: route.table.clone(),
-        destination: route.destination.clone(),
+        table: route.table().to_owned(),
+        destination: route.destination().to_owned(),
         desired: name(&view.desired),
         committed: name(&view.committed),
         observed: observed.map(|path| path.id.0.clone()).unwrap_or_default(),
@@ -127,7 +127,7 @@ fn route_status(snapshot: &Snapshot, route: &Route) -> v1::RouteStatus {
             .frozen_until(&route.id, log_now(snapshot))
             .map(|until| until.since_ms(log_now(snapshot))),
         follows: following::of_route(snapshot, route),
-        host: route.host.map(|host| policy.node_name(host)).unwrap_or_default(),
+        host: route.host().map(|host| policy.node_name(host)).unwrap_or_default(),
         next: plan::next(&snapshot.situation(), &snapshot.plan, route).unwrap_or_default(),
         by_hand: plan::by_hand(&snapshot.situation(), &snapshot.plan, route)
             .and_then(|path| move_command(route, path))

@@ -22,7 +22,7 @@ pub(super) struct Update {
 
 /// The last message from each address.
 pub(super) struct Received {
-    clock: Arc<dyn Clock>,
+    pub clock: Arc<dyn Clock>,
     began: MonoMs,
     by_address: Mutex<BTreeMap<String, Update>>,
     /// The id of the cluster whose assignments were used last.

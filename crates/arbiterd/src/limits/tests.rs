@@ -1,3 +1,5 @@
+use super::held::Held;
+use super::large::Measured;
 use super::layer::Limited;
 use super::*;
 use arbiter_core::ids::NodeId;

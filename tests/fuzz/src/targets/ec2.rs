@@ -130,8 +130,8 @@ fn calls(policy: &Policy) -> Vec<(&'static str, Call)> {
     let call = |mutation| Call { role: None, cluster: "5f3c".into(), intent, entry: LogIndex(9), mutation };
     let set = Mutation::SetRoute {
         route: route.id.clone(),
-        table: route.table.clone(),
-        destination: route.destination.clone(),
+        table: route.table().to_owned(),
+        destination: route.destination().to_owned(),
         target: path.target.clone(),
     };
     let instance = gateway.instance.clone();

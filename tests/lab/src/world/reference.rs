@@ -164,7 +164,7 @@ mod tests {
         let gateways: Vec<_> =
             policy.gateways.iter().map(|it| (it.instance.as_str(), it.interface.as_str())).collect();
         assert_eq!(gateways, [(INSTANCE_1, INTERFACE_1), (INSTANCE_2, INTERFACE_2)]);
-        let routes: Vec<_> = policy.routes.iter().map(|it| (&*it.table, &*it.destination)).collect();
+        let routes: Vec<_> = policy.routes.iter().map(|it| (it.table(), it.destination())).collect();
         assert_eq!(routes, [(TABLE_1, ON_PREMISES), (TABLE_2, ON_PREMISES)]);
     }
 
