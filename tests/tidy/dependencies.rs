@@ -22,7 +22,7 @@ const TABLE: &[Allowed] = &[
     Allowed {
         name: "arbiter-raft",
         uses: &["arbiter-core", "arbiter-proto"],
-        tests_use: &["arbiter-reference"],
+        tests_use: &["arbiter-isolation", "arbiter-reference"],
     },
     // Its tests and the simulation run on the same EC2, and are checked alike.
     Allowed {
@@ -39,7 +39,7 @@ const TABLE: &[Allowed] = &[
     Allowed {
         name: "arbiter-probe",
         uses: &["arbiter-core", "arbiter-control", "arbiter-bfd"],
-        tests_use: &["arbiter-reference"],
+        tests_use: &["arbiter-isolation", "arbiter-reference"],
     },
     allowed("arbiter-https", &[]),
     // It has no AWS code, so that the simulation can run it.
@@ -52,9 +52,13 @@ const TABLE: &[Allowed] = &[
     Allowed {
         name: "arbiter-ec2",
         uses: &["arbiter-core", "arbiter-control", "arbiter-https"],
-        tests_use: &["arbiter-lab"],
+        tests_use: &["arbiter-isolation", "arbiter-lab"],
     },
-    allowed("arbiter-linux", &["arbiter-core", "arbiter-control"]),
+    Allowed {
+        name: "arbiter-linux",
+        uses: &["arbiter-core", "arbiter-control"],
+        tests_use: &["arbiter-isolation"],
+    },
     // Its tests create certificates with the project's own authority.
     Allowed { name: "arbiter-tls", uses: &["arbiter-core"], tests_use: &["arbiter-pki"] },
     // It creates the files that `tls` reads.
@@ -81,7 +85,7 @@ const TABLE: &[Allowed] = &[
             "arbiter-tls",
             "arbiter-web",
         ],
-        tests_use: &["arbiter-lab", "arbiter-pki", "arbiter-reference", "arbiterctl"],
+        tests_use: &["arbiter-isolation", "arbiter-lab", "arbiter-pki", "arbiter-reference", "arbiterctl"],
     },
     allowed(
         "arbiterctl",
@@ -89,6 +93,7 @@ const TABLE: &[Allowed] = &[
     ),
     // It knows only calls, so that simulated and real clusters are checked alike.
     allowed("arbiter-guarantees", &[]),
+    allowed("arbiter-isolation", &[]),
     // It knows only the core, so that the tests of every crate can use it.
     allowed("arbiter-reference", &["arbiter-core"]),
     allowed("arbiter-simulated-ec2", &["arbiter-core", "arbiter-control", "arbiter-guarantees"]),

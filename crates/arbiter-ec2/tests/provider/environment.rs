@@ -11,21 +11,24 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::process::Command;
 
-/// The case that a child process runs. Unset in the parent, where `the_child` does nothing.
+/// The case that a child process runs. Unset in the parent.
 const CASE: &str = "ARBITER_TEST_CASE";
 
 /// Longer than the slowest case, in which the search for the metadata service gives up.
 const CHILD_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Runs only the test below in a new process, without the parent's AWS environment.
+/// Runs a case in a new process with this AWS environment, and returns its answer.
+///
+/// The new process runs the same test up to its first call of this function. There it runs the case of its parent, and ends.
 async fn child(case: &str, environment: &[(&str, &str)]) -> String {
-    let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", "environment::the_child", "--nocapture"]).kill_on_drop(true);
-    for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("AWS_") {
-            command.env_remove(name);
-        }
+    if let Ok(case) = std::env::var(CASE) {
+        print_answer(&case).await;
+        std::process::exit(0);
     }
+    // The child ends without removing its temporary files.
+    let temporary = TempDir::new().unwrap();
+    let mut command = Command::from(arbiter_isolation::this_test());
+    command.env("TMPDIR", temporary.path()).kill_on_drop(true);
     let nowhere = [("AWS_CONFIG_FILE", "/dev/null"), ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null")];
     command.envs(nowhere).envs(environment.iter().copied()).env(CASE, case);
     let output = tokio::time::timeout(CHILD_TIMEOUT, command.output()).await.unwrap().unwrap();
@@ -36,12 +39,10 @@ async fn child(case: &str, environment: &[(&str, &str)]) -> String {
 }
 
 /// Runs one case, and prints the result.
-#[tokio::test]
-async fn the_child() {
-    let Ok(case) = std::env::var(CASE) else { return };
+async fn print_answer(case: &str) {
     let answer = match Ec2::connect(Settings { describe_timeout_ms: 10_000, ..Settings::default() }).await {
         Err(err) => format!("{err}"),
-        Ok(ec2) => match case.as_str() {
+        Ok(ec2) => match case {
             "look" => {
                 let policy = policy_of([route("r", "rtb-1", ON_PREMISES, &[])]);
                 match ec2.observe(&policy, Scope::Routes).await {

@@ -4,7 +4,6 @@
 #![expect(clippy::unwrap_used, reason = "a test's helpers fail the test, as the test itself does")]
 
 mod addresses;
-mod cable;
 mod calls;
 mod environment;
 mod faults;
@@ -12,12 +11,11 @@ mod faulty_server;
 mod fixture;
 mod imds;
 mod lab;
-mod late;
 mod moto;
+mod namespaced;
 mod own_routes;
 mod partial;
 mod permissions;
-mod proxy;
 mod raw;
 mod routes;
 mod suite;

@@ -2,12 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "what helps a test may panic as the test may")]
 
-mod detours;
 mod fake;
-mod full_table;
 mod host_routes;
-mod namespace;
+mod namespaced;
 mod provider;
-mod real;
 mod reconcile;
 mod site;

@@ -5,7 +5,7 @@ use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{GatewayId, ProbeId};
 use arbiter_core::policy::{Probe, ProbeKind, ProbeRole, Subject};
 use arbiter_core::probe::ProbeStatus;
-use arbiter_probe::{BoottimeClock, SocketProber, icmp_preflight};
+use arbiter_probe::{BoottimeClock, SocketProber};
 use socket2::{Domain, Socket, Type};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::path::Path;
@@ -53,15 +53,6 @@ pub fn tcp(name: &str, target: SocketAddr) -> Probe {
 pub fn ipsec(name: &str, socket: &Path) -> Probe {
     let socket = socket.to_str().unwrap().to_owned();
     probe(name, [192, 0, 2, 1].into(), ProbeKind::Ipsec { child: "tunnel".to_owned(), socket })
-}
-
-/// Whether ICMP can be sent on this host. If not, the ICMP tests are skipped, and the tests of permission show the rest.
-pub fn icmp_permitted() -> bool {
-    let permitted = icmp_preflight();
-    if let Err(error) = &permitted {
-        eprintln!("not tested here: {error}");
-    }
-    permitted.is_ok()
 }
 
 pub fn status(prober: &SocketProber, name: &str) -> ProbeStatus {

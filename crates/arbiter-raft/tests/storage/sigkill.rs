@@ -1,6 +1,6 @@
 //! S6: a process that is killed with SIGKILL at any time still has all data that it acknowledged.
 //!
-//! The test starts its own executable again as the victim, with a role in the environment. The victim prints what it
+//! Each test starts itself again as the victim, with a folder in the environment. The victim prints what it
 //! has acknowledged. SIGKILL does not lose the page cache, so this tests the order, atomicity and recovery of writes.
 //! `power_cut.rs` tests power cuts on simulated disks.
 
@@ -17,11 +17,11 @@ use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::{CommittedLeaderId, EntryPayload, RaftLogReader};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
-use std::process::{Command as Process, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
-const ROLE: &str = "ARBITER_SIGKILL_ROLE";
+/// The data folder of the victim. Unset in the process that kills it.
 const FOLDER: &str = "ARBITER_SIGKILL_FOLDER";
 
 fn say(what: &str, number: u64) {
@@ -44,7 +44,7 @@ fn open_log(folder: &Path) -> LogStore {
 }
 
 /// Appends entries, votes, truncates and purges in an endless loop.
-async fn write_for_ever(folder: &Path) {
+async fn write_for_ever(folder: &Path) -> ! {
     let mut log = open_log(folder);
     let mut next = log.get_log_state().await.unwrap().last_log_id.map_or(0, |last| last.index + 1);
     loop {
@@ -96,7 +96,7 @@ async fn until_leading(node: &RaftNode) {
 }
 
 /// Runs a one-node cluster that commits commands in an endless loop.
-async fn commit_for_ever(folder: &Path) {
+async fn commit_for_ever(folder: &Path) -> ! {
     let node = RaftNode::open(alone(folder)).await.unwrap();
     until_leading(&node).await;
     let mut number = node.state().borrow().members.keys().last().map_or(0, |id| id.0.saturating_sub(1_000));
@@ -107,22 +107,10 @@ async fn commit_for_ever(folder: &Path) {
     }
 }
 
-/// Not a test itself, but the code of the victim. Without a role it does nothing.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn victim() {
-    let (Ok(role), Ok(folder)) = (std::env::var(ROLE), std::env::var(FOLDER)) else { return };
-    match role.as_str() {
-        "log" => write_for_ever(Path::new(&folder)).await,
-        _ => commit_for_ever(Path::new(&folder)).await,
-    }
-}
-
 /// Runs a victim and kills it shortly after it has printed this many acknowledgements. Returns the last acknowledgement
 /// of each kind.
-fn run_and_kill(role: &str, folder: &Path, after: u64) -> Vec<(String, u64)> {
-    let mut child = Process::new(std::env::current_exe().unwrap())
-        .args(["--exact", "sigkill::victim", "--nocapture", "--test-threads=1"])
-        .env(ROLE, role)
+fn run_and_kill(folder: &Path, after: u64) -> Vec<(String, u64)> {
+    let mut child = arbiter_isolation::this_test()
         .env(FOLDER, folder)
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
@@ -152,9 +140,12 @@ fn run_and_kill(role: &str, folder: &Path, after: u64) -> Vec<(String, u64)> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn s6_log_and_vote_survive_sigkill() {
+    if let Some(folder) = std::env::var_os(FOLDER) {
+        write_for_ever(Path::new(&folder)).await;
+    }
     let folder = tempfile::tempdir().unwrap();
     for round in 0..25_u64 {
-        let newest = run_and_kill("log", folder.path(), 1 + round * 7 % 40);
+        let newest = run_and_kill(folder.path(), 1 + round * 7 % 40);
         let mut log = open_log(folder.path());
         let state = log.get_log_state().await.unwrap();
         let first = state.last_purged_log_id.map_or(0, |purged| purged.index + 1);
@@ -192,9 +183,12 @@ async fn wait_until_released(mut released: tokio::sync::watch::Receiver<()>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn s6_a_whole_node_survives_sigkill() {
+    if let Some(folder) = std::env::var_os(FOLDER) {
+        commit_for_ever(Path::new(&folder)).await;
+    }
     let folder = tempfile::tempdir().unwrap();
     for round in 0..8_u64 {
-        let newest = run_and_kill("node", folder.path(), 1 + round * 11 % 60);
+        let newest = run_and_kill(folder.path(), 1 + round * 11 % 60);
         let node = RaftNode::open(alone(folder.path())).await.unwrap();
         until_leading(&node).await;
         node.confirm_leadership(Duration::from_secs(30)).await.unwrap();

@@ -16,17 +16,14 @@ mod disks;
 mod doctor;
 mod ec2;
 mod endings;
-mod faulty_disk;
 mod flood;
 #[cfg(test)]
 mod folders;
 #[cfg(test)]
 mod formation;
-mod forwarding;
 #[cfg(test)]
 #[path = "../../../arbiter-raft/tests/cluster/found_alone.rs"]
 mod found_alone;
-mod full_disk;
 #[cfg(test)]
 mod identity;
 #[cfg(test)]
@@ -36,9 +33,7 @@ mod majority;
 #[cfg(test)]
 mod members;
 #[cfg(test)]
-mod mtu;
-#[cfg(test)]
-mod name_servers;
+mod namespaced;
 #[cfg(test)]
 mod notifications;
 mod operating;
@@ -58,8 +53,6 @@ mod restart;
 mod rights;
 #[cfg(test)]
 mod rotation;
-#[cfg(test)]
-mod sandbox;
 #[cfg(test)]
 mod secrets;
 #[cfg(test)]

@@ -105,20 +105,6 @@ fn memory_kib(pid: rustix::process::Pid) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_waits_for_a_busy_leader_that_reads_a_policy() {
-    let cluster = Cluster::start(&Plan::default()).await;
-    let (version, toml) = cluster.policy(ONE).await;
-    // Longer than a follower waits for other commands.
-    let busy = HostFault::Busy(Duration::from_secs(9));
-    let Some(fault) = FaultyHost::of(cluster.pid(WITNESS), busy).await else { return };
-    let change = apply(version + 1, toml);
-    let (previewed, _) = tokio::join!(cluster.preview(ONE, change.clone()), cluster.accepted(TWO, change));
-    previewed.unwrap();
-    fault.heal().await;
-    assert_eq!(cluster.policy(ONE).await.0, version + 1);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_largest_policy_has_a_preview_from_a_follower() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     let (version, toml) = cluster.policy(ONE).await;
@@ -176,4 +162,27 @@ async fn requests_with_strange_and_large_policies_cost_the_leader_neither_its_of
     assert!(slowest < SOON && memory < MEMORY_MAX_KIB, "{slowest:?}, {memory} KiB");
     let after = cluster.until_well().await;
     assert_eq!((before.leader, before.term, before.epoch), (after.leader, after.term, after.epoch));
+}
+
+mod namespaced {
+    use super::*;
+    use arbiter_isolation::in_namespaces_async;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_follower_waits_for_a_busy_leader_that_reads_a_policy() {
+        in_namespaces_async(async {
+            let cluster = Cluster::start(&Plan::default()).await;
+            let (version, toml) = cluster.policy(ONE).await;
+            // Longer than a follower waits for other commands.
+            let busy = HostFault::Busy(Duration::from_secs(9));
+            let fault = FaultyHost::of(cluster.pid(WITNESS), busy).await;
+            let change = apply(version + 1, toml);
+            let (previewed, _) =
+                tokio::join!(cluster.preview(ONE, change.clone()), cluster.accepted(TWO, change));
+            previewed.unwrap();
+            fault.heal().await;
+            assert_eq!(cluster.policy(ONE).await.0, version + 1);
+        })
+        .await;
+    }
 }

@@ -1,6 +1,6 @@
 //! Nodes without the permission to ping, and nodes without AWS credentials.
 
-use crate::cluster::{Cluster, ONE, Plan, TWO, WITNESS, has_alarm, without_ping};
+use crate::cluster::{Cluster, ONE, Plan, TWO, WITNESS, has_alarm, without};
 use arbiter_core::bad_days::bad_day;
 use arbiter_proto::v1;
 use rustix::process::{Pid, geteuid};
@@ -61,36 +61,42 @@ async fn a_node_keeps_only_the_capability_to_ping_even_if_root_starts_it() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_without_the_permission_to_ping_says_how_to_grant_it_and_still_votes() {
-    bad_day("no-right-to-ping");
-    let mut cluster = Cluster::prepare(&Plan::default()).await;
-    let file = cluster.folder().join("cluster.toml");
-    let text = std::fs::read_to_string(&file).unwrap();
-    std::fs::write(&file, text + PING).unwrap();
-    let Some(command) = without_ping(&cluster.command(ONE)).await else {
-        eprintln!("not tested here: this user may ping, and the right can't be taken away");
-        return;
-    };
-    cluster.start_node(WITNESS);
-    cluster.start_by(ONE, command);
-    // Without its vote there would be no leader.
-    let broken =
-        |status: &v1::StatusReply| has_alarm(status, "probe-broken", "ping-2") && status.voters_heard == 2;
-    let status = cluster.until_status(ONE, "two nodes, one of which can't ping", broken).await;
-    let says = format!(
-        "no permission to send ICMP echo (neither a datagram nor a raw socket): grant it by one of: `setcap \
-         cap_net_raw+ep {}`; `AmbientCapabilities=CAP_NET_RAW` in the systemd unit; or `sysctl -w \
-         net.ipv4.ping_group_range=\"0 2147483647\"`, which covers IPv6 as well",
-        env!("CARGO_BIN_EXE_arbiterd")
-    );
-    let log = cluster.log(ONE);
-    let line = format!(
-        "WARN arbiterd::build: a probe can't be sent or received: {says} code=\"probe-broken\" subject=strongswan-1"
-    );
-    assert!(log.contains(&line), "{log}");
-    let alarm = status.alarms.iter().find(|alarm| alarm.code == "probe-broken").unwrap();
-    assert_eq!(alarm.detail, format!("from strongswan-1: {says}"));
-    // A probe that can't be sent says nothing about its target.
-    assert!(!has_alarm(&status, "gateway-down", TWO.name()), "{:?}", status.alarms);
+mod namespaced {
+    use super::*;
+    use arbiter_isolation::in_namespaces_async;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_node_without_the_permission_to_ping_says_how_to_grant_it_and_still_votes() {
+        bad_day("no-right-to-ping");
+        in_namespaces_async(async {
+            let mut cluster = Cluster::prepare(&Plan::default()).await;
+            let file = cluster.folder().join("cluster.toml");
+            let text = std::fs::read_to_string(&file).unwrap();
+            std::fs::write(&file, text + PING).unwrap();
+            // A new network namespace permits no unprivileged ICMP sockets either.
+            let command = without("net_raw", &cluster.command(ONE));
+            cluster.start_node(WITNESS);
+            cluster.start_by(ONE, command);
+            // Without its vote there would be no leader.
+            let broken =
+                |status: &v1::StatusReply| has_alarm(status, "probe-broken", "ping-2") && status.voters_heard == 2;
+            let status = cluster.until_status(ONE, "two nodes, one of which can't ping", broken).await;
+            let says = format!(
+                "no permission to send ICMP echo (neither a datagram nor a raw socket): grant it by one of: `setcap \
+                 cap_net_raw+ep {}`; `AmbientCapabilities=CAP_NET_RAW` in the systemd unit; or `sysctl -w \
+                 net.ipv4.ping_group_range=\"0 2147483647\"`, which covers IPv6 as well",
+                env!("CARGO_BIN_EXE_arbiterd")
+            );
+            let log = cluster.log(ONE);
+            let line = format!(
+                "WARN arbiterd::build: a probe can't be sent or received: {says} code=\"probe-broken\" subject=strongswan-1"
+            );
+            assert!(log.contains(&line), "{log}");
+            let alarm = status.alarms.iter().find(|alarm| alarm.code == "probe-broken").unwrap();
+            assert_eq!(alarm.detail, format!("from strongswan-1: {says}"));
+            // A probe that can't be sent says nothing about its target.
+            assert!(!has_alarm(&status, "gateway-down", TWO.name()), "{:?}", status.alarms);
+    })
+    .await;
+    }
 }

@@ -48,49 +48,6 @@ async fn assert_few_terms_since(before: &v1::StatusReply, cluster: &mut Cluster)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn many_routes_moved_by_hand_delay_no_failover_on_slow_disks() {
-    // The product's defaults: with longer times, a leader outlasts more writes.
-    let plan = Plan { election_timeout: ["600ms", "900ms"], dispatch_window: None, ..Plan::default() };
-    let mut cluster = Cluster::prepare(&plan).await;
-    let others: Vec<_> = (0..40).map(|n| format!("10.20.{n}.0/24")).collect();
-    let point_others_at = |cluster: &Cluster, interface| {
-        edit(cluster, |world| {
-            for other in others.iter().map(|it| Destination::parse(it).unwrap()) {
-                world.set_route(Act::by_hand(0), TABLE_2, &other, Target::of_id(interface)).unwrap();
-            }
-        });
-    };
-    point_others_at(&cluster, INTERFACE_1);
-    let more = format!(
-        "[[route]]\nname = \"other\"\ntable = \"{TABLE_2}\"\ndestinations = {others:?}\n\
-         paths = [\"tunnel-1\", \"tunnel-2\"]\nimportance = 200\n"
-    );
-    start_with(&mut cluster, |text| {
-        text.replace("drift_grace = \"2s\"", "drift_grace = \"2m\"")
-            .replace("heartbeat_interval = \"250ms\"\n", "")
-            + &more
-    });
-    let is_well =
-        |it: &v1::StatusReply| it.held.is_empty() && it.routes.iter().filter(|it| it.right).count() == 42;
-    let before = cluster.until_status(ONE, "all routes right", is_well).await;
-    let mut slow_disks = Vec::new();
-    for member in ALL {
-        let slow = HostFault::SlowSync(Duration::from_millis(100));
-        let Some(fault) = FaultyHost::of(cluster.pid(member), slow).await else { return };
-        slow_disks.push(fault);
-    }
-
-    point_others_at(&cluster, INTERFACE_2);
-    let is_seen = |it: &v1::StatusReply| it.routes.iter().filter(|it| it.observed == "tunnel-2").count() > 40;
-    cluster.until("the moved routes", async |it| it.status(WITNESS, true).await.ok().filter(is_seen)).await;
-    // The leader records the drift, and no election may come of that. This is long enough for twice as many as are tolerated.
-    tokio::time::sleep(Duration::from_secs(20)).await;
-    cluster.tunnels[0].fall_silent().await;
-    until_routed_to(&mut cluster, TABLE_1, INTERFACE_2).await;
-    assert_few_terms_since(&before, &mut cluster).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_route_fails_over_although_no_connection_reaches_the_leader() {
     let mut cluster = Cluster::prepare(&Plan::default()).await;
     let links = Links::towards(WITNESS, &cluster).await;
@@ -259,4 +216,60 @@ async fn a_drain_fails_if_the_standby_opens_no_tunnel() {
     tokio::time::sleep(Duration::from_secs(5)).await;
     let moves = cluster.mutations().iter().filter(|call| call.action == "AssociateAddress").count();
     assert_eq!((holder(&cluster).as_str(), moves), (INTERFACE_1, 2));
+}
+
+mod namespaced {
+    use super::*;
+    use arbiter_isolation::in_namespaces_async;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn many_routes_moved_by_hand_delay_no_failover_on_slow_disks() {
+        in_namespaces_async(async {
+            // The product's defaults: with longer times, a leader outlasts more writes.
+            let plan =
+                Plan { election_timeout: ["600ms", "900ms"], dispatch_window: None, ..Plan::default() };
+            let mut cluster = Cluster::prepare(&plan).await;
+            let others: Vec<_> = (0..40).map(|n| format!("10.20.{n}.0/24")).collect();
+            let point_others_at = |cluster: &Cluster, interface| {
+                edit(cluster, |world| {
+                    for other in others.iter().map(|it| Destination::parse(it).unwrap()) {
+                        world.set_route(Act::by_hand(0), TABLE_2, &other, Target::of_id(interface)).unwrap();
+                    }
+                });
+            };
+            point_others_at(&cluster, INTERFACE_1);
+            let more = format!(
+                "[[route]]\nname = \"other\"\ntable = \"{TABLE_2}\"\ndestinations = {others:?}\n\
+                 paths = [\"tunnel-1\", \"tunnel-2\"]\nimportance = 200\n"
+            );
+            start_with(&mut cluster, |text| {
+                text.replace("drift_grace = \"2s\"", "drift_grace = \"2m\"")
+                    .replace("heartbeat_interval = \"250ms\"\n", "")
+                    + &more
+            });
+            let is_well = |it: &v1::StatusReply| {
+                it.held.is_empty() && it.routes.iter().filter(|it| it.right).count() == 42
+            };
+            let before = cluster.until_status(ONE, "all routes right", is_well).await;
+            let mut slow_disks = Vec::new();
+            for member in ALL {
+                let slow = HostFault::SlowSync(Duration::from_millis(100));
+                let fault = FaultyHost::of(cluster.pid(member), slow).await;
+                slow_disks.push(fault);
+            }
+
+            point_others_at(&cluster, INTERFACE_2);
+            let is_seen =
+                |it: &v1::StatusReply| it.routes.iter().filter(|it| it.observed == "tunnel-2").count() > 40;
+            cluster
+                .until("the moved routes", async |it| it.status(WITNESS, true).await.ok().filter(is_seen))
+                .await;
+            // The leader records the drift, and no election may come of that. This is long enough for twice as many as are tolerated.
+            tokio::time::sleep(Duration::from_secs(20)).await;
+            cluster.tunnels[0].fall_silent().await;
+            until_routed_to(&mut cluster, TABLE_1, INTERFACE_2).await;
+            assert_few_terms_since(&before, &mut cluster).await;
+        })
+        .await;
+    }
 }

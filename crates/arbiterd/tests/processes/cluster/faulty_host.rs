@@ -1,7 +1,7 @@
 //! Faults of a host during a test: `strace` fails or delays the system calls of a process, as a faulty disk or a busy processor does.
 
 use super::PATIENCE;
-use rustix::process::{Pid, Signal, geteuid, kill_process};
+use rustix::process::{Pid, Signal, kill_process};
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -38,12 +38,9 @@ pub struct FaultyHost {
 }
 
 impl FaultyHost {
-    /// Starts the fault for a process. `None` if the test can't do that here and `ARBITER_TEST_WITHOUT_NAMESPACES` allows to skip it.
-    pub async fn of(pid: Pid, fault: HostFault) -> Option<Self> {
-        if std::env::var_os("ARBITER_TEST_WITHOUT_NAMESPACES").is_some() {
-            eprintln!("not tested here, as requested: {fault:?}");
-            return None;
-        }
+    /// Starts the fault for a process. The test must run in namespaces, where it may trace its processes.
+    pub async fn of(pid: Pid, fault: HostFault) -> Self {
+        arbiter_isolation::require_programs(&["strace"]);
         let injection = fault.injection();
         let (calls, _) = injection.split_once(':').unwrap();
         let mut strace = Command::new("strace")
@@ -53,18 +50,14 @@ impl FaultyHost {
             .stderr(Stdio::piped())
             .kill_on_drop(true)
             .spawn()
-            .expect("`strace` is there: scripts/lab packages installs it");
+            .unwrap();
         let mut said = String::new();
         let mut words = BufReader::new(strace.stderr.take().unwrap());
         tokio::time::timeout(PATIENCE, words.read_line(&mut said)).await.unwrap().unwrap();
-        if said.contains("Operation not permitted") && !geteuid().is_root() {
-            eprintln!("not tested here: {fault:?}; only root may change the system calls of a node");
-            return None;
-        }
         assert!(said.contains(" attached"), "{said}");
         // Read the rest of its output, or `strace` would block.
         tokio::spawn(async move { tokio::io::copy(&mut words, &mut tokio::io::sink()).await });
-        Some(Self { strace })
+        Self { strace }
     }
 
     /// Ends the fault.

@@ -17,7 +17,7 @@ pub use file::{Addresses, Plan, cluster_toml, node_address, probe};
 pub use links::Links;
 pub use probe_target::ProbeTarget;
 pub use process::{arbiterd, last_error, output, started_by};
-pub use rights::{without, without_ping};
+pub use rights::without;
 pub use small_disk::SmallDisk;
 pub use trust::Pki;
 
@@ -54,6 +54,8 @@ const ANSWER_WITHIN: Duration = Duration::from_mins(5);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// The most clusters at once. With more of them, a small machine becomes so slow that tests fail.
+///
+/// This limits `cargo test`. nextest has a process for each test, so `.config/nextest.toml` has the same limit.
 static ROOM: Semaphore = Semaphore::const_new(2);
 
 /// One of the three nodes of the reference case.
@@ -202,11 +204,6 @@ impl Cluster {
     /// The same with another file.
     pub fn start_node_with(&mut self, member: Member, file: &Path) {
         self.start_by(member, self.command_with(member, file));
-    }
-
-    /// Starts a node whose data folder is on a small disk.
-    pub fn start_on(&mut self, member: Member, disk: &SmallDisk) {
-        self.start_by(member, disk.on(&self.command(member)));
     }
 
     /// Starts a node with a command of the test.

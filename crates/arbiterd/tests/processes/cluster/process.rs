@@ -15,7 +15,7 @@ pub fn arbiterd(folder: &Path) -> Command {
     command
 }
 
-/// The same command, started through another program that replaces itself with it (`nsenter`, `setpriv`). Environment and pid
+/// The same command, started through another program that replaces itself with it (`setpriv`). Environment and pid
 /// stay the same.
 pub fn started_by(program: &str, args: &[&str], command: &Command) -> Command {
     let command = command.as_std();

@@ -1,68 +1,17 @@
 //! Two hosts and the cable between them, each in its own network namespace. The test runs on the near host, a server on
 //! the far one.
 
+use arbiter_isolation::execute;
 use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::os::fd::AsFd;
-use std::process::{Child, ChildStdin, ChildStdout, Command, Output, Stdio};
-
-/// Set when the test runs on the near host already.
-const INSIDE: &str = "ARBITER_EC2_TEST_INSIDE";
-
-/// Set on hosts that permit no network namespaces: then these tests are skipped.
-const WITHOUT: &str = "ARBITER_TEST_WITHOUT_NAMESPACES";
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
 /// The far host's address, from a network that is reserved for examples (RFC 5737).
 pub const FAR: &str = "192.0.2.2";
 
 /// The far host's hardware address, from the locally administered range.
 const FAR_HARDWARE: &str = "02:00:00:00:00:02";
-
-/// A program in a new network namespace, without the AWS and proxy settings of the user who runs the tests.
-fn unshared(words: &[&str]) -> Command {
-    // `ip` may be in a folder that is not in the user's PATH.
-    let path = std::env::var("PATH").unwrap_or_default() + ":/usr/sbin:/sbin";
-    let mut program = Command::new("unshare");
-    program.args(words).env(INSIDE, "1").env("PATH", path);
-    for (name, _) in std::env::vars_os() {
-        let text = name.to_string_lossy().to_ascii_uppercase();
-        if text.starts_with("AWS_") || text.ends_with("_PROXY") {
-            program.env_remove(name);
-        }
-    }
-    program
-}
-
-fn ended(mut program: Command) -> Output {
-    program.output().unwrap_or_else(|error| panic!("unshare (Debian: util-linux): {error}"))
-}
-
-/// Returns true on the near host. Elsewhere it runs `test` there with `environment`, and returns false.
-pub fn inside(test: &str, environment: &[(&str, &str)]) -> bool {
-    if std::env::var_os(INSIDE).is_some() {
-        return true;
-    }
-    if std::env::var_os(WITHOUT).is_some() {
-        eprintln!("{WITHOUT} is set: {test} is left out");
-        return false;
-    }
-    let ways: [&[&str]; 2] = [&["--net"], &["--user", "--map-root-user", "--net"]];
-    let tried = ways.map(|words| (words, ended(unshared(&[words, &["ip", "link", "show"]].concat()))));
-    let Some((words, _)) = tried.iter().find(|(_, output)| output.status.success()) else {
-        let why = tried.map(|(_, output)| String::from_utf8_lossy(&output.stderr).into_owned()).concat();
-        panic!(
-            "no network namespace can be made, or `ip` is missing (scripts/lab packages): {why}; or set {WITHOUT}"
-        );
-    };
-    let me = std::env::current_exe().unwrap();
-    let again = [words, &[me.to_str().unwrap(), "--exact", test, "--nocapture"][..]].concat();
-    let mut program = unshared(&again);
-    program.envs(environment.iter().copied());
-    let output = ended(program);
-    let text = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && text.contains("1 passed"), "{text}");
-    false
-}
 
 /// The cable and a shell on the far host, which ends with the test.
 pub struct Cable {
@@ -81,7 +30,8 @@ impl Drop for Cable {
 impl Cable {
     /// Connects both hosts.
     pub fn plug() -> Self {
-        let mut shell = unshared(&["--net", "sh"]);
+        let mut shell = Command::new("unshare");
+        shell.args(["--net", "sh"]);
         let mut shell = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let (stdin, stdout) = (shell.stdin.take().unwrap(), BufReader::new(shell.stdout.take().unwrap()));
         let mut cable = Self { shell, stdin, stdout };
@@ -95,8 +45,7 @@ impl Cable {
             "ip link set near up".to_owned(),
             format!("ip neigh add {FAR} lladdr {FAR_HARDWARE} dev near nud permanent"),
         ];
-        let near = near.join(" && ");
-        assert!(Command::new("sh").args(["-c", &near]).status().unwrap().success(), "{near}");
+        execute("sh", &["-c", &near.join(" && ")]);
         cable.on_far(&format!("ip addr add {FAR}/24 dev far"));
         cable.reconnect();
         cable

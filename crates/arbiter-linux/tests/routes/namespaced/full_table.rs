@@ -2,9 +2,10 @@
 //!
 //! For the figures with a full internet table, run this test with `ROUTES=1000000`, `--release` and `--nocapture`.
 
+use super::host::{cables, ip, run};
 use crate::fake::ours;
-use crate::namespace::{cables, inside, ip, run};
 use crate::site::{CORE, policy, route, state};
+use arbiter_isolation::in_namespaces;
 use arbiter_linux::{Fence, HostRoutes, Kernel as _, Netlink, reconcile};
 use rustix::time::{ClockId, clock_gettime};
 use std::fs::File;
@@ -90,45 +91,44 @@ async fn measured<T>(step: &str, work: impl Future<Output = T>) -> T {
 
 #[test]
 fn a_large_table_neither_fills_the_memory_nor_blocks_the_runtime() {
-    if !inside("full_table::a_large_table_neither_fills_the_memory_nor_blocks_the_runtime") {
-        return;
-    }
-    cables();
-    let count = std::env::var("ROUTES").map_or(ROUTES, |count| count.parse().unwrap());
-    change("add", count);
-    let part = "172.16.3.128/25 via 10.10.1.7 dev lan1 proto 4 metric 20 table 254";
-    ip("route add 172.16.3.128/25 via 10.10.1.7 proto 4 metric 20");
-    run(async {
-        let folder = tempfile::tempdir().unwrap();
-        let host_routes = HostRoutes::new(CORE, Arc::new(Netlink), Fence::open(folder.path()).unwrap());
-        let host_routes = Arc::new(host_routes);
-        for (entry, tunnel) in [(7, 1), (8, 2), (9, 1)] {
-            let set =
-                measured("a route is set", host_routes.carry_out(&state(tunnel, entry), &route(1))).await;
-            assert!(set.unwrap().changed);
-        }
-        let shadowed_by = async {
-            loop {
-                let shown = measured("the leader asks", host_routes.show(&policy())).await;
-                assert_eq!(shown.routes[&route(1)].via, ours(1).via);
-                if let Some(by) = &shown.routes[&route(1)].shadowed_by {
-                    break by.clone();
+    in_namespaces(|| {
+        cables();
+        let count = std::env::var("ROUTES").map_or(ROUTES, |count| count.parse().unwrap());
+        change("add", count);
+        let part = "172.16.3.128/25 via 10.10.1.7 dev lan1 proto 4 metric 20 table 254";
+        ip("route add 172.16.3.128/25 via 10.10.1.7 proto 4 metric 20");
+        run(async {
+            let folder = tempfile::tempdir().unwrap();
+            let host_routes = HostRoutes::new(CORE, Arc::new(Netlink), Fence::open(folder.path()).unwrap());
+            let host_routes = Arc::new(host_routes);
+            for (entry, tunnel) in [(7, 1), (8, 2), (9, 1)] {
+                let set =
+                    measured("a route is set", host_routes.carry_out(&state(tunnel, entry), &route(1))).await;
+                assert!(set.unwrap().changed);
+            }
+            let shadowed_by = async {
+                loop {
+                    let shown = measured("the leader asks", host_routes.show(&policy())).await;
+                    assert_eq!(shown.routes[&route(1)].via, ours(1).via);
+                    if let Some(by) = &shown.routes[&route(1)].shadowed_by {
+                        break by.clone();
+                    }
                 }
-            }
-        };
-        assert_eq!(timeout(PATIENCE, shadowed_by).await.unwrap(), part);
+            };
+            assert_eq!(timeout(PATIENCE, shadowed_by).await.unwrap(), part);
 
-        let (_states, receiver) = watch::channel(Arc::new(state(1, 9)));
-        tokio::spawn(reconcile(host_routes, receiver));
-        sleep(Duration::from_secs(1)).await;
-        spawn_blocking(|| ip("route del 172.16.3.0/24 proto 90")).await.unwrap();
-        let restored = async {
-            while !Netlink.has(&ours(1)).await.unwrap() {
-                sleep(Duration::from_millis(1)).await;
-            }
-        };
-        measured("a lost route is restored", timeout(PATIENCE, restored)).await.unwrap();
-        let removed = spawn_blocking(move || change("del", count.min(ROUTES)));
-        measured("another program removes 100,000 routes", removed).await.unwrap();
+            let (_states, receiver) = watch::channel(Arc::new(state(1, 9)));
+            tokio::spawn(reconcile(host_routes, receiver));
+            sleep(Duration::from_secs(1)).await;
+            spawn_blocking(|| ip("route del 172.16.3.0/24 proto 90")).await.unwrap();
+            let restored = async {
+                while !Netlink.has(&ours(1)).await.unwrap() {
+                    sleep(Duration::from_millis(1)).await;
+                }
+            };
+            measured("a lost route is restored", timeout(PATIENCE, restored)).await.unwrap();
+            let removed = spawn_blocking(move || change("del", count.min(ROUTES)));
+            measured("another program removes 100,000 routes", removed).await.unwrap();
+        });
     });
 }

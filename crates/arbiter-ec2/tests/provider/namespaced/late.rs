@@ -1,9 +1,10 @@
 //! A request that was given up does not arrive later, however long the network was interrupted.
 
-use crate::cable::{Cable, FAR, inside};
+use super::cable::{Cable, FAR};
 use crate::calls::*;
 use arbiter_control::provider::Provider;
 use arbiter_core::rules::proves;
+use arbiter_isolation::{in_namespaces, in_namespaces_with};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -86,7 +87,7 @@ impl Server {
 }
 
 fn certificate() -> Arc<rustls::ServerConfig> {
-    let pem = include_bytes!("far.pem");
+    let pem = include_bytes!("../far.pem");
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ServerConfig::builder_with_provider(provider);
     let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
@@ -179,47 +180,46 @@ async fn a_call_is_given_up(way: &str) {
 #[test]
 fn a_call_that_was_given_up_never_arrives() {
     proves("dispatch.ends-at-timeout");
-    if inside("late::a_call_that_was_given_up_never_arrives", &[]) {
+    in_namespaces(|| {
         Runtime::new().unwrap().block_on(a_call_is_given_up("http"));
-    }
+    });
 }
 
 #[test]
 fn a_call_that_was_given_up_never_arrives_with_tls() {
-    if inside("late::a_call_that_was_given_up_never_arrives_with_tls", &[("SSL_CERT_FILE", TRUSTED)]) {
+    in_namespaces_with(&[("SSL_CERT_FILE", TRUSTED)], || {
         Runtime::new().unwrap().block_on(a_call_is_given_up("https"));
-    }
+    });
 }
 
 /// What the proxy has received already is beyond this host. The rest must not reach the proxy later.
 #[test]
 fn a_call_that_was_given_up_never_arrives_at_a_proxy() {
     let environment = [("SSL_CERT_FILE", TRUSTED), ("HTTPS_PROXY", PROXY)];
-    if inside("late::a_call_that_was_given_up_never_arrives_at_a_proxy", &environment) {
+    in_namespaces_with(&environment, || {
         Runtime::new().unwrap().block_on(a_call_is_given_up("proxy"));
-    }
+    });
 }
 
 #[test]
 fn a_call_of_a_process_that_stands_still_never_arrives() {
-    if !inside("late::a_call_of_a_process_that_stands_still_never_arrives", &[]) {
-        return;
-    }
-    let mut cable = Cable::plug();
-    let server = Server::start(&cable, "http");
-    // Its tasks run only inside `block_on`.
-    let process = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    process.block_on(async {
-        let ec2 = connect(settings(&server.url)).await;
-        ec2.warm_up().await.unwrap();
-        cable.disconnect();
-        tokio::spawn(async move { ec2.mutate(&move_route(), SHORT.as_millis() as u64).await });
-        eventually("the call to be written", async || (server.outstanding() > 0).then_some(())).await;
-    });
-    Runtime::new().unwrap().block_on(async {
-        let left = server.left().await;
-        cable.reconnect();
-        all_has_arrived(&server).await;
-        assert_eq!((left, server.mutations()), (0, vec![]));
+    in_namespaces(|| {
+        let mut cable = Cable::plug();
+        let server = Server::start(&cable, "http");
+        // Its tasks run only inside `block_on`.
+        let process = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        process.block_on(async {
+            let ec2 = connect(settings(&server.url)).await;
+            ec2.warm_up().await.unwrap();
+            cable.disconnect();
+            tokio::spawn(async move { ec2.mutate(&move_route(), SHORT.as_millis() as u64).await });
+            eventually("the call to be written", async || (server.outstanding() > 0).then_some(())).await;
+        });
+        Runtime::new().unwrap().block_on(async {
+            let left = server.left().await;
+            cable.reconnect();
+            all_has_arrived(&server).await;
+            assert_eq!((left, server.mutations()), (0, vec![]));
+        });
     });
 }

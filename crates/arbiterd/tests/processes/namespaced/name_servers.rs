@@ -1,6 +1,7 @@
 //! A name server dies. Each look-up then takes five seconds, and EC2 closes the connections that are still open.
 
-use crate::cluster::{ALL, Cluster, Member, Plan, TWO, has_alarm, started_by};
+use crate::cluster::{ALL, Cluster, Member, Plan, TWO, has_alarm};
+use arbiter_isolation::{execute, in_namespaces_async};
 use arbiter_lab::calllog::Outcome;
 use arbiter_lab::faults::{Effect, Fault, Silence};
 use std::net::{Ipv4Addr, UdpSocket};
@@ -22,9 +23,8 @@ struct NameServer {
 }
 
 impl NameServer {
-    /// `None` if this process may not use port 53.
-    fn start(address: Ipv4Addr) -> Option<Self> {
-        let socket = UdpSocket::bind((address, 53)).ok()?;
+    fn start(address: Ipv4Addr) -> Self {
+        let socket = UdpSocket::bind((address, 53)).unwrap();
         // So that the thread notices its end.
         socket.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
         let (answers, ends) = (Arc::new(AtomicBool::new(true)), Arc::new(AtomicBool::new(false)));
@@ -38,7 +38,7 @@ impl NameServer {
                 }
             }
         });
-        Some(Self { answers, ends })
+        Self { answers, ends }
     }
 
     fn die(&self) {
@@ -68,41 +68,39 @@ fn answer(asked: &[u8]) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_route_moves_while_the_first_name_server_is_dead_and_an_alarm_names_it() {
-    let (Some(first), Some(_second)) = (NameServer::start(FIRST), NameServer::start(SECOND)) else {
-        eprintln!("not tested here: only root may use port 53");
-        return;
-    };
-    let mut cluster = Cluster::prepare(&Plan::default()).await;
-    let file = cluster.folder().join("resolv.conf");
-    std::fs::write(&file, format!("nameserver {FIRST}\nnameserver {SECOND}\n")).unwrap();
-    // Each node sees this file as /etc/resolv.conf, and nobody else does.
-    let script = "mount --bind \"$0\" /etc/resolv.conf && exec \"$@\"";
-    let around = ["--mount", "sh", "-c", script, file.to_str().unwrap()];
-    for member in ALL {
-        let mut command = cluster.command(member);
-        command.env("AWS_ENDPOINT_URL_EC2", format!("http://ec2.test:{}", cluster.ec2.addr().port()));
-        cluster.start_by(member, started_by("unshare", &around, &command));
-    }
-    cluster.until_well().await;
-    first.die();
-    // A read uses at least four connections at once.
-    let closes = Effect::LoseRequest { silence: Silence::Close };
-    cluster.ec2.faults().set(Fault::on("*", closes)).unwrap();
-    let lost = |it: &Cluster, member: Member| {
-        let calls = it.ec2.calls().since(0).calls;
-        let of_it = calls.iter().filter(|call| call.caller.as_deref() == Some(&*member.access_key()));
-        of_it.filter(|call| call.outcome == Outcome::NeverArrived).count()
-    };
-    let all_lost = async |it: &mut Cluster| ALL.iter().all(|member| lost(it, *member) >= 4).then_some(());
-    cluster.until("all connections closed", all_lost).await;
-    cluster.ec2.faults().clear();
-    cluster.tunnels[0].fall_silent().await;
-    cluster.until_on(TWO, "private-1", "tunnel-2").await;
-    let named = cluster
-        .until_status(TWO, "the alarm", |status| has_alarm(status, "names-slow", &status.leader))
-        .await;
-    let alarm = named.alarms.iter().find(|alarm| alarm.code == "names-slow").unwrap();
-    let says = format!("the name server {FIRST} does not answer");
-    assert!(alarm.detail.contains(&says), "{}", alarm.detail);
-    cluster.check_safety().await;
+    in_namespaces_async(async {
+        let (first, _second) = (NameServer::start(FIRST), NameServer::start(SECOND));
+        let mut cluster = Cluster::prepare(&Plan::default()).await;
+        let file = cluster.folder().join("resolv.conf");
+        std::fs::write(&file, format!("nameserver {FIRST}\nnameserver {SECOND}\n")).unwrap();
+        execute("mount", &["--bind", file.to_str().unwrap(), "/etc/resolv.conf"]);
+        for member in ALL {
+            let mut command = cluster.command(member);
+            command.env("AWS_ENDPOINT_URL_EC2", format!("http://ec2.test:{}", cluster.ec2.addr().port()));
+            cluster.start_by(member, command);
+        }
+        cluster.until_well().await;
+        first.die();
+        // A read uses at least four connections at once.
+        let closes = Effect::LoseRequest { silence: Silence::Close };
+        cluster.ec2.faults().set(Fault::on("*", closes)).unwrap();
+        let lost = |it: &Cluster, member: Member| {
+            let calls = it.ec2.calls().since(0).calls;
+            let of_it = calls.iter().filter(|call| call.caller.as_deref() == Some(&*member.access_key()));
+            of_it.filter(|call| call.outcome == Outcome::NeverArrived).count()
+        };
+        let all_lost = async |it: &mut Cluster| ALL.iter().all(|member| lost(it, *member) >= 4).then_some(());
+        cluster.until("all connections closed", all_lost).await;
+        cluster.ec2.faults().clear();
+        cluster.tunnels[0].fall_silent().await;
+        cluster.until_on(TWO, "private-1", "tunnel-2").await;
+        let named = cluster
+            .until_status(TWO, "the alarm", |status| has_alarm(status, "names-slow", &status.leader))
+            .await;
+        let alarm = named.alarms.iter().find(|alarm| alarm.code == "names-slow").unwrap();
+        let says = format!("the name server {FIRST} does not answer");
+        assert!(alarm.detail.contains(&says), "{}", alarm.detail);
+        cluster.check_safety().await;
+    })
+    .await;
 }

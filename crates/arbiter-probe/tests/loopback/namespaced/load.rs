@@ -1,17 +1,14 @@
 //! A thousand targets on one node.
 
-use crate::support::{PATIENCE, echo, icmp_permitted, prober, until, within};
+use crate::support::{PATIENCE, echo, prober, until, within};
 use arbiter_control::prober::Prober;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::policy::Probe;
+use arbiter_isolation::in_namespaces_async;
 use arbiter_probe::SocketProber;
 use std::sync::mpsc;
 use std::time::Duration;
-use tokio::sync::Mutex;
 use tokio::time::Instant;
-
-/// These tests would disturb each other.
-static ALONE: Mutex<()> = Mutex::const_new(());
 
 const TARGETS: u64 = 1_000;
 
@@ -23,29 +20,29 @@ const ROUNDS: u64 = 5;
 
 #[tokio::test]
 async fn a_thousand_targets_neither_drift_nor_pile_up() {
-    if !icmp_permitted() {
-        return;
-    }
-    let _alone = ALONE.lock().await;
-    let prober = prober();
-    let probes = (0..TARGETS).map(|number| {
-        let target = format!("127.7.{}.{}", number / 250, number % 250 + 1);
-        // Long timeouts, so that a slow machine causes no bursts.
-        Probe {
-            interval_ms: INTERVAL_MS,
-            timeout_min_ms: 400,
-            timeout_max_ms: 2_000,
-            ..echo(&target, &target)
+    in_namespaces_async(async {
+        let prober = prober();
+        let probes = (0..TARGETS).map(|number| {
+            let target = format!("127.7.{}.{}", number / 250, number % 250 + 1);
+            // Long timeouts, so that a slow machine causes no bursts.
+            Probe {
+                interval_ms: INTERVAL_MS,
+                timeout_min_ms: 400,
+                timeout_max_ms: 2_000,
+                ..echo(&target, &target)
+            }
+        });
+        prober.set_probes(probes.collect());
+        until(&prober, "all Up", || prober.snapshot().values().all(|status| status.state == Verdict::Up))
+            .await;
+        // Other load may disturb some rounds. Accumulation or drift would disturb all of them.
+        let deadline = Instant::now() + PATIENCE;
+        while let Err(wrong) = some_rounds(&prober).await {
+            eprintln!("{wrong}");
+            assert!(Instant::now() < deadline, "{wrong}");
         }
-    });
-    prober.set_probes(probes.collect());
-    until(&prober, "all Up", || prober.snapshot().values().all(|status| status.state == Verdict::Up)).await;
-    // Other load may disturb some rounds. Accumulation or drift would disturb all of them.
-    let deadline = Instant::now() + PATIENCE;
-    while let Err(wrong) = some_rounds(&prober).await {
-        eprintln!("{wrong}");
-        assert!(Instant::now() < deadline, "{wrong}");
-    }
+    })
+    .await;
 }
 
 /// Watches some rounds, and returns what was wrong.
@@ -106,29 +103,28 @@ async fn starve(prober: &SocketProber) {
 /// times. If the new one does not come Up either, the interval is too short at the moment.
 #[tokio::test]
 async fn a_thousand_targets_are_up_again_once_a_starved_host_has_recovered() {
-    if !icmp_permitted() {
-        return;
-    }
-    let _alone = ALONE.lock().await;
-    let (mut interval_ms, mut faults) = (200, 0);
-    loop {
-        let prober = thousand(interval_ms);
-        if all_come_up(&prober).await {
-            starve(&prober).await;
+    in_namespaces_async(async {
+        let (mut interval_ms, mut faults) = (200, 0);
+        loop {
+            let prober = thousand(interval_ms);
             if all_come_up(&prober).await {
-                return;
+                starve(&prober).await;
+                if all_come_up(&prober).await {
+                    return;
+                }
+                drop(prober);
+                if all_come_up(&thousand(interval_ms)).await {
+                    faults += 1;
+                    assert!(
+                        faults < 3,
+                        "once starved it stays Down, every {interval_ms} ms, and a new one does not"
+                    );
+                    continue;
+                }
             }
-            drop(prober);
-            if all_come_up(&thousand(interval_ms)).await {
-                faults += 1;
-                assert!(
-                    faults < 3,
-                    "once starved it stays Down, every {interval_ms} ms, and a new one does not"
-                );
-                continue;
-            }
+            assert!(interval_ms < 5_000, "a thousand targets are never Up, even every {interval_ms} ms");
+            interval_ms *= 2;
         }
-        assert!(interval_ms < 5_000, "a thousand targets are never Up, even every {interval_ms} ms");
-        interval_ms *= 2;
-    }
+    })
+    .await;
 }

@@ -1,0 +1,126 @@
+//! Detours in the real kernel, which says where it would send a packet.
+
+use super::host::{ip, run};
+use arbiter_core::rules::proves;
+use arbiter_isolation::{execute, in_namespaces};
+use arbiter_linux::{
+    DETOURS_TABLE, DetourRoutes, LINK, Netlink, check_link, check_own_tunnels, masquerades, present_detours,
+    routed_within, set_detours, withdraw,
+};
+use std::net::Ipv4Addr;
+use std::process::Command;
+
+const SITE: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 10, 0, 0), 16);
+
+/// The interface through which a packet from the VPC to the site leaves that came from this one. `None` if it is refused.
+fn leaves(from: &str) -> Option<String> {
+    let asked = format!("route get 10.10.3.10 from 172.16.3.10 iif {from}");
+    let output = Command::new("ip").args(asked.split(' ')).output().unwrap();
+    let text = String::from_utf8(output.stdout).unwrap();
+    let dev = text.split_whitespace().skip_while(|word| *word != "dev").nth(1);
+    dev.map(str::to_owned).filter(|_| output.status.success())
+}
+
+#[test]
+fn packets_take_at_most_one_detour() {
+    proves("detour.no-loop");
+    in_namespaces(|| {
+        for (n, name) in ["vpc", "tunnel", LINK].into_iter().enumerate() {
+            ip(&format!("link add {name} type veth peer name far{n}"));
+            ip(&format!("link set far{n} up"));
+        }
+        ip("address add 172.16.1.157/24 dev vpc");
+        ip("address add 169.254.100.2/30 dev tunnel");
+        ip(&format!("address add 169.254.74.1/24 dev {LINK}"));
+        ["vpc", "tunnel", LINK].iter().for_each(|name| drop(ip(&format!("link set {name} up"))));
+        std::fs::write("/proc/sys/net/ipv4/ip_forward", "1").unwrap();
+        ip("route add default via 172.16.1.1");
+        ip("route add 10.10.0.0/16 dev tunnel");
+        let over_link = |n: u8| DetourRoutes {
+            through: [(SITE, Ipv4Addr::new(169, 254, 74, n))].into(),
+            spared: [].into(),
+        };
+        run(async {
+            let check = || check_link(&[SITE], Some([172, 16, 1, 157].into()));
+            assert!(check().await.unwrap_err().contains("table 7400"));
+            ip(&format!("rule add pref 92 not iif lo lookup {DETOURS_TABLE}"));
+            assert!(check().await.unwrap_err().contains("over the link"));
+            ip(&format!("rule add pref 90 iif {LINK} to 10.10.0.0/16 lookup 7401"));
+            ip(&format!("rule add pref 91 iif {LINK} to 10.10.0.0/16 unreachable"));
+            assert!(check_own_tunnels(&[SITE]).await.unwrap_err().contains("table 7401 has no route"));
+            ip("route add 10.10.0.0/16 dev tunnel table 7401");
+            assert_eq!(check_own_tunnels(&[SITE]).await, Ok(()));
+            assert_eq!(check().await, Ok(vec![SITE]));
+            let ways = || ["vpc", LINK].map(leaves);
+            let some = |name: &str| Some(name.to_owned());
+            assert_eq!(ways(), [some("tunnel"), some("tunnel")]);
+
+            let none = DetourRoutes::default();
+            for _ in 0..2 {
+                set_detours(&none, &over_link(2)).await.unwrap();
+                assert_eq!(present_detours().await, Ok(over_link(2)));
+            }
+            assert_eq!(ways(), [some(LINK), some("tunnel")]);
+            assert!(
+                ip("route get 10.10.3.10").contains("dev tunnel"),
+                "the gateway's own probes take no detour"
+            );
+            set_detours(&over_link(2), &over_link(3)).await.unwrap();
+            let table = ip(&format!("route show table {DETOURS_TABLE}"));
+            assert!(table.contains("via 169.254.74.3") && table.lines().count() == 1, "{table}");
+
+            // A partner with a part of the site's network has a tunnel of its own.
+            ip("route add 10.10.3.0/24 dev vpc table 220");
+            let [partner, part, branch] =
+                [[10, 10, 3, 0], [10, 10, 4, 0], [10, 20, 0, 0]].map(|it| (it.into(), 24));
+            let ready = check_link(&[branch, partner, part, SITE], None).await;
+            assert_eq!(ready, Ok(vec![part, SITE]), "other sites take no detour, and prevent none");
+            let mut spared = routed_within(&[SITE]).await.unwrap();
+            assert!(spared.remove(&SITE) && ways()[0] == some(LINK));
+            let sparing = DetourRoutes { spared, ..over_link(3) };
+            set_detours(&over_link(3), &sparing).await.unwrap();
+            assert_eq!((present_detours().await.as_ref(), &ways()[0]), (Ok(&sparing), &some("tunnel")));
+            set_detours(&sparing, &over_link(3)).await.unwrap();
+
+            // The reverse path filter asks for the way back to the private host.
+            std::fs::write("/proc/sys/net/ipv4/conf/vpc/rp_filter", "2").unwrap();
+            assert_eq!(ways(), [some(LINK), some("tunnel")]);
+            ip(&format!("rule add pref 93 iif {LINK} unreachable"));
+            assert_eq!(
+                ways(),
+                [None, some("tunnel")],
+                "a rule that does not name the site drops each detour"
+            );
+            assert!(check().await.unwrap_err().contains("name the site's networks"));
+            ip("rule delete pref 93");
+
+            // The interface of the tunnel disappears, and its routes with it.
+            ip("link delete tunnel");
+            assert_eq!(ways(), [some(LINK), None], "no loop, and nothing leaves unencrypted");
+            assert_eq!(withdraw(&Netlink).await.unwrap().len(), 1, "as all routes of Route Arbiter");
+            ip(&format!("link delete {LINK}"));
+            assert!(check().await.unwrap_err().contains("no interface"));
+        });
+    });
+}
+
+#[test]
+fn a_connection_that_is_masqueraded_is_noticed() {
+    in_namespaces(|| {
+        ip("link add tunnel type veth peer name far");
+        ip("address add 169.254.100.2/30 dev tunnel");
+        ip("address add 172.16.1.157/32 dev lo");
+        ["lo", "tunnel", "far"].iter().for_each(|name| drop(ip(&format!("link set {name} up"))));
+        ip("route add 10.0.0.0/8 dev tunnel");
+        let rules = "table ip nat { chain out { type nat hook postrouting priority srcnat; ip daddr 10.20.0.0/16 masquerade; }; }";
+        execute("nft", &[rules]);
+        let socket = std::net::UdpSocket::bind("172.16.1.157:0").unwrap();
+        ["10.10.0.1:9", "10.20.0.1:9"].iter().for_each(|to| assert_eq!(socket.send_to(b"x", to).unwrap(), 1));
+        run(async {
+            let (branch, wide) = (([10, 20, 0, 0].into(), 16), ([10, 0, 0, 0].into(), 8));
+            assert_eq!(masquerades(&[SITE], &[]).await, Ok(None));
+            assert_eq!(masquerades(&[branch], &[wide]).await, Ok(Some([10, 20, 0, 1].into())));
+            assert_eq!(masquerades(&[wide], &[branch]).await, Ok(None));
+        });
+    });
+}
