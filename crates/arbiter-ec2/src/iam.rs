@@ -187,21 +187,13 @@ mod tests {
         IamPolicy::parse(&document(extent)).unwrap().actions()
     }
 
-    /// Compares the text with the file, or rewrites the file if `UPDATE_GOLDEN` is set.
     #[test]
     fn the_file_in_deploy_is_what_this_code_makes() {
         for (file, made) in
             [("iam-policy.json", document(EXAMPLE)), ("iam-policy-addresses.json", with_addresses())]
         {
             let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../deploy").join(file);
-            if std::env::var_os("UPDATE_GOLDEN").is_some() {
-                std::fs::write(&path, &made).unwrap();
-            }
-            assert_eq!(
-                std::fs::read_to_string(&path).unwrap(),
-                made,
-                "deploy/{file} differs; if that is meant: UPDATE_GOLDEN=1 cargo test -p arbiter-ec2 --lib"
-            );
+            expectorate::assert_contents(path, &made);
         }
     }
 

@@ -55,23 +55,15 @@ fn rendered(tunnel: &Tunnel) -> Files {
     tunnel.ends().iter().flat_map(of).collect()
 }
 
-/// Compares all files with `tests/golden/CASE`, or rewrites them if `UPDATE_GOLDEN` is set.
+/// Compares all files with `tests/golden/CASE`.
 #[track_caller]
 fn check(case: &str, files: Files) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(case);
     for (path, file) in files {
         let golden = folder.join(&path);
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
-            std::fs::create_dir_all(golden.parent().unwrap()).unwrap();
-            std::fs::write(&golden, &file.text).unwrap();
-        }
-        let expected = std::fs::read_to_string(&golden).unwrap_or_default();
-        assert!(
-            file.text == expected,
-            "{case}/{path} differs; if that is meant: UPDATE_GOLDEN=1 cargo test -p arbiter-setup\n\
-             --- expected\n{expected}\n--- found\n{}",
-            file.text
-        );
+        // expectorate makes no folder for a new case.
+        std::fs::create_dir_all(golden.parent().unwrap()).unwrap();
+        expectorate::assert_contents(golden, &file.text);
     }
 }
 

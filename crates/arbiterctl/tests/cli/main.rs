@@ -1,5 +1,5 @@
 //! Runs the real program against a fake node: all views as text and as JSON, all help texts, errors and exit codes. The
-//! expected output is in `tests/golden/`. `UPDATE_GOLDEN=1 cargo test -p arbiterctl` rewrites it: review the diff like code.
+//! expected output is in `tests/golden/`. `EXPECTORATE=overwrite` rewrites it: review the diff like code.
 
 #![expect(clippy::unwrap_used, reason = "what helps a test may panic as the test may")]
 

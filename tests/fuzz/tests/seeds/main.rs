@@ -26,13 +26,14 @@ fn files() -> Vec<Sample> {
 fn seeds_are_what_the_program_writes() {
     for (target, name, bytes) in files().into_iter().chain(log::samples()).chain(wire::samples()) {
         let path = seeds_of(target).join(name);
-        if std::env::var_os("UPDATE_GOLDEN").is_some() {
+        // expectorate compares only texts, and many seeds are none. Its switch rewrites them, too.
+        if std::env::var_os("EXPECTORATE").is_some_and(|mode| mode == "overwrite") {
             std::fs::create_dir_all(seeds_of(target)).unwrap();
             std::fs::write(&path, &bytes).unwrap();
         }
         assert!(
             std::fs::read(&path).ok().as_ref() == Some(&bytes),
-            "{target}/{name} is out of date. To update it: UPDATE_GOLDEN=1 cargo test -p arbiter-fuzz --test seeds"
+            "{target}/{name} is out of date. To update it: EXPECTORATE=overwrite cargo test --workspace --test seeds"
         );
     }
 }
