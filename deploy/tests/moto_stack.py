@@ -86,7 +86,7 @@ def surroundings(url: str, network: str) -> dict:
     client("ssm", url).put_parameter(Name="/image", Type="String", Value="ami-12345678", Overwrite=True)
     subnets = ipaddress.ip_network(network).subnets(new_prefix=24)
     next(subnets)
-    for name, subnet, zone in zip(("Gateway1Subnet", "Gateway2Subnet", "WitnessSubnet"), subnets, "abc"):
+    for name, subnet, zone in zip(("Gateway1Subnet", "Gateway2Subnet", "WitnessSubnet"), subnets, "abc", strict=False):
         made = ec2.create_subnet(VpcId=vpc, CidrBlock=str(subnet), AvailabilityZone=f"eu-west-1{zone}")
         found[name] = made["Subnet"]["SubnetId"]
     for name in ("RouteTable1", "RouteTable2"):

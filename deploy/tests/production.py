@@ -7,6 +7,7 @@ IMAGE is the folder with the Debian of the instances and its mirror. PROGRAMS ha
 
 import contextlib
 import hashlib
+import itertools
 import json
 import os
 import re
@@ -223,7 +224,7 @@ class Way:
         said = (self.folder / "packets").read_text()
         answers = re.findall(r"^\[([0-9.]+)\] .* bytes from .* icmp_seq=([0-9]+) ", said, re.MULTILINE)
         times = [float(at) for at, _ in answers]
-        seen.gap = max(later - earlier for earlier, later in zip(times, times[1:]))
+        seen.gap = max(later - earlier for earlier, later in itertools.pairwise(times))
         # What was sent after the last answer was still on its way. The number is one of 16 bits.
         seen.lost = (int(answers[-1][1]) - int(answers[0][1]) + 1 - len(answers)) % 65536
         seen.sent = len(answers) + seen.lost
@@ -340,7 +341,8 @@ class Way:
             files = [system.root.parent / "console", system.root / "var/log/route-arbiter-boot.log"]
             texts = {file.name: file.read_text(errors="replace") for file in files if file.exists()}
             try:
-                texts["journal"] = system.inside("journalctl", "--no-pager", "-o", "cat", "-u", "arbiterd", "-u", "strongswan", "-u", "bird")
+                units = ["-u", "arbiterd", "-u", "strongswan", "-u", "bird"]
+                texts["journal"] = system.inside("journalctl", "--no-pager", "-o", "cat", *units)
             except RuntimeError as error:
                 texts["journal"] = str(error)
             said += [f"== {system.name}: {name}\n" + "\n".join(text.splitlines()[-40:]) for name, text in texts.items()]

@@ -1,4 +1,4 @@
-"""What CloudFormation does before it creates anything: it checks the patterns of the parameters and the `Rules`, and decides the conditions."""
+"""What CloudFormation does before it creates anything: it checks the parameters and the `Rules`, and decides the conditions."""
 
 import re
 
@@ -35,7 +35,7 @@ def decided(body: dict, given: dict) -> dict:
             case {"Ref": name} if name in given:
                 return given[name]
             case dict():
-                return {key: it for key, it in zip(term, map(decide, term.values())) if it != NO_VALUE}
+                return {key: it for key, it in zip(term, map(decide, term.values()), strict=True) if it != NO_VALUE}
             case list():
                 return [it for it in map(decide, term) if it != NO_VALUE]
         return term

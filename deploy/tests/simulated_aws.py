@@ -90,7 +90,11 @@ def correct_moto():
     elastic = itertools.count(238)
     elastic_ip_addresses.random_ip = lambda: f"54.223.192.{next(elastic)}"
     private = itertools.count(10)
-    elastic_network_interfaces.random_private_ip = lambda network: str(ipaddress.ip_network(network)[4 if network.endswith("/28") else next(private)])
+
+    def private_address(network: str) -> str:
+        return str(ipaddress.ip_network(network)[4 if network.endswith("/28") else next(private)])
+
+    elastic_network_interfaces.random_private_ip = private_address
     replace = RouteTables.replace_route
 
     def replace_route(self):

@@ -6,6 +6,7 @@
 import re
 import sys
 from pathlib import Path
+from typing import Any
 
 import yaml
 
@@ -37,7 +38,8 @@ class Loader(yaml.CSafeLoader):
     """Reads the short forms of functions, such as `!Ref`, as their long forms."""
 
 
-def function(loader: Loader, suffix: str, node: yaml.Node):
+def function(loader: Loader, suffix: str, node: yaml.ScalarNode | yaml.SequenceNode | yaml.MappingNode) -> dict[str, Any]:
+    value: Any
     if isinstance(node, yaml.ScalarNode):
         value = loader.construct_scalar(node)
         if suffix == "GetAtt":
@@ -52,8 +54,9 @@ def function(loader: Loader, suffix: str, node: yaml.Node):
 Loader.add_multi_constructor("!", function)
 
 
-def load(file: Path = FILE) -> dict:
-    return yaml.load(file.read_text(), Loader)
+def load(file: Path = FILE) -> dict[str, Any]:
+    body: dict[str, Any] = yaml.load(file.read_text(), Loader)
+    return body
 
 
 if __name__ == "__main__":

@@ -162,7 +162,7 @@ class FirstBoot(unittest.TestCase):
         issue = [f"pki issue {who}" for who in ("node/1", "node/2", "viewer/boot")]
         for command in ["pki init --cluster real", *issue, "tunnels secret pki/tunnel-1.psk"]:
             programs.run(f"arbiterctl {command}", cwd=self.world)
-        for node, secondary in zip(("gateway-1", "gateway-2"), moto_stack.SECONDARY.values()):
+        for node, secondary in zip(("gateway-1", "gateway-2"), moto_stack.SECONDARY.values(), strict=True):
             self.setUp()
             self.settings["STACK"] = "real"
             shutil.copytree(pki, self.world / "parameters", dirs_exist_ok=True)

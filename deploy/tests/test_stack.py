@@ -46,7 +46,7 @@ class Stack(unittest.TestCase):
             subnet = ipaddress.ip_network(f"172.16.{number}.0/24")
             self.assertIn(ipaddress.ip_address(made["private"]), subnet)
             self.assertEqual(node["zone"], f"eu-west-1{'abc'[number - 1]}")
-        for gateway, tunnel in zip(cluster["gateway"], cluster["tunnel"]):
+        for gateway, tunnel in zip(cluster["gateway"], cluster["tunnel"], strict=True):
             made = self.nodes[gateway["name"]]
             self.assertEqual(gateway["interface"], made["interface"])
             self.assertNotIn("instance", gateway, "a new instance with the same interface needs no new configuration")

@@ -152,7 +152,7 @@ class Tunnel:
             self.streams.append(subprocess.Popen(ping, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
         for end in ENDS:
             on(end, "sysctl", "-qw", "net.ipv4.ip_forward=1")
-            until(30, lambda: systems.counted(end))
+            until(30, lambda end=end: systems.counted(end))
 
     def installation_refuses_what_would_break_other_tunnels(self):
         peer = self.systems["peer-strongswan"]
@@ -211,7 +211,10 @@ class Tunnel:
 
     def limit_of_segments_survives_changes_of_nftables(self):
         gateway = self.systems["gateway"]
-        listed = lambda: "maxseg size set 1360" in gateway.inside("nft", "list", "table", "inet", "ipsec1")
+
+        def listed() -> bool:
+            return "maxseg size set 1360" in gateway.inside("nft", "list", "table", "inet", "ipsec1")
+
         for change in ("enable --now", "reload", "restart", "stop", "start"):
             gateway.inside("systemctl", *change.split(), "nftables")
             if not listed():
@@ -230,7 +233,8 @@ class Tunnel:
             until(60, self.is_up)
             if self.kind == "policy-based":
                 continue
-            until(30, lambda: f" src {ENDS[end][0]} " in on(end, "ip", "route", "get", "10.20.0.1" if end == "gateway" else "172.16.3.10"))
+            far = "10.20.0.1" if end == "gateway" else "172.16.3.10"
+            until(30, lambda end=end, far=far: f" src {ENDS[end][0]} " in on(end, "ip", "route", "get", far))
             on(end, "ip", "link", "delete", "ipsec1")
             if not self.is_down():
                 raise RuntimeError("the tunnel does not use its interface")

@@ -13,12 +13,12 @@ import sys
 KILL, ALLOW, ERRNO = 0x80000000, 0x7FFF0000, 0x00050000
 
 
-def settings(unit, name):
+def settings(unit: str, name: str) -> list[list[str]]:
     with open(unit, encoding="utf-8") as lines:
         return [line.split("=", 1)[1].split() for line in map(str.strip, lines) if line.startswith(name + "=")]
 
 
-def calls(word):
+def calls(word: str) -> set[str]:
     if not word.startswith("@"):
         return {word}
     command = ["systemd-analyze", "--no-pager", "syscall-filter", word]
@@ -27,7 +27,7 @@ def calls(word):
     return set().union(*map(calls, words))
 
 
-def main():
+def main() -> None:
     unit, program = sys.argv[1], sys.argv[2:]
     allowed = set().union(*(calls(word) for line in settings(unit, "SystemCallFilter") for word in line))
     refusal = settings(unit, "SystemCallErrorNumber")
