@@ -89,6 +89,11 @@ reasons() {
     if grep -q '^what failed:$' "$1"; then
         # A script that uses this file.
         sed '1,/^what failed:$/d' "$1"
+    elif grep -qE '^ +Summary \[' "$1"; then
+        # nextest: the line of each failed test, and the first lines from its panic on, without backtraces.
+        awk '/^ +Summary \[/ { ended = 1 } !ended || /^[ |]+([0-9]+:|at) / || /^[ |]*$/ { next }
+             /^ +[A-Z][A-Z +-]* \[ *[0-9.]+s\]/ { print; on = lines = 0; next }
+             / panicked at / { on = 1 } on && ++lines <= 12' "$1"
     elif grep -q '^test .* FAILED$\|^---- .* stdout ----$' "$1"; then
         # The first lines of each failed test, without backtraces.
         awk '/^failures:$/ { inside = !inside; on = 0 } inside && /^---- .* stdout ----$/ { on = 1; lines = 0 }

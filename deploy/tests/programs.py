@@ -1,14 +1,13 @@
-"""The real `arbiterd` and `arbiterctl`, if `scripts/templates` has found them."""
+"""The real `arbiterd` and `arbiterctl`, from the folder that `scripts/templates` names."""
 
 import os
 import subprocess
-import unittest
 
 FOLDER = os.environ.get("ARBITER_TEST_PROGRAMS", "")
 
-needed = unittest.skipUnless(FOLDER, "the programs are not built")
-
 
 def run(command: str, **more) -> str:
+    if not FOLDER:
+        raise RuntimeError("this test needs the programs: run it with `scripts/templates`")
     program, *words = command.split()
     return subprocess.run([f"{FOLDER}/{program}", *words], check=True, text=True, stdout=subprocess.PIPE, timeout=60, **more).stdout

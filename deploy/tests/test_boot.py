@@ -61,9 +61,13 @@ def doctor(*findings: dict) -> str:
     return json.dumps({"kind": "doctor", "findings": findings})
 
 
-@unittest.skipIf(os.environ.get("ARBITER_TEST_WITHOUT_NAMESPACES"), "without namespaces, as asked")
-@unittest.skipIf(os.geteuid() != 0, "the first boot needs root, on a copy of the files")
+@unittest.skipIf(os.environ.get("ARBITER_TEST_WITHOUT_ROOT"), "without root, as asked")
 class FirstBoot(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        if subprocess.run(["unshare", "--mount", "--net", "true"]).returncode != 0:
+            raise PermissionError("the first boot needs root and namespaces. To skip its tests, give the script `--without-root`")
+
     def setUp(self):
         self.world = Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.world / "programs").mkdir()
@@ -153,7 +157,6 @@ class FirstBoot(unittest.TestCase):
         self.write({"doctor": doctor(*waits, finding("not-permitted", "critical", subject="StopInstances"))})
         self.assertIn("nothing critical: not-permitted: StopInstances", self.boot()["Reason"])
 
-    @programs.needed
     def test_with_the_real_programs_both_gateways_get_the_one_tunnel_of_a_stack(self):
         with moto_stack.server() as url:
             parameters = GOOD | moto_stack.surroundings(url, GOOD["VpcNetwork"]) | OWNED | {"Router2": ""}

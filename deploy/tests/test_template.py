@@ -226,7 +226,6 @@ class Module(unittest.TestCase):
             self.assertEqual((DEPLOY / file).read_text().count('"vpn"'), 1)
 
 
-@programs.needed
 class TwoAccounts(unittest.TestCase):
     """Templates and modules have the documents that `arbiterd iam-policy` prints."""
 
