@@ -96,7 +96,7 @@ mod namespaced {
             assert_eq!(alarm.detail, format!("from strongswan-1: {says}"));
             // A probe that can't be sent says nothing about its target.
             assert!(!has_alarm(&status, "gateway-down", TWO.name()), "{:?}", status.alarms);
-    })
-    .await;
+        })
+        .await;
     }
 }
