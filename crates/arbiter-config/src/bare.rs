@@ -1,7 +1,6 @@
 //! Values as other formats write them: `yes`, a text without quotes, or several entries in one text.
 
-use crate::keys::{Holds, Key};
-use crate::sections::sections;
+use crate::keys::{Holds, Key, Section};
 use toml::de::DeTable;
 
 /// The flag that a word means.
@@ -37,7 +36,7 @@ pub(crate) struct BareValue<'t> {
 }
 
 /// Finds a value that TOML would accept with quotes, or as another word.
-pub(crate) fn value(line: &str) -> Option<BareValue<'_>> {
+pub(crate) fn value<'t>(line: &'t str, sections: &[Section]) -> Option<BareValue<'t>> {
     let code = line.split(" #").next().unwrap_or_default();
     let (key, value) = code.split_once('=')?;
     let (key, written) = (key.trim(), value.trim());
@@ -51,7 +50,7 @@ pub(crate) fn value(line: &str) -> Option<BareValue<'_>> {
     }
     let name = key.rsplit('.').next().unwrap_or_default();
     let keys: Vec<Key> =
-        sections().iter().flat_map(|section| &section.keys).filter(|key| key.name == name).copied().collect();
+        sections.iter().flat_map(|section| &section.keys).filter(|key| key.name == name).copied().collect();
     let is_flag = keys.iter().any(|key| matches!(key.holds, Holds::Flag));
     let inner = written.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     let meant = match (flag(written), inner) {
@@ -72,10 +71,11 @@ pub(crate) fn value(line: &str) -> Option<BareValue<'_>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sections::sections;
 
     #[test]
     fn only_values_that_are_no_toml_are_corrected() {
-        let corrected = |line| value(line).map(|value| value.corrected);
+        let corrected = |line| value(line, sections()).map(|value| value.corrected);
         for (line, meant) in [
             ("remediate = yes", "remediate = true"),
             ("  remediation.enabled=Off # for now", "remediation.enabled = false"),
@@ -100,7 +100,7 @@ mod tests {
         ] {
             assert_eq!(corrected(line), None, "{line}");
         }
-        let found = value("remediate =  yes # it").unwrap();
+        let found = value("remediate =  yes # it", sections()).unwrap();
         assert_eq!((found.at, found.written), (13, "yes"));
     }
 }

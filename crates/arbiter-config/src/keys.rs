@@ -4,7 +4,7 @@
 //! The numbers and flags of the policy are declared with their fields: `numbers!` in `arbiter_core::policy`.
 
 use crate::profile::Profile;
-use crate::writer::quoted;
+use crate::quote::quoted;
 use arbiter_core::policy::{Choice, Number};
 use arbiter_core::time::ExactMs;
 
@@ -196,7 +196,8 @@ impl Key {
         match self.without {
             Without::Refused => "required".to_owned(),
             Without::Default => {
-                let fast = Key { number: Profile::Fast.default_of(*self), ..*self }.example();
+                let fast =
+                    Key { number: Profile::Fast.default_of(self.name, self.number), ..*self }.example();
                 let usual = self.example();
                 let other = (fast != usual).then(|| format!("; `{fast}` with `profile = \"fast\"`"));
                 format!("`{usual}`{}", other.unwrap_or_default())

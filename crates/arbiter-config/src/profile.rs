@@ -1,6 +1,5 @@
 //! The key `profile`, which sets the defaults of all keys that decide how soon a failure is detected.
 
-use crate::keys::Key;
 use arbiter_core::choice;
 
 choice! {
@@ -25,10 +24,10 @@ const FAST: &[(&str, u64)] = &[
 ];
 
 impl Profile {
-    /// The default of a number or flag.
-    pub(crate) fn default_of(self, key: Key) -> u64 {
-        let own = FAST.iter().find(|(name, _)| self == Self::Fast && *name == key.name);
-        own.map_or(key.number, |(_, number)| *number)
+    /// The default of a number or flag. It is `usual`, unless this profile changes it.
+    pub(crate) fn default_of(self, key: &str, usual: u64) -> u64 {
+        let own = FAST.iter().find(|(name, _)| self == Self::Fast && *name == key);
+        own.map_or(usual, |(_, number)| *number)
     }
 }
 

@@ -6,7 +6,6 @@ use crate::duration;
 use crate::keys::{Holds, Key, Section, Without};
 use crate::lookalike::{inside, plain, trimmed, visible};
 use crate::profile::Profile;
-use crate::sections::sections;
 use arbiter_core::policy::{Choice, Number, nearest, outside, suggestion};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -40,8 +39,7 @@ pub(crate) struct Raw<'d> {
 
 impl<'c, 'd> Table<'c, 'd> {
     /// The whole file. Its keys are the version and the names of the sections.
-    pub(crate) fn top_level(context: &'c mut Context, raw: Raw<'d>) -> Self {
-        let sections = sections();
+    pub(crate) fn top_level(context: &'c mut Context, raw: Raw<'d>, sections: &[Section]) -> Self {
         let version = sections[0].keys.iter().map(|key| key.name);
         let keys: Vec<_> = version.chain(sections[1..].iter().map(Section::name)).collect();
         Self::with_keys(context, raw, "", "", &keys)
@@ -245,7 +243,7 @@ impl<'c, 'd> Table<'c, 'd> {
     pub(crate) fn numbers<T>(&mut self, numbers: &[Number<T>], profile: Profile, into: &mut T) {
         for number in numbers {
             let key = Key::of(number);
-            (number.set)(into, self.number(key).unwrap_or_else(|| profile.default_of(key)));
+            (number.set)(into, self.number(key).unwrap_or_else(|| profile.default_of(key.name, key.number)));
         }
     }
 

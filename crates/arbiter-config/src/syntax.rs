@@ -5,6 +5,7 @@ use crate::context::Context;
 use crate::lookalike::Lookalike;
 use crate::other_file::TextKind;
 use crate::problem::Found;
+use crate::sections::sections;
 use std::ops::Range;
 use toml::de::DeTable;
 
@@ -56,7 +57,7 @@ fn mistakes(text: &str) -> (Vec<Mistake>, String) {
         string = read.string;
         let at = |(from, length): (usize, usize)| start + from..start + from + length;
         let is_plain = read.first.is_none() && !in_string && string.is_none();
-        let bare = is_plain.then(|| bare::value(line)).flatten();
+        let bare = is_plain.then(|| bare::value(line, sections())).flatten();
         if let Some((what, help)) = mark(line).filter(|_| !in_string) {
             let (message, help) = (format!("this line is not TOML, but marks {what}"), help.to_owned());
             mistakes.push(Mistake { at: at((0, line.trim_end().len())), message, help });

@@ -3,13 +3,20 @@
 //! [`render_policy`] writes the old and the new policy, and only the keys that differ there are changed in the text. So this works for
 //! every section of the policy, and can't write a key that is no part of it.
 
-mod text;
+mod comments;
+mod file;
+mod list;
+mod table;
 
-use crate::{parse, parse_policy, render_policy};
+use crate::parse::{parse, parse_policy};
+use crate::render_policy;
 use arbiter_core::policy::Policy;
+use file::File;
+use list::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use text::{Change, Edit, Entry, Section, edited, sections};
+use table::Change;
+use toml_edit::{DocumentMut, Item, Table, TableLike};
 
 /// The first round can change defaults that depend on other keys, such as the observers of a probe. The second one writes these out,
 /// and the third one finds no difference.
@@ -40,9 +47,6 @@ pub fn with_policy(path: &Path, text: &str, policy: &Policy) -> Result<String, S
                 }
             }
             return Ok(new);
-        }
-        if !new.ends_with('\n') {
-            new.push('\n');
         }
         let Some(next) = changed(&new, &render_policy(&present), &render_policy(&wanted)) else { break };
         new = next;
@@ -80,99 +84,111 @@ fn without_found_instances(policy: &Policy, file: &Policy) -> Policy {
 
 /// The file with the differences between two rendered policies. The first one is the file's own.
 fn changed(file: &str, present: &str, wanted: &str) -> Option<String> {
-    let [written, present, wanted] = [sections(file)?, sections(present)?, sections(wanted)?];
-    let (mut edits, mut added, none) = (Vec::new(), String::new(), Section::default());
-    for name in present.keys().chain(wanted.keys()).collect::<BTreeSet<_>>() {
-        let [written, present, wanted] =
-            [&written, &present, &wanted].map(|all| all.get(name).unwrap_or(&none));
-        match (&written.entries[..], &present.entries[..], &wanted.entries[..]) {
-            ([], [present], [wanted]) => {
-                let lines = text::lines(&differences(present, wanted), "");
-                if !lines.is_empty() {
-                    added += &format!("\n[{name}]\n{lines}");
+    let mut file = File::parse(file)?;
+    let (present, wanted): (DocumentMut, DocumentMut) = (present.parse().ok()?, wanted.parse().ok()?);
+    let names: BTreeSet<_> = present.iter().chain(wanted.iter()).map(|(name, _)| name).collect();
+    for name in names {
+        let section = wanted.get(name);
+        let (present, wanted) = (rendered_tables(present.get(name)), rendered_tables(section));
+        match (file.section(name), &present[..], &wanted[..]) {
+            (None, [present], [wanted]) => {
+                let mut table = Item::Table(Table::new());
+                let changes = differences(present, wanted);
+                if !changes.is_empty() {
+                    table::change(&mut table, &changes);
+                    file.append(name, table);
                 }
             }
-            ([], _, new) => {
-                edits.extend(written.empty_list.clone().map(|line| (line, String::new())));
-                added.extend(new.iter().map(|entry| format!("\n{}", entry.text())));
+            (None, _, []) => {}
+            (None, _, _) => file.append(name, section?.clone()),
+            (Some(table), [present], [wanted]) if table.is_table_like() => {
+                table::change(table, &differences(present, wanted));
             }
-            ([table], [present], [wanted]) if !written.is_list => {
-                edits.extend(table.edits(&differences(present, wanted)))
+            (Some(list), present, wanted) => {
+                let places = arrangement(&list::tables(list), present, wanted)?;
+                list::arrange(list, &places)?;
             }
-            (written, present, wanted) => edits.extend(list_edits(written, present, wanted)?),
         }
     }
-    Some(edited(file, 0..file.len(), edits)? + &added)
+    Some(file.into_text())
 }
 
-fn differences<'t>(present: &Entry<'t>, wanted: &Entry<'t>) -> Vec<Change<'t>> {
-    let gone = present.keys().filter(|key| wanted.get(key).is_none());
-    let other = wanted.keys().filter(|key| wanted.get(key) != present.get(key));
-    other.chain(gone).map(|key| (key, wanted.get(key))).collect()
+/// In a rendered policy, each table has a header.
+fn rendered_tables(section: Option<&Item>) -> Vec<&Table> {
+    match section {
+        Some(Item::Table(table)) => vec![table],
+        Some(Item::ArrayOfTables(tables)) => tables.iter().collect(),
+        _ => Vec::new(),
+    }
+}
+
+fn differences<'t>(present: &'t Table, wanted: &'t Table) -> Vec<Change<'t>> {
+    let gone = present.iter().filter(|(key, _)| !wanted.contains_key(key));
+    let all = wanted.iter().chain(gone).map(|(key, _)| Change::as_in(wanted, key));
+    all.filter(|change| *change != Change::as_in(present, change.key)).collect()
 }
 
 /// What a rendered table is known by.
-fn identity<'t>(entry: &Entry<'t>) -> &'t str {
-    entry.get("name").unwrap_or(entry.text())
+fn identity(table: &Table) -> String {
+    table.get("name").map_or_else(|| table.to_string(), Item::to_string)
 }
 
-/// The tables of a list that stay take each other's places, in the wanted order. A new one follows the one before it.
-fn list_edits<'t>(
-    written: &[Entry<'t>],
-    mut present: &[Entry<'t>],
-    wanted: &[Entry<'t>],
-) -> Option<Vec<Edit>> {
-    let positions: BTreeMap<_, _> = wanted.iter().map(identity).zip(0_usize..).collect();
-    let (mut kept, mut places, mut gone) = (BTreeMap::new(), Vec::new(), Vec::new());
-    for table in written {
-        let is_several = |list: &&str| present.first().is_some_and(|it| it.get(list).is_none());
+/// What comes to stand at the place of each written table. The tables that stay take each other's places, in the wanted order. A new
+/// one follows the one before it.
+fn arrangement<'t>(
+    written: &[&dyn TableLike],
+    mut present: &[&'t Table],
+    wanted: &[&'t Table],
+) -> Option<Vec<Vec<Entry<'t>>>> {
+    let positions: BTreeMap<_, _> = wanted.iter().copied().map(identity).zip(0_usize..).collect();
+    let (mut kept, mut used) = (BTreeMap::new(), Vec::new());
+    for (index, table) in written.iter().enumerate() {
+        let is_several = |list: &&str| present.first().is_some_and(|it| !it.contains_key(list));
         let lists = SEVERAL.iter().map(|(list, _)| *list).filter(is_several);
+        let lengths = lists.filter_map(|list| Some(table.get(list)?.as_array()?.len()));
         let defines;
-        (defines, present) =
-            present.split_at_checked(lists.filter_map(|list| table.length(list)).product())?;
-        let Some((first, at)) = defines.iter().find_map(|it| Some((it, *positions.get(identity(it))?)))
-        else {
-            gone.push(table);
-            continue;
-        };
-        let (changes, count) = table_changes(table, defines, first, wanted.get(at..)?)?;
-        kept.insert(at, (table.with(&changes)?, count));
-        places.push(table);
+        (defines, present) = present.split_at_checked(lengths.product())?;
+        if let Some((first, at)) = defines.iter().find_map(|it| Some((*it, *positions.get(&identity(it))?))) {
+            let (changes, count) = table_changes(*table, defines, first, wanted.get(at..)?)?;
+            kept.insert(at, (Entry::Written { index, changes }, count));
+            used.push(index);
+        }
     }
-    if places.is_empty() && !wanted.is_empty() {
-        places.extend(gone.pop());
+    if used.is_empty() {
+        used.push(written.len().checked_sub(1)?);
     }
-    let (model, mut at, mut passed) = (written.first()?, 0, 0_usize);
-    let mut texts = vec![Vec::new(); places.len()];
-    while let Some(entry) = wanted.get(at) {
+    let mut places = vec![Vec::new(); written.len()];
+    let (mut at, mut passed) = (0, 0_usize);
+    while let Some(table) = wanted.get(at) {
         passed += usize::from(kept.contains_key(&at));
-        let (text, count) = kept.remove(&at).unwrap_or_else(|| (model.alike(entry), 1));
-        texts.get_mut(passed.saturating_sub(1))?.push(text);
+        let (entry, count) = kept.remove(&at).unwrap_or((Entry::New(table), 1));
+        places.get_mut(*used.get(passed.saturating_sub(1))?)?.push(entry);
         at += count;
     }
-    let replaced = places.iter().zip(&texts).map(|(table, texts)| table.replaced_by(texts));
-    Some(replaced.chain(gone.iter().map(|table| table.removed())).collect())
+    Some(places)
 }
 
 /// The changes of a table, and how many of `wanted` it then defines. If its routes no longer agree, only `first` stays in it.
 fn table_changes<'t>(
-    table: &Entry<'t>,
-    defines: &[Entry<'t>],
-    first: &Entry<'t>,
-    wanted: &[Entry<'t>],
+    table: &dyn TableLike,
+    defines: &[&'t Table],
+    first: &'t Table,
+    wanted: &[&'t Table],
 ) -> Option<(Vec<Change<'t>>, usize)> {
-    let becomes = wanted.first()?;
+    let becomes = *wanted.first()?;
     let mut changes = differences(first, becomes);
     let lists: Vec<_> =
         SEVERAL.into_iter().filter(|(list, one)| table.get(list).and(first.get(one)).is_some()).collect();
-    let is_listed = |(key, _): &Change<'_>| lists.iter().any(|(_, one)| one == key);
+    let is_listed = |change: &Change<'_>| lists.iter().any(|(_, one)| *one == change.key);
     let agreeing = defines.iter().zip(wanted).filter(|(old, new)| differences(old, new) == changes);
     if agreeing.count() == defines.len() && !changes.iter().any(is_listed) {
         return Some((changes, defines.len()));
     }
     changes.retain(|change| !is_listed(change));
-    changes.push(("name", becomes.get("name")));
-    changes.extend(lists.iter().flat_map(|(list, one)| [(*list, None), (*one, becomes.get(one))]));
+    changes.push(Change::as_in(becomes, "name"));
+    for (list, one) in lists {
+        changes.extend([Change { key: list, value: None }, Change::as_in(becomes, one)]);
+    }
     Some((changes, 1))
 }
 

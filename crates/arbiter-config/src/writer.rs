@@ -1,6 +1,7 @@
 //! Writes TOML tables key by key.
 
 use crate::keys::{Holds, Key};
+use crate::quote::quoted;
 use arbiter_core::policy::Number;
 use arbiter_core::time::ExactMs;
 use std::fmt::Display;
@@ -48,18 +49,4 @@ impl Page {
             }
         }
     }
-}
-
-/// A basic string of TOML, with quotes, backslashes and control characters escaped.
-pub(crate) fn quoted(text: &str) -> String {
-    let mut quoted = String::from('"');
-    for c in text.chars() {
-        match c {
-            '"' | '\\' => quoted.extend(['\\', c]),
-            c if c.is_control() => quoted.push_str(&format!("\\u{:04X}", u32::from(c))),
-            c => quoted.push(c),
-        }
-    }
-    quoted.push('"');
-    quoted
 }

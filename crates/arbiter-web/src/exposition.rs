@@ -1,90 +1,103 @@
-//! Writes Prometheus' text format, version 0.0.4, which `promtool` checks and every scraper reads.
+//! Collects metrics for Prometheus' text format, version 0.0.4, which `promtool` checks and every scraper reads.
 //!
-//! This does not use the Prometheus client library: each scrape converts one [`arbiter_control::Snapshot`], so there is no
-//! registry to keep, and the library only writes OpenMetrics, which `promtool check metrics` does not read.
+//! Each scrape converts one [`arbiter_control::Snapshot`]. So there is no registry, and the values go directly to the encoder.
 
-/// The type of a metric family.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    /// Goes up and down.
-    Gauge,
-    /// Only goes up while the process runs.
-    Counter,
-    /// Counts values in buckets.
-    Histogram,
-}
+use prometheus::TextEncoder;
+use prometheus::proto::{Bucket, Counter, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType};
 
-/// The text, to which one family after the other is added.
+/// The metric families, in the order of the text.
 #[derive(Debug, Default)]
 pub(super) struct Exposition {
-    text: String,
+    families: Vec<MetricFamily>,
 }
 
 /// A metric family: all samples with the same name.
-pub(super) struct Family<'a> {
-    text: &'a mut String,
-    name: &'static str,
-}
+pub(super) struct Family<'a>(&'a mut MetricFamily);
 
 /// Names and values of labels.
 pub(super) type Labels<'a> = &'a [(&'static str, &'a str)];
 
 impl Exposition {
     /// Begins a family. `help` is one line, shown by every tool that lists metrics.
-    pub fn family(&mut self, name: &'static str, kind: Kind, help: &str) -> Family<'_> {
-        let kind = match kind {
-            Kind::Gauge => "gauge",
-            Kind::Counter => "counter",
-            Kind::Histogram => "histogram",
-        };
-        self.push(&format!("# HELP {name} {}\n# TYPE {name} {kind}\n", escaped(help, false)));
-        Family { text: &mut self.text, name }
+    pub fn family(&mut self, name: &'static str, kind: MetricType, help: &str) -> Family<'_> {
+        let family = self.families.push_mut(MetricFamily::default());
+        family.set_name(name.to_owned());
+        family.set_help(help.to_owned());
+        family.set_field_type(kind);
+        Family(family)
     }
 
     /// A gauge without labels; without a sample if `value` is `None`.
     pub fn gauge(&mut self, name: &'static str, help: &str, value: impl Into<Option<f64>>) {
-        let mut family = self.family(name, Kind::Gauge, help);
+        let mut family = self.family(name, MetricType::GAUGE, help);
         if let Some(value) = value.into() {
             family.sample(&[], value);
         }
     }
 
     pub fn into_text(self) -> String {
-        self.text
-    }
-
-    fn push(&mut self, text: &str) {
-        self.text.push_str(text);
+        let mut text = String::new();
+        for family in self.families {
+            if let Err(error) = encode(family, &mut text) {
+                tracing::error!(%error, "a metric can't be written, and is left out");
+            }
+        }
+        text
     }
 }
 
+fn encode(mut family: MetricFamily, text: &mut String) -> prometheus::Result<()> {
+    if !family.get_metric().is_empty() {
+        return TextEncoder.encode_utf8(&[family], text);
+    }
+    // Every node describes all metrics, also those for which it has no value now. The encoder needs a sample for that.
+    family.mut_metric().push(Metric::default());
+    let with_sample = TextEncoder.encode_to_string(&[family])?;
+    text.extend(with_sample.split_inclusive('\n').filter(|line| line.starts_with('#')));
+    Ok(())
+}
+
 impl Family<'_> {
+    /// A sample of a counter or a gauge.
     pub fn sample(&mut self, labels: Labels<'_>, value: f64) {
-        self.write_sample("", labels, None, value);
+        if self.0.get_field_type() == MetricType::COUNTER {
+            let mut counter = Counter::default();
+            counter.set_value(value);
+            self.add(labels).set_counter(counter);
+        } else {
+            let mut gauge = Gauge::default();
+            gauge.set_value(value);
+            self.add(labels).set_gauge(gauge);
+        }
     }
 
     /// The samples of a histogram: `buckets` as (upper bound, number of values in this bucket), the last without a bound.
     pub fn histogram(&mut self, labels: Labels<'_>, buckets: &[(Option<f64>, u64)], sum: f64) {
-        let mut total = 0_u64;
+        let (mut bounded, mut total) = (Vec::new(), 0_u64);
         for (bound, count) in buckets {
             total = total.saturating_add(*count);
-            let bound = bound.map_or_else(|| "+Inf".to_owned(), |bound| bound.to_string());
-            self.write_sample("_bucket", labels, Some(&bound), number(total));
+            // The encoder adds the last bucket itself.
+            if let Some(bound) = bound {
+                let bucket = bounded.push_mut(Bucket::default());
+                bucket.set_upper_bound(*bound);
+                bucket.set_cumulative_count(total);
+            }
         }
-        self.write_sample("_sum", labels, None, sum);
-        self.write_sample("_count", labels, None, number(total));
+        let mut histogram = Histogram::default();
+        histogram.set_bucket(bounded);
+        histogram.set_sample_count(total);
+        histogram.set_sample_sum(sum);
+        self.add(labels).set_histogram(histogram);
     }
 
-    fn write_sample(&mut self, suffix: &str, labels: Labels<'_>, bound: Option<&str>, value: f64) {
-        let le = bound.map(|bound| ("le", bound));
-        let labels: Vec<String> = labels
-            .iter()
-            .copied()
-            .chain(le)
-            .map(|(name, value)| format!("{name}=\"{}\"", escaped(value, true)))
-            .collect();
-        let labels = if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
-        self.text.push_str(&format!("{}{suffix}{labels} {value}\n", self.name));
+    fn add(&mut self, labels: Labels<'_>) -> &mut Metric {
+        let pairs = labels.iter().map(|&(name, value)| {
+            let mut pair = LabelPair::default();
+            pair.set_name(name.to_owned());
+            pair.set_value(value.to_owned());
+            pair
+        });
+        self.0.mut_metric().push_mut(Metric::from_label(pairs.collect()))
     }
 }
 
@@ -99,20 +112,6 @@ pub(super) const fn flag(set: bool) -> f64 {
     if set { 1.0 } else { 0.0 }
 }
 
-/// Escapes a text. Quotation marks are escaped in label values, but not in help texts.
-fn escaped(text: &str, quotes: bool) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '\\' => escaped.push_str("\\\\"),
-            '\n' => escaped.push_str("\\n"),
-            '"' if quotes => escaped.push_str("\\\""),
-            other => escaped.push(other),
-        }
-    }
-    escaped
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -120,7 +119,7 @@ mod tests {
     #[test]
     fn characters_that_end_a_line_or_a_value_are_escaped() {
         let mut text = Exposition::default();
-        let mut family = text.family("a_ratio", Kind::Gauge, "with \"quotes\",\na line and a \\");
+        let mut family = text.family("a_ratio", MetricType::GAUGE, "with \"quotes\",\na line and a \\");
         family.sample(&[("path", "x\"} 1\ny\\")], 0.25);
         assert_eq!(
             text.into_text(),
@@ -130,9 +129,16 @@ mod tests {
     }
 
     #[test]
+    fn a_family_without_samples_is_still_described() {
+        let mut text = Exposition::default();
+        text.gauge("age_seconds", "h", None);
+        assert_eq!(text.into_text(), "# HELP age_seconds h\n# TYPE age_seconds gauge\n");
+    }
+
+    #[test]
     fn buckets_are_cumulative_and_the_last_one_has_no_bound() {
         let mut text = Exposition::default();
-        let mut family = text.family("t_seconds", Kind::Histogram, "h");
+        let mut family = text.family("t_seconds", MetricType::HISTOGRAM, "h");
         family.histogram(
             &[("stage", "s")],
             &[(Some(0.005), 2), (Some(1.0), 0), (Some(2.5), 1), (None, 4)],

@@ -3,7 +3,7 @@
 //! The number of label values is bounded: ids of the policy in force, codes, and fixed lists. Texts of peers or of EC2 never
 //! become labels.
 
-use super::exposition::{Exposition, Kind, flag, number};
+use super::exposition::{Exposition, flag, number};
 use super::health;
 use arbiter_control::{BOUNDS_MS, Counters, Examined, Histogram, Snapshot, Stage};
 use arbiter_core::command::Mode;
@@ -13,6 +13,7 @@ use arbiter_core::health::{Code, Urgency};
 use arbiter_core::majority::majority_of;
 use arbiter_core::report::{Carries, ReportedProbe};
 use arbiter_core::verdict::Judgement;
+use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
 use std::collections::{BTreeMap, BTreeSet};
 
 const VERDICTS: [(Verdict, &str); 3] =
@@ -21,7 +22,7 @@ const VERDICTS: [(Verdict, &str); 3] =
 /// All metrics in Prometheus' text format, except for the certificate.
 pub fn write(snapshot: &Snapshot, lease_ms: u64) -> String {
     let mut text = Exposition::default();
-    text.family("arbiter_build_info", Kind::Gauge, "The running version, as a label; the value is always 1.")
+    text.family("arbiter_build_info", GAUGE, "The running version, as a label; the value is always 1.")
         .sample(&[("version", env!("CARGO_PKG_VERSION"))], 1.0);
     consensus(&mut text, snapshot, lease_ms);
     traffic(&mut text, snapshot);
@@ -91,7 +92,7 @@ fn consensus(text: &mut Exposition, snapshot: &Snapshot, lease_ms: u64) {
     );
     let mut ages = text.family(
         "arbiter_report_age_seconds",
-        Kind::Gauge,
+        GAUGE,
         "Maximum age of the newest report that this node has of each node.",
     );
     for node in &state.policy.nodes {
@@ -107,7 +108,7 @@ fn traffic(text: &mut Exposition, snapshot: &Snapshot) {
     let mut away = 0;
     let mut each = text.family(
         "arbiter_route_right",
-        Kind::Gauge,
+        GAUGE,
         "1 if the route is on its committed path, and that path is Up.",
     );
     for route in &policy.routes {
@@ -142,7 +143,7 @@ fn traffic(text: &mut Exposition, snapshot: &Snapshot) {
         flag(state.overrides.mode == Mode::Observe),
     );
     let mut slot =
-        text.family("arbiter_remediating", Kind::Gauge, "1 while the gateway is being stopped and started.");
+        text.family("arbiter_remediating", GAUGE, "1 while the gateway is being stopped and started.");
     for gateway in &policy.gateways {
         let open = state.slot.as_ref().is_some_and(|slot| slot.gateway == gateway.id);
         slot.sample(&[("gateway", &gateway.id.0)], flag(open));
@@ -151,7 +152,7 @@ fn traffic(text: &mut Exposition, snapshot: &Snapshot) {
 
 fn flows(text: &mut Exposition, snapshot: &Snapshot) {
     let help = "What the traffic of a route does: 1 for what it does now, 0 for the others.";
-    let mut family = text.family("arbiter_route_flow", Kind::Gauge, help);
+    let mut family = text.family("arbiter_route_flow", GAUGE, help);
     for (route, traffic) in &snapshot.flows {
         for flow in Flow::ALL {
             family.sample(&[("route", route.as_str()), ("flow", flow.name())], flag(flow == traffic.flow));
@@ -187,7 +188,7 @@ fn one_of_three<'a>(
     label: &'static str,
     judged: impl Iterator<Item = (&'a str, Option<&'a Judgement>)>,
 ) {
-    let mut family = text.family(name, Kind::Gauge, help);
+    let mut family = text.family(name, GAUGE, help);
     for (id, judgement) in judged {
         let holds = judgement.map_or(Verdict::Unknown, |judgement| judgement.verdict);
         for (verdict, word) in VERDICTS {
@@ -211,13 +212,13 @@ fn tunnels(text: &mut Exposition, snapshot: &Snapshot) {
     };
     family(
         "arbiter_tunnel_bytes_total",
-        Kind::Counter,
+        COUNTER,
         "Bytes that a tunnel of this node's gateway has carried since the node was started.",
         [|carries| carries.received_total, |carries| carries.sent_total],
     );
     family(
         "arbiter_tunnel_bytes_per_second",
-        Kind::Gauge,
+        GAUGE,
         "What a tunnel of this node's gateway carries now.",
         [|carries| carries.received, |carries| carries.sent],
     );
@@ -229,8 +230,7 @@ fn alarms(text: &mut Exposition, snapshot: &Snapshot) {
     for alarm in &snapshot.alarms {
         *raised.entry(alarm.code).or_default() += 1;
     }
-    let mut family =
-        text.family("arbiter_alarms", Kind::Gauge, "Active alarms that this node knows, by code.");
+    let mut family = text.family("arbiter_alarms", GAUGE, "Active alarms that this node knows, by code.");
     for code in Code::ALL {
         let raised = raised.get(code).copied().unwrap_or(0);
         family.sample(&[("code", code.name()), ("urgency", code.urgency().name())], count(raised));
@@ -252,7 +252,7 @@ fn subjects(text: &mut Exposition, snapshot: &Snapshot) {
     let raised: BTreeSet<_> =
         snapshot.alarms.iter().map(|it| (it.code, names.get(it.subject.as_str()))).collect();
     let help = "1 for each active alarm, with what it is about if that has a name in the policy.";
-    let mut family = text.family("arbiter_alarm_active", Kind::Gauge, help);
+    let mut family = text.family("arbiter_alarm_active", GAUGE, help);
     for (code, subject) in raised {
         let labels = [("code", code.name())].into_iter().chain(subject.map(|subject| ("subject", *subject)));
         family.sample(&labels.collect::<Vec<_>>(), 1.0);
@@ -273,7 +273,7 @@ fn examination(text: &mut Exposition, snapshot: &Snapshot) {
     );
     let mut family = text.family(
         "arbiter_examination_findings",
-        Kind::Gauge,
+        GAUGE,
         "Leader only: findings of the last examination, by urgency; `arbiterctl doctor` lists them.",
     );
     // The urgency `info` never counts as a finding.
@@ -299,7 +299,7 @@ fn probes(text: &mut Exposition, snapshot: &Snapshot) {
         .filter_map(|probe| Some((&*probe.id.0, own?.0.probes.get(&probe.id)?)))
         .collect();
     let mut family = |name, help, value: fn(&ReportedProbe) -> Option<f64>| {
-        let mut family = text.family(name, Kind::Gauge, help);
+        let mut family = text.family(name, GAUGE, help);
         for (id, probe) in &reported {
             if let Some(value) = value(probe) {
                 family.sample(&[("probe", id)], value);
@@ -331,7 +331,7 @@ fn probes(text: &mut Exposition, snapshot: &Snapshot) {
 fn acting(text: &mut Exposition, snapshot: &Snapshot) {
     let mut calls = text.family(
         "arbiter_calls_total",
-        Kind::Counter,
+        COUNTER,
         "Mutating calls of this process by outcome; no-answer means that the outcome is not known.",
     );
     for action in Counters::ACTIONS {
@@ -342,7 +342,7 @@ fn acting(text: &mut Exposition, snapshot: &Snapshot) {
     }
     let mut stages = text.family(
         "arbiter_failover_stage_seconds",
-        Kind::Histogram,
+        HISTOGRAM,
         "Duration of each stage of a failover: seen (verdict to proposal), committed, called, done.",
     );
     for stage in Stage::ALL {
@@ -353,7 +353,7 @@ fn acting(text: &mut Exposition, snapshot: &Snapshot) {
     }
     text.family(
         "arbiter_plans_total",
-        Kind::Counter,
+        COUNTER,
         "Plans that this process has made and carried out as leader.",
     )
     .sample(&[], number(snapshot.counters.plans()));

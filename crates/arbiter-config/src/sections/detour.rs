@@ -1,15 +1,11 @@
 //! `[detour]`.
 
-use super::Use;
-use crate::config::{DetourConfig, Ipv4Net, LinkConfig};
-use crate::context::Context;
+use crate::config::{DetourConfig, Ipv4Net, LinkConfig, TunnelConfig};
 use crate::keys::{Holds::*, Key, keys};
-use crate::problem::Refused;
 use crate::reader::Table;
 use arbiter_core::destination::Destination;
 use arbiter_core::policy::Policy;
 use std::net::IpAddr;
-use std::path::Path;
 
 keys! {
     /// Lets a gateway whose own tunnel fails send its packets through another gateway, until the routes have moved. Without this section it
@@ -56,18 +52,10 @@ fn used_by_another(network: Ipv4Net, policy: &Policy) -> Option<String> {
         .or(probe.map(|it| format!("the target of probe `{}`", it.id)))
 }
 
-/// The links that a file asks for: one for each gateway with a `[[tunnel]]`, if it has the section `[detour]`.
-///
-/// # Errors
-/// All problems of the file, if one of them is an error.
-pub fn parse_links(path: &Path, text: &str) -> Result<Vec<LinkConfig>, Refused> {
-    let mut context = Context::default();
-    let document = crate::read_document(path, text, Use::Policy, &mut context)?;
-    crate::finish(path, text, &document.policy, document.policy.problems(), context)?;
-    let Some(detour) = document.detour else { return Ok(vec![]) };
-    let policy = &document.policy;
+/// One link for each gateway that has a tunnel of its own.
+pub(super) fn links(detour: &DetourConfig, policy: &Policy, tunnels: Vec<TunnelConfig>) -> Vec<LinkConfig> {
     let mut links: Vec<LinkConfig> = Vec::new();
-    for tunnel in document.tunnels.into_iter().filter(|tunnel| tunnel.shared.is_none()) {
+    for tunnel in tunnels.into_iter().filter(|tunnel| tunnel.shared.is_none()) {
         let gateway = policy.path(&tunnel.path).and_then(|path| policy.gateway(path.gateway.as_ref()?));
         let Some((gateway, Some(IpAddr::V4(address)))) = gateway.map(|it| (it, tunnel.private)) else {
             continue;
@@ -85,5 +73,5 @@ pub fn parse_links(path: &Path, text: &str) -> Result<Vec<LinkConfig>, Refused> 
             tunnels: vec![tunnel],
         }));
     }
-    Ok(links)
+    links
 }

@@ -1,7 +1,8 @@
 //! The sections of `cluster.toml`.
 
 mod addresses;
-pub(crate) mod detour;
+mod connections;
+mod detour;
 mod ec2;
 mod further_sites;
 mod gateways;
@@ -17,7 +18,9 @@ mod routes;
 mod several;
 mod site;
 mod tls;
-pub(crate) mod tunnels;
+mod tunnels;
+
+pub(crate) use nodes::Use;
 
 use crate::config::{
     DetourConfig, Ec2Config, FollowConfig, LogConfig, RaftTiming, Seed, TlsConfig, TunnelConfig,
@@ -104,15 +107,6 @@ pub fn render_policy(policy: &Policy) -> String {
     page.0
 }
 
-/// The purpose for which the file is read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Use {
-    /// To start a node. Every node needs an address.
-    Node,
-    /// To read only the policy.
-    Policy,
-}
-
 /// The whole file, as far as it could be read. The context has the errors.
 pub(crate) struct Document {
     pub(crate) policy: Policy,
@@ -147,7 +141,7 @@ impl Document {
             }
         };
         let raw = Raw { table: Some(root.get_ref()), span: None };
-        let mut root = Table::top_level(context, raw);
+        let mut root = Table::top_level(context, raw, sections());
         version(&mut root);
         let (cluster, seed, profile) = cluster(&mut root);
         let mut policy = Policy { cluster, ..Policy::default() };

@@ -1,6 +1,5 @@
 //! `[[node]]`: the nodes, their zones and their addresses.
 
-use super::Use;
 use crate::address::{can_listen, host_and_port};
 use crate::context::Context;
 use crate::keys::{Holds::*, Key, keys};
@@ -38,6 +37,15 @@ keys! {
     /// Other addresses at which *this* node reaches other nodes, `host:port`, for example through a relay or NAT. A node that is not
     /// listed is reached at its `address`.
     REACH = Key::new("reach", Addresses, "{ \"strongswan-2\" = \"127.0.0.1:7402\" }");
+}
+
+/// The purpose for which the file is read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Use {
+    /// To start a node. Every node needs an address.
+    Node,
+    /// To read only the policy.
+    Policy,
 }
 
 pub(super) struct NodeEntry {

@@ -254,7 +254,9 @@ pub(super) fn ping(
         source: None,
         interface: None,
     };
-    Probe::NUMBERS.iter().for_each(|number| (number.set)(&mut probe, profile.default_of(Key::of(number))));
+    for number in Probe::NUMBERS {
+        (number.set)(&mut probe, profile.default_of(Key::of(number).name, number.default));
+    }
     Some(probe)
 }
 

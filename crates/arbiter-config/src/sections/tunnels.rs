@@ -2,17 +2,14 @@
 
 mod checks;
 
-use super::Use;
 use super::nodes::NodeEntry;
 use crate::config::{Ipv4Net, SharedTunnel, TunnelConfig};
-use crate::context::Context;
 use crate::keys::{Holds::*, Key, keys};
-use crate::problem::{ConfigProblem, Refused};
 use crate::reader::Table;
 use arbiter_core::ids::PathId;
 use arbiter_core::policy::Policy;
 use std::net::{IpAddr, SocketAddr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Ten for each gateway of the largest cluster. All tunnels are compared with each other.
 const TUNNELS_MAX: usize = 90;
@@ -67,31 +64,12 @@ keys! {
     POLICY_BASED = Key::flag("policy_based", false);
 }
 
-/// Reads the tunnels of a file, with the paths of their secrets resolved. The second part are the warnings about the
-/// whole file.
-///
-/// # Errors
-/// All problems of the file, if one of them is an error.
-pub fn parse_tunnels(path: &Path, text: &str) -> Result<(Vec<TunnelConfig>, Vec<ConfigProblem>), Refused> {
-    let mut context = Context::default();
-    let document = crate::read_document(path, text, Use::Policy, &mut context)?;
-    let folder = path.parent().unwrap_or(Path::new(""));
-    let mut tunnels = document.tunnels;
-    for (i, tunnel) in tunnels.iter().enumerate() {
-        crate::folder::check(&mut context, &format!("tunnels[{i}].secret"), &tunnel.secret, folder);
-    }
-    let warnings = crate::finish(path, text, &document.policy, document.policy.problems(), context)?;
-    for tunnel in &mut tunnels {
-        tunnel.secret = folder.join(&tunnel.secret);
-    }
-    let copy = |tunnel| for_other_gateway(tunnel, &document.policy, &document.nodes);
-    let copies: Vec<_> = tunnels.iter().filter_map(copy).collect();
-    tunnels.extend(copies);
-    Ok((tunnels, warnings))
-}
-
 /// A tunnel that two gateways share, as the one has it that the file does not name.
-fn for_other_gateway(tunnel: &TunnelConfig, policy: &Policy, nodes: &[NodeEntry]) -> Option<TunnelConfig> {
+pub(super) fn for_other_gateway(
+    tunnel: &TunnelConfig,
+    policy: &Policy,
+    nodes: &[NodeEntry],
+) -> Option<TunnelConfig> {
     let path = policy.address_of(&tunnel.path)?.paths.iter().find(|path| **path != tunnel.path)?;
     Some(TunnelConfig {
         path: path.clone(),

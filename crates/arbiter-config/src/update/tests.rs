@@ -90,6 +90,41 @@ fn tables_are_added_removed_and_reordered_in_every_form() {
 }
 
 #[test]
+fn line_ends_and_a_byte_order_mark_stay() {
+    let of_windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let change = |policy: &mut Policy| policy.probes[3].id.0.push('x');
+    assert_eq!(
+        updated(&of_windows(EXAMPLE), change).unwrap(),
+        of_windows(&updated(EXAMPLE, change).unwrap())
+    );
+}
+
+#[test]
+fn a_comment_goes_with_its_table_or_line_and_a_heading_stays() {
+    let [a, b] = ["a", "b"].map(|name| format!("[[t]]\nname = \"{name}\"\n"));
+    let (key, last) = ("x = 1 # About x,\n      # continued.\n", "x = 1\n");
+    let (first, second) = (format!("# About a.\n{a}# y = 2\n{key}"), format!("# About b.\n{b}"));
+    let file = |tables: &str| format!("version = 1\n\n# Heading\n\n{tables}\n# End\n");
+    for (wanted, expected) in [
+        (format!("{b}{a}{last}"), format!("{second}\n{first}")),
+        (b.clone(), second.clone()),
+        (format!("{a}{b}"), format!("{}\n{second}", first.replace(key, ""))),
+        (format!("{a}{last}z = 3\n{b}"), format!("{first}z = 3\n\n{second}")),
+    ] {
+        let found = changed(&file(&format!("{first}\n{second}")), &format!("{a}{last}{b}"), &wanted);
+        assert_eq!(found.unwrap(), file(&expected));
+    }
+}
+
+#[test]
+fn an_inner_table_moves_with_its_node() {
+    let address = "address = \"172.16.5.10:7400\"\n";
+    let with_reach = format!("{address}[node.reach]\nstrongswan-1 = \"172.16.9.9:7400\"\n");
+    let found = updated(&EXAMPLE.replace(address, &with_reach), |policy| policy.nodes.reverse());
+    assert!(found.unwrap().contains(&with_reach));
+}
+
+#[test]
 fn an_instance_that_the_leader_has_found_is_not_written() {
     assert_eq!(updated(SHORT, |policy| policy.gateways[0].instance = "i-00000001".into()).unwrap(), SHORT);
 }

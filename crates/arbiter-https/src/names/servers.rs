@@ -1,5 +1,6 @@
 //! Asks each name server of this host for itself. The C library does not say which one was slow.
 
+use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, TYPE, header_buffer};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
@@ -15,7 +16,7 @@ const SERVERS_MAX: usize = 3;
 const LIMIT: Duration = Duration::from_secs(1);
 
 /// The number of the question, which the answer repeats. Only these servers can answer, because the sockets are connected.
-const NUMBER: [u8; 2] = [0xa7, 0x53];
+const NUMBER: u16 = 0xa753;
 
 /// The name servers in the text of a `resolv.conf`.
 pub(super) fn listed(file: &str) -> Vec<SocketAddr> {
@@ -31,19 +32,18 @@ pub(super) fn listed(file: &str) -> Vec<SocketAddr> {
 
 /// Those of these servers that don't answer a question for this host. Blocks until all have answered, or for [`LIMIT`].
 pub(super) fn silent(servers: &[SocketAddr], host: &str) -> Vec<IpAddr> {
-    let question = question(host);
-    let asked: Vec<_> = servers.iter().map(|server| (server, ask(*server, &question))).collect();
+    let asked: Vec<_> = servers.iter().map(|server| (server, ask(*server, host))).collect();
     let end = Instant::now() + LIMIT;
     let silent = asked.into_iter().filter(|(_, socket)| !socket.as_ref().is_ok_and(|it| answers(it, end)));
     silent.map(|(server, _)| server.ip()).collect()
 }
 
-fn ask(server: SocketAddr, question: &[u8]) -> io::Result<UdpSocket> {
+fn ask(server: SocketAddr, host: &str) -> io::Result<UdpSocket> {
     let any =
         if server.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0))?;
     socket.connect(server)?;
-    socket.send(question)?;
+    socket.send(&question(host).map_err(io::Error::other)?)?;
     Ok(socket)
 }
 
@@ -53,22 +53,17 @@ fn answers(socket: &UdpSocket, end: Instant) -> bool {
     let left = end.saturating_duration_since(Instant::now()).max(Duration::from_millis(1));
     let mut answer = [0; 512];
     let received = socket.set_read_timeout(Some(left)).and_then(|()| socket.recv(&mut answer));
-    received.is_ok_and(|len| len >= NUMBER.len() && answer.starts_with(&NUMBER))
+    received.is_ok_and(|len| header_buffer::id(&answer[..len]).is_ok_and(|id| id == NUMBER))
 }
 
-/// A question for the IPv4 addresses of a host, as in RFC 1035.
-fn question(host: &str) -> Vec<u8> {
-    // One question, and recursion is desired.
-    let mut message = [&NUMBER[..], &[1, 0, 0, 1, 0, 0, 0, 0, 0, 0]].concat();
-    for label in host.split('.').filter(|label| !label.is_empty()) {
-        // No longer label is valid, and the length must not look like a pointer.
-        let label = &label.as_bytes()[..label.len().min(63)];
-        message.push(u8::try_from(label.len()).unwrap_or(63));
-        message.extend(label);
-    }
-    // The end of the name, type A, class IN.
-    message.extend([0, 0, 1, 0, 1]);
-    message
+/// A question for the IPv4 addresses of a host.
+fn question(host: &str) -> simple_dns::Result<Vec<u8>> {
+    // Any answer shows that a server works. So if DNS does not allow this name, the question is for the root.
+    let name = Name::new(host).or_else(|_| Name::new("."))?;
+    let mut packet = Packet::new_query(NUMBER);
+    packet.set_flags(PacketFlag::RECURSION_DESIRED);
+    packet.questions.push(Question::new(name, TYPE::A.into(), CLASS::IN.into(), false));
+    packet.build_bytes_vec()
 }
 
 #[cfg(test)]
@@ -81,6 +76,20 @@ mod tests {
                     nameserver fe80::1%eth0\nnameserver 192.0.2.3\nnameserver 192.0.2.4\n";
         let listed: Vec<_> = listed(file).iter().map(|it| it.ip().to_string()).collect();
         assert_eq!(listed, ["192.0.2.1", "2001:db8::1", "192.0.2.3"]);
+    }
+
+    #[test]
+    fn a_name_that_is_too_long_still_gives_a_question() {
+        let asked = question(&"a".repeat(64)).unwrap();
+        assert!(Packet::parse(&asked).unwrap().questions[0].qname.get_labels().is_empty());
+    }
+
+    #[test]
+    fn an_answer_that_is_too_short_does_not_count() {
+        let server = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let socket = ask(server.local_addr().unwrap(), "ec2.test").unwrap();
+        server.send_to(&[0xa7], socket.local_addr().unwrap()).unwrap();
+        assert!(!answers(&socket, Instant::now() + LIMIT));
     }
 
     #[test]

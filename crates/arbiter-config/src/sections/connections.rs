@@ -1,0 +1,32 @@
+//! The tunnels and links of a whole file, for the commands that write their configuration.
+
+use super::{Document, detour, tunnels};
+use crate::config::{LinkConfig, TunnelConfig};
+use crate::context::Context;
+use crate::folder;
+use std::path::Path;
+
+impl Document {
+    /// Checks the paths of the tunnels' secrets. Relative ones start at `folder`.
+    pub(crate) fn check_secrets(&self, folder: &Path, context: &mut Context) {
+        for (i, tunnel) in self.tunnels.iter().enumerate() {
+            folder::check(context, &format!("tunnels[{i}].secret"), &tunnel.secret, folder);
+        }
+    }
+
+    /// A tunnel that two gateways share is returned once for each of them.
+    pub(crate) fn into_tunnels(self, folder: &Path) -> Vec<TunnelConfig> {
+        let mut all = self.tunnels;
+        for tunnel in &mut all {
+            tunnel.secret = folder.join(&tunnel.secret);
+        }
+        let copy = |tunnel| tunnels::for_other_gateway(tunnel, &self.policy, &self.nodes);
+        let copies: Vec<_> = all.iter().filter_map(copy).collect();
+        all.extend(copies);
+        all
+    }
+
+    pub(crate) fn into_links(self) -> Vec<LinkConfig> {
+        self.detour.map_or_else(Vec::new, |config| detour::links(&config, &self.policy, self.tunnels))
+    }
+}
