@@ -101,12 +101,7 @@ fn shown(field: &FieldDescriptor) -> Result<(String, String), String> {
     let name = if key.is_empty() { field.name().to_owned() } else { key };
     let attributes = format!("#[serde(rename = {name:?}, {how})]");
     let (list, null) = (field.is_list(), or_null || parsed || optional);
-    let mut meaning = comment(&field.parent_message().parent_file(), field.path());
-    if null {
-        for missing in ["empty", "Empty", "absent", "Absent", "0"] {
-            meaning = meaning.replace(&format!("{missing} if"), "`null` if");
-        }
-    }
+    let meaning = comment(&field.parent_message().parent_file(), field.path());
     let row = format!(
         "Field {{ name: {name:?}, of: {of:?}, list: {list}, null: {null}, flat: {flat}, text: {meaning:?} }},"
     );
