@@ -1,6 +1,6 @@
 //! Every alarm code is raised somewhere, and is named by a test.
 
-use crate::modules::{self, ALARMS, Claim};
+use crate::claims::{self, ALARMS, Claim};
 use arbiter_core::health::Code;
 
 /// These only show or group alarms. Neither their code nor their tests count.
@@ -31,7 +31,7 @@ fn findings(codes: &[String], claims: &[Claim]) -> Vec<String> {
 #[test]
 fn every_alarm_is_raised_and_tested() {
     let codes: Vec<_> = Code::ALL.iter().map(|code| format!("{code:?}")).collect();
-    crate::expect_none("alarms", &findings(&codes, &modules::of_workspace().claims));
+    crate::expect_none("alarms", &findings(&codes, &claims::of_workspace()));
 }
 
 #[test]

@@ -1,13 +1,13 @@
 //! Every scenario in `arbiter_core::bad_days` has a test that names it, and no test names an unknown one.
 
-use crate::{modules, rules};
+use crate::{claims, rules};
 use arbiter_core::bad_days::BAD_DAYS;
 
 #[test]
 fn every_bad_day_has_a_test_that_names_it() {
-    let tree = modules::of_workspace();
+    let claims = claims::of_workspace();
     crate::expect_none(
         "bad days without a test (`arbiter_core::bad_days::bad_day(\"…\")`)",
-        &rules::findings("bad_day", BAD_DAYS, &tree.claims),
+        &rules::findings("bad_day", BAD_DAYS, &claims),
     );
 }

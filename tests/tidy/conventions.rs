@@ -2,15 +2,18 @@
 
 use crate::modules;
 use crate::repository::{self, TextFile, field};
-use crate::rust_text::{line_of, mask};
+use crate::tokens;
+use proc_macro2::TokenTree;
+use std::collections::BTreeSet;
+use std::path::Path;
 
-/// Forbidden in code, and what to do instead.
+/// Forbidden attributes and macros, and what to do instead.
 const NOT_IN_CODE: &[(&str, &str)] = &[
-    ("#[ignore", "a skipped test checks nothing: repair it or remove it"),
-    ("#[allow(", "use #[expect(lint, reason = \"…\")], which warns when it is no longer needed"),
-    ("#![allow(", "use #![expect(lint, reason = \"…\")], which warns when it is no longer needed"),
-    ("todo!(", "write the code, or remove the call"),
-    ("unimplemented!(", "write the code, or remove the call"),
+    ("#[ignore]", "a skipped test checks nothing: repair it or remove it"),
+    ("#[allow]", "use #[expect(lint, reason = \"…\")], which warns when it is no longer needed"),
+    ("#![allow]", "use #![expect(lint, reason = \"…\")], which warns when it is no longer needed"),
+    ("todo!", "write the code, or remove the call"),
+    ("unimplemented!", "write the code, or remove the call"),
 ];
 
 /// Module names that say nothing.
@@ -51,14 +54,29 @@ fn check_text(file: &TextFile) -> Vec<String> {
 }
 
 fn check_code(path: &str, text: &str) -> Vec<String> {
-    let masked = mask(text);
     let mut findings = Vec::new();
-    for (words, instead) in NOT_IN_CODE {
-        for (at, _) in masked.code.match_indices(words) {
-            findings.push(format!("{path}:{}: `{words}`: {instead}", line_of(text, at)));
+    tokens::walk(tokens::of(text), &mut |_, here| {
+        let Some(found) = attribute_or_macro(here) else { return };
+        for (words, instead) in NOT_IN_CODE.iter().filter(|(words, _)| *words == found) {
+            findings.push(format!("{path}:{}: `{words}`: {instead}", tokens::line(&here[0])));
         }
-    }
+    });
     findings
+}
+
+/// The attribute or macro with which the tokens begin, without its arguments.
+fn attribute_or_macro(here: &[TokenTree]) -> Option<String> {
+    use TokenTree::{Group, Ident, Punct};
+    match here {
+        [Ident(name), Punct(bang), Group(_), ..] => Some(format!("{name}{bang}")),
+        [hash, Group(inside), ..] if tokens::is_sign(hash, '#') => {
+            Some(format!("#[{}]", inside.stream().into_iter().next()?))
+        }
+        [hash, Punct(bang), Group(inside), ..] if tokens::is_sign(hash, '#') => {
+            Some(format!("#{bang}[{}]", inside.stream().into_iter().next()?))
+        }
+        _ => None,
+    }
 }
 
 /// A program in `scripts/` must be executable and explain its use in the first comment. A file with an extension is data.
@@ -123,10 +141,11 @@ fn every_crate_says_what_it_is_for() {
 
 #[test]
 fn every_rust_file_is_compiled() {
-    let tree = modules::of_workspace();
-    let mut findings = tree.missing;
+    let modules = modules::of_workspace().into_iter().flat_map(|code| code.modules);
+    let compiled: BTreeSet<_> = modules.map(|module| module.file).collect();
+    let mut findings = Vec::new();
     for file in repository::text_files().iter().filter(|file| file.path.ends_with(".rs")) {
-        if !tree.files.contains(&repository::top().join(&file.path)) {
+        if !compiled.contains(Path::new(&file.path)) {
             findings.push(format!("{} is in no crate, because no `mod` declares it", file.path));
         }
     }
@@ -153,8 +172,9 @@ mod tests {
 
     #[test]
     fn bad_code_is_found_and_comments_are_not_code() {
+        assert_eq!(check_code("a.rs", "m! { #[ignore = \"x\"] #[allow(y)] fn f() {} }").len(), 2);
         for (words, _) in NOT_IN_CODE {
-            assert_eq!(check_code("a.rs", &format!("\n{words}x")).len(), 1, "{words}");
+            assert_eq!(check_code("a.rs", &format!("\n{words}(x)")).len(), 1, "{words}");
             assert!(check_code("a.rs", &format!("// {words}x\n\"{words}\"")).is_empty(), "{words}");
         }
     }

@@ -5,7 +5,8 @@
 //! `ReplaceRoute`. A method counts as such a call if it is called on a client, or if its name begins like those of EC2's actions.
 
 use crate::repository::{self, TextFile};
-use crate::rust_text::{line_of, mask};
+use crate::tokens;
+use proc_macro2::TokenTree::{self, Group, Ident};
 use std::collections::BTreeSet;
 
 /// The only code that may call EC2, and its IAM policy.
@@ -29,35 +30,44 @@ fn action(method: &str) -> String {
 
 /// The calls in a file, with their lines. Tests count too.
 fn calls(text: &str) -> Vec<(String, usize)> {
-    let code = mask(text).code;
-    let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
     let mut found = Vec::new();
-    for (open, _) in code.match_indices('(') {
-        let rest = code[open + 1..].trim_start();
-        let before = code[..open].trim_end();
-        let start = before.bytes().rposition(|byte| !is_word(byte)).map_or(0, |at| at + 1);
-        let (receiver, method) = (before[..start].trim_end(), &before[start..]);
-        if !rest.starts_with(')') || method.is_empty() {
-            continue;
-        }
-        // The SDK has no such methods without a receiver.
-        let Some(receiver) = receiver.strip_suffix('.') else { continue };
-        let receiver = receiver.trim_end().trim_end_matches("()");
-        let of_client = receiver.to_lowercase().ends_with("client");
-        let (verb, more) = method.split_once('_').unwrap_or((method, ""));
-        let like_an_action = !more.is_empty() && VERBS.split_whitespace().any(|it| it == verb);
-        if of_client || (like_an_action && !OTHERS.contains(&method)) {
-            found.push((action(method), line_of(&code, start)));
-        }
+    tokens::walk(tokens::of(text), &mut |before, here| {
+        let name = called_method(before, here).or_else(|| named_operation(here));
+        found.extend(name.map(|name| (action(&name), tokens::line(&here[0]))));
+    });
+    found
+}
+
+fn called_method(before: &[TokenTree], here: &[TokenTree]) -> Option<String> {
+    let [dot, Ident(method), arguments, ..] = here else { return None };
+    if !tokens::is_sign(dot, '.') || !tokens::arguments(arguments)?.is_empty() {
+        return None;
     }
-    // A request that is created separately and sent later.
-    for (at, path) in code.match_indices("operation::") {
-        let name: String =
-            code[at + path.len()..].bytes().take_while(|byte| is_word(*byte)).map(char::from).collect();
-        if name.contains('_') {
-            found.push((action(&name), line_of(&code, at)));
-        }
+    let is_client = |name: &syn::Ident| name.to_string().to_lowercase().ends_with("client");
+    let of_client = match before {
+        [.., Ident(name)] => is_client(name),
+        [.., Ident(name), Group(arguments)] => is_client(name) && arguments.stream().is_empty(),
+        _ => false,
+    };
+    let method = method.to_string();
+    let like_an_action =
+        method.split_once('_').is_some_and(|(verb, _)| VERBS.split_whitespace().any(|it| it == verb));
+    (of_client || (like_an_action && !OTHERS.contains(&method.as_str()))).then_some(method)
+}
+
+/// A request that is created separately and sent later.
+fn named_operation(here: &[TokenTree]) -> Option<String> {
+    match &tokens::path(here).0[..] {
+        [module, name, ..] if module == "operation" && name.contains('_') => Some(name.clone()),
+        _ => None,
     }
+}
+
+fn uses_sdk(text: &str) -> bool {
+    let mut found = false;
+    tokens::walk(tokens::of(text), &mut |_, here| {
+        found |= matches!(&here[0], Ident(name) if name == "aws_sdk_ec2")
+    });
     found
 }
 
@@ -75,7 +85,7 @@ fn findings(files: &[TextFile], policy: &str) -> Vec<String> {
     let allowed = allowed(policy);
     let mut called = BTreeSet::new();
     let mut findings = Vec::new();
-    for file in files {
+    for file in files.iter().filter(|file| file.path.ends_with(".rs")) {
         if file.path.starts_with(CRATE) {
             for (action, line) in calls(&file.text) {
                 if !allowed.contains(&action) {
@@ -86,10 +96,7 @@ fn findings(files: &[TextFile], policy: &str) -> Vec<String> {
                 }
                 called.insert(action);
             }
-        } else if file.path.ends_with(".rs")
-            && file.path.contains("/src/")
-            && mask(&file.text).code.contains("aws_sdk_ec2")
-        {
+        } else if file.path.contains("/src/") && uses_sdk(&file.text) {
             findings.push(format!("{} uses the EC2 SDK, which only `arbiter-ec2` may do", file.path));
         }
     }

@@ -1,23 +1,26 @@
 //! Each fact in `docs/internals/ec2.md` names a file and a test that exist.
 
 use crate::repository;
-use crate::rust_text::mask;
+use crate::tokens;
+use proc_macro2::TokenTree::{Group, Ident};
 use std::collections::BTreeSet;
 
 const PAGE: &str = "docs/internals/ec2.md";
 
+/// The names of the test functions, also of those within a macro.
 fn tests(text: &str) -> Vec<String> {
-    let mut found = Vec::new();
-    let mut is_test = false;
-    for line in mask(text).code.lines().map(str::trim) {
-        if line.starts_with("#[") {
-            is_test |= line.starts_with("#[test]") || line.starts_with("#[tokio::test");
-        } else if let Some((_, function)) = line.split_once("fn ") {
-            let name = function.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-            found.extend(is_test.then_some(name));
+    let (mut found, mut is_test) = (Vec::new(), false);
+    tokens::walk(tokens::of(text), &mut |_, here| match here {
+        [hash, Group(attribute), ..] if tokens::is_sign(hash, '#') => {
+            let (path, _) = tokens::path(&Vec::from_iter(attribute.stream()));
+            is_test |= path.last().is_some_and(|name| name == "test");
+        }
+        [Ident(keyword), Ident(name), ..] if keyword == "fn" && is_test => {
+            found.push(name.to_string());
             is_test = false;
         }
-    }
+        _ => {}
+    });
     found
 }
 

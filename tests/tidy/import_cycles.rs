@@ -1,116 +1,129 @@
 //! No files import each other in a cycle. In a cycle, no file can be understood or changed without the others.
+//!
+//! A file imports another one if it names an item that the other one defines: in a `use`, or by a path in its code. Re-exports are
+//! followed to the definition. `mod` and `pub use` only give an item its path, so they import nothing. Test code does not count.
+//!
+//! The check knows no types. So a call of a method does not count for the file that has its `impl`.
 
-use crate::modules;
-use crate::repository;
-use crate::rust_text::mask;
+use crate::modules::{self, Crate};
+use crate::names::Names;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// The crates that are checked.
-const CHECKED: &[&str] = &["crates/arbiter-control"];
+/// All crates in these folders are checked.
+const CHECKED: &[&str] = &[
+    "crates",
+    "tests/bench",
+    "tests/disk",
+    "tests/guarantees",
+    "tests/model",
+    "tests/reference",
+    "tests/simulated-ec2",
+];
 
-/// The modules of a crate by their path, such as `["act", "call"]`, each with its code.
-type Code = BTreeMap<Vec<String>, String>;
+/// For each file: the files that it imports, each with the names of the items.
+type Imports<'c> = BTreeMap<&'c Path, BTreeMap<&'c Path, BTreeSet<String>>>;
 
-fn imports(of: &[String], text: &str, all: &Code) -> BTreeSet<Vec<String>> {
-    let code = mask(text).code;
-    // In the unit tests at the end of a file, `super` is the file itself.
-    let code = code.split("#[cfg(test)]").next().unwrap_or_default();
-    let is_word = |c: char| c.is_alphanumeric() || c == '_';
-    let mut found = BTreeSet::new();
-    let mut rest = code;
-    while let Some(at) = rest.find("::") {
-        let first = rest[..at].rsplit(|c| !is_word(c)).next().unwrap_or_default();
-        let path = &rest[at - first.len()..];
-        let path = &path[..path.find(|c| !is_word(c) && c != ':').unwrap_or(path.len())];
-        rest = &rest[at - first.len() + path.len().max(first.len() + 2)..];
-        let mut segments = path.split("::").filter(|segment| !segment.is_empty());
-        let mut module = match segments.next() {
-            Some("crate") => Vec::new(),
-            Some("super") => of[..of.len().saturating_sub(1)].to_vec(),
-            // A child module, as in `use call::Call` in `act/mod.rs`.
-            Some(child) => {
-                let child = [of, &[child.to_owned()]].concat();
-                if !all.contains_key(&child) {
-                    continue;
-                }
-                child
+fn imports(code: &Crate) -> Imports<'_> {
+    let (names, mut imports) = (Names::of(code), Imports::new());
+    for scope in names.scopes() {
+        let used =
+            scope.mentions.imports.iter().filter(|import| !import.is_export).map(|import| &import.path);
+        let paths = used.chain(scope.mentions.paths.iter().map(|mention| &mention.path));
+        let of_file = imports.entry(&scope.module.file).or_default();
+        for (module, item) in paths.filter_map(|path| names.definition(scope.module, path)) {
+            if module.file != scope.module.file {
+                of_file.entry(&module.file).or_default().insert(item);
             }
-            None => continue,
-        };
-        for segment in segments {
-            if segment == "super" {
-                module.pop();
-                continue;
-            }
-            let deeper = [&*module, &[segment.to_owned()]].concat();
-            if !all.contains_key(&deeper) {
-                break;
-            }
-            module = deeper;
-        }
-        if module != of {
-            found.insert(module);
         }
     }
-    found
+    imports
 }
 
-/// Removes the modules without imports, again and again. What remains is part of a cycle.
-fn findings(all: &Code) -> Vec<String> {
-    let mut edges: BTreeMap<_, _> = all.iter().map(|(of, text)| (of, imports(of, text, all))).collect();
-    loop {
-        let open: BTreeSet<_> = edges.keys().map(|of| (*of).clone()).collect();
-        edges.values_mut().for_each(|imported| imported.retain(|module| open.contains(module)));
-        let before = edges.len();
-        edges.retain(|_, imported| !imported.is_empty());
-        if edges.len() == before {
-            break;
-        }
+/// The files that this one imports, directly or through others.
+fn reached<'c>(imports: &Imports<'c>, from: &'c Path) -> BTreeSet<&'c Path> {
+    let (mut reached, mut open) = (BTreeSet::new(), vec![from]);
+    while let Some(file) = open.pop() {
+        open.extend(imports[file].keys().copied().filter(|next| reached.insert(*next)));
     }
-    let shown = |(of, imported): (&&Vec<String>, &BTreeSet<Vec<String>>)| {
-        let imported: Vec<_> =
-            imported.iter().map(|module| format!("crate::{}", module.join("::"))).collect();
-        format!("crate::{} imports {}", of.join("::"), imported.join(", "))
+    reached
+}
+
+/// One finding for each group of files that all reach each other, with the imports within the group.
+fn findings(code: &Crate) -> Vec<String> {
+    let imports = imports(code);
+    let reached: BTreeMap<_, _> = imports.keys().map(|file| (*file, reached(&imports, file))).collect();
+    let group_of =
+        |file| reached[file].iter().copied().filter(|other| reached[other].contains(file)).collect();
+    let groups: BTreeSet<Vec<&Path>> = reached.keys().copied().map(group_of).collect();
+    let shown = |group: &Vec<&Path>| {
+        let mut text = format!("{} files import each other:", group.len());
+        for file in group {
+            for (other, items) in imports[file].iter().filter(|(other, _)| group.contains(other)) {
+                let items = Vec::from_iter(items.iter().cloned()).join(", ");
+                text += &format!("\n    {} -> {}: {items}", file.display(), other.display());
+            }
+        }
+        text
     };
-    edges.iter().map(shown).collect()
-}
-
-/// The module path of a file in `src`. `None` for tests.
-fn module_of(file: &Path) -> Option<Vec<String>> {
-    let path: Vec<String> =
-        file.with_extension("").iter().map(|part| part.to_string_lossy().into_owned()).collect();
-    let path: Vec<String> = path.into_iter().filter(|part| part != "mod" && part != "lib").collect();
-    (path.last().is_none_or(|last| last != "tests")).then_some(path)
+    groups.iter().filter(|group| !group.is_empty()).map(shown).collect()
 }
 
 #[test]
 fn no_files_import_each_other_in_a_cycle() {
-    let files = modules::of_workspace().files;
+    let (crates, mut all) = (modules::of_workspace(), Vec::new());
     for folder in CHECKED {
-        let src = repository::top().join(folder).join("src");
-        let read = |file: &Path| std::fs::read_to_string(src.join(file)).expect("it was read before");
-        let own = files.iter().filter_map(|file| file.strip_prefix(&src).ok());
-        let code: Code = own.filter_map(|file| Some((module_of(file)?, read(file)))).collect();
-        assert!(code.len() > 5, "{folder} has files: {code:?}");
-        crate::expect_none(&format!("import cycles in {folder}"), &findings(&code));
+        let within: Vec<_> = crates.iter().filter(|code| code.modules[0].file.starts_with(folder)).collect();
+        assert!(!within.is_empty(), "{folder} has no crate");
+        all.extend(within.into_iter().flat_map(findings));
+    }
+    crate::expect_none("import cycles", &all);
+}
+
+/// The findings if `b.rs` has this code. `a.rs` imports `b.rs`, and `c.rs` only imports `a.rs`.
+fn findings_with(code: &str) -> Vec<String> {
+    findings(&Crate::sample(&[
+        ("lib.rs", "mod a; mod b; mod c; pub use a::{A as Renamed, a}; pub use b::*;"),
+        (
+            "a.rs",
+            "use crate::B; pub struct A; pub fn a() {} id!(Made); #[macro_export] macro_rules! m { () => {} }",
+        ),
+        ("b.rs", &format!("pub struct B; {code}")),
+        ("c.rs", "use crate::a::A;"),
+    ]))
+}
+
+#[test]
+fn a_cycle_is_found_in_any_notation() {
+    for (code, item) in [
+        ("use crate::{a::{self, A}};", "A"),
+        ("use crate::Renamed;", "A"),
+        ("use crate::a::Made;", "Made"),
+        ("use super::*; type T = Vec<Renamed>;", "A"),
+        ("use crate::a as other; fn f() { other::A::new() }", "A"),
+        ("pub use crate::a::A; impl A {}", "A"),
+        ("fn f() { use crate::a::A; }", "A"),
+        ("fn f() { super::a() }", "a"),
+        ("fn f() { vec![crate::a::a()] }", "a"),
+        ("fn f() { crate::m!() }", "m"),
+        ("#[arg(parser = crate::a::a)] struct S;", "a"),
+        ("mod inner { use super::super::a::A; }", "A"),
+    ] {
+        let expected = format!("2 files import each other:\n    a.rs -> b.rs: B\n    b.rs -> a.rs: {item}");
+        assert_eq!(findings_with(code), [expected], "{code}");
     }
 }
 
 #[test]
-fn import_cycles_are_found_in_any_notation() {
-    let module = |path: &str| path.split("::").filter(|part| !part.is_empty()).map(str::to_owned).collect();
-    let found = |files: &[(&str, &str)]| {
-        findings(&files.iter().map(|(path, text)| (module(path), (*text).to_owned())).collect())
-    };
-    let sound = [
-        ("", "mod a; use a::A;"),
-        ("a", "use crate::b::{self, B};"),
-        ("b", "// crate::a::A\nfn f() {}\n#[cfg(test)]\nmod tests { use super::*; }"),
-    ];
-    assert_eq!(found(&sound), Vec::<String>::new());
-    let by_use = [("a", "use crate::b::B;"), ("b", "use crate::a::{A, C};"), ("c", "use crate::a::A;")];
-    assert_eq!(found(&by_use)[..2], ["crate::a imports crate::b", "crate::b imports crate::a"]);
-    let by_path = [("x", "use y::Y;"), ("x::y", "fn f() { super::g() }")];
-    assert_eq!(found(&by_path), ["crate::x imports crate::x::y", "crate::x::y imports crate::x"]);
+fn comments_tests_and_exports_make_no_cycle() {
+    for code in [
+        "/// [`crate::a::A`]\nconst S: &str = \"crate::a::A\";",
+        "#[cfg(test)] mod tests { use crate::a::A; }",
+        "#[cfg(test)] use crate::a::A;",
+        "impl B { #[cfg(test)] fn f(_: crate::a::A) {} }",
+        "pub use crate::a::A;",
+        "use super::*; fn f(a: other::A) { vec![a.a()] }",
+    ] {
+        assert_eq!(findings_with(code), [""; 0], "{code}");
+    }
 }

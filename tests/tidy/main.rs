@@ -7,6 +7,7 @@ mod advisories;
 mod alarm_page;
 mod alarms;
 mod bad_days;
+mod claims;
 mod configuration;
 mod conventions;
 mod dependencies;
@@ -15,13 +16,15 @@ mod ec2_page;
 mod generated;
 mod import_cycles;
 mod json_page;
+mod mentions;
 mod modules;
 mod monitoring;
 mod named_files;
+mod names;
 mod repository;
 mod rules;
-mod rust_text;
 mod sources;
+mod tokens;
 
 /// Fails with all findings, one in each line.
 fn expect_none(what: &str, findings: &[String]) {

@@ -1,6 +1,6 @@
 //! Every rule in `arbiter_core::rules` has a test that names it, and no test names an unknown one.
 
-use crate::modules::{self, Claim};
+use crate::claims::{self, Claim};
 use arbiter_core::rules::RULES;
 use std::collections::BTreeSet;
 
@@ -32,10 +32,10 @@ fn every_rule_has_a_test_that_names_it() {
         RULES.len(),
         "a name is used twice"
     );
-    let tree = modules::of_workspace();
+    let claims = claims::of_workspace();
     crate::expect_none(
         "rules without a test (`arbiter_core::rules::proves(\"…\")`)",
-        &findings("proves", RULES, &tree.claims),
+        &findings("proves", RULES, &claims),
     );
 }
 

@@ -1,7 +1,7 @@
 //! Puts a problem into the words with which it is recorded and told.
 
-use crate::message::line;
 use crate::outages::{Out, Outages};
+use crate::plain_text::line;
 use arbiter_control::Snapshot;
 use arbiter_core::command::Incident;
 use arbiter_core::flow::{self, Flow, Seen, Traffic};

@@ -19,6 +19,7 @@ mod notifier;
 mod outage_news;
 mod outages;
 mod outbox;
+mod plain_text;
 mod recorder;
 mod results;
 mod trial;

@@ -2,17 +2,14 @@
 
 use crate::incidents;
 use crate::news::News;
+use crate::plain_text::line;
 use arbiter_control::Snapshot;
 use arbiter_core::flow::Flow;
 use arbiter_core::health::Urgency;
 use arbiter_core::policy::Policy;
 use arbiter_core::problems::TRAFFIC;
 use arbiter_core::time::{HumanMs, UnixMs, Utc};
-use arbiter_core::words::acts;
 use serde::{Deserialize, Serialize};
-
-/// The longest part of a message, in characters.
-const PART_CHARS_MAX: usize = 300;
 
 /// The longest text, in bytes. WeCom accepts 2,048.
 const TEXT_BYTES_MAX: usize = 2_000;
@@ -208,12 +205,6 @@ fn more(policy: &Policy, subject: &str) -> String {
     let is_explained = policy.routes.iter().any(|route| route.id.as_str() == subject)
         || policy.gateways.iter().any(|gateway| gateway.id.as_str() == subject);
     if is_explained { format!("arbiterctl explain {subject}") } else { "arbiterctl status".to_owned() }
-}
-
-/// One line without characters that control a terminal or the direction of the text. Reasons and errors can contain any.
-pub(crate) fn line(text: &str) -> String {
-    let plain = text.chars().map(|c| if acts(c) { ' ' } else { c });
-    plain.take(PART_CHARS_MAX).collect()
 }
 
 #[cfg(test)]

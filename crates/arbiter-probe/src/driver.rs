@@ -5,7 +5,7 @@ use crate::forwarding::read_forwarding;
 use crate::icmp::{Finished, ping};
 use crate::ipsec::query_strongswan;
 use crate::outcome::{ProbeError, ProbeOutcome};
-use crate::prober::Shared;
+use crate::shared::Shared;
 use crate::table::{ProbeSpec, RunKey, SendOrder};
 use crate::tcp::connect;
 use arbiter_core::probe::Event;

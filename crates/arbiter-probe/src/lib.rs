@@ -31,6 +31,7 @@ mod outcome;
 mod permission;
 mod prober;
 mod reauthentication;
+mod shared;
 pub mod shared_tunnels;
 mod strongswan;
 mod table;

@@ -2,7 +2,8 @@
 
 use crate::any_target::AnyTarget;
 use crate::driver::Driver;
-use crate::table::{Table, log_change};
+use crate::shared::Shared;
+use crate::table::Table;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
 use arbiter_core::ids::ProbeId;
@@ -15,40 +16,6 @@ use std::{io, thread};
 use tokio::runtime;
 use tokio::sync::{Notify, oneshot, watch};
 use tokio::task::unconstrained;
-
-/// The data that the driver task shares with the callers of [`SocketProber`].
-pub(crate) struct Shared {
-    pub(crate) clock: Arc<dyn Clock>,
-    table: Mutex<Table>,
-    pub(crate) set_changed: Notify,
-    /// The probes of kind `bfd` have no machine in the table: the speaker has their sessions.
-    sessions: arbiter_bfd::Client,
-    transitions: watch::Sender<u64>,
-    pub(crate) sent: AtomicU64,
-    pub(crate) in_flight: AtomicUsize,
-}
-
-impl Shared {
-    /// Never hold this lock while waiting.
-    pub(crate) fn table(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Notifies the receivers of transitions, if there were any.
-    pub(crate) fn announce(&self) {
-        let now = self.table().transitions();
-        self.transitions.send_if_modified(|known| std::mem::replace(known, now) != now);
-    }
-
-    async fn follow_speaker(self: Arc<Self>) {
-        let on_change = |probe: &Probe, was, status: &ProbeStatus| {
-            log_change(probe, was, status.state, status);
-            self.table().count_transition();
-            self.announce();
-        };
-        self.sessions.follow(&*self.clock, &on_change).await;
-    }
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Counters {

@@ -15,8 +15,10 @@
 //! before. A candidate that got the vote of the old disk can't win either: every member of this majority has a longer
 //! log than the candidate's vote request states.
 
+mod protocol;
 mod refused;
 
+pub use protocol::PROTOCOL;
 pub use refused::Refused;
 
 use crate::identity::Identity;
@@ -31,9 +33,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
-
-/// The version of the protocol between nodes.
-pub const PROTOCOL: u32 = 1;
 
 /// A refusal that continues is logged again after this time, so that it also appears in the newest part of the log.
 const LOG_AGAIN_AFTER: Duration = Duration::from_secs(600);

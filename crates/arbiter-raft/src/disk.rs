@@ -9,6 +9,7 @@
 
 mod hung_write;
 mod latency;
+mod slow_probe;
 pub(crate) mod write_count;
 
 pub use latency::SLOW;

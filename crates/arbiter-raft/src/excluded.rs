@@ -1,7 +1,7 @@
 //! Members that must not take part any more: the reason, and what the operator can do.
 
 use crate::admission::Refused;
-use crate::formation::MEMBER_CHECK_EVERY;
+use crate::intervals::MEMBER_CHECK_EVERY;
 use crate::node::Inner;
 use crate::view::Standing;
 use std::time::Duration;

@@ -17,38 +17,25 @@
 //! different disk. [`crate::founding`] says which node founds the cluster.
 
 use crate::admission::AdmissionControl;
+use crate::disk_query::query_peers;
 use crate::excluded::{exclude, exclude_removed};
-use crate::founding::{self, Answers, NewDisks};
+use crate::founding::{self, NewDisks};
+use crate::intervals::{ASK_EVERY, MEMBER_CHECK_EVERY, NO_LEADER_TIMEOUT, REFUSED_EVERY};
 use crate::members::complete_unfinished_change;
-use crate::network::{Answer, Call, WireError};
+use crate::network::{Answer, Call};
 use crate::node::Inner;
 use crate::pre_vote::start_election_if_no_leader;
-use crate::rollback;
 use crate::settings::QUESTION_TIMEOUT;
 use crate::superseded::{find_successor, leave_superseded_cluster, refuse_superseded};
 use crate::view::Standing;
 use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_core::state::ClusterState;
-use arbiter_proto::v1::{
-    Admission, AdmitReply, AdmitRequest, FormationReply, FormationRequest, FormationState,
-};
-use futures::future::join_all;
+use arbiter_proto::v1::{Admission, AdmitReply, AdmitRequest, FormationReply, FormationState};
 use openraft::ServerState;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Weak;
 use std::time::Duration;
 use tokio::time::Instant;
-
-/// How often a new disk asks the peers.
-pub(crate) const ASK_EVERY: Duration = Duration::from_millis(250);
-/// How often a refused disk asks whether an operator has admitted it.
-pub(crate) const REFUSED_EVERY: Duration = Duration::from_secs(1);
-/// After this time without a leader a member asks whether it was removed. After this time without new entries a disk
-/// that waits for the entry that admitted it asks whether it is still the recorded one. The time is longer than any
-/// election.
-pub(crate) const NO_LEADER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a member checks whether its disk was replaced.
-pub(crate) const MEMBER_CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// What the disk itself says. The messages of a member stay blocked until it has asked its peers.
 pub(crate) fn standing_at_start(
@@ -71,7 +58,7 @@ pub(crate) async fn run(node: Weak<Inner>) {
     loop {
         let Some(inner) = node.upgrade() else { return };
         let pause = step(&inner, &mut watch).await;
-        rollback::save(&inner).await;
+        inner.save_disk_history().await;
         drop(inner);
         tokio::time::sleep(pause).await;
     }
@@ -246,47 +233,6 @@ async fn discover_cluster(node: &Inner) -> Duration {
     }
     node.set_standing(waiting(founding::wait_for(settings, &answers, &disks)));
     ASK_EVERY
-}
-
-/// Asks the other configured members what their disks hold.
-pub(crate) async fn query_peers(node: &Inner) -> Answers {
-    let others = node.settings.members.iter().filter(|member| member.id != node.settings.node);
-    let questions = others.map(|member| async move {
-        let answer = match query_disk(node, member.id).await {
-            Ok(Some(reply)) => Ok(reply),
-            Err(WireError::Refused(reason)) => {
-                node.admission.log_refusal("a configured node refused a request of this node", &reason);
-                Err(reason)
-            }
-            Ok(None) => Err("another node answers at this address".to_owned()),
-            Err(_) => Err(String::new()),
-        };
-        (member.id, answer)
-    });
-    join_all(questions).await.into_iter().collect()
-}
-
-/// Asks one peer what its disk holds. Returns `None` if another node answers at its address.
-pub(crate) async fn query_disk(node: &Inner, peer: NodeId) -> Result<Option<FormationReply>, WireError> {
-    let header = Some(node.admission.header_to(peer));
-    let request = FormationRequest { header, founder: node.settings.founder().0 };
-    let address = node.address_of(peer);
-    match node.wire.call(peer, address.as_deref(), Call::Formation(request), QUESTION_TIMEOUT).await? {
-        Answer::Formation(reply) if is_from(peer, node, &reply) => Ok(Some(reply)),
-        _ => Ok(None),
-    }
-}
-
-fn is_from(peer: NodeId, node: &Inner, reply: &FormationReply) -> bool {
-    let header = node.admission.check_header(reply.header.as_ref());
-    let right = header.is_ok_and(|header| header.sender == peer.0);
-    if !right {
-        let name = node.settings.name_of(peer);
-        let reason =
-            format!("another node than {name}, or another version of the program, answers at its address");
-        node.admission.log_refusal("an answer was ignored", &reason);
-    }
-    right
 }
 
 /// Joins the cluster of these nodes. `waiting` is the status if nobody can admit the disk now.

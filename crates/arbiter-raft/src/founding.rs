@@ -1,30 +1,31 @@
 //! Founds a cluster: from the first answers of the other nodes to the first committed command.
 //!
-//! Each node has one node that it lets found the cluster ([`Settings::founder`]). A node founds the cluster when a majority of the
+//! Each node has one node that it lets found the cluster ([`crate::Settings::founder`]). A node founds the cluster when a majority of the
 //! configured nodes has new disks and names it. So two nodes never found clusters at the same time, unless their files list
 //! different nodes. If it happens, each of them says so.
 //!
 //! The founding record contains the cluster id and the founding disks. The founder stores it before it sends it to other nodes, and
 //! it never changes.
 
+mod new_disks;
 mod obstacles;
 
+pub(crate) use new_disks::NewDisks;
 use obstacles::Progress;
-pub(crate) use obstacles::{Answers, has_been_led, several_clusters, wait_for, wait_for_leader};
+pub(crate) use obstacles::{has_been_led, several_clusters, wait_for, wait_for_leader};
 
-use crate::formation::{
-    ASK_EVERY, MEMBER_CHECK_EVERY, NO_LEADER_TIMEOUT, REFUSED_EVERY, query_disk, query_peers,
-};
+use crate::disk_query::{query_disk, query_peers};
 use crate::identity::Identity;
+use crate::intervals::{ASK_EVERY, MEMBER_CHECK_EVERY, NO_LEADER_TIMEOUT, REFUSED_EVERY};
 use crate::network::{Answer, Call};
 use crate::node::Inner;
 use crate::propose::propose_on;
-use crate::settings::{MemberSettings, QUESTION_TIMEOUT, Settings};
+use crate::settings::{MemberSettings, QUESTION_TIMEOUT};
 use crate::view::Standing;
 use arbiter_core::command::{Command, Proposal};
 use arbiter_core::feature::{Feature, RULES_VERSION};
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
-use arbiter_proto::v1::{FormationReply, FormationState, FoundRequest, Founder};
+use arbiter_proto::v1::{FoundRequest, Founder};
 use futures::future::join_all;
 use openraft::{BasicNode, ServerState};
 use std::collections::BTreeMap;
@@ -36,46 +37,6 @@ const BOOTSTRAP_EVERY: Duration = Duration::from_millis(100);
 /// How long the first command may take to be committed. The largest policy has 4 MiB: over the slowest supported line it needs four
 /// seconds, and then each node reads and stores it. A second attempt would send all of it again, and only delay the first one.
 const FORM_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// The new disks that are present, each with the node that it lets found the cluster.
-pub(crate) struct NewDisks {
-    disks: BTreeMap<NodeId, (Incarnation, NodeId)>,
-}
-
-impl NewDisks {
-    /// Those among the answers, and this node's own.
-    pub fn among(settings: &Settings, own: Incarnation, answers: &Answers) -> Self {
-        let of_peer = |(peer, answer): (&NodeId, &Result<FormationReply, String>)| {
-            let reply = answer.as_ref().ok().filter(|reply| reply.state() == FormationState::Empty)?;
-            // Older versions name nobody. They accept the first node of their file.
-            let named = match reply.founder {
-                0 => settings.members.first()?.id,
-                founder => NodeId(founder),
-            };
-            Some((*peer, (Incarnation(reply.header.as_ref()?.incarnation), named)))
-        };
-        let own = (settings.node, (own, settings.founder()));
-        Self { disks: answers.iter().filter_map(of_peer).chain([own]).collect() }
-    }
-
-    pub fn count(&self) -> usize {
-        self.disks.len()
-    }
-
-    /// The node that a majority lets found the cluster.
-    pub fn founder(&self, majority: usize) -> Option<NodeId> {
-        let named_by = |node: NodeId| self.disks.values().filter(|(_, named)| *named == node).count();
-        self.disks.values().map(|(_, named)| *named).find(|node| named_by(*node) >= majority)
-    }
-
-    /// The disks that accept the founding record of this node, and its own.
-    fn that_accept(&self, founder: NodeId) -> BTreeMap<NodeId, Incarnation> {
-        let accept = |(node, (disk, named)): (&NodeId, &(Incarnation, NodeId))| {
-            (*named == founder || *node == founder).then_some((*node, *disk))
-        };
-        self.disks.iter().filter_map(accept).collect()
-    }
-}
 
 /// Creates and stores the founding record, before any other node learns of it.
 pub(crate) async fn create_record(node: &Inner, disks: &NewDisks) -> Duration {

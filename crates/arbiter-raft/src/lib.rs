@@ -16,12 +16,14 @@
 pub mod admission;
 mod backlog;
 pub mod disk;
+mod disk_query;
 mod divergence;
 mod excluded;
 mod formation;
 mod founding;
 pub mod handover;
 pub mod identity;
+mod intervals;
 mod leadership;
 pub mod log_store;
 pub mod machine;

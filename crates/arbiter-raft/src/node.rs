@@ -1,73 +1,28 @@
 //! One node of the cluster: the interface of Raft for the rest of the program.
 
+mod lifecycle;
+
+pub use lifecycle::OpenError;
+
 use crate::admission::AdmissionControl;
 use crate::disk::Disk;
 use crate::divergence::{GuardedRaft, OpenDisk};
-use crate::formation;
-use crate::identity::{Identity, IdentityError};
 use crate::log_store::LogStore;
-use crate::machine::StateMachine;
-use crate::network::{
-    Dial, GrpcService, GrpcWire, LastContact, Network, PeerService, VoteQueue, Wire, plain,
-};
-use crate::propose::PROPOSALS_LIMIT;
-use crate::read_index::{NotConfirmed, read_index};
-use crate::rollback::{self, DiskHistory};
-use crate::settings::{Environment, Settings, system_random, system_wall_ms};
-use crate::store::{OpenStoreError, SledStore, StoreError};
-use crate::types::{LogId, Raft};
-use crate::view::{Failures, RaftView, Standing, watch_view};
+use crate::network::{LastContact, Network, VoteQueue, Wire};
+use crate::settings::Settings;
+use crate::store::StoreError;
+use crate::types::LogId;
+use crate::view::{RaftView, Standing};
 use arbiter_core::ids::{LogIndex, NodeId, Term};
 use arbiter_core::report::LogEnd;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::UnixMs;
-use arbiter_proto::v1::raft_peer_server::RaftPeerServer;
 use futures::future::BoxFuture;
-use openraft::SnapshotPolicy;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
-
-/// The timeout for stopping Raft. It has nothing to finish that a crash would not interrupt too.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The timeout for the last write at shutdown, which stores what is known about other disks. A healthy disk needs much less.
-const SAVE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The maximum number of entries in one message. The log store also limits their size.
-const ENTRIES_PER_MESSAGE: u64 = 64;
-
-/// The size of a snapshot chunk in bytes. Many of them fit in one message.
-const SNAPSHOT_CHUNK_BYTES: u64 = 256 * 1024;
-
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    #[error(transparent)]
-    Folder(#[from] OpenStoreError),
-    #[error("the data folder {folder} can't be used")]
-    Identity {
-        folder: PathBuf,
-        #[source]
-        source: IdentityError,
-    },
-    #[error("the data folder {folder} can't be used")]
-    Store {
-        folder: PathBuf,
-        #[source]
-        source: StoreError,
-    },
-    #[error("node {0} is not in the configuration: add it, or correct `--node`")]
-    NotConfigured(NodeId),
-    #[error("the Raft timings can't be used: {0}")]
-    Timings(String),
-    #[error("random numbers can't be read from /dev/urandom")]
-    Random(#[source] std::io::Error),
-    #[error("Raft did not start: {0}")]
-    Raft(String),
-}
 
 /// The parts of a node.
 pub(crate) struct Inner {
@@ -106,6 +61,14 @@ impl Inner {
     pub(crate) fn disk(&self) -> Result<(Disk, LogStore), StoreError> {
         let disk = self.disk.lock().unwrap_or_else(PoisonError::into_inner);
         disk.clone().ok_or(StoreError::Stopped)
+    }
+
+    /// Writes what this node has learned about disks. An error is not reported here: the disk then rejects all writes, and the
+    /// process ends with the first error.
+    pub(crate) async fn save_disk_history(&self) {
+        if let Ok((disk, _)) = self.disk() {
+            drop(self.admission.disk_history().save(&disk).await);
+        }
     }
 
     pub(crate) fn view(&self) -> &watch::Receiver<RaftView> {
@@ -174,128 +137,6 @@ pub struct RaftNode {
 }
 
 impl RaftNode {
-    /// Opens the data folder and starts the node, with gRPC to its peers. It returns at once and forms or joins the
-    /// cluster in the background. For this the caller must serve [`RaftNode::service`].
-    ///
-    /// # Errors
-    /// [`OpenError`], which says what to do.
-    pub async fn open(settings: Settings) -> Result<Self, OpenError> {
-        Self::open_dialing(settings, plain()).await
-    }
-
-    /// As [`RaftNode::open`], with another way to connect to peers, for example TLS.
-    ///
-    /// # Errors
-    /// [`OpenError`], which says what to do.
-    pub async fn open_dialing(settings: Settings, dial: Dial) -> Result<Self, OpenError> {
-        check_settings(&settings)?;
-        let folder = settings.data_dir.clone();
-        let opened = tokio::task::spawn_blocking(move || SledStore::open(&folder)).await;
-        let store = opened.map_err(|error| OpenError::Raft(error.to_string()))??;
-        // Drawn here, where an error can still be returned. A node never needs more than two random numbers.
-        let seed = system_random().map_err(OpenError::Random)?;
-        let addresses = settings.members.iter().map(|member| (member.id, member.address.clone())).collect();
-        let environment = Environment {
-            store: Arc::new(store),
-            wire: Arc::new(GrpcWire::new(addresses, dial)),
-            draw: Arc::new(move || system_random().unwrap_or(seed)),
-            wall_ms: Arc::new(system_wall_ms),
-        };
-        Self::open_in(settings, environment).await
-    }
-
-    /// Starts the node with another disk, network and clock, for example simulated ones.
-    ///
-    /// # Errors
-    /// [`OpenError`], which says what to do.
-    pub fn open_in(
-        settings: Settings,
-        environment: Environment,
-    ) -> BoxFuture<'static, Result<Self, OpenError>> {
-        Box::pin(async move {
-            let config = check_settings(&settings)?;
-            let Environment { store, wire, draw, wall_ms } = environment;
-            let disk = Disk::start(store).map_err(unusable(&settings))?;
-            let released = disk.released();
-            let built = Self::build(settings, config, disk, wire, draw, wall_ms).await;
-            if built.is_err() {
-                // The caller may correct the settings and try again at once, so the folder must be free.
-                wait_released(released).await;
-            }
-            built
-        })
-    }
-
-    async fn build(
-        settings: Settings,
-        config: openraft::Config,
-        disk: Disk,
-        wire: Arc<dyn Wire>,
-        draw: Arc<dyn Fn() -> u64 + Send + Sync>,
-        wall_ms: Arc<dyn Fn() -> UnixMs + Send + Sync>,
-    ) -> Result<Self, OpenError> {
-        let identity = Identity::open(&disk, settings.node, &settings.cluster_name, || draw())
-            .await
-            .map_err(|source| OpenError::Identity { folder: settings.data_dir.clone(), source })?;
-        let disk_history = DiskHistory::open(&disk, identity.incarnation).map_err(unusable(&settings))?;
-        let (readers, state) = watch::channel(Arc::new(ClusterState::default()));
-        let log = LogStore::open(disk.clone()).map_err(unusable(&settings))?;
-        let machine = StateMachine::open(disk.clone(), readers).map_err(unusable(&settings))?;
-        log.check_covered().map_err(unusable(&settings))?;
-        let in_a_cluster = identity.cluster.is_some();
-        let admission = AdmissionControl::new(identity, state.clone(), Arc::new(disk_history));
-        if in_a_cluster {
-            admission.ask_first();
-        }
-        let last_log_at_start = log.last();
-        let last_contact = LastContact::default();
-        let network = Network::new(wire.clone(), admission.clone(), last_contact.clone(), log.vote());
-        let raft = Raft::new(settings.node.0, Arc::new(config), network.clone(), log.clone(), machine)
-            .await
-            .map_err(|fatal| OpenError::Raft(fatal.to_string()))?;
-        // Nothing has been sent yet: messages are blocked until the peers were asked or the disk is admitted.
-        if let Err(error) = admission.disk_history().begin(&disk, draw()).await {
-            // The disk has failed, so an error while stopping Raft adds nothing.
-            drop(raft.shutdown().await);
-            return Err(unusable(&settings)(error));
-        }
-        let at_start = formation::standing_at_start(&admission, &state.borrow(), settings.majority());
-        let (standing, standings) = watch::channel(at_start);
-        let failures = Failures { folder: settings.data_dir.clone(), disk: disk.failed() };
-        let (views, view_task) = watch_view(&raft, &admission, standings, failures, log.committed());
-        let slow_disk_task = tokio::spawn(disk.probe_while_slow());
-        let hung_disk_task = tokio::spawn(disk.fail_hung_writes());
-        let disk: OpenDisk = Arc::new(Mutex::new(Some((disk, log))));
-        let inner = Arc::new(Inner {
-            elections: AtomicBool::new(settings.elections),
-            votes: VoteQueue::default(),
-            leader_heard: Mutex::new(None),
-            started: tokio::time::Instant::now(),
-            settings,
-            wire,
-            network,
-            draw,
-            wall_ms,
-            raft: GuardedRaft::new(raft, admission.clone(), Arc::clone(&disk)),
-            admission,
-            last_log_at_start,
-            state,
-            standing,
-            proposals: Arc::new(Semaphore::new(PROPOSALS_LIMIT)),
-            member_change: Arc::new(Semaphore::new(1)),
-            last_contact,
-            quiesced: watch::Sender::new(false),
-            identity_change: tokio::sync::Mutex::new(()),
-            disk,
-            view: views,
-            tasks: Mutex::new(vec![view_task, slow_disk_task, hung_disk_task]),
-        });
-        inner.switch_elections();
-        let forming = tokio::spawn(formation::run(Arc::downgrade(&inner)));
-        inner.tasks.lock().unwrap_or_else(PoisonError::into_inner).push(forming);
-        Ok(Self { inner })
-    }
-
     pub(crate) fn inner(&self) -> &Inner {
         &self.inner
     }
@@ -372,19 +213,6 @@ impl RaftNode {
         })
     }
 
-    /// Confirms with a majority that this node is still the leader, and waits until all entries that were committed
-    /// before the call are applied here. A read of [`RaftNode::state`] after that is linearizable. Returns the index of
-    /// the last of these entries.
-    ///
-    /// # Errors
-    /// This node is not the leader, or no majority answered in time.
-    pub async fn confirm_leadership(&self, timeout: Duration) -> Result<LogIndex, NotConfirmed> {
-        if self.inner.admission.is_excluded() {
-            return Err(NotConfirmed::NotLeader { leader: None });
-        }
-        read_index(&self.inner, timeout).await
-    }
-
     /// Takes a snapshot soon, without waiting for the usual number of entries.
     ///
     /// # Errors
@@ -407,79 +235,4 @@ impl RaftNode {
             }
         }
     }
-
-    /// The gRPC service that peers call.
-    pub fn service(&self) -> RaftPeerServer<GrpcService> {
-        GrpcService::mount(self.peer_service())
-    }
-
-    /// As [`RaftNode::service`], without gRPC.
-    pub fn peer_service(&self) -> PeerService {
-        PeerService::new(Arc::downgrade(&self.inner))
-    }
-
-    /// Stops the node within a few seconds and releases its data folder. Without this call no data is lost.
-    pub fn shutdown(&self) -> BoxFuture<'_, ()> {
-        Box::pin(async move {
-            let inner = &self.inner;
-            // A hanging disk must not keep the process from ending.
-            drop(tokio::time::timeout(SAVE_TIMEOUT, rollback::save(inner)).await);
-            let tasks = std::mem::take(&mut *inner.tasks.lock().unwrap_or_else(PoisonError::into_inner));
-            if tokio::time::timeout(SHUTDOWN_TIMEOUT, inner.raft.shutdown()).await.is_err() {
-                tracing::warn!("Raft did not stop within {SHUTDOWN_TIMEOUT:?}");
-            }
-            for task in tasks {
-                task.abort();
-            }
-            let disk = inner.disk.lock().unwrap_or_else(PoisonError::into_inner).take();
-            if let Some((disk, log)) = disk {
-                let released = disk.released();
-                drop((disk, log));
-                wait_released(released).await;
-            }
-        })
-    }
-}
-
-fn unusable(settings: &Settings) -> impl FnOnce(StoreError) -> OpenError {
-    let folder = settings.data_dir.clone();
-    move |source| OpenError::Store { folder, source }
-}
-
-/// Waits until Raft's tasks and the disk writer have released the disk.
-async fn wait_released(mut released: watch::Receiver<()>) {
-    let closed = async { while released.changed().await.is_ok() {} };
-    if tokio::time::timeout(SHUTDOWN_TIMEOUT, closed).await.is_err() {
-        tracing::warn!("the data folder is still in use after {SHUTDOWN_TIMEOUT:?}");
-    }
-}
-
-/// The checks that need no disk.
-fn check_settings(settings: &Settings) -> Result<openraft::Config, OpenError> {
-    if settings.member(settings.node).is_none() {
-        return Err(OpenError::NotConfigured(settings.node));
-    }
-    raft_config(settings)
-}
-
-fn raft_config(settings: &Settings) -> Result<openraft::Config, OpenError> {
-    let timings = settings.timings;
-    let config = openraft::Config {
-        cluster_name: settings.cluster_name.clone(),
-        heartbeat_interval: timings.heartbeat_interval_ms,
-        // openraft uses its longest election timeout as the lease, and the shortest as the deadline of a vote.
-        election_timeout_min: timings.election_timeout_min_ms.min(timings.vote_lease_ms * 4 / 5),
-        election_timeout_max: timings.vote_lease_ms,
-        install_snapshot_timeout: timings.snapshot_timeout_ms,
-        max_payload_entries: ENTRIES_PER_MESSAGE,
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(settings.bounds.snapshot_every),
-        max_in_snapshot_log_to_keep: settings.bounds.keep,
-        snapshot_max_chunk_size: SNAPSHOT_CHUNK_BYTES,
-        // A follower that lacks more entries than the log holds gets the snapshot.
-        replication_lag_threshold: settings.bounds.snapshot_every + settings.bounds.keep,
-        // Until `switch_elections` changes it.
-        enable_elect: false,
-        ..openraft::Config::default()
-    };
-    config.validate().map_err(|error| OpenError::Timings(error.to_string()))
 }

@@ -9,7 +9,8 @@
 //! would report the leader. Only voters whose log is not longer than this node's count, because only they can vote for
 //! it. So a node that can't win does not keep the node with the longest log from winning.
 
-use crate::formation::{NO_LEADER_TIMEOUT, query_disk};
+use crate::disk_query::query_disk;
+use crate::intervals::NO_LEADER_TIMEOUT;
 use crate::node::Inner;
 use crate::types::LogId;
 use arbiter_core::ids::NodeId;

@@ -5,7 +5,7 @@
 //! which renews nothing. Reads then neither wait for the transfer nor delay it.
 
 use crate::leadership::Leadership;
-use crate::node::Inner;
+use crate::node::{Inner, RaftNode};
 use crate::planted::{Bug, planted};
 use crate::types::{Raft, TypeConfig, Vote};
 use arbiter_core::ids::{LogIndex, NodeId};
@@ -30,6 +30,21 @@ pub enum NotConfirmed {
     NotLeader { leader: Option<NodeId> },
     #[error("no majority confirmed the leadership: {0}")]
     NoQuorum(String),
+}
+
+impl RaftNode {
+    /// Confirms with a majority that this node is still the leader, and waits until all entries that were committed
+    /// before the call are applied here. A read of [`RaftNode::state`] after that is linearizable. Returns the index of
+    /// the last of these entries.
+    ///
+    /// # Errors
+    /// This node is not the leader, or no majority answered in time.
+    pub async fn confirm_leadership(&self, timeout: Duration) -> Result<LogIndex, NotConfirmed> {
+        if self.inner().admission.is_excluded() {
+            return Err(NotConfirmed::NotLeader { leader: None });
+        }
+        read_index(self.inner(), timeout).await
+    }
 }
 
 /// Confirms with a majority that this node is still the leader, and waits until all entries that were committed before

@@ -38,44 +38,18 @@
 //! at once.
 
 mod peers;
+mod progress;
 mod runs;
 
 use crate::disk::Disk;
 use crate::disk::write_count::{self, WriteCount};
-use crate::node::Inner;
 use crate::store::{Batch, StoreError};
 use arbiter_core::ids::{Incarnation, NodeId};
 use arbiter_proto::v1::{DiskProgress, PeerHeader};
 use peers::PeerDisks;
+use progress::Progress;
 use runs::Runs;
-use serde::{Deserialize, Serialize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-
-/// How far a disk has progressed, as its node reported.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Progress {
-    pub disk: Incarnation,
-    /// The run of the process that reported it.
-    pub run: u64,
-    /// The number of durable writes when this run began.
-    pub began_at: u64,
-    /// The number of durable writes at the time of the report.
-    pub written: u64,
-}
-
-impl From<Progress> for DiskProgress {
-    fn from(progress: Progress) -> Self {
-        let Progress { disk, run, began_at, written } = progress;
-        Self { incarnation: disk.0, run, began_at, written }
-    }
-}
-
-impl From<DiskProgress> for Progress {
-    fn from(said: DiskProgress) -> Self {
-        let DiskProgress { incarnation, run, began_at, written } = said;
-        Self { disk: Incarnation(incarnation), run, began_at, written }
-    }
-}
 
 /// What this node knows about the past of its own disk, and about its peers' disks.
 pub(crate) struct DiskHistory {
@@ -169,14 +143,6 @@ impl DiskHistory {
 
     fn peers(&self) -> MutexGuard<'_, PeerDisks> {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Writes what a node has learned about disks. An error is not reported here: the disk then rejects all writes, and the
-/// process ends with the first error.
-pub(crate) async fn save(node: &Inner) {
-    if let Ok((disk, _)) = node.disk() {
-        drop(node.admission.disk_history().save(&disk).await);
     }
 }
 

@@ -11,7 +11,8 @@
 //! cluster from starting. So a majority of the old cluster that reaches *no* node of the new one continues as before:
 //! see docs/safety.md.
 
-use crate::formation::{MEMBER_CHECK_EVERY, query_disk};
+use crate::disk_query::query_disk;
+use crate::intervals::MEMBER_CHECK_EVERY;
 use crate::node::{Inner, RaftNode};
 use crate::view::Standing;
 use arbiter_core::ids::{ClusterId, NodeId};

@@ -1,12 +1,11 @@
 //! An accepted connection and its caller.
 
-use crate::connection_limits::host;
+use crate::client::{Client, host};
 use crate::hangup::{ConnectionGuard, Hangup};
 use crate::identity::Identity;
 use crate::quota::QuotaGuard;
-use std::fmt;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -25,24 +24,6 @@ pub struct Caller {
     pub node: bool,
     /// Closes the connection.
     pub hangup: Hangup,
-}
-
-/// The client whose limits apply.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Client {
-    /// All callers with a certificate of this identity.
-    Certified(String),
-    /// All callers at this address.
-    At(IpAddr),
-}
-
-impl fmt::Display for Client {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Certified(identity) => f.write_str(identity),
-            Self::At(address) => address.fmt(f),
-        }
-    }
 }
 
 impl Caller {

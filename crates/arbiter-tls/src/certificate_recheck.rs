@@ -4,7 +4,7 @@
 //! clock is read only once, in the handshake, so a clock that jumps closes no connection.
 
 use crate::credentials::Credentials;
-use crate::line::Meant;
+use crate::peer::Peer;
 use crate::refusal::{RefusalReason, Refused};
 use crate::verify;
 use rustls::pki_types::{CertificateDer, UnixTime};
@@ -17,15 +17,6 @@ use tokio::time::{Instant, Sleep};
 
 /// How often a certificate is verified again. Each time takes two signature checks, a fifth of a millisecond.
 const RECHECK_EVERY: Duration = Duration::from_secs(5);
-
-/// The other side of a connection.
-#[derive(Debug, Clone)]
-pub(crate) enum Peer {
-    /// A client that has connected to this node.
-    Client,
-    /// The node that this side has connected to.
-    Server(Meant),
-}
 
 /// The other side's certificate, and when it is verified next.
 pub(crate) struct CertificateRecheck {

@@ -1,11 +1,11 @@
 //! Limits for handshakes and connections. Nodes of the cluster have their own limits, so that other clients can't lock
 //! them out.
 
-use crate::caller::Client;
+use crate::client::{Client, host};
 use crate::pace::{Pace, Rate};
 use crate::quota::{Full, Quota, QuotaGuard};
 use std::fmt;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -144,17 +144,6 @@ impl ConnectionLimits {
     pub fn open_connection(&self, who: Client, node: bool) -> Result<QuotaGuard<Client>, LimitReached> {
         let connections = if node { &self.node_connections } else { &self.client_connections };
         connections.take(who).map_err(LimitReached::Open)
-    }
-}
-
-/// The address of one host. An IPv6 host usually has a whole /64 network, so its addresses count as one.
-pub(crate) fn host(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(address) => {
-            let [a, b, c, d, ..] = address.segments();
-            IpAddr::V6(Ipv6Addr::new(a, b, c, d, 0, 0, 0, 0))
-        }
-        v4 => v4,
     }
 }
 

@@ -1,10 +1,10 @@
 //! This side's certificate and the authorities that it trusts. Changed files are used without a restart.
 
-use crate::certificate_recheck::Peer;
 use crate::identity::{Identity, Who};
-use crate::line::Meant;
-use crate::material::{FileContents, Files, LoadError, Material, Problem, days, days_left, wall_seconds};
+use crate::material::{FileContents, Files, LoadError, Material, Problem};
+use crate::peer::{Meant, Peer};
 use crate::refusal::Refused;
+use crate::validity::{days, days_left, wall_seconds};
 use crate::verify::{ClientVerifier, ServerVerifier, provider};
 use arbiter_core::ids::NodeId;
 use rustls::client::Resumption;

@@ -1,11 +1,12 @@
 //! Incoming connections. Each is verified before a service sees any of its data.
 
 use crate::caller::{Caller, Connection, Stream};
-use crate::certificate_recheck::{CertificateRecheck, Peer};
+use crate::certificate_recheck::CertificateRecheck;
 use crate::connection_limits::{Bounds, ConnectionLimits, IsNodeAddress};
 use crate::credentials::Credentials;
 use crate::hangup::{ConnectionGuard, Hangup};
 use crate::identity::{Identity, Who};
+use crate::peer::Peer;
 use crate::quota::QuotaGuard;
 use crate::refusal::{RefusalReason, Refused, find_source};
 use crate::verify;

@@ -14,6 +14,7 @@
 
 mod caller;
 mod certificate_recheck;
+mod client;
 mod connection_limits;
 mod credentials;
 pub mod expiry;
@@ -24,19 +25,24 @@ mod inspect;
 mod line;
 mod material;
 mod pace;
+mod peer;
 mod quota;
 mod refusal;
+mod validity;
 mod verify;
 
-pub use caller::{Caller, Client, Connection};
+pub use caller::{Caller, Connection};
+pub use client::Client;
 pub use connection_limits::{Bounds, IsNodeAddress};
 pub use credentials::{Credentials, Holder, keep_fresh};
 pub use hangup::Hangup;
 pub use identity::{Identity, NotAnIdentity, Role, Who, authority_uri};
 pub use incoming::{Incoming, incoming};
 pub use inspect::{Seen, certificate, certificates};
-pub use line::{Line, Meant};
-pub use material::{Files, LoadError, Problem, SECONDS_PER_DAY, days, days_left, wall_seconds};
+pub use line::Line;
+pub use material::{Files, LoadError, Problem};
 pub use pace::{Pace, Rate};
+pub use peer::Meant;
 pub use quota::{Full, Quota, QuotaGuard};
 pub use refusal::{RefusalReason, Refused};
+pub use validity::{SECONDS_PER_DAY, days, days_left, wall_seconds};

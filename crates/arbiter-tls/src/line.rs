@@ -1,9 +1,9 @@
 //! A connection to a certain node.
 
-use crate::certificate_recheck::{CertificateRecheck, Peer};
+use crate::certificate_recheck::CertificateRecheck;
 use crate::credentials::Credentials;
+use crate::peer::{Meant, Peer};
 use crate::refusal::{Refused, find_source};
-use arbiter_core::ids::NodeId;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use std::io::{self, BufRead};
@@ -25,14 +25,6 @@ const SERVER_NAME: &str = "node.invalid";
 
 /// The size of the first read. The other side first sends its HTTP/2 settings, which have some tens of bytes.
 const FIRST_BYTES: usize = 1_024;
-
-/// The node that must answer.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Meant {
-    pub cluster: String,
-    /// `None`: any node of the cluster.
-    pub node: Option<NodeId>,
-}
 
 /// Opens connections to one address, as often as needed.
 #[derive(Debug, Clone)]

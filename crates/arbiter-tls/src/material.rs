@@ -2,11 +2,11 @@
 
 mod der;
 mod pem;
+mod wanted;
 
 use crate::identity::{Identity, Who};
 use crate::refusal::RefusalReason;
 use crate::verify::{self, TlsSide};
-use pem::Wanted;
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
@@ -16,8 +16,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-pub const SECONDS_PER_DAY: u64 = 86_400;
+use wanted::Wanted;
 
 /// The longest accepted file: a bundle of about a hundred authorities.
 const FILE_BYTES_MAX: u64 = 256 * 1024;
@@ -323,26 +322,6 @@ fn own(
             );
             None
         }
-    }
-}
-
-/// The wall clock in seconds since 1970. Certificates are checked against it.
-pub fn wall_seconds() -> u64 {
-    UnixTime::now().as_secs()
-}
-
-/// How many whole days are left; 0 on the last day and afterwards.
-pub fn days_left(not_after: u64, now: u64) -> u64 {
-    not_after.saturating_sub(now) / SECONDS_PER_DAY
-}
-
-/// A duration in words: whole days from two days on, otherwise hours, minutes or seconds.
-pub fn days(seconds: u64) -> String {
-    match seconds {
-        0..120 => format!("{seconds} s"),
-        120..7_200 => format!("{} min", seconds / 60),
-        7_200..172_800 => format!("{} h", seconds / 3_600),
-        _ => format!("{} days", seconds / SECONDS_PER_DAY),
     }
 }
 

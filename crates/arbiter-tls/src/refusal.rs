@@ -1,7 +1,7 @@
 //! Why the other side's certificate is refused.
 
 use crate::identity::Identity;
-use crate::material::days;
+use crate::validity::days;
 use arbiter_core::ids::NodeId;
 use std::fmt;
 

@@ -1,7 +1,7 @@
 //! Verifies the other side's certificate.
 
 use crate::identity::{Identity, Who};
-use crate::line::Meant;
+use crate::peer::Meant;
 use crate::refusal::{RefusalReason, Refused};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls13_signature};

@@ -1,8 +1,8 @@
 //! Contexts: how to reach each cluster, in a file of the user. So nobody has to set four variables.
 
+use crate::environment::Environment;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::session::Environment;
 use arbiter_core::policy::suggestion;
 use serde::Deserialize;
 use std::collections::BTreeMap;

@@ -14,6 +14,7 @@ pub mod client;
 mod command;
 mod contexts;
 pub mod difference;
+mod environment;
 pub mod exit;
 pub mod failure;
 mod own_node;
@@ -22,7 +23,8 @@ mod session;
 mod trust;
 pub mod view;
 
-pub use session::{Environment, Size, Terminal, Tty};
+pub use environment::Environment;
+pub use session::{Size, Terminal, Tty};
 
 use cli::{Cli, Command, GatewayCommand};
 use exit::Exit;

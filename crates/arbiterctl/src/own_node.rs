@@ -1,6 +1,6 @@
 //! What a host with a node knows about it: where it listens, and a certificate for people who look at it there.
 
-use crate::session::Environment;
+use crate::environment::Environment;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 

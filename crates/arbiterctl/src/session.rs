@@ -2,6 +2,7 @@
 
 use crate::cli::{Cli, Command, HistoryArgs, Output, PolicyCommand};
 use crate::client::{Admin, CallError, Client, Kind, endpoints};
+use crate::environment::Environment;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::render::{self, Readable};
@@ -13,7 +14,6 @@ use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{Answered, Event, NewEvent};
 use arbiter_proto::words::printable;
 use std::io::{BufRead, ErrorKind, Read, Write};
-use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
@@ -23,21 +23,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// `status` shows the operator's name to everyone, so a longer name is cut.
 const NAME_CHARS_MAX: usize = 100;
-
-/// What the process gets from environment variables and its host.
-#[derive(Debug, Clone, Default)]
-pub struct Environment {
-    /// The endpoints, separated by commas.
-    pub endpoint: Option<String>,
-    /// The file with the trusted authorities.
-    pub ca: Option<PathBuf>,
-    /// The file with the operator's certificate.
-    pub certificate: Option<PathBuf>,
-    /// The file with the key of this certificate.
-    pub key: Option<PathBuf>,
-    pub user: Option<String>,
-    pub host: Option<String>,
-}
 
 /// The size of a screen, in characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

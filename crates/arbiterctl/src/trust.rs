@@ -1,9 +1,9 @@
 //! The certificate for connections: from the flags, else from the environment.
 
 use crate::cli::Global;
+use crate::environment::Environment;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::session::Environment;
 use arbiter_config::is_loopback;
 use arbiter_tls::{Credentials, Files, Holder};
 

@@ -7,7 +7,8 @@ mod signature;
 mod template;
 
 use crate::host::Failure;
-use crate::message::{Message, line};
+use crate::message::Message;
+use crate::plain_text::line;
 use arbiter_control::clock::Clock;
 use arbiter_core::policy::{Receiver, ReceiverKind};
 use async_trait::async_trait;

@@ -3,7 +3,7 @@
 //! `NotAdmitted` and `Asking` keep their texts forever: see
 //! [`AdmissionControl::log_refusal`](super::AdmissionControl::log_refusal).
 
-use super::PROTOCOL;
+use super::protocol::PROTOCOL;
 use arbiter_core::ids::{ClusterId, NodeId};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

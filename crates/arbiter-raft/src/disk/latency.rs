@@ -3,17 +3,11 @@
 //! openraft is blocked while it waits for the barrier of a vote or an entry: it sends no heartbeats and grants no
 //! votes. So a disk that needs seconds makes its node silent for seconds. This is safe, because nothing is acknowledged
 //! meanwhile. But such a node should not lead, and an operator should check the disk.
-//!
-//! A node without writes would never learn whether its disk is still slow. So a slow disk is tested with empty writes
-//! and a barrier until it is fast again.
 
-use super::{Disk, Job};
-use crate::store::Batch;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 /// A write that takes this long is slow: by then the peers of a leader consider it dead, because it sends no heartbeats
 /// meanwhile (`election_timeout_max`, 900 ms by default).
@@ -24,10 +18,7 @@ pub const SLOW: Duration = Duration::from_secs(1);
 pub const TIRED: Duration = Duration::from_millis(300);
 
 /// A disk counts as slow for this long after its last slow write, because a failing disk is fast now and then.
-const SLOW_FOR: Duration = Duration::from_secs(10);
-
-/// The interval between two tests of a slow disk.
-const PROBE_EVERY: Duration = Duration::from_secs(3);
+pub(super) const SLOW_FOR: Duration = Duration::from_secs(10);
 
 /// The durations of the writes to one disk.
 #[derive(Debug, Default)]
@@ -68,7 +59,7 @@ impl WriteLatency {
     }
 
     /// Whether a write was so long lately that the next one will show whether the disk is slow.
-    fn is_suspect(&self) -> bool {
+    pub fn is_suspect(&self) -> bool {
         let mut times = self.times();
         times.forget(Instant::now());
         !times.slow.is_empty()
@@ -84,31 +75,6 @@ impl WriteLatency {
     }
 }
 
-impl Disk {
-    /// Tests the disk while it is slow. The future ends with the disk and does not keep it open.
-    pub(crate) fn probe_while_slow(&self) -> impl Future<Output = ()> + Send + use<> {
-        let (latency, jobs) = (Arc::clone(&self.latency), self.jobs.downgrade());
-        let mut became_slow = self.became_slow.clone();
-        async move {
-            while became_slow.changed().await.is_ok() {
-                while latency.is_suspect() {
-                    sleep(PROBE_EVERY).await;
-                    let Some(jobs) = jobs.upgrade() else { return };
-                    // The writer measures the duration and reports a failure, so the result is not needed here.
-                    let (done, ended) = oneshot::channel();
-                    let done = Box::new(move |result| drop(done.send(result)));
-                    let job = Job { batch: Batch::default(), barrier: true, done };
-                    let sent = jobs.send(job).await;
-                    drop(jobs);
-                    if sent.is_err() || !matches!(ended.await, Ok(Ok(()))) {
-                        return;
-                    }
-                }
-            }
-        }
-    }
-}
-
 impl Times {
     fn forget(&mut self, now: Instant) {
         while self.slow.front().is_some_and(|(ended, _)| now - *ended > SLOW_FOR) {
@@ -120,7 +86,6 @@ impl Times {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::MemStore;
     use tokio::time::advance;
 
     async fn write(latency: &WriteLatency, takes: Duration) {
@@ -154,32 +119,6 @@ mod tests {
         assert_eq!(latency.longest(), None);
         advance(Duration::from_secs(60)).await;
         assert_eq!(latency.longest(), Some(SLOW + Duration::from_secs(60) - Duration::from_millis(1)));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn an_idle_slow_disk_is_tested_until_it_is_fast() {
-        let store = MemStore::new();
-        let disk = Disk::start(Arc::new(store.clone())).unwrap();
-        let tries = tokio::spawn(disk.probe_while_slow());
-        sleep(PROBE_EVERY * 10).await;
-        assert_eq!(store.syncs(), 0, "a fast disk is not tested");
-        store.set_sync_latency(SLOW * 3);
-        disk.write(Batch::default(), true).await.unwrap();
-        for _ in 0..20 {
-            sleep(SLOW_FOR).await;
-            assert_eq!(disk.slow(), Some(SLOW * 3), "it still is");
-        }
-        store.set_sync_latency(Duration::ZERO);
-        sleep(SLOW_FOR + SLOW * 3 + PROBE_EVERY).await;
-        assert_eq!(disk.slow(), None);
-        let syncs = store.syncs();
-        sleep(PROBE_EVERY * 10).await;
-        assert_eq!(store.syncs(), syncs, "the disk is fast again and no longer tested");
-        store.set_sync_latency(SLOW);
-        disk.write(Batch::default(), true).await.unwrap();
-        store.fail_syncs("no space");
-        tries.await.unwrap();
-        assert!(disk.failed().borrow().is_some());
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,15 +1,13 @@
 //! What is in the way of a cluster that forms, in words for the operator: who is missing, and what to do.
 
-use super::NewDisks;
+use super::new_disks::NewDisks;
+use crate::disk_query::Answers;
 use crate::identity::Identity;
 use crate::settings::Settings;
 use crate::view::Standing;
 use arbiter_core::ids::NodeId;
 use arbiter_proto::v1::{FormationReply, FormationState};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What the other configured nodes answered. The error is why a node refused the question; empty if it did not answer.
-pub(crate) type Answers = BTreeMap<NodeId, Result<FormationReply, String>>;
 
 const LOOK: &str = "Start `arbiterd` there, or read in its log why it does not answer";
 

@@ -3,7 +3,7 @@
 use super::last_contact::LastContact;
 use super::replaced_log::check_still_leads;
 use super::transfer::{AppendResult, SHORT_BYTES, Span, Transfer, heartbeat, last_of, timeout_for};
-use super::{Answer, Call, Wire, WireError, payload};
+use super::{Answer, Call, Failure, Wire, WireError, payload};
 use crate::admission::AdmissionControl;
 use crate::types::{TypeConfig, Vote};
 use arbiter_core::ids::NodeId;
@@ -72,8 +72,6 @@ struct PeerConnection {
     target: u64,
     address: String,
 }
-
-pub(super) type Failure<E> = RPCError<u64, BasicNode, E>;
 
 /// The time that openraft wants a call to take at most.
 fn deadline(option: &RPCOption) -> Duration {

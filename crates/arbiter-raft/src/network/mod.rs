@@ -19,6 +19,8 @@ pub(crate) use vote_queue::VoteQueue;
 use arbiter_core::ids::NodeId;
 use arbiter_proto::v1;
 use async_trait::async_trait;
+use openraft::BasicNode;
+use openraft::error::RPCError;
 use std::time::Duration;
 
 /// A call to a peer.
@@ -78,6 +80,8 @@ pub enum WireError {
     #[error("refused: {0}")]
     Refused(String),
 }
+
+type Failure<E> = RPCError<u64, BasicNode, E>;
 
 /// Sends calls to peers. Every call ends by its deadline.
 #[async_trait]

@@ -8,7 +8,7 @@
 //! A short message is sent again, but without the entries that have come since. A peer with a slow disk answers at once if it has stored all
 //! entries of a message. If each repetition had a new one, it would never answer in time, and nothing would be committed.
 
-use super::client::Failure;
+use super::Failure;
 use crate::types::{LogId, TypeConfig, Vote};
 use futures::future::BoxFuture;
 use openraft::error::RaftError;

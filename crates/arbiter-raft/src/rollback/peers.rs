@@ -1,6 +1,6 @@
 //! What a node remembers about its peers' disks.
 
-use super::Progress;
+use super::progress::Progress;
 use crate::record::{self, meta_key};
 use crate::store::{Batch, Store, StoreError};
 use arbiter_core::ids::NodeId;

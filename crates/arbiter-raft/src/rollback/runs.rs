@@ -1,6 +1,6 @@
 //! The history of a disk: the runs of the process on it.
 
-use super::Progress;
+use super::progress::Progress;
 use crate::record::{self, meta_key};
 use crate::store::{Batch, Store, StoreError};
 use arbiter_core::ids::{Incarnation, NodeId};

@@ -6,7 +6,7 @@
 //! store after it. The file is never synced. After a power cut it may be behind the store, but never ahead of it. A
 //! store that is behind the file has lost durable data.
 
-use super::sled_store::{OpenStoreError, damaged};
+use super::open_error::{OpenStoreError, damaged};
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! The data folder of a node, with a lock that keeps out other processes.
 
-use super::sled_store::OpenStoreError;
+use super::open_error::OpenStoreError;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{File, OpenOptions};
 use std::path::{Path, PathBuf};

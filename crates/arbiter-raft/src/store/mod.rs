@@ -9,12 +9,14 @@ mod barrier_file;
 mod fail_point;
 mod folder;
 mod mem;
+mod open_error;
 mod sled_store;
 
 pub use fail_point::{FailPoint, Moment, Written};
 pub use folder::Folder;
 pub use mem::MemStore;
-pub use sled_store::{OpenStoreError, SledStore};
+pub use open_error::OpenStoreError;
+pub use sled_store::SledStore;
 
 use std::io::ErrorKind;
 use std::ops::ControlFlow;

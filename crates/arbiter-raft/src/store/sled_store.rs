@@ -2,7 +2,8 @@
 
 use super::barrier_file::{self, BarrierFile};
 use super::folder::Folder;
-use super::{Batch, INSTALL_NEWER, REPLACE_DISK, Store, StoreError, Visit};
+use super::open_error::{OpenStoreError, damaged};
+use super::{Batch, Store, StoreError, Visit};
 use std::fs::{File, OpenOptions};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -25,32 +26,6 @@ pub struct SledStore {
     barriers: AtomicU64,
     barrier_file: BarrierFile,
     folder: Folder,
-}
-
-/// Why a data folder can't be opened.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenStoreError {
-    #[error(
-        "the data folder {path} is in use by another process: stop the other `arbiterd` \
-         (`fuser {path}/lock` names it), or configure another folder"
-    )]
-    Locked { path: PathBuf },
-    /// The folder can't be created, read or written.
-    #[error("the data folder {path} can't be opened: check that it exists, its owner and its free space")]
-    Io {
-        path: PathBuf,
-        #[source]
-        source: std::io::Error,
-    },
-    /// The files were written by another version of sled.
-    #[error("the data folder {path} can't be used ({reason}): {INSTALL_NEWER}")]
-    OtherStore {
-        path: PathBuf,
-        /// sled's message with both versions.
-        reason: String,
-    },
-    #[error("the data folder {path} is damaged ({reason}): {REPLACE_DISK}")]
-    Damaged { path: PathBuf, reason: String },
 }
 
 /// The interval between two attempts to open a file that is still locked.
@@ -162,10 +137,6 @@ fn newest_barrier(db: &sled::Db) -> Result<u64, String> {
         .try_into()
         .map_err(|_| "the number of its newest disk barrier is malformed".to_owned())?;
     Ok(u64::from_be_bytes(bytes))
-}
-
-pub(super) fn damaged(path: &Path, reason: String) -> OpenStoreError {
-    OpenStoreError::Damaged { path: path.to_owned(), reason }
 }
 
 /// Removes unfinished files of a crash that sled would report as damage.

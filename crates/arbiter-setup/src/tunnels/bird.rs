@@ -2,9 +2,11 @@
 //!
 //! BIRD accepts two protocols `bfd`, but only one gets the packets. So there is one file for all tunnels of a router.
 
+use crate::tunnels::Tunnel;
+use crate::tunnels::bfd::{BFD_INTERVAL_MS, BFD_MULTIPLIER};
+use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::install::BEGINNING;
 use crate::tunnels::tunnel::Host;
-use crate::tunnels::{BFD_INTERVAL_MS, BFD_MULTIPLIER, MARK, RenderedFile, Tunnel};
 use arbiter_config::Ipv4Net;
 use std::collections::BTreeSet;
 

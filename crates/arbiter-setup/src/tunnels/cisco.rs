@@ -1,7 +1,9 @@
 //! The configuration of a router with Cisco IOS XE: a tunnel interface (VTI), and routes that OSPF announces while the
 //! gateway answers.
 
-use crate::tunnels::{BFD_INTERVAL_MS, BFD_MULTIPLIER, LEGACY_WARNING, MARK, RenderedFile, Secret, Tunnel};
+use crate::tunnels::bfd::{BFD_INTERVAL_MS, BFD_MULTIPLIER};
+use crate::tunnels::file::{LEGACY_WARNING, MARK, RenderedFile};
+use crate::tunnels::{Secret, Tunnel};
 use arbiter_config::{IkeId, Ipv4Net};
 
 /// The tag of the static routes. Only routes with this tag are announced.

@@ -1,7 +1,7 @@
 //! The script that installs the files of an end. It refuses what would not work, before it changes anything.
 
+use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::tunnel::Host;
-use crate::tunnels::{MARK, RenderedFile};
 
 /// How an installation begins, for this script and that of the link.
 pub(crate) const BEGINNING: &str = r#"set -eu

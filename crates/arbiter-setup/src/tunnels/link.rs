@@ -1,7 +1,8 @@
 //! The link of a gateway to the other gateways. While the gateway's own tunnel fails, Route Arbiter sends the packets over it.
 
+use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::install::BEGINNING;
-use crate::tunnels::{MARK, RenderedFile, linux};
+use crate::tunnels::linux;
 use arbiter_config::{Ipv4Net, LinkConfig};
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;

@@ -1,7 +1,7 @@
 //! The files of a Linux host besides strongSwan's: kernel settings, and the tunnel's interface and routes.
 
+use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::tunnel::Host;
-use crate::tunnels::{MARK, RenderedFile};
 use arbiter_config::Ipv4Net;
 
 /// The metric of the routes into tunnels is this number plus the interface's. So they come after the kernel routes of Route

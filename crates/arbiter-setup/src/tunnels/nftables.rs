@@ -1,7 +1,7 @@
 //! The rules of nftables: the size of TCP segments, and packets that no IPsec policy selects.
 
+use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::tunnel::Host;
-use crate::tunnels::{MARK, RenderedFile};
 
 pub(crate) fn files(host: &Host<'_>) -> Vec<RenderedFile> {
     let interface = host.interface();

@@ -1,7 +1,8 @@
 //! strongSwan's files: the connection, its secret, and the times of its retransmissions.
 
+use crate::tunnels::Secret;
+use crate::tunnels::file::{LEGACY_WARNING, MARK, RenderedFile};
 use crate::tunnels::tunnel::{Host, Side};
-use crate::tunnels::{LEGACY_WARNING, MARK, RenderedFile, Secret};
 
 /// The algorithms, best first.
 struct Algorithms {

@@ -1,7 +1,8 @@
 //! The program that restores what a tunnel needs: its rules and routes, and on the gateway the tunnel itself.
 
+use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::tunnel::Host;
-use crate::tunnels::{MARK, RenderedFile, bird, linux, swanctl};
+use crate::tunnels::{bird, linux, swanctl};
 
 pub(crate) fn files(host: &Host<'_>) -> Vec<RenderedFile> {
     let name = format!("{}-watch", host.interface());

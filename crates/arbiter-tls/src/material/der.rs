@@ -1,7 +1,7 @@
 //! Recognises the binary forms of certificates and keys, which programs on Windows write, to name the command that converts
 //! them.
 
-use super::pem::{EXCHANGED, SIGNED, Wanted, Wrong, password};
+use super::wanted::{EXCHANGED, SIGNED, Wanted, Wrong, password};
 
 /// What a file in DER has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

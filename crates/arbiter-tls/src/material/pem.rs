@@ -4,16 +4,7 @@
 //! dashes, a byte order mark or a second byte for each character.
 
 use super::der;
-
-/// What a file must have.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Wanted {
-    Certificates,
-    Key,
-}
-
-/// What is wrong with a file, and what to do.
-pub(super) type Wrong = (String, String);
+use super::wanted::{EXCHANGED, SIGNED, Wanted, Wrong, password};
 
 /// The labels of private keys that rustls reads.
 const KEYS: [&str; 3] = ["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"];
@@ -44,13 +35,6 @@ impl Wanted {
         match self {
             Self::Certificates => "CERTIFICATE",
             Self::Key => &section.label,
-        }
-    }
-
-    pub(super) const fn missing(self) -> &'static str {
-        match self {
-            Self::Certificates => "there is no certificate in it",
-            Self::Key => "there is no key in it",
         }
     }
 }
@@ -164,14 +148,4 @@ fn instead_of(wanted: Wanted, all: &[Section], file: &str) -> Wrong {
             (other.unwrap_or_else(|| wanted.missing().to_owned()), help.to_owned())
         }
     }
-}
-
-pub(super) const EXCHANGED: &str =
-    "set the paths of the certificate and of its key again: they are probably exchanged";
-
-pub(super) const SIGNED: &str = "send the request to the authority, and use the certificate that it returns";
-
-pub(super) fn password(file: &str) -> Wrong {
-    let help = format!("remove it: `openssl pkey -in {file} -out NEW`");
-    ("the key in it has a password, which no node can type".to_owned(), help)
 }

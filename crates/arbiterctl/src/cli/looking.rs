@@ -1,6 +1,6 @@
 //! Commands that run until Ctrl-C, `completions` and `man`.
 
-use super::{duration_ms, name_or_id};
+use super::values::{duration_ms, name_or_id};
 use clap::Args;
 use clap_complete::Shell;
 use std::path::PathBuf;

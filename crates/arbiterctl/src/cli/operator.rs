@@ -1,6 +1,7 @@
 //! Flags of commands that change the cluster, and the commands of operators.
 
-use super::{duration_ms, examples, name_or_id, reason};
+use super::examples;
+use super::values::{duration_ms, name_or_id, reason};
 use clap::{Args, Subcommand, ValueEnum};
 
 /// Flags of commands that change the cluster. All of them ask for confirmation.

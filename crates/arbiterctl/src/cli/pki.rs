@@ -1,6 +1,6 @@
 //! `pki init|issue|renew|show|publish`.
 
-use super::name_or_id;
+use super::values::name_or_id;
 use clap::{Args, Subcommand};
 use std::path::PathBuf;
 

@@ -1,6 +1,6 @@
 //! `tunnels render|secret`.
 
-use super::name_or_id;
+use super::values::name_or_id;
 use clap::{Args, Subcommand};
 use std::path::PathBuf;
 

@@ -1,6 +1,6 @@
 //! Failed calls.
 
-use super::Kind;
+use super::kind::Kind;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use arbiter_core::time::Utc;

@@ -2,8 +2,10 @@
 
 pub mod endpoints;
 mod error;
+mod kind;
 
 pub use error::{CallError, OwnCertificate};
+pub use kind::Kind;
 
 use arbiter_proto::v1::AskedNode;
 use arbiter_proto::v1::admin_client::AdminClient;
@@ -32,17 +34,6 @@ const ATTEMPT_LEAST: Duration = Duration::from_millis(300);
 
 /// Enough for the largest status: 2,000 routes of 16 paths and 5,000 probes of 9 observers, some hundred bytes each.
 const REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
-
-/// Whether a call may be sent again if its outcome is unknown.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    /// It changes nothing.
-    Read,
-    /// It changes something, and has an id: the cluster does it only once.
-    WriteOnce,
-    /// It changes something, and must not be sent again if it may have arrived.
-    Write,
-}
 
 #[derive(Debug)]
 pub struct Client {

@@ -49,7 +49,7 @@ pub(super) fn keep(view: &mut HistoryReply, limit: u32, wanted: impl Fn(&Event) 
 
 /// Shows the events in a backup.
 fn of_backup(args: &HistoryArgs, file: &Path, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
-    let Backup { answered, events, .. } = super::backup::read(file)?;
+    let Backup { answered, events, .. } = super::backup_file::read(file)?;
     let mut view = HistoryReply { answered, events };
     keep(&mut view, args.limit, |event| {
         event.index > args.after

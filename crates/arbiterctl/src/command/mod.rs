@@ -2,6 +2,7 @@
 
 mod action;
 pub(crate) mod backup;
+mod backup_file;
 pub(crate) mod completions;
 pub(crate) mod doctor;
 pub(crate) mod drain;

@@ -1,6 +1,6 @@
 //! `restore FILE`: restores the policy and the overrides from a backup, step by step.
 
-use super::{backup, policy};
+use super::{backup_file, policy};
 use crate::cli::RestoreArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -19,7 +19,7 @@ struct Step {
 
 pub(crate) async fn run(args: &RestoreArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let name = "restore";
-    let (file, mut backup) = (args.file.display().to_string(), backup::read(&args.file)?);
+    let (file, mut backup) = (args.file.display().to_string(), backup_file::read(&args.file)?);
     let policy_of = |toml: &str| policy::File::of(format!("the policy in {file}"), toml.to_owned());
     let mut policy_file = policy_of(&backup.toml)?;
     let now = view::backup(&session.status(name).await?);

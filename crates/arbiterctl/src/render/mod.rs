@@ -11,6 +11,7 @@ mod live;
 mod page;
 mod policy;
 mod preview;
+mod rows;
 mod status;
 mod table;
 mod wrap;

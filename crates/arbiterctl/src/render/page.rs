@@ -1,6 +1,6 @@
 //! Lines of styled text, and tables.
 
-use super::table::Rows;
+use super::rows::Rows;
 use super::wrap::wrap;
 pub use arbiter_proto::words::{Span, Style};
 use std::fmt::Write;

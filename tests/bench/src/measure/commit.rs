@@ -1,8 +1,8 @@
 //! Compares a durable commit with the disk's own time. A plain `fdatasync`, the store, and a commit by three nodes over loopback write the
 //! same bytes to the same disk, in turns.
 
-use super::Run;
 use super::routes::{BATCH, MANY, all_accepted};
+use super::run::Run;
 use crate::measurements::{Measurements, best, median, ms, words};
 use crate::reference::{Case, ProbeTarget};
 use crate::scenario::{EntryBuilder, entry, first_path_down, plan_of};
@@ -17,7 +17,6 @@ use arbiter_reference::healthy;
 use futures::{StreamExt, TryStreamExt};
 use std::fs::File;
 use std::io::Write;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -205,9 +204,4 @@ impl Bench {
 /// The bytes of the log entry.
 fn bytes_of(command: &Command) -> anyhow::Result<Vec<u8>> {
     Ok(serde_json::to_vec(&entry(command.clone()))?)
-}
-
-/// The data folder of a node.
-fn data_dir(scratch: &Path, id: u64) -> std::path::PathBuf {
-    scratch.join(format!("commit-{id}"))
 }

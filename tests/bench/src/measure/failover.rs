@@ -4,7 +4,7 @@
 //! answer. The leader reports the durations of its own stages, and the call log has the time of the call. All clocks are those of one host,
 //! with a resolution of one millisecond.
 
-use super::Run;
+use super::run::Run;
 use crate::measurements::{Measurements, median};
 use crate::nodes::Cluster;
 use crate::reference::{Case, GATEWAY_NODE, ProbeTarget};

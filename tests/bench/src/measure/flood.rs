@@ -3,8 +3,8 @@
 //! The nodes don't use TLS here, and the client's addresses are not those of a node. So the leader treats it as an unknown client. A test
 //! of `arbiterd` shows that a flood with a certificate causes no delay either.
 
-use super::Run;
 use super::failover::{DEFAULTS, FailoverCluster, Stages};
+use super::run::Run;
 use crate::measurements::{Measurements, median};
 use crate::reference::LEADER;
 use arbiter_lab::flood::Flood;

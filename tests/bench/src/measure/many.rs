@@ -2,7 +2,8 @@
 //! and whether anything except EC2's rate limit delays them.
 
 use super::rest::busiest;
-use super::{Run, routes};
+use super::routes;
+use super::run::Run;
 use crate::measurements::Measurements;
 use crate::nodes::Cluster;
 use crate::process_facts::processor_seconds;

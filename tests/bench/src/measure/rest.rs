@@ -1,6 +1,6 @@
 //! Measures the memory and the processor time of idle nodes, in the reference case and with a thousand probes.
 
-use super::Run;
+use super::run::Run;
 use crate::measurements::{Measurements, best, mib, words};
 use crate::nodes::Cluster;
 use crate::process_facts::{processor_seconds, resident_bytes};

@@ -1,6 +1,6 @@
 //! Measures a thousand routes: the time to plan their moves, to check them, to apply a batch, and to copy the state.
 
-use super::Run;
+use super::run::Run;
 use crate::measurements::{Measurements, best, median, ms, words};
 use crate::reference::{Case, ProbeTarget};
 use crate::scenario::{EntryBuilder, entry, first_path_down, plan_of};

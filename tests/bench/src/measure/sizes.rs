@@ -1,6 +1,6 @@
 //! Measures the sizes of the programs.
 
-use super::Run;
+use super::run::Run;
 use crate::measurements::{Measurements, mib};
 use anyhow::Context;
 

@@ -21,8 +21,6 @@ use std::process::ExitCode;
 
 /// The fewest runs of a published median.
 const RUNS: u32 = 5;
-/// The version of the JSON. It increases when a field changes its meaning or is removed.
-const FORMAT: u32 = 1;
 /// The scope of a quick run: Route Arbiter with BFD, and without it beside one other tool, with one fault.
 const QUICK_PEERS: [&str; 2] = ["ours", "keepalived-best"];
 const QUICK_ROUTERS: [&str; 2] = ["bfd-50", cells::PLAIN];

@@ -1,11 +1,13 @@
 //! The results file, with a line of JSON for each run.
 
-use super::FORMAT;
 use super::cells::{Cell, PLAIN};
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use std::io::Write;
 use std::path::Path;
+
+/// The version of the JSON. It increases when a field changes its meaning or is removed.
+pub(super) const FORMAT: u32 = 1;
 
 /// The result of a run as printed by `arbiter-lab net race`, with the conditions of the run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,9 +1,8 @@
 //! The tables, one for each fault with a line for each tool, and the evaluation.
 
-use super::FORMAT;
 use super::bounds;
 use super::cells::{BY_HAND, COMPARED_FAULTS, Cell, OURS, PLANNED, SILENT_EC2};
-use super::results::{Results, Run};
+use super::results::{FORMAT, Results, Run};
 use serde::Serialize;
 
 /// The maximum number of cells with missing runs that are listed.

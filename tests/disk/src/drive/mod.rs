@@ -2,16 +2,13 @@
 
 mod parts;
 mod programs;
+mod timeout;
 
 use arbiter_lab::demo::cluster::Node;
 use clap::ValueEnum;
 use rustix::process::{Signal, set_parent_process_death_signal};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-
-/// The timeout of every wait, long enough for a busy machine and `strace`.
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The two kinds of recordings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

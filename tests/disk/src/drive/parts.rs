@@ -1,6 +1,6 @@
 //! Three nodes in one process, each with its own folder and gRPC server. They have only the disk-related parts of `arbiterd`.
 
-use super::TIMEOUT;
+use super::timeout::TIMEOUT;
 use anyhow::Context;
 use arbiter_core::command::{Command, Mode, Proposal};
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};

@@ -1,6 +1,6 @@
 //! Three processes of `arbiterd` without TLS, with requests of operators and with failures.
 
-use super::TIMEOUT;
+use super::timeout::TIMEOUT;
 use anyhow::Context;
 use arbiter_lab::demo::cluster::{Addresses, Node, cluster_toml};
 use arbiter_lab::demo::processes::Processes;

@@ -1,6 +1,5 @@
 //! Three Raft nodes in this process, each with its own store on the disk and its own gRPC server on loopback.
 
-use super::data_dir;
 use anyhow::Context;
 use arbiter_core::command::Mode;
 use arbiter_core::ids::NodeId;
@@ -105,4 +104,9 @@ async fn formed(nodes: &[(NodeId, RaftNode)]) -> anyhow::Result<usize> {
         (Instant::now() < deadline).then_some(()).with_context(late)?;
         sleep(Duration::from_millis(20)).await;
     }
+}
+
+/// The data folder of a node.
+pub(super) fn data_dir(scratch: &Path, id: u64) -> std::path::PathBuf {
+    scratch.join(format!("commit-{id}"))
 }

@@ -1,0 +1,18 @@
+//! The settings that do not come from the command line.
+
+use std::path::PathBuf;
+
+/// What the process gets from environment variables and its host.
+#[derive(Debug, Clone, Default)]
+pub struct Environment {
+    /// The endpoints, separated by commas.
+    pub endpoint: Option<String>,
+    /// The file with the trusted authorities.
+    pub ca: Option<PathBuf>,
+    /// The file with the operator's certificate.
+    pub certificate: Option<PathBuf>,
+    /// The file with the key of this certificate.
+    pub key: Option<PathBuf>,
+    pub user: Option<String>,
+    pub host: Option<String>,
+}

@@ -1,0 +1,25 @@
+//! What all measurements of a run have in common.
+
+use crate::reference::ProbeTarget;
+use arbiter_lab::targets::Target;
+use std::path::PathBuf;
+
+/// The settings of a run.
+#[derive(Debug)]
+pub(crate) struct Run {
+    /// Whether to make only few and small measurements.
+    pub quick: bool,
+    /// The folder of the programs.
+    pub bin_dir: PathBuf,
+    /// The folder for data, on the measured disk.
+    pub scratch: PathBuf,
+    /// Whether this process may send ICMP.
+    pub icmp: bool,
+}
+
+impl Run {
+    /// The probe target if no line will be cut: ICMP if possible, as in the reference case.
+    pub(super) fn probe_target(&self, tcp: &Target) -> ProbeTarget {
+        if self.icmp { ProbeTarget::Icmp } else { ProbeTarget::Tcp(tcp.addr()) }
+    }
+}
