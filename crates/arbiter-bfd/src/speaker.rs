@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::UnixListener;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 /// How long the process stays after it has withdrawn all sessions. A shutdown of the host ends the tunnels after it, and until then the routers must use
 /// another path. If a last packet is lost, the router notices the silence within half of this time.
@@ -70,13 +71,14 @@ pub async fn speak(
     speaker.want(probes.into_iter().map(|probe| Wanted { probe, withdrawn: false }).collect());
     // Until the node names them, nobody is told of them.
     speaker.want(Vec::new());
-    let _keeping = folder.map(|folder| tokio::spawn(kept::follow(folder, to_keep)));
+    let mut keeping: JoinSet<()> = folder.map(|folder| kept::follow(folder, to_keep)).into_iter().collect();
     let mut stop = std::pin::pin!(stop);
     loop {
         let wait = speaker.run();
         tokio::select! {
             biased;
             () = &mut stop => break,
+            Some(Err(died)) = keeping.join_next() => return Err(died.into()),
             () = speaker.next(&listener) => {}
             () = tokio::time::sleep(wait) => {}
         }

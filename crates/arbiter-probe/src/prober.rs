@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{io, thread};
 use tokio::runtime;
-use tokio::sync::{Notify, oneshot, watch};
+use tokio::sync::{Notify, watch};
 use tokio::task::unconstrained;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,7 +28,8 @@ pub struct Counters {
 pub struct SocketProber {
     shared: Arc<Shared>,
     any_target: Mutex<AnyTarget>,
-    _stop: oneshot::Sender<()>,
+    /// The driver has the receiver. So each of the two notices the end of the other.
+    driver: watch::Sender<()>,
 }
 
 impl SocketProber {
@@ -66,23 +67,30 @@ impl SocketProber {
             sent: AtomicU64::new(0),
             in_flight: AtomicUsize::new(0),
         });
-        let (stop, stopped) = oneshot::channel();
+        let (stop, mut stopped) = watch::channel(());
         let (driver, sessions) = (Driver::new(Arc::clone(&shared)), Arc::clone(&shared).follow_speaker());
         let driving = async move {
             tokio::select! {
                 () = driver.run() => {}
                 () = sessions => {}
-                _ = stopped => {}
+                _ = stopped.changed() => {}
             }
         };
         // tokio tells a task that has used up its budget that no more data has arrived. Here answers would then wait in
         // a growing queue, and late answers count as losses: a host that was overloaded once would report everything as
         // `Down` for ever. The driver yields by itself after each round.
-        (Self { shared, any_target: Mutex::default(), _stop: stop }, unconstrained(driving))
+        (Self { shared, any_target: Mutex::default(), driver: stop }, unconstrained(driving))
     }
 
     fn any_target(&self) -> MutexGuard<'_, AnyTarget> {
         self.any_target.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Completes if the task that sends the probes has died. Their states would then stay as they are for ever. The probes go on as long
+    /// as this future exists.
+    pub fn death(&self) -> impl Future<Output = ()> + use<> {
+        let driver = self.driver.clone();
+        async move { driver.closed().await }
     }
 
     pub fn counters(&self) -> Counters {
@@ -117,5 +125,20 @@ impl Prober for SocketProber {
 
     fn withdraw(&self, sessions: BTreeSet<ProbeId>) {
         self.shared.sessions.withdraw(sessions);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::BoottimeClock;
+    use futures::FutureExt as _;
+
+    #[tokio::test]
+    async fn the_death_of_the_driver_is_noticed() {
+        let (prober, driving) = SocketProber::prepare(Arc::new(BoottimeClock));
+        assert_eq!(prober.death().now_or_never(), None);
+        drop(driving);
+        assert_eq!(prober.death().now_or_never(), Some(()));
     }
 }

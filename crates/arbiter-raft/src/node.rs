@@ -1,6 +1,7 @@
 //! One node of the cluster: the interface of Raft for the rest of the program.
 
 mod lifecycle;
+mod tasks;
 
 pub use lifecycle::OpenError;
 
@@ -21,8 +22,8 @@ use futures::future::BoxFuture;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use tasks::Tasks;
 use tokio::sync::{Semaphore, watch};
-use tokio::task::JoinHandle;
 
 /// The parts of a node.
 pub(crate) struct Inner {
@@ -54,7 +55,7 @@ pub(crate) struct Inner {
     /// When this process started.
     pub(crate) started: tokio::time::Instant,
     view: watch::Receiver<RaftView>,
-    tasks: Mutex<Vec<JoinHandle<()>>>,
+    tasks: Tasks,
 }
 
 impl Inner {
@@ -225,14 +226,12 @@ impl RaftNode {
     /// Otherwise it never returns.
     pub async fn fatal(&self) -> String {
         let mut view = self.view();
-        loop {
-            if let Some(reason) = view.borrow_and_update().fatal.clone() {
-                return reason;
-            }
-            if view.changed().await.is_err() {
-                // The node was shut down normally.
-                return std::future::pending().await;
-            }
+        // `None` after a normal shutdown.
+        let of_raft = async { view.wait_for(|view| view.fatal.is_some()).await.ok()?.fatal.clone() };
+        tokio::select! {
+            biased;
+            Some(reason) = of_raft => reason,
+            reason = self.inner.tasks.death() => reason,
         }
     }
 }

@@ -9,7 +9,6 @@ use openraft::{BasicNode, RaftMetrics, ServerState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 /// The role of a node in Raft.
@@ -170,7 +169,7 @@ pub(crate) fn watch_view(
     mut standings: watch::Receiver<Standing>,
     mut failures: Failures,
     mut committed: watch::Receiver<LogIndex>,
-) -> (watch::Receiver<RaftView>, JoinHandle<()>) {
+) -> (watch::Receiver<RaftView>, impl Future<Output = ()> + use<>) {
     let incarnation = admission.identity().incarnation;
     let mut metrics = raft.metrics();
     let mut backlog = Backlog::default();
@@ -186,7 +185,7 @@ pub(crate) fn watch_view(
         }
     };
     let (sender, views) = watch::channel(make());
-    let task = tokio::spawn(async move {
+    let task = async move {
         loop {
             let ended = tokio::select! {
                 biased;
@@ -205,6 +204,6 @@ pub(crate) fn watch_view(
                 return;
             }
         }
-    });
+    };
     (views, task)
 }

@@ -59,6 +59,7 @@ use arbiter_proto::v1::notify_server::NotifyServer;
 use arbiter_proto::v1::reports_server::ReportsServer;
 use arbiter_raft::{MemberSettings, RaftNode};
 use arbiter_web::day::Diary;
+use futures::future::BoxFuture;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -93,6 +94,7 @@ pub(crate) struct Node {
     raft: RaftNode,
     control: Control,
     control_loop: JoinHandle<()>,
+    probes_die: BoxFuture<'static, ()>,
     leaving: Leaving,
     server: JoinHandle<Result<(), tonic::transport::Error>>,
     tasks: Tasks,
@@ -143,6 +145,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let send_errors = SendErrors::default();
     // On its own thread, so that no other work delays a probe.
     let prober = SocketProber::start_on_own_thread(Arc::clone(&clock))?;
+    let probes_die = Box::pin(prober.death());
     let prober = Arc::new(RememberingProber::new(prober, Arc::clone(&clock), &local.data_dir));
     let ports = Ports {
         consensus: Arc::clone(&consensus) as _,
@@ -227,7 +230,16 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         .add_optional_service(hand)
         .add_service(AdminServer::from_arc(admin).max_decoding_message_size(REQUEST_BYTES))
         .serve_with_incoming_shutdown(trust.incoming(listener, node_ips), tasks.stop().cancelled_owned());
-    Ok(Node { address, raft, control, control_loop, leaving, server: tokio::spawn(server), tasks })
+    Ok(Node {
+        address,
+        raft,
+        control,
+        control_loop,
+        probes_die,
+        leaving,
+        server: tokio::spawn(server),
+        tasks,
+    })
 }
 
 /// What the tasks beside the control loop work with.
@@ -259,9 +271,16 @@ fn start_followers(tasks: &Tasks, local: &LocalConfig, parts: &Parts) {
         let address = local.address.parse::<SocketAddr>().ok().map(|address| address.ip());
         tasks.keep("detours", parts.clone(), move |it| {
             let prober = Arc::new(SocketProber::start(it.clock));
+            let pings_die = prober.death();
             let link = Link { address: Box::new(move |node| config.address(node)), prober };
-            DetourTask::new(it.me, address, Box::<ThisHost>::default(), link, it.control, it.prober)
-                .run(it.states)
+            let task =
+                DetourTask::new(it.me, address, Box::<ThisHost>::default(), link, it.control, it.prober);
+            async move {
+                tokio::select! {
+                    () = task.run(it.states) => {}
+                    () = pings_die => {}
+                }
+            }
         });
     }
 }
@@ -300,6 +319,7 @@ impl Node {
                 Ok(fatal) => fatal_error(&fatal),
                 Err(_) => anyhow::anyhow!("the control loop ended unexpectedly: {ended:?}"),
             }),
+            () = &mut self.probes_die => Err(fatal_error("its task `probes` has died")),
             ended = &mut self.server => Err(anyhow::anyhow!("the gRPC server ended unexpectedly: {ended:?}")),
         };
         self.tasks.stop().cancel();

@@ -1,7 +1,7 @@
 //! The background tasks of a node. Each has a name, is started again if it dies, and is then an alarm.
 //!
 //! The node goes on meanwhile. A defect in notifications or metrics is the same on all nodes, and must not cost the cluster its majority.
-//! Only without Raft, the control loop or the gRPC server does a node end (`Node::until_ended`).
+//! Only without Raft, the probes, the control loop or the gRPC server does a node end (`Node::until_ended`).
 
 use arbiter_core::health::{Alarm, Code};
 use futures::FutureExt as _;

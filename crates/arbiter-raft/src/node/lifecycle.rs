@@ -1,5 +1,6 @@
 //! Starts a node from its parts, connects it to its peers, and stops it.
 
+use super::tasks::Tasks;
 use super::{Inner, RaftNode};
 use crate::admission::AdmissionControl;
 use crate::disk::Disk;
@@ -157,8 +158,10 @@ impl RaftNode {
         let (standing, standings) = watch::channel(at_start);
         let failures = Failures { folder: settings.data_dir.clone(), disk: disk.failed() };
         let (views, view_task) = watch_view(&raft, &admission, standings, failures, log.committed());
-        let slow_disk_task = tokio::spawn(disk.probe_while_slow());
-        let hung_disk_task = tokio::spawn(disk.fail_hung_writes());
+        let tasks = Tasks::default();
+        tasks.start("view of Raft", view_task);
+        tasks.start("tests of a slow disk", disk.probe_while_slow());
+        tasks.start("watch for hung writes", disk.fail_hung_writes());
         let disk: OpenDisk = Arc::new(Mutex::new(Some((disk, log))));
         let inner = Arc::new(Inner {
             elections: AtomicBool::new(settings.elections),
@@ -182,11 +185,10 @@ impl RaftNode {
             identity_change: tokio::sync::Mutex::new(()),
             disk,
             view: views,
-            tasks: Mutex::new(vec![view_task, slow_disk_task, hung_disk_task]),
+            tasks,
         });
         inner.switch_elections();
-        let forming = tokio::spawn(formation::run(Arc::downgrade(&inner)));
-        inner.tasks.lock().unwrap_or_else(PoisonError::into_inner).push(forming);
+        inner.tasks.start("formation", formation::run(Arc::downgrade(&inner)));
         Ok(Self { inner })
     }
 
@@ -206,13 +208,10 @@ impl RaftNode {
             let inner = &self.inner;
             // A hanging disk must not keep the process from ending.
             drop(tokio::time::timeout(SAVE_TIMEOUT, inner.save_disk_history()).await);
-            let tasks = std::mem::take(&mut *inner.tasks.lock().unwrap_or_else(PoisonError::into_inner));
             if tokio::time::timeout(SHUTDOWN_TIMEOUT, inner.raft.shutdown()).await.is_err() {
                 tracing::warn!("Raft did not stop within {SHUTDOWN_TIMEOUT:?}");
             }
-            for task in tasks {
-                task.abort();
-            }
+            inner.tasks.abort();
             let disk = inner.disk.lock().unwrap_or_else(PoisonError::into_inner).take();
             if let Some((disk, log)) = disk {
                 let released = disk.released();
