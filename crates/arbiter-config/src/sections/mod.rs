@@ -10,6 +10,7 @@ mod local;
 mod log;
 mod nodes;
 mod numbers;
+mod own_targets;
 mod paths;
 mod probes;
 mod receivers;
@@ -164,6 +165,7 @@ impl Document {
         let follow = site::follow(&mut root);
         let detour = detour::read(&mut root, &policy);
         let tunnels = tunnels::read(&mut root, &policy, &nodes);
+        own_targets::check(root.context, &policy, &nodes, &tunnels);
         let tls = tls::read(&mut root);
         if purpose == Use::Node {
             site::needs_follow_section(&mut root, &policy);

@@ -64,3 +64,16 @@ fn the_table_of_a_transit_gateway_gets_advice() {
             .unwrap_err();
     assert!(refused.to_string().contains("attached to the transit gateway"), "{refused}");
 }
+
+#[test]
+fn a_probe_that_the_gateway_answers_itself_is_warned_of() {
+    let probe = |keys| format!("\n[[probe]]\nname = \"own\"\npath = \"tunnel-1\"\n{keys}\n");
+    for more in [
+        probe("target = \"172.16.1.157\""),
+        probe("target = \"169.254.9.2\"\nsource = \"169.254.9.2\""),
+        BRANCH.replace("10.20.0.2", "172.16.1.157"),
+    ] {
+        let (_, warnings) = parse_policy(Path::new("cluster.toml"), &format!("{EXAMPLE}{more}")).unwrap();
+        assert!(format!("{warnings:?}").contains("an address of the node that sends the probe"), "{more}");
+    }
+}
