@@ -2,6 +2,8 @@
 //!
 //! A log follows one version at a time, so that old and new nodes compute the same state. The leader raises it when all nodes know the next.
 
+use crate::policy::{Policy, Probe, ProbeKind, Subject};
+
 /// The highest version that this program knows. It is raised when a change would make old and new nodes compute different states.
 pub const RULES_VERSION: u32 = 7;
 
@@ -101,4 +103,27 @@ impl Feature {
             | Self::FormedByRules => 7,
         }
     }
+}
+
+/// What a policy has that a node with only these rules would ignore, or could not read. The words end with their verb, "need" or "needs".
+pub fn too_new(policy: &Policy, rules_version: u32) -> Option<&'static str> {
+    let any_probe = |is_so: fn(&Probe) -> bool| policy.probes.iter().any(is_so);
+    let used = [
+        (Feature::Bfd, any_probe(|it| it.kind == ProbeKind::Bfd), "a probe of the kind `bfd` needs"),
+        (Feature::Problems, !policy.receivers.is_empty(), "`[[notify]]` needs"),
+        (
+            Feature::AddressesAndAccounts,
+            policy.addresses().next().is_some()
+                || !policy.selections.is_empty()
+                || !policy.roles().is_empty()
+                || policy.paths.iter().any(|path| policy.further_interface(path).is_some()),
+            "`[[address]]`, `role`, `table_tags` and the `interface` of a path need",
+        ),
+        (
+            Feature::ProbesOfRoutes,
+            any_probe(|it| matches!(it.subject, Subject::Route(_)) || !it.other_targets.is_empty()),
+            "the `route` and the `targets` of a probe need",
+        ),
+    ];
+    used.into_iter().find(|(feature, is_used, _)| *is_used && !feature.is_in(rules_version)).map(|it| it.2)
 }

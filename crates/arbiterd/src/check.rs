@@ -9,7 +9,7 @@ use crate::selected_tables;
 use anyhow::Context;
 use arbiter_config::{ConfigProblem, Loaded, parse, parse_new_policy, read};
 use arbiter_core::command::Mode;
-use arbiter_core::policy::{Policy, Resource, Route, Selection, Severity};
+use arbiter_core::policy::{Policy, Route, Selection, Severity};
 use arbiter_core::time::HumanMs;
 use certificates::Checked;
 use std::collections::BTreeSet;
@@ -101,17 +101,11 @@ fn describe_policy(policy: &Policy) -> Vec<(&'static str, String)> {
             route.paths.iter().map(|path| path.as_str()).collect::<Vec<_>>().join(", then ")
         ),
     };
-    let routes = policy.routes.iter().map(|route| match &route.resource {
-        Resource::VpcRoute { table, destination } | Resource::KernelRoute { table, destination, .. } => {
-            ("route", format!("{}: {destination} in {table} {}", route.id, via(route)))
-        }
-        Resource::Address { id, settings } => {
-            let opens = settings
-                .connection
-                .as_ref()
-                .map(|it| format!("; its gateway opens the connection {}", it.name));
-            ("address", format!("{}: {id} {}{}", route.id, via(route), opens.unwrap_or_default()))
-        }
+    let routes = policy.routes.iter().map(|route| {
+        let (kind, resource) = route.resource.words();
+        let connection = route.address().and_then(|address| address.connection.as_ref());
+        let opens = connection.map(|it| format!("; its gateway opens the connection {}", it.name));
+        (kind, format!("{}: {resource} {}{}", route.id, via(route), opens.unwrap_or_default()))
     });
     let selections = policy.selections.iter().map(|Selection { route, filter }| {
         (

@@ -71,19 +71,6 @@ impl Policy {
         (self.gateway(path.gateway.as_ref()?)?.interface != *interface).then_some(interface)
     }
 
-    /// Whether the policy has something that programs before rules version 6 would ignore.
-    pub fn needs_rules_6(&self) -> bool {
-        self.addresses().next().is_some()
-            || !self.selections.is_empty()
-            || !self.roles().is_empty()
-            || self.paths.iter().any(|path| self.further_interface(path).is_some())
-    }
-
-    /// The same for rules version 7.
-    pub fn needs_rules_7(&self) -> bool {
-        self.probes.iter().any(|it| matches!(it.subject, Subject::Route(_)) || !it.other_targets.is_empty())
-    }
-
     /// The gateway on which this node runs. A witness has none.
     pub fn gateway_of_node(&self, id: NodeId) -> Option<&Gateway> {
         self.gateways.iter().find(|gateway| gateway.node == id)

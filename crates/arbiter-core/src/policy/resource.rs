@@ -29,6 +29,16 @@ impl Resource {
         }
     }
 
+    /// For people: its kind, and which one it is.
+    pub fn words(&self) -> (&'static str, String) {
+        match self {
+            Self::VpcRoute { table, destination } | Self::KernelRoute { table, destination, .. } => {
+                ("route", format!("{destination} in {table}"))
+            }
+            Self::Address { id, .. } => ("address", id.clone()),
+        }
+    }
+
     /// The same kind of route in another place. An address has no other place.
     #[must_use]
     pub fn at(&self, table: impl Into<String>, destination: impl Into<String>) -> Self {

@@ -2,9 +2,9 @@
 
 use arbiter_config::Refused;
 use arbiter_core::command::{Mode, Operation};
-use arbiter_core::feature::Feature;
+use arbiter_core::feature::{Feature, too_new};
 use arbiter_core::ids::{GatewayId, InstanceId, PathId, PolicyVersion, RouteId};
-use arbiter_core::policy::{Policy, ProbeKind, Severity};
+use arbiter_core::policy::{Policy, Severity};
 use arbiter_core::words::name_list;
 use arbiter_proto::v1;
 use std::path::Path;
@@ -177,30 +177,16 @@ fn error_message(refused: &Refused) -> String {
 /// Refuses an operation whose log entry a node of an older version can't read: that node would stop there. The rules are raised
 /// when every node knows them.
 pub(super) fn check_rules(operation: &Operation, rules_version: u32) -> Result<(), Status> {
-    let speaks_bfd = |policy: &Policy| policy.probes.iter().any(|probe| probe.kind == ProbeKind::Bfd);
     let message = match operation {
         Operation::DrainFor { .. } if !Feature::TimedDrains.is_in(rules_version) => {
             "a drain that ends by itself needs a newer version of `arbiterd` on every node: upgrade them first, or drain without `--for`; \
              nothing was changed"
         }
-        Operation::ApplyPolicy { policy, .. } if !Feature::Bfd.is_in(rules_version) && speaks_bfd(policy) => {
-            "a probe of the kind `bfd` needs a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
-        }
-        Operation::ApplyPolicy { policy, .. }
-            if !Feature::Problems.is_in(rules_version) && !policy.receivers.is_empty() =>
-        {
-            "`[[notify]]` needs a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
-        }
-        Operation::ApplyPolicy { policy, .. }
-            if !Feature::AddressesAndAccounts.is_in(rules_version) && policy.needs_rules_6() =>
-        {
-            "`[[address]]`, `role`, `table_tags` and the `interface` of a path need a newer version of `arbiterd` on every node: \
-             upgrade them first; nothing was changed"
-        }
-        Operation::ApplyPolicy { policy, .. }
-            if !Feature::ProbesOfRoutes.is_in(rules_version) && policy.needs_rules_7() =>
-        {
-            "the `route` and the `targets` of a probe need a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
+        Operation::ApplyPolicy { policy, .. } => {
+            let Some(needs) = too_new(policy, rules_version) else { return Ok(()) };
+            &format!(
+                "{needs} a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
+            )
         }
         Operation::Pin { reason, .. } | Operation::Switchover { reason, .. }
             if !Feature::ReasonsOfMoves.is_in(rules_version) && !reason.is_empty() =>
@@ -237,7 +223,7 @@ mod tests {
             policy: Box::new(policy.clone()),
         };
         assert!(check_rules(&apply(&policy), 3).is_ok());
-        policy.probes[0].kind = ProbeKind::Bfd;
+        policy.probes[0].kind = arbiter_core::policy::ProbeKind::Bfd;
         assert_eq!(check_rules(&apply(&policy), 3).unwrap_err().code(), tonic::Code::FailedPrecondition);
         assert!(check_rules(&apply(&policy), 4).is_ok());
         let receiver = "[[notify]]\nname = \"a\"\nurl = \"https://example.org/\"\n";
