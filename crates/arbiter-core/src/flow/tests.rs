@@ -87,6 +87,16 @@ fn an_acknowledged_call_counts_until_a_read_must_show_it() {
 }
 
 #[test]
+fn an_old_call_does_not_count_again_when_routes_exchange_their_names() {
+    let (mut node, healthy) = Node::new();
+    node.has_called(Outcome::Done);
+    let moved_back = healthy.tunnel_down(1, 500).points_at(1, 1).points_at(2, 1);
+    assert_eq!([(); 4].map(|()| node.sees(&moved_back))[3], [Stopped; 2]);
+    node.cluster.changes(policy_with(|it| (it.routes[0].id, it.routes[1].id) = (route(2), route(1))));
+    assert_eq!(node.sees(&moved_back), [Stopped; 2]);
+}
+
+#[test]
 fn a_call_without_an_answer_brings_no_traffic_back_and_may_have_stopped_it() {
     let (mut node, healthy) = Node::new();
     node.has_called(no_answer());

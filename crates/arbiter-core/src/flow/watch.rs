@@ -7,15 +7,18 @@ use super::{Flow, Flows, Sight, Traffic};
 use crate::evidence::Verdict;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::policy::{Route, Target};
+use crate::policy::{Policy, Route, Target};
 use crate::time::{HumanMs, MonoMs};
 use crate::verdict::Judgement;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// What one process remembers between two looks. Log time is of no use here: it stands still on a follower.
 #[derive(Debug, Default)]
 pub struct Watch {
     looked: Option<MonoMs>,
+    /// The policy of the last look, which has given the routes their names.
+    policy: Arc<Policy>,
     routes: BTreeMap<RouteId, Watched>,
     /// Since when each path is known to be `Down`.
     down: BTreeMap<PathId, MonoMs>,
@@ -32,11 +35,13 @@ struct Watched {
 impl Watch {
     pub fn look(&mut self, sight: &Sight<'_>, now: MonoMs) -> Flows {
         let unseen_ms = self.looked.replace(now).map(|looked| now.since_ms(looked));
-        let (mut before, ways) = (std::mem::take(&mut self.routes), Ways::new(sight));
+        let policy = &sight.state.policy;
+        let (mut before, ways) = (self.take_routes(policy), Ways::new(sight));
         let (mut places, whole_ways) = (BTreeMap::new(), WholeWays::new(sight));
         let mut flows = Flows::new();
         // Addresses come first, so their places are known when their routes need them.
-        for route in &sight.state.policy.routes {
+        let others = policy.routes.iter().filter(|route| route.address().is_none());
+        for route in policy.addresses().map(|(route, _)| route).chain(others) {
             let before = before.remove(&route.id);
             let known = before.as_ref().map(|it| &it.calls);
             let calls = Calls::of(sight.state.assignments.get(&route.id), known, now);
@@ -55,6 +60,17 @@ impl Watch {
             flows.insert(route.id.clone(), traffic);
         }
         flows
+    }
+
+    /// What is remembered, by the names of this policy. A route may have got the name of another one.
+    fn take_routes(&mut self, policy: &Arc<Policy>) -> BTreeMap<RouteId, Watched> {
+        let (routes, old) =
+            (std::mem::take(&mut self.routes), std::mem::replace(&mut self.policy, Arc::clone(policy)));
+        if Arc::ptr_eq(&old, policy) {
+            return routes;
+        }
+        let name = |id: &RouteId| Some(policy.route_by_key(&old.route(id)?.key())?.id.clone());
+        routes.into_iter().filter_map(|(id, watched)| Some((name(&id)?, watched))).collect()
     }
 
     /// The provider does not say since when an interface is broken. So a path is `Down` at least since this process has seen that.
