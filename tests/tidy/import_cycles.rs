@@ -100,7 +100,7 @@ fn a_cycle_is_found_in_any_notation() {
         ("use crate::Renamed;", "A"),
         ("use crate::a::Made;", "Made"),
         ("use super::*; type T = Vec<Renamed>;", "A"),
-        ("use crate::a as other; fn f() { other::A::new() }", "A"),
+        ("use crate::a::{self as other}; fn f() { other::A::new() }", "A"),
         ("pub use crate::a::A; impl A {}", "A"),
         ("fn f() { use crate::a::A; }", "A"),
         ("fn f() { super::a() }", "a"),

@@ -46,7 +46,6 @@ impl Mentions {
     }
 
     fn add_imports(&mut self, tree: &UseTree, mut path: Vec<String>, is_export: bool) {
-        let own = |name: &syn::Ident| (name != "self").then(|| name.to_string());
         let name = match tree {
             UseTree::Path(first) => {
                 path.push(first.ident.to_string());
@@ -56,11 +55,11 @@ impl Mentions {
                 return group.items.iter().for_each(|tree| self.add_imports(tree, path.clone(), is_export));
             }
             UseTree::Name(last) => {
-                path.extend(own(&last.ident));
-                path.last().cloned()
+                path.push(last.ident.to_string());
+                path.iter().rfind(|name| *name != "self").cloned()
             }
             UseTree::Rename(last) => {
-                path.extend(own(&last.ident));
+                path.push(last.ident.to_string());
                 Some(last.rename.to_string())
             }
             UseTree::Glob(_) => None,

@@ -76,7 +76,8 @@ impl Crate {
                     let is_test =
                         |item: &ImplItem| matches!(item, ImplItem::Fn(it) if is_for_tests(&it.attrs));
                     let (tests, others) = std::mem::take(&mut block.items).into_iter().partition(is_test);
-                    test_code.push(Item::Impl(syn::ItemImpl { items: tests, ..block.clone() }));
+                    test_code
+                        .push(Item::Impl(syn::ItemImpl { items: tests, ..syn::parse_quote!(impl Self {}) }));
                     code.push(Item::Impl(syn::ItemImpl { items: others, ..block }));
                 }
                 item => code.push(item),
