@@ -48,7 +48,7 @@ fn row(code: Code, note: &str) -> String {
 #[test]
 fn the_page_says_what_the_alarms_do() {
     let source = std::fs::read_to_string(repository::top().join(SOURCE)).expect("the source can be read");
-    crate::expect_none("alarms", generated::difference(PAGE, &tables(&notes(&source))).as_slice());
+    generated::check_part(PAGE, &tables(&notes(&source)));
 }
 
 #[test]

@@ -26,6 +26,5 @@ fn row(key: &Key) -> String {
 
 #[test]
 fn the_page_says_what_the_reader_does() {
-    let findings: Vec<_> = generated::difference("docs/configuration.md", &tables()).into_iter().collect();
-    crate::expect_none("configuration", &findings);
+    generated::check_part("docs/configuration.md", &tables());
 }

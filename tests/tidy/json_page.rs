@@ -66,7 +66,7 @@ fn the_page_says_what_the_messages_have() {
     documents.sort_by_key(|object| object.kind);
     let ((documents, mut all), (parts, findings)) = (sections(&documents), sections(&parts));
     all.extend(findings);
-    all.extend(generated::difference(PAGE, &format!("{documents}\n## Objects\n{parts}")));
+    generated::check_part(PAGE, &format!("{documents}\n## Objects\n{parts}"));
     crate::expect_none("JSON", &all);
 }
 

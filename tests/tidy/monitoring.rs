@@ -124,7 +124,7 @@ fn promtool_on(words: &[&str], name: &str, text: &str) -> Result<(), String> {
 
 #[test]
 fn the_page_says_what_prometheus_alerts_on() {
-    crate::expect_none("alerts", generated::file_difference(ALARMS, &alerts()).as_slice());
+    generated::check_file(ALARMS, &alerts());
 }
 
 #[test]
