@@ -12,14 +12,6 @@ use crate::policy::{Gateway, Path, Policy, Role, Target};
 use crate::rules::proves;
 use crate::time::LogMs;
 
-impl Cluster {
-    /// Applies the next policy.
-    fn changes(&mut self, policy: Policy) {
-        let version = PolicyVersion(self.state.policy_version.0 + 1);
-        self.told(Operation::ApplyPolicy { version, policy: Box::new(policy) });
-    }
-}
-
 fn renamed() -> Policy {
     policy_with(|policy| policy.routes[0].id = "office".into())
 }
