@@ -307,6 +307,8 @@ impl Wire for SimWire {
                     drop(service.answer(again).await);
                 });
             }
+            // A process that has had its disk may answer in the moment in which that disk is lost.
+            let was_unadmitted = net.with(|inner| inner.unadmitted.contains(&to));
             let answer = service.answer(call).await;
             if name == "vote" {
                 super::invariants::s7::votes(&net.tape, to, answer.as_ref());
@@ -316,7 +318,7 @@ impl Wire for SimWire {
                     net.granted.notify(to);
                 }
             }
-            let unadmitted = net.with(|inner| inner.unadmitted.contains(&to));
+            let unadmitted = was_unadmitted && net.with(|inner| inner.unadmitted.contains(&to));
             if unadmitted && !net.tape.with(|record| record.readmitted.contains(&to)) {
                 super::invariants::s7::check(&net.tape, to, name, answer.as_ref());
             }
