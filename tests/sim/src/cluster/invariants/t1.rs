@@ -40,6 +40,8 @@ struct Stopped {
     waits_ms: u64,
     /// The most routes that were stopped at the same time.
     among: u64,
+    /// The leader, if EC2 has taken its calls at the last look.
+    caller: Option<NodeId>,
     reported: bool,
 }
 
@@ -65,9 +67,12 @@ impl Returns {
             let Some(waits) = Case::of(sim, sight, route).and_then(|case| case.chance()) else { continue };
             let begins = || {
                 let waits_ms = self.waits_ms(sim, waits, sight.now_ms);
-                Stopped { since_ms: sight.now_ms, waits, waits_ms, among: 0, reported: false }
+                Stopped { since_ms: sight.now_ms, waits, waits_ms, among: 0, caller: None, reported: false }
             };
-            let mut stopped = before.remove(place).filter(|it| it.waits == waits).unwrap_or_else(begins);
+            let can_call = |node: NodeId| sim.cloud.takes_calls_of(node, route.role.as_ref());
+            let goes_on = |it: &Stopped| it.waits == waits && it.caller.is_none_or(can_call);
+            let mut stopped = before.remove(place).filter(goes_on).unwrap_or_else(begins);
+            stopped.caller = sim.leader().filter(|leader| can_call(*leader));
             stopped.among = stopped.among.max(lost.len() as u64);
             let stopped_ms = sight.now_ms - stopped.since_ms;
             let beyond_ms = stopped_ms.saturating_sub(stopped.waits_ms + PER_ROUTE_MS * stopped.among);
