@@ -18,6 +18,7 @@ use arbiter_core::feature::Feature;
 use arbiter_core::flow::Traffic;
 use arbiter_core::health::Code;
 use arbiter_core::ids::Epoch;
+use arbiter_core::planted::{Bug, planted};
 use arbiter_core::problems::{Problem, TRAFFIC, problems};
 use arbiter_core::time::{MonoMs, UnixMs};
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,6 +108,14 @@ impl Leading {
             let outage = state.incidents.get(TRAFFIC).map(|open| open.incident.is_for(receiver));
             let mut news = news::of_log(state, receiver);
             let mut held = self.held(&receiver.name, &news, host.now());
+            // An all-clear can be sent long after it was recorded, and would end a newer outage that another node has told of.
+            let clears = outage.is_none() && news.iter().any(|it| it.incident.key == TRAFFIC);
+            if clears
+                && snapshot.flows.values().any(|traffic| is_unseen(snapshot, traffic))
+                && !planted(Bug::AllClearUnseen)
+            {
+                held.insert(TRAFFIC.to_owned());
+            }
             news.retain(|it| !held.contains(&it.incident.key));
             let messages = Message::all(snapshot, news, outage);
             let Some(mut owed) = self.outboxes.advance(host, snapshot, receiver, messages) else {
@@ -191,13 +200,7 @@ impl Leading {
         record: &mut IncidentRecord,
     ) {
         let known = snapshot.state.incidents.get(TRAFFIC).map(|open| &open.incident);
-        // The node of that gateway may be telling of an outage by itself.
-        let is_unseen = |traffic: &Traffic| {
-            let policy = &snapshot.state.policy;
-            let gateway =
-                traffic.path.as_ref().and_then(|id| policy.gateway(policy.path(id)?.gateway.as_ref()?));
-            traffic.is_blind && gateway.is_some_and(|gateway| !snapshot.is_fresh(gateway.node))
-        };
+        let is_unseen = |traffic: &Traffic| is_unseen(snapshot, traffic);
         match outage_news::since(known, now.since_ms(self.outage_recorded), snapshot, outages, is_unseen) {
             Some(OutageNews::Lasts(incident)) => {
                 self.outage_recorded = now;
@@ -210,6 +213,13 @@ impl Leading {
             None => {}
         }
     }
+}
+
+/// Whether a route is on a gateway whose node is not heard. That node may be telling of an outage by itself.
+fn is_unseen(snapshot: &Snapshot, traffic: &Traffic) -> bool {
+    let policy = &snapshot.state.policy;
+    let gateway = traffic.path.as_ref().and_then(|id| policy.gateway(policy.path(id)?.gateway.as_ref()?));
+    traffic.is_blind && gateway.is_some_and(|gateway| !snapshot.is_fresh(gateway.node))
 }
 
 /// The entry for a record. Older nodes would ignore the newer fields, and then their states would differ.
