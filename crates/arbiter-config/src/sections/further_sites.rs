@@ -134,6 +134,10 @@ impl Site<'_> {
             )?;
             table.context.copy_table(&self.place, &format!("paths[{}]", policy.paths.len()));
             table.context.copy_table(&self.place, &format!("probes[{}]", policy.probes.len()));
+            // A `[[probe]]` of this path was read before the path was known.
+            let unsent =
+                policy.probes.iter_mut().filter(|it| it.subject == ping.subject && it.observers.is_empty());
+            unsent.for_each(|probe| probe.observers.push(node));
             policy.paths.push(path);
             policy.probes.push(Probe { interface: Some(self.interface.clone()), ..ping });
         }

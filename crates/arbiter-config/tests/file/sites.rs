@@ -78,3 +78,10 @@ fn a_probe_that_the_gateway_answers_itself_is_warned_of() {
         assert!(format!("{warnings:?}").contains("an address of the node that sends the probe"), "{more}");
     }
 }
+
+#[test]
+fn a_further_probe_of_a_sites_path_is_sent_by_its_gateway() {
+    let probe = "[[probe]]\nname = \"more\"\npath = \"branch-strongswan-2\"\ntarget = \"169.254.9.1\"\n";
+    let policy = read(&format!("{BRANCH}{probe}")).unwrap();
+    assert_eq!(policy.probes.iter().find(|it| it.id.as_str() == "more").unwrap().observers, [NodeId(2)]);
+}
