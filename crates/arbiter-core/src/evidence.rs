@@ -282,10 +282,12 @@ impl Evidence {
             relevant.extend(policy.path(path).and_then(|path| path.gateway.clone()));
         }
         subjects.extend(relevant.iter().cloned().map(Subject::Gateway));
+        let paths = policy.paths.iter().filter(|path| subjects.contains(&Subject::Path(path.id.clone())));
         let probes: BTreeSet<&ProbeId> = policy
             .probes
             .iter()
             .filter(|probe| subjects.contains(&probe.subject))
+            .chain(paths.flat_map(|path| policy.forwarding_probes_beside(path)))
             .map(|probe| &probe.id)
             .collect();
         let nodes = self.nodes.iter().map(|(id, facts)| {

@@ -70,6 +70,8 @@ pub enum Feature {
     ProbesOfRoutes,
     /// A cluster can be formed with these rules. Before, it begins with the first ones.
     FormedByRules,
+    /// A `forwarding` probe counts for all paths of its gateway that are probed with the same IP version.
+    ForwardingOfGateway,
 }
 
 impl Feature {
@@ -100,7 +102,8 @@ impl Feature {
             | Self::BatchedBookkeeping
             | Self::Outages
             | Self::ProbesOfRoutes
-            | Self::FormedByRules => 7,
+            | Self::FormedByRules
+            | Self::ForwardingOfGateway => 7,
         }
     }
 }

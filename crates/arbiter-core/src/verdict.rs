@@ -337,6 +337,18 @@ pub fn path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement {
     says
 }
 
+/// The verdict on a path whose gateway does not forward, as a probe of another one of its paths shows.
+pub(crate) fn dropped_by_kernel(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<Judgement> {
+    let node = policy.gateway(path.gateway.as_ref()?)?.node;
+    let facts =
+        evidence.nodes.get(&node).filter(|_| freshness(policy, evidence, node) == Freshness::Fresh)?;
+    policy.forwarding_probes_beside(path).find_map(|probe| {
+        let fact = facts.probes.get(&probe.id).filter(|fact| fact.state == Verdict::Down)?;
+        let says = combine(&policy.node_name(node), vec![(probe.id.to_string(), fact.state, fact.for_ms)]);
+        Some(Judgement { prospect: Prospect::Dead, ..says })
+    })
+}
+
 /// How long a required probe of the path has not been `Up`, whatever the node did in that time. A process that crashes again and again
 /// would otherwise begin the time of `Unknown` anew each time.
 fn not_up_for_ms(policy: &Policy, evidence: &Evidence, path: &Path, node: NodeId) -> u64 {

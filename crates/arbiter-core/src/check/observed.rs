@@ -224,10 +224,18 @@ impl<'a> Observed<'a> {
         let kernel_drops = |probe: &Probe| {
             probe.kind == ProbeKind::Forwarding && self.state(owner.node, probe).0 == Verdict::Down
         };
+        let beside = self
+            .policy
+            .forwarding_probes_beside(path)
+            .filter(|_| self.state.has(Feature::ForwardingOfGateway));
         self.gateway_is_down(owner, 0)
             || self.provider(owner).is_some_and(cannot_forward)
             || self.hears(owner.node)
-                && self.required(&Subject::Path(path.id.clone()), owner.node).into_iter().any(kernel_drops)
+                && self
+                    .required(&Subject::Path(path.id.clone()), owner.node)
+                    .into_iter()
+                    .chain(beside)
+                    .any(kernel_drops)
     }
 
     pub fn path_is_down(&self, path: &Path) -> bool {

@@ -4,6 +4,7 @@ use super::alarms::standing_alarms;
 use super::{Plan, Situation, following, hindrance, remediate, routes};
 use crate::address;
 use crate::command::{Action, Cause};
+use crate::feature::Feature;
 use crate::follow;
 use crate::ids::{IntentId, RouteId};
 use crate::policy::{Policy, Route};
@@ -19,7 +20,10 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
         plan.gateways.insert(gateway.id.clone(), judgement);
     }
     for path in &policy.paths {
-        plan.paths.insert(path.id.clone(), verdict::path(policy, situation.evidence, path));
+        let own = verdict::path(policy, situation.evidence, path);
+        let of_kernel = verdict::dropped_by_kernel(policy, situation.evidence, path)
+            .filter(|it| it.prospect < own.prospect && situation.state.has(Feature::ForwardingOfGateway));
+        plan.paths.insert(path.id.clone(), of_kernel.unwrap_or(own));
     }
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
     let mut order: Vec<_> = policy.routes.iter().collect();

@@ -139,6 +139,22 @@ impl Policy {
         slowest_ms.unwrap_or(0).saturating_add(self.timing.report_stale_after_ms)
     }
 
+    /// The required `forwarding` probes of other paths that check the same setting of the same kernel.
+    pub fn forwarding_probes_beside<'a>(&'a self, path: &'a Path) -> impl Iterator<Item = &'a Probe> + 'a {
+        let kernels = self
+            .probes
+            .iter()
+            .filter(|it| it.kind == ProbeKind::Forwarding && it.role == ProbeRole::Required);
+        kernels.filter(move |kernel| {
+            let Subject::Path(other) = &kernel.subject else { return false };
+            let mut own =
+                self.probes.iter().filter(|it| matches!(&it.subject, Subject::Path(id) if *id == path.id));
+            *other != path.id
+                && self.path(other).is_some_and(|other| other.gateway == path.gateway)
+                && own.any(|it| it.target.is_ipv4() == kernel.target.is_ipv4())
+        })
+    }
+
     /// The probes of a path and those of its gateway.
     fn probes_of_path<'a>(&'a self, path: &'a Path) -> impl Iterator<Item = &'a Probe> + 'a {
         self.probes.iter().filter(|probe| match &probe.subject {

@@ -7,7 +7,7 @@ use crate::fixture::{
 };
 use crate::ids::PathId;
 use crate::plan::next;
-use crate::policy::{DriftAction, Probe, ProbeKind, Subject};
+use crate::policy::{DriftAction, Path, Probe, ProbeKind, Subject};
 use crate::rules::proves;
 
 /// The move of the first route, which `apply` must accept.
@@ -68,6 +68,20 @@ fn the_kernels_forwarding_does_not_show_that_a_tunnel_works() {
         assert_eq!(moves(&mut cluster, &evidence), None);
         assert!(cluster.intends(set(1, Some(eni(1)), 2), Cause::Drain, &evidence).is_err());
         assert_eq!(moves(&mut cluster, &evidence.tunnel_down(1, 500)), Some((tunnel(2), Cause::Failover)));
+    }
+}
+
+#[test]
+fn a_kernel_that_does_not_forward_is_left_by_the_routes_of_all_sites() {
+    for (target, expected) in [("10.20.0.1", Some((tunnel(2), Cause::Failover))), ("2001:db8::1", None)] {
+        let mut cluster = Cluster::formed(&policy_with(|policy| {
+            policy.paths.push(Path { id: "branch-1".into(), ..policy.paths[0].clone() });
+            let kernel = probe("kernel", Subject::Path("branch-1".into()), &[1], target);
+            policy.probes.push(Probe { kind: ProbeKind::Forwarding, ..kernel });
+        }));
+        let evidence = healthy(&cluster).says(1, "kernel", Verdict::Down, 500);
+        let recorded = evidence.restricted_to(&cluster.state.policy, &[route(1)].into(), &[].into());
+        assert_eq!(moves(&mut cluster, &recorded), expected, "{target}");
     }
 }
 

@@ -77,7 +77,8 @@ fn signs(sim: &Sim, policy: &Policy, working: &[NodeId], node: NodeId, site: usi
             && probe.role == ProbeRole::Required
             && probe.observers.contains(&node)
             && (probe.kind != ProbeKind::Bfd || sim.truth.speaks_bfd(site))
-            && matches!(probe.target, IpAddr::V4(target) if packets::site_of(target) == Some(site))
+            && (probe.kind == ProbeKind::Forwarding
+                || matches!(probe.target, IpAddr::V4(target) if packets::site_of(target) == Some(site)))
     };
     let probes = || policy.probes.iter().filter(decides);
     let fails =
