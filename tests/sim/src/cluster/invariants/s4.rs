@@ -6,8 +6,8 @@ use crate::cluster::tape::Record;
 use arbiter_core::command::{Action, Cause};
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::ids::{IntentId, PathId};
-use arbiter_core::policy::Policy;
-use arbiter_core::verdict;
+use arbiter_core::policy::{Path, Policy};
+use arbiter_core::verdict::{self, Freshness};
 use arbiter_guarantees::Violation;
 
 /// The age limit of what a node reports about its own tunnel: the longest sum of the report's age, the probes that must see the tunnel
@@ -30,6 +30,19 @@ fn is_outdated(record: &Record, policy: &Policy, id: IntentId, evidence: &Eviden
     own_report && !stood_still && since.is_some_and(|since_ms| since_ms < from_ms)
 }
 
+/// A kernel that does not forward takes all paths of its gateway down, whichever of them has the probe.
+fn verdict_on(policy: &Policy, evidence: &Evidence, path: &Path) -> Verdict {
+    let node = path.gateway.as_ref().and_then(|id| policy.gateway(id)).map(|gateway| gateway.node);
+    let heard = node.filter(|node| verdict::freshness(policy, evidence, *node) == Freshness::Fresh);
+    let mut kernel = policy
+        .forwarding_probes_beside(path)
+        .filter_map(|it| evidence.nodes.get(&heard?)?.probes.get(&it.id));
+    if kernel.any(|fact| fact.state == Verdict::Down) {
+        return Verdict::Down;
+    }
+    verdict::path(policy, evidence, path).verdict
+}
+
 pub fn check(record: &Record) -> Vec<Violation> {
     let mut found = Vec::new();
     for (id, accepted) in &record.accepted {
@@ -40,8 +53,7 @@ pub fn check(record: &Record) -> Vec<Violation> {
         if policy.address_of(path).is_some() {
             continue;
         }
-        let says_of =
-            |path: &PathId| policy.path(path).map(|path| verdict::path(policy, evidence, path).verdict);
+        let says_of = |path: &PathId| policy.path(path).map(|path| verdict_on(policy, evidence, path));
         // The assigned path, if the route leaves that. It may also leave one to which somebody has moved it by hand.
         let found_on =
             before.as_ref().and_then(|target| policy.path_by_target(route, target)).map(|it| &it.id);
