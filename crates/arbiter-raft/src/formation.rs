@@ -303,6 +303,8 @@ async fn store_admission(node: &Inner, reply: &AdmitReply) -> Duration {
     }
     identity.cluster = Some(ClusterId(cluster));
     identity.admitted_at = reply.admitted_at;
+    identity.admitted_by =
+        identity.admitted_by.max(reply.applied.as_ref().map(|it| (it.term, NodeId(it.leader))));
     let written = match node.disk() {
         Ok((disk, _)) => identity.write(&disk).await,
         Err(error) => Err(error),

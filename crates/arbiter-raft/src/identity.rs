@@ -27,6 +27,9 @@ pub struct Identity {
     /// The log index of the entry that admitted this disk; 0 for a founding disk.
     #[serde(default)]
     pub admitted_at: u64,
+    /// The term and the id of the leader that admitted this disk. No earlier leader gets its support.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub admitted_by: Option<(u64, NodeId)>,
     /// The cluster that was recovered from this disk's cluster without this node, after the majority was lost. This
     /// disk takes no part in any cluster any more.
     #[serde(default)]
@@ -72,6 +75,7 @@ impl Identity {
             founders: BTreeMap::new(),
             founder: None,
             admitted_at: 0,
+            admitted_by: None,
             succeeded_by: None,
         };
         new.write(disk).await?;

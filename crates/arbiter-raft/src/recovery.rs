@@ -203,6 +203,7 @@ impl Survivor {
         identity.incarnation = decision.incarnation;
         identity.founders.clear();
         identity.admitted_at = at.index;
+        identity.admitted_by = None;
         identity.put(&mut switch)?;
         switch.put(meta_key("vote"), record::encode("vote", &Vote::new_committed(term, node.0))?);
         switch.put(meta_key("purged"), record::encode("purged", &at)?);

@@ -13,6 +13,7 @@ pub fn identity(cluster: Option<&str>) -> Identity {
         founders: BTreeMap::from([(NodeId(1), Incarnation(11)), (NodeId(2), Incarnation(22))]),
         founder: None,
         admitted_at: 0,
+        admitted_by: None,
         succeeded_by: None,
     }
 }

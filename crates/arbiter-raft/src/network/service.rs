@@ -10,7 +10,7 @@ use crate::pre_vote::hears_no_leader;
 use crate::propose::{ProposeError, propose_on};
 use crate::read_index::read_index;
 use crate::settings::QUESTION_TIMEOUT;
-use crate::types::TypeConfig;
+use crate::types::{TypeConfig, Vote};
 use crate::view::Standing;
 use arbiter_core::command::{Applied, Command, Proposal, Refusal};
 use arbiter_core::feature::RULES_VERSION;
@@ -105,6 +105,7 @@ async fn answer(node: &Arc<Inner>, call: Call) -> Result<Answer, WireError> {
     match call {
         Call::AppendEntries(request) => {
             let (from, message): (_, AppendEntriesRequest<TypeConfig>) = decode_request(node, &request)?;
+            check_not_deposed(node, &message.vote)?;
             check_no_gap(&message).map_err(WireError::Refused)?;
             let reply = node.raft.append_entries(message).await.map_err(raft_error)?;
             if !matches!(reply, AppendEntriesResponse::HigherVote(_)) {
@@ -114,6 +115,7 @@ async fn answer(node: &Arc<Inner>, call: Call) -> Result<Answer, WireError> {
         }
         Call::Vote(request) => {
             let (from, message): (_, VoteRequest<u64>) = decode_request(node, &request)?;
+            check_not_deposed(node, &message.vote)?;
             let term = message.vote.leader_id.term;
             let reply = node.votes.in_turn(from, term, node.raft.vote(message)).await;
             let given_up = || WireError::Unreachable("the candidate has called a later election".to_owned());
@@ -123,6 +125,7 @@ async fn answer(node: &Arc<Inner>, call: Call) -> Result<Answer, WireError> {
         Call::InstallSnapshot(request) => {
             let (from, mut message): (_, InstallSnapshotRequest<TypeConfig>) =
                 decode_request(node, &request)?;
+            check_not_deposed(node, &message.vote)?;
             message.data = request.data;
             node.note_leader_contact();
             let reply = match node.raft.install_snapshot(message).await {
@@ -147,6 +150,18 @@ fn decode_request<M: DeserializeOwned>(
     let sender = node.admission.check_peer(request.header.as_ref())?;
     let message = payload::decode(&request.payload).map_err(WireError::Refused)?;
     Ok((sender, message))
+}
+
+/// A new disk has forgotten the votes of the old one. With its support, a leader that was replaced long ago could commit again.
+fn check_not_deposed(node: &Inner, vote: &Vote) -> Result<(), WireError> {
+    let Some(admitted_by) = node.admission.identity().admitted_by else { return Ok(()) };
+    let is_older = |vote: &Vote| (vote.leader_id.term, NodeId(vote.leader_id.node_id)) < admitted_by;
+    // With a newer vote on the disk, Raft refuses by itself, and its answer makes the sender step down.
+    if is_older(vote) && is_older(&node.raft.metrics().borrow().vote) {
+        let sender = vote.leader_id.node_id;
+        return Err(WireError::Refused(format!("a later leader than node {sender} has admitted this disk")));
+    }
+    Ok(())
 }
 
 fn encode_reply<M: Serialize>(node: &Inner, to: NodeId, message: &M) -> Result<Answer, WireError> {
@@ -294,10 +309,12 @@ async fn admit(node: &Inner, request: &AdmitRequest) -> Result<Answer, WireError
     } else {
         (Admission::Foreign, 0, format!("this node belongs to the cluster {ours}"))
     };
+    let applied = node.state.borrow().applied;
     Ok(Answer::Admit(AdmitReply {
         header: Some(node.admission.header_to(NodeId(header.sender))),
         admission: admission.into(),
         admitted_at,
+        applied: Some(LastEntry { term: applied.term.0, leader: applied.node.0, index: applied.index.0 }),
         leader: known_leader(node),
         reason,
     }))

@@ -77,6 +77,7 @@ fn survivor() -> MemStore {
         founders: BTreeMap::from([(NodeId(1), Incarnation(11))]),
         founder: None,
         admitted_at: 0,
+        admitted_by: None,
         succeeded_by: None,
     };
     identity.put(&mut batch).unwrap();

@@ -396,12 +396,23 @@ pub async fn ask_for_vote(
     to: u64,
     header: PeerHeader,
 ) -> Result<(), WireError> {
+    let message = VoteRequest::<u64>::new(openraft::Vote::new(99, from), None);
+    send(cluster, to, header, Call::Vote, &message).await
+}
+
+/// Sends a message of Raft past all faults of the links.
+pub async fn send(
+    cluster: &Cluster,
+    to: u64,
+    header: PeerHeader,
+    call: fn(PeerRequest) -> Call,
+    message: &impl serde::Serialize,
+) -> Result<(), WireError> {
     let addresses = BTreeMap::from([(NodeId(to), cluster.address(to))]);
     let wire = GrpcWire::new(addresses, plain());
-    let message = VoteRequest::<u64>::new(openraft::Vote::new(99, from), None);
-    let payload = serde_json::to_vec(&message).unwrap();
+    let payload = serde_json::to_vec(message).unwrap();
     let request = PeerRequest { header: Some(header), payload, data: Vec::new() };
-    wire.call(NodeId(to), None, Call::Vote(request), Duration::from_secs(5)).await.map(drop)
+    wire.call(NodeId(to), None, call(request), Duration::from_secs(5)).await.map(drop)
 }
 
 /// The header of a message between two nodes.

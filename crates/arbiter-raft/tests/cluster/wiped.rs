@@ -1,10 +1,12 @@
 //! S7: a node that lost its disk does not vote until it is admitted again.
 
-use crate::harness::{Cluster, ask_for_vote, header_of, others, until_accepted};
+use crate::harness::{Cluster, ask_for_vote, header_of, others, send, until_accepted};
 use arbiter_core::ids::NodeId;
 use arbiter_proto::v1::PeerHeader;
 use arbiter_raft::Standing;
-use arbiter_raft::network::WireError;
+use arbiter_raft::network::{Call, WireError};
+use arbiter_raft::types::{TypeConfig, Vote};
+use openraft::raft::AppendEntriesRequest;
 
 async fn formed() -> (Cluster, u64, u64) {
     let mut cluster = Cluster::new(3).await;
@@ -200,4 +202,29 @@ async fn a_node_that_another_cluster_does_not_know_is_refused() {
     let reason = refused(&mixed, 3).unwrap();
     assert!(reason.contains("not a member"), "{reason}");
     assert_eq!(mixed.state(3).cluster_id, None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_disk_follows_no_leader_from_before_its_admission() {
+    let (mut cluster, leader, victim) = formed().await;
+    cluster.elections(false);
+    cluster.stop(victim).await;
+    cluster.wipe(victim);
+    cluster.links.lose_log_for(victim);
+    cluster.links.lose_votes(true);
+    readmit(&cluster, leader, victim).await;
+    cluster.start(victim).await;
+    cluster.until("it is admitted", |cluster| cluster.view(victim).standing == Standing::Member).await;
+
+    let [deposed, _] = others(leader);
+    let vote = Vote::new_committed(cluster.view(leader).term.0 - 1, deposed);
+    let heartbeat =
+        AppendEntriesRequest::<TypeConfig> { vote, prev_log_id: None, entries: vec![], leader_commit: None };
+    let header = header_of(&cluster, deposed, victim);
+    let refused = send(&cluster, victim, header, Call::AppendEntries, &heartbeat).await.unwrap_err();
+    assert!(refused.to_string().contains("a later leader"), "{refused}");
+
+    cluster.links.heal();
+    cluster.remember(leader, 1).await.unwrap();
+    cluster.until("it follows its leader", |cluster| cluster.remembers(victim, 1)).await;
 }

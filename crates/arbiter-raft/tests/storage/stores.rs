@@ -60,6 +60,7 @@ async fn write_member(folder: &Path) {
         founders: [1, 2, 3].map(|n| (NodeId(n), Incarnation(1_000 + n))).into(),
         founder: None,
         admitted_at: 0,
+        admitted_by: None,
         succeeded_by: None,
     };
     identity.write(&disk).await.unwrap();

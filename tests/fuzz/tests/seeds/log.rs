@@ -155,6 +155,7 @@ fn disk(entries: &[Proposal], state: Option<&ClusterState>) -> Vec<u8> {
         founders: [(NodeId(1), Incarnation(11)), (NodeId(2), Incarnation(22))].into(),
         founder: None,
         admitted_at: 0,
+        admitted_by: None,
         succeeded_by: None,
     };
     let vote = serde_json::json!({ "leader_id": { "term": 1, "node_id": 1 }, "committed": true });

@@ -120,6 +120,7 @@ fn founding(of: &Answers, progress: Progress) -> Standing {
         founders: (1..=3).map(|node| (NodeId(node), Incarnation(0))).collect(),
         founder: Some(NodeId(3)),
         admitted_at: 0,
+        admitted_by: None,
         succeeded_by: None,
     };
     of_founding(&settings(1), &identity, identity.founder, progress, of)
