@@ -23,19 +23,24 @@ pub(super) struct Calls {
 impl Calls {
     /// `before`: those of the last look, if the route was there.
     pub fn of(assignment: Option<&Assignment>, before: Option<&Self>, now: MonoMs) -> Self {
-        let newest_first = || assignment.into_iter().flat_map(|it| it.own.iter().rev());
-        let is_done = |own: &&OwnIntent| own.outcome == Some(Outcome::Done);
         let sighted = |own: Option<&OwnIntent>, known: fn(&Self) -> Sighted| {
             let id = own?.id;
             let same = before.and_then(known).filter(|(known, _)| *known == id);
             Some(same.unwrap_or((id, before.map(|_| now))))
         };
-        let stray = newest_first().take_while(|own| !is_done(own)).find(|own| own.may_stray());
-        Self {
-            done: sighted(newest_first().find(is_done), |it| it.done),
-            stray: sighted(stray, |it| it.stray),
-        }
+        let done = assignment.and_then(|it| it.own.iter().rfind(is_done));
+        Self { done: sighted(done, |it| it.done), stray: sighted(strays(assignment).next(), |it| it.stray) }
     }
+}
+
+fn is_done(own: &&OwnIntent) -> bool {
+    own.outcome == Some(Outcome::Done)
+}
+
+/// The calls that may have taken effect after the newest one that was acknowledged, newest first.
+fn strays(assignment: Option<&Assignment>) -> impl Iterator<Item = &OwnIntent> {
+    let newest_first = assignment.into_iter().flat_map(|it| it.own.iter().rev());
+    newest_first.take_while(|own| !is_done(own)).filter(|own| own.may_stray())
 }
 
 pub(super) struct Place<'a> {
@@ -43,8 +48,8 @@ pub(super) struct Place<'a> {
     pub target: Option<Option<&'a Target>>,
     /// The read that shows this, if it is not known from a call or from probes.
     pub read: Option<&'a RouteFacts>,
-    /// Another target, at which a call without an answer may have pointed it.
-    pub doubt: Option<&'a Target>,
+    /// Other targets, at which calls without an answer may have pointed it.
+    pub doubts: Vec<&'a Target>,
     /// The age of the newest read, if it is too old to rely on.
     pub outdated_ms: Option<u64>,
 }
@@ -53,7 +58,7 @@ impl<'a> Place<'a> {
     pub fn of(sight: &Sight<'a>, route: &Route, calls: &Calls, now: MonoMs) -> Self {
         let (state, facts) = (sight.state, sight.evidence.routes.get(&route.id));
         if let Some(target) = answered_at(sight, route) {
-            return Self { target: Some(Some(target)), read: None, doubt: None, outdated_ms: None };
+            return Self { target: Some(Some(target)), read: None, doubts: Vec::new(), outdated_ms: None };
         }
         // The target of a call, unless the read is so much newer that it must show the effect.
         let unread = |call: Sighted, takes_ms: u64| {
@@ -63,13 +68,16 @@ impl<'a> Place<'a> {
             let own = state.assignments.get(&route.id)?.own.iter().rev().find(|own| own.id == id)?;
             (!is_shown).then_some(&own.after)
         };
-        let called = unread(calls.done, 0);
+        // Anybody may have moved the route since a call of unknown age.
+        let called = unread(calls.done.filter(|(_, seen)| seen.is_some()), 0);
+        let is_in_doubt = unread(calls.stray, state.policy.timing.takeover_wait_ms()).is_some();
+        let doubts = strays(is_in_doubt.then(|| state.assignments.get(&route.id)).flatten());
         let read = facts.filter(|facts| called.is_none() || called == facts.target.as_ref());
         let age_ms = facts.map_or(sight.evidence.listening_ms, |facts| facts.age_ms);
         Self {
             target: called.map(Some).or_else(|| read.map(|read| read.target.as_ref())),
             read,
-            doubt: unread(calls.stray, state.policy.timing.takeover_wait_ms()),
+            doubts: doubts.map(|own| &own.after).collect(),
             outdated_ms: Some(age_ms).filter(|ms| *ms > state.policy.timing.observation_stale_after_ms()),
         }
     }

@@ -106,6 +106,23 @@ fn a_call_without_an_answer_brings_no_traffic_back_and_may_have_stopped_it() {
 }
 
 #[test]
+fn a_call_from_before_the_start_of_a_node_does_not_replace_a_read() {
+    let (mut node, healthy) = Node::new();
+    node.has_called(Outcome::Done);
+    node.watch = Watch::default();
+    assert_eq!(node.sees(&healthy.unread(1))[0], Unknown);
+}
+
+#[test]
+fn each_call_without_an_answer_may_be_the_one_that_took_effect() {
+    let (mut node, healthy) = Node::new();
+    node.has_called(no_answer());
+    let own = &mut node.cluster.state.assignments.get_mut(&route(1)).unwrap().own;
+    own.push_back(OwnIntent { id: IntentId { number: 2, ..own[0].id }, after: eni(1), ..own[0].clone() });
+    assert_eq!(node.sees(&healthy.tunnel_down(2, 500))[0], Unknown);
+}
+
+#[test]
 fn only_the_leader_relies_on_an_old_read() {
     let (mut node, mut old) = Node::new();
     old.routes.values_mut().for_each(|facts| facts.age_ms = LONG_MS);

@@ -125,7 +125,7 @@ fn of_route(
     if !traffic.flow.passes() {
         return traffic;
     }
-    if let Some(doubt) = place.doubt.filter(|doubt| !to(doubt).flow.passes()) {
+    if let Some(doubt) = place.doubts.iter().find(|doubt| !to(doubt).flow.passes()) {
         return instead(Traffic::blind(format!("a call without an answer may have pointed it at {doubt}")));
     }
     if let Some(age_ms) = place.outdated_ms.filter(|_| !sight.leads) {
