@@ -17,6 +17,12 @@ const EVERY_MS: u64 = 3_600_000;
 /// The time from the start of a tenure to its first examination. By then the event that made this node the leader is over.
 const FIRST_MS: u64 = 60_000;
 
+/// What a restart of a node or a `sysctl` mends. Nobody asks for an examination after that, so it is repeated after [`AGAIN_MS`].
+const PASSING: [Code; 2] = [Code::NotExamined, Code::NotForwarding];
+
+/// Each examination makes some dry runs on each node. EC2's token buckets are full again long before this time.
+const AGAIN_MS: u64 = 60_000;
+
 /// An examination that is due while something is being changed is delayed by this time.
 const PUT_OFF_MS: u64 = 60_000;
 
@@ -65,6 +71,8 @@ impl Examined {
 #[derive(Debug, Default)]
 pub(crate) struct Examinations {
     due: Option<MonoMs>,
+    /// When to look whether a [`PASSING`] finding is over.
+    again: Option<MonoMs>,
     under_way: bool,
     waiting: Vec<Reply<Examined>>,
     newest: Option<(MonoMs, Examined)>,
@@ -78,16 +86,17 @@ impl Examinations {
 
     /// Called when the tenure has ended. The next leader starts a new examination.
     pub fn end_tenure(&mut self) {
-        (self.due, self.newest) = (None, None);
+        (self.due, self.again, self.newest) = (None, None, None);
     }
 
-    /// Whether the hourly examination is due.
-    pub fn is_due(&mut self, now: MonoMs) -> bool {
-        now >= *self.due.get_or_insert(now.plus_ms(FIRST_MS)) && !self.under_way
+    /// Whether an examination is due. One that would only find a silent node again is not repeated.
+    pub fn is_due(&mut self, hears_all: impl FnOnce() -> bool, now: MonoMs) -> bool {
+        let is_repeated = self.again.is_some_and(|at| now >= at) && hears_all();
+        (now >= *self.due.get_or_insert(now.plus_ms(FIRST_MS)) || is_repeated) && !self.under_way
     }
 
     pub fn put_off(&mut self, now: MonoMs) {
-        self.due = Some(now.plus_ms(PUT_OFF_MS));
+        (self.due, self.again) = (Some(now.plus_ms(PUT_OFF_MS)), None);
     }
 
     /// Registers a client that asks for an examination, which may be during an outage. Returns true if an examination must start.
@@ -122,6 +131,8 @@ impl Examinations {
             answer(reply, Ok(examined.clone()));
         }
         if leads {
+            let may_pass = examined.findings.iter().any(|it| PASSING.contains(&it.alarm.code));
+            self.again = may_pass.then(|| now.plus_ms(AGAIN_MS));
             self.newest = Some((now, examined));
         }
     }

@@ -186,9 +186,10 @@ impl Arbiter {
 
     /// Starts the hourly examination if it is due and nothing is being changed.
     pub(super) fn examine_when_due(&mut self, now: MonoMs) {
+        let hears_all = || self.observed.policy().nodes.iter().all(|node| self.observed.hears(node.id, now));
         if self.leadership.tenure.is_none() {
             self.examinations.end_tenure();
-        } else if self.examinations.is_due(now) && self.leadership.is_established(&self.observed) {
+        } else if self.examinations.is_due(hears_all, now) && self.leadership.is_established(&self.observed) {
             let state = &self.observed.state;
             let changing = !self.calls.is_idle() || !state.unsettled.is_empty() || state.slot.is_some();
             if changing || self.leadership.is_silent(now) {

@@ -62,6 +62,20 @@ async fn once_an_hour_the_leader_examines_every_node_and_its_alarms_say_what_was
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_alarm_for_a_gateway_that_did_not_forward_ends_a_minute_after_the_repair() {
+    let world = with_rare_reports().await;
+    let drops = Alarm::new(Code::NotForwarding, "strongswan-2", "ip_forward is 0");
+    world.examiners.set(TWO, Examination::Finds(vec![drops]));
+    world.pass(FIRST_MS).await;
+    assert_eq!(examined(&world.snapshot(WITNESS).await.alarms).len(), 1);
+    world.examiners.set(TWO, Examination::Finds(vec![]));
+    world.pass(FIRST_MS).await;
+    assert_eq!(examined(&world.snapshot(WITNESS).await.alarms), Vec::<&Alarm>::new());
+    world.pass(3 * FIRST_MS).await;
+    assert_eq!(world.examiners.runs().len(), 6, "the next one comes after an hour");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_cluster_that_observes_needs_no_permission_to_change_anything() {
     let world = with_rare_reports().await;
     world.operate(WITNESS, Operation::SetMode(Mode::Observe)).await.expect("the leader answers");
