@@ -214,6 +214,10 @@ fn probes(found: &Found, gateway: &Gateway, path: &str) -> String {
     let far_end = gateway.far_end.as_ref().map_or_else(|| format!("the {what} {path}"), IpAddr::to_string);
     let mut text = "\n[[probe]]\n".to_owned();
     keys(&mut text, &[("name", path), ("path", path), ("target", &far_end)]);
+    // The gateway's own pings need no forwarding.
+    text += "\n[[probe]]\n";
+    keys(&mut text, &[("name", &format!("{path}-forwarding")), ("path", path), ("kind", "forwarding")]);
+    keys(&mut text, &[("target", &gateway.far_end.map_or(gateway.address.to_string(), |it| it.to_string()))]);
     text += "\n[[probe]]\n";
     keys(
         &mut text,
