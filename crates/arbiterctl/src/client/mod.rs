@@ -29,6 +29,12 @@ const HUNG_UP_WAIT: Duration = Duration::from_secs(5);
 /// The time between these attempts. In it a node accepts two connections.
 const HUNG_UP_PAUSE: Duration = Duration::from_millis(100);
 
+/// For so long, a change is tried again while no node knows a leader. A handover or an election takes less.
+const NEW_LEADER_WAIT: Duration = Duration::from_secs(2);
+
+/// The time between these rounds: one heartbeat of a leader.
+const NEW_LEADER_PAUSE: Duration = Duration::from_millis(100);
+
 /// The minimum for one attempt, for the case of many endpoints and a short `--timeout`.
 const ATTEMPT_LEAST: Duration = Duration::from_millis(300);
 
@@ -77,6 +83,30 @@ impl Client {
         Q: Clone,
         F: AsyncFn(&mut Admin, Request<Q>) -> Result<Response<A>, Status>,
     {
+        let began = Instant::now();
+        let until = began + NEW_LEADER_WAIT.min(deadline.saturating_duration_since(began) / 4);
+        loop {
+            match self.ask_in_turn(kind, deadline, &request, &send).await {
+                // Nothing was done, so it is safe to ask again.
+                Err(CallError::NoQuorum(_)) if kind != Kind::Read && Instant::now() < until => {
+                    tokio::time::sleep(NEW_LEADER_PAUSE).await;
+                }
+                ended => return ended,
+            }
+        }
+    }
+
+    async fn ask_in_turn<Q, A, F>(
+        &mut self,
+        kind: Kind,
+        deadline: Instant,
+        request: &Q,
+        send: &F,
+    ) -> Result<A, CallError>
+    where
+        Q: Clone,
+        F: AsyncFn(&mut Admin, Request<Q>) -> Result<Response<A>, Status>,
+    {
         let count = self.addresses.len();
         let first = self.first;
         let (mut places, mut lost, mut no_quorum, mut too_old) = (Vec::new(), false, false, false);
@@ -85,7 +115,7 @@ impl Client {
             let left = deadline.saturating_duration_since(Instant::now());
             let shares = u32::try_from(count - tried).unwrap_or(u32::MAX);
             let share = (left / shares).max(ATTEMPT_LEAST);
-            let error = match self.attempt(index, share, request.clone(), &send).await {
+            let error = match self.attempt(index, share, request.clone(), send).await {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };

@@ -61,6 +61,14 @@ fn a_node_that_has_lost_its_disk_does_not_answer_for_the_cluster() {
 }
 
 #[test]
+fn a_change_waits_for_the_end_of_a_handover() {
+    let operate = vec![Say::Error(Status::unavailable("no leader is known")), Say::This(scenes::accepted(7))];
+    let node = Fake::start(Play { operate, ..Play::default() });
+    let ran = against(&[&node], &["resume"]);
+    assert_eq!((ran.code, node.asked(|asked| asked.operate.len())), (0, 2), "{ran:?}");
+}
+
+#[test]
 fn no_leader_anywhere_is_no_quorum() {
     let node = |words: &str| {
         let status = Status::unavailable(words);
