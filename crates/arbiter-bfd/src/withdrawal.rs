@@ -13,7 +13,7 @@ use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId};
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::policy::{Path, Probe, ProbeKind, ProbeRole, Subject};
 use arbiter_core::state::ClusterState;
-use arbiter_core::verdict::{self, Freshness, Judgement, Prospect};
+use arbiter_core::verdict::{self, Freshness, Grade, Judgement, Prospect};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +37,7 @@ enum Rank {
     /// It loses probes, for example the large ones.
     Failing,
     Drained,
-    Works,
+    Works(Grade),
 }
 
 /// What the node of a gateway knows.
@@ -56,7 +56,7 @@ impl<'a> Sight<'a> {
         let may_begin = !self.state.is_halted_by_operator();
         let sessions = self.sessions().filter(|(session, _)| may_begin || present.contains(&session.id));
         sessions
-            .filter(|(session, path)| self.gives_way(session, path))
+            .filter(|(session, path)| self.gives_way(session, path, present.contains(&session.id)))
             .map(|(it, _)| it.id.clone())
             .collect()
     }
@@ -73,11 +73,17 @@ impl<'a> Sight<'a> {
         })
     }
 
-    fn gives_way(&self, session: &Probe, path: &Path) -> bool {
+    /// A line that works is withdrawn when routes leave it, and until they may return.
+    fn gives_way(&self, session: &Probe, path: &Path, is_withdrawn: bool) -> bool {
         let Some((rank, for_ms)) = self.own_rank(session, path) else { return false };
+        let is_clear = |other: &&Path| {
+            is_withdrawn
+                || rank <= Rank::Drained
+                || verdict::line::is_clearly_better(&self.state.policy, self.evidence, other, path)
+        };
         let is_better = |id: &PathId| {
-            let other =
-                self.state.policy.path(id).filter(|_| *id != path.id).and_then(|it| self.other_rank(it));
+            let other = self.state.policy.path(id).filter(|_| *id != path.id).filter(is_clear);
+            let other = other.and_then(|it| self.other_rank(it));
             other.is_some_and(|(other, age_ms)| other > rank && age_ms < for_ms)
                 || planted(Bug::WithdrawsRegardless)
         };
@@ -90,7 +96,7 @@ impl<'a> Sight<'a> {
     /// What is wrong with a path of this gateway, and for how long that is sure to have been so. `None` if nothing is.
     ///
     /// The answers to a probe of a host behind the router may need the route that is withdrawn. Such a probe would never be `Up` again. So
-    /// it is no reason, and it must not be made to fail by a drain.
+    /// it is no reason, and it must not be made to fail by a drain or a bad line.
     fn own_rank(&self, session: &Probe, path: &Path) -> Option<(Rank, u64)> {
         if self.paths.get(&path.id)?.prospect == Prospect::Dead {
             return Some((Rank::Dead, u64::MAX));
@@ -102,8 +108,14 @@ impl<'a> Sight<'a> {
             .partition(|(probe, _)| probe.target == session.target);
         let lost =
             of_router.iter().filter(|(_, fact)| fact.state == Verdict::Down).map(|(_, fact)| fact.for_ms);
-        let is_drained = of_hosts.is_empty() && self.state.is_drained(path.gateway.as_ref()?);
-        lost.max().map(|for_ms| (Rank::Failing, for_ms)).or(is_drained.then_some((Rank::Drained, u64::MAX)))
+        let planned =
+            self.rank_while_up(path).filter(|it| of_hosts.is_empty() && *it < Rank::Works(Grade::Good));
+        lost.max().map(|for_ms| (Rank::Failing, for_ms)).or(planned.map(|rank| (rank, u64::MAX)))
+    }
+
+    fn rank_while_up(&self, path: &Path) -> Option<Rank> {
+        let is_drained = self.state.is_drained(path.gateway.as_ref()?);
+        Some(if is_drained { Rank::Drained } else { Rank::Works(self.paths.get(&path.id)?.grade) })
     }
 
     /// The rank of a path for which the router has a route, and the age of the report that says so.
@@ -117,8 +129,7 @@ impl<'a> Sight<'a> {
             return None;
         }
         let rank = match self.paths.get(&path.id)?.prospect {
-            Prospect::Works if self.state.is_drained(path.gateway.as_ref()?) => Rank::Drained,
-            Prospect::Works => Rank::Works,
+            Prospect::Works => self.rank_while_up(path)?,
             Prospect::Failing | Prospect::Unsure if has_session => Rank::Failing,
             _ => return None,
         };

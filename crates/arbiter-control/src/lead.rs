@@ -55,10 +55,11 @@ impl Tenure {
         // The wait of a new cluster is over. Without an entry, the next leader would wait again.
         let wait_over = state.halted(written).is_some() && state.halted(log_now).is_none();
         let frozen = |route: &RouteId, at| state.frozen_until(route, at).is_some();
+        let often = state.policy.timing.freeze_moves as usize;
+        let restless = || state.assignments.iter().filter(|(_, it)| it.moves.len() >= often).map(|it| it.0);
         // This uses the log time in the last entry, because the next leader knows only that.
-        let seems_frozen = || state.assignments.keys().any(|route| frozen(route, written));
-        let has_thawed =
-            || state.assignments.keys().any(|route| frozen(route, written) && !frozen(route, log_now));
+        let seems_frozen = || restless().any(|route| frozen(route, written));
+        let has_thawed = || restless().any(|route| frozen(route, written) && !frozen(route, log_now));
         let age_ms = now.since_ms(self.stamped);
         pause_over
             || restart_over

@@ -26,6 +26,7 @@ mod proposals;
 mod provider_view;
 #[cfg(feature = "raft")]
 mod raft;
+mod replanning;
 mod snapshot;
 mod stages;
 mod tasks;

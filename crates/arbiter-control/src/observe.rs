@@ -163,6 +163,7 @@ impl Observed {
         self.compare_file();
         let mine = |probe: &&Probe| probe.observers.contains(&self.settings.me);
         ports.prober.set_probes(policy.probes.iter().filter(mine).cloned().collect());
+        ports.prober.measure(&policy.paths.iter().map(|path| (path.id.clone(), path.limits)).collect());
         ports.upstream.subscribe(follow::asked_for(&policy));
         self.provider.follow(&policy);
         self.reads.request(now);
@@ -378,6 +379,7 @@ fn own_probes(prober: &dyn Prober, now: MonoMs) -> BTreeMap<ProbeId, ReportedPro
             answered_age_ms: status.last_answer.map(|at| now.since_ms(at)),
             error: status.last_error,
             withdrawn: status.withdrawn,
+            line: status.line,
         };
         (id, reported)
     });

@@ -6,6 +6,7 @@
 use crate::feature::Feature;
 use crate::follow::Heard;
 use crate::ids::{GatewayId, NodeId, ProbeId, RouteId};
+use crate::line::Line;
 use crate::policy::{Policy, Subject, Target};
 use crate::time::{UnixMs, Utc};
 use serde::{Deserialize, Serialize};
@@ -54,6 +55,9 @@ pub struct ProbeFact {
     /// The probe is not `Up`, and its path depends on an address. The state above is what counts instead. Set under rules version 6 only.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub excuse: Option<Excuse>,
+    /// What it has measured. Set since rules version 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<Line>,
 }
 
 /// Why the losses of a probe say nothing about its path.
@@ -69,7 +73,7 @@ pub enum Excuse {
 impl ProbeFact {
     /// A probe that has had an answer.
     pub const fn new(state: Verdict, for_ms: u64) -> Self {
-        Self { state, for_ms, unproven: false, not_up_ms: None, excuse: None }
+        Self { state, for_ms, unproven: false, not_up_ms: None, excuse: None, line: None }
     }
 }
 
@@ -256,6 +260,12 @@ impl Evidence {
     /// Without the facts that older versions of the rules don't have. All nodes must decide alike while one of them is older.
     #[must_use]
     pub fn for_rules(mut self, rules_version: u32) -> Self {
+        if !Feature::BadLines.is_in(rules_version) {
+            self.nodes
+                .values_mut()
+                .flat_map(|facts| facts.probes.values_mut())
+                .for_each(|fact| fact.line = None);
+        }
         if !Feature::UnansweredProbes.is_in(rules_version) {
             self.behind.clear();
             for fact in self.nodes.values_mut().flat_map(|facts| facts.probes.values_mut()) {
@@ -296,7 +306,7 @@ impl Evidence {
             (*id, facts)
         });
         let instances = self.instances.iter().filter(|(id, _)| relevant.contains(id));
-        let observed = self.routes.iter().filter(|(id, _)| routes.contains(id));
+        let observed = routes.iter().filter_map(|id| self.routes.get_key_value(id));
         Self {
             listening_ms: self.listening_ms,
             voters: self.voters.clone(),

@@ -72,6 +72,8 @@ pub enum Feature {
     FormedByRules,
     /// A `forwarding` probe counts for all paths of its gateway that are probed with the same IP version.
     ForwardingOfGateway,
+    /// A path may have limits for its loss and its round trip. The evidence has both, and routes leave a bad line.
+    BadLines,
 }
 
 impl Feature {
@@ -103,7 +105,8 @@ impl Feature {
             | Self::Outages
             | Self::ProbesOfRoutes
             | Self::FormedByRules
-            | Self::ForwardingOfGateway => 7,
+            | Self::ForwardingOfGateway
+            | Self::BadLines => 7,
         }
     }
 }
@@ -126,6 +129,11 @@ pub fn too_new(policy: &Policy, rules_version: u32) -> Option<&'static str> {
             Feature::ProbesOfRoutes,
             any_probe(|it| matches!(it.subject, Subject::Route(_)) || !it.other_targets.is_empty()),
             "the `route` and the `targets` of a probe need",
+        ),
+        (
+            Feature::BadLines,
+            policy.paths.iter().any(|it| !it.limits.is_default()),
+            "`max_loss` and `max_round_trip` need",
         ),
     ];
     used.into_iter().find(|(feature, is_used, _)| *is_used && !feature.is_in(rules_version)).map(|it| it.2)

@@ -24,6 +24,7 @@ pub mod follow;
 pub mod health;
 pub mod ids;
 pub mod leadership;
+pub mod line;
 pub mod majority;
 pub mod plan;
 pub mod planted;

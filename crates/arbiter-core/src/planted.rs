@@ -150,6 +150,10 @@ pub enum Bug {
     MasqueradingIgnored,
     /// The probes of routes are no evidence for what the traffic does.
     WayBackIgnored,
+    /// A line that is worse than its limits is not called bad.
+    BadLineIgnored,
+    /// A route leaves a bad line for any path that is `Up`.
+    AnyLineIsBetter,
 }
 
 thread_local! {

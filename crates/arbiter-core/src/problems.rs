@@ -97,6 +97,7 @@ const OF_GATEWAYS: &[Code] = &[
     Code::NotStoring,
     Code::PathDown,
     Code::PathUnknown,
+    Code::BadLine,
     Code::NoBetterPath,
     Code::AddressMoved,
     Code::HeldByPause,

@@ -37,6 +37,10 @@ rules! {
         "A probe is `Up` again after `rise` answers in a row."
     "probe.loss-cannot-fake-down":
         "Independent packet loss does not make a probe `Down`."
+    "line.sequential-test":
+        "A line is bad when a sequential test shows that it is clearly worse than its limits: the worse it is, the sooner."
+    "line.chance-is-no-fault":
+        "On a line that loses packets, a BFD session that has just ended says nothing while pings are answered."
     "probe.timeout-adapts":
         "The timeout of a probe adapts to the round-trip time, within its limits."
     "probe.timeout-warns":
@@ -120,6 +124,10 @@ rules! {
         "The wait before the return grows with each failover, and shrinks again as failovers are forgotten."
     "choose.advisory-blocks-failback":
         "While an advisory probe fails, for example one of a host behind the far router, no route returns to its path."
+    "choose.leaves-bad-line":
+        "A route leaves a bad line for one that is clearly better, unless it has an address, or an operator or a followed cluster holds it."
+    "choose.probation":
+        "A route returns to a line that was bad only after a probation, which doubles each time."
     "choose.unproven-blocks-failback":
         "No route returns to a path with a required probe that has never had an answer."
     "choose.hold-down-never-delays-failure":

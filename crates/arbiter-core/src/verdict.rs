@@ -53,6 +53,8 @@ impl Prospect {
 pub struct Judgement {
     pub verdict: Verdict,
     pub prospect: Prospect,
+    /// How good the line of a path is. It says something only if the path is `Up`.
+    pub grade: Grade,
     /// The minimum time for which it has held.
     pub for_ms: u64,
     /// What each node reports, and how old the report is, for people.
@@ -60,34 +62,18 @@ pub struct Judgement {
 }
 
 impl Judgement {
+    /// What is wrong with the line of a path, if it is bad.
+    pub fn why_bad(&self) -> Option<&String> {
+        self.reasons.first().filter(|_| self.grade == Grade::Bad)
+    }
+
     pub(crate) const fn new(prospect: Prospect, for_ms: u64, reasons: Vec<String>) -> Self {
         let verdict = match prospect {
             Prospect::Dead | Prospect::Failing => Verdict::Down,
             Prospect::Unsure | Prospect::Opening | Prospect::Standby => Verdict::Unknown,
             Prospect::Works => Verdict::Up,
         };
-        Self { verdict, prospect, for_ms, reasons }
-    }
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Freshness {
-    /// The report is new enough to count.
-    Fresh,
-    /// The report is too old. Or there is none, although this node has listened for long enough.
-    Stale { for_ms: u64 },
-    /// There is no report, but this node has not listened for long enough to call the other one silent.
-    NotYet,
-}
-
-/// Whether a node's newest report counts.
-pub fn freshness(policy: &Policy, evidence: &Evidence, node: NodeId) -> Freshness {
-    let limit_ms = policy.timing.report_stale_after_ms;
-    match evidence.nodes.get(&node).and_then(|facts| facts.age_ms) {
-        Some(age_ms) if age_ms <= limit_ms || planted(Bug::StaleIsFresh) => Freshness::Fresh,
-        Some(age_ms) => Freshness::Stale { for_ms: age_ms },
-        None if evidence.listening_ms > limit_ms => Freshness::Stale { for_ms: evidence.listening_ms },
-        None => Freshness::NotYet,
+        Self { verdict, prospect, grade: Grade::Good, for_ms, reasons }
     }
 }
 
@@ -128,10 +114,15 @@ fn required_probes<'a>(
     let sends = probes.iter().any(|(probe, _)| probe.kind.sends_packets());
     let can_show =
         |probe: &Probe| if sends { probe.kind.sends_packets() } else { probe.kind != ProbeKind::Forwarding };
-    // A session can be switched off at either end, or lack its speaker, while the line works.
-    let speaks = |probe: &Probe, fact: &ProbeFact| {
-        !fact.unproven && (probe.kind != ProbeKind::Bfd || fact.state != Verdict::Unknown)
+    // A session can be switched off at either end, lack its speaker, or lose its packets by chance, while the line works.
+    let loses = probes.iter().any(|(_, fact)| line::breaks_sessions(fact));
+    let abstains = |fact: &ProbeFact| match fact.state {
+        Verdict::Up => false,
+        Verdict::Unknown => true,
+        Verdict::Down => loses && fact.for_ms < line::SESSION_RETURNS_MS,
     };
+    let speaks =
+        |probe: &Probe, fact: &ProbeFact| !(fact.unproven || probe.kind == ProbeKind::Bfd && abstains(fact));
     if probes.iter().any(|(probe, fact)| can_show(probe) && speaks(probe, fact)) {
         // A kernel that has never forwarded is a clear sign.
         probes.retain(|(probe, fact)| speaks(probe, fact) || probe.kind == ProbeKind::Forwarding);
@@ -292,6 +283,17 @@ pub fn can_be_seen(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> b
 
 /// The verdict on a path.
 pub fn path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement {
+    let mut says = ungraded_path(policy, evidence, path);
+    if says.verdict == Verdict::Up
+        && let Some((grade, why)) = line::flaw(policy, evidence, path)
+    {
+        says.grade = grade;
+        says.reasons.insert(0, why);
+    }
+    says
+}
+
+fn ungraded_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement {
     let Some(owner) = path.gateway.as_ref().and_then(|id| policy.gateway(id)) else {
         return observed_path(policy, evidence, path);
     };
@@ -445,7 +447,7 @@ fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
     Judgement::new(Prospect::Unsure, unchanged_ms, reasons)
 }
 
-/// The probe that prevents the return to a path although the path is `Up`: an advisory one, or a required one without a single answer.
+/// What prevents the return to a path although it is `Up`: an advisory probe, a required one without a single answer, or a bad line.
 pub fn failback_blocked(policy: &Policy, evidence: &Evidence, path: &Path, for_ms: u64) -> Option<String> {
     let subject = Subject::Path(path.id.clone());
     for probe in policy.probes_of(&subject) {
@@ -472,10 +474,15 @@ pub fn failback_blocked(policy: &Policy, evidence: &Evidence, path: &Path, for_m
             }
         }
     }
-    None
+    line::flaw(policy, evidence, path).map(|(_, why)| why)
 }
 
+mod fresh;
+pub mod line;
 mod undecided;
+
+pub use fresh::{Freshness, freshness};
+pub use line::Grade;
 
 pub use undecided::undecided;
 

@@ -14,6 +14,22 @@ pub fn acts(c: char) -> bool {
         || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2060}' | '\u{2066}'..='\u{2069}')
 }
 
+/// A share that is given in thousandths, for example `0.4%` or `36%`.
+pub fn percent(permille: u32) -> String {
+    match (permille / 10, permille % 10) {
+        (whole, 0) => format!("{whole}%"),
+        (whole, tenths) => format!("{whole}.{tenths}%"),
+    }
+}
+
+/// A time that is given in microseconds, for example `0.4ms` or `36ms`.
+pub fn round_trip(us: u64) -> String {
+    match us.div_ceil(100) {
+        tenths @ ..100 => format!("{}.{}ms", tenths / 10, tenths % 10),
+        _ => format!("{}ms", us / 1_000),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -43,7 +43,10 @@ fn best(parts: &[ProbeStatus]) -> Option<ProbeStatus> {
     let best = (with(Verdict::Up).min_by_key(|it| it.since))
         .or_else(|| with(Verdict::Unknown).next())
         .or_else(|| with(Verdict::Down).min_by_key(|it| (Reverse(it.since), it.last_answer.is_none())))?;
+    // What only one target loses is not lost on the line.
+    let lines = with(Verdict::Up).filter_map(|it| it.line.as_ref());
     Some(ProbeStatus {
+        line: lines.min_by_key(|it| (it.is_bad(), it.times_bad)).cloned(),
         doubtful: best.doubtful && with(Verdict::Up).all(|it| it.doubtful),
         last_answer: parts.iter().filter_map(|it| it.last_answer).max(),
         ..best.clone()

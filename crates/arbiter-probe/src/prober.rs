@@ -6,8 +6,8 @@ use crate::shared::Shared;
 use crate::table::Table;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
-use arbiter_core::ids::ProbeId;
-use arbiter_core::policy::{Probe, ProbeKind};
+use arbiter_core::ids::{PathId, ProbeId};
+use arbiter_core::policy::{LineLimits, Probe, ProbeKind};
 use arbiter_core::probe::ProbeStatus;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -121,6 +121,10 @@ impl Prober for SocketProber {
         any_target.join(&mut states);
         states.extend(self.shared.sessions.states());
         states
+    }
+
+    fn measure(&self, limits: &BTreeMap<PathId, LineLimits>) {
+        self.shared.table().measure(limits);
     }
 
     fn withdraw(&self, sessions: BTreeSet<ProbeId>) {

@@ -6,8 +6,8 @@ use crate::icmp::IcmpSpec;
 use crate::ipsec::IpsecSpec;
 use crate::tcp::TcpSpec;
 use arbiter_core::evidence::Verdict;
-use arbiter_core::ids::ProbeId;
-use arbiter_core::policy::{Probe, ProbeKind};
+use arbiter_core::ids::{PathId, ProbeId};
+use arbiter_core::policy::{LineLimits, Probe, ProbeKind};
 use arbiter_core::probe::{Effects, Event, ProbeMachine, ProbeStatus, ProbeTiming};
 use arbiter_core::time::{MonoMs, UnixMs};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +63,7 @@ pub(crate) struct Table {
     next_key: u64,
     /// Probes beyond [`MAX_PROBES`].
     refused: BTreeSet<ProbeId>,
-    /// How often a probe has changed its state, or has become doubtful.
+    /// How often a probe has changed its state or its word on the line, or has become doubtful.
     transitions: u64,
     /// The difference between the wall clock and the monotonic clock at the start.
     wall_ahead_ms: u64,
@@ -96,6 +96,7 @@ impl Table {
             let key = match same {
                 Some(key) => {
                     leaving.remove(&probe.id);
+                    self.runs.entry(key).and_modify(|run| run.probe.clone_from(&probe));
                     key
                 }
                 None => self.start(&probe, spec, now),
@@ -106,6 +107,12 @@ impl Table {
             if let Some(run) = self.runs.remove(&key) {
                 self.deadlines.remove(&(run.machine.next_deadline(), key));
             }
+        }
+    }
+
+    pub(crate) fn measure(&mut self, limits: &BTreeMap<PathId, LineLimits>) {
+        for run in self.runs.values_mut() {
+            run.machine.measure(run.probe.measures().and_then(|path| limits.get(path)).copied());
         }
     }
 
@@ -127,6 +134,7 @@ impl Table {
         let run = self.runs.get_mut(&key)?;
         let before = run.machine.next_deadline();
         let (was, was_doubtful) = (run.machine.state(), run.machine.is_doubtful());
+        let was_bad = run.machine.finds_line_bad();
         let is_local = matches!(&*run.spec, ProbeSpec::Ipsec(_) | ProbeSpec::Forwarding(_));
         if is_local && matches!(event, Event::Failed { .. }) {
             run.denied = Some(now);
@@ -140,7 +148,7 @@ impl Table {
         if let Some(state) = changed {
             self.transitions += 1;
             log_change(&run.probe, was, state, &run.machine.status());
-        } else if run.machine.is_doubtful() && !was_doubtful {
+        } else if run.machine.is_doubtful() && !was_doubtful || run.machine.finds_line_bad() != was_bad {
             self.transitions += 1;
         }
         send.map(|send| SendOrder {
@@ -161,7 +169,7 @@ impl Table {
         self.transitions += 1;
     }
 
-    /// How often a probe has changed its state, or has become doubtful.
+    /// How often a probe has changed its state or its word on the line, or has become doubtful.
     pub(crate) fn transitions(&self) -> u64 {
         self.transitions
     }

@@ -4,6 +4,7 @@ use crate::v1;
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::follow::{FollowedRoute, Heard};
 use arbiter_core::ids::{ClusterId, Epoch, LogIndex, NodeId, PathId, ProbeId, RouteId, Term};
+use arbiter_core::line::{LOSSES_KEPT, Line, Losses, Spell};
 use arbiter_core::policy::FOLLOWING_ROUTES_MAX;
 use arbiter_core::report::{Carries, Denied, Detour, Echo, LogEnd, Parcel, Report, ReportedProbe};
 use arbiter_core::time::{MonoMs, UnixMs};
@@ -70,6 +71,7 @@ fn write_report(report: &Report) -> v1::Report {
         loss_permille: probe.loss_permille,
         error: probe.error.clone(),
         withdrawn: probe.withdrawn,
+        line: probe.line.as_ref().map(write_line),
         answered_age_ms: probe.answered_age_ms,
     };
     v1::Report {
@@ -105,6 +107,32 @@ fn write_report(report: &Report) -> v1::Report {
         takes_no_detours: report.detour.takes_none,
         traffic: report.traffic.iter().map(write_traffic).collect(),
     }
+}
+
+fn write_line(line: &Line) -> v1::MeasuredLine {
+    let Line { loss_permille, round_trip_us, lossy, slow, times_bad, good_for_s, ref losses } = *line;
+    v1::MeasuredLine {
+        loss_permille,
+        round_trip_us,
+        lossy_for_ms: lossy.map(|it| it.for_ms),
+        lossy_probes: lossy.map_or(0, |it| it.probes),
+        slow,
+        times_bad,
+        good_for_s,
+        probes: losses.as_ref().map(|it| it.probes.into()),
+        lost: losses.iter().flat_map(|it| &it.lost).map(|it| u32::from(*it)).collect(),
+    }
+}
+
+/// Losses beyond the bounds of this version count as unknown. A part of them would make the line look better.
+fn read_line(line: &v1::MeasuredLine) -> Line {
+    let v1::MeasuredLine { loss_permille, round_trip_us, slow, times_bad, good_for_s, .. } = *line;
+    let losses = line.probes.filter(|_| line.lost.len() <= LOSSES_KEPT).and_then(|probes| {
+        let lost = line.lost.iter().map(|it| u16::try_from(*it).ok()).collect::<Option<_>>()?;
+        Some(Losses { probes: probes.try_into().ok()?, lost })
+    });
+    let lossy = line.lossy_for_ms.map(|for_ms| Spell { for_ms, probes: line.lossy_probes });
+    Line { loss_permille, round_trip_us, lossy, slow, times_bad, good_for_s, losses }
 }
 
 fn write_traffic((path, carries): (&PathId, &Carries)) -> v1::PathTraffic {
@@ -172,6 +200,7 @@ fn read_report(report: v1::Report) -> Result<Report, BadParcel> {
             answered_age_ms: probe.answered_age_ms,
             error: probe.error,
             withdrawn: probe.withdrawn,
+            line: probe.line.as_ref().map(read_line),
         };
         (ProbeId(probe.id), read)
     };
@@ -256,6 +285,15 @@ mod tests {
 
     fn parcel() -> Parcel {
         let probe = ReportedProbe {
+            line: Some(Line {
+                loss_permille: 360,
+                round_trip_us: 21_000,
+                lossy: Some(Spell { for_ms: 2_000, probes: 70 }),
+                slow: true,
+                times_bad: 2,
+                good_for_s: 3,
+                losses: Some(Losses { probes: 300, lost: vec![7, 2] }),
+            }),
             state: Verdict::Down,
             for_ms: 77,
             last_rtt_us: Some(1_234),

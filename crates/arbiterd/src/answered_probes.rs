@@ -4,8 +4,8 @@
 use crate::small_file;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
-use arbiter_core::ids::ProbeId;
-use arbiter_core::policy::Probe;
+use arbiter_core::ids::{PathId, ProbeId};
+use arbiter_core::policy::{LineLimits, Probe};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::time::{MonoMs, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -103,6 +103,10 @@ impl<P: Prober> Prober for RememberingProber<P> {
 
     fn transitions(&self) -> watch::Receiver<u64> {
         self.prober.transitions()
+    }
+
+    fn measure(&self, limits: &BTreeMap<PathId, LineLimits>) {
+        self.prober.measure(limits);
     }
 
     fn withdraw(&self, sessions: BTreeSet<ProbeId>) {

@@ -3,7 +3,7 @@ use arbiter_core::command::Mode;
 use arbiter_core::evidence::NodeFacts;
 use arbiter_core::policy::Policy;
 use arbiter_core::rules::proves;
-use arbiter_reference::{gateway, probe, tunnel, without_probes};
+use arbiter_reference::{gateway, line, probe, tunnel, without_probes};
 
 /// Two gateways, each with a session, a ping of its router, and a probe of its kernel.
 #[derive(Clone)]
@@ -40,6 +40,12 @@ impl Case {
         self.says(probe, n, Verdict::Down, 1_000)
     }
 
+    fn loses(mut self, n: u64, periods: &[(u64, u64)]) -> Self {
+        let facts = self.evidence.nodes.get_mut(&NodeId(n)).unwrap();
+        facts.probes.get_mut(&ProbeId(format!("ping-{n}"))).unwrap().line = Some(line(periods));
+        self
+    }
+
     fn drained(mut self, n: u64) -> Self {
         self.state.overrides.drains.insert(gateway(n), Default::default());
         self
@@ -47,11 +53,14 @@ impl Case {
 
     /// Whether each gateway withdraws.
     fn withdraws(&self) -> [bool; 2] {
+        self.goes_on_from(&BTreeSet::new())
+    }
+
+    fn goes_on_from(&self, present: &BTreeSet<ProbeId>) -> [bool; 2] {
         let Self { state, evidence } = self;
         let judged = |path: &Path| (path.id.clone(), verdict::path(&state.policy, evidence, path));
         let paths = &state.policy.paths.iter().map(judged).collect();
-        [1, 2]
-            .map(|n| !Sight { me: NodeId(n), state, evidence, paths }.withdrawn(&BTreeSet::new()).is_empty())
+        [1, 2].map(|n| !Sight { me: NodeId(n), state, evidence, paths }.withdrawn(present).is_empty())
     }
 }
 
@@ -100,4 +109,17 @@ fn a_probe_that_needs_the_routers_route_keeps_it() {
     assert_eq!(case.clone().down("ping", 1).withdraws(), [false; 2]);
     assert_eq!(case.clone().drained(1).withdraws(), [false; 2]);
     assert_eq!(case.down("kernel", 1).withdraws(), [true, false]);
+}
+
+#[test]
+fn a_bad_line_is_withdrawn_for_a_clearly_better_one_until_its_probation_ends() {
+    let case = |first, second| Case::healthy().loses(1, first).loses(2, second);
+    assert_eq!(case(&[(36, 60)], &[(0, 60)]).withdraws(), [true, false]);
+    assert_eq!(case(&[(12, 600)], &[(8, 600)]).withdraws(), [false; 2]);
+    let present = ["bfd-1".into()].into();
+    assert_eq!(case(&[(36, 60), (0, 100)], &[(0, 60)]).goes_on_from(&present), [true, false]);
+    for ended in [case(&[(36, 60), (0, 200)], &[(0, 60)]), case(&[(36, 60)], &[(36, 60)])] {
+        assert_eq!(ended.goes_on_from(&present), [false; 2]);
+    }
+    assert_eq!(case(&[(36, 60)], &[(0, 60)]).down("ping", 2).goes_on_from(&present), [false, true]);
 }

@@ -51,7 +51,7 @@ pub(super) fn read(
         }
         if on_premises {
             let target = next_hop(&mut table, i);
-            paths.push(Path { id, gateway, target, observers, follows });
+            paths.push(Path { id, gateway, target, observers, follows, limits: Default::default() });
             continue;
         }
         site::only_on_premises(&mut table, [NEXT_HOP, DEV]);
@@ -63,7 +63,7 @@ pub(super) fn read(
             table.suppress(GATEWAY);
         }
         let gateway = gateway.or_else(|| unclear.then(|| GatewayId::from("")));
-        paths.push(Path { id, gateway, target, observers, follows });
+        paths.push(Path { id, gateway, target, observers, follows, limits: Default::default() });
     }
     paths
 }

@@ -23,12 +23,13 @@ use crate::planted::{Bug, planted};
 use crate::ports::Ports;
 use crate::ports::consensus::ProposeError;
 use crate::proposals::{Proposals, Proposer};
+use crate::replanning::{Inputs, Replanning};
 use crate::snapshot::PlanInputs;
 use crate::tasks::{AnswerTo, AskError, EntryKind, Event, Proposed, Tasks, answer};
 use arbiter_core::command::{Action, Applied, Command, Mode, Outcome};
 use arbiter_core::flow::Watch;
 use arbiter_core::ids::{IntentId, NodeId};
-use arbiter_core::plan::{PlannedAction, plan};
+use arbiter_core::plan::{PlannedAction, is_at_rest, plan};
 use arbiter_core::state::RULES_VERSION;
 use arbiter_core::time::{LogMs, MonoMs};
 use std::time::Duration;
@@ -46,6 +47,7 @@ struct Arbiter {
     leadership: Leadership,
     calls: Calls,
     proposals: Proposals,
+    replanning: Replanning,
     examinations: Examinations,
     traffic: Watch,
     /// The number of operators' commands in progress.
@@ -75,6 +77,7 @@ impl Arbiter {
             leadership: Leadership::default(),
             calls: Calls::default(),
             proposals: Proposals::default(),
+            replanning: Replanning::default(),
             examinations: Examinations::default(),
             traffic: Watch::default(),
             requests: 0,
@@ -193,10 +196,16 @@ impl Arbiter {
         }
     }
 
-    /// Makes a plan and acts on it.
+    /// Makes a plan and acts on it, unless the last one still holds.
     fn act(&mut self, now: MonoMs) {
-        let evidence = self.observed.evidence(now);
-        let mut plan = plan(&self.plan_inputs(now).situation(&self.observed.state, &evidence));
+        let inputs = Inputs::of(&self.observed, now);
+        if !self.replanning.is_due(&inputs, now) {
+            return;
+        }
+        let (evidence, own) = (self.observed.evidence(now), self.plan_inputs(now));
+        let situation = own.situation(&self.observed.state, &evidence);
+        let mut plan = plan(&situation);
+        self.replanning.planned(inputs, is_at_rest(&situation, &plan), now);
         // In observe mode nothing is called, except for the start of a gateway that the cluster has stopped.
         let observing = self.observed.state.overrides.mode == Mode::Observe;
         let is_made = |planned: &PlannedAction| !observing || matches!(planned.action, Action::Start { .. });
@@ -275,6 +284,7 @@ impl Arbiter {
     }
 
     fn ended(&mut self, event: Event) {
+        self.replanning.outdate();
         let now = self.now();
         match event {
             Event::Proposed { to, at, result } => self.proposed(to, at, result, now),

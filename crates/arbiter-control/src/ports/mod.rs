@@ -59,8 +59,8 @@ pub mod examiner {
 
 /// The interface of the control loop to the probes.
 pub mod prober {
-    use arbiter_core::ids::ProbeId;
-    use arbiter_core::policy::Probe;
+    use arbiter_core::ids::{PathId, ProbeId};
+    use arbiter_core::policy::{LineLimits, Probe};
     use arbiter_core::probe::ProbeStatus;
     use std::collections::{BTreeMap, BTreeSet};
     use tokio::sync::watch;
@@ -69,6 +69,9 @@ pub mod prober {
     pub trait Prober: Send + Sync + 'static {
         /// Replaces the set of probes that this node sends. A probe that stays the same keeps its state.
         fn set_probes(&self, probes: Vec<Probe>);
+
+        /// Lets these probes measure the lines of their paths. A prober that only finds out whether targets answer has nothing to do.
+        fn measure(&self, _limits: &BTreeMap<PathId, LineLimits>) {}
 
         /// A counter that changes at each transition of any probe.
         fn transitions(&self) -> watch::Receiver<u64>;

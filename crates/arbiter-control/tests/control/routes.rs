@@ -51,6 +51,19 @@ async fn both_tunnels_fail_and_nothing_moves() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_leader_at_rest_seldom_plans_and_still_fails_over_at_once() {
+    let world = World::settled(reference(), WITNESS).await;
+    world.pass(30_000).await;
+    let before = world.snapshot(WITNESS).await.counters.plans();
+    world.pass(61_234).await;
+    let plans = world.snapshot(WITNESS).await.counters.plans() - before;
+    assert!((12..=24).contains(&plans), "{plans} plans in a minute");
+    world.tunnel(ONE, Verdict::Down);
+    let ms = world.until("private-1 moves", 1_000, |w| w.target("private-1") == "eni-2").await;
+    assert!(ms <= 100, "{ms} ms");
+}
+
+#[tokio::test(start_paused = true)]
 async fn counters_stay_when_a_node_is_no_longer_the_leader() {
     let world = World::settled(reference(), WITNESS).await;
     let before = world.snapshot(WITNESS).await;
@@ -60,8 +73,8 @@ async fn counters_stay_when_a_node_is_no_longer_the_leader() {
         (calls, Stage::ALL.map(|stage| counters.stage(stage)))
     };
     assert_eq!(done(&before.counters), done(&Counters::default()));
-    assert!(before.counters.plans() > 0, "the leader plans in each step");
-    assert!(before.plan_age_ms.is_some_and(|ms| ms <= 1_000), "{:?}", before.plan_age_ms);
+    assert!(before.counters.plans() > 0);
+    assert!(before.plan_age_ms.is_some_and(|ms| ms <= 5_100), "{:?}", before.plan_age_ms);
     assert_eq!(world.snapshot(ONE).await.plan_age_ms, None, "only the leader plans");
     world.tunnel(ONE, Verdict::Down);
     world.until("private-1 moves", 1_000, |w| w.target("private-1") == "eni-2").await;

@@ -7,6 +7,7 @@
 
 mod address;
 mod instances;
+mod line;
 mod observed;
 mod restart;
 mod routes;

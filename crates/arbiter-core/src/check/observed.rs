@@ -48,9 +48,17 @@ impl<'a> Observed<'a> {
         let none_sends = !probes.iter().any(|probe| probe.kind.sends_packets());
         let is_kernel = |probe: &Probe| strict && probe.kind == ProbeKind::Forwarding;
         let shows = |probe: &Probe| !strict || probe.kind.sends_packets() || none_sends && !is_kernel(probe);
+        // On a line that loses 3 % of its pings, a session that has just ended may only have lost its packets.
+        let fact = |probe: &Probe| self.evidence.nodes.get(&observer)?.probes.get(&probe.id);
+        let mut answered = probes.iter().filter_map(|probe| fact(probe)).filter(|it| it.state == Verdict::Up);
+        let is_lossy = answered.any(|it| it.line.as_ref().is_some_and(|line| line.loss_permille >= 30));
+        let is_chance = |probe: &Probe| {
+            is_lossy && fact(probe).is_some_and(|it| it.state == Verdict::Down && it.for_ms < 30_000)
+        };
         let is_mute = |probe: &Probe| {
-            let abstains =
-                strict && probe.kind == ProbeKind::Bfd && self.reported(observer, probe) == Verdict::Unknown;
+            let abstains = strict
+                && probe.kind == ProbeKind::Bfd
+                && (self.reported(observer, probe) == Verdict::Unknown || is_chance(probe));
             abstains || self.is_unproven(observer, probe)
         };
         if probes.iter().any(|probe| shows(probe) && !is_mute(probe)) {

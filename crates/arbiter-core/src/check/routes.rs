@@ -77,7 +77,8 @@ impl<'a> Case<'a> {
         else {
             return Ok(());
         };
-        let is_free = cause.is_asked_for() || matches!(cause, Cause::Failback | Cause::Follow);
+        let is_free =
+            cause.is_asked_for() || matches!(cause, Cause::Failback | Cause::Follow | Cause::BadLine);
         let is_last =
             self.is_led() || !is_free && !self.open().any(|path| self.observed.path_can_take(path, 0));
         let is_up = self.observed.gateway_is_up(gateway) && !self.state.is_about_to_stop(&gateway.id);
@@ -205,6 +206,7 @@ impl<'a> Case<'a> {
                 self.can_take()
             }),
             Cause::TakenBack => self.taken_back(),
+            Cause::BadLine => self.bad_line(),
             Cause::Failback => self.failback(),
             Cause::Follow => self.follow(),
             Cause::Switchover => self.asked(self.state.overrides.switchovers.get(&self.route.id), "switched"),
@@ -268,7 +270,7 @@ impl<'a> Case<'a> {
         use Cause::{DriftRepair, Initial, PolicyChange, Reissue, WithAddress};
         let fits = match self.is_led() {
             true => matches!(cause, WithAddress | Initial | PolicyChange | DriftRepair | Reissue),
-            false => self.route.address().is_none() || cause != Cause::Failback,
+            false => self.route.address().is_none() || !matches!(cause, Cause::Failback | Cause::BadLine),
         };
         require(fits, || format!("{cause} is no cause to move an address, or what moves with one"))
     }
@@ -295,12 +297,30 @@ impl<'a> Case<'a> {
         // The path of the followed cluster has priority over all others.
         let rank = |path: &Path| (!self.is_followed(path), listed(path));
         require(rank(self.to) < rank(from), || format!("{} is not preferred to {}", self.to.id, from.id))?;
+        self.is_not_held(from)?;
+        self.not_drained()?;
+        self.has_been_up_long_enough()
+    }
+
+    fn is_not_held(&self, from: &Path) -> Result<(), String> {
         for overriding in [&self.state.overrides.pins, &self.state.overrides.switchovers] {
             let held = overriding.get(&self.route.id).is_some_and(|path| *path == from.id);
             require(!held, || format!("an operator put the route on {}", from.id))?;
         }
+        Ok(())
+    }
+
+    fn bad_line(&self) -> Result<(), String> {
+        let from = self.moves()?;
+        self.is_not_held(from)?;
+        require(!self.is_followed(from), || format!("the followed cluster uses {}", from.id))?;
         self.not_drained()?;
-        self.has_been_up_long_enough()
+        self.can_take()?;
+        let is_worse =
+            self.state.has(Feature::BadLines) && self.observed.line_is_clearly_worse(from, self.to);
+        require(is_worse, || {
+            format!("the line of {} is not clearly worse than that of {}", from.id, self.to.id)
+        })
     }
 
     /// The recorded assignment of the route that this one follows under the current policy.
@@ -354,6 +374,9 @@ impl<'a> Case<'a> {
         }
         require(self.observed.no_advisory_fails(self.to, wait_ms), || {
             format!("an advisory probe of {} is not up", self.to.id)
+        })?;
+        require(!self.observed.line_was_bad_lately(self.to), || {
+            format!("the line of {} was bad lately", self.to.id)
         })?;
         let proven =
             !self.state.has(Feature::AnsweredBeforeReturn) || self.observed.all_have_had_answers(self.to);

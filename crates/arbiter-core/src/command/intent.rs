@@ -112,6 +112,8 @@ pub enum Cause {
     WithAddress,
     /// The move of an address has not brought its traffic along in time. Since rules version 7.
     TakenBack,
+    /// Its line is worse than its limits, and another one is clearly better. Since rules version 7.
+    BadLine,
     /// A gateway has been `Down` for too long.
     Remediate,
     /// An operator asked for the gateway to be stopped and started.
@@ -157,6 +159,7 @@ impl fmt::Display for Cause {
             Self::TargetRefused => "target-refused",
             Self::WithAddress => "with-address",
             Self::TakenBack => "taken-back",
+            Self::BadLine => "bad-line",
             Self::Remediate => "remediate",
             Self::OperatorRestart => "operator-restart",
             Self::ForceStop => "force-stop",

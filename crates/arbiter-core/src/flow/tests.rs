@@ -1,12 +1,14 @@
 use super::{Flow, Flows, Sight, Watch, WayBack, alarm, ways_back_broken};
 use crate::command::Outcome;
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{Cluster, LONG_MS, eni, no_answer, policy_with, probe, route, share_address, tunnel};
+use crate::fixture::{
+    Cluster, LONG_MS, eni, line, no_answer, policy_with, probe, route, share_address, tunnel,
+};
 use crate::health::Code;
 use crate::ids::{IntentId, NodeId};
 use crate::policy::{Probe, ProbeKind, Subject, Target};
 use crate::problems::problems;
-use crate::report::{Detour, Report};
+use crate::report::{Detour, Report, ReportedProbe};
 use crate::state::OwnIntent;
 use crate::time::MonoMs;
 use Flow::{Flows as Passes, Impaired, Stopped, Unknown};
@@ -237,4 +239,14 @@ fn a_probe_of_a_route_is_the_evidence_for_its_whole_way() {
         assert_eq!(alarms, Vec::from_iter(is_broken.then_some(Code::WayBackBroken)), "{flows:?}");
     }
     assert_eq!(node.cluster.plan(&says(Verdict::Down, LONG_MS)).actions, [], "it moves nothing");
+}
+
+#[test]
+fn a_bad_line_impairs_the_answers_of_all_routes_until_the_router_is_told() {
+    let (mut node, healthy) = Node::new();
+    let lossy = healthy.measures(1, 1, line(&[(36, 10)]));
+    assert_eq!(node.sees(&lossy), [Impaired; 2]);
+    let probes = [("inner-1".into(), ReportedProbe { withdrawn: true, ..ReportedProbe::default() })].into();
+    node.reports = vec![(Report { node: NodeId(1), probes, ..Report::default() }, Some(0))];
+    assert_eq!(node.sees(&lossy), [Impaired, Passes]);
 }

@@ -144,7 +144,25 @@ impl<'a> Ways<'a> {
         if self.report(path).and_then(|report| report.traffic.get(id)).is_some_and(|it| it.unanswered) {
             return Traffic::new(Flow::Impaired, format!("only probes are answered through {id}"));
         }
-        Traffic::new(Flow::Flows, format!("{id} is Up"))
+        match self.bad_line(route, id) {
+            Some(why) => Traffic::new(Flow::Impaired, why),
+            None => Traffic::new(Flow::Flows, format!("{id} is Up")),
+        }
+    }
+
+    /// The bad line that the packets take, or that their answers may take because the site's router is not told of it.
+    fn bad_line(&self, route: &Route, used: &PathId) -> Option<String> {
+        let why_bad = |id: &PathId| self.sight.paths.get(id)?.why_bad();
+        why_bad(used).cloned().or_else(|| {
+            let why = route.paths.iter().find_map(|id| why_bad(id).filter(|_| !self.is_withdrawn(id)))?;
+            Some(format!("answers may return on a bad line: {why}"))
+        })
+    }
+
+    fn is_withdrawn(&self, id: &PathId) -> bool {
+        let report = self.sight.state.policy.path(id).and_then(|path| self.report(path));
+        self.said(id)
+            .any(|(probe, _)| report.and_then(|it| it.probes.get(&probe.id)).is_some_and(|it| it.withdrawn))
     }
 
     /// The gateway of a path whose tunnel may work, although the gateway does not forward. The site's router can't see that, unless it is told.
@@ -158,11 +176,7 @@ impl<'a> Ways<'a> {
             self.said(id).filter(|(it, fact)| it.kind != ProbeKind::Forwarding && !fact.unproven);
         let is_cut =
             of_tunnel.any(|(it, fact)| it.role == ProbeRole::Required && fact.state == Verdict::Down);
-        let report = self.report(policy.path(id)?);
-        let is_withdrawn = self
-            .said(id)
-            .any(|(probe, _)| report.and_then(|it| it.probes.get(&probe.id)).is_some_and(|it| it.withdrawn));
-        (!is_cut && !is_withdrawn).then_some(*gateway)
+        (!is_cut && !self.is_withdrawn(id)).then_some(*gateway)
     }
 
     /// A node that falls silent no longer tells its router that its gateway does not forward. Its last word counts while the host lives.

@@ -64,13 +64,17 @@ codes! {
     /// in both directions. If the hosts only send, for example logs over UDP, all is well.
     NothingReturns = "nothing-returns", Warning, "packets are sent through a tunnel, and nothing comes back",
         "on the far router, check the route back to the VPC, the firewall, and the traffic selectors of the tunnel";
+    /// The path is `Up`, and clearly worse than `max_loss` or `max_round_trip`. Its routes leave it if another path is clearly better.
+    /// [bad-lines.md](bad-lines.md) has the rules, and says how to recognise a router that limits its answers to pings.
+    BadLine = "bad-line", Warning, "a line loses packets, or is slow",
+        "ask the line's provider, and check whether the line is full. If only pings are lost, let the router answer 50 a second";
     /// The path of the route is `Up`, and a [probe of the route](way-back.md#check-the-whole-way) gets no answer. No move would help. If only the
     /// probed host is dead, other packets still pass: give the probe several `targets`.
     WayBackBroken = "way-back-broken", Warning, "the way back is broken: the path is Up, and nothing returns to the subnet",
         "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up";
     /// The gateway holds its [BFD session](bfd.md#what-a-gateway-tells-its-router) down, because it is drained or does not carry traffic.
     Withdrawn = "withdrawn", Info, "the site's router is told to use another path",
-        "nothing: it ends as soon as the path works and is not drained, or no other path is better";
+        "nothing: it ends as soon as the path is good and is not drained, or no other path is better";
     /// The alarm names the destinations and the other gateway. It ends when no route points at the gateway any more. If it stays, another
     /// alarm says why the routes don't move. [detour.md](detour.md) describes detours.
     Detour = "detour", Warning, "a gateway sends its packets through another gateway: traffic flows",

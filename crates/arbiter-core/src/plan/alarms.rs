@@ -68,6 +68,9 @@ pub(super) fn standing_alarms(situation: &Situation<'_>, policy: &Policy, plan: 
         if judgement.verdict == Verdict::Down {
             plan.alarms.push(Alarm::new(Code::PathDown, id, judgement.reasons.join("; ")));
         }
+        if let Some(why) = judgement.why_bad() {
+            plan.alarms.push(Alarm::new(Code::BadLine, id, why));
+        }
     }
     for gateway in &policy.gateways {
         let Some(judgement) = plan.gateways.get(&gateway.id).filter(|it| it.verdict == Verdict::Up) else {

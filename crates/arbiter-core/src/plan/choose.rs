@@ -83,7 +83,8 @@ impl<'a> Chooser<'a> {
         let allowed =
             self.options.iter().filter(|it| may_use(self.situation, self.plan, self.route, it.path).is_ok());
         allowed.filter(|it| suits(it)).min_by_key(|it| {
-            (Reverse(it.judgement.prospect), it.blocked, it.drained, Some(&it.path.id) != asked, it.rank)
+            let Judgement { prospect, grade, .. } = it.judgement;
+            (Reverse(prospect), it.blocked, it.drained, Some(&it.path.id) != asked, Reverse(grade), it.rank)
         })
     }
 
@@ -108,6 +109,7 @@ impl<'a> Chooser<'a> {
                 .or_else(|| self.drain(here, &mut why))
                 .or_else(|| self.follow(here, &mut why))
                 .or_else(|| self.leave(here, &mut why))
+                .or_else(|| self.leave_bad_line(here, &mut why))
                 .or_else(|| self.fail_back(here, &mut why)),
         };
         choice.unwrap_or(Choice::Stay(why))
@@ -263,6 +265,35 @@ impl<'a> Chooser<'a> {
         Some(Choice::Move { to: to.path.id.clone(), cause: Cause::Drain, reasons })
     }
 
+    /// An operator's switchover counts even if a pin to another path, which does not work, takes precedence.
+    fn is_held(&self, here: &Candidate<'a>) -> bool {
+        let overrides = &self.situation.state.overrides;
+        [&overrides.pins, &overrides.switchovers]
+            .iter()
+            .any(|it| it.get(&self.route.id) == Some(&here.path.id))
+    }
+
+    /// Traffic still flows on a bad line. So the route leaves it only for one that is measured to be better, and if nobody wants it here.
+    fn leave_bad_line(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
+        let flaw = here.judgement.why_bad()?;
+        why.push(flaw.clone());
+        let is_followed = self.followed.is_some_and(|(followed, _)| *followed == here.path.id);
+        if self.route.address().is_some() || self.is_held(here) || is_followed {
+            return None;
+        }
+        let Situation { state, evidence, .. } = *self.situation;
+        let is_better = |it: &Candidate<'a>| {
+            verdict::line::is_clearly_better(&state.policy, evidence, it.path, here.path)
+        };
+        let Some(to) = self.best(|it| it.path.id != here.path.id && it.is_open() && is_better(it)) else {
+            why.push("no other path that may take it is clearly better".to_owned());
+            return None;
+        };
+        let better = format!("{} is clearly better", to.path.id);
+        let reasons = [flaw.clone(), better].into_iter().chain(says(to));
+        Some(Choice::Move { to: to.path.id.clone(), cause: Cause::BadLine, reasons: reasons.collect() })
+    }
+
     fn wait_ms(&self) -> u64 {
         let state = self.situation.state;
         state.policy.timing.failback_wait_ms(state.flaps(&self.route.id, self.situation.now))
@@ -273,10 +304,7 @@ impl<'a> Chooser<'a> {
             why.push("an address stays where it works, because each move interrupts its traffic".to_owned());
             return None;
         }
-        // An operator's switchover counts even if a pin to another path, which does not work, takes precedence.
-        let overrides = &self.situation.state.overrides;
-        let asked = [overrides.pins.get(&self.route.id), overrides.switchovers.get(&self.route.id)];
-        if asked.contains(&Some(&here.path.id)) {
+        if self.is_held(here) {
             return None;
         }
         let wait_ms = self.wait_ms();

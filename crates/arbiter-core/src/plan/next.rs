@@ -88,7 +88,30 @@ impl<'a> Case<'a> {
 
     fn is_well(&self) -> bool {
         let wants = self.view.desired.as_ref() == Some(self.on);
-        self.on == self.home && wants && self.is_there() && self.is_up(self.on)
+        self.on == self.home && wants && self.is_there() && self.is_up(self.on) && !self.is_on_bad_line()
+    }
+
+    fn is_on_bad_line(&self) -> bool {
+        self.plan.paths.get(self.on).is_some_and(|it| it.why_bad().is_some())
+    }
+
+    /// What takes the route off its bad line.
+    fn stays_on_bad_line(&self) -> String {
+        let (state, on) = (self.situation.state, self.on);
+        let overrides = &state.overrides;
+        let until = if let Some(address) = state.policy.address_of(on) {
+            format!("an operator moves the address: `arbiterctl switchover {} PATH`", address.id)
+        } else if [&overrides.pins, &overrides.switchovers]
+            .iter()
+            .any(|it| it.get(&self.route.id) == Some(on))
+        {
+            "the operator who has put it there moves it".to_owned()
+        } else if state.preferred_path(self.route).is_some_and(|(path, _)| path.id == *on) {
+            "the followed cluster leaves it".to_owned()
+        } else {
+            "another path is clearly better".to_owned()
+        };
+        format!("it stays on the bad line of {on} until {until}")
     }
 
     /// A call is planned or under way.
@@ -169,7 +192,7 @@ impl<'a> Case<'a> {
         let (verdict, for_ms) = self.judged(on);
         let others = self.route.paths.iter().any(|path| path != on && self.plan.can_take(path));
         match verdict {
-            Verdict::Up => None,
+            Verdict::Up => self.is_on_bad_line().then(|| self.stays_on_bad_line()),
             Verdict::Unknown if others => {
                 let left = HumanMs(state.policy.timing.unknown_grace_ms.saturating_sub(for_ms));
                 Some(format!("if {on} stays Unknown, it moves to a path that is Up in {left}"))
@@ -202,7 +225,9 @@ impl<'a> Case<'a> {
         let warned =
             || verdict::failback_blocked(&state.policy, evidence, path, wait_ms).filter(|_| self.is_up(home));
         Some(match wait_ms.checked_sub(for_ms) {
-            Some(left) if left > 0 => format!("it returns to {home} in {}, if that stays Up", HumanMs(left)),
+            Some(left) if left > 0 && verdict::line::flaw(&state.policy, evidence, path).is_none() => {
+                format!("it returns to {home} in {}, if that stays Up", HumanMs(left))
+            }
             _ => match warned() {
                 Some(why) => format!("it returns to {home} when this is over: {why}"),
                 None => format!("it returns to {home} now"),

@@ -92,6 +92,13 @@ pub struct Probe {
 }
 
 impl Probe {
+    /// The path whose loss and round trip it measures. Only the required pings and connections of a path do that.
+    pub fn measures(&self) -> Option<&PathId> {
+        let Subject::Path(path) = &self.subject else { return None };
+        let is_answered = matches!(self.kind, ProbeKind::Icmp { .. } | ProbeKind::Tcp { .. });
+        (is_answered && self.role == ProbeRole::Required).then_some(path)
+    }
+
     pub fn targets(&self) -> impl Iterator<Item = IpAddr> {
         std::iter::once(self.target).chain(self.other_targets.iter().copied())
     }

@@ -112,6 +112,13 @@ impl Timing {
             .min(self.failback_max_ms.max(self.failback_after_ms))
     }
 
+    /// For how long a line must be good before routes return to it, after it was bad so many times. With the defaults it is two minutes at
+    /// first, and an hour at most: a bad line stays bad for longer than a cut one stays cut.
+    pub fn probation_ms(&self, times_bad: u32) -> u64 {
+        let doubled = self.failback_after_ms.saturating_mul(2 << times_bad.min(16));
+        if times_bad == 0 { 0 } else { doubled.min(self.failback_max_ms.saturating_mul(6)) }
+    }
+
     /// How long a path must have been `Up` before a frozen route may leave a `Down` path for it. So a frozen route moves at most about as
     /// often as `freeze_moves` and `freeze_window` allow.
     pub fn frozen_leaves_after_ms(&self) -> u64 {

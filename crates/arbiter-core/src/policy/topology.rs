@@ -5,6 +5,7 @@ use crate::ids::{GatewayId, InstanceId, NodeId, PathId};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::net::IpAddr;
+use std::ops::RangeInclusive;
 
 /// A host that runs `arbiterd`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,6 +96,33 @@ pub struct Path {
     pub observers: Vec<NodeId>,
     #[serde(default)]
     pub follows: Option<PathId>,
+    /// Since rules version 7.
+    #[serde(default, skip_serializing_if = "LineLimits::is_default")]
+    pub limits: LineLimits,
+}
+
+/// What a path's line may do without being bad. `None` is no limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LineLimits {
+    /// The loss there and back, in thousandths.
+    pub max_loss_permille: Option<u32>,
+    pub max_round_trip_ms: Option<u64>,
+}
+
+impl Default for LineLimits {
+    /// 3 % each way. No round trip suits all distances.
+    fn default() -> Self {
+        Self { max_loss_permille: Some(60), max_round_trip_ms: None }
+    }
+}
+
+impl LineLimits {
+    /// Below, the probes that are remembered have too few losses to compare two lines. Above, a line that is clearly worse is `Down`.
+    pub const LOSS_PERMILLE: RangeInclusive<u32> = 10..=200;
+
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 const fn yes() -> bool {

@@ -5,6 +5,8 @@ use super::loss::LossTally;
 use super::rtt::RttEstimator;
 use super::timing::{DOUBTFUL_LOST, MIN_LOST, ProbeTiming};
 use crate::evidence::Verdict;
+use crate::line::Meter;
+use crate::policy::LineLimits;
 use crate::time::MonoMs;
 use std::collections::VecDeque;
 
@@ -75,6 +77,8 @@ struct Window {
     first_seq: u64,
     end: MonoMs,
     lost: u32,
+    /// So many must be lost for `Down`.
+    needed: u32,
     postponed: u8,
 }
 
@@ -103,6 +107,8 @@ struct Window {
 /// * **An answer** to any probe of the window, however late, proves that the path works, and closes the window. A late answer also
 ///   adapts the timeout, but it does not count towards `rise`. So a path that is slower than `timeout_max_ms` stays `Up`, with probes
 ///   in bursts and [`ProbeStatus::timeout_clipped`] set, but it never becomes `Up`.
+/// * **On a line that loses packets**, the window lasts until so many are lost that this is no chance. While the [`Meter`] suspects too much
+///   loss, probes are sent as often as in a window.
 /// * **`Up`** needs `rise` answers in a row, also from `Unknown`. Otherwise a restart of the process would make an unstable path `Up`
 ///   at once.
 /// * **A stall** of this process says nothing about the target. After a stall of more than an interval, the probes under way are
@@ -129,6 +135,7 @@ pub struct ProbeMachine {
     blind_since: Option<MonoMs>,
     rtt: RttEstimator,
     loss: LossTally,
+    meter: Option<Meter>,
     state: Verdict,
     since: MonoMs,
     last_rtt_us: Option<u64>,
@@ -153,11 +160,19 @@ impl ProbeMachine {
             blind_since: None,
             rtt: RttEstimator::default(),
             loss: LossTally::default(),
+            meter: None,
             state: Verdict::Unknown,
             since: now,
             last_rtt_us: None,
             last_answer: None,
             last_error: None,
+        }
+    }
+
+    /// Lets the probe measure its line against these limits, or ends that. With the same limits as before, the measurement goes on.
+    pub fn measure(&mut self, limits: Option<LineLimits>) {
+        if self.meter.as_ref().map(Meter::limits) != limits {
+            self.meter = limits.map(|limits| Meter::new(limits, self.next_seq));
         }
     }
 
@@ -191,7 +206,7 @@ impl ProbeMachine {
         let timeouts = self.pending.iter().map(Pending::deadline);
         let send = self.wants_to_send(self.next_send).then_some(self.next_send);
         // A window can also wait for a pending probe or for more probes to send. These have their own deadlines.
-        let complete = |window: &Window| window.lost >= MIN_LOST && self.pending_of(window) == 0;
+        let complete = |window: &Window| window.lost >= window.needed && self.pending_of(window) == 0;
         let end = self.window.filter(complete).map(|window| window.end);
         let earliest = timeouts.chain(send).chain(end).min();
         // There is always a deadline: only a full `pending` or a complete window prevents sending.
@@ -212,6 +227,7 @@ impl ProbeMachine {
             loss_permille: self.loss.permille(),
             last_answer: self.last_answer,
             last_error: self.last_error.clone(),
+            line: self.meter.as_ref().and_then(Meter::line),
             ..ProbeStatus::default()
         }
     }
@@ -227,7 +243,11 @@ impl ProbeMachine {
 
     /// Whether at least [`DOUBTFUL_LOST`] packets in a row are lost, and the window is not over.
     pub fn is_doubtful(&self) -> bool {
-        self.window.is_some_and(|window| window.lost >= DOUBTFUL_LOST)
+        self.window.is_some_and(|window| window.lost >= DOUBTFUL_LOST.max(window.needed / 2))
+    }
+
+    pub fn finds_line_bad(&self) -> bool {
+        self.meter.as_ref().is_some_and(Meter::is_bad)
     }
 
     /// How many probes wait for their answer or timeout; never more than [`MAX_PENDING`].
@@ -240,6 +260,12 @@ impl ProbeMachine {
         self.last_rtt_us = Some(rtt_us);
         self.last_error = None;
         self.blind_since = None;
+        if let Some(meter) = &mut self.meter {
+            if self.state != Verdict::Up {
+                meter.skip_to(seq);
+            }
+            meter.answered(now, seq, rtt_us);
+        }
         if seq >= self.sample_from_seq {
             self.rtt.sample(rtt_us);
         }
@@ -271,6 +297,7 @@ impl ProbeMachine {
         }
         self.answers_in_row = 0;
         self.close_window(now);
+        self.skip_sent();
         let blind_since = *self.blind_since.get_or_insert(now);
         if now.since_ms(blind_since) >= self.timing.window_ms() {
             self.state = Verdict::Unknown;
@@ -305,14 +332,15 @@ impl ProbeMachine {
         } else if self.highest_answered.is_none_or(|answered| answered < probe.seq) {
             // An answer to a later probe would already have proved that the path works.
             let end = probe.sent.plus_ms(self.timing.window_ms());
-            self.window = Some(Window { first_seq: probe.seq, end, lost: 1, postponed: 0 });
+            let needed = self.meter.as_ref().map_or(0, Meter::lost_for_down).max(MIN_LOST);
+            self.window = Some(Window { first_seq: probe.seq, end, lost: 1, needed, postponed: 0 });
             self.next_send = now.max(probe.sent.plus_ms(self.timing.burst_gap_ms()));
         }
     }
 
     fn end_window(&mut self, now: MonoMs, late_ms: u64) {
         let Some(window) = self.window else { return };
-        if now < window.end || window.lost < MIN_LOST || self.pending_of(&window) > 0 {
+        if now < window.end || window.lost < window.needed || self.pending_of(&window) > 0 {
             return;
         }
         let gap_ms = self.timing.burst_gap_ms();
@@ -330,10 +358,7 @@ impl ProbeMachine {
             return None;
         }
         // Probes whose time has passed are skipped.
-        self.next_send = match self.window {
-            Some(_) => now.plus_ms(self.timing.burst_gap_ms()),
-            None => self.slot_after(now),
-        };
+        self.next_send = self.send_after(now);
         if !self.wants_to_send(now) {
             return None;
         }
@@ -353,7 +378,8 @@ impl ProbeMachine {
             return false;
         }
         self.window.is_none_or(|window| {
-            at.plus_ms(self.timeout_ms()) <= window.end || window.lost + self.pending_of(&window) < MIN_LOST
+            at.plus_ms(self.timeout_ms()) <= window.end
+                || window.lost + self.pending_of(&window) < window.needed
         })
     }
 
@@ -362,13 +388,29 @@ impl ProbeMachine {
         self.answers_in_row = 0;
         self.blind_since = None;
         self.sample_from_seq = self.next_seq;
+        self.skip_sent();
         self.close_window(now);
         self.next_send = self.slot_after(now);
     }
 
     fn close_window(&mut self, now: MonoMs) {
         if self.window.take().is_some() {
-            self.next_send = self.slot_after(now);
+            self.next_send = self.send_after(now);
+        }
+    }
+
+    /// The probes that were sent so far say nothing about the line.
+    fn skip_sent(&mut self) {
+        self.meter.iter_mut().for_each(|meter| meter.skip_to(self.next_seq));
+    }
+
+    fn send_after(&self, now: MonoMs) -> MonoMs {
+        let tests_loss =
+            self.state == Verdict::Up && self.meter.as_ref().is_some_and(Meter::wants_more_probes);
+        if self.window.is_some() || tests_loss {
+            now.plus_ms(self.timing.burst_gap_ms())
+        } else {
+            self.slot_after(now)
         }
     }
 

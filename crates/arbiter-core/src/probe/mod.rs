@@ -41,6 +41,7 @@ pub use machine::{Effects, Event, MAX_PENDING, ProbeMachine, Transmission};
 pub use timing::{BURST_FACTOR, MIN_LOST, ProbeTiming};
 
 use crate::evidence::Verdict;
+use crate::line::Line;
 use crate::time::MonoMs;
 use serde::{Deserialize, Serialize};
 
@@ -72,6 +73,9 @@ pub struct ProbeStatus {
     /// It is a BFD session, and this host holds it down.
     #[serde(default)]
     pub withdrawn: bool,
+    /// What it has measured, if it is a probe that measures a path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<Line>,
     /// The packets that a BFD session has sent and received. Their rates depend on the peer.
     #[serde(default)]
     pub packets: [u64; 2],

@@ -14,6 +14,7 @@ pub use picture::{Change, Picture};
 use crate::evidence::{Ending, Verdict};
 use crate::follow::Heard;
 use crate::ids::{LogIndex, NodeId, PathId, ProbeId, Term};
+use crate::line::Line;
 use crate::time::{MonoMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -35,6 +36,15 @@ pub struct ReportedProbe {
     /// It is a BFD session that the sender holds down, so that the router uses another path.
     #[serde(default)]
     pub withdrawn: bool,
+    /// What it has measured, if it is a probe that measures a path.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub line: Option<Line>,
+}
+
+impl ReportedProbe {
+    pub fn finds_line_bad(&self) -> bool {
+        self.line.as_ref().is_some_and(Line::is_bad)
+    }
 }
 
 /// A node's own stamp, which another node sends back.

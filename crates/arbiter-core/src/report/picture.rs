@@ -3,7 +3,7 @@
 use super::crashes::Crashes;
 use super::halts::Halts;
 use super::probes::ProbeMemory;
-use super::{Echo, Parcel, Report};
+use super::{Echo, Parcel, Report, ReportedProbe};
 use crate::evidence::{Ending, NodeFacts, ProbeFact, Verdict};
 use crate::follow::{self, Heard};
 use crate::ids::{ClusterId, LogIndex, NodeId, ProbeId};
@@ -13,7 +13,7 @@ use crate::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a received message has changed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
     /// It contained nothing new.
     Nothing,
@@ -44,6 +44,7 @@ pub struct Picture {
     crashes: BTreeMap<NodeId, Crashes>,
     halts: Halts,
     stale_after_ms: u64,
+    changes: u64,
 }
 
 impl Picture {
@@ -65,6 +66,7 @@ impl Picture {
             crashes,
             halts,
             stale_after_ms,
+            changes: 0,
         }
     }
 
@@ -76,13 +78,19 @@ impl Picture {
     /// This process stood still in this period, or may have. The period does not count as silence of other nodes.
     pub fn stood_still(&mut self, from: MonoMs, to: MonoMs) {
         self.halts.note(from, to);
+        self.changes += 1;
+    }
+
+    /// Increases whenever something has changed that matters for a decision. Mere ageing does not count.
+    pub const fn changes(&self) -> u64 {
+        self.changes
     }
 
     /// Writes this node's next report: what it `observes`, with its own name, number and time.
     pub fn compose(&mut self, observes: Report, now: MonoMs) -> &Report {
         self.seq += 1;
         let echo = |report: &Report| Echo { boot: report.boot, stamp: report.stamp };
-        self.own = Report {
+        let mut own = Report {
             node: self.me,
             boot: self.boot,
             seq: self.seq,
@@ -90,6 +98,21 @@ impl Picture {
             echoes: self.held.iter().map(|(node, report)| (*node, echo(report))).collect(),
             ..observes
         };
+        // Single losses are only needed to compare a bad line with the others.
+        if !self
+            .held
+            .values()
+            .chain([&own])
+            .flat_map(|it| it.probes.values())
+            .any(ReportedProbe::finds_line_bad)
+        {
+            own.probes
+                .values_mut()
+                .filter_map(|probe| probe.line.as_mut())
+                .for_each(|line| line.losses = None);
+        }
+        self.changes += u64::from(differs(&self.own, &own));
+        self.own = own;
         self.known.learn(&self.own, now);
         &self.own
     }
@@ -103,11 +126,9 @@ impl Picture {
     pub fn accept(&mut self, parcel: Parcel) -> Change {
         let Parcel { own, relayed } = parcel;
         let first = self.take(own, true);
-        relayed.into_iter().map(|report| self.take(report, false)).fold(first, |a, b| match (a, b) {
-            (Change::Transition, _) | (_, Change::Transition) => Change::Transition,
-            (Change::Refreshed, _) | (_, Change::Refreshed) => Change::Refreshed,
-            _ => Change::Nothing,
-        })
+        let change = relayed.into_iter().map(|report| self.take(report, false)).fold(first, Change::max);
+        self.changes += u64::from(change == Change::Transition);
+        change
     }
 
     fn take(&mut self, report: Report, direct: bool) -> Change {
@@ -291,7 +312,17 @@ impl Picture {
                     .filter(|_| state != Verdict::Up && !planted(Bug::UnknownBeginsAnew))
                     .map(|known| known.up);
                 let not_up_ms = since.map(|since| self.halts.awake_ms(since, now));
-                (id.clone(), ProbeFact { state, for_ms: probe.for_ms, unproven, not_up_ms, excuse: None })
+                (
+                    id.clone(),
+                    ProbeFact {
+                        state,
+                        for_ms: probe.for_ms,
+                        unproven,
+                        not_up_ms,
+                        excuse: None,
+                        line: probe.line.clone(),
+                    },
+                )
             });
             NodeFacts {
                 age_ms: self.silent_ms(report.node, now),
@@ -317,10 +348,11 @@ fn differs(old: &Report, new: &Report) -> bool {
         || old.is_slow() != new.is_slow()
         || old.heard.as_ref().map(|heard| &heard.routes) != new.heard.as_ref().map(|heard| &heard.routes)
         || old.probes.len() != new.probes.len()
-        || old
-            .probes
-            .iter()
-            .any(|(id, probe)| new.probes.get(id).is_none_or(|other| other.state != probe.state))
+        || old.probes.iter().any(|(id, probe)| {
+            new.probes.get(id).is_none_or(|other| {
+                (other.state, other.finds_line_bad()) != (probe.state, probe.finds_line_bad())
+            })
+        })
 }
 
 #[cfg(test)]

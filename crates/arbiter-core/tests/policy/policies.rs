@@ -102,6 +102,7 @@ fn from_dice(mut dice: Dice) -> Policy {
             target,
             observers: vec![],
             follows: None,
+            limits: Default::default(),
         });
         policy.probes.push(any_probe(dice, format!("inner-{id}"), Subject::Path(path), vec![*id]));
         let others = ids.iter().copied().filter(|other| other != id).collect();
@@ -117,6 +118,7 @@ fn from_dice(mut dice: Dice) -> Policy {
             target,
             observers: ids.clone(),
             follows: None,
+            limits: Default::default(),
         });
         policy.probes.push(any_probe(dice, "direct".into(), Subject::Path(id), ids));
     }

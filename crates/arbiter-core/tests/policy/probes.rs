@@ -14,6 +14,7 @@ fn with_direct(observers: &[u64], senders: &[u64], target: Target) -> Policy {
         target,
         observers: observers.iter().copied().map(NodeId).collect(),
         follows: None,
+        limits: Default::default(),
     });
     policy.routes[0].paths.push("direct".into());
     policy.probes.push(probe("direct", Subject::Path("direct".into()), senders, "10.10.1.100"));

@@ -20,6 +20,7 @@ fn policy() -> Policy {
         target: Target::Interface("eni-1".to_owned()),
         observers: Vec::new(),
         follows: None,
+        limits: Default::default(),
     };
     let route = Route {
         id: "private-1".into(),

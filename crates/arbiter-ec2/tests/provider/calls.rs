@@ -45,7 +45,14 @@ pub fn gateway(name: &str, instance: &str, interface: &str) -> Gateway {
 }
 
 pub fn path(name: &str, gateway: Option<&str>, target: Target) -> Path {
-    Path { id: name.into(), gateway: gateway.map(Into::into), target, observers: Vec::new(), follows: None }
+    Path {
+        id: name.into(),
+        gateway: gateway.map(Into::into),
+        target,
+        observers: Vec::new(),
+        follows: None,
+        limits: Default::default(),
+    }
 }
 
 pub fn route(name: &str, table: &str, destination: &str, paths: &[&str]) -> Route {

@@ -19,6 +19,7 @@ pub fn policy() -> Policy {
         target: hop(n),
         observers: vec![],
         follows: None,
+        limits: Default::default(),
     };
     let route = |n: u8| Route {
         id: RouteId(format!("to-private-{n}")),

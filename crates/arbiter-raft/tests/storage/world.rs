@@ -59,7 +59,7 @@ pub fn start(n: u64) -> Action {
 }
 
 /// All causes.
-pub const CAUSES: [Cause; 18] = [
+pub const CAUSES: [Cause; 19] = [
     Cause::Initial,
     Cause::Failover,
     Cause::UnknownGrace,
@@ -74,6 +74,7 @@ pub const CAUSES: [Cause; 18] = [
     Cause::TargetRefused,
     Cause::WithAddress,
     Cause::TakenBack,
+    Cause::BadLine,
     Cause::Remediate,
     Cause::OperatorRestart,
     Cause::ForceStop,

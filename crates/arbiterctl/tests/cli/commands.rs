@@ -10,7 +10,7 @@ use arbiter_proto::v1::{
 };
 use tonic::Status;
 
-fn accepted(quiet: bool, start_to_come: &str) -> Say<OperateReply> {
+pub fn accepted(quiet: bool, start_to_come: &str) -> Say<OperateReply> {
     Say::This(OperateReply {
         answered: scenes::linearizable(),
         index: 432,

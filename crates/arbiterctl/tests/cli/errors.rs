@@ -1,5 +1,6 @@
 //! Messages and exit codes if there is no answer.
 
+use crate::commands::accepted;
 use crate::fake::{Fake, Play, Say};
 use crate::run::{against, bare, command, ran};
 use crate::{golden, scenes};
@@ -62,7 +63,7 @@ fn a_node_that_has_lost_its_disk_does_not_answer_for_the_cluster() {
 
 #[test]
 fn a_change_waits_for_the_end_of_a_handover() {
-    let operate = vec![Say::Error(Status::unavailable("no leader is known")), Say::This(scenes::accepted(7))];
+    let operate = vec![Say::Error(Status::unavailable("no leader is known")), accepted(true, "")];
     let node = Fake::start(Play { operate, ..Play::default() });
     let ran = against(&[&node], &["resume"]);
     assert_eq!((ran.code, node.asked(|asked| asked.operate.len())), (0, 2), "{ran:?}");

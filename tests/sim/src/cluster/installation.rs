@@ -6,7 +6,8 @@ use super::policy::{Nodes, reference, with_address};
 use super::receivers;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::policy::{
-    DriftAction, Path, Policy, Probe, ProbeKind, ProbeRole, Role, Route, Selection, Subject, TableFilter,
+    DriftAction, LineLimits, Path, Policy, Probe, ProbeKind, ProbeRole, Role, Route, Selection, Subject,
+    TableFilter,
 };
 use arbiter_reference::{a_route, eni, gateway, probe};
 use std::collections::BTreeSet;
@@ -91,7 +92,14 @@ pub fn draw(seed: u64, given: Given) -> Policy {
     if Dice::new(seed, 15).chance(200) {
         policy.probes.iter_mut().for_each(add_retired_target);
     }
+    let limits = draw_limits(&mut Dice::new(seed, 16));
+    policy.paths.iter_mut().for_each(|path| path.limits = limits);
     Policy { receivers: receivers::draw(&policy, &mut dice), ..policy }
+}
+
+fn draw_limits(dice: &mut Dice) -> LineLimits {
+    let max_loss_permille = dice.pick(&[None, Some(20), Some(60), Some(60), Some(60)]).flatten();
+    LineLimits { max_loss_permille, max_round_trip_ms: dice.chance(500).then_some(50) }
 }
 
 /// Any target is enough, so one that never answers must change nothing.
@@ -160,7 +168,14 @@ fn add_paths(policy: &mut Policy, site: usize, shared: bool, dice: &mut Dice) {
             });
         }
         let gateway = Some(gateway(number));
-        policy.paths.push(Path { id, gateway, target: eni(number), observers: vec![], follows: None });
+        policy.paths.push(Path {
+            id,
+            gateway,
+            target: eni(number),
+            observers: vec![],
+            follows: None,
+            limits: LineLimits::default(),
+        });
     }
 }
 

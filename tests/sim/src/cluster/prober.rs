@@ -1,13 +1,15 @@
 //! Simulated probes. Their results follow from the state of hosts, tunnels and connections.
 
+use super::dice::Dice;
 use super::net::Net;
-use super::truth::Truth;
+use super::truth::{Flaw, Truth};
 use super::{packets, policy};
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
 use arbiter_core::evidence::Verdict;
-use arbiter_core::ids::{NodeId, ProbeId};
-use arbiter_core::policy::{Probe, ProbeKind, Subject};
+use arbiter_core::ids::{NodeId, PathId, ProbeId};
+use arbiter_core::line::Meter;
+use arbiter_core::policy::{LineLimits, Probe, ProbeKind, Subject};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::time::MonoMs;
 use arbiter_probe::AnyTarget;
@@ -29,11 +31,29 @@ const DOUBT: u32 = 4;
 /// This many answers in a row mean `Up`.
 const RISE: u32 = 5;
 
+/// The round trip of a line without a flaw.
+const ROUND_TRIP_MS: u64 = 20;
+
 struct State {
     probe: Probe,
     status: ProbeStatus,
     lost: u32,
     answered: u32,
+    sent: u64,
+    meter: Option<Meter>,
+}
+
+impl State {
+    /// Gives an answer to the product's own meter. Returns whether the line has turned bad or good.
+    fn measure(&mut self, now: MonoMs, round_trip_ms: u64) -> bool {
+        let Some(meter) = &mut self.meter else { return false };
+        let was_bad = meter.is_bad();
+        if self.status.state != Verdict::Up {
+            meter.skip_to(self.sent);
+        }
+        meter.answered(now, self.sent, round_trip_ms * 1_000);
+        meter.is_bad() != was_bad
+    }
 }
 
 pub struct SimProber {
@@ -48,11 +68,11 @@ pub struct SimProber {
 
 impl SimProber {
     /// Starts the probes. They end when the returned `Arc` is dropped.
-    pub fn start(me: NodeId, net: Net, truth: Truth, clock: Arc<dyn Clock>) -> Arc<Self> {
+    pub fn start(me: NodeId, net: Net, truth: Truth, clock: Arc<dyn Clock>, dice: Dice) -> Arc<Self> {
         let (states, any_target) = Default::default();
         let prober =
             Arc::new(Self { me, net, truth, clock, states, any_target, transitions: watch::Sender::new(0) });
-        tokio::spawn(run(Arc::downgrade(&prober)));
+        tokio::spawn(run(Arc::downgrade(&prober), dice));
         prober
     }
 
@@ -66,7 +86,21 @@ impl SimProber {
         }
     }
 
-    fn look(&self) {
+    /// What the packets of a probe meet. Those of a session take the line only once.
+    fn flaw(&self, probe: &Probe) -> Flaw {
+        let (Subject::Path(_), IpAddr::V4(target)) = (&probe.subject, probe.target) else {
+            return Flaw::default();
+        };
+        let site = packets::site_of(target).filter(|_| probe.kind.sends_packets());
+        let flaw = site.map(|site| self.truth.flaw(self.me, site)).unwrap_or_default();
+        if probe.kind == ProbeKind::Bfd {
+            Flaw { loses_permille: flaw.loses_permille * 2 / 3, ..flaw }
+        } else {
+            flaw
+        }
+    }
+
+    fn look(&self, dice: &mut Dice) {
         let now = self.clock.now();
         let mut changed = false;
         for state in self.states.lock().unwrap_or_else(PoisonError::into_inner).values_mut() {
@@ -78,18 +112,24 @@ impl SimProber {
                 (state.status.state, state.lost, state.answered) = (Verdict::Unknown, 0, 0);
                 continue;
             }
-            let answered = self.answers(&state.probe);
+            let flaw = self.flaw(&state.probe);
+            let answered =
+                self.answers(&state.probe) && (flaw.loses_permille == 0 || !dice.chance(flaw.loses_permille));
+            changed |= answered && state.measure(now, ROUND_TRIP_MS + flaw.delays_ms);
+            state.sent += 1;
+            let fall = state.meter.as_ref().filter(|_| !answered).map_or(0, Meter::lost_for_down).max(FALL);
+            let doubt = DOUBT.max(fall / 2);
             if answered && state.status.last_answer.replace(now).is_none() {
                 self.truth.note_answer(self.me, state.probe.target);
             }
             (state.lost, state.answered) =
                 if answered { (0, state.answered + 1) } else { (state.lost + 1, 0) };
-            changed |= state.lost == DOUBT;
-            state.status.doubtful = state.lost >= DOUBT;
+            changed |= state.lost == doubt;
+            state.status.doubtful = state.lost >= doubt;
             let verdict = match state.status.state {
                 // A session that has not been up says nothing.
                 Verdict::Unknown if state.probe.kind == ProbeKind::Bfd && !answered => Verdict::Unknown,
-                _ if state.lost >= FALL => Verdict::Down,
+                _ if state.lost >= fall => Verdict::Down,
                 _ if state.answered >= RISE => Verdict::Up,
                 same => same,
             };
@@ -109,12 +149,12 @@ fn session_to(probe: &Probe) -> Option<usize> {
     packets::site_of(router).filter(|_| probe.kind == ProbeKind::Bfd)
 }
 
-async fn run(prober: Weak<SimProber>) {
+async fn run(prober: Weak<SimProber>, mut dice: Dice) {
     loop {
         tokio::time::sleep(Duration::from_millis(EVERY_MS)).await;
         let Some(prober) = prober.upgrade() else { return };
         if prober.net.frozen_until(prober.me).is_none() {
-            prober.look();
+            prober.look(&mut dice);
         }
     }
 }
@@ -126,16 +166,30 @@ impl Prober for SimProber {
         states.retain(|id, _| probes.iter().any(|probe| probe.id == *id));
         for probe in probes {
             // A new policy can use the same name for another probe.
-            if states.get(&probe.id).is_some_and(|state| state.probe.target == probe.target) {
+            if let Some(state) = states.get_mut(&probe.id).filter(|state| state.probe.target == probe.target)
+            {
+                state.probe = probe;
                 continue;
             }
             let last_answer = self.truth.has_answered(self.me, probe.target).then_some(MonoMs(0));
             let (since, window_ms) = (self.clock.now(), u64::from(FALL) * EVERY_MS);
             let status = ProbeStatus { since, last_answer, window_ms, ..ProbeStatus::default() };
-            states.insert(probe.id.clone(), State { probe, status, lost: 0, answered: 0 });
+            states.insert(
+                probe.id.clone(),
+                State { probe, status, lost: 0, answered: 0, sent: 0, meter: None },
+            );
         }
         drop(states);
         self.transitions.send_modify(|count| *count += 1);
+    }
+
+    fn measure(&self, limits: &BTreeMap<PathId, LineLimits>) {
+        for state in self.states.lock().unwrap_or_else(PoisonError::into_inner).values_mut() {
+            let limits = state.probe.measures().and_then(|path| limits.get(path)).copied();
+            if state.meter.as_ref().map(Meter::limits) != limits {
+                state.meter = limits.map(|limits| Meter::new(limits, state.sent));
+            }
+        }
     }
 
     fn transitions(&self) -> watch::Receiver<u64> {
@@ -150,7 +204,9 @@ impl Prober for SimProber {
 
     fn snapshot(&self) -> BTreeMap<ProbeId, ProbeStatus> {
         let states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut all = states.iter().map(|(id, state)| (id.clone(), state.status.clone())).collect();
+        let status =
+            |it: &State| ProbeStatus { line: it.meter.as_ref().and_then(Meter::line), ..it.status.clone() };
+        let mut all = states.iter().map(|(id, state)| (id.clone(), status(state))).collect();
         self.any_target.lock().unwrap_or_else(PoisonError::into_inner).join(&mut all);
         all
     }

@@ -234,8 +234,13 @@ impl Sim {
         let real = Arc::new(RaftConsensus::new(raft.clone(), vote_lease_ms));
         let consensus =
             FaultyConsensus::new(node, Arc::clone(&real), self.commit_faults.clone(), self.net.clone());
-        let prober: Arc<dyn Prober> =
-            SimProber::start(node, self.net.clone(), self.truth.clone(), Arc::clone(&clock) as _);
+        let prober: Arc<dyn Prober> = SimProber::start(
+            node,
+            self.net.clone(),
+            self.truth.clone(),
+            Arc::clone(&clock) as _,
+            Dice::new(self.seed ^ self.tape.now_ms(), 3_000_000 + node.0),
+        );
         let ports = Ports {
             consensus: Arc::new(consensus),
             provider: self.cloud.handle(node, boot),

@@ -25,8 +25,17 @@ pub struct Shared {
     pub wrong_key: Option<NodeId>,
 }
 
+/// What a line that works does to its packets, there and back.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Flaw {
+    pub loses_permille: u64,
+    pub delays_ms: u64,
+}
+
 #[derive(Debug, Default)]
 struct Inner {
+    /// By gateway and site.
+    flaws: BTreeMap<(NodeId, usize), Flaw>,
     dead_hosts: BTreeSet<NodeId>,
     /// Gateways all of whose tunnels are down.
     down_tunnels: BTreeSet<NodeId>,
@@ -87,6 +96,7 @@ impl Inner {
         (0..SITES).all(|site| self.line_works(node, site))
             && !self.not_forwarding.contains(&node)
             && self.silent_sites.is_empty()
+            && self.flaws.iter().all(|((of, _), flaw)| *of != node || flaw.loses_permille == 0)
     }
 }
 
@@ -130,6 +140,14 @@ impl Truth {
     /// The tunnel of a gateway to one site.
     pub fn set_cut(&self, node: NodeId, site: usize, cut: bool) {
         self.change(|inner| set(&mut inner.cut, (node, site), cut));
+    }
+
+    pub fn set_flaw(&self, node: NodeId, site: usize, flaw: Flaw) {
+        self.change(|inner| inner.flaws.extend([((node, site), flaw)]));
+    }
+
+    pub fn flaw(&self, node: NodeId, site: usize) -> Flaw {
+        self.look(|inner| inner.flaws.get(&(node, site)).copied().unwrap_or_default())
     }
 
     pub fn set_router_dead(&self, node: NodeId, dead: bool) {
@@ -268,6 +286,7 @@ impl Truth {
         self.change(|inner| {
             inner.down_tunnels.clear();
             inner.cut.clear();
+            inner.flaws.clear();
             inner.dead_routers.clear();
             inner.not_forwarding.clear();
             inner.silent_sites.clear();

@@ -2,6 +2,7 @@
 
 mod alarms;
 mod bad_choices;
+mod bad_lines;
 mod choosing;
 mod drift;
 mod failback;
@@ -12,6 +13,7 @@ mod outlook;
 mod preview;
 mod properties;
 mod remediation;
+mod rest;
 mod restart;
 mod slot;
 mod starts;

@@ -4,33 +4,56 @@ use super::sight::{Sight, Signs};
 use crate::cluster::packets::{LinkSetup, SITES};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
+use crate::cluster::truth::Flaw;
 use std::collections::BTreeMap;
 
 /// A node that has stopped keeps both for three seconds, and a report is stale after less than that.
 const BOUND_MS: u64 = 6_000;
 
-/// Since when each thing has been wrong, and whether that was reported.
+/// With the lowest limit, a line is good again when its probes have been answered for 24 s. Its probation follows.
+const FOUND_GOOD_MS: u64 = 30_000;
+
 #[derive(Default)]
-pub(super) struct OwnRepairs(BTreeMap<String, (u64, bool)>);
+pub(super) struct OwnRepairs {
+    /// Since when each thing has been wrong, and whether that was reported.
+    wrong: BTreeMap<String, (u64, bool)>,
+    /// For how much longer each line must work until its last flaw is no reason to withdraw it. By gateway and site.
+    distrusted_ms: [[u64; SITES]; 2],
+    looked_ms: u64,
+}
 
 impl OwnRepairs {
     /// Returns a violation, if one is new.
     pub fn look(&mut self, sim: &Sim, sight: &Sight) -> Option<String> {
-        let (mut before, mut violation) = (std::mem::take(&mut self.0), None);
-        for wrong in
-            (0..SITES).flat_map(|site| [0, 1].map(|gateway| wrong(sim, sight, gateway, site))).flatten()
-        {
+        let (mut before, mut violation) = (std::mem::take(&mut self.wrong), None);
+        self.follow_flaws(sim, sight);
+        let wrong = |gateway: usize, site: usize| {
+            wrong(sim, sight, gateway, site, self.distrusted_ms[gateway][site] > 0)
+        };
+        for wrong in (0..SITES).flat_map(|site| [0, 1].map(|gateway| wrong(gateway, site))).flatten() {
             let (since_ms, reported) = before.remove(&wrong).unwrap_or((sight.now_ms, false));
             let is_late = sight.now_ms - since_ms > BOUND_MS;
             violation =
                 violation.or_else(|| (is_late && !reported).then(|| format!("for {BOUND_MS} ms, {wrong}")));
-            self.0.insert(wrong, (since_ms, is_late));
+            self.wrong.insert(wrong, (since_ms, is_late));
         }
         violation
     }
+
+    fn follow_flaws(&mut self, sim: &Sim, sight: &Sight) {
+        let passed_ms = sight.now_ms - std::mem::replace(&mut self.looked_ms, sight.now_ms);
+        for (gateway, site) in (0..SITES).flat_map(|site| [(0, site), (1, site)]) {
+            let left_ms = &mut self.distrusted_ms[gateway][site];
+            if sim.truth.flaw(GATEWAYS[gateway], site) != Flaw::default() {
+                *left_ms = FOUND_GOOD_MS + sim.policy.timing.probation_ms(u32::MAX);
+            } else if sight.signs[gateway][site] == Signs::Works {
+                *left_ms = left_ms.saturating_sub(passed_ms);
+            }
+        }
+    }
 }
 
-fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> Option<String> {
+fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, had_flaw: bool) -> Option<String> {
     let (world, node, other) = (&sight.world, GATEWAYS[gateway], 1 - gateway);
     let (has_detour, is_withdrawn) =
         (world.exit(gateway, site) != gateway, world.gateways[gateway].withdrawn[site]);
@@ -43,12 +66,14 @@ fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> Option<String
     let has_no_reason =
         sight.signs[gateway][site] == Signs::Works && !is_drained || sim.state(node).is_none();
     let takes_no_answers = !world.gateways[other].lines[site] || world.gateways[other].withdrawn[site];
+    // Losses in a row begin a detour, and only answers in a row end it.
+    let (runs, loses) = (sim.state(node).is_some(), sim.truth.flaw(node, site).loses_permille > 0);
     let what = match (has_detour, is_withdrawn) {
-        (true, _) if has_no_reason => "has sent them on a detour without a reason",
+        (true, _) if has_no_reason && !(runs && loses) => "has sent them on a detour without a reason",
         (true, _) if world.link == LinkSetup::Masquerading => {
             "has sent them on a detour that resets their connections"
         }
-        (_, true) if has_no_reason => "has withdrawn its path without a reason",
+        (_, true) if has_no_reason && !(runs && had_flaw) => "has withdrawn its path without a reason",
         (_, true) if takes_no_answers => "has withdrawn its path, and the router has no other",
         _ => return None,
     };

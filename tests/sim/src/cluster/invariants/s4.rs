@@ -72,7 +72,10 @@ pub fn check(record: &Record) -> Vec<Violation> {
         let others = || route.paths.iter().filter(|other| *other != path);
         let worse = says_of(path) == Some(Verdict::Down)
             && others().any(|other| says_of(other).is_some_and(|verdict| verdict != Verdict::Down));
-        let moves = matches!(accepted.cause, Cause::Failover | Cause::Failback | Cause::UnknownGrace);
+        let moves = matches!(
+            accepted.cause,
+            Cause::Failover | Cause::Failback | Cause::UnknownGrace | Cause::BadLine
+        );
         if worse && moves {
             let says = format!("{id} moves {} onto {path}, which is Down, while another is not", route.id);
             found.push(Violation::new("S4", says));

@@ -72,11 +72,12 @@ impl Harm {
         let all_work = sight.majority.as_ref().is_some_and(|nodes| nodes.len() == sim.nodes().len());
         for (gateway, site) in (0..2).flat_map(|gateway| (0..SITES).map(move |site| (gateway, site))) {
             let signs = sight.signs[gateway][site];
+            let loses = sim.truth.flaw(GATEWAYS[gateway], site).loses_permille > 0;
             let carries = sight.world.round_trip_from(gateway, site).is_ok();
             let unseen = matches!(signs, Signs::Dead | Signs::Silent) || !all_work;
             for (last, is_so) in [
                 (&mut self.seemed_well, carries || sight.own_signs[gateway][site] == Signs::Works),
-                (&mut self.seemed_ill, signs != Signs::Works || unseen),
+                (&mut self.seemed_ill, signs != Signs::Works || unseen || loses),
                 (&mut self.seemed_gone, unseen),
             ] {
                 if is_so {
@@ -97,8 +98,8 @@ impl Harm {
     fn of_route(&self, sim: &Sim, route: &Route, from: usize) -> Option<String> {
         let (id, intent, lately) = blamed(sim, sim.cloud.changed_by(route)?)?;
         let (site, to) = (site_of(route), 1 - from);
-        let is_forced =
-            !intent.cause.is_asked_for() && !matches!(intent.cause, Cause::Failback | Cause::Follow);
+        let is_forced = !intent.cause.is_asked_for()
+            && !matches!(intent.cause, Cause::Failback | Cause::Follow | Cause::BadLine);
         // The new path has only just failed, or fails unseen. Or the old one seemed not to work.
         let excused = lately(self.seemed_well[to][site])
             || lately(self.seemed_gone[to][site]) && sim.cloud.was_late(id)

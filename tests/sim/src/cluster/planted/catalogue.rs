@@ -467,4 +467,17 @@ pub const PLANTED: &[Planted] = &[
             40,
         ),
     ),
+    with_second_event(
+        "line-bad",
+        bug("bad-line-ignored", "no line is called bad", &[Guard(Bug::BadLineIgnored)], 10),
+    ),
+    with_second_event(
+        "lines-bad",
+        bug(
+            "any-line-is-better",
+            "a route leaves a bad line for any other",
+            &[Guard(Bug::AnyLineIsBetter)],
+            10,
+        ),
+    ),
 ];

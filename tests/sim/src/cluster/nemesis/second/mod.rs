@@ -5,6 +5,7 @@
 pub(super) mod address;
 pub(super) mod choices;
 pub(super) mod leaders;
+pub(super) mod lines;
 pub(super) mod outages;
 pub(super) mod tags;
 
@@ -17,7 +18,7 @@ use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{Policy, Probe, ProbeKind, ProbeRole, Route, Subject};
+use arbiter_core::policy::{Path, Policy, Probe, ProbeKind, ProbeRole, Route, Subject};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -46,6 +47,12 @@ pub(super) fn has_address_and_role(policy: &Policy) -> bool {
 
 pub(super) fn has_bfd(policy: &Policy) -> bool {
     policy.probes.iter().any(|probe| probe.kind == ProbeKind::Bfd)
+}
+
+pub(super) fn has_limits(policy: &Policy) -> bool {
+    let is_limited =
+        |path: &Path| path.limits.max_loss_permille.is_some() || path.limits.max_round_trip_ms.is_some();
+    policy.probes.iter().filter_map(|probe| policy.path(probe.measures()?)).any(is_limited)
 }
 
 pub(super) fn has_two_tunnels(policy: &Policy) -> bool {

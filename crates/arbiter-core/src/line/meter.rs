@@ -1,0 +1,169 @@
+//! Measures a line by the answers to one probe. A probe is lost if a later one is answered first, so no timeout has a part in this.
+
+use super::facts::{LOSSES_KEPT, Line, Losses, Spell};
+use super::sequential::SequentialTest;
+use crate::policy::LineLimits;
+use crate::time::MonoMs;
+use std::collections::VecDeque;
+
+/// Of the losses in a row, so many count. A longer gap is one short interruption, and says little about the next packets.
+const IN_A_ROW_MAX: u64 = 4;
+
+/// The loss that is shown is that of so many probes: 26 s with the defaults.
+const SHOWN_PROBES: u64 = 256;
+
+/// Losses are remembered for so many probes. At the lowest limit, they have enough losses to compare two lines.
+const PROBES_KEPT: u16 = 4_096;
+
+/// This share of the answers may take longer than `max_round_trip`. The test then finds a line slow if more than half of them do.
+const SLOW_PERMILLE: u32 = 300;
+
+/// After so much time without a bad spell, earlier ones are forgotten. It is four times the longest probation with the defaults.
+const FORGIVEN_AFTER_MS: u64 = 4 * 3_600_000;
+
+/// A lossy line is taken for a dead one by chance once in so many probes: three years with the defaults.
+const FALSE_DOWN: f64 = 1e-9;
+
+/// Enough for a line that loses half of its packets. One that loses more may count as dead.
+const LOST_FOR_DOWN_MAX: u32 = 30;
+
+#[derive(Debug, Clone)]
+pub struct Meter {
+    limits: LineLimits,
+    loss: Option<SequentialTest>,
+    slowness: SequentialTest,
+    /// The probes before this sequence number are counted, or say nothing.
+    next_seq: u64,
+    /// How many probes were counted, and from which count on their losses are remembered.
+    counted: u64,
+    kept_from: u64,
+    /// The count and the sequence number of each lost probe, the oldest first.
+    lost: VecDeque<(u64, u64)>,
+    /// The time and the count at which the test of the loss was last clear.
+    clear: (MonoMs, u64),
+    round_trip_us: Option<u64>,
+    answered: MonoMs,
+    times_bad: u32,
+    last_bad: MonoMs,
+}
+
+impl Meter {
+    /// `next_seq`: the sequence number of the next probe.
+    pub fn new(limits: LineLimits, next_seq: u64) -> Self {
+        Self {
+            limits,
+            loss: limits.max_loss_permille.map(SequentialTest::new),
+            slowness: SequentialTest::new(SLOW_PERMILLE),
+            next_seq,
+            counted: 0,
+            kept_from: 0,
+            lost: VecDeque::new(),
+            clear: (MonoMs(0), 0),
+            round_trip_us: None,
+            answered: MonoMs(0),
+            times_bad: 0,
+            last_bad: MonoMs(0),
+        }
+    }
+
+    pub const fn limits(&self) -> LineLimits {
+        self.limits
+    }
+
+    /// The probes before this one say nothing about the loss: the line was dead, or this host did not send or listen.
+    pub fn skip_to(&mut self, seq: u64) {
+        self.next_seq = self.next_seq.max(seq);
+    }
+
+    pub fn answered(&mut self, now: MonoMs, seq: u64, round_trip_us: u64) {
+        let Some(gap) = seq.checked_sub(self.next_seq) else { return self.overtaken(seq) };
+        let was_bad = self.is_bad();
+        (self.next_seq, self.answered) = (seq.saturating_add(1), now);
+        if self.loss.as_ref().is_none_or(SequentialTest::is_clear) {
+            self.clear = (now, self.counted);
+        }
+        (seq - gap.min(IN_A_ROW_MAX)..=seq).for_each(|it| self.count(it, it < seq));
+        let smoothed = |mean: u64| mean.saturating_mul(7).saturating_add(round_trip_us) / 8;
+        self.round_trip_us = Some(self.round_trip_us.map_or(round_trip_us, smoothed));
+        self.slowness
+            .note(self.limits.max_round_trip_ms.is_some_and(|ms| round_trip_us.div_ceil(1_000) > ms));
+        if self.is_bad() {
+            (self.times_bad, self.last_bad) = (self.times_bad.saturating_add(u32::from(!was_bad)), now);
+        } else if now.since_ms(self.last_bad) >= FORGIVEN_AFTER_MS {
+            self.times_bad = 0;
+        }
+    }
+
+    fn count(&mut self, seq: u64, is_lost: bool) {
+        self.counted += 1;
+        self.loss.iter_mut().for_each(|test| test.note(is_lost));
+        self.lost.extend(is_lost.then_some((self.counted, seq)));
+        self.kept_from = self.kept_from.max(self.counted.saturating_sub(PROBES_KEPT.into()));
+        let is_full = self.lost.len() > LOSSES_KEPT;
+        if let Some((count, _)) = self.lost.pop_front_if(|(count, _)| is_full || *count <= self.kept_from) {
+            self.kept_from = self.kept_from.max(count);
+        }
+    }
+
+    /// An answer has arrived after that of a later probe.
+    fn overtaken(&mut self, seq: u64) {
+        if let Ok(place) = self.lost.binary_search_by_key(&seq, |(_, seq)| *seq) {
+            self.lost.remove(place);
+            self.loss.iter_mut().for_each(SequentialTest::take_back);
+        }
+    }
+
+    fn is_lossy(&self) -> bool {
+        self.loss.as_ref().is_some_and(SequentialTest::is_proved)
+    }
+
+    pub fn is_bad(&self) -> bool {
+        self.is_lossy() || self.slowness.is_proved()
+    }
+
+    /// Whether probes should be sent more often, so that the test of the loss ends sooner.
+    pub fn wants_more_probes(&self) -> bool {
+        self.loss.as_ref().is_some_and(SequentialTest::is_suspicious)
+    }
+
+    fn loss_permille(&self) -> u32 {
+        let since = if self.is_lossy() { self.clear.1.max(self.kept_from) } else { self.kept_from };
+        let since = since.max(self.counted.saturating_sub(SHOWN_PROBES));
+        let lost = self.lost.len() - self.lost.partition_point(|(count, _)| *count <= since);
+        u32::try_from(lost as u64 * 1_000 / (self.counted - since).max(1)).unwrap_or(1_000)
+    }
+
+    /// So many losses in a row are no chance on this line. Zero if its loss has no limit.
+    pub fn lost_for_down(&self) -> u32 {
+        if self.loss.is_none() {
+            return 0;
+        }
+        let loss = f64::from(self.loss_permille()) / 1_000.0;
+        let chances = std::iter::successors(Some(1.0), |chance| Some(chance * loss));
+        (0..LOST_FOR_DOWN_MAX)
+            .zip(chances)
+            .find(|(_, chance)| *chance < FALSE_DOWN)
+            .map_or(LOST_FOR_DOWN_MAX, |it| it.0)
+    }
+
+    /// As of the last answer. `None` before the first one.
+    pub fn line(&self) -> Option<Line> {
+        let round_trip_us = self.round_trip_us?;
+        let last_digit = 10_u64.pow(round_trip_us.max(10).ilog10() - 1);
+        let since = |count: u64| u16::try_from(self.counted - count).unwrap_or(PROBES_KEPT);
+        let spell =
+            Spell { for_ms: self.answered.since_ms(self.clear.0), probes: self.counted - self.clear.1 };
+        Some(Line {
+            loss_permille: self.loss_permille(),
+            round_trip_us: round_trip_us.saturating_add(last_digit / 2) / last_digit * last_digit,
+            lossy: self.is_lossy().then_some(spell),
+            slow: self.slowness.is_proved(),
+            times_bad: self.times_bad,
+            good_for_s: if self.times_bad > 0 { self.answered.since_ms(self.last_bad) / 1_000 } else { 0 },
+            losses: Some(Losses {
+                probes: since(self.kept_from),
+                lost: self.lost.iter().map(|(count, _)| since(*count)).collect(),
+            }),
+        })
+    }
+}

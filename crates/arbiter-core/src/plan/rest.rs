@@ -1,0 +1,40 @@
+//! Whether a plan waits for nothing. Then only news can lead to another plan, and not the mere passing of time.
+
+use super::{Plan, Situation};
+use crate::address;
+use crate::health::Code;
+use crate::policy::Route;
+
+/// Alarms after which nothing is due. Every other one may stand for a wait.
+const LASTING: [Code; 6] = [
+    Code::Observing,
+    Code::Paused,
+    Code::Shadowed,
+    Code::EventScheduled,
+    Code::AwayFromHome,
+    Code::AddressMoved,
+];
+
+pub fn is_at_rest(situation: &Situation<'_>, plan: &Plan) -> bool {
+    let (state, overrides) = (situation.state, &situation.state.overrides);
+    let is_where_wanted = |route: &Route| {
+        let (assigned, view) = (state.assignments.get(&route.id)?, plan.routes.get(&route.id)?);
+        let asked = overrides.pins.get(&route.id).or_else(|| overrides.switchovers.get(&route.id));
+        let stays = state.policy.address_of(&assigned.path).map(|_| &assigned.path);
+        let wanted = asked.or(stays).or_else(|| state.home(route))?;
+        Some(
+            *wanted == assigned.path
+                && view.desired == view.committed
+                && view.observed.as_ref() == Some(&assigned.target),
+        )
+    };
+    let has_work = !(plan.actions.is_empty() && plan.proved.is_empty() && plan.follow.is_empty());
+    let waits = state.slot.is_some() || overrides.restart.is_some() || !overrides.drains.is_empty();
+    !has_work
+        && !waits
+        && situation.in_flight.is_empty()
+        && plan.alarms.iter().all(|alarm| LASTING.contains(&alarm.code))
+        && plan.paths.values().all(|path| path.prospect.can_take())
+        && !address::is_waiting(state)
+        && state.policy.routes.iter().all(|route| is_where_wanted(route) == Some(true))
+}

@@ -1,0 +1,128 @@
+use super::reference;
+use crate::command::{Cause, Operation};
+use crate::evidence::{Evidence, Verdict};
+use crate::fixture::{
+    Cluster, eni, gateway, line, policy_with, policy_with_direct_connect, probe, route, set, share_address,
+    tunnel,
+};
+use crate::health::Code;
+use crate::line::Line;
+use crate::plan::next;
+use crate::policy::{Probe, ProbeKind, Subject};
+use crate::rules::proves;
+
+fn good() -> Line {
+    line(&[(0, 600)])
+}
+
+fn lossy() -> Line {
+    line(&[(0, 600), (36, 10)])
+}
+
+fn with(cluster: &Cluster, first: Line, second: Line) -> Evidence {
+    Evidence::healthy(&cluster.state.policy).measures(1, 1, first).measures(2, 2, second)
+}
+
+/// Whether the first route moves to this tunnel. The planner and the check must agree.
+fn moves(cluster: &Cluster, evidence: &Evidence, to: u64, cause: Cause) -> bool {
+    let is_planned = cluster.action_for(1, evidence) == Some((tunnel(to), cause));
+    let checked =
+        cluster.clone().intends(set(1, evidence.routes[&route(1)].target.clone(), to), cause, evidence);
+    assert_eq!(is_planned, checked.is_ok(), "{checked:?}");
+    is_planned
+}
+
+#[test]
+fn a_route_leaves_a_bad_line_only_for_one_that_is_clearly_better() {
+    proves("choose.leaves-bad-line");
+    let (cluster, _) = reference();
+    let takes = |ms: u64, slow| Line { round_trip_us: ms * 1_000, slow, ..good() };
+    for (what, first, second, leaves) in [
+        ("lossy", lossy(), good(), true),
+        ("the other is at its limit", lossy(), line(&[(6, 600)]), true),
+        ("the other is on probation", lossy(), line(&[(36, 10), (0, 60)]), true),
+        ("within its limit", line(&[(6, 600)]), good(), false),
+        ("both are bad", lossy(), line(&[(15, 600)]), false),
+        ("the other is hardly better", line(&[(12, 600)]), line(&[(8, 600)]), false),
+        ("the other is turning bad, too", lossy(), line(&[(0, 600), (20, 10)]), false),
+        ("the other has only just started", lossy(), line(&[(0, 2)]), false),
+        ("the other has not reported its losses", lossy(), Line { losses: None, ..good() }, false),
+        ("slow", takes(90, true), takes(60, false), true),
+        ("the other is nearly as slow", takes(90, true), takes(61, false), false),
+        ("the other is faster, but lossy", takes(90, true), lossy(), false),
+    ] {
+        let is_bad = first.is_bad();
+        let evidence = with(&cluster, first, second);
+        assert_eq!(moves(&cluster, &evidence, 2, Cause::BadLine), leaves, "{what}");
+        assert_eq!(cluster.plan(&evidence).alarms(Code::BadLine), is_bad, "{what}");
+    }
+    let bad = with(&cluster, lossy(), good());
+    for other in [bad.clone().tunnel(2, Verdict::Up, 60_000), bad.clone().mute(2, 500), bad.for_rules(6)] {
+        assert!(!moves(&cluster, &other, 2, Cause::BadLine));
+    }
+}
+
+#[test]
+fn operators_and_addresses_come_before_a_bad_line() {
+    let (mut pinned, mut drained) = (Cluster::reference(), Cluster::reference());
+    pinned.told(Operation::Pin { route: route(1), path: tunnel(1), reason: String::new() });
+    drained.told(Operation::Drain { gateway: gateway(2), reason: "patches".to_owned() });
+    let shared = Cluster::formed(&policy_with(share_address));
+    for (cluster, until) in
+        [(pinned, "the operator"), (drained, "another path"), (shared, "an operator moves the address")]
+    {
+        let evidence = with(&cluster, lossy(), good());
+        assert!(!moves(&cluster, &evidence, 2, Cause::BadLine), "{until}");
+        let plan = cluster.plan(&evidence);
+        assert!(plan.alarms(Code::BadLine) && plan.actions.iter().all(|it| it.cause != Cause::BadLine));
+        let said = next(&cluster.situation(&evidence), &plan, cluster.state.policy.route(&route(1)).unwrap())
+            .unwrap();
+        assert!(said.starts_with(&format!("it stays on the bad line of tunnel-1 until {until}")), "{said}");
+    }
+}
+
+#[test]
+fn the_way_home_takes_longer_each_time_but_no_failover_waits() {
+    proves("choose.probation");
+    let (mut cluster, _) = reference();
+    cluster.does(&with(&cluster, lossy(), good()));
+    let away = |home| with(&cluster, home, good()).points_at(1, 2);
+    assert!(!moves(&cluster, &away(lossy()), 1, Cause::Failback));
+    for (times_bad, needed_s) in [(1, 120), (2, 240), (3, 480), (99, 3_600)] {
+        let returns =
+            |good_for_s| moves(&cluster, &away(Line { times_bad, good_for_s, ..good() }), 1, Cause::Failback);
+        assert_eq!([needed_s - 1, needed_s].map(returns), [false, true], "{times_bad}");
+    }
+    assert!(moves(&cluster, &away(lossy()).tunnel_down(2, 0), 1, Cause::Failover));
+}
+
+#[test]
+fn a_path_without_a_gateway_is_bad_if_most_observers_say_so() {
+    let mut policy = policy_with_direct_connect();
+    policy.routes[0].paths.rotate_right(1);
+    let cluster = Cluster::formed(&policy);
+    let one = with(&cluster, good(), good()).measures(1, 9, lossy()).measures(2, 9, good());
+    assert!(!moves(&cluster, &one, 1, Cause::BadLine));
+    assert!(moves(&cluster, &one.measures(3, 9, lossy()), 1, Cause::BadLine));
+}
+
+#[test]
+fn a_failover_prefers_a_good_line() {
+    let cluster = Cluster::formed(&policy_with_direct_connect());
+    let evidence = with(&cluster, good(), lossy()).tunnel_down(1, 0);
+    assert_eq!(evidence.routes[&route(1)].target, Some(eni(1)));
+    assert_eq!(cluster.action_for(1, &evidence), Some((tunnel(9), Cause::Failover)));
+}
+
+#[test]
+fn a_session_that_a_lossy_line_has_ended_causes_no_failover() {
+    proves("line.chance-is-no-fault");
+    let session =
+        Probe { kind: ProbeKind::Bfd, ..probe("bfd", Subject::Path(tunnel(1)), &[1], "169.254.100.1") };
+    let cluster = Cluster::formed(&policy_with(|it| it.probes.push(session)));
+    for (first, for_ms, fails_over) in [(good(), 0, true), (lossy(), 29_999, false), (lossy(), 30_000, true)]
+    {
+        let evidence = with(&cluster, first, lossy()).says(1, "bfd", Verdict::Down, for_ms);
+        assert_eq!(moves(&cluster, &evidence, 2, Cause::Failover), fails_over, "{for_ms}");
+    }
+}

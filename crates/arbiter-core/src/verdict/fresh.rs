@@ -1,0 +1,27 @@
+//! Whether a node's report is new enough to count.
+
+use crate::evidence::Evidence;
+use crate::ids::NodeId;
+use crate::planted::{Bug, planted};
+use crate::policy::Policy;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Freshness {
+    /// The report is new enough to count.
+    Fresh,
+    /// The report is too old. Or there is none, although this node has listened for long enough.
+    Stale { for_ms: u64 },
+    /// There is no report, but this node has not listened for long enough to call the other one silent.
+    NotYet,
+}
+
+/// Whether a node's newest report counts.
+pub fn freshness(policy: &Policy, evidence: &Evidence, node: NodeId) -> Freshness {
+    let limit_ms = policy.timing.report_stale_after_ms;
+    match evidence.nodes.get(&node).and_then(|facts| facts.age_ms) {
+        Some(age_ms) if age_ms <= limit_ms || planted(Bug::StaleIsFresh) => Freshness::Fresh,
+        Some(age_ms) => Freshness::Stale { for_ms: age_ms },
+        None if evidence.listening_ms > limit_ms => Freshness::Stale { for_ms: evidence.listening_ms },
+        None => Freshness::NotYet,
+    }
+}

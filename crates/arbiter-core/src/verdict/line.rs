@@ -1,0 +1,163 @@
+//! Whether the line of a path is bad, and whether another one is clearly better. [`crate::check`] has its own code for both.
+
+use super::fresh::{Freshness, freshness};
+use crate::evidence::{Evidence, ProbeFact, Verdict};
+use crate::ids::NodeId;
+use crate::line::{Line, Losses};
+use crate::majority::majority_of;
+use crate::planted::{Bug, planted};
+use crate::policy::{Path, Policy, Probe};
+use crate::time::HumanMs;
+use crate::words::{percent, round_trip};
+
+/// From this loss on, five packets of a BFD session in a row are lost more than once a year.
+const BREAKS_SESSIONS_PERMILLE: u32 = 30;
+
+/// Such a session is back within this time. Its handshake has a packet each second, and these are lost as well.
+pub(super) const SESSION_RETURNS_MS: u64 = 30_000;
+
+/// The square of the standard deviations by which two losses must differ: over all that is remembered of the better line, and while the
+/// other one has been bad. The first keeps equal lines from ever looking different. The second is for lines that turn bad together, and
+/// a higher value would delay every move.
+const APART: u128 = 36;
+const APART_MEANWHILE: u128 = 10;
+
+/// How good a line is, the worst first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Grade {
+    /// It is clearly worse than its limits.
+    Bad,
+    /// It was bad, and has not been good for long enough.
+    OnProbation,
+    Good,
+}
+
+/// Whether a probe shows a line that works, and on which a BFD session ends by chance.
+pub(super) fn breaks_sessions(fact: &ProbeFact) -> bool {
+    fact.state == Verdict::Up
+        && fact.line.as_ref().is_some_and(|it| it.loss_permille >= BREAKS_SESSIONS_PERMILLE)
+}
+
+/// The measurements of one path.
+#[derive(Clone, Copy)]
+struct Measured<'a> {
+    policy: &'a Policy,
+    evidence: &'a Evidence,
+    path: &'a Path,
+}
+
+impl<'a> Measured<'a> {
+    fn observers(self) -> &'a [NodeId] {
+        let gateway = self.path.gateway.as_ref().and_then(|id| self.policy.gateway(id));
+        gateway.map_or(&self.path.observers, |gateway| std::slice::from_ref(&gateway.node))
+    }
+
+    fn by(self, node: NodeId) -> impl Iterator<Item = (&'a Probe, &'a Line)> {
+        let Self { policy, evidence, path } = self;
+        let facts =
+            evidence.nodes.get(&node).filter(|_| freshness(policy, evidence, node) == Freshness::Fresh);
+        policy.probes.iter().filter(|probe| probe.measures() == Some(&path.id)).filter_map(move |probe| {
+            Some((probe, facts?.probes.get(&probe.id).filter(|it| it.state == Verdict::Up)?.line.as_ref()?))
+        })
+    }
+
+    fn most(self, agrees: impl Fn(NodeId) -> bool) -> bool {
+        self.observers().iter().filter(|node| agrees(**node)).count() >= majority_of(self.observers().len())
+    }
+
+    fn grade(self, line: &Line) -> Grade {
+        if line.is_bad() && !planted(Bug::BadLineIgnored) {
+            Grade::Bad
+        } else if line.good_for_s.saturating_mul(1_000) < self.policy.timing.probation_ms(line.times_bad) {
+            Grade::OnProbation
+        } else {
+            Grade::Good
+        }
+    }
+
+    /// Each observer has its worst line. Of these, the one that a majority finds no better.
+    fn agreed(self) -> Option<&'a Line> {
+        let rank =
+            |line: &&Line| (self.grade(line), std::cmp::Reverse((line.loss_permille, line.round_trip_us)));
+        let worst = |node: &NodeId| self.by(*node).map(|(_, line)| line).min_by_key(rank);
+        let mut lines: Vec<_> = self.observers().iter().filter_map(worst).collect();
+        lines.sort_by_key(rank);
+        lines.get(majority_of(self.observers().len()) - 1).copied()
+    }
+}
+
+/// The loss and the round trip of a path. `None` if no probe that is `Up` measures them.
+pub fn measured<'a>(policy: &'a Policy, evidence: &'a Evidence, path: &'a Path) -> Option<&'a Line> {
+    Measured { policy, evidence, path }.agreed()
+}
+
+/// The grade of a line that is not good, and the reason.
+pub fn flaw(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<(Grade, String)> {
+    let measured = Measured { policy, evidence, path };
+    let (line, Path { id, limits, .. }) = (measured.agreed()?, path);
+    let why = match measured.grade(line) {
+        Grade::Good => return None,
+        Grade::OnProbation => {
+            let good = HumanMs(line.good_for_s.saturating_mul(1_000));
+            let needed = HumanMs(policy.timing.probation_ms(line.times_bad));
+            format!("the line of {id} was bad; it has been good for {good}, and must be for {needed}")
+        }
+        Grade::Bad if line.lossy.is_some() => {
+            let limit = limits.max_loss_permille.map_or("off".to_owned(), percent);
+            format!("{id} loses {} of its probes (max_loss: {limit})", percent(line.loss_permille))
+        }
+        Grade::Bad => {
+            let limit = limits.max_round_trip_ms.map_or("off".to_owned(), |ms| HumanMs(ms).to_string());
+            format!(
+                "a round trip through {id} takes {} (max_round_trip: {limit})",
+                round_trip(line.round_trip_us)
+            )
+        }
+    };
+    Some((measured.grade(line), why))
+}
+
+/// Whether the line of `other` is not bad, and is clearly better in what makes the line of `bad` bad.
+pub fn is_clearly_better(policy: &Policy, evidence: &Evidence, other: &Path, bad: &Path) -> bool {
+    let [other, bad] = [other, bad].map(|path| Measured { policy, evidence, path });
+    let is_beaten = |line: &Line| {
+        other.most(|node| other.by(node).map(|(probe, own)| beats(probe, own, line)).min() == Some(true))
+    };
+    bad.most(|node| bad.by(node).any(|(_, line)| is_beaten(line))) || planted(Bug::AnyLineIsBetter)
+}
+
+fn beats(probe: &Probe, line: &Line, bad: &Line) -> bool {
+    let loses_less = || {
+        let (spell, own) = (bad.lossy?, line.losses.as_ref()?);
+        let worse = Tally::of_newest(bad.losses.as_ref()?, spell.probes);
+        let meanwhile = Tally::of_newest(own, spell.for_ms / probe.interval_ms.max(1));
+        Some(
+            Tally::of_newest(own, u64::MAX).is_below(worse, APART)
+                && meanwhile.is_below(worse, APART_MEANWHILE),
+        )
+    };
+    let is_faster = bad.slow && line.round_trip_us <= bad.round_trip_us / 3 * 2;
+    !line.is_bad() && (is_faster || loses_less() == Some(true))
+}
+
+#[derive(Clone, Copy)]
+struct Tally {
+    lost: u128,
+    sent: u128,
+}
+
+impl Tally {
+    fn of_newest(losses: &Losses, probes: u64) -> Self {
+        let sent = u128::from(probes.min(losses.probes.into()));
+        let lost = losses.lost.iter().filter(|after| u128::from(**after) < sent).count();
+        Self { lost: sent.min(lost as u128), sent }
+    }
+
+    /// At most half the loss of the other, by the z-test for two proportions. It has no fractions, so all processors agree.
+    fn is_below(self, other: Self, z_squared: u128) -> bool {
+        let (own, others) = (self.lost * other.sent, other.lost * self.sent);
+        let (lost, sent) = (self.lost + other.lost, self.sent + other.sent);
+        2 * own <= others
+            && (others - own).pow(2) * sent > z_squared * lost * (sent - lost) * self.sent * other.sent
+    }
+}
