@@ -1,12 +1,12 @@
 //! `[[site]]`: a further site in a few lines. It stands for paths, probes and routes, and the policy has only those.
 
-use super::probes;
 use super::routes::as_prefix;
+use super::{line_limits, probes};
 use crate::keys::{Holds::*, Key, keys};
 use crate::profile::Profile;
 use crate::reader::{TABLES_MAX, Table};
 use arbiter_core::ids::{PathId, RouteId};
-use arbiter_core::policy::{Path, Policy, Probe, Route, Selection, Subject, suggestion};
+use arbiter_core::policy::{LineLimits, Path, Policy, Probe, Route, Selection, Subject, suggestion};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -24,6 +24,10 @@ keys! {
     TARGETS = Key::new("targets", Texts, "[\"10.20.0.1\"]").required().at("target");
     /// The network interface of the tunnel. It must have the same name on each gateway.
     INTERFACE = Key::new("interface", Text, "wg0").required();
+    /// As in `[[path]]`, for all paths of the site. They have lines of their own, so the limits of other paths don't apply.
+    MAX_LOSS = line_limits::LOSS;
+    /// As in `[[path]]`, for all paths of the site.
+    MAX_ROUND_TRIP = line_limits::ROUND_TRIP;
 }
 
 struct Site<'d> {
@@ -31,6 +35,7 @@ struct Site<'d> {
     destinations: Vec<&'d str>,
     targets: Vec<IpAddr>,
     interface: String,
+    limits: LineLimits,
     /// Its place, which leads to its position in the file.
     place: String,
     profile: Profile,
@@ -46,6 +51,7 @@ pub(super) fn read(root: &mut Table<'_, '_>, policy: &mut Policy, profile: Profi
             destinations: listed(&mut table, DESTINATIONS),
             targets: probes::addresses(&mut table, TARGETS),
             interface: table.name(INTERFACE),
+            limits: line_limits::read(&mut table),
             place,
             profile,
         };
@@ -123,7 +129,7 @@ impl Site<'_> {
         let gateway = policy.gateway(model.gateway.as_ref()?)?;
         let further = policy.further_interface(model).map(Route::suffix_for).unwrap_or_default();
         let (id, node) = (PathId(format!("{}-{}{further}", self.name, gateway.id)), gateway.node);
-        let path = Path { id: id.clone(), follows: None, ..model.clone() };
+        let path = Path { id: id.clone(), follows: None, limits: self.limits, ..model.clone() };
         if !policy.paths.contains(&path) {
             let ping = probes::ping(
                 id.as_str().into(),

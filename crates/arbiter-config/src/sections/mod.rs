@@ -6,6 +6,7 @@ mod detour;
 mod ec2;
 mod further_sites;
 mod gateways;
+mod line_limits;
 mod local;
 mod log;
 mod nodes;
@@ -87,7 +88,7 @@ fn all() -> Vec<Section> {
     ]
 }
 
-/// Writes a policy in the form of `cluster.toml`, with all values, also the defaults.
+/// Writes a policy in the form of `cluster.toml`, with all values, also the defaults of keys that every version knows.
 ///
 /// [`crate::parse_policy`] reads the same policy from it, if the policy has no errors. A policy has no settings of
 /// single nodes, such as addresses and folders, so a node can't start with this text alone.
@@ -157,7 +158,7 @@ impl Document {
         routes::read(&mut root, &names, &mut policy);
         policy.probes = probes::read(&mut root, &names, &policy, profile);
         further_sites::read(&mut root, &mut policy, profile);
-        policy.timing = numbers::timing(&mut root, profile);
+        policy.timing = numbers::timing(&mut root, profile, &policy);
         policy.remediation = numbers::remediation(&mut root);
         policy.receivers = receivers::read(&mut root);
         let raft = numbers::raft(&mut root, profile);

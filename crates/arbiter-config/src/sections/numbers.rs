@@ -1,11 +1,14 @@
 //! `[timing]`, `[remediation]` and `[raft]`, which have only numbers and flags.
 
 use crate::config::RaftTiming;
-use crate::keys::Section;
+use crate::keys::{Key, Section};
 use crate::profile::Profile;
 use crate::reader::Table;
 use crate::writer::Page;
 use arbiter_core::policy::{Number, Policy, Remediation, Timing};
+
+/// The default of `call_timeout` in a file with an address. EC2 can take 3.5 s to move one.
+const ADDRESS_CALL_TIMEOUT_MS: u64 = 5_000;
 
 pub(super) fn timing_section() -> Section {
     Section::of_numbers("[timing]", Timing::ABOUT, Timing::NUMBERS)
@@ -19,10 +22,14 @@ pub(super) fn raft_section() -> Section {
     Section::of_numbers("[raft]", RaftTiming::ABOUT, RaftTiming::NUMBERS)
 }
 
-pub(super) fn timing(root: &mut Table<'_, '_>, profile: Profile) -> Timing {
+pub(super) fn timing(root: &mut Table<'_, '_>, profile: Profile, policy: &Policy) -> Timing {
     let (raw, mut timing) = (root.table("timing"), Timing::default());
     let mut table = Table::open(root.context, raw, &timing_section(), "timing");
     table.numbers(Timing::NUMBERS, profile, &mut timing);
+    let is_given = Timing::NUMBERS.iter().any(|it| it.field == "call_timeout_ms" && table.has(Key::of(it)));
+    if !is_given && policy.addresses().next().is_some() {
+        timing.call_timeout_ms = ADDRESS_CALL_TIMEOUT_MS;
+    }
     timing
 }
 

@@ -1,7 +1,7 @@
 //! `[[path]]`.
 
 use super::nodes::Names;
-use super::site;
+use super::{line_limits, site};
 use crate::keys::{Holds::*, Key, keys};
 use crate::reader::Table;
 use crate::writer::Page;
@@ -29,6 +29,10 @@ keys! {
     /// The matching path of the followed cluster: the other end of the same tunnel. Without it, only this cluster's own probes decide
     /// whether a route uses the path.
     FOLLOWS = Key::new("follows", Text, "tunnel-1");
+    /// The [line is bad](bad-lines.md) if it clearly loses more of its probes, there and back. From 1% to 20%, with at most one decimal.
+    MAX_LOSS = line_limits::LOSS;
+    /// The line is bad if most round trips take longer. From 1ms to 1m. Keep it below the `timeout_max` of the path's probes.
+    MAX_ROUND_TRIP = line_limits::ROUND_TRIP;
 }
 
 pub(super) fn read(
@@ -46,12 +50,13 @@ pub(super) fn read(
         let observers = table.texts(OBSERVERS).unwrap_or_default();
         let observers = names.resolve_all(&mut table, OBSERVERS.field, &observers);
         let follows = table.text(FOLLOWS).map(PathId::from);
+        let limits = line_limits::read(&mut table);
         if (on_premises || !has_gateway) && table.text(INTERFACE).is_some() {
             table.error(INTERFACE.field, "`interface` is for the path of a gateway in EC2", "leave it out");
         }
         if on_premises {
             let target = next_hop(&mut table, i);
-            paths.push(Path { id, gateway, target, observers, follows, limits: Default::default() });
+            paths.push(Path { id, gateway, target, observers, follows, limits });
             continue;
         }
         site::only_on_premises(&mut table, [NEXT_HOP, DEV]);
@@ -63,7 +68,7 @@ pub(super) fn read(
             table.suppress(GATEWAY);
         }
         let gateway = gateway.or_else(|| unclear.then(|| GatewayId::from("")));
-        paths.push(Path { id, gateway, target, observers, follows, limits: Default::default() });
+        paths.push(Path { id, gateway, target, observers, follows, limits });
     }
     paths
 }
@@ -137,5 +142,6 @@ pub(super) fn write(policy: &Policy, page: &mut Page) {
             page.texts(OBSERVERS, path.observers.iter().map(|node| policy.node_name(*node)));
         }
         page.some(FOLLOWS, path.follows.as_ref());
+        line_limits::write(path.limits, page);
     }
 }

@@ -98,3 +98,23 @@ fn two_elastic_ips_on_one_private_address_are_refused_unless_a_node_starts_with_
         }
     }
 }
+
+#[test]
+fn calls_get_more_time_with_an_address_and_a_policy_with_less_stays_valid() {
+    let (file, mut policy) = (Path::new("cluster.toml"), read(ONE_TUNNEL).unwrap());
+    assert_eq!(policy.timing.call_timeout_ms, 5_000);
+    policy.timing.call_timeout_ms = 2_000;
+    let written = arbiter_config::with_policy(file, ONE_TUNNEL, &policy).unwrap();
+    for text in [written, arbiter_config::render_policy(&policy)] {
+        let (again, warnings) = arbiter_config::parse_policy(file, &text).unwrap();
+        assert_eq!(again, policy);
+        assert!(warnings.iter().any(|it| it.message.contains("too short for an address")), "{warnings:?}");
+    }
+}
+
+#[test]
+fn a_tunnel_must_have_time_to_open_after_a_slow_call() {
+    let text = ONE_TUNNEL.replace("opens_within = \"10s\"", "opens_within = \"5s\"");
+    let (_, warnings) = arbiter_config::parse_policy(Path::new("cluster.toml"), &text).unwrap();
+    assert!(warnings.iter().any(|it| it.message.contains("leaves the tunnel no time")), "{warnings:?}");
+}

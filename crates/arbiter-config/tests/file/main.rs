@@ -6,6 +6,7 @@ mod bounds;
 mod detour;
 mod encodings;
 mod example;
+mod line_limits;
 mod notify;
 mod problems;
 mod released;

@@ -85,3 +85,13 @@ fn a_further_probe_of_a_sites_path_is_sent_by_its_gateway() {
     let policy = read(&format!("{BRANCH}{probe}")).unwrap();
     assert_eq!(policy.probes.iter().find(|it| it.id.as_str() == "more").unwrap().observers, [NodeId(2)]);
 }
+
+#[test]
+fn a_site_has_limits_of_its_own() {
+    let near = EXAMPLE.replace("\n[[path]]\n", "\n[[path]]\nmax_round_trip = '20ms'\n");
+    let policy = crate::notify::read(&format!("{near}{BRANCH}max_loss = '10%'")).unwrap();
+    let limits = policy.paths.last().unwrap().limits;
+    assert_eq!((limits.max_loss_permille, limits.max_round_trip_ms), (Some(100), None));
+    let refused = read(&format!("{BRANCH}max_loss = '50%'")).unwrap_err();
+    assert_eq!(refused.matches("site.max_loss: 50% is not between").count(), 1, "{refused}");
+}

@@ -59,7 +59,8 @@ numbers! {
         /// A call to EC2 must start within this time after the leader has begun to propose it, or it is dropped (τ).
         /// Increase it if commits are slow.
         dispatch_window_ms: u64 = 2_500, 10..=DISPATCH_WINDOW_MAX_MS;
-        /// A call to EC2 ends after this time, with or without an answer (r). Increase it if EC2 often answers later.
+        /// A call to EC2 ends after this time, with or without an answer (r). Increase it if EC2 often answers later. In a file
+        /// with an `[[address]]` the default is `"5s"`, because EC2 takes longer to move an address.
         call_timeout_ms: u64 = 2_000, 100..=CALL_TIMEOUT_MAX_MS;
         /// The process may stand still this long during a call (p). Increase it on hosts that are overloaded.
         stall_allowance_ms: u64 = 250, 1..=STALL_ALLOWANCE_MAX_MS;

@@ -2,7 +2,10 @@
 
 use crate::accounts::{edit, start_with};
 use crate::backup::arbiterctl;
-use crate::cluster::{Cluster, ONE, Plan, arbiterd};
+use crate::cluster::{ALL, Cluster, ONE, Plan, WITNESS, arbiterd};
+use arbiter_lab::faults::{Effect, Fault};
+use arbiter_lab::iam::Role;
+use arbiter_lab::world::{Act, Destination, INTERFACE_1, INTERFACE_2, TABLE_2, Target};
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiterctl::exit::Exit;
@@ -45,4 +48,50 @@ async fn addresses_that_displace_each_other_are_refused_but_nodes_that_have_them
         let (exit, said) = arbiterctl(&cluster, &["policy", "apply", &new, "--version", "2"]).await;
         assert_eq!(exit, expected, "{said}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn with_the_defaults_a_slow_answer_for_an_address_costs_no_second_call_and_no_leader() {
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    edit(&cluster, |world| {
+        let (act, site) = (Act::by_hand(0), Destination::parse("10.10.0.0/16").unwrap());
+        world.allocate_address(ADDRESS, "203.0.113.7");
+        world.associate_address(act, ADDRESS, INTERFACE_1, None, true).unwrap();
+        world.set_route(act, TABLE_2, &site, Target::of_id(INTERFACE_1)).unwrap();
+    });
+    ALL.into_iter().for_each(|member| cluster.ec2.roles().give(&member.access_key(), Role::Everything));
+    cluster.tunnels[1].fall_silent().await;
+    start_with(&mut cluster, |text| {
+        let text = text.replace(r#"["tunnel-2", "tunnel-1"]"#, r#"["tunnel-1", "tunnel-2"]"#);
+        let text = text + &address_toml("public", ADDRESS);
+        text.replace("call_timeout", "# call_timeout").replace("opens_within", "# opens_within")
+    });
+    let all_on = |status: &v1::StatusReply, path: &str| {
+        let there = status.routes.iter().filter(|route| route.right && route.observed == path);
+        there.count() == 3
+            && status.voters_heard == 3
+            && status.held.is_empty()
+            && status.unsettled.is_empty()
+    };
+    cluster.until_status(ONE, "traffic over the first gateway", |it| all_on(it, "tunnel-1")).await;
+    let before = cluster.until_led_by(ONE, WITNESS).await;
+
+    let slow = Effect::Latency { before_ms: 3_500, after_ms: 0 };
+    cluster.ec2.faults().set(Fault::on("AssociateAddress", slow)).unwrap();
+    cluster.tunnels[0].fall_silent().await;
+    let has_moved = async |cluster: &mut Cluster| {
+        cluster
+            .ec2
+            .world()
+            .look(|world| world.place_of(ADDRESS).unwrap().interface == INTERFACE_2)
+            .then_some(())
+    };
+    cluster.until("the address on the second gateway", has_moved).await;
+    cluster.tunnels[1].answer();
+    let after =
+        cluster.until_status(ONE, "traffic over the second gateway", |it| all_on(it, "tunnel-2")).await;
+
+    let calls = cluster.mutations();
+    assert_eq!(calls.iter().filter(|call| call.action == "AssociateAddress").count(), 1, "{calls:?}");
+    assert_eq!((after.term, after.leader), (before.term, before.leader));
 }

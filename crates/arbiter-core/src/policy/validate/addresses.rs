@@ -4,12 +4,15 @@ use super::super::{Address, AddressId, Path, Policy, Route, Subject, Target};
 use super::findings::Findings;
 use super::names::is_provider_id;
 use super::{numbers, own_host};
+use crate::time::ExactMs;
 use std::net::Ipv4Addr;
 
 /// Each route is compared with each address in each decision. An account has five Elastic IPs, unless it asks for more.
 const ADDRESSES_MAX: usize = 16;
 /// As for all other names.
 const CONNECTION_BYTES_MAX: usize = 64;
+/// EC2 can take 3.5 s to move an address.
+const CALL_TIMEOUT_MIN_MS: u64 = 4_000;
 
 pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     let count = policy.addresses().count();
@@ -19,6 +22,16 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
             format!("routes[{ADDRESSES_MAX}]"),
             message,
             format!("at most {ADDRESSES_MAX}"),
+        );
+    }
+    if count > 0 && policy.timing.call_timeout_ms < CALL_TIMEOUT_MIN_MS {
+        let timeout = ExactMs(policy.timing.call_timeout_ms);
+        findings.warning(
+            "timing.call_timeout_ms",
+            format!(
+                "{timeout} is too short for an address: EC2 can take 3.5s, and then the call is repeated"
+            ),
+            format!("leave `call_timeout` out, or write at least `{}`", ExactMs(CALL_TIMEOUT_MIN_MS)),
         );
     }
     for (i, route) in policy.routes.iter().enumerate() {
@@ -33,6 +46,7 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
                 );
             }
             numbers::each(&place, Address::NUMBERS, address, findings);
+            time_to_open(policy, &place, address, findings);
             gateways(policy, &place, route, findings);
             id(&place, route, address, findings);
             connection(&place, address, findings);
@@ -49,6 +63,19 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
                 format!("write `paths = [{}]`", paths.join(", ")),
             );
         }
+    }
+}
+
+fn time_to_open(policy: &Policy, place: &str, address: &Address, findings: &mut Findings) {
+    let [opens, call] = [address.opens_within_ms, policy.timing.call_timeout_ms].map(ExactMs);
+    if opens.0 <= call.0 {
+        findings.warning(
+            format!("{place}.opens_within_ms"),
+            format!(
+                "{opens} is not more than `call_timeout` ({call}): a slow call leaves the tunnel no time"
+            ),
+            "write the time for the call and for the tunnel together",
+        );
     }
 }
 

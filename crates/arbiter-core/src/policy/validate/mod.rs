@@ -14,6 +14,7 @@ mod bfd;
 mod cidr;
 mod detours;
 mod findings;
+mod lines;
 mod names;
 mod nearest;
 mod nodes;
@@ -72,6 +73,7 @@ impl Policy {
             nodes::check(policy, &mut findings);
             topology::check(policy, &mut findings);
             probes::check(policy, &mut findings);
+            lines::check(policy, &mut findings);
             detours::check(policy, &mut findings);
             bfd::check(policy, &mut findings);
             numbers::check(policy, &mut findings);
