@@ -3,7 +3,7 @@
 use crate::problems::explained;
 use crate::report::read_verdict;
 use crate::v1;
-use crate::words::{Span, Style};
+use crate::words::{Span, Style, worst_lines_first};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::flow::{self, Flow, Seen};
 use arbiter_core::health::{Code, Urgency};
@@ -104,6 +104,8 @@ fn faults(status: &v1::StatusReply) -> Vec<String> {
             faults.push(text);
         }
     }
+    let bad = worst_lines_first(&status.routes).into_iter().filter(|path| path.grade() == v1::LineGrade::Bad);
+    faults.extend(bad.map(|path| format!("The line of {} is bad.", path.id)));
     let is_dead =
         |node: &str| status.gateways.iter().any(|it| it.node == node && dead.contains(it.id.as_str()));
     let silent = status.members.iter().filter(|it| !it.fresh && it.disk != "removed" && !is_dead(&it.name));

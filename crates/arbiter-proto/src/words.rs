@@ -5,7 +5,7 @@ use crate::v1;
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::policy::Address;
 use arbiter_core::time::{HumanMs, Utc};
-use arbiter_core::words::{acts, name_list};
+use arbiter_core::words::{acts, name_list, percent, round_trip};
 use std::collections::BTreeSet;
 
 /// The style of a text. The words must say everything, because output without colour has no styles.
@@ -169,11 +169,63 @@ pub fn home(route: &v1::RouteStatus) -> Span {
     }
 }
 
+/// The verdict on a path, and what is wrong with its line.
+pub fn path_state(path: &v1::PathStatus) -> Span {
+    let verdict = verdict(path.verdict);
+    match path.grade() {
+        v1::LineGrade::Bad => Span::new(Style::Warn, format!("{} (bad line)", verdict.text)),
+        v1::LineGrade::OnProbation => Span::new(Style::Warn, format!("{} (on probation)", verdict.text)),
+        v1::LineGrade::Good | v1::LineGrade::Unknown => verdict,
+    }
+}
+
+pub fn grade(path: &v1::PathStatus) -> Span {
+    match path.grade() {
+        v1::LineGrade::Bad => Span::new(Style::Warn, "BAD"),
+        v1::LineGrade::OnProbation => Span::new(Style::Warn, "on probation"),
+        v1::LineGrade::Good => Span::plain("good"),
+        v1::LineGrade::Unknown => Span::new(Style::Faint, "unknown"),
+    }
+}
+
+/// The loss and the round trip.
+pub fn figures(line: Option<v1::LineFigures>) -> Span {
+    line.map_or_else(
+        || Span::new(Style::Faint, "unknown"),
+        |it| Span::plain(format!("{} loss, {}", percent(it.loss_permille), round_trip(it.round_trip_us))),
+    )
+}
+
+/// The line of a path, now and over the day.
+pub fn line(path: &v1::PathStatus) -> Vec<Span> {
+    let short =
+        |line: v1::LineFigures| format!("{} {}", percent(line.loss_permille), round_trip(line.round_trip_us));
+    let mut spans = vec![Span::plain(format!("{} ", path.id))];
+    if matches!(path.grade(), v1::LineGrade::Bad | v1::LineGrade::OnProbation) {
+        spans.extend([grade(path), Span::plain(": ")]);
+    }
+    spans.push(figures(path.line));
+    if let Some(v1::LineDay { for_ms, mean: Some(mean), worst: Some(worst) }) = path.day {
+        let (time, mean, worst) = (HumanMs(for_ms), short(mean), short(worst));
+        spans.push(Span::plain(format!("; in {time}: {mean}, worst minute {worst}")));
+    }
+    spans
+}
+
+/// Each path of these routes once: first the bad lines, then those on probation.
+pub fn worst_lines_first(routes: &[v1::RouteStatus]) -> Vec<&v1::PathStatus> {
+    let mut seen = BTreeSet::new();
+    let mut paths: Vec<_> =
+        routes.iter().flat_map(|route| &route.paths).filter(|it| seen.insert(&it.id)).collect();
+    paths.sort_by_key(|it| (it.grade() != v1::LineGrade::Bad, it.grade() != v1::LineGrade::OnProbation));
+    paths
+}
+
 /// The paths of a route, each with its verdict.
 pub fn paths(route: &v1::RouteStatus) -> Span {
     let path = |path: &v1::PathStatus| match path.standby {
         true => format!("{} standby", path.id),
-        false => format!("{} {}", path.id, read_verdict(path.verdict)),
+        false => format!("{} {}", path.id, path_state(path).text),
     };
     Span::plain(route.paths.iter().map(path).collect::<Vec<_>>().join(", "))
 }
@@ -287,6 +339,18 @@ mod tests {
         let shown = "a\\u{1b}[2J\\u{9b}2J\\u{202e}b\\u{2066}\\u{200f}\\u{2028}\\u{feff}é 中 🙂";
         assert_eq!(printable(raw), shown);
         assert_eq!(printable(shown), shown);
+    }
+
+    #[test]
+    fn a_line_that_is_not_measured_is_unknown() {
+        let said = |path: &v1::PathStatus| line(path).into_iter().map(|span| span.text).collect::<String>();
+        let of = |loss_permille| Some(v1::LineFigures { loss_permille, round_trip_us: 12_000 });
+        let mut path = v1::PathStatus { id: "a".into(), ..Default::default() };
+        assert_eq!(said(&path), "a unknown");
+        path.set_grade(v1::LineGrade::Bad);
+        (path.line, path.day) =
+            (of(360), Some(v1::LineDay { for_ms: 7_800_000, mean: of(4), worst: of(380) }));
+        assert_eq!(said(&path), "a BAD: 36% loss, 12ms; in 2h10m: 0.4% 12ms, worst minute 38% 12ms");
     }
 
     #[test]

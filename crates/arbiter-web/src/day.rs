@@ -1,6 +1,8 @@
-//! The last 24 hours of the traffic and of each path, by the minute: whether it worked, and what it carried. The last minutes are kept by
-//! the second, too. They are only in memory, so that a restart begins them anew. Moves of routes come from the replicated history.
+//! The last 24 hours of the traffic and of each path, by the minute: whether it worked, what it carried, its loss and its round trip.
+//! The states of the last minutes are kept by the second, too. All this is only in memory, so that a restart begins it anew.
+//! Moves of routes come from the replicated history.
 
+use crate::line::{self, LineDays, Sum};
 use arbiter_control::Snapshot;
 use arbiter_core::command::Action;
 use arbiter_core::evidence::Verdict;
@@ -10,7 +12,8 @@ use arbiter_core::policy::Path;
 use arbiter_core::report::Carries;
 use arbiter_core::state::Event;
 use arbiter_core::time::UnixMs;
-use arbiter_core::verdict::Prospect;
+use arbiter_core::verdict::{Grade, Prospect};
+use arbiter_proto::v1::LineFigures;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -25,7 +28,7 @@ pub const SECONDS: usize = 600;
 /// How often the paths are looked at. A shorter outage is noticed too: then the verdict has held for less than half of this.
 const EVERY_MS: u64 = 1_000;
 
-/// The most rows that are kept: the traffic, and nine gateways with seven tunnels each. They take 1.5 MiB.
+/// The most rows that are kept: the traffic, and nine gateways with seven tunnels each. They take 3.5 MiB.
 const ROWS_MAX: usize = 64;
 
 /// Wall clocks are corrected by less than this. After a larger step back, the day begins anew.
@@ -54,6 +57,8 @@ pub enum Seen {
     #[default]
     Nothing,
     Up,
+    /// A bad line, or traffic that is impaired.
+    Impaired,
     /// Unknown, or interrupted between two looks.
     Unsure,
     Down,
@@ -63,9 +68,11 @@ pub enum Seen {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Minute {
     pub seen: Seen,
-    /// The seconds in which it was down, and unsure.
+    /// The seconds in which it was down, unsure, and impaired.
     pub down_s: u16,
     pub unsure_s: u16,
+    pub impaired_s: u16,
+    line: Sum,
     /// The means of so many samples, in bytes per second.
     samples: u16,
     pub received: u32,
@@ -78,6 +85,7 @@ impl Minute {
         match seen {
             Seen::Down => self.down_s = self.down_s.saturating_add(seconds),
             Seen::Unsure => self.unsure_s = self.unsure_s.saturating_add(seconds),
+            Seen::Impaired => self.impaired_s = self.impaired_s.saturating_add(seconds),
             Seen::Nothing | Seen::Up => {}
         }
         let Some(carries) = carries else { return };
@@ -130,7 +138,7 @@ impl Day {
         self.rows.retain(|row, _| rows.contains_key(row));
         for (row, (seen, carries)) in rows {
             // A row begins when it is first known: nothing was interrupted while the node started.
-            let begins = matches!(seen, Seen::Up | Seen::Down) && self.rows.len() < ROWS_MAX;
+            let begins = matches!(seen, Seen::Up | Seen::Impaired | Seen::Down) && self.rows.len() < ROWS_MAX;
             if begins && !self.rows.contains_key(row) {
                 let (minutes, seconds) =
                     (vec![Minute::default(); place(MINUTES)], vec![Seen::Nothing; SECONDS].into());
@@ -141,6 +149,26 @@ impl Day {
             kept.seconds.extend(std::iter::repeat_n(*seen, seconds.into()));
             kept.seconds.drain(..usize::from(seconds));
         }
+    }
+
+    /// Adds one second of each path's line to the newest minute.
+    fn measure(&mut self, figures: impl Fn(&PathId) -> Option<LineFigures>) {
+        for (row, kept) in &mut self.rows {
+            if let Row::Path(id) = row
+                && let Some(figures) = figures(id)
+            {
+                let sum = &mut kept.minutes[place(self.newest % MINUTES)].line;
+                *sum = sum.plus(Sum::of_second(figures));
+            }
+        }
+    }
+
+    fn lines(&self) -> LineDays {
+        let days = self.rows.iter().filter_map(|(row, kept)| match row {
+            Row::Path(id) => Some((id.clone(), line::day(kept.minutes.iter().map(|minute| minute.line))?)),
+            Row::Traffic => None,
+        });
+        days.collect()
     }
 
     pub fn rows(&self) -> impl Iterator<Item = Past<'_>> {
@@ -189,8 +217,14 @@ impl Diary {
         let mut before = BTreeMap::new();
         move |snapshot| {
             before = seen(snapshot, &before);
-            self.day.lock().unwrap_or_else(PoisonError::into_inner).add(snapshot.wall_ms, 1, &before);
+            let mut day = self.day.lock().unwrap_or_else(PoisonError::into_inner);
+            day.add(snapshot.wall_ms, 1, &before);
+            day.measure(|id| line::now(snapshot, snapshot.state.policy.path(id)?).1);
         }
+    }
+
+    pub fn lines(&self) -> LineDays {
+        self.day.lock().unwrap_or_else(PoisonError::into_inner).lines()
     }
 
     pub fn today(&self, snapshot: &Snapshot) -> Today {
@@ -206,7 +240,9 @@ fn seen(snapshot: &Snapshot, before: &Rows) -> Rows {
     let one = |path: &Path| {
         let row = Row::Path(path.id.clone());
         let was_up = before.get(&row).is_some_and(|(seen, _)| *seen == Seen::Up);
-        let seen = match snapshot.plan.paths.get(&path.id).map(|it| (it.verdict, it.prospect, it.for_ms)) {
+        let judged = snapshot.plan.paths.get(&path.id);
+        let seen = match judged.map(|it| (it.verdict, it.prospect, it.for_ms)) {
+            Some((Verdict::Up, ..)) if judged.is_some_and(|it| it.grade == Grade::Bad) => Seen::Impaired,
             Some((Verdict::Up, _, for_ms)) if !was_up || for_ms >= EVERY_MS / 2 => Seen::Up,
             Some((Verdict::Down, ..)) => Seen::Down,
             Some((_, Prospect::Standby, _)) => Seen::Nothing,
@@ -229,7 +265,8 @@ pub fn of_traffic(snapshot: &Snapshot) -> Seen {
         None => Seen::Nothing,
         Some(Flow::Stopped) => Seen::Down,
         Some(Flow::Unknown) => Seen::Unsure,
-        Some(Flow::Impaired | Flow::Flows) => Seen::Up,
+        Some(Flow::Impaired) => Seen::Impaired,
+        Some(Flow::Flows) => Seen::Up,
     }
 }
 
@@ -284,6 +321,22 @@ mod tests {
         assert_eq!(seen(&day), [(0, Seen::Down, 7)], "the clock was corrected");
         day.add(at(10), 1, &one(Seen::Up, 7));
         assert_eq!(seen(&day), [(0, Seen::Up, 7)], "the clock was wrong");
+    }
+
+    #[test]
+    fn a_line_has_its_mean_and_its_worst_minute_for_the_time_in_which_it_was_measured() {
+        let of = |loss_permille, round_trip_us| Some(LineFigures { loss_permille, round_trip_us });
+        let mut day = Day::default();
+        let mut after = |minute: u64, figures| {
+            day.add(UnixMs(minute * MINUTE_MS), 1, &one(Seen::Up, 0));
+            day.measure(|_| figures);
+            day.lines().into_values().next().map(|it| (it.for_ms, it.mean, it.worst))
+        };
+        assert_eq!(after(0, None), None);
+        after(0, of(100, 10));
+        after(0, of(200, 10));
+        assert_eq!(after(5, of(0, 40)), Some((3_000, of(100, 20), of(150, 40))));
+        assert_eq!(after(1_440, None), Some((1_000, of(0, 40), of(0, 40))));
     }
 
     #[test]

@@ -16,6 +16,7 @@ pub mod day;
 mod exposition;
 pub mod health;
 mod limited;
+pub mod line;
 pub mod metrics;
 pub mod page;
 mod port;

@@ -5,6 +5,7 @@
 
 use super::exposition::{Exposition, flag, number};
 use super::health;
+use super::line::{self, LineDays};
 use arbiter_control::{BOUNDS_MS, Counters, Examined, Histogram, Snapshot, Stage};
 use arbiter_core::command::Mode;
 use arbiter_core::evidence::Verdict;
@@ -13,13 +14,21 @@ use arbiter_core::health::{Code, Urgency};
 use arbiter_core::majority::majority_of;
 use arbiter_core::report::{Carries, ReportedProbe};
 use arbiter_core::verdict::Judgement;
+use arbiter_proto::v1::{LineDay, LineFigures, LineGrade};
 use prometheus::proto::MetricType::{COUNTER, GAUGE, HISTOGRAM};
 use std::collections::{BTreeMap, BTreeSet};
+
+const GRADES: [(LineGrade, &str); 4] = [
+    (LineGrade::Good, "good"),
+    (LineGrade::OnProbation, "on-probation"),
+    (LineGrade::Bad, "bad"),
+    (LineGrade::Unknown, "unknown"),
+];
 
 const VERDICTS: [(Verdict, &str); 3] =
     [(Verdict::Up, "up"), (Verdict::Unknown, "unknown"), (Verdict::Down, "down")];
 
-/// All metrics in Prometheus' text format, except for the certificate.
+/// All metrics in Prometheus' text format, except for the certificate and the last 24 hours.
 pub fn write(snapshot: &Snapshot, lease_ms: u64) -> String {
     let mut text = Exposition::default();
     text.family("arbiter_build_info", GAUGE, "The running version, as a label; the value is always 1.")
@@ -28,6 +37,7 @@ pub fn write(snapshot: &Snapshot, lease_ms: u64) -> String {
     traffic(&mut text, snapshot);
     flows(&mut text, snapshot);
     verdicts(&mut text, snapshot);
+    lines(&mut text, snapshot);
     tunnels(&mut text, snapshot);
     alarms(&mut text, snapshot);
     probes(&mut text, snapshot);
@@ -43,6 +53,63 @@ pub fn certificate(days_left: Option<u64>) -> String {
         text.gauge("arbiter_certificate_days_left", help, number(days));
     }
     text.into_text()
+}
+
+/// The metrics of the last 24 hours.
+pub fn line_days(days: &LineDays) -> String {
+    let mut text = Exposition::default();
+    let mut family = |name, help, value: fn(&LineDay) -> Option<f64>| {
+        of_paths(&mut text, name, help, days.iter().map(|(id, day)| (id.as_str(), value(day))));
+    };
+    let help = "Time of the last 24 hours for which this node has measurements of a path.";
+    family("arbiter_path_measured_seconds", help, |day| Some(seconds(day.for_ms)));
+    let help = "Mean loss of a path in the last 24 hours.";
+    family("arbiter_path_mean_loss_ratio", help, |day| day.mean.map(loss));
+    let help = "Loss of a path in the worst minute of the last 24 hours.";
+    family("arbiter_path_worst_loss_ratio", help, |day| day.worst.map(loss));
+    let help = "Mean round trip of a path in the last 24 hours.";
+    family("arbiter_path_mean_rtt_seconds", help, |day| day.mean.map(round_trip));
+    let help = "Round trip of a path in the slowest minute of the last 24 hours.";
+    family("arbiter_path_worst_rtt_seconds", help, |day| day.worst.map(round_trip));
+    text.into_text()
+}
+
+fn lines(text: &mut Exposition, snapshot: &Snapshot) {
+    let paths = snapshot.state.policy.paths.iter();
+    let lines: Vec<_> = paths.map(|path| (path.id.as_str(), line::now(snapshot, path))).collect();
+    let help = "How good the line of a path is: 1 for its grade, 0 for the others.";
+    let mut family = text.family("arbiter_path_line", GAUGE, help);
+    for (id, (holds, _)) in &lines {
+        for (grade, word) in GRADES {
+            family.sample(&[("path", id), ("grade", word)], flag(grade == *holds));
+        }
+    }
+    let each =
+        |value: fn(LineFigures) -> f64| lines.iter().map(move |(id, (_, line))| (*id, line.map(value)));
+    let help = "Loss of a path, there and back; absent while nothing measures it.";
+    of_paths(text, "arbiter_path_loss_ratio", help, each(loss));
+    let help = "Smoothed round trip of a path; absent while nothing measures it.";
+    of_paths(text, "arbiter_path_rtt_seconds", help, each(round_trip));
+}
+
+fn of_paths<'a>(
+    text: &mut Exposition,
+    name: &'static str,
+    help: &str,
+    values: impl Iterator<Item = (&'a str, Option<f64>)>,
+) {
+    let mut family = text.family(name, GAUGE, help);
+    for (id, value) in values.filter_map(|(id, value)| Some((id, value?))) {
+        family.sample(&[("path", id)], value);
+    }
+}
+
+fn loss(line: LineFigures) -> f64 {
+    f64::from(line.loss_permille) / 1e3
+}
+
+fn round_trip(line: LineFigures) -> f64 {
+    number(line.round_trip_us) / 1e6
 }
 
 fn consensus(text: &mut Exposition, snapshot: &Snapshot, lease_ms: u64) {

@@ -113,7 +113,8 @@ async fn metrics(State(port): State<Arc<Port>>) -> Response {
     let written = port.metrics.get(async {
         let snapshot = port.snapshot().await?;
         let certificate = metrics::certificate(port.source.certificate_days_left());
-        Ok(Bytes::from(metrics::write(&snapshot, port.lease_ms) + &certificate))
+        let days = metrics::line_days(&port.source.line_days());
+        Ok(Bytes::from(metrics::write(&snapshot, port.lease_ms) + &days + &certificate))
     });
     answer(METRICS_TYPE, within(LOOP_LIMIT, written).await)
 }

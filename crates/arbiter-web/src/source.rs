@@ -1,6 +1,7 @@
 //! The data for the status port.
 
 use crate::day::Today;
+use crate::line::LineDays;
 use arbiter_control::Snapshot;
 use arbiter_proto::v1;
 use async_trait::async_trait;
@@ -25,6 +26,11 @@ pub trait Source: Send + Sync + 'static {
     /// The days until the node's certificate expires, if it has one.
     fn certificate_days_left(&self) -> Option<u64> {
         None
+    }
+
+    /// The loss and the round trips of the last 24 hours, as this node has seen them.
+    fn line_days(&self) -> LineDays {
+        LineDays::new()
     }
 
     /// The status pages of the other nodes, `host:port`, by their names.

@@ -204,7 +204,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     tasks.keep("notifications", parts, |(host, results, diary)| {
         arbiter_notify::run(host, results, diary.writer())
     });
-    let admin = Arc::new(AdminService::new(&local, examination, Arc::clone(&notifications)));
+    let admin = Arc::new(AdminService::new(&local, examination, Arc::clone(&notifications), diary.clone()));
     if let Some(http) = http {
         let (admin, control) = (Arc::clone(&admin), control.clone());
         let source =

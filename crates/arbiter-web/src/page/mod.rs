@@ -49,6 +49,7 @@ pub fn write(data: &PageData) -> String {
                     (links(other_pages))
                     (problems(status))
                     section.picture { h2 { "Now" } (picture::draw(&Picture::of(status))) (nodes(status)) }
+                    section { h2 { "Lines" } (tables::lines(status)) }
                     (timeline::draw(today))
                     section { h2 { "Details" } (tables::cluster(status)) (tables::all(status, events, wall)) }
                 }

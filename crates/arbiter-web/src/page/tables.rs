@@ -1,11 +1,14 @@
 //! The folded tables of the status page: the content of `arbiterctl status`, `members` and `probes`, and the last events.
 
-use super::html::{field, note, table};
+use super::html::{and_more, field, note, table};
 use arbiter_core::time::{HumanMs, UnixMs};
 use arbiter_proto::lists::{EVENTS, GATEWAYS, List, MEMBERS, PROBES};
 use arbiter_proto::words::{self, Span, Style, duration, or_dash};
 use arbiter_proto::{traffic, v1};
 use maud::{Markup, html};
+
+/// The most rows in the table of lines, which is never folded.
+const LINES_MAX: usize = 12;
 
 /// All tables. Each has links that open and close it, because the browser forgets what is open when the page renews itself. The addresses
 /// have no `#`: with one, the browser would not load the page again.
@@ -56,6 +59,24 @@ pub(super) fn cluster(status: &v1::StatusReply) -> Markup {
             (field("View", &words::view(&status.answered.clone().unwrap_or_default())))
         }
     }
+}
+
+/// The loss and the round trip of each path.
+pub(super) fn lines(status: &v1::StatusReply) -> Markup {
+    let row = |path: &&v1::PathStatus| {
+        [
+            Span::plain(&path.id),
+            words::grade(path),
+            words::figures(path.line),
+            words::figures(path.day.and_then(|day| day.mean)),
+            words::figures(path.day.and_then(|day| day.worst)),
+            duration(path.day.map(|day| day.for_ms)),
+        ]
+    };
+    let paths = words::worst_lines_first(&status.routes);
+    let rows: Vec<_> = paths.iter().take(LINES_MAX).map(row).collect();
+    let heads = ["Path", "Line", "Now", "Mean", "Worst minute", "Measured for"];
+    html! { (table(heads, &rows, "the policy has no path")) (and_more(paths.len(), LINES_MAX)) }
 }
 
 fn leadership(status: &v1::StatusReply) -> Vec<Span> {

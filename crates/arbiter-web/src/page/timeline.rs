@@ -46,7 +46,8 @@ pub(super) fn draw(today: &Today) -> Markup {
     let more = paths.len().saturating_sub(ROWS_MAX);
     if more > 0 {
         paths.sort_by_key(|it| {
-            (*it.row != Row::Traffic, std::cmp::Reverse(seconds(&it.minutes, |it| it.down_s)))
+            let troubles = (seconds(&it.minutes, |it| it.down_s), seconds(&it.minutes, |it| it.impaired_s));
+            (*it.row != Row::Traffic, std::cmp::Reverse(troubles))
         });
         paths.truncate(ROWS_MAX);
     }
@@ -87,24 +88,28 @@ fn seconds(minutes: &[Minute], of: impl Fn(&Minute) -> u16) -> u64 {
 }
 
 /// What happened to a row, in words.
-fn outages(row: &Row, down_s: u64, unsure_s: u64) -> String {
+fn outages(row: &Row, down_s: u64, unsure_s: u64, impaired_s: u64) -> String {
     let time = |s: u64| if s < 60 { format!("{s}s") } else { HumanMs(s * 1_000).to_string() };
+    let impaired = format!("{} {}", time(impaired_s), if *row == Row::Traffic { "impaired" } else { "bad" });
+    let end = if impaired_s == 0 { " in total".to_owned() } else { format!(", {impaired}") };
     match (down_s, unsure_s) {
+        (0, ..=MOMENTS_S) if impaired_s > 0 => format!("{impaired} in total"),
         (0, 0) => "no outage".to_owned(),
         (0, ..=MOMENTS_S) => "unknown for moments".to_owned(),
-        (0, _) => format!("{} unknown in total", time(unsure_s)),
-        _ if *row == Row::Traffic => format!("{} stopped in total", time(down_s)),
-        _ => format!("{} down in total", time(down_s)),
+        (0, _) => format!("{} unknown{end}", time(unsure_s)),
+        _ if *row == Row::Traffic => format!("{} stopped{end}", time(down_s)),
+        _ => format!("{} down{end}", time(down_s)),
     }
 }
 
 fn outages_of_day(past: &Past<'_>) -> String {
-    outages(past.row, seconds(&past.minutes, |it| it.down_s), seconds(&past.minutes, |it| it.unsure_s))
+    let sum = |of: fn(&Minute) -> u16| seconds(&past.minutes, of);
+    outages(past.row, sum(|it| it.down_s), sum(|it| it.unsure_s), sum(|it| it.impaired_s))
 }
 
 fn outages_of_last_minutes(past: &Past<'_>) -> String {
     let count = |seen| past.seconds.iter().filter(|it| **it == seen).count() as u64;
-    outages(past.row, count(Seen::Down), count(Seen::Unsure))
+    outages(past.row, count(Seen::Down), count(Seen::Unsure), count(Seen::Impaired))
 }
 
 fn moves(moves: &[Moved]) -> Markup {
@@ -227,6 +232,7 @@ impl Layout {
             let (class, y, height) = match same[0] {
                 Seen::Nothing => return None,
                 Seen::Up => ("up", 4, 4),
+                Seen::Impaired => ("impaired", 3, 6),
                 Seen::Unsure => ("unsure", 2, 8),
                 Seen::Down => ("down", 0, 12),
             };

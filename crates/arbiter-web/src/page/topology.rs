@@ -32,7 +32,9 @@ pub(super) enum Line {
     /// It works, but carries nothing.
     Idle,
     Detour,
-    /// Nobody knows whether it works.
+    /// It carries traffic, but badly.
+    Impaired,
+    /// Nobody knows whether it works, or routes avoid it.
     Unseen,
     Broken,
 }
@@ -43,6 +45,7 @@ impl Line {
             Self::Flows => "flows",
             Self::Idle => "idle",
             Self::Detour => "detour",
+            Self::Impaired => "impaired",
             Self::Unseen => "unseen",
             Self::Broken => "broken",
         }
@@ -51,7 +54,8 @@ impl Line {
     const fn of(seen: Seen<'_>) -> Self {
         match seen.flow {
             Flow::Impaired if seen.is_detour => Self::Detour,
-            Flow::Impaired | Flow::Flows => Self::Flows,
+            Flow::Impaired => Self::Impaired,
+            Flow::Flows => Self::Flows,
             Flow::Unknown => Self::Unseen,
             Flow::Stopped => Self::Broken,
         }
@@ -127,7 +131,7 @@ impl Picture {
         let carries_for = |place: usize| {
             let mut own =
                 sites.tunnels.iter().zip(&tunnel_lines).filter(|(tunnel, _)| tunnel.gateway == place);
-            own.any(|(_, line)| *line == Line::Flows)
+            own.any(|(_, line)| matches!(line, Line::Flows | Line::Impaired))
         };
         let gateways = sites.gateways.iter().enumerate();
         let gateways = gateways.map(|(place, name)| gateway(status, name, carries_for(place))).collect();
@@ -247,9 +251,15 @@ impl Tunnel<'_> {
         self.paths.iter().filter(|path| read_verdict(path.verdict) == Verdict::Down).count()
     }
 
+    fn bad(&self) -> usize {
+        self.paths.iter().filter(|path| path.grade() == v1::LineGrade::Bad).count()
+    }
+
     fn line(&self, carries: bool) -> Line {
         let up = self.paths.iter().any(|path| read_verdict(path.verdict) == Verdict::Up);
         match (up, carries) {
+            (true, true) if self.bad() > 0 => Line::Impaired,
+            (true, false) if self.bad() > 0 => Line::Unseen,
             (true, true) => Line::Flows,
             (true, false) => Line::Idle,
             _ if self.down() > 0 => Line::Broken,
@@ -269,12 +279,20 @@ impl Tunnel<'_> {
                     Verdict::Down => format!("down for {since}"),
                     Verdict::Unknown => format!("unknown for {since}"),
                 };
-                (path.id.clone(), std::iter::once(note).chain(carries(path)).collect())
+                let flaw = match path.grade() {
+                    v1::LineGrade::Bad => Some("bad line".to_owned()),
+                    v1::LineGrade::OnProbation => Some("on probation".to_owned()),
+                    v1::LineGrade::Good | v1::LineGrade::Unknown => None,
+                };
+                // Such a line is not called ready.
+                let note = (flaw.is_none() || routes > 0).then_some(note);
+                (path.id.clone(), flaw.into_iter().chain(note).chain(carries(path)).collect())
             }
             _ => {
                 let down = self.down();
                 let note = if down == 0 { used } else { format!("{down} down, {used}") };
-                (counted(self.paths.len(), "tunnel"), vec![note])
+                let bad = (self.bad() > 0).then(|| counted(self.bad(), "bad line"));
+                (counted(self.paths.len(), "tunnel"), bad.into_iter().chain([note]).collect())
             }
         };
         LabelledBox { name, notes, line: self.line(routes > 0) }
@@ -315,6 +333,7 @@ fn subnet(routes: &[&v1::RouteStatus], line: Line) -> LabelledBox {
         Line::Broken => Some("no traffic".to_owned()),
         Line::Unseen => Some("traffic unknown".to_owned()),
         Line::Detour => Some("over a detour".to_owned()),
+        Line::Impaired => Some("impaired".to_owned()),
         Line::Flows | Line::Idle => None,
     });
     LabelledBox { name, notes, line }

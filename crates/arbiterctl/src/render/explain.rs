@@ -2,7 +2,7 @@
 //! each node reports.
 
 use super::page::{Page, Span, Style};
-use super::status::{by_hand, problems};
+use super::status::{by_hand, path_lines, problems};
 use super::{Readable, elapsed_since, view_footer};
 use arbiter_core::flow::Flow;
 use arbiter_core::time::{HumanMs, Utc};
@@ -11,7 +11,7 @@ use arbiter_proto::problems::explained;
 use arbiter_proto::v1::{
     Answered, Event, ExplainedGateway, ExplainedPath, ExplainedRoute, PathStatus, RouteStatus,
 };
-use arbiter_proto::words::{note, observed, or_dash, resource, verdict};
+use arbiter_proto::words::{line, note, observed, or_dash, path_state, resource, verdict};
 
 /// So many reasons are shown; the wide page has all.
 const REASONS: usize = 3;
@@ -81,8 +81,9 @@ fn answer_for_path(
     let (mut page, path) = (Page::default(), &view.path.clone().unwrap_or_default());
     let over = if path.gateway.is_empty() { &path.target } else { &path.gateway };
     let (name, lasts) = (format!("{} (over {over}) is ", path.id), format!(" for {}", HumanMs(path.for_ms)));
-    page.field("PATH", [Span::plain(name), verdict(path.verdict), Span::plain(lasts)]);
+    page.field("PATH", [Span::plain(name), path_state(path), Span::plain(lasts)]);
     lines(&mut page, "BECAUSE", &path.reasons, most);
+    page.field("LINE", line(path));
     let place = |route: &RouteStatus| {
         let next = if route.next.is_empty() { String::new() } else { format!("; {}", route.next) };
         format!("{} {}: {}{next}", route.id, position(route), flow(route).text)
@@ -147,6 +148,7 @@ fn answer(page: &mut Page, route: &RouteStatus, reasons: usize) {
     };
     page.field("NEXT", [Span::plain(next)]);
     by_hand(page, std::slice::from_ref(route));
+    path_lines(page, std::slice::from_ref(route), reasons);
 }
 
 fn flow(route: &RouteStatus) -> Span {
@@ -259,7 +261,7 @@ fn describe(page: &mut Page, path: &PathStatus, route: &RouteStatus) {
     if route.committed == path.id {
         text.push_str("; committed");
     }
-    page.line([Span::plain(format!("  {} is ", path.id)), verdict(path.verdict), Span::plain(text)]);
+    page.line([Span::plain(format!("  {} is ", path.id)), path_state(path), Span::plain(text)]);
     for reason in &path.reasons {
         page.line([Span::plain(format!("      {reason}"))]);
     }

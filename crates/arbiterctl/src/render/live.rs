@@ -121,7 +121,7 @@ fn path_list(page: &mut Page, status: &StatusReply, share: usize) {
     for (path, carries) in paths.iter().take(shown) {
         table.row([
             Span::plain(&path.id),
-            verdict(path.verdict),
+            words::path_state(path),
             Span::plain(HumanMs(path.for_ms).to_string()),
             Span::plain(carries.to_string()),
             or_dash(words::carries(path).join("  ")),

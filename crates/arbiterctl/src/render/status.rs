@@ -17,6 +17,9 @@ use arbiter_proto::words::{self, duration, or_dash, right, urgency_style};
 /// So many commands are shown; the rest is counted.
 const COMMANDS: usize = 3;
 
+/// The lines of so many paths are shown; the wide page has all.
+const LINES: usize = 3;
+
 impl Readable for StatusReply {
     fn page(&self) -> Page {
         lay_out(self, false)
@@ -32,6 +35,7 @@ fn lay_out(status: &StatusReply, wide: bool) -> Page {
     let mut page = Page::default();
     story(&mut page, status);
     traffic(&mut page, status);
+    path_lines(&mut page, &status.routes, if wide { usize::MAX } else { LINES });
     problems(&mut page, &explained(&status.problems, &status.alarms));
     by_hand(&mut page, &status.routes);
     page.blank();
@@ -74,6 +78,17 @@ fn traffic(page: &mut Page, status: &StatusReply) {
     let carried = words::traffic(&status.routes);
     if !carried.is_empty() {
         page.field("CARRIED", [Span::plain(carried)]);
+    }
+}
+
+/// The loss and the round trip of each path. Of more than `most`, the rest is counted.
+pub(super) fn path_lines(page: &mut Page, routes: &[RouteStatus], most: usize) {
+    let paths = words::worst_lines_first(routes);
+    for (number, path) in paths.iter().take(most).enumerate() {
+        page.field(if number == 0 { "LINES" } else { "" }, words::line(path));
+    }
+    if paths.len() > most {
+        page.field("", [Span::new(Style::Faint, format!("… and {} more: `-o wide`", paths.len() - most))]);
     }
 }
 

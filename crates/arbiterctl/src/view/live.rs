@@ -34,7 +34,9 @@ pub fn fingerprint(view: &Watch) -> String {
     for route in &status.routes {
         words.push(format!("{} {} {} {}", route.id, route.right, route.committed, route.observed));
     }
-    words.extend(paths(&status).iter().map(|(path, _)| format!("{} {}", path.id, path.verdict)));
+    words.extend(
+        paths(&status).iter().map(|(path, _)| format!("{} {} {}", path.id, path.verdict, path.grade)),
+    );
     for gateway in &status.gateways {
         let waits = gateway.restart.as_ref().map(|asked| &asked.waits_for);
         let (state, drained) = (&gateway.state, &gateway.drained);

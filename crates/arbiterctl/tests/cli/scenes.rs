@@ -4,8 +4,9 @@ use arbiter_core::health::Code;
 use arbiter_core::ids::{NodeId, RouteId};
 use arbiter_core::policy::{Gateway, Policy, Probe};
 use arbiter_proto::v1::{
-    Alarm, Answered, Ending, Event, ExplainReply, GatewayStatus, HistoryReply, MemberStatus, MoveStages,
-    PathStatus, Pause, ProbeStatus, Problem, RouteStatus, StatusReply, UnsettledIntent, Verdict,
+    Alarm, Answered, Ending, Event, ExplainReply, GatewayStatus, HistoryReply, LineDay, LineFigures,
+    LineGrade, MemberStatus, MoveStages, PathStatus, Pause, ProbeStatus, Problem, RouteStatus, StatusReply,
+    UnsettledIntent, Verdict,
 };
 use std::path::Path;
 use std::sync::LazyLock;
@@ -46,11 +47,7 @@ fn stale(by: &str, because: &str) -> Option<Answered> {
 }
 
 fn path(number: u64, verdict: Verdict, for_ms: u64) -> PathStatus {
-    let word = match verdict {
-        Verdict::Up => "Up",
-        Verdict::Down => "Down",
-        Verdict::Unknown => "Unknown",
-    };
+    let of = |loss_permille, ms: u64| Some(LineFigures { loss_permille, round_trip_us: ms * 1_000 });
     PathStatus {
         standby: false,
         id: format!("tunnel-{number}"),
@@ -58,9 +55,12 @@ fn path(number: u64, verdict: Verdict, for_ms: u64) -> PathStatus {
         target: gateway_of(number).interface.clone(),
         verdict: verdict.into(),
         for_ms,
-        reasons: vec![format!("strongswan-{number} says that its probe tunnel-{number} is {word}")],
+        reasons: vec![format!("strongswan-{number} says that its probe tunnel-{number} is {verdict:?}")],
         received_per_s: (verdict == Verdict::Up).then_some(4_100_000),
         sent_per_s: (verdict == Verdict::Up).then_some(830_000 * number),
+        grade: if verdict == Verdict::Up { LineGrade::Good } else { LineGrade::Unknown }.into(),
+        line: of(0, 12).filter(|_| verdict == Verdict::Up),
+        day: Some(LineDay { for_ms: 7_800_000, mean: of(1, 12), worst: of(20, 31) }),
     }
 }
 

@@ -5,15 +5,17 @@ use arbiter_control::Snapshot;
 use arbiter_core::health::{self, Alarm};
 use arbiter_core::problems::{self, Problem};
 use arbiter_proto::v1;
+use arbiter_web::line::LineDays;
 use tonic::Status;
 
 /// Explains the route of that name, else the gateway, else the path. An EC2 id also works if only one item has it.
 pub(super) fn reply(
     snapshot: &Snapshot,
+    days: &LineDays,
     answered: v1::Answered,
     asked: &str,
 ) -> Result<v1::ExplainReply, Status> {
-    let whole = status::reply(snapshot, answered.clone());
+    let whole = status::reply(snapshot, days, answered.clone());
     let name = &*name_of(&whole, asked);
     let route = whole.routes.iter().find(|route| route.id == name).cloned();
     let gateway = whole.gateways.iter().find(|gateway| gateway.id == name && route.is_none()).cloned();

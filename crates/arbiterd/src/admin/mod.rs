@@ -34,6 +34,7 @@ use arbiter_proto::v1::admin_server::Admin;
 use arbiter_proto::v1::operate_request::Operation as Wire;
 use arbiter_proto::v1::preview_request::Change;
 use arbiter_raft::{NotConfirmed, RaftNode, Standing};
+use arbiter_web::day::Diary;
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::{Code, Request, Response, Status};
@@ -55,6 +56,7 @@ pub(crate) struct AdminService {
     own_alarms: OwnAlarms,
     examination: Arc<Examination>,
     notifications: Arc<Notifications>,
+    diary: Diary,
     /// Reads the policies that operators apply.
     changes: LongWork,
     previews: LongWork,
@@ -66,6 +68,7 @@ impl AdminService {
         local: &LocalConfig,
         examination: Arc<Examination>,
         notifications: Arc<Notifications>,
+        diary: Diary,
     ) -> Self {
         Self {
             me: local.name.clone(),
@@ -75,6 +78,7 @@ impl AdminService {
             own_alarms: notifications.own_alarms.clone(),
             examination,
             notifications,
+            diary,
             changes: LongWork::new(),
             previews: LongWork::new(),
         }
@@ -222,7 +226,7 @@ impl Admin for AdminService {
             }
         }
         let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
-        Ok(Response::new(status::reply(&snapshot, answered)))
+        Ok(Response::new(status::reply(&snapshot, &self.diary.lines(), answered)))
     }
 
     async fn history(
@@ -264,7 +268,7 @@ impl Admin for AdminService {
             }
         }
         let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
-        Ok(Response::new(explain::reply(&snapshot, answered, &request.route)?))
+        Ok(Response::new(explain::reply(&snapshot, &self.diary.lines(), answered, &request.route)?))
     }
 
     async fn operate(

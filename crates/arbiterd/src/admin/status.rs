@@ -18,15 +18,17 @@ use arbiter_core::verdict::Prospect;
 use arbiter_ec2::move_command;
 use arbiter_proto::report::{ending, verdict};
 use arbiter_proto::v1;
+use arbiter_web::line::{self, LineDays};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) fn reply(snapshot: &Snapshot, answered: v1::Answered) -> v1::StatusReply {
+pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered) -> v1::StatusReply {
     let state = &snapshot.state;
     let policy = &state.policy;
     let heard = snapshot.working_voters().len();
     let voters = snapshot.view.voters.len();
     let mut routes: Vec<_> = policy.routes.iter().collect();
     routes.sort_by(|a, b| (a.importance, &a.id).cmp(&(b.importance, &b.id)));
+    let paths = policy.paths.iter().map(|path| (&path.id, path_status(snapshot, days, path))).collect();
     v1::StatusReply {
         answered: Some(answered),
         cluster: policy.cluster.clone(),
@@ -41,7 +43,7 @@ pub(crate) fn reply(snapshot: &Snapshot, answered: v1::Answered) -> v1::StatusRe
         quorum: count(majority_of(voters)),
         mode: state.overrides.mode.word().to_owned(),
         pause: state.overrides.pause.as_ref().map(|pause| pauses::to_wire(pause, log_now(snapshot))),
-        routes: routes.into_iter().map(|route| route_status(snapshot, route)).collect(),
+        routes: routes.into_iter().map(|route| route_status(snapshot, &paths, route)).collect(),
         gateways: policy.gateways.iter().map(|gateway| gateway_status(snapshot, gateway)).collect(),
         members: members(snapshot).map(|node| member_status(snapshot, node)).collect(),
         probes: probes(snapshot),
@@ -76,7 +78,11 @@ fn log_now(snapshot: &Snapshot) -> LogMs {
     snapshot.state.log_now()
 }
 
-fn route_status(snapshot: &Snapshot, route: &Route) -> v1::RouteStatus {
+fn route_status(
+    snapshot: &Snapshot,
+    paths: &BTreeMap<&PathId, v1::PathStatus>,
+    route: &Route,
+) -> v1::RouteStatus {
     let state = &snapshot.state;
     let policy = &state.policy;
     let empty =
@@ -104,12 +110,7 @@ fn route_status(snapshot: &Snapshot, route: &Route) -> v1::RouteStatus {
         since_wall_ms: assignment.map_or(0, |assignment| assignment.wall_ms.0),
         cause: assignment.and_then(|a| a.cause).map(|cause| cause.to_string()).unwrap_or_default(),
         why: view.why.clone(),
-        paths: route
-            .paths
-            .iter()
-            .filter_map(|id| policy.path(id))
-            .map(|path| path_status(snapshot, path))
-            .collect(),
+        paths: route.paths.iter().filter_map(|id| paths.get(id).cloned()).collect(),
         overrides: [("pinned", pinned, &pin_reason), ("switched", switched, &switchover_reason)]
             .into_iter()
             .filter_map(|(how, path, reason)| {
@@ -136,9 +137,10 @@ fn route_status(snapshot: &Snapshot, route: &Route) -> v1::RouteStatus {
     }
 }
 
-fn path_status(snapshot: &Snapshot, path: &Path) -> v1::PathStatus {
+fn path_status(snapshot: &Snapshot, days: &LineDays, path: &Path) -> v1::PathStatus {
     let judgement = snapshot.plan.paths.get(&path.id);
     let carries = snapshot.carries(path);
+    let (grade, line) = line::now(snapshot, path);
     v1::PathStatus {
         id: path.id.0.clone(),
         gateway: path.gateway.as_ref().map(|gateway| gateway.0.clone()).unwrap_or_default(),
@@ -149,6 +151,9 @@ fn path_status(snapshot: &Snapshot, path: &Path) -> v1::PathStatus {
         received_per_s: carries.map(|carries| carries.received),
         sent_per_s: carries.map(|carries| carries.sent),
         standby: stands_by(snapshot, path),
+        grade: grade.into(),
+        line,
+        day: days.get(&path.id).copied(),
     }
 }
 

@@ -8,6 +8,7 @@ use arbiter_core::evidence::{Evidence, NodeFacts, ProbeFact, Verdict};
 use arbiter_core::flow::{Flows, Watch};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{ClusterId, Epoch, Incarnation, IntentId, LogIndex, NodeId, PathId, RouteId, Term};
+use arbiter_core::line::Line;
 use arbiter_core::plan::{Lack, plan};
 use arbiter_core::policy::{Policy, Route};
 use arbiter_core::report::{LogEnd, Report, ReportedProbe};
@@ -15,6 +16,7 @@ use arbiter_core::state::ClusterState;
 use arbiter_core::time::{LogMs, MonoMs, UnixMs};
 use arbiter_proto::v1;
 use arbiter_reference::LONG_MS;
+use arbiter_web::day::Diary;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -65,6 +67,7 @@ pub(super) fn reports(policy: &Policy) -> Vec<(Report, Option<u64>)> {
             last_rtt_us: Some(round_us),
             loss_permille: 0,
             answered_age_ms: Some(40),
+            line: Some(Line { round_trip_us: 1_200, ..Line::default() }),
             ..ReportedProbe::default()
         };
         let own = policy.probes.iter().filter(|probe| probe.observers.contains(&node));
@@ -83,8 +86,12 @@ pub(super) fn reports(policy: &Policy) -> Vec<(Report, Option<u64>)> {
 
 pub(super) fn evidence(policy: &Policy, reports: &[(Report, Option<u64>)]) -> Evidence {
     let facts = |(report, age_ms): &(Report, Option<u64>)| {
-        let probe =
-            |(id, probe): (&_, &ReportedProbe)| (Clone::clone(id), ProbeFact::new(probe.state, probe.for_ms));
+        let probe = |(id, probe): (&_, &ReportedProbe)| {
+            (
+                Clone::clone(id),
+                ProbeFact { line: probe.line.clone(), ..ProbeFact::new(probe.state, probe.for_ms) },
+            )
+        };
         let probes = report.probes.iter().map(probe).collect();
         (report.node, NodeFacts { age_ms: *age_ms, heard_for_ms: LONG_MS, ending: report.ending, probes })
     };
@@ -207,6 +214,23 @@ pub(crate) fn trouble() -> Snapshot {
     snapshot
 }
 
+/// Everything is `Up`, and this is the line of tunnel 1.
+pub(super) fn with_line(line: Option<&Line>) -> Snapshot {
+    let policy = policy();
+    let mut reports = reports(&policy);
+    for probe in reports.iter_mut().filter_map(|(report, _)| report.probes.get_mut(&"tunnel-1".into())) {
+        probe.line = line.cloned();
+    }
+    snapshot_of(state(&policy), reports)
+}
+
+/// That of a node which has seen this for half a minute.
+pub(super) fn diary(snapshot: &Snapshot) -> Diary {
+    let diary = Diary::default();
+    std::iter::repeat_n(snapshot, 30).for_each(diary.clone().writer());
+    diary
+}
+
 /// A node without a cluster.
 pub(super) fn nothing() -> Snapshot {
     let mut snapshot = snapshot_of(ClusterState::default(), vec![]);
@@ -228,5 +252,5 @@ pub(super) fn replies(snapshot: &Snapshot) -> (v1::StatusReply, Vec<v1::Event>) 
         applied: snapshot.state.applied.index.0,
     };
     let events = crate::admin::events::newest(&snapshot.state, 0, 30, "");
-    (crate::admin::status::reply(snapshot, answered), events)
+    (crate::admin::status::reply(snapshot, &diary(snapshot).lines(), answered), events)
 }

@@ -17,6 +17,7 @@ use arbiter_control::{Control, Snapshot};
 use arbiter_proto::v1;
 use arbiter_proto::v1::admin_server::Admin;
 use arbiter_web::day::{Diary, Today};
+use arbiter_web::line::LineDays;
 use arbiter_web::{Bounds, Source};
 use async_trait::async_trait;
 use std::collections::BTreeMap;
@@ -66,6 +67,10 @@ impl Source for NodeSource {
 
     fn certificate_days_left(&self) -> Option<u64> {
         self.own_alarms.trust.days_left()
+    }
+
+    fn line_days(&self) -> LineDays {
+        self.diary.lines()
     }
 
     fn other_pages(&self) -> BTreeMap<String, String> {

@@ -8,6 +8,7 @@ use arbiter_core::doctor::Finding;
 use arbiter_core::follow::{FollowedRoute, Preference};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{Epoch, LogIndex, NodeId};
+use arbiter_core::line::{Line, Spell};
 use arbiter_core::report::{Report, ReportedProbe};
 use arbiter_proto::story::Story;
 use arbiter_proto::v1;
@@ -39,6 +40,10 @@ fn page_of(snapshot: &Snapshot) -> String {
     page::write(&data(snapshot))
 }
 
+fn metrics_of(snapshot: &Snapshot) -> String {
+    metrics::write(snapshot, LEASE_MS) + &metrics::line_days(&canned::diary(snapshot).lines())
+}
+
 /// The golden files must not depend on the version.
 fn without_version(text: &str) -> String {
     text.replace(env!("CARGO_PKG_VERSION"), "VERSION")
@@ -46,8 +51,8 @@ fn without_version(text: &str) -> String {
 
 #[test]
 fn metrics_equal_the_golden_files() {
-    golden("metrics-well.txt", &without_version(&metrics::write(&canned::well(), LEASE_MS)));
-    golden("metrics-trouble.txt", &without_version(&metrics::write(&canned::trouble(), LEASE_MS)));
+    golden("metrics-well.txt", &without_version(&metrics_of(&canned::well())));
+    golden("metrics-trouble.txt", &without_version(&metrics_of(&canned::trouble())));
 }
 
 #[test]
@@ -136,7 +141,7 @@ fn checked(promtool: &Path, text: &str) -> Result<(), String> {
 fn promtool_finds_nothing_wrong() {
     let promtool = promtool();
     for snapshot in [canned::well(), canned::trouble(), canned::nothing()] {
-        checked(&promtool, &metrics::write(&snapshot, LEASE_MS)).unwrap_or_else(|said| panic!("{said}"));
+        checked(&promtool, &metrics_of(&snapshot)).unwrap_or_else(|said| panic!("{said}"));
     }
     // Make sure that it finds errors.
     let text = metrics::write(&canned::well(), LEASE_MS).replace("arbiter_calls_total", "arbiter_calls");
@@ -332,4 +337,35 @@ fn only_an_acknowledged_leader_with_an_epoch_is_the_leader() {
     assert!(!judged(|snapshot| snapshot.view.quorum_acked_ms = Some(LEASE_MS + 1)), "without a majority");
     assert!(!judged(|snapshot| snapshot.view.quorum_acked_ms = None));
     assert!(!judged(|snapshot| snapshot.view.role = Role::Follower), "no longer the leader");
+}
+
+#[test]
+fn a_bad_line_looks_well_nowhere() {
+    let lossy = Some(Spell::default());
+    let line = Line { loss_permille: 360, round_trip_us: 12_000, lossy, times_bad: 1, ..Line::default() };
+    let snapshot = canned::with_line(Some(&line));
+    let today = canned::diary(&snapshot).today(&snapshot);
+    let shown = page::write(&PageData { today, ..data(&snapshot) }) + &metrics_of(&snapshot);
+    for expected in [
+        "<title>IMPAIRED",
+        "banner warn",
+        "The line of tunnel-1 is bad.",
+        "<g class=\"impaired\"><title>tunnel-1, bad line",
+        "<rect class=\"impaired\"",
+        "tunnel-1: 30s bad in total",
+        "36% loss, 12ms",
+        "arbiter_path_line{path=\"tunnel-1\",grade=\"bad\"} 1",
+        "arbiter_path_worst_loss_ratio{path=\"tunnel-1\"} 0.36",
+    ] {
+        assert!(shown.contains(expected), "{expected}");
+    }
+    assert!(page_of(&canned::with_line(Some(&Line { lossy: None, ..line }))).contains("on probation"));
+}
+
+#[test]
+fn a_line_that_nothing_measures_has_no_figures() {
+    let snapshot = canned::with_line(None);
+    let path = &data(&snapshot).status.routes[0].paths[0];
+    assert_eq!((path.grade(), path.line, path.day), (v1::LineGrade::Unknown, None, None));
+    assert!(!metrics_of(&snapshot).contains("{path=\"tunnel-1\"}"));
 }

@@ -11,6 +11,8 @@ static RULES: LazyLock<Vec<(Regex, &'static str)>> = LazyLock::new(|| {
     let rules = [
         // Depends on time: whether the leader has examined the nodes yet.
         (r"EXAMINED .*\n", ""),
+        // Depends on chance: the loss, the round trip, and whether a node has measured them yet.
+        (r"(?m)^LINES? .*\n( {11}.*\n)*", ""),
         // Depends on time: whether the connection to a dead node has failed yet.
         (r"; reports to it fail: [^)\n]*", ""),
         (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\dZ", "WHEN"),
@@ -66,9 +68,10 @@ mod tests {
 
     #[test]
     fn what_differs_is_replaced_and_what_matters_stays() {
-        assert_eq!(RULES.len(), 12, "every pattern is valid");
+        assert_eq!(RULES.len(), 13, "every pattern is valid");
         for (page, expected) in [
             ("FOR    EC2\n2m11s  eni-2d75e606\n", "FOR  EC2\nTIME  eni-2d75e606\n"),
+            ("LINES      a 0.4% loss, 1.2ms\n           b unknown\nPROBLEMS   none\n", "PROBLEMS  none\n"),
             ("called at +12ms: under way", "called at +TIME: under way"),
             ("LAST CALL  17.4 private-1: tunnel-1", "LAST CALL N private-1: tunnel-1"),
             ("nobody knows yet (17.4, for 118ms)", "nobody knows yet (N, for TIME)"),
