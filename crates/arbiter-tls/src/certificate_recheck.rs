@@ -7,15 +7,17 @@ use crate::credentials::Credentials;
 use crate::peer::Peer;
 use crate::refusal::{RefusalReason, Refused};
 use crate::verify;
+use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use std::fmt;
 use std::io;
 use std::pin::Pin;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::{Instant, Sleep};
 
-/// How often a certificate is verified again. Each time takes two signature checks, a fifth of a millisecond.
+/// How soon a certificate is verified again after the files have changed. That takes two signature checks, a fifth of a millisecond.
 const RECHECK_EVERY: Duration = Duration::from_secs(5);
 
 /// The other side's certificate, and when it is verified next.
@@ -24,6 +26,8 @@ pub(crate) struct CertificateRecheck {
     peer: Peer,
     chain: Vec<CertificateDer<'static>>,
     at: UnixTime,
+    /// The authorities that it was last verified with. Nothing else can change the result.
+    verified_by: Weak<RootCertStore>,
     /// When the certificate expires.
     ends: Instant,
     next: Pin<Box<Sleep>>,
@@ -49,7 +53,7 @@ impl CertificateRecheck {
         let valid_for = Duration::from_secs((last_second + 1).saturating_sub(at.as_secs()));
         let ends = now.checked_add(valid_for).unwrap_or(now);
         let next = Box::pin(tokio::time::sleep_until(ends.min(now + RECHECK_EVERY)));
-        Self { credentials, peer, chain, at, ends, next }
+        Self { credentials, peer, chain, at, verified_by: Weak::new(), ends, next }
     }
 
     /// Returns an error when the connection must end, and logs why. Wakes the task when the next check is due.
@@ -67,7 +71,11 @@ impl CertificateRecheck {
                 let claims = self.chain.first().and_then(|first| verify::identity(first).ok());
                 return Err(Refused { claims, why: RefusalReason::Expired { seconds_ago: 0 } });
             }
-            self.credentials.verify(&self.peer, &self.chain, self.at)?;
+            let roots = Arc::downgrade(&self.credentials.roots());
+            if !roots.ptr_eq(&self.verified_by) {
+                self.credentials.verify(&self.peer, &self.chain, self.at)?;
+                self.verified_by = roots;
+            }
             self.next.as_mut().reset(self.ends.min(now + RECHECK_EVERY));
         }
         Ok(())

@@ -165,6 +165,11 @@ impl Credentials {
         }
     }
 
+    /// The authorities. They are a new value after each change of the files.
+    pub(crate) fn roots(&self) -> Arc<rustls::RootCertStore> {
+        Arc::clone(&self.current().material.roots)
+    }
+
     /// Reads the files again. Returns whether they have changed; new connections use the new files from now on.
     ///
     /// # Errors

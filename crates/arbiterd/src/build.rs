@@ -30,7 +30,7 @@ use crate::own_alarms::OwnAlarms;
 use crate::peer_addresses::PeerAddresses;
 use crate::policy_file::{self, PolicyFile};
 use crate::port;
-use crate::reports::{ReportSender, ReportService, SendErrors};
+use crate::reports::{PARCEL_BYTES, ReportSender, ReportService, SendErrors};
 use crate::rights::Authorization;
 use crate::selected_tables::SelectedTables;
 use crate::shutdown::Signals;
@@ -56,6 +56,7 @@ use arbiter_proto::v1::admin_server::AdminServer;
 use arbiter_proto::v1::assignments_server::AssignmentsServer;
 use arbiter_proto::v1::hand_server::HandServer;
 use arbiter_proto::v1::notify_server::NotifyServer;
+use arbiter_proto::v1::report_deltas_server::ReportDeltasServer;
 use arbiter_proto::v1::reports_server::ReportsServer;
 use arbiter_raft::{MemberSettings, RaftNode};
 use arbiter_web::day::Diary;
@@ -74,9 +75,6 @@ const STREAMS_PER_CONNECTION: u32 = 64;
 /// How much of the requests on one connection may arrive before it is read. That is more than two streams can use, so a large request that
 /// waits does not hold up the others on its connection.
 const CONNECTION_WINDOW_BYTES: u32 = 4 * 1024 * 1024;
-
-/// The largest parcel in bytes: nine reports with five thousand probes each have about as much.
-const PARCEL_BYTES: usize = 4 * 1024 * 1024;
 
 /// The server detects a peer that disappeared after both times together.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(2);
@@ -224,6 +222,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         .max_concurrent_streams(STREAMS_PER_CONNECTION)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .add_service(raft.service())
+        .add_service(ReportDeltasServer::new(reports.clone()).max_decoding_message_size(PARCEL_BYTES))
         .add_service(ReportsServer::new(reports).max_decoding_message_size(PARCEL_BYTES))
         .add_service(AssignmentsServer::new(assignments))
         .add_service(NotifyServer::from_arc(notifications).max_decoding_message_size(PARCEL_BYTES))
@@ -308,12 +307,15 @@ impl Node {
     /// # Errors
     /// The node ended without a signal.
     pub(crate) async fn until_ended(mut self, mut signals: Signals) -> anyhow::Result<()> {
+        // In a task, because it looks at each new view of Raft. Here, every heartbeat would wake the main thread for that.
+        let raft = self.raft.clone();
+        let mut raft_fails = tokio::spawn(async move { raft.fatal().await });
         let result = tokio::select! {
             reason = signals.reason(|| self.leaving.host_ends_soon()) => {
                 self.leaving.prepare(reason).await;
                 Ok(())
             }
-            fatal = self.raft.fatal() => Err(fatal_error(&fatal)),
+            fatal = &mut raft_fails => Err(fatal_error(&fatal.unwrap_or_else(|died| died.to_string()))),
             // The loop ends when Raft ends, sometimes a moment before Raft's error is known.
             ended = &mut self.control_loop => Err(match tokio::time::timeout(FATAL_TIMEOUT, self.raft.fatal()).await {
                 Ok(fatal) => fatal_error(&fatal),
@@ -322,6 +324,7 @@ impl Node {
             () = &mut self.probes_die => Err(fatal_error("its task `probes` has died")),
             ended = &mut self.server => Err(anyhow::anyhow!("the gRPC server ended unexpectedly: {ended:?}")),
         };
+        raft_fails.abort();
         self.tasks.stop().cancel();
         if tokio::time::timeout(SERVER_END_TIMEOUT, &mut self.server).await.is_err() {
             self.server.abort();

@@ -44,12 +44,14 @@ pub const RIGHTS: &[(&str, Right)] = &[
     ("/arbiter.v1.Notify/Send", Right::Node),
     ("/arbiter.v1.Notify/Record", Right::Node),
     ("/arbiter.v1.RaftPeer/AppendEntries", Right::Node),
+    ("/arbiter.v1.RaftPeer/Heartbeats", Right::Node),
     ("/arbiter.v1.RaftPeer/Vote", Right::Node),
     ("/arbiter.v1.RaftPeer/InstallSnapshot", Right::Node),
     ("/arbiter.v1.RaftPeer/CallElection", Right::Node),
     ("/arbiter.v1.RaftPeer/Formation", Right::Node),
     ("/arbiter.v1.RaftPeer/Found", Right::Node),
     ("/arbiter.v1.RaftPeer/Admit", Right::Node),
+    ("/arbiter.v1.ReportDeltas/Exchange", Right::Node),
     ("/arbiter.v1.Reports/Exchange", Right::Node),
 ];
 

@@ -1,17 +1,19 @@
 //! Calls to peers over gRPC: persistent connections, a deadline for every call, and a size limit for every message.
 
+use super::heartbeats::{self, Heartbeats};
 use super::transfer::SHORT_BYTES;
 use super::{Answer, Call, PeerService, Wire, WireError};
 use arbiter_core::ids::NodeId;
-use arbiter_proto::v1;
 use arbiter_proto::v1::raft_peer_client::RaftPeerClient;
 use arbiter_proto::v1::raft_peer_server::{RaftPeer, RaftPeerServer};
+use arbiter_proto::{delta, v1};
 use async_trait::async_trait;
+use futures::stream::BoxStream;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tonic::transport::{Channel, Endpoint};
-use tonic::{Code, Request, Response, Status};
+use tonic::{Code, Request, Response, Status, Streaming};
 
 /// The maximum size of a message. A log entry has at most 4 MiB, and an entry of that size is sent alone. JSON and
 /// headers add a little.
@@ -43,7 +45,13 @@ pub struct GrpcWire {
     dial: Dial,
     /// Each peer has two connections. The second one is for long messages: on the same connection they would delay the
     /// heartbeats, and the peer would start an election.
-    channels: Mutex<BTreeMap<(NodeId, bool), (String, Channel)>>,
+    channels: Mutex<BTreeMap<(NodeId, bool), Arc<Connection>>>,
+}
+
+struct Connection {
+    address: String,
+    client: RaftPeerClient<Channel>,
+    heartbeats: Heartbeats,
 }
 
 impl GrpcWire {
@@ -52,29 +60,27 @@ impl GrpcWire {
         Self { addresses, dial, channels: Mutex::new(BTreeMap::new()) }
     }
 
-    fn client(
+    fn connection(
         &self,
         to: NodeId,
         address: Option<&str>,
         long: bool,
-    ) -> Result<RaftPeerClient<Channel>, WireError> {
+    ) -> Result<Arc<Connection>, WireError> {
         let address = self.addresses.get(&to).map(String::as_str).or(address).unwrap_or_default();
         // Each change of the map is one step, so a panic elsewhere can't leave it half-done.
         let mut channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
-        let channel = match channels.get(&(to, long)) {
-            Some((known, channel)) if known == address => channel.clone(),
-            _ => {
-                let endpoint = endpoint(address).map_err(|error| {
-                    WireError::Unreachable(format!("`{address}` is not an address: {error}"))
-                })?;
-                let channel = (self.dial)(to, endpoint, CONNECT_TIMEOUT);
-                channels.insert((to, long), (address.to_owned(), channel.clone()));
-                channel
-            }
-        };
-        Ok(RaftPeerClient::new(channel)
+        if let Some(known) = channels.get(&(to, long)).filter(|known| known.address == address) {
+            return Ok(Arc::clone(known));
+        }
+        let endpoint = endpoint(address)
+            .map_err(|error| WireError::Unreachable(format!("`{address}` is not an address: {error}")))?;
+        let client = RaftPeerClient::new((self.dial)(to, endpoint, CONNECT_TIMEOUT))
             .max_decoding_message_size(MESSAGE_LIMIT_BYTES)
-            .max_encoding_message_size(MESSAGE_LIMIT_BYTES))
+            .max_encoding_message_size(MESSAGE_LIMIT_BYTES);
+        let connection =
+            Arc::new(Connection { address: address.to_owned(), client, heartbeats: Heartbeats::default() });
+        channels.insert((to, long), Arc::clone(&connection));
+        Ok(connection)
     }
 }
 
@@ -97,8 +103,12 @@ fn timed<T>(message: T, deadline: Duration) -> Request<T> {
     request
 }
 
-async fn send(mut client: RaftPeerClient<Channel>, call: Call, deadline: Duration) -> Result<Answer, Status> {
+async fn send(connection: &Connection, call: Call, deadline: Duration) -> Result<Answer, Status> {
+    let mut client = connection.client.clone();
     let answer = match call {
+        Call::AppendEntries(message) if message.payload.len() <= heartbeats::PAYLOAD_BYTES => {
+            Answer::Peer(connection.heartbeats.send(client, message, deadline).await?)
+        }
         Call::AppendEntries(message) => {
             Answer::Peer(client.append_entries(timed(message, deadline)).await?.into_inner())
         }
@@ -127,8 +137,8 @@ impl Wire for GrpcWire {
         call: Call,
         deadline: Duration,
     ) -> Result<Answer, WireError> {
-        let client = self.client(to, address, is_long(&call))?;
-        match tokio::time::timeout(deadline, send(client, call, deadline)).await {
+        let connection = self.connection(to, address, is_long(&call))?;
+        match tokio::time::timeout(deadline, send(&connection, call, deadline)).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(status)) => Err(match status.code() {
                 Code::FailedPrecondition | Code::InvalidArgument => {
@@ -143,6 +153,7 @@ impl Wire for GrpcWire {
 }
 
 /// The server side: passes each call to the [`PeerService`].
+#[derive(Clone)]
 pub struct GrpcService {
     service: PeerService,
 }
@@ -155,13 +166,20 @@ impl GrpcService {
     }
 
     async fn answer<T>(&self, request: Request<T>, call: fn(T) -> Call) -> Result<Answer, Status> {
-        let certified = request.extensions().get().map(|CertifiedNode(node)| *node);
-        self.service.answer_from(certified, call(request.into_inner())).await.map_err(|error| match error {
+        self.answer_from(certified(&request), call(request.into_inner())).await
+    }
+
+    async fn answer_from(&self, certified: Option<NodeId>, call: Call) -> Result<Answer, Status> {
+        self.service.answer_from(certified, call).await.map_err(|error| match error {
             WireError::Refused(reason) => Status::failed_precondition(reason),
             WireError::Timeout(after) => Status::deadline_exceeded(format!("not done within {after:?}")),
             WireError::Unreachable(reason) => Status::unavailable(reason),
         })
     }
+}
+
+fn certified<T>(request: &Request<T>) -> Option<NodeId> {
+    request.extensions().get().map(|CertifiedNode(node)| *node)
 }
 
 /// Extracts the reply of the given kind. The peer service always returns the kind that matches the call.
@@ -176,11 +194,24 @@ macro_rules! answered {
 
 #[async_trait]
 impl RaftPeer for GrpcService {
+    type HeartbeatsStream = BoxStream<'static, Result<v1::Delta, Status>>;
+
     async fn append_entries(
         &self,
         request: Request<v1::PeerRequest>,
     ) -> Result<Response<v1::PeerReply>, Status> {
-        answered!(self.answer(request, Call::AppendEntries).await?, Peer)
+        answered!(self.answer(request, Call::AppendEntries).await?, Peer).map(delta::offer)
+    }
+
+    async fn heartbeats(
+        &self,
+        request: Request<Streaming<v1::Delta>>,
+    ) -> Result<Response<Self::HeartbeatsStream>, Status> {
+        let (this, certified) = (self.clone(), certified(&request));
+        Ok(Response::new(heartbeats::answer_each(request.into_inner(), move |request| {
+            let (this, call) = (this.clone(), Call::AppendEntries(request));
+            async move { answered!(this.answer_from(certified, call).await?, Peer).map(Response::into_inner) }
+        })))
     }
 
     async fn vote(&self, request: Request<v1::PeerRequest>) -> Result<Response<v1::PeerReply>, Status> {

@@ -2,6 +2,7 @@
 
 mod client;
 mod grpc;
+mod heartbeats;
 mod last_contact;
 mod payload;
 mod replaced_log;

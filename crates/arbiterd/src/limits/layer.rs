@@ -3,10 +3,13 @@
 use super::held::Held;
 use super::large::Measured;
 use super::{Kind, Limits, Refused};
+use arbiter_proto::delta;
 use arbiter_tls::Caller;
+use futures::TryFutureExt;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
+use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::{Service, http};
 use tower_layer::Layer;
@@ -58,7 +61,15 @@ where
             }
         };
         if kind == Kind::BetweenNodes {
-            return Box::pin(self.inner.call(request));
+            // Deltas would get around the limits of calls and of bytes. A caller with a certificate lacks the right anyway.
+            if caller.identity.is_none() && delta::CALLS.contains(&request.uri().path()) {
+                let status = Status::permission_denied("this call is only for the addresses of nodes");
+                return Box::pin(std::future::ready(Ok(status.into_http())));
+            }
+            return Box::pin(self.inner.call(request).map_ok(|mut answer| {
+                answer.headers_mut().remove(delta::OFFER);
+                answer
+            }));
         }
         let (caller, limits) = (caller.clone(), self.limits.clone());
         // Call the service that is ready, and keep its copy for the next call.

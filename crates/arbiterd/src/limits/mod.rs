@@ -88,7 +88,7 @@ enum Kind {
 impl Kind {
     fn of(path: &str) -> Self {
         match path.strip_prefix("/arbiter.v1.").and_then(|path| path.split_once('/')) {
-            Some(("RaftPeer" | "Reports" | "Hand" | "Assignments", _)) => Self::BetweenNodes,
+            Some(("RaftPeer" | "Reports" | "ReportDeltas" | "Hand" | "Assignments", _)) => Self::BetweenNodes,
             Some(("Admin", "Status" | "History" | "Explain" | "Preview" | "GetPolicy")) => Self::Read,
             _ => Self::Other,
         }

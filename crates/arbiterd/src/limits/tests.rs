@@ -3,6 +3,7 @@ use super::large::Measured;
 use super::layer::Limited;
 use super::*;
 use arbiter_core::ids::NodeId;
+use arbiter_proto::delta;
 use arbiter_tls::{Identity, Role};
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -49,7 +50,8 @@ impl Service<http::Request<Body>> for Slow {
         let answer = Arc::clone(&self.0);
         Box::pin(async move {
             answer.notified().await;
-            Ok(http::Response::new(Body::new(axum::body::Body::from("answered"))))
+            let body = Body::new(axum::body::Body::from("answered"));
+            Ok(http::Response::builder().header(delta::OFFER, "1").body(body).unwrap())
         })
     }
 }
@@ -69,6 +71,20 @@ fn refusal(service: &mut Limited<Slow>, caller: &Caller, path: &str) -> Option<S
         return None;
     };
     Status::from_header_map(answer.unwrap().headers())
+}
+
+#[tokio::test(start_paused = true)]
+async fn deltas_are_only_for_callers_without_limits() {
+    for is_node in [true, false] {
+        let (slow, caller) = (Slow::default(), at(1, is_node));
+        slow.0.notify_one();
+        let mut service = Limits::new(Bounds::USUAL).layer(slow);
+        let answer = service.call(request(&caller, APPEND)).await.unwrap();
+        assert_eq!(answer.headers().contains_key(delta::OFFER), is_node);
+        for path in delta::CALLS {
+            assert_eq!(refusal(&mut service, &caller, path).is_none(), is_node, "{path}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,26 +1,45 @@
 //! Receives reports of the peers.
 
 use arbiter_control::Control;
-use arbiter_core::ids::NodeId;
+use arbiter_core::ids::{ClusterId, NodeId};
+use arbiter_proto::delta::{self, DeltaReader};
 use arbiter_proto::report::read_parcel;
 use arbiter_proto::v1;
+use arbiter_proto::v1::report_deltas_server::ReportDeltas;
 use arbiter_proto::v1::reports_server::Reports;
 use arbiter_raft::network::CertifiedNode;
 use arbiter_raft::{RaftNode, Standing};
-use std::sync::{Mutex, PoisonError};
+use futures::StreamExt;
+use futures::stream::{BoxStream, try_unfold};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
+/// The largest parcel in bytes: nine reports with five thousand probes each have about as much.
+pub(crate) const PARCEL_BYTES: usize = 4 * 1024 * 1024;
+
+/// The first delta after this time gets a receipt. A sender that hears nothing for a second sends a ping, which takes more packets.
+const RECEIPT_AFTER: Duration = Duration::from_millis(850);
+
 /// Receives parcels and passes them to the control loop.
+#[derive(Clone)]
 pub(crate) struct ReportService {
     control: Control,
     raft: RaftNode,
     /// The last error that was logged. The sender tries again with the same parcel, so one log line is enough.
-    refused: Mutex<String>,
+    refused: Arc<Mutex<String>>,
+}
+
+/// What the parcels of one stream must match.
+struct Origin {
+    cluster: ClusterId,
+    certified: Option<NodeId>,
 }
 
 impl ReportService {
-    pub const fn new(control: Control, raft: RaftNode) -> Self {
-        Self { control, raft, refused: Mutex::new(String::new()) }
+    pub fn new(control: Control, raft: RaftNode) -> Self {
+        Self { control, raft, refused: Arc::default() }
     }
 
     /// Why this node can't use reports yet. If only an operator can change that, the peers get the reason.
@@ -39,6 +58,31 @@ impl ReportService {
         }
         Status::failed_precondition(error)
     }
+
+    fn origin<T>(&self, request: &Request<T>) -> Result<Origin, Status> {
+        let cluster = self.raft.state().borrow().cluster_id.clone();
+        let certified = request.extensions().get().map(|CertifiedNode(node)| *node);
+        Ok(Origin { cluster: cluster.ok_or_else(|| self.not_joined())?, certified })
+    }
+
+    fn accept(&self, origin: &Origin, parcel: v1::Parcel) -> Result<(), Status> {
+        // A node must not send reports in the name of another node.
+        let sender = NodeId(parcel.own.as_ref().map_or(0, |own| own.node));
+        if let Some(certified) = origin.certified.filter(|certified| *certified != sender) {
+            let error =
+                format!("the report is from node {sender}, the certificate belongs to node {certified}");
+            return Err(self.refuse(error));
+        }
+        // Its stream can have begun before the removal.
+        if self.raft.state().borrow().was_removed(sender) {
+            return Err(self.refuse(format!("node {sender} was removed from the cluster")));
+        }
+        let parcel = read_parcel(&origin.cluster, parcel).map_err(|error| self.refuse(error.to_string()))?;
+        if !self.control.deliver(parcel) {
+            tracing::debug!("the control loop is busy: dropped a parcel, the next one replaces it");
+        }
+        Ok(())
+    }
 }
 
 #[tonic::async_trait]
@@ -47,28 +91,37 @@ impl Reports for ReportService {
         &self,
         request: Request<Streaming<v1::Parcel>>,
     ) -> Result<Response<v1::ExchangeReply>, Status> {
-        let Some(cluster) = self.raft.state().borrow().cluster_id.clone() else {
-            return Err(self.not_joined());
-        };
-        let certified = request.extensions().get().map(|CertifiedNode(node)| *node);
+        let origin = self.origin(&request)?;
         let mut parcels = request.into_inner();
         while let Some(parcel) = parcels.message().await? {
-            // A node must not send reports in the name of another node.
-            let sender = NodeId(parcel.own.as_ref().map_or(0, |own| own.node));
-            if let Some(certified) = certified.filter(|certified| *certified != sender) {
-                let error =
-                    format!("the report is from node {sender}, the certificate belongs to node {certified}");
-                return Err(self.refuse(error));
-            }
-            // Its stream can have begun before the removal.
-            if self.raft.state().borrow().was_removed(sender) {
-                return Err(self.refuse(format!("node {sender} was removed from the cluster")));
-            }
-            let parcel = read_parcel(&cluster, parcel).map_err(|error| self.refuse(error.to_string()))?;
-            if !self.control.deliver(parcel) {
-                tracing::debug!("the control loop is busy: dropped a parcel, the next one replaces it");
-            }
+            self.accept(&origin, parcel)?;
         }
-        Ok(Response::new(v1::ExchangeReply {}))
+        Ok(delta::offer(Response::new(v1::ExchangeReply {})))
+    }
+}
+
+#[tonic::async_trait]
+impl ReportDeltas for ReportService {
+    type ExchangeStream = BoxStream<'static, Result<v1::Receipt, Status>>;
+
+    async fn exchange(
+        &self,
+        request: Request<Streaming<v1::Delta>>,
+    ) -> Result<Response<Self::ExchangeStream>, Status> {
+        let parts =
+            (self.clone(), self.origin(&request)?, request.into_inner(), DeltaReader::new(PARCEL_BYTES));
+        let receipts = try_unfold(parts, |(this, origin, mut deltas, mut reader)| async move {
+            let began = Instant::now();
+            while let Some(delta) = deltas.message().await? {
+                this.accept(&origin, reader.read(delta)?)?;
+                // One packet can stand for hundreds of long parcels. They must not keep the thread from other tasks.
+                tokio::task::coop::consume_budget().await;
+                if began.elapsed() >= RECEIPT_AFTER {
+                    return Ok(Some((v1::Receipt {}, (this, origin, deltas, reader))));
+                }
+            }
+            Ok(None)
+        });
+        Ok(Response::new(receipts.boxed()))
     }
 }

@@ -1,5 +1,7 @@
 //! Sends reports to the peers. One task per peer keeps a stream open and writes the newest parcel into it. A parcel that
 //! could not be sent is replaced by the next one, never queued.
+//!
+//! Each connection begins with whole parcels, which every version reads. Deltas follow if the peer offers them.
 
 use crate::causes::innermost;
 use crate::peer_addresses::PeerAddresses;
@@ -11,24 +13,28 @@ use arbiter_control::transport::Transport;
 use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_core::report::Parcel;
 use arbiter_core::state::ClusterState;
+use arbiter_proto::delta::{self, DeltaWriter};
 use arbiter_proto::report::write_parcel;
 use arbiter_proto::v1;
+use arbiter_proto::v1::report_deltas_client::ReportDeltasClient;
 use arbiter_proto::v1::reports_client::ReportsClient;
 use arbiter_tls::Line;
-use futures::StreamExt;
+use futures::{Stream, StreamExt};
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 use tokio_stream::wrappers::WatchStream;
+use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-/// The lifetime of a stream; then a new one begins. This is the only way to detect a stream that hangs on a connection that
-/// seems alive: the server was still starting, or a proxy has lost the stream.
+/// The lifetime of a stream of whole parcels, and of one of deltas after its last receipt. This detects a stream that hangs on a connection
+/// that seems alive: the server was still starting, or a proxy has lost the stream.
 const STREAM_LIFE: Duration = Duration::from_secs(5);
 
-/// How long the peer may take to acknowledge the end of a stream.
+/// How long the peer may take to acknowledge the end of a stream, or to send a receipt.
 const STREAM_END: Duration = Duration::from_secs(2);
 
 /// The time between two attempts to reach a peer: at most five connections per second, and a peer that is back gets
@@ -152,7 +158,7 @@ async fn keep_sending(
     }
 }
 
-/// Sends until an error occurs, and returns it. Calls `reached` after each stream that the peer has accepted completely.
+/// Sends until an error occurs, and returns it. Calls `reached` whenever the peer confirms that it accepts the parcels.
 async fn send_until_broken(
     line: &Line,
     cluster: ClusterId,
@@ -166,23 +172,71 @@ async fn send_until_broken(
             return Status::unavailable(format!("no connection within {LOOK_UP_AND_CONNECT_TIMEOUT:?}"));
         }
     };
-    let mut client = ReportsClient::new(channel);
+    let mut client = ReportsClient::new(channel.clone());
     loop {
-        let cluster = cluster.clone();
-        let parcels = WatchStream::new(newest.clone())
-            .filter_map(move |parcel| {
-                let written = parcel.map(|parcel| -> v1::Parcel { write_parcel(&cluster, &parcel) });
-                std::future::ready(written)
-            })
-            .take_until(tokio::time::sleep(STREAM_LIFE));
+        let parcels = parcels(cluster.clone(), newest.clone()).take_until(tokio::time::sleep(STREAM_LIFE));
         match tokio::time::timeout(STREAM_LIFE + STREAM_END, client.exchange(parcels)).await {
             // Either the node ends, or only this stream does: then the next one uses the same connection.
             Ok(Ok(_)) if newest.has_changed().is_err() => return Status::ok("this node ends"),
-            Ok(Ok(_)) => reached(),
-            Ok(Err(error)) => return error,
-            Err(_) => {
-                return Status::deadline_exceeded("the peer is connected, but does not accept reports");
+            Ok(Ok(reply)) => {
+                reached();
+                if delta::is_offered(&reply) {
+                    let Err(error) = send_deltas(channel, cluster, newest, reached).await;
+                    return error;
+                }
             }
+            Ok(Err(error)) => return error,
+            Err(_) => return not_accepted(),
         }
     }
 }
+
+/// Sends deltas on one stream until an error occurs.
+async fn send_deltas(
+    channel: Channel,
+    cluster: ClusterId,
+    mut newest: watch::Receiver<Option<Parcel>>,
+    reached: impl Fn(),
+) -> Result<Infallible, Status> {
+    let (mut client, mut writer) = (ReportDeltasClient::new(channel), DeltaWriter::default());
+    // The stream must end with this function. Otherwise it would go on, and keep its connection open.
+    let (_running, ended) = oneshot::channel::<()>();
+    let deltas = parcels(cluster, newest.clone()).map(move |parcel| writer.write(&parcel)).take_until(ended);
+    let mut receipts = in_time(&mut newest, client.exchange(deltas)).await?.into_inner();
+    while in_time(&mut newest, receipts.message()).await?.is_some() {
+        reached();
+    }
+    Err(Status::unavailable("the stream of reports has ended"))
+}
+
+/// Waits for an answer on a stream of deltas, until it is overdue.
+async fn in_time<T>(
+    newest: &mut watch::Receiver<Option<Parcel>>,
+    answer: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    let overdue = async {
+        tokio::time::sleep(STREAM_LIFE).await;
+        // Only a parcel gets a receipt, and `report_interval` can be a minute. If no more come, the stream ends anyway.
+        newest.mark_unchanged();
+        let _ = newest.changed().await;
+        tokio::time::sleep(STREAM_END).await;
+    };
+    tokio::select! {
+        biased;
+        answer = answer => answer,
+        () = overdue => Err(not_accepted()),
+    }
+}
+
+/// The newest parcel, and each later one.
+fn parcels(cluster: ClusterId, newest: watch::Receiver<Option<Parcel>>) -> impl Stream<Item = v1::Parcel> {
+    WatchStream::new(newest)
+        .filter_map(move |parcel| std::future::ready(parcel.map(|parcel| write_parcel(&cluster, &parcel))))
+}
+
+fn not_accepted() -> Status {
+    Status::deadline_exceeded("the peer is connected, but does not accept reports")
+}
+
+#[cfg(test)]
+mod tests;

@@ -51,7 +51,7 @@ fn may(who: &str, path: &str) -> bool {
             _ => false,
         },
         "Assignments" => who == "node" || who == "follower",
-        "RaftPeer" | "Reports" | "Hand" | "Notify" => who == "node",
+        "RaftPeer" | "Reports" | "ReportDeltas" | "Hand" | "Notify" => who == "node",
         other => panic!("say here who may call {other}"),
     }
 }
@@ -82,7 +82,7 @@ async fn every_call_is_refused_without_the_right_role() {
             }
         }
     }
-    assert_eq!(refused, 72, "as many pairs as there are");
+    assert_eq!(refused, 80, "as many pairs as there are");
 
     // These clients can't even connect.
     let (other, _) = Authority::found("test", Validity::days(2)).unwrap();

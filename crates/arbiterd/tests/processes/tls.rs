@@ -3,10 +3,12 @@
 use crate::cluster::{ALL, Cluster, ONE, Plan, TWO, WITNESS, has_alarm, last_error, output};
 use arbiter_core::ids::NodeId;
 use arbiter_pki::{Authority, Validity};
+use arbiter_proto::delta::DeltaWriter;
 use arbiter_proto::v1;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::raft_peer_client::RaftPeerClient;
+use arbiter_proto::v1::report_deltas_client::ReportDeltasClient;
 use arbiter_proto::v1::reports_client::ReportsClient;
 use arbiter_tls::{Credentials, Line, Meant};
 use std::time::Duration;
@@ -83,16 +85,26 @@ async fn a_node_refuses_wrong_certificates_and_logs_the_reason() {
     let two = pki.as_node("test", 2, Validity::days(2));
     let mut peer = RaftPeerClient::new(channel(&cluster, WITNESS, Some(&two)));
     let header = v1::PeerHeader { sender: 1, ..v1::PeerHeader::default() };
-    let error = peer.vote(v1::PeerRequest { header: Some(header), ..Default::default() }).await.unwrap_err();
+    let request = v1::PeerRequest { header: Some(header), ..Default::default() };
+    let delta =
+        DeltaWriter::default().write(&v1::Heartbeat { request: Some(request.clone()), timeout_us: u64::MAX });
+    let mut replies = peer.heartbeats(futures::stream::iter([delta])).await.unwrap().into_inner();
+    let on_stream = replies.message().await.unwrap_err();
+    let error = peer.vote(request).await.unwrap_err();
     assert!(
         error.message().contains("claims to come from node 1, but its certificate is node 2's"),
         "{error}"
     );
+    assert_eq!(on_stream.message(), error.message());
     cluster.until_logged(WITNESS, "its certificate is node 2's").await;
     let mut reports = ReportsClient::new(channel(&cluster, WITNESS, Some(&two)));
     let own = v1::Report { node: 1, ..v1::Report::default() };
     let parcel = v1::Parcel { version: 1, own: Some(own), ..v1::Parcel::default() };
+    let deltas = futures::stream::iter([DeltaWriter::default().write(&parcel)]);
+    let receipts = ReportDeltasClient::new(channel(&cluster, WITNESS, Some(&two))).exchange(deltas).await;
+    let as_delta = receipts.unwrap().into_inner().message().await.unwrap_err();
     let error = reports.exchange(futures::stream::iter([parcel])).await.unwrap_err();
+    assert_eq!(as_delta.message(), error.message());
     assert!(
         error.message().contains("the report is from node 1, the certificate belongs to node 2"),
         "{error}"

@@ -2,7 +2,8 @@
 
 use super::frames::{Direction, PREFACE};
 use crate::trace::{Call, Event};
-use arbiter_proto::v1::{PeerReply, PeerRequest};
+use arbiter_proto::delta::DeltaReader;
+use arbiter_proto::v1::{Delta, Heartbeat, PeerReply, PeerRequest};
 use prost::Message;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -119,6 +120,25 @@ struct End {
     sent: Direction,
     received: Direction,
     requests: BTreeMap<u32, Request>,
+    /// The streams of deltas, by their number and by whether this end receives them.
+    deltas: BTreeMap<(u32, bool), DeltaReader>,
+}
+
+impl End {
+    /// The message as a single call would carry it. Only a stream of deltas begins with a message that has nothing but the field `whole`.
+    fn plain(&mut self, stream: u32, received: bool, message: Vec<u8>) -> Option<Vec<u8>> {
+        let Ok(delta) = Delta::decode(message.as_slice()) else { return Some(message) };
+        if delta.whole.is_some() && delta.gaps.is_empty() && delta.encoded_len() == message.len() {
+            self.deltas.insert((stream, received), DeltaReader::new(usize::MAX));
+        }
+        match self.deltas.get_mut(&(stream, received)) {
+            None => Some(message),
+            Some(requests) if received == self.is_server => {
+                Some(requests.read::<Heartbeat>(delta).ok()?.request?.encode_to_vec())
+            }
+            Some(replies) => replies.read_bytes(delta).ok().map(<[u8]>::to_vec),
+        }
+    }
 }
 
 /// All acknowledgements and all received entries in a trace, in the order of the trace.
@@ -139,6 +159,7 @@ pub(crate) fn claims(events: &[Event]) -> (Vec<Claim>, Vec<Delivery>) {
         end.is_server |= received && bytes.starts_with(PREFACE);
         let messages = if received { end.received.add(bytes) } else { end.sent.add(bytes) };
         for (stream, message) in messages {
+            let Some(message) = end.plain(stream, received, message) else { continue };
             match (end.is_server, received) {
                 (true, true) => {
                     let Some((header, request)) = request_of(&message) else { continue };
@@ -207,6 +228,7 @@ fn claims_of_reply(request: &Request, payload: &[u8]) -> Vec<Claimed> {
 pub(crate) mod tests {
     use super::super::frames::framed;
     use super::*;
+    use arbiter_proto::delta::DeltaWriter;
     use arbiter_proto::v1::PeerHeader;
 
     /// A request of the leader (node 1 in this term) to node 2 with the entry at this index, and the reply.
@@ -243,6 +265,26 @@ pub(crate) mod tests {
         let asks = Call::Receive { by: by.clone(), bytes };
         let answers = Call::Send { by, bytes: framed(stream, &answer.encode_to_vec()) };
         [Event { begin: at.0, end: at.0, call: asks }, Event { begin: at.1, end: at.1, call: answers }]
+    }
+
+    #[test]
+    fn replies_on_a_stream_of_deltas_are_acknowledgements() {
+        let (mut requests, mut replies) = (DeltaWriter::default(), DeltaWriter::default());
+        let (by, header) = (|| "server".to_owned(), || Some(PeerHeader::default()));
+        let mut calls = vec![Call::Receive { by: by(), bytes: PREFACE.to_vec() }];
+        for (request, reply) in [7, 7, 8].map(|index| append(3, index)) {
+            let request = Some(PeerRequest { header: header(), payload: request.into(), data: Vec::new() });
+            let request = requests.write(&Heartbeat { request, timeout_us: 1 });
+            let reply = replies.write(&PeerReply { header: header(), payload: reply.into() });
+            calls.push(Call::Receive { by: by(), bytes: framed(1, &request.encode_to_vec()) });
+            calls.push(Call::Send { by: by(), bytes: framed(1, &reply.encode_to_vec()) });
+        }
+        let events: Vec<_> = (0..).zip(calls).map(|(at, call)| Event { begin: at, end: at, call }).collect();
+        let entries = claims(&events).0.into_iter().filter_map(|claim| match claim.what {
+            Claimed::Entry(entry) => Some((claim.at, entry.index)),
+            _ => None,
+        });
+        assert_eq!(entries.collect::<Vec<_>>(), [(2, 7), (4, 7), (6, 8)]);
     }
 
     #[test]

@@ -4,12 +4,30 @@ use crate::{Decoded, says_why};
 use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_core::report::{Picture, Report};
 use arbiter_core::time::MonoMs;
+use arbiter_proto::delta::{DeltaReader, DeltaWriter};
 use arbiter_proto::report::{read_parcel, write_parcel};
 use arbiter_proto::v1;
 use prost::Message;
 
+/// The bytes are a message of a stream, and their end also says how the next message differs.
+fn as_deltas(bytes: &[u8]) {
+    let (mut writer, mut reader) = (DeltaWriter::default(), DeltaReader::new(bytes.len() + 8));
+    assert_eq!(reader.read_bytes(writer.write_bytes(bytes.to_vec())), Ok(bytes));
+    let change = |pair: &[u8]| (u32::from(pair[0] / 4), i64::from(pair[1].cast_signed()));
+    let (gaps, steps) = bytes.rchunks_exact(2).take(3).map(change).unzip();
+    if let Ok(changed) = reader.read_bytes(v1::Delta { gaps, steps, whole: None }) {
+        writer.write_bytes(changed.to_vec());
+        assert_eq!(
+            reader.read_bytes(writer.write_bytes(bytes.to_vec())),
+            Ok(bytes),
+            "a delta changes its message"
+        );
+    }
+}
+
 /// A set of reports. Its cluster id is always accepted.
 pub fn parcel(bytes: &[u8]) -> Decoded {
+    as_deltas(bytes);
     let wire = match v1::Parcel::decode(bytes) {
         Ok(wire) => wire,
         Err(error) => return says_why(error),

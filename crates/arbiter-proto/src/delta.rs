@@ -1,0 +1,208 @@
+//! Writes a message of a stream as its difference from the one before it. `delta.proto` describes the form.
+//!
+//! At rest, two messages differ only in some counters, times and ages, each by a little. That takes two or three bytes for each number. A
+//! general compressor needs as many only to name the unchanged bytes between two numbers. This code knows no field, so messages can get new
+//! ones. A message in which a field has come or gone is sent whole.
+
+use crate::v1::Delta;
+use prost::Message;
+use prost::encoding::{decode_varint, encode_varint, encoded_len_varint};
+use tonic::metadata::MetadataValue;
+use tonic::{Response, Status};
+
+/// The metadata by which a reply says that its sender accepts the same messages as deltas.
+pub const OFFER: &str = "arbiter-deltas";
+
+/// The paths of the calls that carry deltas.
+pub const CALLS: [&str; 2] = ["/arbiter.v1.RaftPeer/Heartbeats", "/arbiter.v1.ReportDeltas/Exchange"];
+
+/// Adds [`OFFER`] to a reply.
+pub fn offer<T>(mut reply: Response<T>) -> Response<T> {
+    reply.metadata_mut().insert(OFFER, MetadataValue::from_static("1"));
+    reply
+}
+
+pub fn is_offered<T>(reply: &Response<T>) -> bool {
+    reply.metadata().contains_key(OFFER)
+}
+
+/// Why a delta is refused. Its stream must end, because the next delta rests on this one.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum BadDelta {
+    #[error("the changes do not fit the message before them")]
+    Misfit,
+    #[error("the message has {bytes} bytes, and the limit is: {limit} bytes")]
+    TooLong { bytes: usize, limit: usize },
+    #[error("the message can't be read: {0}")]
+    Unreadable(#[from] prost::DecodeError),
+}
+
+impl From<BadDelta> for Status {
+    fn from(error: BadDelta) -> Self {
+        Self::invalid_argument(error.to_string())
+    }
+}
+
+/// The sending end of one stream. Each delta must be sent, in order.
+#[derive(Debug, Default)]
+pub struct DeltaWriter {
+    last: Vec<u8>,
+}
+
+impl DeltaWriter {
+    pub fn write(&mut self, message: &impl Message) -> Delta {
+        self.write_bytes(message.encode_to_vec())
+    }
+
+    pub fn write_bytes(&mut self, message: Vec<u8>) -> Delta {
+        let shorter = difference(&self.last, &message).filter(|delta| delta.encoded_len() < message.len());
+        self.last = message;
+        shorter.unwrap_or_else(|| Delta { whole: Some(self.last.clone()), ..Delta::default() })
+    }
+}
+
+/// The receiving end of one stream.
+#[derive(Debug)]
+pub struct DeltaReader {
+    last: Vec<u8>,
+    limit: usize,
+}
+
+impl DeltaReader {
+    /// `limit`: the most bytes of a message.
+    pub const fn new(limit: usize) -> Self {
+        Self { last: Vec::new(), limit }
+    }
+
+    /// The next message.
+    ///
+    /// # Errors
+    /// The delta does not fit, or its message is too long or of another type.
+    pub fn read<M: Message + Default>(&mut self, delta: Delta) -> Result<M, BadDelta> {
+        Ok(M::decode(self.read_bytes(delta)?)?)
+    }
+
+    /// The next message, still encoded.
+    ///
+    /// # Errors
+    /// The delta does not fit, or its message is too long.
+    pub fn read_bytes(&mut self, delta: Delta) -> Result<&[u8], BadDelta> {
+        let message = match delta.whole {
+            Some(whole) => whole,
+            None => apply(&self.last, &delta).ok_or(BadDelta::Misfit)?,
+        };
+        if message.len() > self.limit {
+            return Err(BadDelta::TooLong { bytes: message.len(), limit: self.limit });
+        }
+        self.last = message;
+        Ok(&self.last)
+    }
+}
+
+fn words(message: &[u8]) -> impl Iterator<Item = &[u8]> {
+    message.split_inclusive(|byte| *byte < 0x80)
+}
+
+/// The number whose varint is exactly this word. Parts of texts and of floats can be other words.
+fn number(word: &[u8]) -> Option<u64> {
+    decode_varint(&mut &*word).ok().filter(|number| encoded_len_varint(*number) == word.len())
+}
+
+/// `None` if the messages differ in more than numbers.
+fn difference(old: &[u8], new: &[u8]) -> Option<Delta> {
+    let (mut delta, mut gap) = (Delta::default(), 0_u32);
+    let mut old_words = words(old);
+    for new in words(new) {
+        let old = old_words.next()?;
+        if old == new {
+            gap = gap.checked_add(1)?;
+        } else {
+            delta.gaps.push(std::mem::take(&mut gap));
+            delta.steps.push(number(new)?.wrapping_sub(number(old)?).cast_signed());
+        }
+    }
+    old_words.next().is_none().then_some(delta)
+}
+
+/// Each change takes two bytes of the delta and adds at most nine to the message. So the limit of a delta bounds the memory.
+fn apply(old: &[u8], delta: &Delta) -> Option<Vec<u8>> {
+    if delta.gaps.len() != delta.steps.len() {
+        return None;
+    }
+    let (mut new, mut rest) = (Vec::with_capacity(old.len() + delta.steps.len()), old);
+    for (gap, step) in delta.gaps.iter().zip(&delta.steps) {
+        let unchanged = words(rest).take(usize::try_from(*gap).ok()?).map(<[u8]>::len).sum();
+        new.extend_from_slice(rest.split_off(..unchanged)?);
+        encode_varint(decode_varint(&mut rest).ok()?.wrapping_add_signed(*step), &mut new);
+    }
+    new.extend_from_slice(rest);
+    Some(new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::v1;
+
+    #[test]
+    fn any_bytes_arrive_after_any_others() {
+        // All short strings of the bytes at which words begin and end, and words around the largest number.
+        let byte = |code: usize, place: usize| [0, 0x7f, 0x80, 0xff][(code >> (2 * place)) & 3];
+        let short = (0..=3).flat_map(|length| {
+            (0..1 << (2 * length)).map(move |code| (0..length).map(|place| byte(code, place)).collect())
+        });
+        let long = [(9, 1), (9, 2), (8, 0x7f), (12, 1)].map(|(n, end)| [vec![0xff; n], vec![end]].concat());
+        // The unchanged beginning makes a delta shorter than its message.
+        let all: Vec<_> = short.chain(long).map(|end: Vec<u8>| [vec![1; 30], end].concat()).collect();
+        let (mut writer, mut reader, mut deltas) = (DeltaWriter::default(), DeltaReader::new(64), 0);
+        for message in all.iter().flat_map(|old| all.iter().flat_map(move |new| [old, new])) {
+            let delta = writer.write_bytes(message.clone());
+            deltas += usize::from(!delta.steps.is_empty());
+            assert_eq!(reader.read_bytes(delta), Ok(message.as_slice()));
+        }
+        assert!(deltas > 500, "{deltas}");
+    }
+
+    #[test]
+    fn a_number_takes_a_few_bytes_also_if_its_length_changes() {
+        let (mut writer, mut reader) = (DeltaWriter::default(), DeltaReader::new(1_000));
+        let mut bytes = |for_ms, error: Option<&str>| {
+            let (id, error) = ("tunnel-to-münchen".to_owned(), error.map(str::to_owned));
+            let probes = vec![v1::ReportedProbe { id, for_ms, error, ..Default::default() }];
+            let report = v1::Report { boot: u64::MAX, probes, ..Default::default() };
+            let delta = writer.write(&report);
+            assert_eq!(reader.read(delta.clone()), Ok(report));
+            delta.whole.is_none().then(|| delta.encoded_len())
+        };
+        assert_eq!(bytes(100, None), None);
+        assert_eq!(bytes(100, None), Some(0));
+        assert_eq!(bytes(90, None), Some(6));
+        assert_eq!(bytes(190, None), Some(9));
+        assert_eq!(bytes(190, Some("a new field")), None);
+        assert_eq!(bytes(290, Some("a new field")), Some(7));
+    }
+
+    #[test]
+    fn bad_deltas_are_refused() {
+        let whole = |bytes: &[u8]| Delta { whole: Some(bytes.to_vec()), ..Delta::default() };
+        let after = |old: &[u8], gaps: &[u32], steps: &[i64]| {
+            let mut reader = DeltaReader::new(4);
+            reader.read_bytes(whole(old))?;
+            reader.read::<v1::Echo>(Delta { gaps: gaps.to_vec(), steps: steps.to_vec(), whole: None })
+        };
+        assert_eq!(after(&[8, 1], &[1], &[2]).map(|echo| echo.node), Ok(3));
+        assert_eq!(after(&[], &[0], &[1]), Err(BadDelta::Misfit));
+        assert_eq!(after(&[8, 1], &[2], &[1]), Err(BadDelta::Misfit));
+        assert_eq!(after(&[8, 1], &[u32::MAX], &[1]), Err(BadDelta::Misfit));
+        assert_eq!(after(&[8, 1], &[0, 0], &[1]), Err(BadDelta::Misfit));
+        assert_eq!(after(&[8, 0x80], &[1], &[1]), Err(BadDelta::Misfit));
+        assert_eq!(after(&[8, 1], &[1], &[i64::MIN]), Err(BadDelta::TooLong { bytes: 11, limit: 4 }));
+        assert_eq!(after(&[0; 5], &[], &[]), Err(BadDelta::TooLong { bytes: 5, limit: 4 }));
+        assert!(matches!(after(&[8, 1], &[0], &[-8]), Err(BadDelta::Unreadable(_))));
+    }
+
+    #[test]
+    fn the_calls_exist() {
+        assert!(CALLS.iter().all(|call| crate::CALLS.contains(call)));
+    }
+}
