@@ -87,7 +87,7 @@ if not ok and any(cases[name] for name in cases if name != "private-hosts-reach-
 }
 
 # All scenarios of the lab but its slice.
-scenarios=(goals following detours bfd direct-connect one-tunnel nat-instances accounts branches)
+scenarios=(goals following detours bfd bad-lines direct-connect one-tunnel nat-instances accounts branches)
 
 scenario_passes() {
     scripts/lab packages --routers && scripts/lab --built run "$@"
@@ -155,11 +155,12 @@ installed_package_works() {
 bench_limit_s=240
 
 # The benchmarks can still measure every figure. None is judged: a timed test would fail by the machine's mood. But a
-# bound that no program can keep must be seen as missed.
+# bound that no program can keep must be seen as missed. The argument says whether the lab may be used.
 bench_measures() {
-    local results=$logs/bench.out
-    "${limited[@]}" "$bench_limit_s" scripts/bench core --quick --built --json >"$results" || return 1
-    fails_with "rest.memory exceeds its bound" scripts/bench core --quick --built --from "$results" --bound rest.memory=0 || return 1
+    local results=$logs/bench.out core=(scripts/bench core --quick --built)
+    [ "$1" != no ] || core+=(--only "routes,commit,probes,many,moving,size,default,fast,flood")
+    "${limited[@]}" "$bench_limit_s" "${core[@]}" --json >"$results" || return 1
+    fails_with "probes.memory exceeds its bound" "${core[@]}" --from "$results" --bound probes.memory=0 || return 1
     # Virtual time: this one is judged here too.
     "${limited[@]}" "$bench_limit_s" scripts/bench loss --quick --built
 }

@@ -67,6 +67,9 @@ struct CoreArgs {
     /// Write the results into this document, between its marks
     #[arg(long, value_name = "FILE")]
     write: Option<PathBuf>,
+    /// Measure and evaluate only these groups of figures, for example rest,many
+    #[arg(long, value_name = "GROUPS", value_delimiter = ',', value_parser = parse_group, conflicts_with = "write")]
+    only: Vec<&'static str>,
     /// Measure nothing; evaluate the JSON output of an earlier run
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
@@ -77,6 +80,24 @@ struct CoreArgs {
     /// must be on the disk that you want to measure
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
+}
+
+impl CoreArgs {
+    fn groups(&self) -> Vec<&'static str> {
+        figures::groups()
+            .into_iter()
+            .filter(|group| self.only.is_empty() || self.only.contains(group))
+            .collect()
+    }
+}
+
+fn parse_group(name: &str) -> Result<&'static str, String> {
+    let groups = figures::groups();
+    groups
+        .iter()
+        .copied()
+        .find(|group| *group == name)
+        .ok_or_else(|| format!("known are: {}", groups.join(", ")))
 }
 
 fn parse_bound(text: &str) -> Result<(String, f64), String> {
@@ -132,7 +153,7 @@ async fn core(args: &CoreArgs) -> anyhow::Result<ExitCode> {
         Some(file) => earlier(file)?,
         None => measured(args).await?,
     };
-    let rows = evaluation::rows(&measurements, &explanations, quick, &bounds)?;
+    let rows = evaluation::rows(&args.groups(), &measurements, &explanations, quick, &bounds)?;
     let results = Results::new(quick, machine, rows);
     if args.json {
         print_json(&results)?;
@@ -159,7 +180,7 @@ async fn measured(args: &CoreArgs) -> anyhow::Result<(bool, Machine, Measurement
     let build = bin_dir.file_name().unwrap_or_default().to_string_lossy();
     let mut machine = Machine::read(scratch.path(), &build, probes);
     let run = Run { quick: args.quick, bin_dir, scratch: scratch.path().to_owned(), icmp };
-    let measurements = measure::all(&run).await?;
+    let measurements = measure::groups(&run, &args.groups()).await?;
     machine.read_load_after();
     Ok((args.quick, machine, measurements))
 }
@@ -194,7 +215,8 @@ mod tests {
         for figure in FIGURES {
             measurements.put(figure.id, 0.5, "made up");
         }
-        let rows = evaluation::rows(&measurements, &[], quick, &GivenBounds::new()).unwrap();
+        let rows =
+            evaluation::rows(&figures::groups(), &measurements, &[], quick, &GivenBounds::new()).unwrap();
         let machine = Machine::read(Path::new("/"), "debug", "ICMP");
         let results = Results::new(quick, machine, rows);
         let file = tempfile::NamedTempFile::new().unwrap();

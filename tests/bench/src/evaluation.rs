@@ -10,11 +10,12 @@ use std::collections::BTreeMap;
 /// Bounds from the command line, by figure. They replace those of the catalogue.
 pub(crate) type GivenBounds = BTreeMap<String, f64>;
 
-/// The result of every figure. In a quick run, only figures with a bound from the command line are evaluated.
+/// The result of every figure of these groups. In a quick run, only those with a bound from the command line are evaluated.
 ///
 /// # Errors
 /// A figure was not measured, or its value is not a valid number. Then there is no result at all.
 pub(crate) fn rows(
+    groups: &[&str],
     measurements: &Measurements,
     explanations: &[Explanation],
     quick: bool,
@@ -27,7 +28,7 @@ pub(crate) fn rows(
         anyhow::ensure!(value.is_finite() && value >= 0.0, "`{}` has the invalid value {value}", figure.id);
         Ok(evaluate(figure, value, how, explanations, quick, given_bounds))
     };
-    FIGURES.iter().map(row).collect()
+    FIGURES.iter().filter(|figure| groups.contains(&figure.group())).map(row).collect()
 }
 
 fn evaluate(
@@ -66,6 +67,7 @@ fn evaluate(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::figures::groups;
 
     /// Measurements within all bounds, except for one figure.
     fn measurements(id: &str, value: f64) -> Measurements {
@@ -77,16 +79,22 @@ mod tests {
     }
 
     fn explained(up_to: f64) -> Vec<Explanation> {
-        vec![Explanation { figure: "rest.memory".into(), up_to, why: "sled".into() }]
+        vec![Explanation { figure: "rest.own-memory".into(), up_to, why: "sled".into() }]
     }
 
     fn verdict(rows: &[Row]) -> Verdict {
-        rows.iter().find(|row| row.id == "rest.memory").unwrap().verdict
+        rows.iter().find(|row| row.id == "rest.own-memory").unwrap().verdict
     }
 
     fn result_of(value: f64, explanations: &[Explanation]) -> (Verdict, bool) {
-        let rows =
-            rows(&measurements("rest.memory", value), explanations, false, &GivenBounds::new()).unwrap();
+        let rows = rows(
+            &groups(),
+            &measurements("rest.own-memory", value),
+            explanations,
+            false,
+            &GivenBounds::new(),
+        )
+        .unwrap();
         (verdict(&rows), rows.iter().all(|row| row.verdict != Verdict::Missed))
     }
 
@@ -112,19 +120,22 @@ mod tests {
 
     #[test]
     fn a_quick_run_evaluates_only_given_bounds() {
-        let measurements = measurements("rest.memory", 90.0);
-        let rows =
-            |given_bounds: &GivenBounds| rows(&measurements, &explained(95.0), true, given_bounds).unwrap();
+        let measurements = measurements("rest.own-memory", 90.0);
+        let rows = |given_bounds: &GivenBounds| {
+            rows(&groups(), &measurements, &explained(95.0), true, given_bounds).unwrap()
+        };
         assert_eq!(verdict(&rows(&GivenBounds::new())), Verdict::NotJudged);
-        let given_bounds = GivenBounds::from([("rest.memory".to_owned(), 80.0)]);
+        let given_bounds = GivenBounds::from([("rest.own-memory".to_owned(), 80.0)]);
         assert_eq!(verdict(&rows(&given_bounds)), Verdict::Missed, "no explanation applies to a given bound");
     }
 
     #[test]
     fn a_missing_figure_is_an_error() {
-        let error = rows(&Measurements::default(), &[], true, &GivenBounds::new()).unwrap_err();
+        let error = rows(&groups(), &Measurements::default(), &[], true, &GivenBounds::new()).unwrap_err();
         assert!(error.to_string().contains("was not measured"), "{error}");
-        let broken = measurements("rest.memory", f64::NAN);
-        assert!(rows(&broken, &[], true, &GivenBounds::new()).is_err());
+        let some = rows(&["size"], &measurements("rest.cpu", f64::NAN), &[], true, &GivenBounds::new());
+        assert_eq!(some.unwrap().len(), 2, "other groups are not looked at");
+        let broken = measurements("rest.own-memory", f64::NAN);
+        assert!(rows(&groups(), &broken, &[], true, &GivenBounds::new()).is_err());
     }
 }

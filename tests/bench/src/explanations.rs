@@ -69,15 +69,15 @@ mod tests {
 
     #[test]
     fn an_explanation_has_one_figure_and_a_limit() {
-        let good = entry("rest.memory", "25.0", WHY);
+        let good = entry("rest.own-memory", "25.0", WHY);
         assert_eq!(read(&good).unwrap().len(), 1);
         for (bad, says) in [
             (entry("rest.moral", "25.0", WHY), "is not a figure"),
             (entry("commit.fdatasync", "25.0", WHY), "needs no explanation"),
-            (entry("rest.memory", "20.0", WHY), "must be a higher"),
-            (entry("rest.memory", "inf", WHY), "must be a higher"),
-            (entry("rest.memory", "nan", WHY), "must be a higher"),
-            (entry("rest.memory", "25.0", "noise"), "a longer reason"),
+            (entry("rest.own-memory", "20.0", WHY), "must be a higher"),
+            (entry("rest.own-memory", "inf", WHY), "must be a higher"),
+            (entry("rest.own-memory", "nan", WHY), "must be a higher"),
+            (entry("rest.own-memory", "25.0", "noise"), "a longer reason"),
             (good.clone() + &good, "two explanations"),
             (good + "until = 2030\n", "unknown field"),
         ] {

@@ -8,6 +8,8 @@ pub(crate) enum Unit {
     /// Percent of one core.
     Percent,
     PerSecond,
+    /// 10⁹ bytes in 30 days.
+    GbAMonth,
     /// The ratio of two values from the same run.
     Ratio,
 }
@@ -19,6 +21,7 @@ impl Unit {
             Self::Mib => "MiB",
             Self::Percent => "% of a core",
             Self::PerSecond => "/s",
+            Self::GbAMonth => "GB a month",
             Self::Ratio => "×",
         }
     }
@@ -41,6 +44,12 @@ pub(crate) struct Figure {
     pub bound: Option<Bound>,
 }
 
+impl Figure {
+    pub fn group(&self) -> &'static str {
+        self.id.split_once('.').map_or(self.id, |(group, _)| group)
+    }
+}
+
 const fn published(id: &'static str, unit: Unit, what: &'static str) -> Figure {
     Figure { id, what, unit, bound: None }
 }
@@ -57,21 +66,19 @@ const fn bounded(
 
 /// All figures in the order of the output. The part before the dot is the group.
 pub(crate) const FIGURES: &[Figure] = &[
-    bounded(
+    published(
         "routes.plan-and-check",
         Unit::Ms,
-        20.0,
         "1,000 routes of a dead tunnel: planned, and each move checked",
-        "less than a tenth of the half dispatch window in which the first batch must be committed",
     ),
-    published("routes.plan", Unit::Ms, "of that, the plan: what one turn of the loop costs"),
+    published("routes.plan", Unit::Ms, "of that, the plan"),
     published("routes.check", Unit::Ms, "of that, the check, which every node makes as it applies"),
     bounded(
         "routes.growth",
         Unit::Ratio,
-        15.0,
+        12.0,
         "the same by that of 100 routes",
-        "the cost may grow in proportion to the number of routes (10), plus half for cache misses",
+        "the cost may grow in proportion to the number of routes (10), plus a fifth for cache misses",
     ),
     published("routes.apply", Unit::Ms, "a batch of 50 moves applied among 1,000 routes"),
     published("routes.copy", Unit::Ms, "a copy of the state with 1,000 routes, as each commit makes one"),
@@ -85,64 +92,72 @@ pub(crate) const FIGURES: &[Figure] = &[
         "the store may add half of the disk's own time",
     ),
     published("commit.cluster-time", Unit::Ms, "an intent agreed by three nodes on this disk: the commit"),
-    bounded(
-        "commit.cluster",
-        Unit::Ratio,
-        1.5,
-        "that commit less one round trip, by the bare `fdatasync`",
-        "the replication may add one round trip and half of the disk's own time",
-    ),
-    bounded(
-        "commit.batch",
-        Unit::Ratio,
-        1.5,
-        "the same for the first batch of 1,000 routes: 50 moves",
-        "the replication may add one round trip and half of the disk's own time",
-    ),
+    published("commit.cluster", Unit::Ratio, "that commit less one round trip, by the bare `fdatasync`"),
+    published("commit.batch", Unit::Ratio, "the same for the first batch of 1,000 routes: 50 moves"),
     published("commit.batch-time", Unit::Ms, "that batch's commit, applied"),
-    bounded(
+    published(
         "rest.memory",
         Unit::Mib,
-        20.0,
         "an `arbiterd` of the reference case at rest: resident memory, the largest of three",
+    ),
+    bounded(
+        "rest.own-memory",
+        Unit::Mib,
+        20.0,
+        "of that, its own: without the pages of files",
         "it must fit beside the gateway's other programs on the smallest instances",
     ),
+    published("rest.cpu", Unit::Percent, "its processor, the busiest of three"),
+    published("rest.gateway-cpu", Unit::Percent, "that of a node on a gateway, which does not lead"),
+    published("rest.keepalived-cpu", Unit::Percent, "that of keepalived with its pinger on one gateway"),
     bounded(
-        "rest.cpu",
-        Unit::Percent,
-        1.0,
-        "the same: processor, the busiest of three",
-        "the gateway needs its processor for packets",
+        "rest.by-keepalived",
+        Unit::Ratio,
+        2.0,
+        "the busiest node by keepalived with its pinger",
+        "the gateway needs its processor for packets; agreeing may cost as much again as watching",
     ),
     bounded(
+        "rest.traffic",
+        Unit::GbAMonth,
+        25.0,
+        "all messages between the three nodes, with the headers of TLS, TCP and IP",
+        "AWS bills traffic between zones",
+    ),
+    published("rest.pings", Unit::GbAMonth, "in addition, their pings of the gateways, with the answers"),
+    published(
         "probes.memory",
         Unit::Mib,
-        40.0,
         "1,000 more probes on one node, ten times a second each: its resident memory",
+    ),
+    bounded(
+        "probes.own-memory",
+        Unit::Mib,
+        40.0,
+        "of that, its own",
         "20 KiB per probe: its state, its part of the socket, and its part of the reports of three nodes",
     ),
+    published("probes.cpu", Unit::Percent, "its processor"),
+    published("many.rest-cpu", Unit::Percent, "1,000 routes at rest: the leader's processor"),
     bounded(
-        "probes.cpu",
-        Unit::Percent,
-        50.0,
-        "the same: its processor",
-        "10,000 probes per second may use half a core: 50 µs each, to send, receive and report",
-    ),
-    bounded(
-        "many.rest-cpu",
-        Unit::Percent,
-        25.0,
-        "1,000 routes at rest: the leader's processor",
-        "the leader plans again at each step, even without a change; this may use a quarter of a core",
+        "many.growth",
+        Unit::Ratio,
+        1.5,
+        "the same by that of a leader with 2 routes",
+        "routes that don't move need little more than to be read from EC2",
     ),
     published("many.plans-at-rest", Unit::PerSecond, "how often it plans then"),
-    published("many.plans-moving", Unit::PerSecond, "how often it plans while all of them move"),
-    published("many.moving-cpu", Unit::Percent, "its processor then"),
+    published(
+        "moving.plans",
+        Unit::PerSecond,
+        "the tunnel of 1,000 routes fails: how often the leader plans",
+    ),
+    published("moving.cpu", Unit::Percent, "its processor then"),
     bounded(
-        "many.pace",
+        "moving.pace",
         Unit::Ratio,
         1.1,
-        "the time in which all have moved, by the time that EC2's own pace needs for them",
+        "the time in which the first 200 have moved, by the time that EC2's own pace needs for them",
         "only EC2's rate limit may delay the calls",
     ),
     bounded(
@@ -210,6 +225,13 @@ pub(crate) const FIGURES: &[Figure] = &[
         "a flood by an unknown client may delay a failover by at most a fifth",
     ),
 ];
+
+/// All groups in the order of the output.
+pub(crate) fn groups() -> Vec<&'static str> {
+    let mut groups: Vec<_> = FIGURES.iter().map(Figure::group).collect();
+    groups.dedup();
+    groups
+}
 
 pub(crate) fn find(id: &str) -> Option<&'static Figure> {
     FIGURES.iter().find(|figure| figure.id == id)

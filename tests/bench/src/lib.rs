@@ -22,7 +22,6 @@ mod measure;
 mod measurements;
 mod nodes;
 mod outage;
-mod process_facts;
 mod reference;
 mod render;
 mod results;

@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::transport::{Channel, Endpoint as Peer};
 
-/// The duration of a call to EC2 in milliseconds, as measured with the real service.
+/// The duration of a call to EC2 in milliseconds. This is an assumption.
 pub(crate) const EC2_LATENCY_MS: u64 = 150;
 
 /// The timeout of every wait, long enough for a busy machine and for a thousand routes.

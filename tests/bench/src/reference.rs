@@ -34,6 +34,8 @@ pub(crate) enum ProbeTarget {
 pub(crate) struct Case {
     /// The second and the third byte of the nodes' loopback addresses.
     pub network: (u8, u8),
+    /// The port of all nodes. Clusters that run at the same time need different ones.
+    pub port: u16,
     /// The far ends of both tunnels.
     pub tunnels: [ProbeTarget; 2],
     /// Both gateways' hosts.
@@ -55,6 +57,7 @@ impl Case {
     pub fn at_rest(watched: ProbeTarget) -> Self {
         Self {
             network: network(),
+            port: 7_400,
             tunnels: [watched; 2],
             hosts: [watched; 2],
             routes: 2,
@@ -67,12 +70,12 @@ impl Case {
 
     /// The address of a node. All nodes have different IP addresses and the same port.
     pub fn address(&self, node: &str) -> SocketAddr {
-        self.at(node, 7_400)
+        self.at(node, self.port)
     }
 
     /// The address of a node's status page.
     pub fn status_port(&self, node: &str) -> SocketAddr {
-        self.at(node, 7_480)
+        self.at(node, self.port + 80)
     }
 
     fn at(&self, node: &str, port: u16) -> SocketAddr {

@@ -17,6 +17,7 @@ pub mod judge;
 pub mod net;
 pub mod output;
 pub mod process;
+pub mod process_facts;
 pub mod programs;
 pub mod signals;
 pub mod status_port;

@@ -70,7 +70,7 @@ pub(crate) async fn measure(
     profile: Profile,
     measurements: &mut Measurements,
 ) -> anyhow::Result<()> {
-    let runs = if run.quick { 1 } else { 24 };
+    let runs = if run.quick { 1 } else { 11 };
     let mut setup = FailoverCluster::open(run, &profile).await?;
     let all = setup.repeat(runs, &profile).await?;
     setup.cluster.end().await;

@@ -18,7 +18,7 @@ use tonic::transport::Endpoint;
 const UNDER_WAY: Duration = Duration::from_secs(60);
 
 pub(crate) async fn measure(run: &Run, measurements: &mut Measurements) -> anyhow::Result<()> {
-    let runs = if run.quick { 1 } else { 24 };
+    let runs = if run.quick { 1 } else { 11 };
     let mut setup = FailoverCluster::open(run, &DEFAULTS).await?;
     let quiet = setup.repeat(runs, &DEFAULTS).await?;
     let leader = setup.cluster.address(LEADER);

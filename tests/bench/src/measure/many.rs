@@ -1,15 +1,14 @@
 //! Measures a cluster of real processes with a thousand routes: the leader's cost while no route moves, how often it plans while they move,
 //! and whether anything except EC2's rate limit delays them.
 
-use super::rest::busiest;
 use super::routes;
 use super::run::Run;
 use crate::measurements::Measurements;
 use crate::nodes::Cluster;
-use crate::process_facts::processor_seconds;
 use crate::reference::{Case, LEADER, ProbeTarget};
 use anyhow::Context;
 use arbiter_lab::calllog::{CallRecord, Outcome};
+use arbiter_lab::process_facts::Stopwatch;
 use arbiter_lab::targets::Target;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,8 +24,43 @@ const REFILL_PER_SECOND: f64 = 5.0;
 /// The timeout, as a multiple of the time that EC2's rate limit needs.
 const GIVE_UP_AFTER: f64 = 3.0;
 
-pub(crate) async fn measure(run: &Run, measurements: &mut Measurements) -> anyhow::Result<()> {
-    let routes = if run.quick { 60 } else { routes::MANY };
+/// The failover is measured until so many routes have moved: half a minute, where all of them need three.
+const MEASURED_MOVES: usize = 200;
+
+const fn route_count(run: &Run) -> usize {
+    if run.quick { 60 } else { routes::MANY }
+}
+
+/// Both clusters run at the same time, so that the machine's changing speed affects them alike.
+pub(crate) async fn at_rest(run: &Run, measurements: &mut Measurements) -> anyhow::Result<()> {
+    let target = Target::start()?;
+    let few = Case { status_ports: true, ..Case::at_rest(run.probe_target(&target)) };
+    let many = Case { routes: route_count(run), port: few.port + 1, ..few.clone() };
+    let mut few = Cluster::start(few, &run.bin_dir, &run.scratch).await?;
+    let mut many = Cluster::start(many, &run.bin_dir, &run.scratch).await?;
+    few.until_healthy().await?;
+    many.until_healthy().await?;
+    // What follows the start is no part of the rest.
+    sleep(run.window() / 4).await;
+    // The metrics of many routes are much work, so they are read outside of the measured time.
+    let plans = many.metric(LEADER, PLANS).await?;
+    let (start, calls) = (Instant::now(), many.ec2.calls().last_seq());
+    let (of_few, of_many) = (Stopwatch::start(few.pid(LEADER)?)?, Stopwatch::start(many.pid(LEADER)?)?);
+    sleep(run.window()).await;
+    let (of_few, of_many) = (of_few.percent()?, of_many.percent()?);
+    let (elapsed, calls) = (start.elapsed().as_secs_f64(), many.ec2.calls().last_seq() - calls);
+    let plans = many.metric(LEADER, PLANS).await? - plans;
+    let how = format!("over {elapsed:.0} s with {plans} plans, and {calls} calls of all nodes to EC2");
+    measurements.put("many.rest-cpu", of_many, &how);
+    measurements.put("many.growth", of_many / of_few, format!("{of_many:.2} % against {of_few:.2} %, {how}"));
+    measurements.put("many.plans-at-rest", plans / elapsed, how);
+    few.end().await;
+    many.end().await;
+    Ok(())
+}
+
+pub(crate) async fn moving(run: &Run, measurements: &mut Measurements) -> anyhow::Result<()> {
+    let routes = route_count(run);
     let tunnel = Target::start()?;
     let other = Target::start()?;
     let case = Case {
@@ -38,25 +72,12 @@ pub(crate) async fn measure(run: &Run, measurements: &mut Measurements) -> anyho
     };
     let mut cluster = Cluster::start(case, &run.bin_dir, &run.scratch).await?;
     cluster.until_healthy().await?;
-    at_rest(run, &cluster, measurements).await?;
-    moving(&cluster, &tunnel, routes, measurements).await?;
+    fail_over(&cluster, &tunnel, routes.min(MEASURED_MOVES), measurements).await?;
     cluster.end().await;
     Ok(())
 }
 
-async fn at_rest(run: &Run, cluster: &Cluster, measurements: &mut Measurements) -> anyhow::Result<()> {
-    let window = Duration::from_secs(if run.quick { 1 } else { 20 });
-    let pid = cluster.pid(LEADER)?;
-    let (start, plans) = (Instant::now(), cluster.metric(LEADER, PLANS).await?);
-    let cpu = busiest(&[pid], window).await?;
-    let plans = cluster.metric(LEADER, PLANS).await? - plans;
-    let how = format!("over {} s", window.as_secs());
-    measurements.put("many.plans-at-rest", plans / start.elapsed().as_secs_f64(), &how);
-    measurements.put("many.rest-cpu", cpu, how);
-    Ok(())
-}
-
-async fn moving(
+async fn fail_over(
     cluster: &Cluster,
     tunnel: &Target,
     routes: usize,
@@ -71,11 +92,11 @@ async fn moving(
         anyhow::ensure!(Instant::now() < deadline, "no route moved");
         sleep(Duration::from_millis(20)).await;
     }
-    let (start, spent, plans) =
-        (Instant::now(), processor_seconds(pid)?, cluster.metric(LEADER, PLANS).await?);
+    let (start, watch, plans) =
+        (Instant::now(), Stopwatch::start(pid)?, cluster.metric(LEADER, PLANS).await?);
     let calls = loop {
         let calls = cluster.mutations_since(0)?;
-        if moved(&calls).len() == routes {
+        if moved(&calls).len() >= routes {
             break calls;
         }
         anyhow::ensure!(
@@ -86,14 +107,16 @@ async fn moving(
         sleep(Duration::from_millis(200)).await;
     };
     let elapsed = start.elapsed().as_secs_f64();
-    let spent = processor_seconds(pid)? - spent;
+    let cpu = watch.percent()?;
     let plans = cluster.metric(LEADER, PLANS).await? - plans;
-    let (first, last) = (calls.first().context("there are calls")?, calls.last().context("there are calls")?);
+    let first = calls.first().context("there are calls")?;
+    let enough = (routes..=calls.len()).find(|count| moved(&calls[..*count]).len() == routes);
+    let last = &calls[enough.context("so many routes have moved")? - 1];
     let took = Duration::from_millis(last.arrived_ms - first.arrived_ms).as_secs_f64();
     let how = format!("over {elapsed:.0} s in which {routes} routes moved, by {} calls", calls.len());
-    measurements.put("many.plans-moving", plans / elapsed, &how);
-    measurements.put("many.moving-cpu", 100.0 * spent / elapsed, &how);
-    measurements.put("many.pace", took / needed, format!("{took:.1} s against {needed:.1} s"));
+    measurements.put("moving.plans", plans / elapsed, &how);
+    measurements.put("moving.cpu", cpu, &how);
+    measurements.put("moving.pace", took / needed, format!("{took:.1} s against {needed:.1} s"));
     Ok(())
 }
 

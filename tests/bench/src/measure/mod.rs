@@ -13,24 +13,24 @@ pub(crate) use run::Run;
 
 use crate::measurements::Measurements;
 
-/// Runs all measurements one after the other, so that they don't affect each other.
-pub(crate) async fn all(run: &Run) -> anyhow::Result<Measurements> {
-    let mut measurements = Measurements::default();
-    let say = |what: &str| eprintln!("bench: {what}");
-    sizes::measure(run, &mut measurements)?;
-    say("1,000 routes: plan, check, apply");
-    routes::measure(run, &mut measurements)?;
-    say("durable commits");
-    commit::measure(run, &mut measurements).await?;
-    say("idle nodes");
-    rest::measure(run, &mut measurements).await?;
-    say("failovers with the defaults");
-    failover::measure(run, failover::DEFAULTS, &mut measurements).await?;
-    say("failovers with the fast profile");
-    failover::measure(run, failover::FAST, &mut measurements).await?;
-    say("failovers while a client floods the leader");
-    flood::measure(run, &mut measurements).await?;
-    say("1,000 routes move at EC2's rate limit: three minutes");
-    many::measure(run, &mut measurements).await?;
-    Ok(measurements)
+/// Measures these groups of figures one after the other, so that they don't affect each other.
+pub(crate) async fn groups(run: &Run, groups: &[&str]) -> anyhow::Result<Measurements> {
+    let mut all = Measurements::default();
+    for group in groups {
+        eprintln!("bench: measuring `{group}`");
+        match *group {
+            "routes" => routes::measure(run, &mut all)?,
+            "commit" => commit::measure(run, &mut all).await?,
+            "rest" => rest::beside_keepalived(run, &mut all).await?,
+            "probes" => rest::with_many_probes(run, &mut all).await?,
+            "many" => many::at_rest(run, &mut all).await?,
+            "moving" => many::moving(run, &mut all).await?,
+            "size" => sizes::measure(run, &mut all)?,
+            "default" => failover::measure(run, failover::DEFAULTS, &mut all).await?,
+            "fast" => failover::measure(run, failover::FAST, &mut all).await?,
+            "flood" => flood::measure(run, &mut all).await?,
+            other => anyhow::bail!("nothing measures the group `{other}`"),
+        }
+    }
+    Ok(all)
 }

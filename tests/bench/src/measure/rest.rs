@@ -1,68 +1,69 @@
-//! Measures the memory and the processor time of idle nodes, in the reference case and with a thousand probes.
+//! Measures the memory, the processor time and the traffic of idle nodes, in the reference case and with a thousand probes.
 
 use super::run::Run;
-use crate::measurements::{Measurements, best, mib, words};
+use crate::measurements::{Measurements, mib, words};
 use crate::nodes::Cluster;
-use crate::process_facts::{processor_seconds, resident_bytes};
-use crate::reference::{Case, GATEWAY_NODE, NODES};
+use crate::reference::{Case, GATEWAY_NODE};
+use anyhow::Context;
+use arbiter_lab::net::CostAtRest;
+use arbiter_lab::process_facts::{Memory, Stopwatch};
 use arbiter_lab::targets::Target;
-use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use std::process::Stdio;
+use tokio::process::Command;
+use tokio::time::sleep;
 
-pub(crate) async fn measure(run: &Run, measurements: &mut Measurements) -> anyhow::Result<()> {
-    let target = Target::start()?;
-    let probe_target = run.probe_target(&target);
-    let reference = Case::at_rest(probe_target);
-    let (memory, cpu) = observe(run, reference.clone(), &NODES).await?;
-    let (_, rounds, window) = plan(run);
-    let how = format!("{rounds} rounds of {} s", window.as_secs_f32());
-    measurements.put("rest.memory", memory, format!("the largest of three nodes after {how}"));
-    measurements.put(
-        "rest.cpu",
-        best(&cpu),
-        format!("the busiest of three nodes, best of {how}: {}", words(&cpu)),
-    );
-    let more_probes = if run.quick { 50 } else { 1_000 };
-    let (memory, cpu) = observe(run, Case { more_probes, ..reference }, &[GATEWAY_NODE]).await?;
-    measurements.put("probes.memory", memory, format!("one node after {how}"));
-    measurements.put("probes.cpu", best(&cpu), format!("one node, best of {how}: {}", words(&cpu)));
+/// The GB that one byte a second makes in 30 days.
+const GB_A_MONTH: f64 = 30.0 * 86_400.0 / 1e9;
+
+pub(crate) async fn beside_keepalived(run: &Run, measurements: &mut Measurements) -> anyhow::Result<()> {
+    let cost = in_the_lab(run).await?;
+    let how = format!("over {} s", run.window().as_secs());
+    let largest = |of: fn(&Memory) -> u64| mib(cost.memory.iter().map(of).max().unwrap_or(0));
+    measurements.put("rest.memory", largest(|it| it.resident_bytes), "at the end");
+    measurements.put("rest.own-memory", largest(|it| it.own_bytes), "at the end");
+    let ([leader, one, two], [first, second]) = (cost.nodes_percent, cost.keepalived_percent);
+    let (busiest, keepalived) = (leader.max(one).max(two), first.midpoint(second));
+    let mean = |of: [f64; 2]| format!("{how}; the mean of {}", words(&of));
+    measurements.put("rest.cpu", busiest, format!("{how}; the leader first: {}", words(&cost.nodes_percent)));
+    measurements.put("rest.gateway-cpu", one.midpoint(two), mean([one, two]));
+    measurements.put("rest.keepalived-cpu", keepalived, mean([first, second]));
+    measurements.put("rest.by-keepalived", busiest / keepalived, format!("at the same time, {how}"));
+    anyhow::ensure!(cost.message_bytes_per_s > 0.0, "no message between the nodes was counted");
+    for (id, bytes) in [("rest.traffic", cost.message_bytes_per_s), ("rest.pings", cost.ping_bytes_per_s)] {
+        measurements.put(id, bytes * GB_A_MONTH, format!("{bytes:.0} bytes a second {how}"));
+    }
     Ok(())
 }
 
-/// The time before the measurement, the number of rounds, and the duration of each round.
-fn plan(run: &Run) -> (Duration, usize, Duration) {
-    if run.quick {
-        (Duration::ZERO, 1, Duration::from_millis(500))
-    } else {
-        (Duration::from_secs(10), 3, Duration::from_secs(20))
-    }
+async fn in_the_lab(run: &Run) -> anyhow::Result<CostAtRest> {
+    let program = run.bin_dir.join("arbiter-lab");
+    let lab = Command::new(&program)
+        .args(["net", "rest", "--seconds", &run.window().as_secs().to_string(), "--bin-dir"])
+        .arg(&run.bin_dir)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        // Killing the process ends its namespaces, and everything that runs in them.
+        .kill_on_drop(true)
+        .spawn();
+    let output =
+        lab.with_context(|| format!("can't start {}", program.display()))?.wait_with_output().await?;
+    anyhow::ensure!(output.status.success(), "the lab exited with {}", output.status);
+    serde_json::from_slice(&output.stdout).context("the lab printed an invalid result")
 }
 
-/// The highest resident memory of these nodes at the end in MiB, and the highest processor usage in each round in percent of a core.
-async fn observe(run: &Run, case: Case, nodes: &[&str]) -> anyhow::Result<(f64, Vec<f64>)> {
-    let (settle, rounds, window) = plan(run);
+pub(crate) async fn with_many_probes(run: &Run, measurements: &mut Measurements) -> anyhow::Result<()> {
+    let target = Target::start()?;
+    let more_probes = if run.quick { 50 } else { 1_000 };
+    let case = Case { more_probes, ..Case::at_rest(run.probe_target(&target)) };
     let mut cluster = Cluster::start(case, &run.bin_dir, &run.scratch).await?;
     cluster.until_healthy().await?;
-    sleep(settle).await;
-    let pids = nodes.iter().map(|node| cluster.pid(node)).collect::<anyhow::Result<Vec<_>>>()?;
-    let mut cpu = Vec::new();
-    for _ in 0..rounds {
-        cpu.push(busiest(&pids, window).await?);
-    }
-    let mut memory: f64 = 0.0;
-    for pid in &pids {
-        memory = memory.max(mib(resident_bytes(*pid)?));
-    }
+    let pid = cluster.pid(GATEWAY_NODE)?;
+    let watch = Stopwatch::start(pid)?;
+    sleep(run.window()).await;
+    measurements.put("probes.cpu", watch.percent()?, format!("over {} s", run.window().as_secs()));
+    let memory = Memory::of(pid)?;
+    measurements.put("probes.memory", mib(memory.resident_bytes), "at the end");
+    measurements.put("probes.own-memory", mib(memory.own_bytes), "at the end");
     cluster.end().await;
-    Ok((memory, cpu))
-}
-
-/// The highest processor usage of these processes, in percent of a core.
-pub(super) async fn busiest(pids: &[u32], window: Duration) -> anyhow::Result<f64> {
-    let spent = || pids.iter().map(|pid| processor_seconds(*pid)).collect::<anyhow::Result<Vec<_>>>();
-    let (start, before) = (Instant::now(), spent()?);
-    sleep(window).await;
-    let (elapsed, after) = (start.elapsed().as_secs_f64(), spent()?);
-    let shares = before.iter().zip(after).map(|(before, after)| 100.0 * (after - before) / elapsed);
-    Ok(shares.fold(0.0, f64::max))
+    Ok(())
 }

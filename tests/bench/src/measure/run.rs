@@ -3,6 +3,7 @@
 use crate::reference::ProbeTarget;
 use arbiter_lab::targets::Target;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// The settings of a run.
 #[derive(Debug)]
@@ -18,6 +19,11 @@ pub(crate) struct Run {
 }
 
 impl Run {
+    /// How long nodes at rest are measured: twice the time after which they read the route tables again.
+    pub(super) const fn window(&self) -> Duration {
+        Duration::from_secs(if self.quick { 1 } else { 20 })
+    }
+
     /// The probe target if no line will be cut: ICMP if possible, as in the reference case.
     pub(super) fn probe_target(&self, tcp: &Target) -> ProbeTarget {
         if self.icmp { ProbeTarget::Icmp } else { ProbeTarget::Tcp(tcp.addr()) }

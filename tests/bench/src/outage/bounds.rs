@@ -14,7 +14,9 @@ pub(super) fn most_round_trip_ms(cell: Cell) -> Option<u64> {
     match (cell.peer.name, cell.router.name, cell.fault.name) {
         (OURS, "bfd-50", "tunnel-cut" | SILENT_EC2) => Some(250),
         (OURS_FAST, "bfd-50", "tunnel-cut" | SILENT_EC2) => Some(200),
-        (OURS, "bfd-50", "gateway-crash") => Some(450),
+        (OURS, "bfd-50", "gateway-crash") => Some(300 + cell.ec2_ms),
+        (OURS, "bfd-50", "loss-20") => Some(3_000),
+        (OURS, "bfd-50", "loss-10") => Some(10_000),
         (OURS_FAST, "bfd-50", "gateway-crash") => Some(280),
         (OURS, "bfd-300-fall-3", _) => Some(1_000),
         (OURS, "ip-sla", "planned-changes") => Some(0),
@@ -56,7 +58,7 @@ pub(super) fn least_ms(cell: Cell) -> Option<u64> {
 /// scripts. For a call by hand it has 175 to 190.
 fn elsewhere_ms(cell: Cell) -> Option<u64> {
     Some(match (cell.peer.name, cell.fault.name) {
-        _ if cell.has_one_tunnel() => return None,
+        _ if !cell.is_plain() => return None,
         ("mutual-pings", "tunnel-cut") => 6_400,
         ("mutual-pings", "gateway-crash") => 7_500,
         ("keepalived-default", "tunnel-cut") => 2_600,
@@ -85,7 +87,7 @@ mod tests {
     fn all_names_exist() {
         let cells = chosen(&[], &[], &[]);
         assert_eq!(cells.iter().filter(|cell| most_ms(**cell).is_some()).count(), 6);
-        assert_eq!(cells.iter().filter(|cell| most_round_trip_ms(**cell).is_some()).count(), 18);
+        assert_eq!(cells.iter().filter(|cell| most_round_trip_ms(**cell).is_some()).count(), 26);
         assert_eq!(cells.iter().filter(|cell| elsewhere_ms(**cell).is_some()).count(), 10);
     }
 
@@ -99,7 +101,7 @@ mod tests {
 
     #[test]
     fn a_difference_above_the_limit_is_reported() {
-        let cell = chosen(&["keepalived-best"], &[], &["tunnel-cut"])[0];
+        let cell = chosen(&["keepalived-best"], &["plain"], &["tunnel-cut"])[0];
         for (median_ms, is_apart) in [(400, true), (403, false), (747, false), (748, true)] {
             assert_eq!(differs_from_elsewhere(cell, median_ms), is_apart.then_some(575), "{median_ms}");
         }

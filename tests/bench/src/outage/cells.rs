@@ -1,5 +1,7 @@
 //! The tools, the routers on premises and the faults that are measured.
 
+use crate::nodes::EC2_LATENCY_MS;
+
 /// A tool, a router or a fault: its name in `arbiter-lab net race`, and its title in tables.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Named {
@@ -54,12 +56,20 @@ pub(super) const SILENT_EC2: &str = "silent-ec2";
 /// What operators plan. No packet should be lost.
 pub(super) const PLANNED: [&str; 2] = ["reboot", "planned-changes"];
 
-pub(super) const FAULTS: [Named; 11] = [
+/// A tunnel loses a part of its packets. Their outage lasts until the last lost packet.
+pub(super) const BAD_LINES: [&str; 2] = ["loss-20", "loss-10"];
+
+/// How long EC2 takes to change a route, in milliseconds.
+pub(super) const EC2_TIMES: [u64; 2] = [EC2_LATENCY_MS, 2_000];
+
+pub(super) const FAULTS: [Named; 13] = [
     named("tunnel-cut", "A tunnel is cut"),
     named("gateway-crash", "A gateway loses its power"),
     named(SILENT_EC2, "A tunnel is cut while EC2 answers nothing"),
     named("reboot", "A gateway reboots"),
     named("planned-changes", "A gateway is drained and used again, and its route is switched over and back"),
+    named(BAD_LINES[0], "A tunnel loses 20 % each way: until the last lost packet"),
+    named(BAD_LINES[1], "A tunnel loses 10 % each way: until the last lost packet"),
     named("leader-crash", "A gateway loses its power, and the leader with it"),
     named("line-cut", "The line between the gateways is cut"),
     named("gateway-cut-off", "A gateway is cut off from the VPC, not from EC2"),
@@ -74,6 +84,8 @@ pub(super) struct Cell {
     pub peer: Named,
     pub router: Named,
     pub fault: Named,
+    /// One of [`EC2_TIMES`].
+    pub ec2_ms: u64,
 }
 
 pub(super) fn peer(name: &str) -> Result<&'static str, String> {
@@ -94,6 +106,11 @@ pub(super) fn router(name: &str) -> Result<&'static str, String> {
     find(&ROUTERS, name)
 }
 
+pub(super) fn ec2_ms(text: &str) -> Result<u64, String> {
+    let [quick, slow] = EC2_TIMES;
+    text.parse().ok().filter(|ms| EC2_TIMES.contains(ms)).ok_or_else(|| format!("known are: {quick}, {slow}"))
+}
+
 /// All useful combinations of these tools, routers and faults. An empty list means all.
 pub(super) fn chosen(peers: &[&str], routers: &[&str], faults: &[&str]) -> Vec<Cell> {
     let is_in = |list: &[&str], name: &str| list.is_empty() || list.contains(&name);
@@ -101,13 +118,12 @@ pub(super) fn chosen(peers: &[&str], routers: &[&str], faults: &[&str]) -> Vec<C
     for fault in FAULTS.into_iter().filter(|it| is_in(faults, it.name)) {
         for router in ROUTERS.into_iter().filter(|it| is_in(routers, it.name)) {
             for peer in PEERS.into_iter().filter(|it| is_in(peers, it.name)) {
-                let cell = Cell { peer, router, fault };
-                if cell.is_useful() {
-                    cells.push(cell);
-                }
+                let both = EC2_TIMES.map(|ec2_ms| Cell { peer, router, fault, ec2_ms });
+                cells.extend(both.into_iter().filter(|cell| cell.is_useful()));
             }
         }
     }
+    cells.sort_by_key(|cell| cell.ec2_ms);
     cells
 }
 
@@ -124,9 +140,19 @@ impl Cell {
         [ONE_TUNNEL, ONE_TUNNEL_LATE, ONE_TUNNEL_PRIVATE].contains(&self.router.name)
     }
 
+    pub fn has_slow_ec2(self) -> bool {
+        self.ec2_ms > EC2_LATENCY_MS
+    }
+
+    /// The name of the fault, with EC2's time if that is long.
+    pub fn condition(self) -> String {
+        let slow = if self.has_slow_ec2() { format!(" --ec2-ms {}", self.ec2_ms) } else { String::new() };
+        format!("{}{slow}", self.fault.name)
+    }
+
     /// For example `Route Arbiter, routers with BFD at 50 ms`.
     pub fn title(self) -> String {
-        let router = if self.is_ours() || self.has_one_tunnel() {
+        let router = if self.is_ours() || !self.is_plain() {
             format!(", {}", self.router.title)
         } else {
             String::new()
@@ -135,12 +161,17 @@ impl Cell {
     }
 
     /// Whether a combination is useful. Only a cluster has a leader. A manual call is only for faults after which a route must move. With a
-    /// slow router, `fast` changes little.
+    /// slow router, `fast` changes little. A slow EC2 is measured with the defaults and each kind of router, and for the best other tool.
     fn is_useful(self) -> bool {
         let fault = self.fault.name;
         let is_compared = COMPARED_FAULTS.contains(&fault);
         let has_detours = fault == SILENT_EC2 || PLANNED.contains(&fault);
         match (self.peer.name, self.router.name) {
+            ("keepalived-best", "bfd-50") => is_compared,
+            (OURS, "bfd-50") if self.has_slow_ec2() => is_compared || PLANNED.contains(&fault),
+            (OURS, "bfd-300" | "ip-sla" | "cluster") if self.has_slow_ec2() => is_compared,
+            _ if self.has_slow_ec2() => false,
+            setup if BAD_LINES.contains(&fault) => setup == (OURS, "bfd-50"),
             (OURS | "keepalived-best", ONE_TUNNEL) => {
                 is_compared || [SWITCHOVER, "line-cut"].contains(&fault)
             }
@@ -165,8 +196,8 @@ mod tests {
     #[test]
     fn only_useful_combinations_are_chosen() {
         assert_eq!(chosen(&[], &[PLAIN], &[]).len(), 2 * 7 + 4 * 6 + 3);
-        assert_eq!(chosen(&[], &["bfd-50"], &[]).len(), 5 + 3);
-        assert_eq!(chosen(&[], &[], &[]).len(), 41 + 8 + 3 + 3 * 5 + 17);
+        assert_eq!(chosen(&[], &["bfd-50"], &[]).len(), 7 + 3 + 2 + 6);
+        assert_eq!(chosen(&[], &[], &[]).len(), 41 + 18 + 3 + 3 * 7 + 17);
         assert_eq!(chosen(&[OURS, BY_HAND], &[PLAIN], &["line-cut"]).len(), 1);
         assert!(peer("pacemaker").unwrap_err().contains("keepalived-best"));
         assert_eq!((fault("line-cut"), router("bfd-300")), (Ok("line-cut"), Ok("bfd-300")));

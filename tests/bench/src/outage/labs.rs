@@ -65,7 +65,7 @@ pub(super) async fn run(settings: &RunSettings, jobs: VecDeque<Job>) -> anyhow::
             let (done, result) = run_lab(settings, &job).await;
             let Err(error) = result else { continue };
             let Job { cell, runs, failures } = job;
-            let name = format!("{} / {} / {}", cell.peer.name, cell.router.name, cell.fault.name);
+            let name = format!("{} / {} / {}", cell.peer.name, cell.router.name, cell.condition());
             eprintln!("bench: {name}: {error:#}");
             if settings.skip_faults || failures + 1 >= MAX_FAILURES {
                 failed.push(name);
@@ -100,7 +100,10 @@ async fn run_races(settings: &RunSettings, job: &Job, done: &mut u32) -> anyhow:
     command
         .args(["net", "race", "--peer", peer, "--fault", fault, "--runs", &job.runs.to_string()])
         .args((!job.cell.is_plain()).then_some(["--site", router]).into_iter().flatten())
-        .args((!job.cell.is_plain() && !job.cell.has_one_tunnel()).then_some("--detours"))
+        .args(["--ec2-ms", &job.cell.ec2_ms.to_string()])
+        .args(
+            (job.cell.is_ours() && !job.cell.is_plain() && !job.cell.has_one_tunnel()).then_some("--detours"),
+        )
         .args(settings.skip_faults.then_some("--skip-faults"))
         .arg("--bin-dir")
         .arg(&settings.bin_dir)
@@ -120,7 +123,8 @@ async fn run_races(settings: &RunSettings, job: &Job, done: &mut u32) -> anyhow:
         );
         let there_and_back = run.round_trip_ms.unwrap_or(0);
         eprintln!(
-            "bench: {peer} / {router} / {fault}: {there_and_back} ms there and back, {} ms there",
+            "bench: {peer} / {router} / {}: {there_and_back} ms there and back, {} ms there",
+            job.cell.condition(),
             run.to_site_ms
         );
         results::append(&settings.file, &Run { labs: settings.labs, router: router.to_owned(), ..run })?;

@@ -8,6 +8,7 @@ mod bounds;
 mod cells;
 mod labs;
 mod results;
+mod summary;
 mod table;
 
 use crate::document;
@@ -21,7 +22,7 @@ use std::process::ExitCode;
 
 /// The fewest runs of a published median.
 const RUNS: u32 = 5;
-/// The scope of a quick run: Route Arbiter with BFD, and without it beside one other tool, with one fault.
+/// The scope of a quick run: Route Arbiter and one other tool, with BFD and without it, with one fault.
 const QUICK_PEERS: [&str; 2] = ["ours", "keepalived-best"];
 const QUICK_ROUTERS: [&str; 2] = ["bfd-50", cells::PLAIN];
 const QUICK_FAULT: &str = "tunnel-cut";
@@ -40,6 +41,9 @@ pub(crate) struct OutageArgs {
     /// Use only this fault. Can be repeated
     #[arg(long, value_name = "FAULT", value_parser = cells::fault)]
     fault: Vec<&'static str>,
+    /// Use only this time that EC2 takes to change a route: 150 or 2000
+    #[arg(long, value_name = "MS", value_parser = cells::ec2_ms)]
+    ec2_ms: Option<u64>,
     /// The number of labs that run at the same time. Most of a run is waiting, but too many labs on a small machine make every tool slower
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=16))]
     labs: u8,
@@ -93,7 +97,10 @@ pub(crate) async fn outage(args: &OutageArgs) -> anyhow::Result<ExitCode> {
         faults = if faults.is_empty() { vec![QUICK_FAULT] } else { faults };
         runs = 1;
     }
-    let cells = cells::chosen(&peers, &routers, &faults);
+    let mut cells = cells::chosen(&peers, &routers, &faults);
+    if let Some(ec2_ms) = args.ec2_ms.or(args.quick.then_some(cells::EC2_TIMES[0])) {
+        cells.retain(|cell| cell.ec2_ms == ec2_ms);
+    }
     if !args.no_runs {
         let labs = if args.quick { 2 } else { args.labs };
         let settings = labs::RunSettings { bin_dir, labs, skip_faults: args.skip_faults, file: file.clone() };
@@ -112,7 +119,7 @@ pub(crate) async fn outage(args: &OutageArgs) -> anyhow::Result<ExitCode> {
         document::put(path, "outage", &report.page())?;
     }
     if let Some(path) = &args.write_summary {
-        document::put(path, "outage", &report.first_table())?;
+        document::put(path, "outage", &summary::tables(&report.cells))?;
     }
     Ok(if report.ok { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -130,9 +137,10 @@ mod tests {
         let report = table::Report::of(&results, &cells::chosen(&[], &[], &[]), RUNS as usize, true);
         let folder = tempfile::tempdir().unwrap();
         let again = folder.path().join("page.md");
-        for (page, text) in
-            [("docs/internals/results.md", report.page()), ("docs/benchmarks.md", report.first_table())]
-        {
+        for (page, text) in [
+            ("docs/internals/results.md", report.page()),
+            ("docs/benchmarks.md", summary::tables(&report.cells)),
+        ] {
             let published = std::fs::read_to_string(top.join(page)).unwrap();
             std::fs::write(&again, &published).unwrap();
             document::put(&again, "outage", &text).unwrap();

@@ -1,6 +1,7 @@
 //! The results file, with a line of JSON for each run.
 
 use super::cells::{Cell, PLAIN};
+use crate::nodes::EC2_LATENCY_MS;
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use std::io::Write;
@@ -21,6 +22,9 @@ pub(super) struct Run {
     #[serde(default = "plain")]
     pub router: String,
     pub fault: String,
+    /// How long EC2 took to change a route.
+    #[serde(default = "quick_ec2")]
+    pub ec2_ms: u64,
     /// Older runs did not measure it.
     pub round_trip_ms: Option<u64>,
     #[serde(default)]
@@ -42,6 +46,10 @@ pub(super) struct Run {
 
 const fn format() -> u32 {
     FORMAT
+}
+
+const fn quick_ec2() -> u64 {
+    EC2_LATENCY_MS
 }
 
 fn plain() -> String {
@@ -73,7 +81,7 @@ impl Results {
     pub fn of(&self, cell: &Cell) -> Vec<&Run> {
         let of_cell = [cell.peer.name, cell.router.name, cell.fault.name];
         let mine = |run: &&Run| [&run.peer, &run.router, &run.fault].map(String::as_str) == of_cell;
-        self.0.iter().filter(mine).collect()
+        self.0.iter().filter(mine).filter(|run| run.ec2_ms == cell.ec2_ms).collect()
     }
 }
 
@@ -96,6 +104,7 @@ pub(super) fn example(peer: &str, fault: &str, to_site_ms: u64) -> Run {
         peer: peer.to_owned(),
         router: plain(),
         fault: fault.to_owned(),
+        ec2_ms: quick_ec2(),
         round_trip_ms: Some(7_000),
         round_trip_open: false,
         to_site_ms,

@@ -1,7 +1,7 @@
 //! The tables, one for each fault with a line for each tool, and the evaluation.
 
 use super::bounds;
-use super::cells::{BY_HAND, COMPARED_FAULTS, Cell, OURS, PLANNED, SILENT_EC2};
+use super::cells::{BY_HAND, COMPARED_FAULTS, Cell, EC2_TIMES, OURS};
 use super::results::{FORMAT, Results, Run};
 use serde::Serialize;
 
@@ -14,8 +14,9 @@ pub(super) struct Line {
     pub peer: &'static str,
     pub router: &'static str,
     pub fault: &'static str,
+    pub ec2_ms: u64,
     #[serde(skip)]
-    cell: Cell,
+    pub cell: Cell,
     pub runs: usize,
     /// The outages from a private subnet to the data centre and back, and the limit for their median.
     pub round_trip_ms: Option<Spread>,
@@ -89,6 +90,7 @@ impl Line {
             peer: cell.peer.name,
             router: cell.router.name,
             fault: cell.fault.name,
+            ec2_ms: cell.ec2_ms,
             cell,
             runs: runs.len(),
             round_trip_ms: spread(some(|run| run.round_trip_ms)),
@@ -153,7 +155,12 @@ impl Report {
             trouble.push(format!("{} combinations have fewer than {runs} runs", short.len()));
         } else {
             let words = |line: &&Line| {
-                format!("{} with {} has only {} of {runs} runs", line.cell.title(), line.fault, line.runs)
+                format!(
+                    "{} with {} has only {} of {runs} runs",
+                    line.cell.title(),
+                    line.cell.condition(),
+                    line.runs
+                )
             };
             trouble.extend(short.iter().map(words));
         }
@@ -161,13 +168,16 @@ impl Report {
             if line.wrong_moves + line.healthy_stopped > 0 {
                 trouble.push(format!(
                     "{} made {} wrong moves and stopped {} healthy gateways with {}",
-                    line.peer, line.wrong_moves, line.healthy_stopped, line.fault
+                    line.peer,
+                    line.wrong_moves,
+                    line.healthy_stopped,
+                    line.cell.condition()
                 ));
             }
             let limits = [(line.to_site_ms, line.most_ms), (line.round_trip_ms, line.most_round_trip_ms)];
             for (took, most_ms) in limits.into_iter().filter_map(|(took, most)| Some((took?.median, most?))) {
                 if took > most_ms {
-                    let (title, fault) = (line.cell.title(), line.fault);
+                    let (title, fault) = (line.cell.title(), line.cell.condition());
                     trouble.push(format!(
                         "{title}: {took} ms with {fault}, but at most {most_ms} ms are allowed"
                     ));
@@ -191,14 +201,15 @@ impl Report {
 
     pub fn markdown(&self) -> String {
         let mut text = String::new();
-        let mut fault = "";
+        let mut fault = String::new();
         let (shared, others): (Vec<_>, Vec<_>) =
             self.cells.iter().partition(|line| line.cell.has_one_tunnel());
         for line in others {
-            if line.fault != fault {
-                fault = line.fault;
+            if line.cell.condition() != fault {
+                fault = line.cell.condition();
+                let slow = if line.cell.has_slow_ec2() { ", with a slow EC2" } else { "" };
                 text += &format!(
-                    "\n**{}** (`{fault}`)\n\n\
+                    "\n**{}{slow}** (`{fault}`)\n\n\
                      | | runs | there and back, ms | to the data centre, ms | first call after, ms | route moved after, ms \
                      | wrong moves | healthy gateways stopped | writers at once |\n\
                      |---|---:|---:|---:|---:|---:|---:|---:|---:|\n",
@@ -224,32 +235,6 @@ impl Report {
             text += &format!("\nFar from what was measured elsewhere: {}.\n", apart.join("; "));
         }
         text.trim_start().to_owned()
-    }
-
-    /// The outages there and back: a line for each kind of router and each profile, with the most important faults.
-    pub fn first_table(&self) -> String {
-        let faults = [COMPARED_FAULTS[0], SILENT_EC2, COMPARED_FAULTS[1], PLANNED[0], PLANNED[1]];
-        let mut text = "\
-            | | a tunnel is cut | the same while EC2 answers nothing | a gateway dies | a gateway reboots | drain, switchover and back |\n\
-            |---|---:|---:|---:|---:|---:|\n"
-            .to_owned();
-        let with_two_tunnels = self.cells.iter().filter(|line| !line.cell.has_one_tunnel());
-        for first in with_two_tunnels.filter(|line| line.fault == faults[0] && line.round_trip_ms.is_some()) {
-            let cell = |fault: &&str| {
-                let line =
-                    |line: &&Line| (line.peer, line.router, line.fault) == (first.peer, first.router, *fault);
-                let median =
-                    self.cells.iter().find(line).and_then(|line| line.round_trip_ms).map(|it| it.median);
-                match median {
-                    None => "–".to_owned(),
-                    Some(0) => "0".to_owned(),
-                    Some(ms) => format!("{:.2} s", ms as f64 / 1_000.0),
-                }
-            };
-            let cells: Vec<_> = faults.iter().map(cell).collect();
-            text += &format!("| {} | {} |\n", first.cell.title(), cells.join(" | "));
-        }
-        text
     }
 
     /// The text for the document.
@@ -279,8 +264,12 @@ impl Report {
 /// compared cells.
 fn behind(lines: &[Line]) -> (usize, Vec<String>) {
     let (mut compared, mut trouble) = (0, Vec::new());
-    for fault in COMPARED_FAULTS {
-        let of_fault = || lines.iter().filter(|line| line.fault == fault && !line.cell.has_one_tunnel());
+    for compared_with in COMPARED_FAULTS.into_iter().flat_map(|fault| EC2_TIMES.map(|ms| (fault, ms))) {
+        let of_fault = || {
+            lines
+                .iter()
+                .filter(|line| (line.fault, line.ec2_ms) == compared_with && !line.cell.has_one_tunnel())
+        };
         let Some(ours) = of_fault().find(|line| line.peer == OURS).and_then(|line| line.to_site_ms) else {
             continue;
         };
@@ -288,7 +277,7 @@ fn behind(lines: &[Line]) -> (usize, Vec<String>) {
             let Some(theirs) = line.to_site_ms else { continue };
             compared += 1;
             if theirs.median <= ours.median {
-                let (theirs, ours) = (theirs.median, ours.median);
+                let (theirs, ours, fault) = (theirs.median, ours.median, line.cell.condition());
                 trouble.push(format!(
                     "{} is not slower than Route Arbiter with {fault}: {theirs} ms, compared with {ours} ms",
                     line.peer

@@ -1,12 +1,13 @@
 //! `arbiter-lab net …`: the commands of `scripts/lab`.
 
-use super::cluster::Pace;
+use super::cluster::{Pace, Pings};
 use super::control::{self, Answer, Request};
 use super::faults::{FaultName, FaultOrder, Zone};
 use super::lab::{ExtraFaults, Settings};
 use super::partition_cli::{self, PartitionArgs};
 use super::partition_test::{self, TestArgs};
 use super::race_cli::{self, RaceArgs};
+use super::rest::{self, RestArgs};
 use super::routers;
 use super::sandbox::{self, LOG, Rights};
 use super::scenarios::{Case, Watch};
@@ -57,7 +58,7 @@ enum NetCommand {
         /// The zone: a (strongswan-1, router-1, private-1) or b (strongswan-2, router-2, private-2)
         #[arg(long, default_value = "a")]
         zone: Zone,
-        /// The packet loss in percent, for `loss` and `private-line-loss`
+        /// The packet loss in percent, for `loss`, `tunnel-loss` and `private-line-loss`
         #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=100))]
         percent: u8,
     },
@@ -76,7 +77,8 @@ enum NetCommand {
     /// Run a scenario in a lab of its own. The exit code is 0 only if every expected result was observed
     Run {
         /// `all`, `goals` (the cases that need no cluster in the data centre), `slice` (the five goals and `line-cut`), `following`
-        /// (the cases about the cluster in the data centre), `detours`, `bfd`, `direct-connect`, `one-tunnel`, `accounts`, or one case
+        /// (the cases about the cluster in the data centre), `detours`, `bfd`, `bad-lines`, `direct-connect`, `one-tunnel`, `accounts`,
+        /// or one case
         #[arg(value_parser = scenario_named)]
         scenario: String,
         #[command(flatten)]
@@ -95,6 +97,9 @@ enum NetCommand {
         #[command(flatten)]
         race: RaceArgs,
     },
+    /// Measure what a cluster at rest costs, beside keepalived, in a lab of its own. Prints a line of JSON, which `scripts/bench core`
+    /// evaluates
+    Rest(RestArgs),
     /// Test Route Arbiter and the tools that it replaces with the same faults, and check their histories. `scripts/partition-test`
     /// installs and builds everything and runs this command
     PartitionTest(TestArgs),
@@ -252,6 +257,11 @@ impl BuildArgs {
             nodes: &Node::ALL,
             peer: None,
             pace: self.pace,
+            pings: if cases.iter().any(|case| Case::BAD_LINES.contains(case)) {
+                Pings::One
+            } else {
+                Pings::Three
+            },
             site,
             ikev1: self.ikev1,
             accounts,
@@ -273,7 +283,11 @@ impl NetArgs {
             NetCommand::Status { json } => status(json).await,
             NetCommand::Fault { name, zone, percent } => {
                 let percent =
-                    if matches!(name, FaultName::Loss | FaultName::PrivateLineLoss) { percent } else { 0 };
+                    if matches!(name, FaultName::Loss | FaultName::TunnelLoss | FaultName::PrivateLineLoss) {
+                        percent
+                    } else {
+                        0
+                    };
                 order(&Request::Fault(FaultOrder { name, zone, percent })).await
             }
             NetCommand::Heal => order(&Request::Heal).await,
@@ -281,6 +295,7 @@ impl NetArgs {
             NetCommand::Run { scenario, how, build } => run_scenario(&scenario, &how, &build),
             NetCommand::Race(race) => race_cli::start(&race),
             NetCommand::InsideRace { folder, race } => race_cli::inside(folder, &race).await,
+            NetCommand::Rest(args) => rest::run(&args).await,
             NetCommand::PartitionTest(test) => partition_test::run(&test).await,
             NetCommand::Partition(partition) => partition_cli::start(&partition),
             NetCommand::InsidePartition { folder, partition } => {

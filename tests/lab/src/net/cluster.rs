@@ -84,6 +84,15 @@ impl Pace {
     }
 }
 
+/// The pings through each tunnel of the reference topology.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pings {
+    /// To its far end, as in `cluster.example.toml`. Only so can a gateway tell its router of a bad line.
+    One,
+    /// Also with a packet that almost fills the tunnel, and to the network behind the far router.
+    Three,
+}
+
 /// Shorter waits. All other times have their defaults.
 const TIMES: &str = r#"
 [timing]
@@ -131,7 +140,7 @@ pub(super) fn addresses(nodes: &[Node]) -> BTreeMap<Node, SocketAddr> {
 }
 
 /// The configuration for all these nodes. Their data folders are below `hosts`, beside the file.
-pub(super) fn cluster_toml(pace: Pace, nodes: &[Node]) -> String {
+pub(super) fn cluster_toml(pace: Pace, nodes: &[Node], pings: Pings) -> String {
     let mut text = format!(
         "version = 1\ncluster.name = \"lab\"\ncluster.profile = \"{}\"\n\n{}{TIMES}{}",
         pace.profile(),
@@ -151,7 +160,7 @@ pub(super) fn cluster_toml(pace: Pace, nodes: &[Node]) -> String {
     }
     text += &topology_toml();
     text += &scenarios::section();
-    text + &probes(pace)
+    text + &probes(pace, pings)
 }
 
 /// An example file for operators, with the lab's folders and shorter waits, and without TLS.
@@ -186,10 +195,9 @@ pub(super) fn of_example(example: &str, pace: Pace) -> String {
         + WITHOUT_TLS
 }
 
-/// Four required probes for each tunnel: to its far end, to its far end with a packet that almost fills the tunnel, to the network
-/// behind the far router, and whether the gateway forwards packets. An advisory probe asks the gateway's strongSwan for its child
-/// SA. The other nodes also probe each gateway.
-fn probes(pace: Pace) -> String {
+/// The required probes of each tunnel are its pings, and whether the gateway forwards packets. An advisory probe asks the gateway's
+/// strongSwan for its child SA. The other nodes also probe each gateway.
+fn probes(pace: Pace, pings: Pings) -> String {
     let mut text = String::new();
     for (gateway, side) in GATEWAYS.into_iter().zip(SIDES) {
         let number = gateway.node.number();
@@ -201,9 +209,11 @@ fn probes(pace: Pace) -> String {
         };
         let path = format!("path = \"{}\"", gateway.tunnel);
         probe(gateway.tunnel, &path, side.inner_router, "");
-        let large = format!("size = {LARGE}\ndont_fragment = true\n");
-        probe(&format!("large-{number}"), &path, side.inner_router, &large);
-        probe(&format!("behind-{number}"), &path, side.behind, "");
+        if pings == Pings::Three {
+            let large = format!("size = {LARGE}\ndont_fragment = true\n");
+            probe(&format!("large-{number}"), &path, side.inner_router, &large);
+            probe(&format!("behind-{number}"), &path, side.behind, "");
+        }
         probe(&format!("forwarding-{number}"), &path, side.inner_router, "kind = \"forwarding\"\n");
         let asks = format!("kind = \"ipsec\"\nchild = \"{CHILD}\"\nrole = \"advisory\"\n");
         probe(&format!("ipsec-{number}"), &path, side.router_public, &asks);
@@ -240,7 +250,7 @@ mod tests {
 
     #[test]
     fn the_constants_of_the_fast_profile_match_the_configuration() {
-        let text = cluster_toml(Pace::Fast, &Node::ALL);
+        let text = cluster_toml(Pace::Fast, &Node::ALL, Pings::Three);
         let policy = arbiter_config::parse_policy(Path::new("cluster.toml"), &text).expect("it is right").0;
         let probe = &policy.probes[0];
         let numbers = (probe.interval_ms, probe.fall, (probe.timeout_min_ms, probe.timeout_max_ms));
@@ -250,7 +260,8 @@ mod tests {
     #[test]
     fn every_node_accepts_the_file() {
         let clusters = [&Node::ALL[..], &Node::FIVE[..]].into_iter().flat_map(|nodes| {
-            [Pace::Default, Pace::Patient, Pace::Fast].map(|pace| (nodes, cluster_toml(pace, nodes)))
+            [Pace::Default, Pace::Patient, Pace::Fast]
+                .map(|pace| (nodes, cluster_toml(pace, nodes, Pings::Three)))
         });
         for (nodes, text) in clusters {
             for node in nodes {

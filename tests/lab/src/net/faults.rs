@@ -55,6 +55,8 @@ pub(super) enum FaultName {
     ArbiterdKilled,
     /// Both tunnels lose random packets, in each direction
     Loss,
+    /// The same for one tunnel
+    TunnelLoss,
     /// The data centre's nodes can't reach the cloud's nodes; everything else works
     SiteCutOff,
     /// An operator terminates the child SA of one tunnel on the gateway; nothing sets it up again
@@ -102,7 +104,7 @@ impl Zone {
 pub(super) struct FaultOrder {
     pub name: FaultName,
     pub zone: Zone,
-    /// The packet loss, for `loss` and `private-line-loss` only.
+    /// The packet loss, for `loss`, `tunnel-loss` and `private-line-loss` only.
     pub percent: u8,
 }
 
@@ -176,6 +178,9 @@ impl Lab {
             }
             FaultName::ArbiterdKilled => inner.machine(side.gateway)?.kill(Service::Arbiterd).await,
             FaultName::Loss => inner.drop_at(Host::Internet, "loss", &Rules::of_both_tunnels(&chance)).await,
+            FaultName::TunnelLoss => {
+                inner.drop_at(Host::Internet, "loss", &Rules::of_tunnel(side.router, &chance)).await
+            }
             FaultName::SiteCutOff => {
                 for host in site_cluster::HOSTS {
                     inner.drop_at(host, "site_cut_off", &Rules::to_cloud_nodes()).await?;

@@ -3,7 +3,7 @@
 use super::accounts;
 use super::asymmetry::PathHistory;
 use super::charon::{self, Esp};
-use super::cluster::{self, Pace};
+use super::cluster::{self, Pace, Pings};
 use super::detour;
 use super::faults::ActiveFaults;
 use super::holders::{self, Holders};
@@ -38,8 +38,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard, broadcast, watch};
 
-/// The duration of one EC2 call, in milliseconds, as measured with the real EC2.
-const EC2_LATENCY_MS: u64 = 150;
+/// The duration of one EC2 call, in milliseconds. This is an assumption.
+pub(super) const EC2_LATENCY_MS: u64 = 150;
 
 /// How long a node may take to end when its host shuts down. systemd waits as long (`TimeoutStopSec`).
 const LEAVING_MAX: Duration = Duration::from_secs(20);
@@ -60,6 +60,7 @@ pub(super) struct Settings {
     pub peer: Option<Peer>,
     /// How fast the nodes detect failures.
     pub pace: Pace,
+    pub pings: Pings,
     /// What controls the return routes.
     pub site: SiteSide,
     /// Whether the tunnel of the second zone uses IKEv1.
@@ -114,7 +115,7 @@ impl Settings {
             return shared_address::cluster_toml(self) + detours;
         }
         let bfd = self.site.bfd_ms().map_or_else(String::new, |_| routers::probes(self));
-        let text = cluster::cluster_toml(self.pace, self.nodes) + detours + &bfd;
+        let text = cluster::cluster_toml(self.pace, self.nodes, self.pings) + detours + &bfd;
         if self.accounts { accounts::with_role(&text) } else { text }
     }
 

@@ -33,6 +33,7 @@ mod peers;
 mod private_line;
 mod race;
 mod race_cli;
+mod rest;
 mod routers;
 mod sandbox;
 mod scenarios;
@@ -47,3 +48,4 @@ mod vpc;
 mod wall_clock;
 
 pub use cli::NetArgs;
+pub use rest::CostAtRest;

@@ -1,6 +1,6 @@
 //! `arbiter-lab net partition`: one partition test, in a lab of its own.
 
-use super::cluster::Pace;
+use super::cluster::{Pace, Pings};
 use super::lab::{ExtraFaults, Settings};
 use super::partition::{Kind, Order};
 use super::peers::Peer;
@@ -54,12 +54,7 @@ pub(super) fn nodes(text: &str) -> Result<u8, String> {
 
 impl PartitionArgs {
     fn settings(&self, folder: &Path) -> anyhow::Result<Settings> {
-        for program in self.who.programs() {
-            anyhow::ensure!(
-                Path::new(program).is_file(),
-                "{program} not found. Install it with `scripts/lab packages --peers`"
-            );
-        }
+        self.who.check_programs()?;
         let arbiterd = match self.who.pace() {
             Some(_) => Some(programs::folder(self.bin_dir.as_deref())?.join("arbiterd")),
             None => None,
@@ -73,6 +68,7 @@ impl PartitionArgs {
             nodes: if self.nodes == 5 { &Node::FIVE } else { &Node::ALL },
             peer: Some(self.who),
             pace: self.pace,
+            pings: Pings::Three,
             site: SiteSide::IpSla,
             ikev1: false,
             accounts: false,

@@ -1,7 +1,7 @@
 //! `arbiter-lab net race`: measures one tool with one fault, in a lab of its own.
 
-use super::cluster::Pace;
-use super::lab::{ExtraFaults, Settings};
+use super::cluster::{Pace, Pings};
+use super::lab::{EC2_LATENCY_MS, ExtraFaults, Settings};
 use super::peers::Peer;
 use super::race::{RaceFault, RaceOrder};
 use super::routers;
@@ -30,6 +30,9 @@ pub(super) struct RaceArgs {
     /// Give the gateways a link, over which one sends its packets through the other one while its tunnel fails
     #[arg(long)]
     detours: bool,
+    /// How long EC2 takes to change a route after the fault, in milliseconds
+    #[arg(long, value_name = "MS", default_value_t = EC2_LATENCY_MS, value_parser = clap::value_parser!(u64).range(EC2_LATENCY_MS..=4_000))]
+    ec2_ms: u64,
     /// The number of runs
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     runs: u32,
@@ -54,12 +57,7 @@ impl RaceArgs {
             self.site != SiteSide::DirectConnect,
             "`scripts/lab run direct-connect` measures Direct Connect"
         );
-        for program in self.peer.programs() {
-            anyhow::ensure!(
-                Path::new(program).is_file(),
-                "{program} not found. Install it with `scripts/lab packages --peers`"
-            );
-        }
+        self.peer.check_programs()?;
         if self.site.bfd_ms().is_some() {
             routers::check()?;
         }
@@ -80,6 +78,7 @@ impl RaceArgs {
             nodes: &Node::ALL,
             peer: Some(self.peer),
             pace: self.peer.pace().unwrap_or(Pace::Default),
+            pings: if self.fault.loss_percent().is_some() { Pings::One } else { Pings::Three },
             site: self.site,
             ikev1: false,
             accounts: false,
@@ -89,7 +88,13 @@ impl RaceArgs {
     }
 
     fn order(&self) -> RaceOrder {
-        RaceOrder { peer: self.peer, fault: self.fault, runs: self.runs, faults: !self.skip_faults }
+        RaceOrder {
+            peer: self.peer,
+            fault: self.fault,
+            ec2_ms: self.ec2_ms,
+            runs: self.runs,
+            faults: !self.skip_faults,
+        }
     }
 }
 
@@ -107,6 +112,7 @@ pub(super) fn start(race: &RaceArgs) -> anyhow::Result<ExitCode> {
     let runs = race.runs.to_string();
     let (peer, fault, site) = (word(&race.peer), word(&race.fault), race.site.name());
     words.extend(["--peer", &peer, "--fault", &fault, "--site", &site, "--runs", &runs].map(str::to_owned));
+    words.push(format!("--ec2-ms={}", race.ec2_ms));
     words.extend(race.detours.then(|| "--detours".to_owned()));
     words.extend(race.skip_faults.then(|| "--skip-faults".to_owned()));
     if let Some(dir) = &race.bin_dir {

@@ -68,10 +68,10 @@ pub(super) fn start(
     esp: Esp,
     settings: &Settings,
 ) -> anyhow::Result<()> {
-    let (Some(interval_ms), Some(arbiterd)) = (settings.site.bfd_ms(), &settings.arbiterd) else {
-        return Ok(());
-    };
-    if GATEWAYS.iter().any(|gateway| host_of(gateway.node) == host) {
+    let Some(interval_ms) = settings.site.bfd_ms() else { return Ok(()) };
+    if let Some(arbiterd) = &settings.arbiterd
+        && GATEWAYS.iter().any(|gateway| host_of(gateway.node) == host)
+    {
         return machine.start(Service::Bfd, arbiterd, |command| {
             programs::isolate(command, home);
             command.arg("bfd");

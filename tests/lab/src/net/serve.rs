@@ -49,7 +49,7 @@ pub(super) async fn partition(settings: Settings, order: &Order) -> anyhow::Resu
 }
 
 /// Removes a lab's folder, or keeps it and prints where it is.
-fn clear_away(folder: &Path, well: bool) -> anyhow::Result<()> {
+pub(super) fn clear_away(folder: &Path, well: bool) -> anyhow::Result<()> {
     if well {
         return std::fs::remove_dir_all(folder)
             .with_context(|| format!("{} can't be removed", folder.display()));

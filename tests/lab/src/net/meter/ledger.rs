@@ -30,6 +30,9 @@ pub(in crate::net) struct Outage {
     pub sent: u64,
     /// Whether the stream was still interrupted at the end.
     pub open: bool,
+    /// When the last lost packet was sent.
+    #[serde(skip)]
+    pub last_lost_us: Option<u64>,
 }
 
 impl Ledger {
@@ -74,6 +77,7 @@ impl Ledger {
                 (last_good_us, lost_since) = (Some(packet.sent_us), false);
             } else {
                 outage.lost += 1;
+                outage.last_lost_us = Some(packet.sent_us);
                 lost_since = true;
             }
         }
@@ -110,23 +114,35 @@ mod tests {
     #[test]
     fn the_longest_interruption_is_between_the_packets_around_it() {
         let outage = ledger("..x..xxx.x.").outage(0, 1_000_000);
-        assert_eq!(outage, Outage { longest_ms: 20, lost: 5, sent: 11, open: false });
+        assert_eq!(
+            outage,
+            Outage { longest_ms: 20, lost: 5, sent: 11, open: false, last_lost_us: Some(45_000) }
+        );
         assert_eq!(ledger(".....").outage(0, 1_000_000), Outage { sent: 5, ..Outage::default() });
     }
 
     #[test]
     fn an_interruption_without_an_end_lasts_until_the_end_of_the_period() {
         let outage = ledger("...xxx").outage(0, 40_000);
-        assert_eq!(outage, Outage { longest_ms: 30, lost: 3, sent: 6, open: true });
+        assert_eq!(
+            outage,
+            Outage { longest_ms: 30, lost: 3, sent: 6, open: true, last_lost_us: Some(25_000) }
+        );
         let nothing_ever = ledger("xxxx").outage(0, 20_000);
-        assert_eq!(nothing_ever, Outage { longest_ms: 20, lost: 4, sent: 4, open: true });
+        assert_eq!(
+            nothing_ever,
+            Outage { longest_ms: 20, lost: 4, sent: 4, open: true, last_lost_us: Some(15_000) }
+        );
     }
 
     #[test]
     fn only_packets_of_the_period_count() {
         let ledger = ledger("xxxx.x.");
         let outage = ledger.outage(20_000, 1_000_000);
-        assert_eq!(outage, Outage { longest_ms: 10, lost: 1, sent: 3, open: false });
+        assert_eq!(
+            outage,
+            Outage { longest_ms: 10, lost: 1, sent: 3, open: false, last_lost_us: Some(25_000) }
+        );
         assert_eq!(ledger.outage(0, 20_000).lost, 4);
     }
 

@@ -148,26 +148,34 @@ fn now_us() -> u64 {
 
 /// Opens a socket inside a host's network namespace. A separate thread enters the namespace and ends there. The socket stays in the
 /// namespace, whichever thread uses it.
+pub(super) fn open_in<T: Send + 'static>(
+    pids: &Pids,
+    host: Host,
+    open: impl FnOnce() -> std::io::Result<T> + Send + 'static,
+) -> anyhow::Result<T> {
+    let pid = pids.of(host).with_context(|| format!("{host} is off"))?;
+    let make = move || {
+        let namespace = File::open(format!("/proc/{pid}/ns/net"))?;
+        move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
+        open()
+    };
+    let made = std::thread::spawn(make)
+        .join()
+        .map_err(|_| anyhow::anyhow!("the thread that opens the socket panicked"))?;
+    made.with_context(|| format!("the meter can't open a socket on {host}"))
+}
+
+/// A connected UDP socket of a host.
 pub(super) fn socket_in(
     pids: &Pids,
     host: Host,
     at: SocketAddr,
     to: SocketAddr,
 ) -> anyhow::Result<UdpSocket> {
-    let pid = pids.of(host).with_context(|| format!("{host} is off"))?;
-    let make = move || -> anyhow::Result<std::net::UdpSocket> {
-        let namespace = File::open(format!("/proc/{pid}/ns/net"))?;
-        move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
-        let socket = std::net::UdpSocket::bind(at)?;
-        socket.connect(to)?;
-        socket.set_nonblocking(true)?;
-        Ok(socket)
-    };
-    let made = std::thread::spawn(make)
-        .join()
-        .map_err(|_| anyhow::anyhow!("the thread that opens the socket panicked"))?;
-    let made = made.with_context(|| format!("the meter can't open a socket on {host}"))?;
-    Ok(UdpSocket::from_std(made)?)
+    let socket = open_in(pids, host, move || std::net::UdpSocket::bind(at))?;
+    socket.connect(to)?;
+    socket.set_nonblocking(true)?;
+    Ok(UdpSocket::from_std(socket)?)
 }
 
 /// Sends numbers. Each ledger gives the packets the same numbers.

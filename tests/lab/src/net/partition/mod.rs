@@ -13,7 +13,7 @@ mod rolling;
 
 pub(super) use kinds::Kind;
 
-use super::lab::Lab;
+use super::lab::{EC2_LATENCY_MS, Lab};
 use super::machine::Service;
 use super::peers::Peer;
 use super::race::{self, RaceFault, RaceOrder};
@@ -52,8 +52,18 @@ pub(super) struct Order {
 /// Runs a test and writes its history.
 pub(super) async fn run_test(lab: &Lab, order: &Order, say: &(dyn Fn(&str) + Sync)) -> anyhow::Result<()> {
     let ours = order.who.pace().is_some();
-    race::prepare(lab, RaceOrder { peer: order.who, fault: RaceFault::LineCut, runs: 1, faults: true }, say)
-        .await?;
+    race::prepare(
+        lab,
+        RaceOrder {
+            peer: order.who,
+            fault: RaceFault::LineCut,
+            ec2_ms: EC2_LATENCY_MS,
+            runs: 1,
+            faults: true,
+        },
+        say,
+    )
+    .await?;
     let recorder = Recorder::new(lab, &order.history)?;
     let mark = lab.endpoint.calls().last_seq();
     let kinds: Vec<_> = order

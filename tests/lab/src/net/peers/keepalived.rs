@@ -3,14 +3,21 @@
 //! VRRP uses unicast, because a VPC has no multicast. keepalived needs a virtual address, so it gets one that no network uses.
 
 use super::{Ends, HOLD, Peer, TAKE};
+use crate::net::site::SiteSide;
 use std::path::Path;
 
 pub(super) const PROGRAM: &str = "/usr/sbin/keepalived";
 pub(super) const ARGUMENTS: [&str; 5] =
     ["--dont-fork", "--log-console", "--vrrp", "--pid=/run/keepalived.pid", "--vrrp_pid=/run/vrrp.pid"];
 
-/// The configuration of one gateway. A `shared` address has one instance, which does not return to a repaired gateway.
-pub(super) fn config(peer: Peer, own: Ends, other: Ends, folder: &Path, shared: bool) -> String {
+/// How the virtual addresses begin.
+pub(super) const VIRTUAL: &str = "10.255.0.";
+/// After so many lost BFD packets a router ends its session. It is the default `fall` of Route Arbiter's BFD probes.
+const MULTIPLIER: u8 = 5;
+
+/// The configuration of one gateway. A shared address has one instance, which does not return to a repaired gateway.
+pub(super) fn config(peer: Peer, own: Ends, other: Ends, folder: &Path, site: SiteSide) -> String {
+    let shared = site.has_one_tunnel();
     let (gateway, side) = own;
     let name = gateway.node.name();
     let folder = folder.display();
@@ -29,6 +36,16 @@ pub(super) fn config(peer: Peer, own: Ends, other: Ends, folder: &Path, shared: 
         _ => (script("-c 1 -W 1", far_end), "track_script"),
     };
     let mut text = format!("global_defs {{\n    router_id {name}\n    script_user root\n{global}}}\n{check}");
+    let mut track = format!("    {track} {{\n        tunnel\n    }}\n");
+    // keepalived's own BFD answers the router. It also gives up the routes if the session ends before the pings are missed.
+    if let Some(ms) = site.bfd_ms() {
+        text += &format!(
+            "bfd_instance router {{\n    neighbor_ip {far_end}\n    source_ip {}\n    min_rx {ms}\n    min_tx {ms}\n\
+             \x20   multiplier {MULTIPLIER}\n}}\n",
+            side.inner_gateway
+        );
+        track += "    track_bfd {\n        router\n    }\n";
+    }
     let addresses = (side.gateway_address, other.1.gateway_address);
     let first = if gateway.node < other.0.node { own } else { other };
     // A high priority shortens the wait of a backup.
@@ -48,9 +65,8 @@ pub(super) fn config(peer: Peer, own: Ends, other: Ends, folder: &Path, shared: 
         text += &format!(
             "vrrp_instance {} {{\n    state {state}\n    interface eth0\n    virtual_router_id {number}\n\
              \x20   priority {priority}\n{advert}    unicast_src_ip {}\n    unicast_peer {{\n        {}\n    }}\n\
-             \x20   virtual_ipaddress {{\n        10.255.0.{number}/32 dev lo\n    }}\n\
-             \x20   {track} {{\n        tunnel\n    }}\n\
-             \x20   {notify}\n}}\n",
+             \x20   virtual_ipaddress {{\n        {VIRTUAL}{number}/32 dev lo\n    }}\n\
+             {track}    {notify}\n}}\n",
             of_route.0.route, addresses.0, addresses.1,
         );
     }
@@ -70,13 +86,17 @@ mod tests {
     #[test]
     fn a_gateway_is_master_of_its_own_route_and_takes_the_other_to_itself() {
         let (own, other) = pair(Host::Strongswan2).unwrap();
-        let text = config(Peer::KeepalivedDefault, own, other, Path::new("/x"), false);
+        let text = config(Peer::KeepalivedDefault, own, other, Path::new("/x"), SiteSide::IpSla);
         assert!(text.contains("vrrp_instance private-2 {\n    state MASTER\n"), "{text}");
         assert!(text.contains("notify_master \"/x/take.sh rtb-4b8f522f eni-2d75e606\""), "{text}");
         assert!(text.contains("notify_master \"/x/take.sh rtb-468f5222 eni-2d75e606\""), "{text}");
         assert!(!text.contains("advert_int"), "{text}");
-        let best = config(Peer::KeepalivedBest, own, other, Path::new("/x"), false);
+        let best = config(Peer::KeepalivedBest, own, other, Path::new("/x"), SiteSide::Bfd50);
         assert!(best.contains("track_file tunnel {\n    file \"/x/tunnel\"\n    weight 0"), "{best}");
+        assert!(
+            best.contains("min_tx 50\n") && best.contains("track_bfd") && !text.contains("bfd"),
+            "{best}"
+        );
         assert!(best.contains("advert_int 0.1") && best.contains("vrrp_version 3"), "{best}");
     }
 }

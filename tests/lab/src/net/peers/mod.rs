@@ -69,7 +69,7 @@ impl Peer {
     }
 
     /// The programs that this tool needs in addition.
-    pub const fn programs(self) -> &'static [&'static str] {
+    const fn programs(self) -> &'static [&'static str] {
         match self {
             Self::Ours | Self::OursFast => &[],
             Self::MutualPings => &[AWS],
@@ -77,6 +77,17 @@ impl Peer {
             Self::KeepalivedBest => &["/usr/bin/curl", keepalived::PROGRAM],
             Self::ByHand => &["/usr/bin/curl"],
         }
+    }
+
+    /// Fails if one of them is not installed.
+    pub fn check_programs(self) -> anyhow::Result<()> {
+        for program in self.programs() {
+            anyhow::ensure!(
+                Path::new(program).is_file(),
+                "{program} not found. Install it with `scripts/lab packages --peers`"
+            );
+        }
+        Ok(())
     }
 
     /// The fewest calls that it makes when it starts on a gateway, to point that gateway's own route at it.
@@ -90,6 +101,33 @@ impl Peer {
 
 /// Starts the tool on a gateway, as its boot does. Does nothing on other hosts.
 pub(super) fn start(
+    peer: Peer,
+    site: SiteSide,
+    host: Host,
+    machine: &mut Machine,
+    home: &Path,
+) -> anyhow::Result<()> {
+    let take = if peer == Peer::KeepalivedBest { TAKE_SIGNED } else { TAKE_BY_CLI };
+    start_with(take, peer, site, host, machine, home)
+}
+
+/// Starts keepalived at its best beside a node. It leaves the routes to that node.
+pub(super) fn start_without_calls(host: Host, machine: &mut Machine, home: &Path) -> anyhow::Result<()> {
+    start_with("#!/bin/sh\n", Peer::KeepalivedBest, SiteSide::IpSla, host, machine, home)
+}
+
+/// The number of routes of which keepalived on a gateway is the master.
+pub(super) async fn routes_of_master(gateway: &Machine) -> anyhow::Result<usize> {
+    Ok(gateway
+        .run(&["ip", "-brief", "address", "show", "lo"], "")
+        .await?
+        .matches(keepalived::VIRTUAL)
+        .count())
+}
+
+/// keepalived takes a route with the script `take`.
+fn start_with(
+    take: &str,
     peer: Peer,
     site: SiteSide,
     host: Host,
@@ -118,8 +156,8 @@ pub(super) fn start(
         }
         Peer::KeepalivedDefault | Peer::KeepalivedTuned | Peer::KeepalivedBest => {
             let best = peer == Peer::KeepalivedBest;
-            write(&folder.join(TAKE), if best { TAKE_SIGNED } else { TAKE_BY_CLI }, SCRIPT)?;
-            let config = keepalived::config(peer, own, other, &folder, shared);
+            write(&folder.join(TAKE), take, SCRIPT)?;
+            let config = keepalived::config(peer, own, other, &folder, site);
             let config = write(&folder.join("keepalived.conf"), &config, DATA)?;
             if best {
                 write(&folder.join("tunnel"), "0\n", DATA)?;

@@ -32,9 +32,26 @@ pub(in crate::net) enum RaceFault {
     BootTogether,
     /// An operator moves the address; only with one tunnel
     Switchover,
+    /// A tunnel loses 20 % of its packets in each direction
+    #[value(name = "loss-20")]
+    #[serde(rename = "loss-20")]
+    Loss20,
+    /// The same with 10 %
+    #[value(name = "loss-10")]
+    #[serde(rename = "loss-10")]
+    Loss10,
 }
 
 impl RaceFault {
+    /// The loss in each direction, if the fault is a bad line.
+    pub const fn loss_percent(self) -> Option<u8> {
+        match self {
+            Self::Loss20 => Some(20),
+            Self::Loss10 => Some(10),
+            _ => None,
+        }
+    }
+
     /// Whether it always interrupts traffic. After `split-heal-crash` begins, other tools may have moved any route and stopped any gateway,
     /// so the crash may have no further effect.
     pub fn must_interrupt(self, peer: Peer) -> bool {
@@ -52,7 +69,9 @@ impl RaceFault {
             Self::TunnelCut | Self::SilentEc2 | Self::GatewayCrash | Self::LeaderCrash => {
                 Duration::from_secs(5)
             }
-            Self::Reboot | Self::PlannedChanges | Self::Switchover => Duration::from_secs(2),
+            Self::Reboot | Self::PlannedChanges | Self::Switchover | Self::Loss20 | Self::Loss10 => {
+                Duration::from_secs(2)
+            }
             Self::GatewayCutOff | Self::SplitHealCrash | Self::BootTogether => Duration::from_secs(12),
             // By then, the scripts with mutual pings have stopped both gateways, one after the other.
             Self::LineCut => Duration::from_secs(20),

@@ -20,6 +20,8 @@ use serde::Serialize;
 pub(super) struct RaceOrder {
     pub peer: Peer,
     pub fault: RaceFault,
+    /// How long EC2 takes to change a route after the fault.
+    pub ec2_ms: u64,
     pub runs: u32,
     /// If false, there is no fault, and each run must fail.
     pub faults: bool,
@@ -30,7 +32,9 @@ pub(super) struct RaceOrder {
 pub(super) struct RunResult {
     pub peer: Peer,
     pub fault: RaceFault,
-    /// The longest interruption of packets from a private subnet to the data centre and back, in milliseconds.
+    pub ec2_ms: u64,
+    /// The longest interruption of packets from a private subnet to the data centre and back, in milliseconds. If the tunnel only loses
+    /// some packets: from the fault to the last lost one.
     pub round_trip_ms: u64,
     /// That interruption had not ended at the end of the run.
     pub round_trip_open: bool,

@@ -10,8 +10,8 @@ use crate::faults::{Effect, Fault, Silence};
 use crate::net::exec;
 use crate::net::faults::{FaultName, FaultOrder, Zone};
 use crate::net::holders::Holders;
-use crate::net::lab::Lab;
-use crate::net::meter::Direction;
+use crate::net::lab::{EC2_LATENCY_MS, Lab};
+use crate::net::meter::{Direction, Outage};
 use crate::net::peers::{self, Peer};
 use crate::net::scenarios::{Case, CaseRun, move_routes};
 use crate::net::shared_address::move_action;
@@ -33,6 +33,8 @@ const REPAIRED_FOR: Duration = Duration::from_secs(6);
 const OFF_FOR: Duration = Duration::from_secs(1);
 /// The longest interval of a probe on either side: that of IP SLA.
 const PROBE_CYCLE: Duration = Duration::from_secs(1);
+/// A bad line is left if no packet was lost for this long. A BFD session that has ended by chance is back sooner, and the loss with it.
+const LEFT_FOR: Duration = Duration::from_secs(4);
 
 /// One tool with one fault.
 pub(super) struct Race<'a> {
@@ -63,12 +65,13 @@ impl Race<'_> {
         }
         let mark = self.lab.endpoint.calls().last_seq();
         self.lab.holders.send_replace(Holders::default());
+        self.slow_ec2_down()?;
         let began = Instant::now();
         let made = self.make().await?;
         let made_at = Instant::now();
         let look = || Ok(Ok(()));
         waiting::hold(self.order.fault.watched(), look, async || self.lab.check().await).await?;
-        while self.lab.meter.check(|_| true).is_err() && made_at.elapsed() < LONGEST {
+        while !self.is_over() && made_at.elapsed() < LONGEST {
             sleep(LOOK_EVERY).await;
         }
         let result = self.result(mark, &made).await?;
@@ -80,6 +83,25 @@ impl Race<'_> {
         Ok(result)
     }
 
+    /// The next preparation undoes this, so that it takes no longer than with a quick EC2.
+    fn slow_ec2_down(&self) -> anyhow::Result<()> {
+        let before_ms = self.order.ec2_ms.saturating_sub(EC2_LATENCY_MS);
+        if before_ms > 0 {
+            self.lab
+                .endpoint
+                .faults()
+                .set(Fault::on("mutating", Effect::Latency { before_ms, after_ms: 0 }))?;
+        }
+        Ok(())
+    }
+
+    fn is_over(&self) -> bool {
+        match self.order.fault.loss_percent() {
+            Some(_) => self.lab.meter.recent(LEFT_FOR).0.iter().all(|it| it.outage.lost == 0),
+            None => self.lab.meter.check(|_| true).is_ok(),
+        }
+    }
+
     async fn make(&self) -> anyhow::Result<Made> {
         let mut made = self.now(false);
         if !self.order.faults {
@@ -87,6 +109,7 @@ impl Race<'_> {
         }
         match self.order.fault {
             RaceFault::TunnelCut => self.kill(&mut made, FaultName::TunnelCut).await?,
+            RaceFault::Loss20 | RaceFault::Loss10 => self.kill(&mut made, FaultName::TunnelLoss).await?,
             RaceFault::SilentEc2 => {
                 let silent = Fault::on("*", Effect::LoseRequest { silence: Silence::Hang });
                 self.lab.endpoint.faults().set(silent)?;
@@ -150,7 +173,9 @@ impl Race<'_> {
     }
 
     async fn fault(&self, name: FaultName) -> anyhow::Result<()> {
-        self.lab.make(FaultOrder { name, zone: Zone::A, percent: 0 }).await
+        self.lab
+            .make(FaultOrder { name, zone: Zone::A, percent: self.order.fault.loss_percent().unwrap_or(0) })
+            .await
     }
 
     /// Injects a fault that breaks side a. Without a tool, it makes the EC2 call at the same moment.
@@ -170,11 +195,19 @@ impl Race<'_> {
         let outages = self.lab.meter.since(made.at_us).await;
         let snapshot = self.lab.look(mark)?;
         let site = Host::OnPremises.name();
+        let now_us = self.lab.meter.now_us();
+        let length = |outage: Outage| match self.order.fault.loss_percent().and(outage.last_lost_us) {
+            Some(last_us) => {
+                let since = Duration::from_micros(now_us.saturating_sub(last_us));
+                (last_us.saturating_sub(made.at_us) / 1_000, since < LEFT_FOR)
+            }
+            None => (outage.longest_ms, outage.open),
+        };
         // The worst of both private subnets: how long, and whether it has ended.
         let worst = |to_site: bool, from_site: bool| {
             let is_meant = |of: &Direction| (of.to == site, of.from == site) == (to_site, from_site);
             let meant = outages.0.iter().filter(|it| is_meant(&it.direction));
-            meant.fold((0, false), |(ms, open), it| (it.outage.longest_ms.max(ms), it.outage.open || open))
+            meant.map(|it| length(it.outage)).fold((0, false), |(ms, open), it| (it.0.max(ms), it.1 || open))
         };
         let (round_trip_ms, round_trip_open) = worst(false, false);
         let (to_site_ms, to_site_open) = worst(true, false);
@@ -194,6 +227,7 @@ impl Race<'_> {
         let result = RunResult {
             peer: self.order.peer,
             fault: self.order.fault,
+            ec2_ms: self.order.ec2_ms,
             round_trip_ms,
             round_trip_open,
             to_site_ms,

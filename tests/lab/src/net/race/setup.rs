@@ -6,6 +6,7 @@ use crate::demo::cluster::{GATEWAYS, Node};
 use crate::demo::snapshot::{Snapshot, Unmet, require};
 use crate::net::cluster::host_of;
 use crate::net::lab::Lab;
+use crate::net::peers::Peer;
 use crate::net::scenarios::{Case, CaseRun};
 use crate::net::shared_address::ALLOCATION;
 use crate::net::site;
@@ -37,14 +38,11 @@ impl Race<'_> {
             return self.start_with_one_tunnel().await;
         }
         self.bring_routes_home()?;
-        self.until("all traffic uses its own side", |lab, snapshot| {
-            require_home(snapshot)?;
-            if *lab.return_routes.borrow() != site::at_home() {
-                return Err("a return route is not at home".into());
-            }
-            Ok(lab.meter.check(|_| true)?)
-        })
-        .await?;
+        // Routers with BFD have no route to the VPC until the tool answers them.
+        let has_bfd = self.lab.settings.site.bfd_ms().is_some();
+        if !has_bfd {
+            self.until_all_is_at_home().await?;
+        }
         let mark = self.lab.endpoint.calls().last_seq();
         self.lab.with_peer.store(true, Ordering::Relaxed);
         // One after the other: if both start at once, an outdated takeover can take effect last, and a route would not be at home
@@ -56,11 +54,25 @@ impl Race<'_> {
             self.settles(mark, started).await?;
         }
         self.until_of(mark, "every route is at home", |_, snapshot| require_home(snapshot)).await?;
+        if has_bfd {
+            self.until_all_is_at_home().await?;
+        }
         // The fault must hit a tool with a long cycle at a random moment of that cycle.
-        if self.order.peer.first_calls() > 0 {
+        if self.order.peer.first_calls() > 0 && self.order.peer != Peer::KeepalivedBest {
             sleep(ROUND.mul_f64(rand::random())).await;
         }
         Ok(())
+    }
+
+    async fn until_all_is_at_home(&self) -> anyhow::Result<()> {
+        self.until("all traffic uses its own side", |lab, snapshot| {
+            require_home(snapshot)?;
+            if *lab.return_routes.borrow() != site::at_home() {
+                return Err("a return route is not at home".into());
+            }
+            Ok(lab.meter.check(|_| true)?)
+        })
+        .await
     }
 
     /// The gateway that starts first takes the address and opens the tunnel.

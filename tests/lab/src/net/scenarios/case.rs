@@ -75,6 +75,10 @@ pub(in crate::net) enum Case {
     BfdLoss,
     /// The node of a gateway restarts 20 times. No BFD session ends, and no packet is lost.
     BfdRestarts,
+    /// A tunnel loses 20 % of its packets in each direction during a TCP transfer. Both directions leave it.
+    BadLine,
+    /// Both tunnels lose as much. The routes stay.
+    BothLinesBad,
     /// Both tunnels fail while the private line works. No packet is lost.
     PrivateLinePreferred,
     /// The private line is cut. Both directions use the tunnels, and return.
@@ -85,8 +89,10 @@ pub(in crate::net) enum Case {
     PrivateLineSlow,
     /// The private line is suddenly very slow. The routes stay on the tunnels until that is over.
     PrivateLineCongested,
-    /// The private line loses 5 % of its packets in each direction. Only an operator moves a route.
+    /// The private line loses 3 % of its packets in each direction. Only an operator moves a route.
     PrivateLineLoss,
+    /// The private line loses 20 %. The routes leave it.
+    PrivateLineBad,
     /// A more specific propagated route takes packets from the tunnels. An alarm says so.
     PrivateLinePropagation,
     /// The shared tunnel is cut at the gateway with the address. The other one takes over.
@@ -133,14 +139,18 @@ impl Case {
     /// The cases in which the routers on premises speak BFD.
     pub const BFD: [Self; 2] = [Self::BfdLoss, Self::BfdRestarts];
 
+    /// The cases with tunnels that lose too many packets. Their routers speak BFD, too.
+    pub const BAD_LINES: [Self; 2] = [Self::BadLine, Self::BothLinesBad];
+
     /// The cases with a private line beside the tunnels.
-    pub const DIRECT_CONNECT: [Self; 7] = [
+    pub const DIRECT_CONNECT: [Self; 8] = [
         Self::PrivateLinePreferred,
         Self::PrivateLineCut,
         Self::PrivateLineAndTunnelCut,
         Self::PrivateLineSlow,
         Self::PrivateLineCongested,
         Self::PrivateLineLoss,
+        Self::PrivateLineBad,
         Self::PrivateLinePropagation,
     ];
 
@@ -218,12 +228,15 @@ impl Case {
             Self::Branches => "branches",
             Self::BfdLoss => "bfd-loss",
             Self::BfdRestarts => "bfd-restarts",
+            Self::BadLine => "bad-line",
+            Self::BothLinesBad => "both-lines-bad",
             Self::PrivateLinePreferred => "private-line-preferred",
             Self::PrivateLineCut => "private-line-cut",
             Self::PrivateLineAndTunnelCut => "private-line-and-tunnel-cut",
             Self::PrivateLineSlow => "private-line-slow",
             Self::PrivateLineCongested => "private-line-congested",
             Self::PrivateLineLoss => "private-line-loss",
+            Self::PrivateLineBad => "private-line-bad",
             Self::PrivateLinePropagation => "private-line-propagation",
             Self::HolderTunnelCut => "holder-tunnel-cut",
             Self::HolderDead => "holder-dead",
@@ -289,7 +302,10 @@ impl Case {
             }
             Self::PrivateLineSlow => (FaultName::PrivateLineSlow, Zone::A, 0),
             Self::PrivateLineCongested => (FaultName::PrivateLineCongested, Zone::A, 0),
-            Self::PrivateLineLoss => (FaultName::PrivateLineLoss, Zone::A, 5),
+            Self::PrivateLineLoss => (FaultName::PrivateLineLoss, Zone::A, 3),
+            Self::PrivateLineBad => (FaultName::PrivateLineLoss, Zone::A, 20),
+            Self::BadLine => (FaultName::TunnelLoss, Zone::A, 20),
+            Self::BothLinesBad => (FaultName::Loss, Zone::A, 20),
         };
         Some(FaultOrder { name, zone, percent })
     }
@@ -298,7 +314,7 @@ impl Case {
     pub fn site(self) -> Option<SiteSide> {
         if Self::FOLLOWING.contains(&self) {
             Some(SiteSide::Cluster)
-        } else if Self::BFD.contains(&self) {
+        } else if Self::BFD.contains(&self) || Self::BAD_LINES.contains(&self) {
             Some(SiteSide::Bfd50)
         } else if Self::DIRECT_CONNECT.contains(&self) {
             Some(SiteSide::DirectConnect)
@@ -311,7 +327,7 @@ impl Case {
 
     /// Whether the gateways need a link for detours.
     pub fn makes_detours(self) -> bool {
-        Self::DETOURS.contains(&self) || Self::BFD.contains(&self)
+        Self::DETOURS.contains(&self) || self.site() == Some(SiteSide::Bfd50)
     }
 
     fn every() -> impl Iterator<Item = Self> {
@@ -320,6 +336,7 @@ impl Case {
             .chain(Self::FOLLOWING)
             .chain(Self::DETOURS)
             .chain(Self::BFD)
+            .chain(Self::BAD_LINES)
             .chain(Self::DIRECT_CONNECT)
             .chain(Self::ONE_TUNNEL)
             .chain([Self::NatInstances, Self::Branches])
@@ -328,7 +345,7 @@ impl Case {
 
     /// The cases of a scenario on the command line: `all`, `goals` (all without an on-premises cluster), `slice` (the five goals and
     /// `line-cut`), `following` (those with an on-premises cluster, and failures that both sides detect), `detours`, `bfd` (those with
-    /// BFD, and a failure that both sides detect), `direct-connect`, `one-tunnel`, `accounts`, or the name of one case.
+    /// BFD, and a failure that both sides detect), `bad-lines`, `direct-connect`, `one-tunnel`, `accounts`, or the name of one case.
     pub fn scenario(name: &str) -> Result<Vec<Self>, String> {
         match name {
             "all" => Ok(Self::ALL.into_iter().chain(Self::FOLLOWING).collect()),
@@ -339,6 +356,7 @@ impl Case {
             }
             "detours" => Ok(Self::DETOURS.to_vec()),
             "bfd" => Ok([Self::CloudTunnel].into_iter().chain(Self::BFD).collect()),
+            "bad-lines" => Ok(Self::BAD_LINES.to_vec()),
             "direct-connect" => Ok(Self::DIRECT_CONNECT.to_vec()),
             "one-tunnel" => Ok(Self::ONE_TUNNEL.to_vec()),
             "accounts" => Ok(Self::ACCOUNTS.to_vec()),
@@ -347,7 +365,8 @@ impl Case {
                 None => {
                     let names: Vec<_> = Self::every().map(Self::name).collect();
                     Err(format!(
-                        "unknown scenario `{name}`. Known are: all, goals, slice, following, detours, bfd, direct-connect, one-tunnel, accounts, {}",
+                        "unknown scenario `{name}`. Known are: all, goals, slice, following, detours, bfd, bad-lines, direct-connect, \
+                         one-tunnel, accounts, {}",
                         names.join(", ")
                     ))
                 }

@@ -32,6 +32,8 @@ const MIN_RATIO: u64 = 3;
 
 /// The alarm of a new cluster that still waits before its first change.
 const NEW_CLUSTER: &str = "new-cluster";
+/// The alarm of a path beyond its limits, and the cause of a move away from it.
+pub(super) const BAD_LINE: &str = "bad-line";
 
 pub(in crate::net) struct CaseRun<'a> {
     pub lab: &'a Lab,
@@ -399,14 +401,19 @@ pub(in crate::net) struct Carried {
 }
 
 /// Fails also while the cluster is new: it then waits before its first change, in case a call of an earlier cluster is still under way.
+/// And while a line that was repaired still counts as bad.
 fn check_cluster(lab: &Lab, snapshot: &Snapshot) -> Result<Node, Unmet> {
     let leader = match lab.settings.site {
         SiteSide::DirectConnect => direct_connect::check_healthy(snapshot)?,
         site if site.shares_address() => one_tunnel::check_healthy(snapshot)?,
         _ => snapshot.check_healthy()?,
     };
-    let new = snapshot.status(leader)?.alarms.iter().find(|alarm| alarm.code == NEW_CLUSTER);
-    new.map_or(Ok(leader), |alarm| Err(format!("{}: {}", alarm.title, alarm.detail).into()))
+    let waits = snapshot
+        .status(leader)?
+        .alarms
+        .iter()
+        .find(|alarm| [NEW_CLUSTER, BAD_LINE].contains(&alarm.code.as_str()));
+    waits.map_or(Ok(leader), |alarm| Err(format!("{}: {}", alarm.title, alarm.detail).into()))
 }
 
 /// The zone's gateway and the other one.

@@ -1,6 +1,7 @@
 //! What each case does and expects.
 
 use super::accounts;
+use super::bad_lines;
 use super::bfd;
 use super::branches;
 use super::case::Case;
@@ -58,12 +59,15 @@ pub(super) async fn run_case(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
         Case::Branches => branches::one_tunnel_fails(run).await,
         Case::BfdLoss => bfd::sessions_survive_loss(run).await,
         Case::BfdRestarts => bfd::sessions_survive_restarts(run).await,
+        Case::BadLine => bad_lines::one_is_left(run).await,
+        Case::BothLinesBad => bad_lines::both_are_kept(run).await,
         Case::PrivateLinePreferred => direct_connect::line_is_preferred(run).await,
         Case::PrivateLineCut => direct_connect::line_is_cut(run).await,
         Case::PrivateLineAndTunnelCut => direct_connect::a_tunnel_is_cut_too(run).await,
         Case::PrivateLineSlow => direct_connect::line_is_slow(run).await,
         Case::PrivateLineCongested => direct_connect::line_is_congested(run).await,
         Case::PrivateLineLoss => direct_connect::line_is_lossy(run).await,
+        Case::PrivateLineBad => direct_connect::line_is_bad(run).await,
         Case::PrivateLinePropagation => direct_connect::more_specific_route_is_propagated(run).await,
         Case::HolderTunnelCut | Case::HolderDead | Case::HolderCutOff | Case::AddressSwitchover => {
             one_tunnel::moves(run).await

@@ -1,6 +1,6 @@
 //! Direct Connect first, and both tunnels as its backup.
 
-use super::case_run::CaseRun;
+use super::case_run::{BAD_LINE, CaseRun};
 use super::detours::until_alarm;
 use super::planned::switchover;
 use crate::demo::cluster::{GATEWAYS, Node};
@@ -20,8 +20,8 @@ const LONG_ENOUGH: Duration = Duration::from_secs(6);
 const OWN_TUNNELS: [&str; 2] = [GATEWAYS[0].tunnel, GATEWAYS[1].tunnel];
 /// The shortest round trip of a slow line. Without the fault, it takes less than a millisecond.
 const SLOW_US: u64 = 40_000;
-/// Half of what the probes lose, there and back, if the line loses 5 % in each direction.
-const LOSSY_PERMILLE: u32 = 50;
+/// Half of what the probes lose, there and back, if the line loses 3 % in each direction.
+const LOSSY_PERMILLE: u32 = 30;
 /// The part of the data centre with the host `on-premises`.
 const SPECIFIC: &str = "10.10.3.0/24";
 
@@ -89,7 +89,7 @@ pub(super) async fn line_is_congested(run: &mut CaseRun<'_>) -> anyhow::Result<(
     check_moves(run, 4)
 }
 
-/// The line loses packets. The status shows it, and no route moves. An operator's switchover ends the loss towards the data centre.
+/// The line loses few packets. The status shows it, and no route moves. An operator's switchover ends the loss towards the data centre.
 pub(super) async fn line_is_lossy(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.inject_fault().await?;
     run.no_change(LONG_ENOUGH).await?;
@@ -103,6 +103,20 @@ pub(super) async fn line_is_lossy(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.ask(switchover(first.route, PATH)).await?;
     run.repair().await?;
     check_moves(run, 2)
+}
+
+/// The line loses many packets, and the routes leave it. Only BGP decides about the way back.
+pub(super) async fn line_is_bad(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
+    run.inject_fault().await?;
+    until_alarm(run, BAD_LINE).await?;
+    routes_use(run, OWN_TUNNELS).await?;
+    for from in [Host::Private1, Host::Private2] {
+        run.until_packets_arrive(from, Host::OnPremises).await?;
+    }
+    run.no_more_changes(LONG_ENOUGH).await?;
+    run.measure().await;
+    run.repair().await?;
+    check_moves(run, 4)
 }
 
 /// The line is cut, and one table has a more specific propagated route. An alarm says so, and the packets of this table are lost until

@@ -2,6 +2,7 @@
 //! nodes, the return routes, and the packets.
 
 mod accounts;
+mod bad_lines;
 mod bfd;
 mod branches;
 mod case;
@@ -17,6 +18,7 @@ mod notified;
 mod one_tunnel;
 mod outcome;
 mod planned;
+mod upload;
 mod withdraw;
 
 pub(super) use case::Case;

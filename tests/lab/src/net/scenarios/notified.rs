@@ -25,6 +25,8 @@ impl Case {
             Self::DetoursWrong => return None,
             // Its problems begin at different steps of the case.
             Self::AccountRefuses => return None,
+            // At this loss, a probe or a BFD session can be Down by chance.
+            Self::BadLine | Self::BothLinesBad | Self::PrivateLineBad => return None,
             // These labs have no receiver.
             _ if self.site().is_some_and(SiteSide::shares_address) => 0,
             // No route and no gateway is worse off.

@@ -1,0 +1,210 @@
+//! `arbiter-lab net rest`: what a cluster at rest costs, beside keepalived on the same gateways.
+//!
+//! This lab has only the three nodes and the VPC's router, which answers the pings in place of the tunnels' far ends. The nodes have TLS and
+//! all defaults. Nobody asks them anything while they are measured.
+
+use super::cluster::{PORT, host_of};
+use super::exec;
+use super::links::{self, Machines};
+use super::machine::{Machine, Service};
+use super::peers::{self, Peer};
+use super::sandbox::{self, Rights};
+use super::serve::clear_away;
+use super::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT, Host, SIDES};
+use crate::demo::cluster::{Node, topology_toml};
+use crate::endpoint::{Endpoint, EndpointSettings};
+use crate::output::print_json;
+use crate::process_facts::{Memory, Stopwatch};
+use crate::signals::{INTERRUPTED, Signals};
+use crate::world::example_sections;
+use crate::{programs, status_port};
+use anyhow::Context;
+use clap::Args;
+use serde::{Deserialize, Serialize};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The first node of the file forms the cluster, and leads it.
+const NODES: [Node; 3] = [Node::Witness, Node::One, Node::Two];
+const STATUS_PORT: u16 = 7_480;
+/// How long the cluster may take to come to rest: some seconds, and more on a busy machine.
+const START_LIMIT: Duration = Duration::from_secs(90);
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+
+const CERTIFICATES: &str = r#"
+cd "$1"
+"$2" pki init --cluster rest
+for id in 1 2 3; do "$2" pki issue node/$id; done"#;
+
+/// The options of the measurement.
+#[derive(Debug, Clone, Args)]
+pub(super) struct RestArgs {
+    /// How long to measure
+    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+    /// The folder with `arbiterd` and `arbiterctl` (default: the folder of this program)
+    #[arg(long, value_name = "DIR")]
+    bin_dir: Option<PathBuf>,
+    /// The lab's folder. Only the process inside the namespaces has it.
+    #[arg(long, hide = true)]
+    folder: Option<PathBuf>,
+}
+
+/// The result, which is printed as a line of JSON.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct CostAtRest {
+    /// Percent of a core: the witness, which leads, and both gateways.
+    pub nodes_percent: [f64; 3],
+    /// The same for keepalived with its pinger, on each gateway.
+    pub keepalived_percent: [f64; 2],
+    pub memory: Vec<Memory>,
+    /// Whole IP packets with TCP or UDP from any node to another one.
+    pub message_bytes_per_s: f64,
+    /// The same with ICMP.
+    pub ping_bytes_per_s: f64,
+}
+
+/// Replaces this process with the lab, or is that lab.
+pub(super) async fn run(args: &RestArgs) -> anyhow::Result<ExitCode> {
+    let bin_dir = std::path::absolute(programs::folder(args.bin_dir.as_deref())?)?;
+    let Some(folder) = &args.folder else {
+        Peer::KeepalivedBest.check_programs()?;
+        let rights = Rights::of_this_machine()?;
+        return Err(rights.become_inside(&[
+            "net".to_owned(),
+            "rest".to_owned(),
+            format!("--seconds={}", args.seconds),
+            format!("--bin-dir={}", bin_dir.display()),
+            format!("--folder={}", sandbox::new_folder_of_own()?.display()),
+        ]));
+    };
+    let mut interrupted = Signals::new()?;
+    let cost = tokio::select! {
+        cost = start_and_measure(folder, &bin_dir, Duration::from_secs(args.seconds)) => cost,
+        () = interrupted.wait() => return Ok(ExitCode::from(INTERRUPTED)),
+    };
+    clear_away(folder, cost.is_ok())?;
+    print_json(&cost?)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn start_and_measure(folder: &Path, bin_dir: &Path, window: Duration) -> anyhow::Result<CostAtRest> {
+    links::settle_lab().await?;
+    let listen = format!("{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}").parse()?;
+    let endpoint = Endpoint::start(EndpointSettings { listen, ..EndpointSettings::default() }).await?;
+    let [there, arbiterctl] = [folder, &bin_dir.join("arbiterctl")].map(|path| path.display().to_string());
+    exec::run(&["sh", "-ec", CERTIFICATES, "certificates", &there, &arbiterctl], "").await?;
+    let mut machines = Machines::new();
+    for host in [Host::Vpc].into_iter().chain(NODES.map(host_of)) {
+        machines.insert(host, Machine::switch_on(host, &folder.join(host.name())).await?);
+        links::connect(&machines, host).await?;
+    }
+    let vpc = machines.remove(&Host::Vpc).context("the VPC has a router")?;
+    vpc.ip(&SIDES.map(|side| format!("address add {}/32 dev lo", side.inner_router))).await?;
+    for node in NODES {
+        let (host, home) = (host_of(node), folder.join(node.name()));
+        let machine = machines.get_mut(&host).context("each node has a host")?;
+        let config = home.join("cluster.toml");
+        std::fs::write(&config, cluster_toml(node))?;
+        machine.start(Service::Arbiterd, &bin_dir.join("arbiterd"), |command| {
+            programs::be_node(command, node, &home, &endpoint.url(), &config);
+        })?;
+        peers::start_without_calls(host, machine, &home)?;
+    }
+    until_at_rest(&mut machines).await?;
+    let cost = measure(&vpc, &machines, window).await?;
+    for mut machine in machines.into_values() {
+        machine.check(false)?;
+        machine.lose_power().await?;
+    }
+    Ok(cost)
+}
+
+/// The reference case of `cluster.example.toml`, with this node's certificate.
+fn cluster_toml(own: Node) -> String {
+    let mut text = format!(
+        "version = 1\ncluster.name = \"rest\"\n\n[tls]\nca = \"../pki/ca.crt\"\n\
+         certificate = \"../pki/node-{0}.crt\"\nkey = \"../pki/node-{0}.key\"\n",
+        own.number()
+    );
+    for node in NODES {
+        let (id, zone, address) = (node.number(), node.zone(), host_of(node).address());
+        text += &format!(
+            "\n[[node]]\nid = {id}\nname = \"{node}\"\nzone = \"{zone}\"\naddress = \"{address}:{PORT}\"\n\
+             http = \"{address}:{STATUS_PORT}\"\ndata_dir = \"data\"\n"
+        );
+    }
+    text + &topology_toml() + &example_sections(&["[[probe]]"])
+}
+
+async fn until_at_rest(machines: &mut Machines) -> anyhow::Result<()> {
+    let deadline = Instant::now() + START_LIMIT;
+    while let Err(error) = timeout(START_LIMIT, check_at_rest(machines)).await? {
+        anyhow::ensure!(Instant::now() < deadline, "not at rest after {START_LIMIT:?}: {error:#}");
+        machines.values_mut().try_for_each(|machine| machine.check(false))?;
+        sleep(LOOK_EVERY).await;
+    }
+    Ok(())
+}
+
+async fn check_at_rest(machines: &Machines) -> anyhow::Result<()> {
+    let address = format!("{}:{STATUS_PORT}", Host::Witness.address()).parse()?;
+    let (_, metrics) = status_port::get(address, "/metrics").await?;
+    for wanted in ["arbiter_leader 1", "arbiter_voters_heard 3", "arbiter_routes_right 2"] {
+        anyhow::ensure!(metrics.lines().any(|line| line == wanted), "the witness does not show `{wanted}`");
+    }
+    let is_new = |line: &str| line.starts_with("arbiter_alarm_active") && line.contains("new-cluster");
+    anyhow::ensure!(!metrics.lines().any(is_new), "the cluster is still new");
+    for side in SIDES {
+        let routes =
+            peers::routes_of_master(machines.get(&side.gateway).context("the gateway is on")?).await?;
+        anyhow::ensure!(routes == 1, "keepalived on {} is the master of {routes} routes", side.gateway);
+    }
+    Ok(())
+}
+
+async fn measure(vpc: &Machine, machines: &Machines, window: Duration) -> anyhow::Result<CostAtRest> {
+    let pid = |node: Node, service: Service| {
+        let pid = machines.get(&host_of(node)).and_then(|machine| machine.pid_of(service));
+        let pid = pid.with_context(|| format!("{} on {node} has ended", service.name()))?;
+        anyhow::Ok(pid.as_raw_pid().cast_unsigned())
+    };
+    let watch = |node, service| Stopwatch::start(pid(node, service)?);
+    vpc.nft(COUNTERS).await?;
+    let began = Instant::now();
+    let [witness, one, two] = NODES.map(|node| watch(node, Service::Arbiterd));
+    let [first, second] =
+        Node::GATEWAYS.map(|node| [Service::Peer, Service::Pinger].map(|it| watch(node, it)));
+    sleep(window).await;
+    let both =
+        |[peer, pinger]: [anyhow::Result<Stopwatch>; 2]| anyhow::Ok(peer?.percent()? + pinger?.percent()?);
+    let bytes_per_s = async |counter: &str| {
+        let said = vpc.run(&["nft", "list", "counter", "ip", "rest", counter], "").await?;
+        let bytes = said.split_whitespace().skip_while(|word| *word != "bytes").nth(1);
+        let bytes: f64 = bytes.with_context(|| format!("the counter has no bytes: {said}"))?.parse()?;
+        anyhow::Ok(bytes / began.elapsed().as_secs_f64())
+    };
+    let memory = NODES.into_iter().map(|node| Memory::of(pid(node, Service::Arbiterd)?));
+    Ok(CostAtRest {
+        nodes_percent: [witness?.percent()?, one?.percent()?, two?.percent()?],
+        keepalived_percent: [both(first)?, both(second)?],
+        memory: memory.collect::<anyhow::Result<_>>()?,
+        message_bytes_per_s: bytes_per_s("messages").await?,
+        ping_bytes_per_s: bytes_per_s("pings").await?,
+    })
+}
+
+/// The router forwards only what goes from one node's host to another. VRRP is a protocol of its own, and is not counted.
+const COUNTERS: &str = "\
+table ip rest {
+    counter messages {}
+    counter pings {}
+    chain forward {
+        type filter hook forward priority 0;
+        ip protocol { tcp, udp } counter name messages
+        ip protocol icmp counter name pings
+    }
+}
+";
