@@ -133,7 +133,7 @@ async fn unless_interrupted(
 }
 
 fn loss(args: &LossArgs) -> anyhow::Result<ExitCode> {
-    let study = loss::study(args.hours);
+    let study = loss::study(args.hours)?;
     if args.json {
         print_json(&study)?;
     } else {

@@ -3,15 +3,18 @@
 
 use anyhow::Context;
 use arbiter_core::check;
-use arbiter_core::command::{Action, Command, Intent, IntentBatch, Outcome, Proposal, Stamp};
+use arbiter_core::command::{
+    Action, Applied, Command, EntryId, Intent, IntentBatch, Mode, Outcome, Proposal, Stamp,
+};
 use arbiter_core::evidence::{Evidence, ProbeFact, Verdict};
-use arbiter_core::ids::{Epoch, IntentId};
+use arbiter_core::ids::{ClusterId, Epoch, Incarnation, IntentId, LogIndex, NodeId, Term};
 use arbiter_core::plan::{Lack, Plan, PlannedAction, Situation, plan};
 use arbiter_core::policy::{Policy, Subject};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::UnixMs;
 use arbiter_reference::{LONG_MS, healthy};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// How long the tunnel has been Down when the leader gets the report.
 const DOWN_FOR_MS: u64 = 2;
@@ -108,4 +111,39 @@ impl EntryBuilder {
 /// A command as a log entry. Its wall clock is only for people.
 pub(crate) const fn entry(command: Command) -> Proposal {
     Proposal { wall_ms: UnixMs(1_700_000_000_000), command }
+}
+
+pub(crate) fn all_accepted(applied: &Applied) -> anyhow::Result<()> {
+    match applied {
+        Applied::Accepted => Ok(()),
+        Applied::Intents(answers) if answers.iter().all(|(_, answer)| answer.is_ok()) => Ok(()),
+        other => anyhow::bail!("the benchmark's own entry was rejected: {other:?}"),
+    }
+}
+
+/// The id of the next entry.
+pub(crate) fn after(state: &ClusterState) -> EntryId {
+    EntryId { index: LogIndex(state.applied.index.0 + 1), ..state.applied }
+}
+
+/// A cluster that was formed an hour ago and has adopted all routes at home.
+pub(crate) fn aged_cluster(policy: &Policy) -> anyhow::Result<(Arc<ClusterState>, EntryBuilder)> {
+    let mut state = ClusterState::default();
+    let leader = policy.nodes.first().context("a policy has nodes")?.id;
+    state.applied = EntryId { index: LogIndex(0), term: Term(1), node: leader };
+    let apply = |state: &mut ClusterState, command| {
+        let at = after(state);
+        all_accepted(&state.apply(at, &entry(command)))
+    };
+    let members =
+        policy.nodes.iter().map(|node| (node.id, Incarnation(node.id.0))).collect::<Vec<(NodeId, _)>>();
+    let cluster_id = ClusterId::from("bench");
+    let (policy_copy, mode) = (Box::new(policy.clone()), Mode::Act);
+    apply(&mut state, Command::Form { cluster_id, policy: policy_copy, members, mode })?;
+    apply(&mut state, Command::BeginEpoch { node: leader })?;
+    let builder = EntryBuilder::new(Epoch(state.applied.index.0));
+    for adoption in builder.adoptions(&plan_of(&state, &healthy(policy))) {
+        apply(&mut state, adoption)?;
+    }
+    Ok((Arc::new(state), builder))
 }

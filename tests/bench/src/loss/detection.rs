@@ -2,12 +2,13 @@
 
 use super::network::{Rng, Traffic};
 use arbiter_core::evidence::Verdict;
+use arbiter_core::policy::LineLimits;
 use arbiter_core::probe::{Event, ProbeMachine, ProbeTiming};
 use arbiter_core::time::MonoMs;
 use std::collections::BTreeSet;
 
 /// An arbitrary start time.
-const START: MonoMs = MonoMs(1_000_000);
+pub(super) const START: MonoMs = MonoMs(1_000_000);
 
 /// A method to detect a dead line.
 #[derive(Debug, Clone, Copy)]
@@ -108,9 +109,9 @@ fn three_pings(mut traffic: Traffic, until: MonoMs) -> FalseAlarms {
 }
 
 /// The probe code on a simulated line.
-struct Simulation {
-    machine: ProbeMachine,
-    traffic: Traffic,
+pub(super) struct Simulation {
+    pub machine: ProbeMachine,
+    pub traffic: Traffic,
     now: MonoMs,
     /// The answers on their way: arrival time, number, round trip time.
     in_flight: BTreeSet<(MonoMs, u64, u64)>,
@@ -120,10 +121,17 @@ struct Simulation {
 }
 
 impl Simulation {
-    fn new(timing: ProbeTiming, traffic: Traffic) -> Self {
-        let machine = ProbeMachine::new(timing, START, START);
+    pub fn new(timing: ProbeTiming, traffic: Traffic) -> Self {
+        let mut machine = ProbeMachine::new(timing, START, START);
+        machine.measure(Some(LineLimits::default()));
         let in_flight = BTreeSet::new();
         Self { machine, traffic, now: START, in_flight, since: START, downs: 0, down_ms: 0 }
+    }
+
+    pub fn run_until(&mut self, until: MonoMs) {
+        while self.next_at() <= until {
+            self.step();
+        }
     }
 
     /// The time of the next event.

@@ -3,6 +3,7 @@
 //!
 //! The defaults were chosen with these results: see [`TOLERATED_LINES`].
 
+mod bad_lines;
 mod detection;
 mod network;
 
@@ -79,20 +80,22 @@ pub(crate) struct Study {
     hours: u64,
     cuts: u64,
     cells: Vec<Cell>,
-    /// Whether the defaults cause no false alarm on the lines that they must tolerate.
+    bad_lines: Vec<bad_lines::Row>,
+    /// Whether the defaults cause no false alarm on the lines that they must tolerate, and leave bad lines within the bounds.
     pub ok: bool,
 }
 
 /// Simulates every method on every line for so many virtual hours.
-pub(crate) fn study(hours: u64) -> Study {
+pub(crate) fn study(hours: u64) -> anyhow::Result<Study> {
     let mut cells = Vec::new();
     for (number, line) in (1_u64..).zip(LINES) {
         for (name, method) in METHODS {
             cells.push(cell(line, name, method, number, hours));
         }
     }
-    let ok = false_alarms_of_defaults(&cells).is_empty();
-    Study { format: FORMAT, suite: "loss", hours, cuts: CUTS, cells, ok }
+    let bad_lines = bad_lines::study(hours)?;
+    let ok = false_alarms_of_defaults(&cells).is_empty() && !bad_lines.iter().any(bad_lines::Row::is_missed);
+    Ok(Study { format: FORMAT, suite: "loss", hours, cuts: CUTS, cells, bad_lines, ok })
 }
 
 fn cell(line: Line, name: &'static str, method: Method, seed: u64, hours: u64) -> Cell {
@@ -125,6 +128,9 @@ impl Study {
     /// The summary in one line.
     pub fn summary(&self) -> String {
         let of = format!("{} virtual hours a cell, {} cells", self.hours, self.cells.len());
+        if let Some(missed) = self.bad_lines.iter().find(|row| row.is_missed()) {
+            return format!("{of}: beyond its bound: {}: {}", missed.what, missed.value);
+        }
         match false_alarms_of_defaults(&self.cells).first() {
             None => format!(
                 "{of}: the defaults raise no false alarm on the {} lines that they must bear",
@@ -137,7 +143,7 @@ impl Study {
         }
     }
 
-    /// Two tables: the false alarms, and the time to detect a cut.
+    /// Three tables: the false alarms, the time to detect a cut, and bad lines.
     pub fn markdown(&self) -> String {
         let mut text = format!("False alarms an hour, over {} virtual hours each:\n\n", self.hours);
         text += &self.table(|cell| match cell.false_alarms_per_hour {
@@ -147,6 +153,13 @@ impl Study {
         });
         text += &format!("\nFrom a cut to Down, in ms: the mean of {} cuts, and the longest:\n\n", self.cuts);
         text += &self.table(|cell| format!("{}, {}", cell.noticed_ms, cell.noticed_ms_longest));
+        text += "\nA route with two lines, whose round trip is 20 ms:\n\n| case | result | bound |\n|---|---:|---:|\n";
+        for bad_lines::Row { what, value, bound } in &self.bad_lines {
+            text += &format!(
+                "| {what} | {value} | {} |\n",
+                bound.map(|it| format!("≤ {it}")).unwrap_or_default()
+            );
+        }
         text
     }
 
@@ -194,7 +207,7 @@ mod tests {
             assert!(LINES.iter().any(|line| line.name == name), "{name}");
         }
         assert!(METHODS.iter().any(|(name, _)| *name == DEFAULTS));
-        let study = study(1);
+        let study = study(1).unwrap();
         let text = study.markdown();
         for line in LINES {
             assert_eq!(text.matches(&format!("| {} |", line.name)).count(), 2, "{text}");

@@ -62,7 +62,7 @@ impl Rng {
 /// The state of a simulated line.
 #[derive(Debug)]
 pub(super) struct Traffic {
-    line: Line,
+    pub line: Line,
     rng: Rng,
     start: MonoMs,
     /// The start and the end of the current or next burst, in milliseconds since the start.

@@ -1,11 +1,11 @@
 //! Compares a durable commit with the disk's own time. A plain `fdatasync`, the store, and a commit by three nodes over loopback write the
 //! same bytes to the same disk, in turns.
 
-use super::routes::{BATCH, MANY, all_accepted};
+use super::routes::{BATCH, MANY};
 use super::run::Run;
 use crate::measurements::{Measurements, best, median, ms, words};
 use crate::reference::{Case, ProbeTarget};
-use crate::scenario::{EntryBuilder, entry, first_path_down, plan_of};
+use crate::scenario::{EntryBuilder, all_accepted, entry, first_path_down, plan_of};
 use anyhow::Context;
 use arbiter_core::command::{Applied, Command};
 use arbiter_core::ids::Epoch;

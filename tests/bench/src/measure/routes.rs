@@ -3,18 +3,14 @@
 use super::run::Run;
 use crate::measurements::{Measurements, best, median, ms, words};
 use crate::reference::{Case, ProbeTarget};
-use crate::scenario::{EntryBuilder, entry, first_path_down, plan_of};
+use crate::scenario::{EntryBuilder, after, aged_cluster, all_accepted, entry, first_path_down, plan_of};
 use anyhow::Context;
 use arbiter_core::check;
-use arbiter_core::command::{Applied, Command, EntryId, Mode};
 use arbiter_core::evidence::Evidence;
-use arbiter_core::ids::{ClusterId, Epoch, Incarnation, LogIndex, NodeId, Term};
 use arbiter_core::plan::PlannedAction;
-use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
-use arbiter_reference::{LONG_MS, healthy};
+use arbiter_reference::LONG_MS;
 use std::hint::black_box;
-use std::sync::Arc;
 use tokio::time::Instant;
 
 /// The number of routes in the figures.
@@ -109,39 +105,4 @@ fn check_all(state: &ClusterState, evidence: &Evidence, batches: &[&[PlannedActi
         }
     }
     Ok(())
-}
-
-pub(crate) fn all_accepted(applied: &Applied) -> anyhow::Result<()> {
-    match applied {
-        Applied::Accepted => Ok(()),
-        Applied::Intents(answers) if answers.iter().all(|(_, answer)| answer.is_ok()) => Ok(()),
-        other => anyhow::bail!("the benchmark's own entry was rejected: {other:?}"),
-    }
-}
-
-/// The id of the next entry.
-fn after(state: &ClusterState) -> EntryId {
-    EntryId { index: LogIndex(state.applied.index.0 + 1), ..state.applied }
-}
-
-/// A cluster that was formed an hour ago and has adopted all routes at home.
-fn aged_cluster(policy: &Policy) -> anyhow::Result<(Arc<ClusterState>, EntryBuilder)> {
-    let mut state = ClusterState::default();
-    let leader = policy.nodes.first().context("a policy has nodes")?.id;
-    state.applied = EntryId { index: LogIndex(0), term: Term(1), node: leader };
-    let apply = |state: &mut ClusterState, command| {
-        let at = after(state);
-        all_accepted(&state.apply(at, &entry(command)))
-    };
-    let members =
-        policy.nodes.iter().map(|node| (node.id, Incarnation(node.id.0))).collect::<Vec<(NodeId, _)>>();
-    let cluster_id = ClusterId::from("bench");
-    let (policy_copy, mode) = (Box::new(policy.clone()), Mode::Act);
-    apply(&mut state, Command::Form { cluster_id, policy: policy_copy, members, mode })?;
-    apply(&mut state, Command::BeginEpoch { node: leader })?;
-    let builder = EntryBuilder::new(Epoch(state.applied.index.0));
-    for adoption in builder.adoptions(&plan_of(&state, &healthy(policy))) {
-        apply(&mut state, adoption)?;
-    }
-    Ok((Arc::new(state), builder))
 }
