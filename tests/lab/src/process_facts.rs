@@ -74,7 +74,7 @@ impl Stopwatch {
     }
 
     fn nanoseconds_since(&self, start: &Self) -> u64 {
-        let before = |thread| start.threads.get(thread).copied().unwrap_or(0);
+        let before = |thread: &u32| start.threads.get(thread).copied().unwrap_or(0);
         let living: u64 = self.threads.iter().map(|(thread, ns)| ns.saturating_sub(before(thread))).sum();
         living.max(self.ticks.saturating_sub(start.ticks + ROUNDING_TICKS * self.processes) * TICK_NS)
     }

@@ -6,6 +6,7 @@ use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::follow::{FollowedRoute, Heard};
 use arbiter_core::health::Code;
 use arbiter_core::ids::{ClusterId, Epoch, LogIndex, NodeId, Term};
+use arbiter_core::line::{Line, Losses, Spell};
 use arbiter_core::report::{Carries, Denied, Detour, Echo, LogEnd, Parcel, Report, ReportedProbe};
 use arbiter_core::time::{MonoMs, UnixMs};
 use arbiter_proto::report::write_parcel;
@@ -16,6 +17,11 @@ use std::collections::BTreeMap;
 
 fn report(node: u64) -> Report {
     let probe = |state| ReportedProbe {
+        line: Some(Line {
+            lossy: Some(Spell { for_ms: 2_000, probes: 70 }),
+            losses: Some(Losses { probes: 300, lost: vec![7, 2] }),
+            ..Line::default()
+        }),
         state,
         for_ms: 77,
         last_rtt_us: Some(1_234),

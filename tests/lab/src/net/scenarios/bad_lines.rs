@@ -106,7 +106,17 @@ async fn apply_to_paths(run: &CaseRun<'_>, lines: &str) -> anyhow::Result<()> {
     let [arbiterctl, file] = [arbiterctl, file].map(|path| path.display().to_string());
     let (endpoint, version) =
         (format!("--endpoint={}:{PORT}", Host::Witness.address()), format!("--version={next}"));
-    let words =
-        ["env", "-i", &arbiterctl, "--insecure-without-tls", &endpoint, "policy", "apply", &file, &version];
+    let words = [
+        "env",
+        "-i",
+        &arbiterctl,
+        "--insecure-without-tls",
+        &endpoint,
+        "policy",
+        "apply",
+        "--yes",
+        &file,
+        &version,
+    ];
     exec::run(&words, "").await.map(drop)
 }
