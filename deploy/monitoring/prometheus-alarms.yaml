@@ -37,6 +37,13 @@ groups:
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}packets are sent through a tunnel, and nothing comes back"
           description: "on the far router, check the route back to the VPC, the firewall, and the traffic selectors of the tunnel"
+      - alert: RouteArbiterBadLine
+        expr: max by (job, subject) (arbiter_alarm_active{code="bad-line"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a line loses packets, or is slow"
+          description: "ask the line's provider, and check whether the line is full. If only pings are lost, let the router answer 50 a second"
       - alert: RouteArbiterWayBackBroken
         expr: max by (job, subject) (arbiter_alarm_active{code="way-back-broken"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m

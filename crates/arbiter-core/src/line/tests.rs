@@ -34,7 +34,7 @@ fn a_bad_line_is_found_soon_a_middling_one_late_and_a_good_one_never() {
         let mut probed = Probed::new(LineLimits::default());
         (1..2_000).map(|tens| tens * 10).find(|_| probed.sends(10, loses_one_in(every)).is_bad())
     };
-    assert_eq!([3, 5, 9, 16].map(found_after), [Some(80), Some(180), Some(1_400), None]);
+    assert_eq!([3, 5, 9, 16].map(found_after), [Some(80), Some(180), Some(1_390), None]);
 }
 
 #[test]

@@ -233,7 +233,10 @@ fn two_scripts_give_a_complete_file() {
         let text = cluster_toml(&found);
         let policy = load(&text).unwrap_or_else(|refused| panic!("{refused}\n{text}")).config.policy;
         assert!(!policy.remediation.enabled, "the scripts restart the gateways");
-        let targets: Vec<String> = policy.probes.iter().map(|probe| probe.target.to_string()).collect();
+        let (pings, of_kernels): (Vec<_>, Vec<_>) =
+            policy.probes.iter().partition(|it| it.kind.sends_packets());
+        assert_eq!(of_kernels.len(), 2);
+        let targets: Vec<String> = pings.iter().map(|probe| probe.target.to_string()).collect();
         assert_eq!(targets, ["169.254.100.1", "172.16.1.157", "169.254.200.1", "172.16.2.126"]);
     }
 }
