@@ -135,6 +135,10 @@ pub(super) struct MemberCheck<'a> {
 
 impl MemberCheck<'_> {
     pub fn check(&self, node: NodeId, step: MemberStep) -> Result<(), MemberError> {
+        // A leader that has completed its own removal goes on for a moment. Raft does not allow it another change.
+        if !self.view.voters.contains(&self.view.id) {
+            return Err(MemberError::NotLeader { leader: None });
+        }
         let place = self.state.members.get(&node).map_or(Membership::In, |member| member.place);
         if place == Membership::Removed {
             return Err(MemberError::Refused(Refusal::Removed { node }));

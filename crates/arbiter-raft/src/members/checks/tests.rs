@@ -74,6 +74,15 @@ fn allowed_changes_pass_the_check() {
 }
 
 #[test]
+fn a_leader_that_was_removed_changes_no_members() {
+    let removed = RaftView { voters: ids([2, 3]), ..view() };
+    assert_eq!(
+        checked(&removed, &state(), ids([2, 3, 4]), 4, MemberStep::Promote),
+        "this node does not lead"
+    );
+}
+
+#[test]
 fn each_refusal_gives_the_reason() {
     let all = || ids([2, 3, 4]);
     let refused = |node, step| checked(&view(), &state(), all(), node, step);
