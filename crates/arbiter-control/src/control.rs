@@ -3,6 +3,7 @@
 use crate::examinations::Examined;
 use crate::snapshot::Snapshot;
 use crate::tasks::{Answer, AskError, Reply};
+use crate::validity::Validity;
 use arbiter_core::command::Operation;
 use arbiter_core::evidence::Ending;
 use arbiter_core::ids::{NodeId, PathId};
@@ -20,6 +21,7 @@ pub(crate) enum Message {
     Operate { request: String, by: String, operation: Operation, reply: Reply<Answer> },
     HandOver { to: NodeId, reply: Reply<()> },
     Snapshot(oneshot::Sender<Snapshot>),
+    Holds(Validity, oneshot::Sender<bool>),
     Examine(Reply<Examined>),
     Ending(Ending, oneshot::Sender<()>),
     Detour(Detour),
@@ -67,6 +69,11 @@ impl Control {
         let (reply, answer) = oneshot::channel();
         self.mailbox.send(Message::Snapshot(reply)).await.ok()?;
         answer.await.ok()
+    }
+
+    /// Whether the plan of a snapshot still holds. With many routes, this takes much less time than a new snapshot.
+    pub async fn still_holds(&self, snapshot: &Snapshot) -> bool {
+        self.ask(|reply| Message::Holds(snapshot.validity.clone(), reply)).await.is_ok_and(|holds| holds)
     }
 
     /// Examines the whole cluster, if this node leads. Clients that ask during an examination or shortly after it get the same result.

@@ -26,10 +26,10 @@ mod proposals;
 mod provider_view;
 #[cfg(feature = "raft")]
 mod raft;
-mod replanning;
 mod snapshot;
 mod stages;
 mod tasks;
+mod validity;
 
 pub use arbiter::{prepare, start};
 pub use control::Control;
@@ -42,3 +42,4 @@ pub use raft::RaftConsensus;
 pub use snapshot::{PlanInputs, Snapshot, alarms_about_nodes};
 pub use stages::Stages;
 pub use tasks::{Answer, AskError};
+pub use validity::Validity;

@@ -6,6 +6,7 @@ use crate::examinations::Examined;
 use crate::ports::consensus::{Role, View};
 use crate::ports::provider::{CLOCK_WRONG_MS, ProviderError, ProviderErrorKind};
 use crate::stages::Stages;
+use crate::validity::Validity;
 use arbiter_core::command::{Command, EntryId, Operation, Proposal, Stamp};
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::flow::{self, Flows, Seen, Sight, Watch};
@@ -78,6 +79,8 @@ pub struct Snapshot {
     pub evidence: Evidence,
     /// What this node would do.
     pub plan: Plan,
+    /// For how long that plan holds.
+    pub validity: Validity,
     /// What the traffic of each route does.
     pub flows: Flows,
     /// Other inputs of its plan.

@@ -34,6 +34,9 @@ pub trait Host: Send + Sync + 'static {
     /// What the control loop knows. On the leader, it has all alarms.
     async fn snapshot(&self) -> Result<Snapshot, String>;
 
+    /// Whether the plan of this snapshot still holds.
+    async fn still_holds(&self, snapshot: &Snapshot) -> bool;
+
     /// Writes an entry, and waits until it is committed.
     async fn propose(&self, proposal: Proposal) -> Result<(), String>;
 

@@ -7,24 +7,28 @@ use crate::outages::Outages;
 use crate::results::Results;
 use arbiter_control::Snapshot;
 use arbiter_core::feature::Feature;
+use arbiter_core::flow::Flow;
+use arbiter_core::health::Urgency;
 use arbiter_core::time::UnixMs;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::MissedTickBehavior;
 
-/// How often a node looks. Each look takes about as long as one plan. Times in this crate that count looks are seconds.
+/// How often a node looks. Times in this crate that count looks are seconds.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// Runs until it is dropped. `shown` gets each snapshot, so that whoever else needs one each second causes no second plan.
+/// Runs until it is dropped. `shown` gets the snapshot of each look, so that other code that needs one each second causes no second plan.
+/// While nothing happens, that is the same one for some seconds.
 pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&Snapshot)) {
     let mut ticks = tokio::time::interval(LOOK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut alone = Alone::new(host.kept().await, results.clone());
     let (mut outages, mut leading) = (Outages::default(), None::<Leading>);
     outages.adopt(alone.outage(), UnixMs::default());
+    let mut uneventful = None;
     loop {
         ticks.tick().await;
-        let snapshot = match host.snapshot().await {
+        let snapshot = match renewed(&*host, uneventful.take()).await {
             Ok(snapshot) => snapshot,
             Err(error) => {
                 tracing::debug!(error, "problems can't be looked for now; trying again");
@@ -48,5 +52,21 @@ pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&S
         }
         let can_record = snapshot.leads() && leading.as_ref().is_none_or(Leading::can_record);
         alone.look(&host, &snapshot, &outages, can_record).await;
+        uneventful = (!alone.has_episodes() && is_uneventful(&snapshot)).then_some(snapshot);
     }
+}
+
+/// A new snapshot takes as long as a plan for all routes, so the old one serves while it holds.
+async fn renewed(host: &dyn Host, old: Option<Snapshot>) -> Result<Snapshot, String> {
+    match old {
+        Some(old) if host.still_holds(&old).await => Ok(old),
+        _ => host.snapshot().await,
+    }
+}
+
+/// Whether nothing can begin or end by this snapshot. Then its time does not get into any record.
+fn is_uneventful(snapshot: &Snapshot) -> bool {
+    snapshot.state.incidents.is_empty()
+        && snapshot.alarms.iter().all(|alarm| alarm.code.urgency() == Urgency::Info)
+        && snapshot.flows.values().all(|traffic| traffic.flow == Flow::Flows)
 }

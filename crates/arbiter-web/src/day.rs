@@ -212,10 +212,14 @@ pub struct Diary {
 }
 
 impl Diary {
-    /// What writes into it. It must get a snapshot each second.
+    /// What writes into it. It must get a snapshot each second. That can be the same one again.
     pub fn writer(self) -> impl FnMut(&Snapshot) {
-        let mut before = BTreeMap::new();
+        let (mut before, mut taken) = (BTreeMap::new(), None);
         move |snapshot| {
+            // An interruption between two looks counts once.
+            if taken.replace(snapshot.wall_ms) == Some(snapshot.wall_ms) {
+                before.clear();
+            }
             before = seen(snapshot, &before);
             let mut day = self.day.lock().unwrap_or_else(PoisonError::into_inner);
             day.add(snapshot.wall_ms, 1, &before);

@@ -108,6 +108,10 @@ impl Host for Notifications {
         Ok(snapshot)
     }
 
+    async fn still_holds(&self, snapshot: &Snapshot) -> bool {
+        self.control.still_holds(snapshot).await
+    }
+
     async fn propose(&self, proposal: Proposal) -> Result<(), String> {
         match self.raft.propose(proposal, PROPOSE_TIMEOUT).await.map_err(|error| error.to_string())? {
             (_, Applied::Refused(refusal)) => Err(refusal.to_string()),

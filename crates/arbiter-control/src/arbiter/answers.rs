@@ -8,12 +8,13 @@ use crate::snapshot::{Snapshot, alarm_for_denied, alarms_about_nodes, clocks_apa
 use crate::tasks::{
     Answer, AnswerTo, AskError, Found, Proposed, REQUESTS_LIMIT, REQUESTS_ON_SLOW_DISK, Reply, answer,
 };
+use crate::validity::Validity;
 use arbiter_core::command::{Applied, Command, EntryId, Operation, Proposal, Refusal};
 use arbiter_core::doctor;
 use arbiter_core::flow::Flows;
 use arbiter_core::health::{self, Alarm, Code};
 use arbiter_core::ids::{LogIndex, NodeId};
-use arbiter_core::plan::{self, plan};
+use arbiter_core::plan::{self, is_at_rest, plan};
 use arbiter_core::time::MonoMs;
 use std::sync::Arc;
 
@@ -30,6 +31,7 @@ impl Arbiter {
             }
             Message::HandOver { reply, .. } => answer(reply, Err(self.not_leader())),
             Message::Snapshot(reply) => answer(reply, self.snapshot(now)),
+            Message::Holds(validity, reply) => answer(reply, validity.holds(&self.inputs(now), now)),
             Message::Examine(reply) if self.observed.leads() => {
                 if self.examinations.ask(reply, now) {
                     self.examine_cluster(now);
@@ -140,7 +142,9 @@ impl Arbiter {
     fn own_snapshot(&mut self, now: MonoMs) -> Snapshot {
         let (observed, tenure) = (&self.observed, self.leadership.tenure.as_ref());
         let (evidence, inputs) = (observed.evidence(now), self.plan_inputs(now));
-        let plan = plan(&inputs.situation(&observed.state, &evidence));
+        let situation = inputs.situation(&observed.state, &evidence);
+        let plan = plan(&situation);
+        let validity = Validity::new(self.inputs(now), is_at_rest(&situation, &plan), now);
         let picture = &observed.picture;
         let mut snapshot = Snapshot {
             me: observed.settings.me,
@@ -164,6 +168,7 @@ impl Arbiter {
             inputs,
             evidence,
             plan,
+            validity,
         };
         snapshot.watch_traffic(&mut self.traffic, now);
         snapshot.alarms.extend(alarms_about_nodes(&snapshot, observed.settings.lease_ms));

@@ -23,9 +23,9 @@ use crate::planted::{Bug, planted};
 use crate::ports::Ports;
 use crate::ports::consensus::ProposeError;
 use crate::proposals::{Proposals, Proposer};
-use crate::replanning::{Inputs, Replanning};
 use crate::snapshot::PlanInputs;
 use crate::tasks::{AnswerTo, AskError, EntryKind, Event, Proposed, Tasks, answer};
+use crate::validity::{Inputs, Validity};
 use arbiter_core::command::{Action, Applied, Command, Mode, Outcome};
 use arbiter_core::flow::Watch;
 use arbiter_core::ids::{IntentId, NodeId};
@@ -47,7 +47,9 @@ struct Arbiter {
     leadership: Leadership,
     calls: Calls,
     proposals: Proposals,
-    replanning: Replanning,
+    /// That of the last plan that was acted on.
+    planned: Validity,
+    ended_tasks: u64,
     examinations: Examinations,
     traffic: Watch,
     /// The number of operators' commands in progress.
@@ -77,7 +79,8 @@ impl Arbiter {
             leadership: Leadership::default(),
             calls: Calls::default(),
             proposals: Proposals::default(),
-            replanning: Replanning::default(),
+            planned: Validity::default(),
+            ended_tasks: 0,
             examinations: Examinations::default(),
             traffic: Watch::default(),
             requests: 0,
@@ -196,16 +199,20 @@ impl Arbiter {
         }
     }
 
+    fn inputs(&self, now: MonoMs) -> Inputs {
+        Inputs::of(&self.observed, self.ended_tasks, now)
+    }
+
     /// Makes a plan and acts on it, unless the last one still holds.
     fn act(&mut self, now: MonoMs) {
-        let inputs = Inputs::of(&self.observed, now);
-        if !self.replanning.is_due(&inputs, now) {
+        let inputs = self.inputs(now);
+        if self.planned.holds(&inputs, now) {
             return;
         }
         let (evidence, own) = (self.observed.evidence(now), self.plan_inputs(now));
         let situation = own.situation(&self.observed.state, &evidence);
         let mut plan = plan(&situation);
-        self.replanning.planned(inputs, is_at_rest(&situation, &plan), now);
+        self.planned = Validity::new(inputs, is_at_rest(&situation, &plan), now);
         // In observe mode nothing is called, except for the start of a gateway that the cluster has stopped.
         let observing = self.observed.state.overrides.mode == Mode::Observe;
         let is_made = |planned: &PlannedAction| !observing || matches!(planned.action, Action::Start { .. });
@@ -284,7 +291,7 @@ impl Arbiter {
     }
 
     fn ended(&mut self, event: Event) {
-        self.replanning.outdate();
+        self.ended_tasks += 1;
         let now = self.now();
         match event {
             Event::Proposed { to, at, result } => self.proposed(to, at, result, now),

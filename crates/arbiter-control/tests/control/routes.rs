@@ -64,6 +64,26 @@ async fn a_leader_at_rest_seldom_plans_and_still_fails_over_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_snapshot_at_rest_holds_until_there_is_news_or_for_some_seconds() {
+    let world = World::settled(reference(), WITNESS).await;
+    world.pass(30_000).await;
+    let (control, mut new_ones) = (world.control(TWO), 0);
+    let mut snapshot = world.snapshot(TWO).await;
+    for _ in 0..60 {
+        world.pass(1_000).await;
+        if !control.still_holds(&snapshot).await {
+            (snapshot, new_ones) = (world.snapshot(TWO).await, new_ones + 1);
+        }
+    }
+    assert!((12..=24).contains(&new_ones), "{new_ones} snapshots in a minute");
+    let snapshot = world.snapshot(TWO).await;
+    assert!(control.still_holds(&snapshot).await);
+    world.tunnel(ONE, Verdict::Down);
+    world.pass(20).await;
+    assert!(!control.still_holds(&snapshot).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn counters_stay_when_a_node_is_no_longer_the_leader() {
     let world = World::settled(reference(), WITNESS).await;
     let before = world.snapshot(WITNESS).await;

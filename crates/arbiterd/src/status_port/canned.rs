@@ -1,7 +1,7 @@
 //! Canned snapshots of the reference case, as the witness sees it: healthy, with a failure, and before the cluster is formed.
 
 use arbiter_control::consensus::{Peer, Role, View};
-use arbiter_control::{Counters, Examined, PlanInputs, Snapshot, Stage, Stages};
+use arbiter_control::{Counters, Examined, PlanInputs, Snapshot, Stage, Stages, Validity};
 use arbiter_core::command::{Action, Applied, Cause, Command, EntryId, Mode, Outcome, Proposal, Stamp};
 use arbiter_core::doctor::Finding;
 use arbiter_core::evidence::{Evidence, NodeFacts, ProbeFact, Verdict};
@@ -116,6 +116,7 @@ pub(super) fn snapshot_with(
         me: WITNESS,
         leader: Some(WITNESS),
         flows: Flows::new(),
+        validity: Validity::default(),
         wall_ms: WALL,
         view: View {
             role: Role::Leader,

@@ -180,6 +180,11 @@ impl Host for SimHost {
         Ok(snapshot)
     }
 
+    async fn still_holds(&self, snapshot: &Snapshot) -> bool {
+        self.sim.net.thawed(self.me).await;
+        self.control.still_holds(snapshot).await
+    }
+
     async fn propose(&self, proposal: Proposal) -> Result<(), String> {
         match self.consensus.propose(proposal, PROPOSE_TIMEOUT_MS).await.map_err(|error| error.to_string())? {
             (_, Applied::Refused(refusal)) => Err(refusal.to_string()),

@@ -1,0 +1,49 @@
+//! For how long a plan holds: until something has changed, and otherwise until something may be due.
+
+use crate::observe::Observed;
+use arbiter_core::ids::{LogIndex, NodeId};
+use arbiter_core::time::MonoMs;
+
+/// While the plan waits for something. No failover is among these waits, and the shortest one is five times as long.
+const WAITING_HOLDS_MS: u64 = 50;
+
+/// While it waits for nothing. The next plan only shows that the leader works: the rules for Prometheus allow twice this time.
+const AT_REST_HOLDS_MS: u64 = 5_000;
+
+/// What tells whether the inputs of a plan have changed. It takes no longer with more routes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Inputs {
+    applied: LogIndex,
+    changes_of_reports: u64,
+    ended_tasks: u64,
+    /// The nodes that are not heard, each with whether this counts as silence yet.
+    unheard: Vec<(NodeId, bool)>,
+}
+
+impl Inputs {
+    /// `ended_tasks`: how many reads, calls and proposals have ended.
+    pub fn of(observed: &Observed, ended_tasks: u64, now: MonoMs) -> Self {
+        let picture = &observed.picture;
+        let unheard = picture.reports().map(|report| report.node).filter(|node| !observed.hears(*node, now));
+        Self {
+            applied: observed.state.applied.index,
+            changes_of_reports: picture.changes(),
+            ended_tasks,
+            unheard: unheard.map(|node| (node, picture.silent_ms(node, now).is_some())).collect(),
+        }
+    }
+}
+
+/// The inputs of a plan, and until when it holds if they stay the same. The default never holds.
+#[derive(Debug, Clone, Default)]
+pub struct Validity(Option<(Inputs, MonoMs)>);
+
+impl Validity {
+    pub(crate) fn new(inputs: Inputs, is_at_rest: bool, now: MonoMs) -> Self {
+        Self(Some((inputs, now.plus_ms(if is_at_rest { AT_REST_HOLDS_MS } else { WAITING_HOLDS_MS }))))
+    }
+
+    pub(crate) fn holds(&self, inputs: &Inputs, now: MonoMs) -> bool {
+        self.0.as_ref().is_some_and(|(known, until)| known == inputs && now < *until)
+    }
+}
