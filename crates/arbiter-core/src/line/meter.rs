@@ -21,6 +21,10 @@ const SLOW_PERMILLE: u32 = 300;
 /// After so much time without a bad spell, earlier ones are forgotten. It is four times the longest probation with the defaults.
 const FORGIVEN_AFTER_MS: u64 = 4 * 3_600_000;
 
+/// After an interruption of this length, nothing is known of a line. It is longer than a bad line needs to become good, and than a cut that
+/// chance causes.
+const OUTDATED_AFTER_MS: u64 = 30_000;
+
 /// A lossy line is taken for a dead one by chance once in so many probes: three years with the defaults.
 const FALSE_DOWN: f64 = 1e-9;
 
@@ -34,6 +38,8 @@ pub struct Meter {
     slowness: SequentialTest,
     /// The probes before this sequence number are counted, or say nothing.
     next_seq: u64,
+    /// Probes were skipped since the last answer.
+    was_interrupted: bool,
     /// How many probes were counted, and from which count on their losses are remembered.
     counted: u64,
     kept_from: u64,
@@ -55,6 +61,7 @@ impl Meter {
             loss: limits.max_loss_permille.map(SequentialTest::new),
             slowness: SequentialTest::new(SLOW_PERMILLE),
             next_seq,
+            was_interrupted: false,
             counted: 0,
             kept_from: 0,
             lost: VecDeque::new(),
@@ -66,17 +73,45 @@ impl Meter {
         }
     }
 
-    pub const fn limits(&self) -> LineLimits {
-        self.limits
+    /// Begins a measurement, gives it other limits, or ends it. `next_seq`: as for [`Self::new`].
+    pub fn follow(meter: &mut Option<Self>, limits: Option<LineLimits>, next_seq: u64) {
+        *meter = limits
+            .map(|limits| meter.take().map_or_else(|| Self::new(limits, next_seq), |it| it.with(limits)));
+    }
+
+    /// A bad line stays bad under other limits, until its answers show that it keeps them. A limit that is off counts no longer.
+    fn with(mut self, limits: LineLimits) -> Self {
+        if std::mem::replace(&mut self.limits, limits) == limits {
+            return self;
+        }
+        let before = self.loss.take();
+        let test = |limit| before.map_or_else(|| SequentialTest::new(limit), |it| it.with_limit(limit));
+        self.loss = limits.max_loss_permille.map(test);
+        if limits.max_round_trip_ms.is_none() {
+            self.slowness = SequentialTest::new(SLOW_PERMILLE);
+        }
+        if !self.is_bad() {
+            self.times_bad = 0;
+        }
+        self
+    }
+
+    /// Forgets what was measured before a long silence. A line that was bad then is on probation from now on.
+    fn begin_anew(&mut self, now: MonoMs) {
+        let last_bad = if self.is_bad() { now } else { self.last_bad };
+        *self = Self { times_bad: self.times_bad, last_bad, ..Self::new(self.limits, self.next_seq) };
     }
 
     /// The probes before this one say nothing about the loss: the line was dead, or this host did not send or listen.
     pub fn skip_to(&mut self, seq: u64) {
-        self.next_seq = self.next_seq.max(seq);
+        (self.next_seq, self.was_interrupted) = (self.next_seq.max(seq), true);
     }
 
     pub fn answered(&mut self, now: MonoMs, seq: u64, round_trip_us: u64) {
         let Some(gap) = seq.checked_sub(self.next_seq) else { return self.overtaken(seq) };
+        if std::mem::take(&mut self.was_interrupted) && now.since_ms(self.answered) > OUTDATED_AFTER_MS {
+            self.begin_anew(now);
+        }
         let was_bad = self.is_bad();
         (self.next_seq, self.answered) = (seq.saturating_add(1), now);
         if self.loss.as_ref().is_none_or(SequentialTest::is_clear) {

@@ -27,6 +27,11 @@ impl SequentialTest {
         Self { hit: ((1.0 - limit) / (1.0 - CLEARLY * limit)).ln(), score: 0.0, is_proved: false }
     }
 
+    /// The same test against another limit. What counts against the line is kept until answers have cleared it.
+    pub fn with_limit(&self, limit_permille: u32) -> Self {
+        Self { hit: Self::new(limit_permille).hit, ..*self }
+    }
+
     pub fn note(&mut self, missed: bool) {
         self.add(if missed { CLEARLY.ln() } else { -self.hit });
     }

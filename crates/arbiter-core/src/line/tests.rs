@@ -74,3 +74,31 @@ fn bad_spells_are_counted_until_the_line_has_been_good_for_hours() {
     let line = probed.sends(4 * 36_000, |_| Some(20));
     assert_eq!((line.times_bad, line.losses.unwrap().lost), (0, vec![]));
 }
+
+#[test]
+fn other_limits_do_not_make_a_bad_line_good() {
+    let after = |limits| {
+        let mut probed = Probed::new(LineLimits::default());
+        assert!(probed.sends(600, loses_one_in(3)).is_bad());
+        let mut meter = Some(probed.0);
+        Meter::follow(&mut meter, Some(limits), probed.1);
+        meter.and_then(|it| it.line()).map(|line| (line.is_bad(), line.times_bad))
+    };
+    assert_eq!(after(LineLimits { max_round_trip_ms: Some(80), ..LineLimits::default() }), Some((true, 1)));
+    assert_eq!(after(LineLimits { max_loss_permille: Some(80), ..LineLimits::default() }), Some((true, 1)));
+    assert_eq!(after(LineLimits { max_loss_permille: None, ..LineLimits::default() }), Some((false, 0)));
+}
+
+#[test]
+fn after_a_long_interruption_a_bad_line_is_only_on_probation() {
+    let after = |silent_s: u64| {
+        let mut probed = Probed::new(LineLimits::default());
+        probed.sends(600, loses_one_in(3));
+        probed.sends(silent_s * 10, |_| None);
+        probed.0.skip_to(probed.1);
+        let line = probed.sends(5, |_| Some(20));
+        (line.is_bad(), line.loss_permille > 0, line.times_bad, line.good_for_s)
+    };
+    assert_eq!(after(10), (true, true, 1, 0));
+    assert_eq!(after(90), (false, false, 1, 0));
+}

@@ -169,11 +169,9 @@ impl ProbeMachine {
         }
     }
 
-    /// Lets the probe measure its line against these limits, or ends that. With the same limits as before, the measurement goes on.
+    /// Lets the probe measure its line against these limits, or ends that.
     pub fn measure(&mut self, limits: Option<LineLimits>) {
-        if self.meter.as_ref().map(Meter::limits) != limits {
-            self.meter = limits.map(|limits| Meter::new(limits, self.next_seq));
-        }
+        Meter::follow(&mut self.meter, limits, self.next_seq);
     }
 
     /// Processes what happened at `now`, and returns what to do. Events that make no sense, such as an answer to a

@@ -186,9 +186,7 @@ impl Prober for SimProber {
     fn measure(&self, limits: &BTreeMap<PathId, LineLimits>) {
         for state in self.states.lock().unwrap_or_else(PoisonError::into_inner).values_mut() {
             let limits = state.probe.measures().and_then(|path| limits.get(path)).copied();
-            if state.meter.as_ref().map(Meter::limits) != limits {
-                state.meter = limits.map(|limits| Meter::new(limits, state.sent));
-            }
+            Meter::follow(&mut state.meter, limits, state.sent);
         }
     }
 
