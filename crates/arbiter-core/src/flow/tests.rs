@@ -249,4 +249,10 @@ fn a_bad_line_impairs_the_answers_of_all_routes_until_the_router_is_told() {
     let probes = [("inner-1".into(), ReportedProbe { withdrawn: true, ..ReportedProbe::default() })].into();
     node.reports = vec![(Report { node: NodeId(1), probes, ..Report::default() }, Some(0))];
     assert_eq!(node.sees(&lossy), [Impaired, Passes]);
+    assert_eq!(
+        node.sees(&lossy.clone().mute(1, 5_000)),
+        [Unknown, Impaired],
+        "a silent node tells it no longer"
+    );
+    assert_eq!(node.sees(&lossy.dead(1, 5_000)), [Stopped, Passes]);
 }

@@ -4,6 +4,7 @@ use super::{Flow, Sight, Traffic};
 use crate::detour;
 use crate::evidence::{Ending, ProbeFact, Verdict};
 use crate::ids::{GatewayId, NodeId, PathId, RouteId};
+use crate::line::Line;
 use crate::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
 use crate::report::Report;
 use crate::verdict::{self, Freshness, Judgement, Prospect};
@@ -21,13 +22,15 @@ pub(super) struct Ways<'a> {
     dropping: BTreeMap<&'a GatewayId, String>,
     /// The paths whose `forwarding` probe was `Down` in the last report of a node that is not heard, each with this node.
     last_dropping: BTreeSet<(&'a PathId, NodeId)>,
+    /// The same for the paths whose line was bad.
+    last_bad: BTreeSet<(&'a PathId, NodeId)>,
 }
 
 impl<'a> Ways<'a> {
     pub fn new(sight: &'a Sight<'a>) -> Self {
         let (policy, evidence) = (&*sight.state.policy, sight.evidence);
-        let mut ways =
-            Self { sight, said: BTreeMap::new(), dropping: BTreeMap::new(), last_dropping: BTreeSet::new() };
+        let (said, dropping, last_dropping, last_bad) = Default::default();
+        let mut ways = Self { sight, said, dropping, last_dropping, last_bad };
         for probe in &policy.probes {
             let Subject::Path(path) = &probe.subject else { continue };
             for node in &probe.observers {
@@ -36,6 +39,8 @@ impl<'a> Ways<'a> {
                 let drops = probe.kind == ProbeKind::Forwarding && fact.state == Verdict::Down;
                 if !ways.is_heard(*node) {
                     ways.last_dropping.extend(drops.then_some((path, *node)));
+                    let is_bad = fact.state == Verdict::Up && fact.line.as_ref().is_some_and(Line::is_bad);
+                    ways.last_bad.extend(is_bad.then_some((path, *node)));
                     continue;
                 }
                 ways.said.entry(path).or_default().push((probe, fact));
@@ -128,7 +133,12 @@ impl<'a> Ways<'a> {
         if let Some(doubt) = route
             .paths
             .iter()
-            .find_map(|other| self.last_known_to_drop(other))
+            .find_map(|other| self.last_heard(&self.last_dropping, other))
+            .map(|it| {
+                format!(
+                    "answers may return through {it}, which did not forward packets when it was last heard"
+                )
+            })
             .or_else(|| self.site_is_blind(route, id))
         {
             return Traffic::new(Flow::Unknown, doubt);
@@ -154,7 +164,12 @@ impl<'a> Ways<'a> {
     fn bad_line(&self, route: &Route, used: &PathId) -> Option<String> {
         let why_bad = |id: &PathId| self.sight.paths.get(id)?.why_bad();
         why_bad(used).cloned().or_else(|| {
-            let why = route.paths.iter().find_map(|id| why_bad(id).filter(|_| !self.is_withdrawn(id)))?;
+            let why = route.paths.iter().find_map(|id| {
+                let last_said = self
+                    .last_heard(&self.last_bad, id)
+                    .map(|it| format!("{id} was bad when {it} was last heard"));
+                why_bad(id).filter(|_| !self.is_withdrawn(id)).cloned().or(last_said)
+            })?;
             Some(format!("answers may return on a bad line: {why}"))
         })
     }
@@ -179,22 +194,18 @@ impl<'a> Ways<'a> {
         (!is_cut && !self.is_withdrawn(id)).then_some(*gateway)
     }
 
-    /// A node that falls silent no longer tells its router that its gateway does not forward. Its last word counts while the host lives.
-    fn last_known_to_drop(&self, id: &PathId) -> Option<String> {
-        if self.last_dropping.is_empty() {
+    /// A node that falls silent no longer tells its router to avoid a path. So its last word counts while the host lives. Returns the gateway,
+    /// if the path is among those of `said`.
+    fn last_heard(&self, said: &BTreeSet<(&PathId, NodeId)>, id: &PathId) -> Option<&'a GatewayId> {
+        if said.is_empty() {
             return None;
         }
         let (policy, judged) = (&self.sight.state.policy, self.sight.paths.get(id)?);
         let gateway = policy.gateway(policy.path(id)?.gateway.as_ref()?)?;
-        let drops = self.last_dropping.contains(&(id, gateway.node))
+        let counts = said.contains(&(id, gateway.node))
             && judged.verdict == Verdict::Unknown
             && policy.address_of(id).is_none();
-        drops.then(|| {
-            format!(
-                "answers may return through {}, which did not forward packets when it was last heard",
-                gateway.id
-            )
-        })
+        counts.then_some(&gateway.id)
     }
 
     /// Routers that choose by BFD can't tell a working tunnel from a dead one if they have no session through either.
