@@ -6,12 +6,12 @@ use crate::detour::Tunnel::{self, Fails, Unclear, Works};
 use crate::evidence::Verdict::{Down, Unknown};
 use crate::evidence::{Evidence, ProbeFact};
 use crate::fixture::{
-    ADDRESS, Cluster, LONG_MS, dice, eni, failed, gateway, no_answer, policy_with, route, set, share_address,
-    tunnel,
+    ADDRESS, Cluster, LONG_MS, dice, eni, failed, gateway, no_answer, policy_with, probe, route, set,
+    share_address, tunnel,
 };
 use crate::health::Code;
 use crate::ids::IntentId;
-use crate::policy::Target;
+use crate::policy::{Probe, ProbeKind, Subject, Target};
 use crate::rules::proves;
 use crate::time::MonoMs;
 use proptest::test_runner::Config as ProptestConfig;
@@ -75,6 +75,17 @@ fn a_standby_raises_no_alarm_unless_its_gateway_fails() {
     assert_eq!(plan.paths[&tunnel(2)].verdict, Unknown);
     let dead = seen(&cluster, 1, &[1, 2]).dead(2, 1_000);
     assert_eq!(cluster.plan(&dead).actions, []);
+}
+
+#[test]
+fn a_standby_that_does_not_forward_is_down_only_since_then() {
+    let cluster = Cluster::formed(&policy_with(|policy| {
+        share_address(policy);
+        let kernel = probe("kernel-2", Subject::Path(tunnel(2)), &[2], "169.254.100.1");
+        policy.probes.push(Probe { kind: ProbeKind::Forwarding, ..kernel });
+    }));
+    let says = &cluster.plan(&seen(&cluster, 1, &[2]).says(2, "kernel-2", Down, 3_000)).paths[&tunnel(2)];
+    assert_eq!((says.verdict, says.for_ms, says.reasons.len()), (Down, 3_000, 1));
 }
 
 #[test]

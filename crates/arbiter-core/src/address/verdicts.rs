@@ -7,7 +7,7 @@ use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Address, Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
 use crate::state::{Assignment, ClusterState};
-use crate::time::LogMs;
+use crate::time::{HumanMs, LogMs};
 use crate::verdict::{self, Freshness, Judgement, Prospect};
 use std::collections::BTreeMap;
 
@@ -67,6 +67,8 @@ struct Side<'a> {
     gateway: &'a Gateway,
     /// What the gateway's own node says of the required probes that need the address.
     facts: Vec<(&'a Probe, &'a ProbeFact)>,
+    /// Its probe of the forwarding, if that is `Down`.
+    drops: Option<(&'a Probe, &'a ProbeFact)>,
     /// For how long that node has been heard. `None` if it is silent.
     heard_ms: Option<u64>,
     says: Judgement,
@@ -84,11 +86,13 @@ impl<'a> Side<'a> {
             let gateway = policy.gateway(path.gateway.as_ref()?)?;
             let reported = evidence.nodes.get(&gateway.node);
             let required = needing_it(policy, id).filter(|probe| probe.role == ProbeRole::Required);
-            let facts =
-                required.filter_map(|probe| Some((probe, reported?.probes.get(&probe.id)?))).collect();
+            let with_fact = |probe: &'a Probe| Some((probe, reported?.probes.get(&probe.id)?));
+            let facts = required.filter_map(with_fact).collect();
+            let forwarding = policy.probes.iter().filter(|probe| probe.kind == ProbeKind::Forwarding);
+            let drops = forwarding.filter_map(with_fact).find(|(_, fact)| fact.state == Verdict::Down);
             let is_heard = verdict::freshness(policy, evidence, gateway.node) == Freshness::Fresh;
             let heard_ms = reported.filter(|_| is_heard).map(|facts| facts.heard_for_ms);
-            Some(Self { path, gateway, facts, heard_ms, says: paths.get(id)?.clone() })
+            Some(Self { path, gateway, facts, drops, heard_ms, says: paths.get(id)?.clone() })
         };
         Some([side(address.paths.first()?)?, side(address.paths.get(1)?)?])
     }
@@ -104,6 +108,12 @@ impl<'a> Side<'a> {
         if let Some(heard_ms) = self.heard_ms.filter(|_| !planted(Bug::StandbyIsDown)) {
             let reason = "stands by, untested: only the gateway with the address can test its path";
             self.becomes(Prospect::Standby, for_ms.min(heard_ms), reason);
+            // Its other probes were lost long before, and say nothing.
+            if let Some((probe, fact)) = self.drops.filter(|_| self.says.prospect == Prospect::Dead) {
+                let reason =
+                    format!("{}: probe {} Down for {}", self.gateway.id, probe.id, HumanMs(fact.for_ms));
+                self.says = Judgement::new(Prospect::Dead, fact.for_ms, vec![reason]);
+            }
         }
     }
 
