@@ -4,7 +4,7 @@ use super::{Flow, Flows, WayBack};
 use crate::health::{Alarm, Code};
 use crate::policy::Policy;
 use crate::words::name_list;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// So many names are in a sentence; the rest is counted.
 const NAMED: usize = 3;
@@ -59,11 +59,19 @@ pub fn sentence(routes: &[Seen<'_>]) -> String {
 
 /// Where traffic flows that does not use its home path.
 pub fn instead(routes: &[Seen<'_>]) -> Option<String> {
-    let away: Vec<_> = routes.iter().filter(|it| it.flow.passes() && it.away_on.is_some()).collect();
-    let paths: BTreeSet<&str> = away.iter().filter_map(|it| it.away_on).collect();
-    let verb = if away.len() == 1 { "uses" } else { "use" };
-    let names = name_list(away.iter().map(|it| it.route), NAMED);
-    (!away.is_empty()).then(|| format!("{names} {verb} {} instead.", name_list(paths.into_iter(), NAMED)))
+    let mut away: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (path, route) in
+        routes.iter().filter(|it| it.flow.passes()).filter_map(|it| Some((it.away_on?, it.route)))
+    {
+        away.entry(path).or_default().push(route);
+    }
+    let use_it = |(path, routes): (&&str, &Vec<&str>)| {
+        let verb = if routes.len() == 1 { "uses" } else { "use" };
+        format!("{} {verb} {path} instead.", name_list(routes.iter().copied(), NAMED))
+    };
+    let mut sentences: Vec<String> = away.iter().take(NAMED).map(use_it).collect();
+    sentences.extend((away.len() > NAMED).then(|| "More routes are away from home.".to_owned()));
+    (!away.is_empty()).then(|| sentences.join(" "))
 }
 
 /// The evidence for the traffic of some routes, each given with its name. Routes with the same evidence are named together.

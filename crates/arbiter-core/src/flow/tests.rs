@@ -1,4 +1,4 @@
-use super::{Flow, Flows, Sight, Watch, WayBack, alarm, ways_back_broken};
+use super::{Flow, Flows, Seen, Sight, Watch, WayBack, alarm, instead, ways_back_broken};
 use crate::command::Outcome;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{
@@ -239,6 +239,13 @@ fn a_probe_of_a_route_is_the_evidence_for_its_whole_way() {
         assert_eq!(alarms, Vec::from_iter(is_broken.then_some(Code::WayBackBroken)), "{flows:?}");
     }
     assert_eq!(node.cluster.plan(&says(Verdict::Down, LONG_MS)).actions, [], "it moves nothing");
+}
+
+#[test]
+fn each_route_that_is_away_is_named_with_its_own_path() {
+    let away = |route, path| Seen { route, flow: Passes, is_detour: false, away_on: Some(path) };
+    let said = instead(&[away("a", "tunnel-2"), away("b", "tunnel-1"), away("c", "tunnel-2")]);
+    assert_eq!(said.as_deref(), Some("b uses tunnel-1 instead. a, c use tunnel-2 instead."));
 }
 
 #[test]
