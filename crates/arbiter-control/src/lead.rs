@@ -30,7 +30,7 @@ pub(crate) struct Tenure {
     last_number: u64,
     /// When log time was last written into the log.
     pub stamped: MonoMs,
-    /// When this process last made a plan and acted on it.
+    /// When this process last acted on a plan, or found that it still holds.
     pub planned: Option<MonoMs>,
 }
 
@@ -46,7 +46,8 @@ impl Tenure {
 
     /// Whether the leader must write log time, which continues from the last value in the log: when something ends at that time (a pause, a
     /// drain, a freeze), and at regular intervals, so that the next leader continues from about the same time.
-    pub fn must_write_time(&self, state: &ClusterState, now: MonoMs) -> bool {
+    /// `restless`: the routes that may be frozen.
+    pub fn must_write_time(&self, state: &ClusterState, restless: &[RouteId], now: MonoMs) -> bool {
         let (written, log_now) = (state.log_now(), state.log_at(self.stamp(now).elapsed_ms));
         let over = |until: Option<LogMs>| until.is_some_and(|at| at <= log_now);
         let pause_over = over(state.overrides.pause.as_ref().and_then(|pause| pause.until));
@@ -55,11 +56,9 @@ impl Tenure {
         // The wait of a new cluster is over. Without an entry, the next leader would wait again.
         let wait_over = state.halted(written).is_some() && state.halted(log_now).is_none();
         let frozen = |route: &RouteId, at| state.frozen_until(route, at).is_some();
-        let often = state.policy.timing.freeze_moves as usize;
-        let restless = || state.assignments.iter().filter(|(_, it)| it.moves.len() >= often).map(|it| it.0);
         // This uses the log time in the last entry, because the next leader knows only that.
-        let seems_frozen = || restless().any(|route| frozen(route, written));
-        let has_thawed = || restless().any(|route| frozen(route, written) && !frozen(route, log_now));
+        let seems_frozen = || restless.iter().any(|route| frozen(route, written));
+        let has_thawed = || restless.iter().any(|route| frozen(route, written) && !frozen(route, log_now));
         let age_ms = now.since_ms(self.stamped);
         pause_over
             || restart_over
@@ -127,7 +126,8 @@ impl Leadership {
         }
         let at_rest = observed.state.is_quiet() && idle && observed.view.joint.is_none();
         let storing = &observed.view.voters - &observed.view.lagging_voters();
-        let failed_moves = self.tenure.as_ref().map_or_else(FailedMoves::default, |tenure| {
+        let tenure = self.tenure.as_ref().filter(|_| observed.digest.has_failed_calls);
+        let failed_moves = tenure.map_or_else(FailedMoves::default, |tenure| {
             let log_now = observed.state.log_at(tenure.stamp(now).elapsed_ms);
             FailedMoves::of(&observed.state, log_now, |route, target| observed.provider.shows(route, target))
         });
@@ -164,7 +164,7 @@ impl Leadership {
         let state = &observed.state;
         let log_now = |tenure: &Tenure| state.log_at(tenure.stamp(now).elapsed_ms);
         let chosen = |at| leadership::was_chosen(state, observed.settings.me, at);
-        self.tenure.as_ref().map(log_now).is_some_and(chosen)
+        observed.digest.was_chosen && self.tenure.as_ref().map(log_now).is_some_and(chosen)
     }
 
     /// Transfers the leadership. New intents wait until the transfer has succeeded or its time is over.

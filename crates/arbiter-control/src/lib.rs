@@ -15,6 +15,7 @@ mod arbiter;
 mod calls;
 mod control;
 mod counters;
+mod digest;
 mod dispatch;
 mod examinations;
 mod lead;

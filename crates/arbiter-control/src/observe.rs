@@ -1,5 +1,6 @@
 //! What this node knows: the replicated state, the state of Raft, the reports of all nodes, what the provider shows, and its permissions.
 
+use crate::digest::Digest;
 use crate::permissions::Permissions;
 use crate::planted::{Bug, arrival, arrived, planted};
 use crate::ports::Ports;
@@ -55,6 +56,8 @@ pub struct Settings {
 pub(crate) struct Observed {
     pub settings: Settings,
     pub state: Arc<ClusterState>,
+    /// Of that state, while this node leads.
+    pub digest: Digest,
     /// The state of Raft at the beginning of this step.
     pub view: View,
     /// The newest reports of all nodes.
@@ -87,6 +90,7 @@ impl Observed {
     pub fn new(settings: Settings, ports: &Ports, now: MonoMs) -> Self {
         Self {
             state: ports.consensus.state().borrow().clone(),
+            digest: Digest::default(),
             view: ports.consensus.view(),
             picture: Picture::new(settings.me, settings.boot, now),
             reported: None,
@@ -147,6 +151,9 @@ impl Observed {
             self.report_soon();
         }
         self.view = view;
+        if self.leads() {
+            self.digest.follow(&self.state, self.settings.me);
+        }
         for resource in settled {
             self.provider.require_read(&resource, now);
             self.reads.request(now);

@@ -233,9 +233,14 @@ impl Proposals {
     }
 
     /// Writes log time, if it is due, and a new version of the rules, if all nodes support it.
-    pub fn maintain(&mut self, supported_by: Option<Vec<NodeId>>, by: &mut Proposer<'_>) {
+    pub fn maintain(
+        &mut self,
+        supported_by: Option<Vec<NodeId>>,
+        restless: &[RouteId],
+        by: &mut Proposer<'_>,
+    ) {
         let stamp = by.stamp();
-        if by.tenure.must_write_time(by.state, by.now) {
+        if by.tenure.must_write_time(by.state, restless, by.now) {
             self.propose(EntryKind::Tick, by.tasks, by.now, || Command::Tick { stamp });
         }
         if let Some(supported_by) = supported_by {

@@ -101,7 +101,7 @@ pub struct Snapshot {
     pub stages: Vec<Stages>,
     /// The counters of its process.
     pub counters: Counters,
-    /// Milliseconds since it last planned and acted on the plan. `None` if it does not lead or may not act.
+    /// Milliseconds since it last acted on a plan, or found that it still holds. `None` if it does not lead or may not act.
     pub plan_age_ms: Option<u64>,
     /// If it leads: the newest examination of the whole cluster. Its findings are among the alarms.
     pub examined: Option<Examined>,

@@ -7,8 +7,8 @@ use arbiter_core::time::MonoMs;
 /// While the plan waits for something. No failover is among these waits, and the shortest one is five times as long.
 const WAITING_HOLDS_MS: u64 = 50;
 
-/// While it waits for nothing. The next plan only shows that the leader works: the rules for Prometheus allow twice this time.
-const AT_REST_HOLDS_MS: u64 = 5_000;
+/// While it waits for nothing. With the default `reconcile_interval`, the next read of the provider ends before that.
+const AT_REST_HOLDS_MS: u64 = 12_000;
 
 /// What tells whether the inputs of a plan have changed. It takes no longer with more routes.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -166,7 +166,7 @@ impl Arbiter {
         let mut by = Proposer { state: &self.observed.state, tenure, tasks: &mut self.tasks, now };
         self.calls.end_unanswered(by.tenure.epoch);
         self.calls.record_outcomes(&mut self.proposals, &mut by);
-        self.proposals.maintain(supported_by, &mut by);
+        self.proposals.maintain(supported_by, &self.observed.digest.restless, &mut by);
     }
 
     /// Returns all nodes if there is a newer version of the rules and every node supports it.
@@ -206,6 +206,7 @@ impl Arbiter {
     /// Makes a plan and acts on it, unless the last one still holds.
     fn act(&mut self, now: MonoMs) {
         let inputs = self.inputs(now);
+        self.leadership.tenure.iter_mut().for_each(|tenure| tenure.planned = Some(now));
         if self.planned.holds(&inputs, now) {
             return;
         }
@@ -219,7 +220,6 @@ impl Arbiter {
         let (made, advised): (Vec<_>, Vec<_>) =
             std::mem::take(&mut plan.actions).into_iter().partition(is_made);
         let Some(tenure) = &mut self.leadership.tenure else { return };
-        tenure.planned = Some(now);
         let mut by = Proposer { state: &self.observed.state, tenure, tasks: &mut self.tasks, now };
         // The log is written in order, so bookkeeping comes after the calls.
         self.calls.propose(made, &evidence, &mut self.observed.provider, &mut by);

@@ -57,7 +57,7 @@ async fn a_leader_at_rest_seldom_plans_and_still_fails_over_at_once() {
     let before = world.snapshot(WITNESS).await.counters.plans();
     world.pass(61_234).await;
     let plans = world.snapshot(WITNESS).await.counters.plans() - before;
-    assert!((12..=24).contains(&plans), "{plans} plans in a minute");
+    assert!((6..=9).contains(&plans), "{plans} plans in a minute");
     world.tunnel(ONE, Verdict::Down);
     let ms = world.until("private-1 moves", 1_000, |w| w.target("private-1") == "eni-2").await;
     assert!(ms <= 100, "{ms} ms");
@@ -75,7 +75,7 @@ async fn a_snapshot_at_rest_holds_until_there_is_news_or_for_some_seconds() {
             (snapshot, new_ones) = (world.snapshot(TWO).await, new_ones + 1);
         }
     }
-    assert!((12..=24).contains(&new_ones), "{new_ones} snapshots in a minute");
+    assert!((6..=9).contains(&new_ones), "{new_ones} snapshots in a minute");
     let snapshot = world.snapshot(TWO).await;
     assert!(control.still_holds(&snapshot).await);
     world.tunnel(ONE, Verdict::Down);
@@ -94,7 +94,7 @@ async fn counters_stay_when_a_node_is_no_longer_the_leader() {
     };
     assert_eq!(done(&before.counters), done(&Counters::default()));
     assert!(before.counters.plans() > 0);
-    assert!(before.plan_age_ms.is_some_and(|ms| ms <= 5_100), "{:?}", before.plan_age_ms);
+    assert!(before.plan_age_ms.is_some_and(|ms| ms <= 1_000), "{:?}", before.plan_age_ms);
     assert_eq!(world.snapshot(ONE).await.plan_age_ms, None, "only the leader plans");
     world.tunnel(ONE, Verdict::Down);
     world.until("private-1 moves", 1_000, |w| w.target("private-1") == "eni-2").await;

@@ -79,6 +79,11 @@ pub(super) fn failed(report: &Report, moves: &FailedMoves) -> Vec<Duty> {
 pub struct FailedMoves(pub(super) BTreeMap<NodeId, usize>);
 
 impl FailedMoves {
+    /// If not, [`Self::of`] finds none in this state at any time.
+    pub fn may_exist(state: &ClusterState) -> bool {
+        state.assignments.values().any(|it| it.failed_calls_while(|_| true).next().is_some())
+    }
+
     /// `is_shown` says whether a read has shown a route at a target.
     ///
     /// Calls that fail in the same way in the same account count as one piece of work. So a node has had its turn when it has tried one of
