@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Source {
-    /// The VPC itself (`local`): its own addresses.
+    /// The VPC itself: its own addresses. The target is `local`, or a firewall.
     Local,
     /// Somebody created the route. `ReplaceRoute` changes no other.
     Static,

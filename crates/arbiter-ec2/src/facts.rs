@@ -55,11 +55,18 @@ pub(crate) fn route_seen(
 
 /// A route to a part of our destination takes that part of the traffic, whatever our route points at.
 fn shadow(table: &[TableRoute], ours: &Destination, managed: &BTreeSet<Destination>) -> Option<String> {
+    // Such as a subnet whose traffic passes a firewall. If our route is for the VPC itself, that does take a part of it.
+    let is_in_vpc = |part: &Destination| {
+        let mut vpc = table.iter().filter(|it| it.source == Source::Local).map(|it| &it.destination);
+        vpc.any(|vpc| ours.strictly_contains(vpc) && vpc.strictly_contains(part))
+    };
     let is_meant = |route: &TableRoute| match route.source {
         // These addresses are in the VPC, and not behind our route.
         Source::Local => true,
         // A default route is for the traffic that no other route takes.
-        Source::Static => ours.is_everything() || managed.contains(&route.destination),
+        Source::Static => {
+            ours.is_everything() || managed.contains(&route.destination) || is_in_vpc(&route.destination)
+        }
         Source::Propagated => managed.contains(&route.destination),
     };
     let mut inside = routes_to(table, ours).into_iter().filter(|it| ours.strictly_contains(&it.destination));
@@ -70,6 +77,8 @@ fn shadow(table: &[TableRoute], ours: &Destination, managed: &BTreeSet<Destinati
 fn source_of(route: &Route) -> Source {
     match route.origin() {
         Some(RouteOrigin::EnableVgwRoutePropagation | RouteOrigin::Advertisement) => Source::Propagated,
+        // It can point at a firewall.
+        Some(RouteOrigin::CreateRouteTable) => Source::Local,
         _ if route.gateway_id() == Some("local") => Source::Local,
         _ => Source::Static,
     }

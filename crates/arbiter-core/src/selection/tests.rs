@@ -96,6 +96,8 @@ fn own_traffic_takes_the_way_out_and_no_route_to_a_site() {
     let beside =
         |other| takes_own_traffic(&default.destination, &eni(1), &[route(other, Target::of_id("igw-1"))]);
     assert!(!beside("203.0.113.7/32") && beside("::/0"));
+    let firewall = TableRoute { source: Source::Local, ..route("172.16.0.0/16", Target::of_id("vpce-1")) };
+    assert!(takes_own_traffic(&firewall.destination, &firewall.target, std::slice::from_ref(&firewall)));
 }
 
 #[test]

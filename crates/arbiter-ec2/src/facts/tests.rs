@@ -110,6 +110,22 @@ fn a_more_specific_route_that_is_meant_is_no_shadow() {
 }
 
 #[test]
+fn a_firewall_within_the_vpc_is_no_shadow() {
+    let vpc = |target: &str| {
+        let route = Route::builder().destination_cidr_block("10.1.0.0/16").gateway_id(target);
+        route.origin(RouteOrigin::CreateRouteTable).build()
+    };
+    let shadow = |routes: Vec<Route>, ours| seen(&table(routes), ours).shadowed_by;
+    let subnet = || by_hand("10.1.4.0/24", "vpce-1");
+    assert_eq!(shadow(vec![vpc("vpce-1")], "10.0.0.0/8"), None);
+    assert_eq!(shadow(vec![vpc("local"), subnet()], "10.0.0.0/8"), None);
+    assert_eq!(shadow(vec![vpc("vpce-1"), subnet(), propagated("10.1.5.0/24")], "10.0.0.0/8"), None);
+    let outside = shadow(vec![vpc("vpce-1"), by_hand("10.2.4.0/24", "vpce-1")], "10.0.0.0/8");
+    assert_eq!(outside.as_deref(), Some("10.2.4.0/24 via vpce-1"));
+    assert!(shadow(vec![vpc("vpce-2"), subnet()], "10.1.0.0/16").is_some(), "ours is the VPC's own route");
+}
+
+#[test]
 fn of_two_routes_to_one_destination_only_the_static_one_counts() {
     let ours =
         || Route::builder().destination_cidr_block("10.10.0.0/16").network_interface_id("eni-1").build();
