@@ -7,8 +7,9 @@ use arbiter_core::policy::{Gateway, Target};
 use arbiter_core::route_table::{Source, TableRoute, routes_to};
 use arbiter_core::time::UnixMs;
 use aws_sdk_ec2::types::{
-    AttachmentStatus, DeviceType, Instance, InstanceStateName, InstanceStatus, InstanceStatusEvent,
-    InstanceStatusSummary, NetworkInterface, Route, RouteOrigin, RouteState, RouteTable, SummaryStatus,
+    AttachmentStatus, DeviceType, EbsStatusSummary, Instance, InstanceStateName, InstanceStatus,
+    InstanceStatusEvent, InstanceStatusSummary, NetworkInterface, Route, RouteOrigin, RouteState, RouteTable,
+    SummaryStatus,
 };
 use std::collections::BTreeSet;
 
@@ -198,11 +199,9 @@ fn state_named(state: Option<&aws_sdk_ec2::types::InstanceState>) -> InstanceSta
 
 /// Whether one of the status checks has this result.
 fn has_check(status: &InstanceStatus, result: &SummaryStatus) -> bool {
-    [status.instance_status(), status.system_status()]
-        .into_iter()
-        .flatten()
-        .filter_map(InstanceStatusSummary::status)
-        .any(|status| status == result)
+    let of_volumes = status.attached_ebs_status().and_then(EbsStatusSummary::status);
+    let others = [status.instance_status(), status.system_status()].into_iter().flatten();
+    others.filter_map(InstanceStatusSummary::status).chain(of_volumes).any(|status| status == result)
 }
 
 /// The instance that has the interface. `None` while it is being attached or detached.

@@ -210,7 +210,7 @@ fn only_a_public_address_that_is_no_elastic_ip_is_lost_with_a_stop() {
 }
 
 #[test]
-fn either_failed_status_check_is_an_impairment_and_auto_scaling_shows_by_its_tag() {
+fn each_failed_status_check_is_an_impairment_and_auto_scaling_shows_by_its_tag() {
     let summary = |status: &str| InstanceStatusSummary::builder().status(SummaryStatus::from(status)).build();
     let status = |instance: &str, system: &str| {
         InstanceStatus::builder().instance_status(summary(instance)).system_status(summary(system)).build()
@@ -223,6 +223,9 @@ fn either_failed_status_check_is_an_impairment_and_auto_scaling_shows_by_its_tag
     assert_eq!(checks("ok", "impaired"), (true, false));
     assert_eq!(checks("initializing", "ok"), (false, true));
     assert_eq!(checks("ok", "insufficient-data"), (false, false));
+    let volumes = EbsStatusSummary::builder().status(SummaryStatus::Impaired).build();
+    let of_volumes = InstanceStatus::builder().attached_ebs_status(volumes).build();
+    assert!(instance_seen(&gateway(), None, Some(&of_volumes), None).impaired);
     let tag = Tag::builder().key(AUTO_SCALING_TAG).value("fleet").build();
     let instance = Instance::builder().tags(tag).build();
     let seen = instance_seen(&gateway(), Some(&instance), None, None);
