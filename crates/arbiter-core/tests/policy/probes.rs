@@ -85,6 +85,21 @@ fn a_path_without_a_gateway_can_have_every_target_that_replace_route_takes() {
 }
 
 #[test]
+fn a_new_policy_sends_no_prefix_list_to_an_endpoint() {
+    let errors = |target: &str| {
+        let mut policy = with_direct(&[1, 2, 3], &[1, 2, 3], Target::of_id(target));
+        for route in policy.routes.iter_mut() {
+            let table = route.table().to_owned();
+            route.resource = Resource::VpcRoute { table, destination: "pl-0a1b2c3d".to_owned() };
+        }
+        assert_eq!(policy.errors(), [], "a node with such a policy still starts");
+        policy.problems_if_new().into_iter().map(|problem| problem.message).collect::<Vec<_>>()
+    };
+    assert_eq!(errors("nat-1"), Vec::<String>::new());
+    assert!(errors("vpce-1").iter().any(|it| it.contains("prefix list at the endpoint `vpce-1`")));
+}
+
+#[test]
 fn probes_name_a_known_subject_and_known_observers() {
     let mut policy = reference();
     policy.probes[0].subject = Subject::Path("tunnel1".into());

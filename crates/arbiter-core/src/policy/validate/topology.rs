@@ -242,6 +242,13 @@ fn check_paths_of_route(paths: &BTreeMap<&PathId, &Path>, i: usize, route: &Rout
             unknown(findings, &place, "path", id.as_str(), paths.keys().map(|id| id.as_str()));
             continue;
         };
+        if route.destination().starts_with("pl-") && path.target.to_string().starts_with("vpce-") {
+            findings.error_if_new(
+                place.clone(),
+                format!("EC2 can't point the route of a prefix list at the endpoint `{}`", path.target),
+                "write a route for each network of the list, or leave this path out",
+            );
+        }
         match targets.insert(&path.target, id) {
             Some(first) if first == id => {
                 findings.error(place, format!("path `{id}` is listed twice"), "leave the second out");
