@@ -27,11 +27,12 @@ struct Context {
 }
 
 impl Environment {
-    /// Adds what the file says about a context. If none is named, the file's own choice counts, unless a variable is set.
+    /// Adds what the file says about a context. If none is named, the file's own choice counts, unless a variable is set. `home` is
+    /// what `~` stands for.
     ///
     /// # Errors
     /// The file can't be read, or has no such context.
-    pub fn with_context(self, file: &Path, named: Option<&str>) -> Result<Self, Failure> {
+    pub fn with_context(self, file: &Path, named: Option<&str>, home: &Path) -> Result<Self, Failure> {
         let is_set =
             self.endpoint.is_some() || [&self.ca, &self.certificate, &self.key].iter().any(|it| it.is_some());
         if named.is_none() && (is_set || !file.exists()) {
@@ -45,8 +46,9 @@ impl Environment {
             let names = known.contexts.keys().map(String::as_str);
             return Err(Failure::new(Exit::Usage, what).hint(suggestion(&name, names)));
         };
-        let [ca, certificate, key] =
-            [context.ca, context.certificate, context.key].map(|path| path.map(|path| folder.join(path)));
+        let whole =
+            |path: PathBuf| path.strip_prefix("~").map_or_else(|_| folder.join(&path), |it| home.join(it));
+        let [ca, certificate, key] = [context.ca, context.certificate, context.key].map(|it| it.map(whole));
         Ok(Self { endpoint: Some(context.endpoint.join(",")), ca, certificate, key, ..self })
     }
 }
@@ -70,7 +72,7 @@ context = "vpn"
 endpoint = ["a:7400", "b:7400"]
 ca = "pki/ca.crt"
 certificate = "/pki/anna.crt"
-key = "/pki/anna.key"
+key = "~/pki/anna.key"
 [contexts.trial]
 endpoint = ["127.0.0.1:7400"]
 "#;
@@ -79,7 +81,9 @@ endpoint = ["127.0.0.1:7400"]
     fn a_context_replaces_the_variables_and_the_files_own_choice_does_not() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("arbiterctl.toml");
-        let found = |environment: Environment, named| environment.with_context(&file, named);
+        let found = |environment: Environment, named| {
+            environment.with_context(&file, named, Path::new("/users/anna"))
+        };
         assert_eq!(found(Environment::default(), None).unwrap().endpoint, None, "there is no file");
         assert!(found(Environment::default(), Some("vpn")).is_err());
         std::fs::write(&file, FILE).unwrap();
@@ -87,6 +91,10 @@ endpoint = ["127.0.0.1:7400"]
         assert_eq!(
             (own.endpoint.as_deref(), own.ca),
             (Some("a:7400,b:7400"), Some(folder.path().join("pki/ca.crt")))
+        );
+        assert_eq!(
+            [own.certificate, own.key],
+            ["/pki/anna.crt", "/users/anna/pki/anna.key"].map(|it| Some(it.into()))
         );
         let set = || Environment {
             endpoint: Some("c:1".to_owned()),

@@ -27,10 +27,10 @@ async fn main() -> ExitCode {
         host: std::fs::read_to_string("/proc/sys/kernel/hostname").ok(),
     };
     // Without a home, there is no such file.
-    let folder = path("XDG_CONFIG_HOME").or_else(|| Some(path("HOME")?.join(".config")));
-    let folder = folder.unwrap_or_else(|| PathBuf::from("/"));
+    let home = path("HOME").unwrap_or_else(|| PathBuf::from("/"));
+    let folder = path("XDG_CONFIG_HOME").unwrap_or_else(|| home.join(".config"));
     let context = cli.global.context.clone().or_else(|| variable("ARBITER_CONTEXT"));
-    let environment = environment.with_context(&folder.join("arbiterctl.toml"), context.as_deref());
+    let environment = environment.with_context(&folder.join("arbiterctl.toml"), context.as_deref(), &home);
     let colours = variable("NO_COLOR").is_none() && variable("TERM").is_none_or(|term| term != "dumb");
     let (stdin, mut stdout, mut stderr) = (std::io::stdin(), std::io::stdout(), std::io::stderr());
     let asks = stdin.is_terminal() && stderr.is_terminal();

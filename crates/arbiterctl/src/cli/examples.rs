@@ -38,7 +38,7 @@ Instead of the first four variables, ~/.config/arbiterctl.toml can name your clu
   endpoint = [\"172.16.1.157:7400\", \"172.16.5.10:7400\"]
   ca = \"pki/ca.crt\"  # from the folder of this file
   certificate = \"pki/admin-anna.crt\"
-  key = \"pki/admin-anna.key\"";
+  key = \"~/secrets/admin-anna.key\"  # from your home folder";
 
 pub(super) const STATUS: &str = "\
 Examples:
