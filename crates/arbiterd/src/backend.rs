@@ -15,7 +15,6 @@ use arbiter_ec2::Ec2;
 use arbiter_linux::{Fence, HostRoutes, Linux, Netlink, may_set_routes, reconcile};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 /// The backend that holds the routes.
@@ -140,7 +139,7 @@ async fn connect_ec2(local: &LocalConfig) -> anyhow::Result<Ec2> {
 /// # Errors
 /// The node runs and would set them again, or the kernel refuses.
 pub async fn withdraw_routes(local: &LocalConfig) -> anyhow::Result<Vec<String>> {
-    let listener = TcpListener::bind(local.listen).await;
+    let listener = crate::port::bind_now(local.listen);
     let _port = listener.with_context(|| {
         let address = local.listen;
         format!("{address} is in use: arbiterd still runs here and would set the routes again. Stop it first")

@@ -1,7 +1,7 @@
 //! Opens the ports of a node. An error says why a port can't be opened, and what to do.
 
 use anyhow::Context;
-use socket2::SockRef;
+use socket2::{Domain, SockRef, Socket, Type};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -11,6 +11,9 @@ use tokio::time::Instant;
 /// How long to wait for an address that this host does not have yet. A node starts at boot without waiting for the network, and DHCP can
 /// take ten seconds. The two ports of a node together must stay below the time limit of systemd for a start (90 s).
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// How many connections may wait to be accepted. It is what tokio uses.
+const BACKLOG: i32 = 1_024;
 
 /// The interval between two attempts. One costs a few microseconds.
 const ADDRESS_INTERVAL: Duration = Duration::from_millis(200);
@@ -49,7 +52,7 @@ async fn bind(on: SocketAddr, key: &str) -> std::io::Result<TcpListener> {
     let deadline = Instant::now() + ADDRESS_TIMEOUT;
     let mut waits = false;
     loop {
-        let bound = TcpListener::bind(on).await;
+        let bound = bind_now(on);
         let is_missing = bound.as_ref().is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable);
         if !is_missing || Instant::now() >= deadline {
             return bound;
@@ -60,6 +63,20 @@ async fn bind(on: SocketAddr, key: &str) -> std::io::Result<TcpListener> {
         }
         tokio::time::sleep(ADDRESS_INTERVAL).await;
     }
+}
+
+/// `[::]` means all addresses, also those of IPv4, whatever the host's `net.ipv6.bindv6only` says.
+pub(crate) fn bind_now(on: SocketAddr) -> std::io::Result<TcpListener> {
+    let socket = Socket::new(Domain::for_address(on), Type::STREAM, None)?;
+    if on.is_ipv6() {
+        socket.set_only_v6(false)?;
+    }
+    // Otherwise the connections of the last run would keep the port for a minute.
+    socket.set_reuse_address(true)?;
+    socket.set_nonblocking(true)?;
+    socket.bind(&on.into())?;
+    socket.listen(BACKLOG)?;
+    TcpListener::from_std(socket.into())
 }
 
 #[cfg(test)]

@@ -26,7 +26,7 @@ keys! {
     /// Route Arbiter moves.
     ADDRESS = Key::new("address", Form("a host and a port"), "172.16.1.157:7400").required();
     /// The address at which the node listens for other nodes and clients. Set it if the host itself has another address than `address`,
-    /// for example behind NAT.
+    /// for example behind NAT. `[::]` means all addresses, also those of IPv4.
     LISTEN = Key::new("listen", Form("an IP address and a port"), "172.16.1.157:7400").or("`address`, if that is an IP address");
     /// The address of the status page, the metrics and the health checks. They are read-only, without TLS or password: use a loopback
     /// address, or one that only your monitoring reaches.

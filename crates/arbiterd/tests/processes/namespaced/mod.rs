@@ -3,6 +3,7 @@
 mod faulty_disk;
 mod forwarding;
 mod full_disk;
+mod listen;
 mod mtu;
 mod name_servers;
 mod sandbox;
