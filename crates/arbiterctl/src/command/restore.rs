@@ -118,9 +118,15 @@ fn steps(backup: &Backup, now: &Backup, policy_version: Option<u64>) -> Vec<Step
         step(does, Operation::ApplyPolicy(v1::ApplyPolicy { version, toml: backup.toml.clone() }));
     }
     for drain in &backup.drains {
-        if !now.drains.iter().any(|there| there.gateway == drain.gateway) {
-            let operation = v1::Drain { gateway: drain.gateway.clone(), reason: drain.reason.clone() };
-            step(format!("drain {} ({})", drain.gateway, drain.reason), Operation::Drain(operation));
+        let (gateway, reason) = (drain.gateway.clone(), drain.reason.clone());
+        let does = format!("drain {gateway} ({reason})");
+        match left(drain.left_ms, backup, now).filter(|_| now.drains.iter().all(|it| it.gateway != gateway)) {
+            Some(Some(for_ms)) => step(
+                format!("{does} for {}", HumanMs(for_ms)),
+                Operation::DrainFor(v1::DrainFor { gateway, reason, for_ms }),
+            ),
+            Some(None) => step(does, Operation::Drain(v1::Drain { gateway, reason })),
+            None => {}
         }
     }
     for RouteOverride { route, path, reason } in missing(&backup.pins, &now.pins) {
@@ -141,7 +147,7 @@ fn missing<'a>(
     wanted.iter().filter(|it| !there.iter().any(|other| other.route == it.route && other.path == it.path))
 }
 
-/// The rest of a pause: `Some(None)` without an end, `None` if its time is over.
+/// The rest of a pause or a drain: `Some(None)` without an end, `None` if its time is over.
 fn left(left_ms: Option<u64>, backup: &Backup, now: &Backup) -> Option<Option<u64>> {
     let Some(left) = left_ms else { return Some(None) };
     let since = who(&now.answered).wall_ms.saturating_sub(who(&backup.answered).wall_ms);

@@ -15,7 +15,8 @@ pub fn backup(status: &StatusReply) -> Backup {
         status.routes.iter().filter_map(entry).collect()
     };
     let drain = |gateway: &GatewayStatus| {
-        Some(DrainedGateway { gateway: gateway.id.clone(), reason: non_empty(&gateway.drained)? })
+        let reason = non_empty(&gateway.drained)?;
+        Some(DrainedGateway { gateway: gateway.id.clone(), reason, left_ms: gateway.drain_left_ms })
     };
     Backup {
         answered: status.answered.clone(),
@@ -38,12 +39,13 @@ pub fn overrides(backup: &Backup) -> usize {
     halts + backup.drains.len() + backup.pins.len() + backup.switchovers.len()
 }
 
-/// Whether the same policy and overrides are in force in both. The remaining time of a pause does not count.
+/// Whether the same policy and overrides are in force in both. The remaining times do not count.
 pub fn agree(one: &Backup, other: &Backup) -> bool {
     let in_force = |backup: &Backup| Backup {
         answered: None,
         toml: String::new(),
         pause: backup.pause.clone().map(|pause| Pause { left_ms: None, ..pause }),
+        drains: backup.drains.iter().map(|drain| DrainedGateway { left_ms: None, ..drain.clone() }).collect(),
         events: Vec::new(),
         ..backup.clone()
     };

@@ -3,6 +3,7 @@
 use crate::fake::{Fake, Play, Say};
 use crate::run::{Ran, command, ran};
 use crate::{golden, scenes};
+use arbiter_core::state::{ClusterState, Overrides};
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{GetPolicyReply, OperateReply, Pause, StatusReply};
 use serde_json::Value;
@@ -195,6 +196,67 @@ fn a_pause_whose_time_is_over_is_not_restored() {
     let fake = new(later);
     let ran = with(&fake, &folder, &["restore", "vpn.json", "--yes"]);
     assert!(matches!(&sent(&fake)[0], Operation::ApplyPolicy(_)), "{ran:?}");
+}
+
+#[test]
+fn a_drain_with_an_end_is_restored_until_that_end() {
+    let (folder, mut status) = (tempfile::tempdir().unwrap(), scenes::healthy());
+    (status.gateways[1].drained, status.gateways[1].drain_left_ms) = ("new kernel".into(), Some(8_000));
+    assert_eq!(with(&Fake::start(play(status, &example())), &folder, &["backup", "vpn.json"]).code, 0);
+    let restored_after = |ms| {
+        let mut later = scenes::healthy();
+        later.answered.as_mut().unwrap().wall_ms += ms;
+        let fake = Fake::start(play(later, &example()));
+        assert_eq!(with(&fake, &folder, &["restore", "vpn.json", "--yes"]).code, 0);
+        sent(&fake)
+    };
+    assert!(matches!(&restored_after(3_000)[..], [Operation::DrainFor(drain)] if drain.for_ms == 5_000));
+    assert_eq!(restored_after(8_000), []);
+}
+
+/// The place of each field of a type. The pattern names all of them, so a new field does not compile until it has a place.
+macro_rules! places {
+    ($type:ident { $($($field:ident)|+ => $place:expr,)+ }) => {{
+        let $type { $($($field: _,)+)+ } = $type::default();
+        [$($place),+]
+    }};
+}
+
+#[test]
+fn each_field_of_the_state_is_in_the_file_or_the_manual_says_why_not() {
+    let of_state = places!(ClusterState {
+        cluster_id => Ok("/cluster_id"),
+        policy => Ok("/toml"),
+        policy_version => Ok("/policy_version"),
+        overrides => Ok("/mode"),
+        history => Ok("/events"),
+        assignments | retired | preferences => Err("where the routes point"),
+        members | predecessors | rules_version | applied | tenure => Err("members and disks"),
+        formed_at | recovered_at | requests => Err("events for the new log"),
+        unsettled => Err("calls to EC2"),
+        slot | instances => Err("a requested or running restart"),
+        incidents | told | owed => Err("open problems"),
+    });
+    let of_overrides = places!(Overrides {
+        mode => Ok("/mode"),
+        pause => Ok("/pause/left_ms"),
+        drains => Ok("/drains/0/reason"),
+        drain_times => Ok("/drains/0/left_ms"),
+        pins => Ok("/pins/0/path"),
+        pin_reasons => Ok("/pins/0/reason"),
+        switchovers => Ok("/switchovers/0/path"),
+        switchover_reasons => Ok("/switchovers/0/reason"),
+        restart => Err("a requested or running restart"),
+    });
+    let file: Value =
+        serde_json::from_slice(&std::fs::read(taken().path().join("vpn.json")).unwrap()).unwrap();
+    let manual = include_str!("../../../../docs/backups.md");
+    for place in of_state.into_iter().chain(of_overrides) {
+        match place {
+            Ok(pointer) => assert!(file.pointer(pointer).is_some(), "the file lacks {pointer}"),
+            Err(row) => assert!(manual.contains(&format!("\n| {row}")), "the manual lacks `{row}`"),
+        }
+    }
 }
 
 #[test]

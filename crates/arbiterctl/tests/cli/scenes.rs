@@ -106,6 +106,7 @@ fn gateway(number: u64) -> GatewayStatus {
         reasons: vec!["its own report is fresh".into()],
         state: "running".into(),
         drained: String::new(),
+        drain_left_ms: None,
         remediating: false,
         restart: None,
         carries: 1,

@@ -171,6 +171,7 @@ fn gateway_status(snapshot: &Snapshot, gateway: &Gateway) -> v1::GatewayStatus {
         .filter(|it| it.gateway.as_ref() == Some(&gateway.id))
         .map(|it| &it.id)
         .collect();
+    let drain_ends = state.overrides.drain_times.get(&gateway.id).and_then(|time| time.until);
     v1::GatewayStatus {
         id: gateway.id.0.clone(),
         node: state.policy.node_name(gateway.node),
@@ -182,6 +183,7 @@ fn gateway_status(snapshot: &Snapshot, gateway: &Gateway) -> v1::GatewayStatus {
         reasons: judgement.map(|j| j.reasons.clone()).unwrap_or_default(),
         state: snapshot.evidence.instances.get(&gateway.id).map(|i| i.state.to_string()).unwrap_or_default(),
         drained: state.overrides.drains.get(&gateway.id).cloned().unwrap_or_default(),
+        drain_left_ms: drain_ends.map(|until| until.since_ms(log_now(snapshot))),
         remediating: state.slot.as_ref().is_some_and(|slot| slot.gateway == gateway.id),
         restart: state.restart_of(&gateway.id).map(|asked| restart_status(snapshot, asked)),
         standby: state.policy.paths.iter().any(|path| over.contains(&path.id) && stands_by(snapshot, path)),
