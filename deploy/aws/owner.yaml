@@ -12,10 +12,14 @@ Parameters:
   ExternalId: {Type: String, Default: "", Description: 'The external id that the nodes must send, if any',
     AllowedPattern: '^([A-Za-z0-9_+=,.@:/-]{2,256})?$',
     ConstraintDescription: 'must have 2 to 256 letters, digits and _+=,.@:/-, or be empty'}
+  Addresses: {Type: String, Default: none, AllowedValues: [none, elastic, private],
+    Description: 'The kind of address that the nodes move in this account, if any. It needs the tag, and so do the interfaces'}
   RoleName: {Type: String, Default: route-arbiter, Description: The name of the role. Each cluster needs its own}
 
 Conditions:
   HasExternalId: !Not [!Equals [!Ref ExternalId, ""]]
+  HasElasticIp: !Equals [!Ref Addresses, elastic]
+  HasPrivateAddress: !Equals [!Ref Addresses, private]
 
 Resources:
   Role:
@@ -40,11 +44,16 @@ Resources:
               - Sid: Look
                 Effect: Allow
                 Action: [ec2:DescribeRouteTables, ec2:DescribeInstances, ec2:DescribeInstanceStatus, ec2:DescribeNetworkInterfaces,
-                  ec2:DescribeVolumes]
+                  ec2:DescribeVolumes, !If [HasElasticIp, ec2:DescribeAddresses, !Ref AWS::NoValue]]
                 Resource: "*"
               - Sid: MoveRoutesAndRestartGateways
                 Effect: Allow
-                Action: [ec2:ReplaceRoute, ec2:StopInstances, ec2:StartInstances]
+                Action:
+                  - ec2:ReplaceRoute
+                  - !If [HasElasticIp, ec2:AssociateAddress, !Ref AWS::NoValue]
+                  - !If [HasPrivateAddress, ec2:AssignPrivateIpAddresses, !Ref AWS::NoValue]
+                  - ec2:StopInstances
+                  - ec2:StartInstances
                 Resource: "*"
                 Condition: {StringEquals: {aws:ResourceTag/route-arbiter: !Ref Cluster}}
 

@@ -144,7 +144,7 @@ Resources:
             Effect: Allow
             Action: !If
               - OneTunnel
-              - [ec2:ReplaceRoute, ec2:AssociateAddress, ec2:AssignPrivateIpAddresses, ec2:StopInstances, ec2:StartInstances]
+              - [ec2:ReplaceRoute, ec2:AssociateAddress, ec2:StopInstances, ec2:StartInstances]
               - [ec2:ReplaceRoute, ec2:StopInstances, ec2:StartInstances]
             Resource: "*"
             Condition: {StringEquals: {aws:ResourceTag/route-arbiter: !Ref AWS::StackName}}

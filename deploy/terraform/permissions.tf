@@ -8,8 +8,6 @@ locals {
   region = local.arn[3]
   # The SSM parameters of this cluster.
   secrets = "${join(":", [local.arn[0], local.arn[1], "ssm", local.region, local.arn[4]])}:parameter/route-arbiter/${var.name}"
-  # Only gateways that share an address need to move one.
-  policy_file = local.one_tunnel ? "iam-policy-addresses.json" : "iam-policy.json"
   # What `arbiterd iam-policy --role` adds.
   other_accounts = {
     Version   = "2012-10-17"
@@ -60,12 +58,17 @@ resource "aws_iam_instance_profile" "of" {
   role        = aws_iam_role.of[each.key].name
 }
 
+module "policy" {
+  source    = "./policy"
+  cluster   = var.name
+  addresses = local.one_tunnel ? "elastic" : "none"
+}
+
 resource "aws_iam_role_policy" "node" {
   for_each = local.nodes
   name     = "route-arbiter"
   role     = aws_iam_role.of[each.key].id
-  # The file is for a cluster with the name `vpn`.
-  policy = replace(file("${path.module}/../${local.policy_file}"), "\"vpn\"", jsonencode(var.name))
+  policy   = module.policy.json
 }
 
 resource "aws_iam_role_policy" "other_accounts" {

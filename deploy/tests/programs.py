@@ -1,5 +1,6 @@
 """The real `arbiterd` and `arbiterctl`, from the folder that `scripts/templates` names."""
 
+import json
 import os
 import subprocess
 
@@ -11,3 +12,7 @@ def run(command: str, **more) -> str:
         raise RuntimeError("this test needs the programs: run it with `scripts/templates`")
     program, *words = command.split()
     return subprocess.run([f"{FOLDER}/{program}", *words], check=True, text=True, stdout=subprocess.PIPE, timeout=60, **more).stdout
+
+
+def iam_policy(options: str) -> dict:
+    return json.loads(run(f"arbiterd iam-policy {options}"))

@@ -66,7 +66,7 @@ class Template(unittest.TestCase):
 
     def test_a_node_may_do_what_the_program_calls_and_no_more(self):
         self.assertEqual(node_policy(GOOD), json.loads((DEPLOY / "iam-policy.json").read_text()))
-        self.assertEqual(node_policy(GOOD | {"Router2": ""}), json.loads((DEPLOY / "iam-policy-addresses.json").read_text()))
+        self.assertEqual(node_policy(GOOD | {"Router2": ""}), programs.iam_policy("--cluster vpn --addresses elastic"))
 
         roles = [it for it in self.body["Resources"].values() if it["Type"] == "AWS::IAM::Role"]
         both = [{"Ref": "NodePolicy"}, {"Ref": "BootPolicy"}]
@@ -221,9 +221,6 @@ class Module(unittest.TestCase):
         text = "".join(path.read_text() for path in (DEPLOY / "terraform").glob("*.tf"))
         self.assertIn(f"route-arbiter = {named} }}", text)
         self.assertRegex(text, rf'key +=\s"route-arbiter"\n +value += {named}\n')
-        self.assertIn(f'replace(file("${{path.module}}/../${{local.policy_file}}"), "\\"vpn\\"", jsonencode({named}))', text)
-        for file in ("iam-policy.json", "iam-policy-addresses.json"):
-            self.assertEqual((DEPLOY / file).read_text().count('"vpn"'), 1)
 
 
 class TwoAccounts(unittest.TestCase):
@@ -232,9 +229,6 @@ class TwoAccounts(unittest.TestCase):
     NODES = ["arn:aws:iam::111122223333:role/one", "arn:aws:iam::111122223333:role/two"]
     TRUST = " ".join(f"--trust {it}" for it in NODES)
 
-    def printed(self, options: str) -> dict:
-        return json.loads(programs.run(f"arbiterd iam-policy {options}"))
-
     def local(self, file: str, name: str, **variables) -> dict:
         """A local value of a module, which has only constants and variables."""
         [values] = hcl2.loads((DEPLOY / "terraform" / file).read_text())["locals"]
@@ -242,7 +236,7 @@ class TwoAccounts(unittest.TestCase):
         return json.loads(re.sub(r'"\$\{var\.(\w+)\}"', lambda it: json.dumps(variables[it[1]]), text))
 
     def test_the_nodes_may_assume_the_role(self):
-        wanted = self.printed(f"--cluster vpn --role {OWNER_ROLE}")
+        wanted = programs.iam_policy(f"--cluster vpn --role {OWNER_ROLE}")
         self.assertEqual(node_policy(GOOD | OWNED), wanted)
         self.assertEqual(self.local("permissions.tf", "other_accounts", owner_role=OWNER_ROLE)["Statement"], wanted["Statement"][2:])
 
@@ -250,17 +244,21 @@ class TwoAccounts(unittest.TestCase):
         for external_id, option in [("", ""), ("x-1", "--external-id x-1")]:
             given = {"Cluster": "shop", "NodeRoles": self.NODES, "ExternalId": external_id}
             role = decided(template.load(template.OWNER), given)["Resources"]["Role"]["Properties"]
-            self.assertEqual(role["AssumeRolePolicyDocument"], self.printed(f"{self.TRUST} {option}"))
-            self.assertEqual([it["PolicyDocument"] for it in role["Policies"]], [self.printed("--cluster shop")])
+            self.assertEqual(role["AssumeRolePolicyDocument"], programs.iam_policy(f"{self.TRUST} {option}"))
+            self.assertEqual([it["PolicyDocument"] for it in role["Policies"]], [programs.iam_policy("--cluster shop")])
+
+    def test_the_owner_can_let_the_nodes_move_an_address(self):
+        for kind in ("elastic", "private"):
+            role = decided(template.load(template.OWNER), {"Cluster": "shop", "Addresses": kind})["Resources"]["Role"]["Properties"]
+            self.assertEqual(role["Policies"][0]["PolicyDocument"], programs.iam_policy(f"--cluster shop --addresses {kind}"))
 
     def test_the_module_of_the_owner(self):
         trust = self.local("owner/main.tf", "trust", node_roles=self.NODES)
         condition = self.local("owner/main.tf", "condition", external_id="x-1")
-        self.assertEqual([trust], self.printed(self.TRUST)["Statement"])
-        self.assertEqual([trust | condition], self.printed(f"{self.TRUST} --external-id x-1")["Statement"])
+        self.assertEqual([trust], programs.iam_policy(self.TRUST)["Statement"])
+        self.assertEqual([trust | condition], programs.iam_policy(f"{self.TRUST} --external-id x-1")["Statement"])
         text = (DEPLOY / "terraform/owner/main.tf").read_text()
         self.assertIn('[merge(local.trust, var.external_id == "" ? {} : local.condition)]', text)
-        self.assertIn(r'replace(file("${path.module}/../../iam-policy.json"), "\"vpn\"", jsonencode(var.cluster))', text)
 
 
 class UserData(unittest.TestCase):

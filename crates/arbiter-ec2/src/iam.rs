@@ -97,11 +97,27 @@ impl<'a> Statement<'a> {
     }
 }
 
+/// The kinds of addresses that a cluster moves.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct AddressKinds {
+    pub elastic: bool,
+    pub private: bool,
+}
+
+impl AddressKinds {
+    fn need(self, api: Api) -> bool {
+        match api {
+            Api::DescribeAddresses | Api::AssociateAddress => self.elastic,
+            Api::AssignPrivateIpAddresses => self.private,
+            _ => true,
+        }
+    }
+}
+
 /// What only some clusters need.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Extras<'a> {
-    /// Whether the cluster has addresses.
-    pub addresses: bool,
+    pub addresses: AddressKinds,
     /// The ARNs of the SNS topics that get notifications.
     pub topics: &'a [String],
     /// The ARNs of roles in other accounts.
@@ -115,8 +131,7 @@ pub struct Extras<'a> {
 pub fn policy_document(extent: Extent, extras: Extras) -> Result<String, serde_json::Error> {
     let Extras { addresses, topics, roles } = extras;
     let of_ec2 = |sid, wanted| {
-        let actions =
-            Api::ALL.into_iter().filter(|api| kind(*api) == wanted && (addresses || !api.is_for_addresses()));
+        let actions = Api::ALL.into_iter().filter(|api| kind(*api) == wanted && addresses.need(*api));
         Statement::allow(sid, actions.map(|api| format!("ec2:{api}")).collect(), Some(Resource::All("*")))
     };
     // IAM can't restrict `Describe` calls to single resources.
@@ -180,7 +195,8 @@ mod tests {
     }
 
     fn with_addresses() -> String {
-        policy_document(EXAMPLE, Extras { addresses: true, ..Extras::default() }).unwrap()
+        let addresses = AddressKinds { elastic: true, private: true };
+        policy_document(EXAMPLE, Extras { addresses, ..Extras::default() }).unwrap()
     }
 
     fn actions(extent: Extent) -> BTreeSet<String> {

@@ -74,7 +74,8 @@ pub fn iam_policy(options: &IamPolicyOptions) -> anyhow::Result<String> {
     let value = options.cluster.as_deref().unwrap_or(iam::SHARED_VALUE);
     let act = iam::Extent::Act { value, keys: &options.volume_keys };
     let extent = if options.observe { iam::Extent::Observe } else { act };
-    let extras = iam::Extras { addresses: options.addresses, topics: &options.topics, roles: &options.roles };
+    let addresses = options.addresses.map(Into::into).unwrap_or_default();
+    let extras = iam::Extras { addresses, topics: &options.topics, roles: &options.roles };
     iam::policy_document(extent, extras).context("can't write the IAM policy as JSON")
 }
 

@@ -3,6 +3,7 @@
 use crate::recover::RecoverOptions;
 use arbiter_core::destination::Destination;
 use arbiter_core::policy::{Role, region_of_topic};
+use arbiter_ec2::iam::AddressKinds;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches, Parser, ValueEnum};
@@ -171,9 +172,10 @@ pub struct IamPolicyOptions {
     /// Only the permissions to read, for nodes in observe mode: these move no route and restart no gateway.
     #[arg(long, conflicts_with_all = ["cluster", "volume_keys"])]
     pub observe: bool,
-    /// Also the actions for an `[[address]]`. The Elastic IP and the interfaces of its gateways need the tag, too.
-    #[arg(long)]
-    pub addresses: bool,
+    /// Also the actions for an `[[address]]`. The Elastic IP and the interfaces of its gateways need the tag, too. Without a kind:
+    /// those for both.
+    #[arg(long, value_name = "KIND", num_args = 0..=1, default_missing_value = "both")]
+    pub addresses: Option<AddressKind>,
     /// The ARN of a role in another account that the nodes assume (`role` in the configuration). Can be repeated.
     #[arg(long = "role", value_name = "ARN", value_parser = role_arn)]
     pub roles: Vec<String>,
@@ -184,6 +186,22 @@ pub struct IamPolicyOptions {
     /// With `--trust`: the external id that the nodes must name (`external_id` in the configuration).
     #[arg(long, value_name = "ID", requires = "trusted", value_parser = external_id)]
     pub external_id: Option<String>,
+}
+
+/// The kind of the addresses that a cluster moves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum AddressKind {
+    /// `elastic_ip`
+    Elastic,
+    /// `private_ip`
+    Private,
+    Both,
+}
+
+impl From<AddressKind> for AddressKinds {
+    fn from(kind: AddressKind) -> Self {
+        Self { elastic: kind != AddressKind::Private, private: kind != AddressKind::Elastic }
+    }
 }
 
 fn role_arn(text: &str) -> Result<String, &'static str> {

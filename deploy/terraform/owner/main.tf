@@ -14,11 +14,16 @@ resource "aws_iam_role" "owner" {
   })
 }
 
+module "policy" {
+  source    = "../policy"
+  cluster   = var.cluster
+  addresses = var.addresses
+}
+
 resource "aws_iam_role_policy" "owner" {
-  name = "route-arbiter"
-  role = aws_iam_role.owner.id
-  # The file is for a cluster with the name `vpn`.
-  policy = replace(file("${path.module}/../../iam-policy.json"), "\"vpn\"", jsonencode(var.cluster))
+  name   = "route-arbiter"
+  role   = aws_iam_role.owner.id
+  policy = module.policy.json
 }
 
 output "owner_role" {

@@ -28,6 +28,16 @@ variable "external_id" {
   }
 }
 
+variable "addresses" {
+  type        = string
+  default     = "none"
+  description = "The kind of address that the nodes move in this account, if any. It needs the tag, and so do the interfaces"
+  validation {
+    condition     = contains(["none", "elastic", "private"], var.addresses)
+    error_message = "It must be none, elastic or private."
+  }
+}
+
 variable "role_name" {
   type        = string
   default     = "route-arbiter"

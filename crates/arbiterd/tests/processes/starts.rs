@@ -147,6 +147,13 @@ async fn the_iam_policy_is_printed_without_a_configuration_and_without_a_node() 
     // An installation whose clusters all use this tag keeps its permissions.
     assert_eq!(printed(&[]).await, example.replace("\"vpn\"", "\"managed\""));
 
+    let both = include_str!("../../../../deploy/iam-policy-addresses.json");
+    assert_eq!(printed(&["--addresses", "--cluster", "vpn"]).await, both);
+    for (kind, moves) in [("elastic", [true, false]), ("private", [false, true])] {
+        let policy = printed(&["--addresses", kind]).await;
+        assert_eq!(["AssociateAddress", "AssignPrivateIp"].map(|it| policy.contains(it)), moves, "{kind}");
+    }
+
     let key = "arn:aws:kms:eu-west-1:111122223333:key/4f5e6d7c";
     let with_key = printed(&["--cluster", "vpn", "--volume-key", key]).await;
     let statement = [
