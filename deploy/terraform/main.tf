@@ -3,18 +3,20 @@
 locals {
   one_tunnel = var.router_2 == ""
   router_2   = local.one_tunnel ? var.router_1 : var.router_2
+  two_tables = var.two_tables == null ? var.route_table_2 != "" : var.two_tables
 
   nodes = {
     gateway-1 = {
-      id = 1, subnet = var.gateway_1_subnet, type = coalesce(var.gateway_1_type, var.gateway_type), router = var.router_1, table = var.route_table_1
+      id = 1, subnet = var.gateway_1_subnet, type = coalesce(var.gateway_1_type, var.gateway_type), router = var.router_1
     }
     gateway-2 = {
-      id = 2, subnet = var.gateway_2_subnet, type = coalesce(var.gateway_2_type, var.gateway_type), router = local.router_2, table = var.route_table_2
+      id = 2, subnet = var.gateway_2_subnet, type = coalesce(var.gateway_2_type, var.gateway_type), router = local.router_2
     }
-    witness = { id = 3, subnet = var.witness_subnet, type = var.witness_type, router = null, table = "" }
+    witness = { id = 3, subnet = var.witness_subnet, type = var.witness_type, router = null }
   }
-  gateways = { for name, node in local.nodes : name => node if node.router != null }
-  tables   = { for name, gateway in local.gateways : name => gateway.table if gateway.table != "" }
+  # The keys of these must be known in the plan. The ids of resources in the same configuration are not.
+  gateways = { for name, node in local.nodes : name => node if name != "witness" }
+  tables   = merge({ gateway-1 = var.route_table_1 }, local.two_tables ? { gateway-2 = var.route_table_2 } : {})
   # The gateways that share an address.
   sharing = local.one_tunnel ? keys(local.gateways) : []
 
@@ -178,7 +180,7 @@ resource "aws_ssm_parameter" "configuration" {
     Role              = local.role
     AddressOrTunnel2  = chomp(local.one_tunnel ? local.address : local.tunnel_2)
     Spokes            = local.spokes_text
-    Route2            = var.route_table_2 == "" ? "" : local.route_2
+    Route2            = local.two_tables ? local.route_2 : ""
     Sessions          = var.bfd && !local.one_tunnel ? local.sessions : ""
     WholeWay          = local.whole_way
   })

@@ -78,24 +78,7 @@ resource "aws_iam_role_policy" "other_accounts" {
   policy   = jsonencode(local.other_accounts)
 }
 
-# EC2 refuses to start an instance for a node that may not use the key of its volume.
-resource "aws_iam_role_policy" "keys_of_volumes" {
-  for_each = var.volume_key == null ? {} : local.nodes
-  name     = "keys-of-volumes"
-  role     = aws_iam_role.of[each.key].id
-  policy = jsonencode({
-    Version = "2012-10-17"
-    Statement = [{
-      Sid       = "UseKeysOfVolumes"
-      Effect    = "Allow"
-      Action    = ["kms:CreateGrant"]
-      Resource  = [var.volume_key]
-      Condition = { Bool = { "kms:GrantIsForAWSResource" = "true" } }
-    }]
-  })
-}
-
-# What the first boot needs: the node's own secrets, and those that all nodes have.
+# What a boot needs: the node's own secrets, those that all nodes have, and the key of the volumes.
 resource "aws_iam_role_policy" "boot" {
   for_each = local.nodes
   name     = "first-boot"
@@ -124,6 +107,17 @@ resource "aws_iam_role_policy" "boot" {
           Action   = ["s3:GetObject"]
           Resource = ["arn:${data.aws_partition.current.partition}:s3:::${object}"]
         } if startswith(var.package, "s3://")
+      ],
+      # EC2 refuses to start an instance for a node that may not use that key. It has no policy of its own, because the plan may not
+      # know yet whether there is a key.
+      [
+        for key in compact([var.volume_key]) : {
+          Sid       = "UseKeysOfVolumes"
+          Effect    = "Allow"
+          Action    = ["kms:CreateGrant"]
+          Resource  = [key]
+          Condition = { Bool = { "kms:GrantIsForAWSResource" = "true" } }
+        }
       ],
     )
   })

@@ -57,6 +57,12 @@ variable "route_table_2" {
   }
 }
 
+variable "two_tables" {
+  type        = bool
+  default     = null
+  description = "Set it to true if route_table_2 is a resource of the same configuration: the plan can't know then that it is not empty"
+}
+
 variable "create_routes" {
   type        = bool
   default     = true

@@ -184,7 +184,7 @@ class Module(unittest.TestCase):
         # Terraform asks EC2 for the root device of the image.
         del snake["root_device"]
         snake["package_sha256"] = snake.pop("package_sha_256")
-        self.assertEqual(set(variables) - {"name"}, set(snake))
+        self.assertEqual(set(variables) - {"name", "two_tables"}, set(snake))
         for name, parameter in snake.items():
             with self.subTest(name=name):
                 self.assertEqual("default" in variables[name], "Default" in parameters[parameter])
