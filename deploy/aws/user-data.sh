@@ -16,7 +16,16 @@ install_and_boot() {
     . /etc/os-release
     [[ $ID-${VERSION_ID:-} == debian-1[23] ]] || { echo "error: this is $PRETTY_NAME, but Debian 12 or 13 is needed"; exit 1; }
     echo "== installing tools from Debian"
-    "${apt[@]}" update
+    # That timeout is not for the lock of the lists.
+    local until=$((SECONDS + ${PATIENCE_S:-300}))
+    until LC_ALL=C "${apt[@]}" update >"$work/update" 2>&1; do
+        if ! grep -q 'Could not get lock' "$work/update" || [[ $SECONDS -ge $until ]]; then
+            cat "$work/update"
+            exit 1
+        fi
+        sleep 5
+    done
+    cat "$work/update"
     "${apt[@]}" install awscli ca-certificates curl
     echo "== downloading $PACKAGE"
     case $PACKAGE in

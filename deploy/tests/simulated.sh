@@ -4,6 +4,7 @@
 #   parameters/    the SSM parameters, and `NAME.next` with the value that NAME gets after it is read
 #   patience       how many seconds the boot waits
 #   package        what PACKAGE names; beside it `architecture` and, if apt refuses it, `apt-says`
+#   lists-locked   the next `apt-get update` finds another one running
 #   doctor         the answer of `arbiterctl doctor`
 #   check-says     what `arbiterd check` prints, if it refuses the configuration
 #   stack          the name of the stack
@@ -37,6 +38,9 @@ case "$program $*" in
     "hostname -I") echo "$(<address) 169.254.100.2 " ;;
     hostname*) echo ip-10-0-1-5 ;;
     apt-get*.deb) [[ ! -e apt-says ]] || refuse "$(<apt-says)" 100 ;;
+    apt-get*update)
+        [[ ! -e lists-locked ]] || { rm lists-locked; refuse "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 7" 100; }
+        ;;
     dpkg-deb*) cat architecture ;;
     dpkg*) echo amd64 ;;
     "aws s3 cp"*) cp package "$5" ;;

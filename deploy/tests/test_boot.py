@@ -139,6 +139,12 @@ class FirstBoot(unittest.TestCase):
         self.assertEqual(self.boot()["Status"], "SUCCESS")
         self.assertIn("sleep 5", self.read("calls"))
 
+    def test_the_boot_waits_for_another_apt(self):
+        self.write({"patience": "60", "lists-locked": ""})
+        self.assertEqual(self.boot()["Status"], "SUCCESS")
+        self.write({"patience": "0", "lists-locked": ""})
+        self.assertIn("installing tools from Debian: E: Could not get lock", self.boot()["Reason"])
+
     def test_the_witness_tags_the_tables_and_has_no_tunnel(self):
         self.write({"parameters/cluster.toml": CONFIGURATION.replace("10.0.1.5", "10.0.1.6").replace("10.0.3.5", "10.0.1.5")})
         self.assertEqual(self.boot()["UniqueId"], "witness")
