@@ -149,10 +149,14 @@ impl Case<'_, '_> {
             return;
         }
         let first = Chooser::new(self.situation, self.plan, self.route).first();
-        if let Some((to, mut reasons)) = first {
-            reasons.insert(0, found);
-            self.plan_move(&to, Cause::Initial, reasons);
+        let Some((to, mut reasons)) = first else { return };
+        // The other target may carry the traffic. An address can't wait: its path comes up only after the move.
+        let may_flow = !new && self.route.is_in_table() && self.read.is_some_and(|facts| !facts.blackhole);
+        if may_flow && !self.plan.is_up(&to) {
+            return self.why([format!("{found}; it stays there until one of them is Up")]);
         }
+        reasons.insert(0, found);
+        self.plan_move(&to, Cause::Initial, reasons);
     }
 
     fn adopt(&mut self, path: &Path, reason: String) {

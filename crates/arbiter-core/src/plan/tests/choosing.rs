@@ -255,7 +255,12 @@ fn at_first_start_a_foreign_target_is_drift() {
     // If the route points at none of its paths and all are Down, it stays.
     let mut cluster = Cluster::new(&policy);
     cluster.after(policy.timing.takeover_wait_ms());
-    assert_eq!(cluster.action_for(1, &foreign.tunnel_down(1, 9).tunnel_down(2, 9)), None);
+    assert_eq!(cluster.action_for(1, &foreign.clone().tunnel_down(1, 9).tunnel_down(2, 9)), None);
+    // So it does while no tunnel has shown that it works, unless it leads nowhere.
+    let mut untried = foreign.tunnel(1, Verdict::Unknown, 90_000).tunnel(2, Verdict::Unknown, 90_000);
+    assert_eq!(cluster.action_for(1, &untried), None);
+    untried.routes.get_mut(&route(1)).unwrap().blackhole = true;
+    assert_eq!(cluster.action_for(1, &untried), Some((tunnel(1), Cause::Initial)));
 }
 
 #[test]
