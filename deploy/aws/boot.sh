@@ -146,8 +146,8 @@ start_tunnels() {
 }
 
 # examine ADDRESS: prints the findings of `arbiterctl doctor`. Fails if it has no answer, or if a finding is critical. That no tunnel is up
-# does not count: the routers in the data centre can be configured only when the stack shows the addresses of the gateways. Nor does
-# what the owner of tables in another account has yet to do: the owner needs the stack's roles and interfaces for it.
+# does not count: the routers in the data centre can be configured only when the stack shows the addresses of the gateways. The routes
+# come after the tunnels. Nor does it count what the owner of tables in another account has yet to do: that needs the stack's roles.
 examine() {
     ARBITER_ENDPOINT=$1 ARBITER_CA=$etc/ca.crt ARBITER_CERTIFICATE=$etc/viewer.crt ARBITER_KEY=$etc/viewer.key \
         arbiterctl doctor -o json >"$work/doctor" 2>&1 || true
@@ -158,8 +158,8 @@ if answer["kind"] == "error":
     sys.exit(answer["error"])
 found = [it for it in answer["findings"] if it["urgency"] != "info"]
 role = sys.argv[2]
-of_owner = [it for it in found if role and (it["code"] == "route-missing" or role in json.dumps(it))]
-critical = [it for it in found if it["urgency"] == "critical" and it["code"] != "no-better-path" and it not in of_owner]
+later = [it for it in found if it["code"] in ("no-better-path", "route-missing") or role and role in json.dumps(it)]
+critical = [it for it in found if it["urgency"] == "critical" and it not in later]
 words = "; ".join(f"{it['code']}: {it['subject']}: {it['title']} ({it['detail'] or it['remedy']})" for it in critical or found)
 sys.exit(words) if critical else print(words or "no problem")
 PYTHON

@@ -16,8 +16,8 @@ Parameters:
   RouteTable2: {Type: String, Default: "",
     Description: The route table of the private subnets that prefer the second gateway. Empty if there is only one table,
     AllowedPattern: '^(rtb-[0-9a-f]+)?$', ConstraintDescription: 'must be the id of a route table, such as rtb-4b8f522f, or empty'}
-  Routes: {Type: String, Default: create, AllowedValues: [create, existing],
-    Description: 'Whether the stack creates the routes to DataCentreNetwork, or the tables have them already'}
+  Routes: {Type: String, Default: later, AllowedValues: [later, create, existing],
+    Description: 'The routes to DataCentreNetwork. Change it to create when the tunnels are up. Or existing, if the tables have static ones'}
   OwnerRole: {Type: String, Default: "",
     Description: 'If the route tables belong to another account, the ARN of the role there. Their owner creates it after this stack',
     AllowedPattern: '^(arn:[a-z-]+:iam::[0-9]{12}:role/[A-Za-z0-9_+=,.@/-]{1,256})?$',
@@ -97,8 +97,8 @@ Rules:
         AssertDescription: RouteTable1 and RouteTable2 are the same. Leave RouteTable2 empty if there is only one
   Owner:
     Assertions:
-      - Assert: !Or [!Equals [!Ref OwnerRole, ""], !Equals [!Ref Routes, existing]]
-        AssertDescription: OwnerRole needs Routes=existing. Only the owner of the tables can create routes
+      - Assert: !Or [!Equals [!Ref OwnerRole, ""], !Not [!Equals [!Ref Routes, create]]]
+        AssertDescription: OwnerRole does not work with Routes=create. Only the owner of the tables can create routes
       - Assert: !Or [!Equals [!Ref ExternalId, ""], !Not [!Equals [!Ref OwnerRole, ""]]]
         AssertDescription: ExternalId needs OwnerRole
   WholeWay:

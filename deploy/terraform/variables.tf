@@ -66,7 +66,7 @@ variable "two_tables" {
 variable "create_routes" {
   type        = bool
   default     = true
-  description = "Whether the module creates the routes to data_centre_network, or the tables have them already"
+  description = "Whether the module has the routes to data_centre_network. Write false until the tunnels are up, or if the tables have them already"
 }
 
 variable "owner_role" {

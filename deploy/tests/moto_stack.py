@@ -18,7 +18,7 @@ import sys
 import boto3
 import template
 from moto.server import ThreadedMotoServer
-from rules import decided
+from rules import decided, decisions
 
 # Of the stack: the instances, and the names of their nodes.
 NODES = {"Gateway1": "gateway-1", "Gateway2": "gateway-2", "Witness": "witness"}
@@ -55,6 +55,19 @@ def for_moto(parameters: dict, signal_url: str = "") -> dict:
     settings[0]["Fn::Sub"] = settings[0]["Fn::Sub"].replace("${Signal}", signal_url)
     del body["Outputs"]["Findings"], resources["Signal"], resources["Ready"]
     return body
+
+
+def routes(parameters: dict) -> list[dict]:
+    """The properties of the routes that a stack with these parameters has."""
+    body = template.load()
+    holds, resources = decisions(body, parameters), decided(body, parameters)["Resources"].values()
+    return [it["Properties"] for it in resources if it["Type"] == "AWS::EC2::Route" and holds[it["Condition"]]]
+
+
+def add_routes(url: str, parameters: dict, ids: dict):
+    """What an update to `Routes=create` does. moto would create other resources anew, too."""
+    for route in routes(parameters | {"Routes": "create"}):
+        client("ec2", url).create_route(**route | {"NetworkInterfaceId": ids[route["NetworkInterfaceId"]["Ref"]]})
 
 
 @contextlib.contextmanager

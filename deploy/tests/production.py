@@ -102,7 +102,10 @@ class Way:
         self.operator(f"aws s3 cp --no-progress {package} s3://{simulated_aws.BUCKET}/route-arbiter.deb")
         self.follow("1. Secrets")
 
-    def stack_is_created(self):
+    def routes(self) -> list:
+        return moto_stack.client("ec2", URL).describe_route_tables(RouteTableIds=[self.table])["RouteTables"][0]["Routes"]
+
+    def stack_is_created_in_a_vpc_that_has_a_route_to_the_data_centre(self):
         parameters = moto_stack.surroundings(URL, VPC) | {
             "DataCentreNetwork": DATA_CENTRE,
             "DataCentreHost": SERVER,
@@ -113,10 +116,16 @@ class Way:
             "Package": f"s3://{simulated_aws.BUCKET}/route-arbiter.deb",
             "PackageSha256": self.sha256,
         }
-        self.nodes = moto_stack.create(URL, "vpn", parameters, simulated_aws.SIGNAL_URL)["nodes"]
+        self.table, self.parameters = parameters["RouteTable1"], parameters
+        ec2 = moto_stack.client("ec2", URL)
+        gateway = ec2.create_vpn_gateway(Type="ipsec.1")["VpnGateway"]["VpnGatewayId"]
+        ec2.attach_vpn_gateway(VpcId=parameters["Vpc"], VpnGatewayId=gateway)
+        ec2.create_route(RouteTableId=self.table, DestinationCidrBlock="10.0.0.0/8", GatewayId=gateway)
+        self.routes_before = self.routes()
+        made = moto_stack.create(URL, "vpn", parameters, simulated_aws.SIGNAL_URL)
+        self.nodes, self.ids = made["nodes"], made["resources"]
         self.environment["ARBITER_ENDPOINT"] = ",".join(f"{node['public']}:7400" for node in self.nodes.values())
         systems.translate({node["private"]: node["public"] for node in self.nodes.values()}, VPC)
-        self.table = parameters["RouteTable1"]
         if self.userland:
             ssm, name = moto_stack.client("ssm", URL), "/route-arbiter/vpn/cluster.toml"
             text = ssm.get_parameter(Name=name)["Parameter"]["Value"].replace("[[tunnel]]\n", "[[tunnel]]\npolicy_based = true\n")
@@ -140,7 +149,6 @@ class Way:
                 raise RuntimeError(said["Reason"])
         for subnet in ("private-1", "probe"):
             run("ip", "rule", "add", "iif", subnet, "lookup", "1000")
-        threading.Thread(target=self.follow_routes, daemon=True).start()
 
     def follow_routes(self):
         """Makes the VPC's router send the packets of the private host where its route table says."""
@@ -166,18 +174,26 @@ class Way:
             self.systems[router].inside("sh", "tunnel/install-routing.sh")
         until(90, lambda: all(path["verdict"] == "up" for route in self.answer("routes")["routes"] for path in route["paths"]))
 
+    def route_is_unchanged_until_the_cluster_acts_and_the_stack_is_updated(self):
+        # A script needs `--yes`, and `status` and `doctor` end with 3 if they have found a problem.
+        self.follow("4. The routes", "s/mode act/& --yes/", "s/^arbiterctl \\(status\\|doctor\\)/& || test $? = 3/", "/^aws cloudformation deploy/d")
+        until(30, lambda: self.answer("status")["mode"] == "act")
+        if self.routes() != self.routes_before:
+            raise RuntimeError(f"the table has changed: {self.routes()}")
+        moto_stack.add_routes(URL, self.parameters, self.ids)
+        threading.Thread(target=self.follow_routes, daemon=True).start()
+
     def probes(self) -> dict:
         return {it["id"]: it["state"] for it in self.answer("probes")["probes"]}
 
     def bfd_is_up_and_the_witness_gets_answers_through_the_route(self):
         until(90, lambda: all(self.probes()[it] == "up" for it in ("bfd-1", "bfd-2", "whole-way")))
-        self.all_is_at_home(acts=False)
+        self.all_is_at_home()
 
-    def all_is_at_home(self, acts: bool = True):
+    def all_is_at_home(self):
         until(180, lambda: self.way() == "router-1" and self.data_centre.way_back(PRIVATE) == "router-1")
         until(60, lambda: self.data_centre.settled_ways() == len(ROUTERS))
-        if acts:
-            until(180, lambda: self.target() == self.nodes["gateway-1"]["private"])
+        until(180, lambda: self.target() == self.nodes["gateway-1"]["private"])
 
     def doctor_finds_nothing_critical(self):
         def critical() -> list:
@@ -198,11 +214,6 @@ class Way:
         before = counted()
         on("private-1", "ping", "-c", "1", "-W", "1", SERVER)
         return " and ".join(router for router, packets in counted().items() if packets > before[router])
-
-    def cluster_acts_and_packets_take_the_first_tunnel(self):
-        # A script needs `--yes`, and `doctor` ends with 3 if it has found a problem.
-        self.follow("4. The first failover", "s/mode act/& --yes/", "s/^arbiterctl doctor/& || test $? = 3/")
-        until(30, lambda: self.answer("status")["mode"] == "act" and self.way() == "router-1")
 
     def gateways_are_ready_for_detours(self):
         on("gateway-1", "ping", "-c", "1", "-W", "5", "169.254.74.2")
@@ -318,7 +329,7 @@ class Way:
 
     def nothing_is_left_in_aws(self):
         # Except the Elastic IPs: moto's CloudFormation does not release them.
-        self.follow("5. Back to nothing", f"s/rtb-468f5222 rtb-4b8f522f/{self.table}/")
+        self.follow("6. Back to nothing", f"s/rtb-468f5222 rtb-4b8f522f/{self.table}/")
         left = [self.operator(f"aws {ask} --output text").strip() for ask in (
             "ssm get-parameters-by-path --path /route-arbiter --recursive --query Parameters[].Name",
             f"s3api list-objects-v2 --bucket {simulated_aws.BUCKET} --query Contents[].Key",
@@ -351,12 +362,12 @@ class Way:
 
 STEPS = [
     Way.package_and_secrets_are_in_aws,
-    Way.stack_is_created,
+    Way.stack_is_created_in_a_vpc_that_has_a_route_to_the_data_centre,
     Way.instances_run_their_user_data,
     Way.routers_are_configured_and_both_tunnels_come_up,
+    Way.route_is_unchanged_until_the_cluster_acts_and_the_stack_is_updated,
     Way.bfd_is_up_and_the_witness_gets_answers_through_the_route,
     Way.doctor_finds_nothing_critical,
-    Way.cluster_acts_and_packets_take_the_first_tunnel,
     Way.gateways_are_ready_for_detours,
     Way.first_tunnel_is_cut_and_packets_take_the_second_one_although_ec2_refuses_changes,
     Way.route_moves_as_soon_as_ec2_accepts_changes,

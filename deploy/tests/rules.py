@@ -22,11 +22,17 @@ def refusals(body: dict, given: dict, subnets: dict) -> list[str]:
     return [it["AssertDescription"] for it in assertions if not value_of(it["Assert"], values, types, subnets)]
 
 
-def decided(body: dict, given: dict) -> dict:
-    """The template with the chosen side of each `Fn::If`, and with the values of the given parameters where a `Ref` names them."""
+def decisions(body: dict, given: dict) -> dict:
+    """The value of each parameter and of each condition."""
     values = {name: it.get("Default") for name, it in body["Parameters"].items()} | given
     for name, term in body["Conditions"].items():
         values[name] = value_of(term, values, {}, {})
+    return values
+
+
+def decided(body: dict, given: dict) -> dict:
+    """The template with the chosen side of each `Fn::If`, and with the values of the given parameters where a `Ref` names them."""
+    values = decisions(body, given)
 
     def decide(term):
         match term:

@@ -192,6 +192,10 @@ class FirstBoot(unittest.TestCase):
         told = self.boot()
         self.assertEqual((told["Status"], told["Data"]), ("SUCCESS", "no-better-path: private-1: it is so (since noon)"))
 
+    def test_routes_that_wait_for_the_tunnels_are_no_failure(self):
+        self.write({"doctor": doctor(finding("route-missing", "critical"))})
+        self.assertEqual(self.boot()["Status"], "SUCCESS")
+
     def test_each_mistake_ends_in_one_clear_line(self):
         secret = "An error occurred (ParameterNotFound) when calling the GetParameter operation:"
         overlap = "/etc/arbiter/cluster.toml:34:18: error: tunnel.peer_networks: `172.16.4.0/24` overlaps `172.16.0.0/16`\n  help: x"
@@ -210,7 +214,7 @@ class FirstBoot(unittest.TestCase):
             ({"parameters/tunnel-1.psk": None}, f"{log}/tunnel-1.psk, which `arbiterctl pki publish vpn` writes: {secret}"),
             ({"check-says": overlap}, f"checking the configuration: {overlap.splitlines()[0]}"),
             ({"doctor": no_quorum}, "nothing critical: `doctor`: no node could be reached"),
-            ({"doctor": doctor(finding("route-missing", "critical"))}, "nothing critical: route-missing: private-1: it is so"),
+            ({"doctor": doctor(finding("not-permitted", "critical"))}, "nothing critical: not-permitted: private-1: it is so"),
         ]:
             with self.subTest(reason=reason):
                 self.setUp()

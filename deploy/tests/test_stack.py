@@ -15,7 +15,7 @@ class Stack(unittest.TestCase):
     def setUpClass(cls):
         cls.url = cls.enterClassContext(moto_stack.server())
         cls.ec2, cls.iam = cls.client("ec2"), cls.client("iam")
-        cls.parameters = GOOD | moto_stack.surroundings(cls.url, GOOD["VpcNetwork"])
+        cls.parameters = GOOD | moto_stack.surroundings(cls.url, GOOD["VpcNetwork"]) | {"Routes": "create"}
         cls.tables = [cls.parameters["RouteTable1"], cls.parameters["RouteTable2"]]
         cls.made = moto_stack.create(cls.url, "vpn", cls.parameters, "https://signal.example/?a=1&b=2")
         cls.nodes, cls.resources = cls.made["nodes"], cls.made["resources"]

@@ -9,6 +9,7 @@ import hcl2
 import programs
 import template
 from cfnlint.schema.manager import PROVIDER_SCHEMA_MANAGER
+from moto_stack import routes
 from rules import decided, refusals
 
 DEPLOY = template.AWS.parent
@@ -80,6 +81,7 @@ class Template(unittest.TestCase):
     def test_bad_parameters_end_in_one_clear_line(self):
         self.assertEqual(self.refused(), [])
         self.assertEqual(self.refused(Router2=None, ExternalId="x-1", **OWNED), [])
+        self.assertIn("does not work with Routes=create", self.refused(OwnerRole=OWNER_ROLE, Routes="create")[0])
         for name, value, words in [
             ("Router1", None, "Parameters: [Router1] must have values"),
             ("VpcNetwork", "172.16.0.0", "VpcNetwork: must be an IPv4 network, such as 172.16.0.0/16"),
@@ -94,7 +96,6 @@ class Template(unittest.TestCase):
             ("Package", "https://example.org/'$(reboot)'", "Package: must begin with https:// or s3://"),
             ("PackageSha256", "0" * 63, "PackageSha256: must have 64 digits"),
             ("Router2", "none", "Router2: must be an IPv4 address, such as 52.50.130.77, or empty"),
-            ("OwnerRole", OWNER_ROLE, "OwnerRole needs Routes=existing"),
             ("OwnerRole", f"{OWNER_ROLE}*", "OwnerRole: must be the ARN of a role"),
             ("OwnerRole", f'{OWNER_ROLE}"', "OwnerRole: must be the ARN of a role"),
             ("ExternalId", "x-1", "ExternalId needs OwnerRole"),
@@ -115,6 +116,10 @@ class Template(unittest.TestCase):
         [root] = launch["BlockDeviceMappings"]
         # An image can have any name for its root device. With another name here, EC2 adds a second volume.
         self.assertEqual((root["DeviceName"], root["Ebs"]["Encrypted"]), ({"Ref": "RootDevice"}, True))
+
+    def test_by_default_the_stack_creates_no_route(self):
+        self.assertEqual(routes(GOOD), [])
+        self.assertEqual(len(routes(GOOD | {"Routes": "create", "RouteTable2": "rtb-2"})), 2)
 
     def test_only_gateways_forward(self):
         for name, forwards in [("Gateway1", True), ("Gateway2", True), ("Witness", False)]:

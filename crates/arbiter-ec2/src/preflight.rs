@@ -166,7 +166,8 @@ fn check_route(policy: &Policy, route: &Route, seen: &RouteSeen, findings: &mut 
         let detail = format!("{} has no route to {}", route.table(), route.destination());
         let first = route.paths.first().and_then(|id| policy.path(id));
         let target = first.map_or_else(|| Target::Interface("TARGET".to_owned()), |path| path.target.clone());
-        let remedy = format!("create it once: {}", route_command("create-route", route, &target));
+        let remedy =
+            format!("when a path is Up, create it once: {}", route_command("create-route", route, &target));
         findings.push(Alarm::new(Code::RouteMissing, &route.id, detail).with_remedy(remedy));
         return;
     };

@@ -124,7 +124,7 @@ codes! {
         "find out why its paths keep failing: `arbiterctl history --subject ROUTE`";
     /// Route Arbiter replaces routes in EC2, but never creates them. `DeleteRoute` in CloudTrail shows who deleted it.
     RouteMissing = "route-missing", Critical, "a route does not exist in its table",
-        "create it, with the target of its first path. `arbiterctl doctor` prints the command";
+        "when a path is Up, create it with that target. `arbiterctl doctor` prints the command";
     /// `EC2 OK` in `arbiterctl members` shows when EC2 last answered each node. The alarm `provider-unreachable` or `provider-denied` says
     /// more.
     RouteUnread = "route-unread", Warning, "a route could not be read recently",
