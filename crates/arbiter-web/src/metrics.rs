@@ -426,7 +426,7 @@ fn acting(text: &mut Exposition, snapshot: &Snapshot) {
     .sample(&[], number(snapshot.counters.plans()));
     text.gauge(
         "arbiter_plan_age_seconds",
-        "Leader only: time since it last made and carried out a plan.",
+        "Leader only: time since it last planned, or found that its plan still holds.",
         snapshot.plan_age_ms.map(seconds),
     );
     text.gauge(
