@@ -18,6 +18,8 @@ pub(super) struct Loss {
     pub name: RouteId,
     /// A majority can be sure of it. Otherwise the nodes only lack a sign that packets pass.
     pub is_certain: bool,
+    /// The packet gets there, and its answer is lost.
+    pub is_of_answer: bool,
 }
 
 /// For each route: its gateway, since when EC2 has shown that, and whether all nodes have had time to read it.
@@ -61,7 +63,8 @@ impl Places {
             let is_doubted = all(&|it| sight.own_signs[exit(it)][site] != Signs::Works)
                 || lost == Lost::WayBack && sight.signs[1 - gateway][site] == Signs::Dead;
             if is_certain || is_doubted {
-                losses.push(Loss { place, name: known.id.clone(), is_certain });
+                let is_of_answer = lost == Lost::WayBack;
+                losses.push(Loss { place, name: known.id.clone(), is_certain, is_of_answer });
             }
         }
         losses

@@ -19,8 +19,9 @@ const UNDER_WAY_MS: u64 = 2_000;
 
 #[derive(Default)]
 pub(super) struct Claims {
-    /// Since when the loss of each route has been shown, while the same nodes have worked together.
-    since_ms: BTreeMap<usize, u64>,
+    /// Since when the loss of each route has been shown, while the same nodes have worked together. Each direction has its own time:
+    /// the repair of the tunnels can be the beginning of a loss on the way back, and probes need time to show that.
+    since_ms: BTreeMap<(usize, bool), u64>,
     majority: Option<Vec<NodeId>>,
     asked_ms: u64,
     looked_ms: u64,
@@ -36,12 +37,13 @@ impl Claims {
         if std::mem::replace(&mut self.majority, sight.majority.clone()) != sight.majority {
             before.clear();
         }
+        let key = |loss: &Loss| (loss.place, loss.is_of_answer);
         self.since_ms =
-            losses.iter().map(|it| (it.place, before.remove(&it.place).unwrap_or(sight.now_ms))).collect();
+            losses.iter().map(|it| (key(it), before.remove(&key(it)).unwrap_or(sight.now_ms))).collect();
         let lost_for = |ms: u64| -> Vec<RouteId> {
             let lasting = losses
                 .iter()
-                .filter(|it| self.since_ms.get(&it.place).is_some_and(|at| sight.now_ms - at >= ms));
+                .filter(|it| self.since_ms.get(&key(it)).is_some_and(|at| sight.now_ms - at >= ms));
             lasting.map(|it| it.name.clone()).collect()
         };
         let (lost, long_lost) = (lost_for(BOUND_MS), lost_for(BOUND_MS + UNDER_WAY_MS));
