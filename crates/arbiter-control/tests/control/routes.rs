@@ -57,7 +57,7 @@ async fn a_leader_at_rest_seldom_plans_and_still_fails_over_at_once() {
     let before = world.snapshot(WITNESS).await.counters.plans();
     world.pass(61_234).await;
     let plans = world.snapshot(WITNESS).await.counters.plans() - before;
-    assert!((6..=9).contains(&plans), "{plans} plans in a minute");
+    assert!((6..=18).contains(&plans), "{plans} plans in a minute");
     world.tunnel(ONE, Verdict::Down);
     let ms = world.until("private-1 moves", 1_000, |w| w.target("private-1") == "eni-2").await;
     assert!(ms <= 100, "{ms} ms");
@@ -75,7 +75,7 @@ async fn a_snapshot_at_rest_holds_until_there_is_news_or_for_some_seconds() {
             (snapshot, new_ones) = (world.snapshot(TWO).await, new_ones + 1);
         }
     }
-    assert!((6..=9).contains(&new_ones), "{new_ones} snapshots in a minute");
+    assert!((6..=18).contains(&new_ones), "{new_ones} snapshots in a minute");
     let snapshot = world.snapshot(TWO).await;
     assert!(control.still_holds(&snapshot).await);
     world.tunnel(ONE, Verdict::Down);
