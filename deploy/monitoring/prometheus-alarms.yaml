@@ -127,7 +127,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a route does not exist in its table"
-          description: "create it, with the target of its first path. `arbiterctl doctor` prints the command"
+          description: "when a path is Up, create it with that target. `arbiterctl doctor` prints the command"
       - alert: RouteArbiterRouteUnread
         expr: max by (job, subject) (arbiter_alarm_active{code="route-unread"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m

@@ -3,7 +3,7 @@
 use crate::policies::{probe, reference};
 use crate::{after, problems};
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{Path, Policy, Probe, ProbeKind, ProbeRole, Subject, Target};
+use arbiter_core::policy::{Path, Policy, Probe, ProbeKind, ProbeRole, Resource, Subject, Target};
 
 /// The reference case with a third path, over Direct Connect.
 fn with_direct(observers: &[u64], senders: &[u64], target: Target) -> Policy {
