@@ -158,7 +158,8 @@ if answer["kind"] == "error":
     sys.exit(answer["error"])
 found = [it for it in answer["findings"] if it["urgency"] != "info"]
 role = sys.argv[2]
-later = [it for it in found if it["code"] in ("no-better-path", "route-missing") or role and role in json.dumps(it)]
+expected = ("no-better-path", "route-missing", "traffic-stopped")
+later = [it for it in found if it["code"] in expected or role and role in json.dumps(it)]
 critical = [it for it in found if it["urgency"] == "critical" and it not in later]
 words = "; ".join(f"{it['code']}: {it['subject']}: {it['title']} ({it['detail'] or it['remedy']})" for it in critical or found)
 sys.exit(words) if critical else print(words or "no problem")

@@ -193,7 +193,7 @@ class FirstBoot(unittest.TestCase):
         self.assertEqual((told["Status"], told["Data"]), ("SUCCESS", "no-better-path: private-1: it is so (since noon)"))
 
     def test_routes_that_wait_for_the_tunnels_are_no_failure(self):
-        self.write({"doctor": doctor(finding("route-missing", "critical"))})
+        self.write({"doctor": doctor(finding("route-missing", "critical"), finding("traffic-stopped", "critical"))})
         self.assertEqual(self.boot()["Status"], "SUCCESS")
 
     def test_each_mistake_ends_in_one_clear_line(self):
