@@ -176,7 +176,8 @@ class Way:
 
     def route_is_unchanged_until_the_cluster_acts_and_the_stack_is_updated(self):
         # A script needs `--yes`, and `status` and `doctor` end with 3 if they have found a problem.
-        self.follow("4. The routes", "s/mode act/& --yes/", "s/^arbiterctl (status|doctor)/& || test $? = 3/", "/^aws cloudformation deploy/d")
+        for_script = ("s/mode act/& --yes/", "s/^arbiterctl (status|doctor)/& || test $? = 3/")
+        self.follow("4. The routes", *for_script, "/^aws cloudformation deploy/d")
         until(30, lambda: self.answer("status")["mode"] == "act")
         if self.routes() != self.routes_before:
             raise RuntimeError(f"the table has changed: {self.routes()}")
