@@ -6,7 +6,7 @@ use super::sight::Sight;
 use crate::cluster::installation::site_of;
 use crate::cluster::receivers::Heard;
 use crate::cluster::sim::Sim;
-use arbiter_core::ids::NodeId;
+use arbiter_core::ids::{NodeId, RouteId};
 use arbiter_core::policy::{Receiver, ReceiverKind};
 use arbiter_core::problems::TRAFFIC;
 use arbiter_notify::State;
@@ -55,11 +55,17 @@ pub fn has_heard(sim: &Sim, receiver: &str, began_ms: u64) -> bool {
     })
 }
 
-/// Whether the last word to a receiver about the traffic is that a route has none.
-pub fn knows_of_a_stop(sim: &Sim, receiver: &str) -> bool {
+/// Whether the last word to a receiver about the traffic is that a route has none: this one, or with `None` any.
+pub fn knows_of_a_stop(sim: &Sim, receiver: &str, route: Option<&RouteId>) -> bool {
+    // A long list ends with "and 5 more".
+    let may_name = |effect: &str| {
+        route.is_none_or(|id| ["No traffic", " more", id.0.as_str()].iter().any(|it| effect.contains(it)))
+    };
     sim.receivers.with(|inboxes| {
         let last = inboxes.heard.get(receiver).into_iter().flatten().rfind(|it| it.message.key == TRAFFIC);
-        last.is_some_and(|it| it.message.state == State::Problem && says_stopped(it))
+        last.is_some_and(|it| {
+            it.message.state == State::Problem && says_stopped(it) && may_name(&it.message.effect)
+        })
     })
 }
 

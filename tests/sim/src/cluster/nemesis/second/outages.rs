@@ -96,7 +96,9 @@ pub async fn survivor(mut scene: Scene) -> Option<()> {
         wait(STEP_MS).await;
         // A detour may carry the traffic. Without the other gateway's reports, the node can only say that it does not know.
         let has_detour = !sim.truth.detours(survivor).is_empty();
-        if scene.is_alone() && !has_detour && knows_of_a_stop(&sim, PAGER) != *is_cut {
+        // An earlier outage of other routes can last, because the node can't see their gateway.
+        let knows = knows_of_a_stop(&sim, PAGER, (!is_cut).then_some(&route.id));
+        if scene.is_alone() && !has_detour && knows != *is_cut {
             let what = if *is_cut { "outage" } else { "return" };
             sim.tape.violation(
                 "T4",
