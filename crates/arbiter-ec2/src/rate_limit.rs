@@ -54,11 +54,6 @@ impl Api {
         Self::StartInstances,
     ];
 
-    /// Whether only a cluster with addresses calls it.
-    pub fn is_for_addresses(self) -> bool {
-        matches!(self, Self::DescribeAddresses | Self::AssociateAddress | Self::AssignPrivateIpAddresses)
-    }
-
     /// The name in the EC2 API.
     pub fn name(self) -> &'static str {
         match self {

@@ -26,7 +26,8 @@ async fn lab_without(missing: Option<Api>) -> Lab {
 
 /// All actions that a node needs. Only an examination asks for volumes, and it can do without an answer.
 fn needed() -> impl Iterator<Item = Api> {
-    Api::ALL.into_iter().filter(|api| *api != Api::DescribeVolumes && !api.is_for_addresses())
+    let for_addresses = [Api::DescribeAddresses, Api::AssociateAddress, Api::AssignPrivateIpAddresses];
+    Api::ALL.into_iter().filter(move |api| *api != Api::DescribeVolumes && !for_addresses.contains(api))
 }
 
 fn not_permitted(findings: &[Alarm]) -> Vec<&Alarm> {
