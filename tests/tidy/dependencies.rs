@@ -70,7 +70,11 @@ const TABLE: &[Allowed] = &[
     // It creates the files that `tls` reads.
     allowed("arbiter-pki", &["arbiter-tls"]),
     // It writes files from the `[[tunnel]]` sections that `config` reads, and from what EC2 shows.
-    allowed("arbiter-setup", &["arbiter-core", "arbiter-config", "arbiter-control", "arbiter-ec2"]),
+    Allowed {
+        name: "arbiter-setup",
+        uses: &["arbiter-core", "arbiter-config", "arbiter-control", "arbiter-ec2"],
+        tests_use: &["arbiter-isolation"],
+    },
     // It shows snapshots of the control loop, and the answers that `arbiterctl` gets.
     allowed("arbiter-web", &["arbiter-core", "arbiter-control", "arbiter-proto"]),
     // Only this crate uses all parts. Its tests start real processes against the lab's endpoint, and send commands with `arbiterctl`.

@@ -224,6 +224,28 @@ pub struct TunnelConfig {
     pub policy_based: bool,
     /// Set if two gateways share the tunnel, and the one with the address opens it.
     pub shared: Option<SharedTunnel>,
+    /// What the peer sends back through the tunnel.
+    pub returns: Vec<ReturnRoute>,
+}
+
+/// A route of a site's router through one of its tunnels.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReturnRoute {
+    pub network: Ipv4Net,
+    pub kind: Returned,
+    /// The place of the tunnel among those that lead to this network. The site prefers 0.
+    pub rank: usize,
+}
+
+/// To what a return route leads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Returned {
+    /// One of the `subnets` of a route.
+    Subnet,
+    /// The tunnel's own gateway, whose packets take no route table.
+    Gateway,
+    /// One of the tunnel's `networks`, for all other addresses.
+    Rest,
 }
 
 /// What is different for a tunnel that two gateways share.

@@ -71,9 +71,10 @@ pub fn parse_links(path: &Path, text: &str) -> Result<Vec<LinkConfig>, Refused> 
 /// All problems of the file, if one of them is an error.
 pub fn parse_tunnels(path: &Path, text: &str) -> Result<(Vec<TunnelConfig>, Vec<ConfigProblem>), Refused> {
     let mut context = Context::default();
-    let document = read_document(path, text, Use::Policy, &mut context)?;
+    let mut document = read_document(path, text, Use::Policy, &mut context)?;
     let folder = path.parent().unwrap_or(Path::new(""));
     document.check_secrets(folder, &mut context);
+    document.assign_return_routes(&mut context);
     let warnings = finish(path, text, &document.policy, document.policy.problems(), context)?;
     Ok((document.into_tunnels(folder), warnings))
 }

@@ -8,8 +8,10 @@ mod file;
 mod list;
 mod table;
 
+use crate::lookalike::trimmed;
 use crate::parse::{parse, parse_policy};
 use crate::render_policy;
+use crate::sections::active_tunnel;
 use arbiter_core::policy::Policy;
 use file::File;
 use list::Entry;
@@ -36,6 +38,11 @@ pub fn with_policy(path: &Path, text: &str, policy: &Policy) -> Result<String, S
     let wanted = without_found_instances(policy, &present);
     let invalid = |refused| format!("with this policy it would have errors:\n{refused}");
     let mut new = text.to_owned();
+    if let Some(without) = without_outdated_active_tunnel(text, &wanted) {
+        new = without;
+        (present, _) = parse_policy(path, &new).map_err(invalid)?;
+    }
+
     for _ in 0..ROUNDS {
         if present == wanted {
             for node in &wanted.nodes {
@@ -80,6 +87,19 @@ fn without_found_instances(policy: &Policy, file: &Policy) -> Policy {
         same.for_each(|gateway| gateway.instance = unnamed.instance.clone());
     }
     policy
+}
+
+/// The file without `active_tunnel`, if the key would undo the order of the policy's paths.
+fn without_outdated_active_tunnel(text: &str, policy: &Policy) -> Option<String> {
+    let key = active_tunnel::KEY.name;
+    let mut file = File::parse(text)?;
+    let cluster = file.section("cluster")?;
+    if active_tunnel::holds(&trimmed(cluster.get(key)?.as_str()?).into(), policy) {
+        return None;
+    }
+
+    table::change(cluster, &[Change { key, value: None }]);
+    Some(file.into_text())
 }
 
 /// The file with the differences between two rendered policies. The first one is the file's own.

@@ -27,6 +27,14 @@ fn tunnel(more: &str) -> Tunnel {
     first.into()
 }
 
+/// The first tunnel of the reference case, and this one.
+fn both(second: &str) -> Vec<Tunnel> {
+    let text = format!("{EXAMPLE}{TUNNEL}{second}");
+    let (tunnels, _) =
+        parse_tunnels(Path::new("cluster.toml"), &text).unwrap_or_else(|refused| panic!("{refused}"));
+    tunnels.iter().map(Tunnel::from).collect()
+}
+
 /// The link of each gateway, if the second tunnel has no interface of its own.
 fn links(more: &str) -> Files {
     let text = format!("{EXAMPLE}{TUNNEL}{SECOND}policy_based = true\nmtu = 1300\n{more}");
@@ -102,12 +110,18 @@ fn a_tunnel_over_ipv6() {
 /// A test of `arbiter-probe` gives this file to BIRD.
 #[test]
 fn a_router_with_both_tunnels_has_one_file_for_its_routing() {
-    let (first, mut second) = (tunnel(""), tunnel("if_id = 2"));
-    (second.name, second.gateway.inside) = (TunnelName::of("tunnel-2"), "169.254.200.2/30".parse().unwrap());
-    let all = [first, second];
+    let all = both(&format!("{}if_id = 2", SECOND.replace("52.51.34.140", "52.50.130.77")));
     let files = render_routing(&all[0], &all);
     assert_eq!(files, render_routing(&all[1], &all));
     check("one-router", files.into_iter().take(1).map(|file| (file.path.clone(), file)).collect());
+}
+
+#[test]
+fn the_second_router_prefers_other_subnets_than_the_first() {
+    let all = both(SECOND);
+    let bird = render_routing(&all[1], &all).into_iter().take(1);
+    let files = bird.chain(render(&all[1], End::Cisco, &secret()));
+    check("second-router", files.map(|file| (file.path.clone(), file)).collect());
 }
 
 #[test]

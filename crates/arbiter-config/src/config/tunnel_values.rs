@@ -44,6 +44,18 @@ impl Ipv4Net {
         self.contains(other.address) || other.contains(self.address)
     }
 
+    /// Whether this has all addresses of the other one.
+    pub fn covers(self, other: Self) -> bool {
+        self.contains(other.address) && self.prefix_len <= other.prefix_len
+    }
+
+    /// The two networks with the next longer prefix. `None` for a single address.
+    pub fn halves(self) -> Option<[Self; 2]> {
+        let lower = Self::new(self.network().address, self.prefix_len + 1)?;
+        let upper = Self { address: lower.address | (lower.mask() & !self.mask()), ..lower };
+        Some([lower, upper])
+    }
+
     /// The addresses that an interface in this network can have, beginning with the lowest.
     pub fn hosts(self) -> impl Iterator<Item = Ipv4Addr> {
         let first = u32::from(self.network().address);
@@ -51,6 +63,12 @@ impl Ipv4Net {
         // Only longer prefixes have neither an address for the network nor one for broadcasts.
         let reserved = u32::from(self.prefix_len < 31);
         (first + reserved..=last - reserved).map(Ipv4Addr::from)
+    }
+}
+
+impl From<Ipv4Addr> for Ipv4Net {
+    fn from(address: Ipv4Addr) -> Self {
+        Self { address, prefix_len: 32 }
     }
 }
 
@@ -164,6 +182,13 @@ mod tests {
         for wrong in ["", "10.10.0.0", "10.10.0.0/33", "10.10/16", "::/0", "10.10.0.0/-1"] {
             assert!(wrong.parse::<Ipv4Net>().is_err(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn a_network_has_two_halves() {
+        assert_eq!(net("172.16.3.0/24").halves(), Some([net("172.16.3.0/25"), net("172.16.3.128/25")]));
+        assert_eq!(net("0.0.0.0/0").halves(), Some([net("0.0.0.0/1"), net("128.0.0.0/1")]));
+        assert_eq!(net("172.16.3.1/32").halves(), None);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The tunnels and links of a whole file, for the commands that write their configuration.
 
-use super::{Document, detour, tunnels};
+use super::{Document, detour, return_routes, tunnels};
 use crate::config::{LinkConfig, TunnelConfig};
 use crate::context::Context;
 use crate::folder;
@@ -24,6 +24,13 @@ impl Document {
         let copies: Vec<_> = all.iter().filter_map(copy).collect();
         all.extend(copies);
         all
+    }
+
+    /// Gives the tunnels their return routes, and warns of answers that would take another tunnel than their questions.
+    pub(crate) fn assign_return_routes(&mut self, context: &mut Context) {
+        for warning in return_routes::assign(&mut self.tunnels, &self.subnets, &self.policy) {
+            context.add_policy_problem(warning);
+        }
     }
 
     pub(crate) fn into_links(self) -> Vec<LinkConfig> {

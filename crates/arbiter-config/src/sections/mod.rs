@@ -1,5 +1,6 @@
 //! The sections of `cluster.toml`.
 
+pub(crate) mod active_tunnel;
 mod addresses;
 mod connections;
 mod detour;
@@ -9,12 +10,14 @@ mod gateways;
 mod line_limits;
 mod local;
 mod log;
+mod networks;
 mod nodes;
 mod numbers;
 mod own_targets;
 mod paths;
 mod probes;
 mod receivers;
+mod return_routes;
 mod role;
 mod routes;
 mod several;
@@ -33,8 +36,10 @@ use crate::profile::Profile;
 use crate::reader::{Raw, Table};
 use crate::writer::Page;
 use arbiter_core::command::Mode;
+use arbiter_core::ids::PathId;
 use arbiter_core::policy::Policy;
 use nodes::{Names, NodeEntry};
+use return_routes::Subnets;
 use std::sync::LazyLock;
 use toml::de::DeTable;
 
@@ -58,6 +63,9 @@ keys! {
     /// Whether the cluster admits the empty disk of a new instance by itself, if the node's old instance is terminated
     /// ([replacing.md](replacing.md)). Otherwise that needs `arbiterctl member replace`.
     ADMIT_REPLACEMENTS = Key::flag("admit_replacements", true);
+    /// One tunnel for the whole site: each route that lists this path prefers it to its other tunnels. Each `[[site]]` prefers the same
+    /// gateway ([tunnels.md](tunnels.md#the-way-back)).
+    ACTIVE_TUNNEL = active_tunnel::KEY;
 }
 
 /// All keys of the format, in the order of the manual.
@@ -126,6 +134,7 @@ pub(crate) struct Document {
     detour: Option<DetourConfig>,
     tls: TlsConfig,
     tunnels: Vec<TunnelConfig>,
+    subnets: Subnets,
     nodes: Vec<NodeEntry>,
 }
 
@@ -152,7 +161,7 @@ impl Document {
         let mut root = Table::top_level(context, raw, sections());
         version(&mut root);
         let mut policy = Policy::default();
-        let (seed, profile) = cluster(&mut root, &mut policy);
+        let (seed, profile, active) = cluster(&mut root, &mut policy);
         let nodes = nodes::read(&mut root, purpose);
         policy.nodes = nodes.iter().map(|entry| entry.policy.clone()).collect();
         policy.replacements.interfaces =
@@ -163,7 +172,10 @@ impl Document {
         policy.gateways = gateways::read(&mut root, &names, on_premises);
         policy.paths = paths::read(&mut root, &names, &policy.gateways, on_premises);
         policy.routes = addresses::read(&mut root, on_premises).into();
-        routes::read(&mut root, &names, &mut policy);
+        let subnets = routes::read(&mut root, &names, &mut policy);
+        if let Some(active) = active {
+            active_tunnel::apply(root.context, &active, &mut policy);
+        }
         policy.probes = probes::read(&mut root, &names, &policy, profile);
         further_sites::read(&mut root, &mut policy, profile);
         policy.timing = numbers::timing(&mut root, profile, &policy);
@@ -179,7 +191,7 @@ impl Document {
         if purpose == Use::Node {
             site::needs_follow_section(&mut root, &policy);
         }
-        Some(Self { policy, raft, seed, log, ec2, follow, detour, tls, tunnels, nodes })
+        Some(Self { policy, raft, seed, log, ec2, follow, detour, tls, tunnels, subnets, nodes })
     }
 }
 
@@ -194,7 +206,8 @@ fn version(root: &mut Table<'_, '_>) {
     }
 }
 
-fn cluster(root: &mut Table<'_, '_>, policy: &mut Policy) -> (Seed, Profile) {
+/// Also returns the active tunnel.
+fn cluster(root: &mut Table<'_, '_>, policy: &mut Policy) -> (Seed, Profile, Option<PathId>) {
     let raw = root.table("cluster");
     if !root.has_section("cluster") {
         root.error(
@@ -204,11 +217,11 @@ fn cluster(root: &mut Table<'_, '_>, policy: &mut Policy) -> (Seed, Profile) {
         );
     }
     if raw.table.is_none() {
-        return (Seed::default(), Profile::Normal);
+        return (Seed::default(), Profile::Normal, None);
     }
     // In the policy, the field of the name is `cluster`.
     let mut table = Table::open(root.context, raw, &section(), "");
     policy.cluster = table.name_of_cluster(NAME);
     policy.replacements.admit = table.flag(ADMIT_REPLACEMENTS);
-    (Seed { mode: table.choice(MODE) }, table.choice(PROFILE))
+    (Seed { mode: table.choice(MODE) }, table.choice(PROFILE), table.text(ACTIVE_TUNNEL).map(PathId::from))
 }

@@ -1,8 +1,9 @@
 //! `[[route]]`.
 
 use super::nodes::Names;
+use super::return_routes::{List, RouteTable, SUBNETS_MAX, Subnets};
 use super::several::{Entry, entries};
-use super::{role, site};
+use super::{networks, role, site};
 use crate::keys::{Holds::*, Key, keys};
 use crate::reader::{TABLES_MAX, Table};
 use crate::writer::Page;
@@ -35,6 +36,9 @@ keys! {
     DESTINATIONS = Key::new("destinations", Texts, "[\"10.10.0.0/16\"]");
     /// The paths, best first, at most 16. The first one is the home path, to which the route returns after a failure.
     PATHS = Key::new("paths", NamesOf("path"), "[\"tunnel-1\", \"tunnel-2\"]").required();
+    /// The IPv4 networks of the subnets that use the table. `arbiterctl tunnels render` gives the site's routers a route to each, so that
+    /// answers [come back the same way](tunnels.md#the-way-back). They count for all routes of the table. The policy does not contain them.
+    SUBNETS = Key::new("subnets", Texts, "[\"172.16.3.0/24\"]");
     /// What happens if somebody else changes the route.
     DRIFT = Key::word::<DriftAction>("drift");
     /// Routes with a lower number move first, if EC2's rate limit delays some of them.
@@ -51,8 +55,9 @@ keys! {
 const KERNEL_TABLE: Key = Key::new("table", Text, "main").or_this();
 const KERNEL_TABLES: Key = Key::new("tables", Texts, "[\"main\"]");
 
-/// Adds the routes and the selections to the policy.
-pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, policy: &mut Policy) {
+/// Adds the routes and the selections to the policy. Returns the subnets of their tables.
+pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, policy: &mut Policy) -> Subnets {
+    let mut all_subnets = Subnets::default();
     let (section, on_premises) = (section(), policy.linux.is_some());
     let Policy { routes, selections, .. } = policy;
     for raw in root.tables("route") {
@@ -79,12 +84,18 @@ pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, policy: &mut Policy)
             role: role::read(&mut table, on_premises),
             ..Route::default()
         };
+        let subnets = subnets(&mut table, on_premises);
         if selects {
-            select(&mut table, &route, on_premises, selections);
+            let filter = select(&mut table, &route, on_premises, selections);
+            all_subnets.add(RouteTable::Selected(filter), &subnets);
             continue;
         }
         let (one, several) = if on_premises { (KERNEL_TABLE, KERNEL_TABLES) } else { (TABLE, TABLES) };
         let tables = entries(&mut table, one, several);
+        for of in tables.iter().take(TABLES_MAX.saturating_sub(routes.len())) {
+            all_subnets.add(RouteTable::Id(of.value.clone()), &subnets);
+        }
+
         let destinations = entries(&mut table, DESTINATION, DESTINATIONS);
         for (of, destination) in tables.iter().flat_map(|of| destinations.iter().map(move |to| (of, to))) {
             // A few lines could define a million routes.
@@ -100,10 +111,35 @@ pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, policy: &mut Policy)
             routes.push(one_of_several(&route, of, destination));
         }
     }
+
+    all_subnets.check(root.context);
+    all_subnets
 }
 
-/// Adds one selection for each destination.
-fn select(table: &mut Table<'_, '_>, route: &Route, on_premises: bool, selections: &mut Vec<Selection>) {
+fn subnets(table: &mut Table<'_, '_>, on_premises: bool) -> List {
+    if on_premises && table.has(SUBNETS) {
+        table.error(SUBNETS.field, "`subnets` is for EC2 only", "leave it out");
+        return List::default();
+    }
+
+    let mut subnets = Vec::new();
+    for (i, subnet) in networks::read(table, SUBNETS, SUBNETS_MAX).into_iter().flatten().enumerate() {
+        let field = format!("{}[{i}]", SUBNETS.field);
+        if subnet.halves().is_none() {
+            table.error(&field, format!("`{subnet}` is a single address"), "write the network of its subnet");
+        }
+        subnets.push((subnet, table.place(&field)));
+    }
+    subnets.into()
+}
+
+/// Adds one selection for each destination, and returns their filter.
+fn select(
+    table: &mut Table<'_, '_>,
+    route: &Route,
+    on_premises: bool,
+    selections: &mut Vec<Selection>,
+) -> TableFilter {
     let filter = TableFilter { vpc: table.name(VPC.required()), tags: tags(table) };
     if on_premises || table.has(TABLE) || table.has(TABLES) {
         let message = "`table_tags` and `vpc` are for EC2, and take the place of `table` and `tables`";
@@ -122,6 +158,7 @@ fn select(table: &mut Table<'_, '_>, route: &Route, on_premises: bool, selection
             filter: filter.clone(),
         });
     }
+    filter
 }
 
 fn tags(table: &mut Table<'_, '_>) -> BTreeMap<String, String> {

@@ -2,8 +2,9 @@
 
 mod checks;
 
+use super::networks;
 use super::nodes::NodeEntry;
-use crate::config::{Ipv4Net, SharedTunnel, TunnelConfig};
+use crate::config::{SharedTunnel, TunnelConfig};
 use crate::keys::{Holds::*, Key, keys};
 use crate::reader::Table;
 use arbiter_core::ids::PathId;
@@ -110,12 +111,12 @@ fn tunnel(table: &mut Table<'_, '_>, policy: &Policy, nodes: &[NodeEntry]) -> Op
     let private = table.parsed(PRIVATE);
     let id = table.parsed(ID);
     let inside = table.parsed(INSIDE);
-    let networks = networks(table, NETWORKS);
+    let networks = networks::read(table, NETWORKS, NETWORKS_MAX);
     let peer: Option<IpAddr> = table.parsed(PEER);
     let peer_private = table.parsed(PEER_PRIVATE);
     let peer_id = table.parsed(PEER_ID);
     let peer_inside = table.parsed(PEER_INSIDE);
-    let peer_networks = self::networks(table, PEER_NETWORKS);
+    let peer_networks = networks::read(table, PEER_NETWORKS, NETWORKS_MAX);
     let (if_id, mtu) = (table.integer(IF_ID), table.integer(MTU));
     let secret = table.exact_text(SECRET).unwrap_or_default();
     if secret.is_empty() {
@@ -155,6 +156,7 @@ fn tunnel(table: &mut Table<'_, '_>, policy: &Policy, nodes: &[NodeEntry]) -> Op
         secret: PathBuf::from(secret),
         legacy,
         policy_based,
+        returns: Vec::new(),
     })
 }
 
@@ -169,32 +171,4 @@ fn own_address(path: &PathId, policy: &Policy, nodes: &[NodeEntry], public: IpAd
     let entry = nodes.iter().find(|entry| entry.policy.id == node)?;
     let address = entry.address.parse::<SocketAddr>().ok()?.ip();
     (!address.is_loopback() && address.is_ipv4() == public.is_ipv4()).then_some(address)
-}
-
-/// The networks on one side. `None` if one of them is wrong.
-fn networks(table: &mut Table<'_, '_>, key: Key) -> Option<Vec<Ipv4Net>> {
-    let texts = table.texts(key)?;
-    let example = key.example;
-    if texts.is_empty() || texts.len() > NETWORKS_MAX {
-        let message = format!("the list has {} networks", texts.len());
-        table.error(key.field, message, format!("write 1 to {NETWORKS_MAX} networks, for example {example}"));
-        return None;
-    }
-    let network = |(i, text): (usize, &&str)| {
-        let (message, help) = match text.parse::<Ipv4Net>() {
-            Ok(network) if network == network.network() => return Some(network),
-            Ok(network) => {
-                let message = format!("`{text}` has bits set beyond its prefix");
-                (message, format!("write `{}`", network.network()))
-            }
-            Err(()) => (
-                format!("`{text}` is not an IPv4 network"),
-                format!("for example `{} = {example}`", key.name),
-            ),
-        };
-        table.error(&format!("{}[{i}]", key.field), message, help);
-        None
-    };
-    let read: Vec<_> = texts.iter().enumerate().map(network).collect();
-    read.into_iter().collect()
 }

@@ -15,6 +15,7 @@ mod replacements;
 mod several;
 mod site;
 mod sites;
+mod way_back;
 
 /// The reference case and random valid policies, from the tests of `arbiter-core`.
 #[path = "../../../arbiter-core/tests/policy/policies.rs"]

@@ -1,90 +1,148 @@
-//! The routing of a peer with strongSwan: BIRD has a route to the VPC through each tunnel whose BFD session is up, and OSPF tells the site.
+//! The routing of a peer with strongSwan: BIRD has the [routes of each tunnel](announcement), BFD tells it which tunnels work, and OSPF
+//! tells the site.
+//!
+//! A router whose session is up sends every packet that it gets through its own tunnel, even if another router has the better metric.
+//! That router may have passed the packet on because its tunnel has just failed, and OSPF needs up to a second to say so.
 //!
 //! BIRD accepts two protocols `bfd`, but only one gets the packets. So there is one file for all tunnels of a router.
 
 use crate::tunnels::Tunnel;
+use crate::tunnels::announcement::{self, Announcement, METRIC_OF_LAST_RESORT, When};
 use crate::tunnels::bfd::{BFD_INTERVAL_MS, BFD_MULTIPLIER};
 use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::install::BEGINNING;
 use crate::tunnels::tunnel::Host;
 use arbiter_config::Ipv4Net;
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
-/// The metric with which the first tunnel is announced, as a Cisco router does it. Each further one has one more, so all answers take one way.
-const METRIC: usize = 20;
-
-/// The same for a router without a session. So the site keeps a route if BFD ends on all gateways.
-const METRIC_WITHOUT_SESSION: usize = 10_000;
-
-/// BIRD's preference of the first tunnel's routes. That of OSPF is 150, and a router has fewer than fifty tunnels.
+/// BIRD's preference of the best tunnel that works. Each further one has one less, and a cluster has at most 90.
 const PREFERENCE: usize = 200;
+
+/// That of a working tunnel of another router.
+const PREFERENCE_OF_OTHER_ROUTERS: usize = 100;
+
+/// That of the best last resort.
+const PREFERENCE_OF_LAST_RESORT: usize = 99;
+
+/// How many seconds the script waits for BIRD. Even a busy host starts it in a few.
+const START_S: u32 = 30;
 
 /// The files for the router at the far end of `tunnel`, which is one of `all`.
 pub fn render_routing(tunnel: &Tunnel, all: &[Tunnel]) -> Vec<RenderedFile> {
-    let is_own = |(_, it): &(usize, &Tunnel)| {
-        (it.peer.public, it.peer.private) == (tunnel.peer.public, tunnel.peer.private) && it.ends().len() > 1
-    };
-    let own: Vec<_> = all.iter().enumerate().filter(is_own).collect();
+    let router = (tunnel.peer.public, tunnel.peer.private);
+    let own: Vec<&Tunnel> = all
+        .iter()
+        .filter(|other| (other.peer.public, other.peer.private) == router && other.ends().len() > 1)
+        .collect();
+
     vec![
         RenderedFile::public("bird.conf".to_owned(), configuration(&own)),
         RenderedFile::public("install-routing.sh".to_owned(), install()),
     ]
 }
 
-fn list<'a>(networks: impl Iterator<Item = &'a Ipv4Net>) -> Vec<String> {
-    networks.map(ToString::to_string).collect::<BTreeSet<_>>().into_iter().collect()
-}
+fn configuration(tunnels: &[&Tunnel]) -> String {
+    let names: Vec<String> = tunnels.iter().map(|tunnel| tunnel.name.to_string()).collect();
+    let names = names.join(" and ");
 
-/// `tunnels`: each with its place among those of all routers.
-fn configuration(tunnels: &[(usize, &Tunnel)]) -> String {
-    let all = || tunnels.iter().map(|(_, tunnel)| *tunnel);
-    let (vpc, site) =
-        (list(all().flat_map(|it| &it.gateway.networks)), list(all().flat_map(|it| &it.peer.networks)));
-    let names = all().map(|it| it.name.to_string()).collect::<Vec<_>>().join(" and ");
-    let statics: String = tunnels.iter().enumerate().map(|(own, (_, tunnel))| through(tunnel, own)).collect();
-    let announce = |(place, tunnel): &(usize, &Tunnel)| {
-        format!(
-            "            if proto = \"{}\" then {{ ospf_metric2 = {}; accept; }}\n",
-            tunnel.name,
-            METRIC + place
-        )
-    };
-    let announced: String = tunnels.iter().map(announce).collect();
-    let last_resort: String = vpc.iter().map(|network| format!("    route {network} blackhole;\n")).collect();
-    let worst = METRIC_WITHOUT_SESSION + tunnels.first().map_or(0, |(place, _)| *place);
-    let kernel = if all().any(|it| it.policy_based) {
-        // IPsec policies would take the packets whatever a route says. So only the other routers of the site choose.
-        ""
-    } else {
-        "# Before the routes of the tunnels' own units, which stay while a tunnel is down.\n\
-         protocol kernel {\n    metric 5;\n    ipv4 { export where proto != \"last_resort\"; };\n}\n"
-    };
-    // With the route of another router, this one takes its announcement back at once. A new metric would wait for up to 5 s (MinLSInterval).
-    let import = format!(
-        "where net ~ [ {} ] && source = RTS_OSPF_EXT2 && ospf_metric2 < {METRIC_WITHOUT_SESSION}",
-        vpc.join(", ")
-    );
-    let site = site.join(", ");
+    // IPsec policies would take the packets whatever a route says. So only the other routers of the site choose.
+    let is_policy_based = tunnels.iter().any(|tunnel| tunnel.policy_based);
+    let kernel = if is_policy_based { String::new() } else { kernel(tunnels) };
+    let routes: String = tunnels.iter().map(|tunnel| routes(tunnel)).collect();
+    let ospf = ospf(tunnels);
+
     format!(
         "\
 # {MARK}. The whole routing of this router for {names}: use this file once.
 log syslog all;
 protocol device {{}}
 {kernel}protocol bfd route_arbiter {{
-    interface \"*\" {{ interval {BFD_INTERVAL_MS} ms; multiplier {BFD_MULTIPLIER}; }};
+    # With the usual idle interval of a second, a short silence of the line would last that much longer.
+    interface \"*\" {{ interval {BFD_INTERVAL_MS} ms; idle tx interval {BFD_INTERVAL_MS} ms; multiplier {BFD_MULTIPLIER}; }};
 }}
-{statics}# Only announced, and only while nothing better is known.
-protocol static last_resort {{
-    ipv4 {{ preference 10; }};
+{routes}{ospf}"
+    )
+}
+
+fn kernel(tunnels: &[&Tunnel]) -> String {
+    // Hosts of the VPC have no route to the router's address in the tunnel.
+    let export = match tunnels.first().and_then(|tunnel| tunnel.peer.private) {
+        Some(IpAddr::V4(address)) => format!("filter {{ krt_prefsrc = {address}; accept; }}"),
+        _ => "all".to_owned(),
+    };
+
+    format!(
+        "\
+# Before the routes of the tunnels' own units.
+protocol kernel {{
+    metric 5;
+    ipv4 {{ export {export}; }};
+}}
+"
+    )
+}
+
+fn routes(tunnel: &Tunnel) -> String {
+    let name = &tunnel.name;
+    let id = tunnel.if_id;
+    let working = lines(tunnel, When::TunnelWorks);
+    let last_resort = lines(tunnel, When::Always);
+
+    format!(
+        "\
+# While the session is up. A subnet is two halves here, so that these routes win against each last resort.
+protocol static '{name}' {{
+    ipv4;
+{working}}}
+# While no session of the site is up.
+protocol static last_resort_{id} {{
+    ipv4;
 {last_resort}}}
+"
+    )
+}
+
+fn lines(tunnel: &Tunnel, when: When) -> String {
+    announcement::of(tunnel, when).into_iter().map(|route| line(tunnel, route)).collect()
+}
+
+fn line(tunnel: &Tunnel, route: Announcement) -> String {
+    let gateway = tunnel.gateway.inside.address;
+    let (target, best) = match route.when {
+        When::TunnelWorks => (format!("via {gateway} bfd"), PREFERENCE),
+        // It is only announced, and must not wait until BIRD has found the gateway.
+        When::Always if tunnel.policy_based => ("blackhole".to_owned(), PREFERENCE_OF_LAST_RESORT),
+        When::Always => (format!("via {gateway}"), PREFERENCE_OF_LAST_RESORT),
+    };
+
+    let network = route.network;
+    let preference = best.saturating_sub(route.rank);
+    let metric = route.metric();
+    format!("    route {network} {target} {{ preference = {preference}; ospf_metric2 = {metric}; }};\n")
+}
+
+fn ospf(tunnels: &[&Tunnel]) -> String {
+    let vpc = list(tunnels.iter().flat_map(|tunnel| &tunnel.gateway.networks), "+");
+    let site = list(tunnels.iter().flat_map(|tunnel| &tunnel.peer.networks), "");
+
+    format!(
+        "\
+# BIRD announces only the best route of a table. In this one, no route of another router displaces one of this router.
+ipv4 table announced;
+protocol pipe {{
+    table master4;
+    peer table announced;
+    export where source = RTS_STATIC && defined(ospf_metric2);
+    import filter {{ preference = {PREFERENCE_OF_OTHER_ROUTERS}; accept; }};
+}}
 # Adapt the area, the times and the authentication to those of your site.
 protocol ospf v2 site {{
     ipv4 {{
-        import {import};
-        export filter {{
-{announced}            if proto = \"last_resort\" then {{ ospf_metric2 = {worst}; accept; }}
-            reject;
-        }};
+        table announced;
+        preference 1;
+        import where net ~ [ {vpc} ] && source = RTS_OSPF_EXT2 && ospf_metric2 < {METRIC_OF_LAST_RESORT};
+        export where source = RTS_STATIC;
     }};
     area 0 {{
         # Routers ignore an update within a second after the last one. It is repeated after this many seconds.
@@ -95,13 +153,11 @@ protocol ospf v2 site {{
     )
 }
 
-/// `own`: the place of the tunnel among those of its router.
-fn through(tunnel: &Tunnel, own: usize) -> String {
-    let (name, gateway, preference) =
-        (&tunnel.name, tunnel.gateway.inside.address, PREFERENCE.saturating_sub(own));
-    let routes: String =
-        tunnel.gateway.networks.iter().map(|it| format!("    route {it} via {gateway} bfd;\n")).collect();
-    format!("protocol static '{name}' {{\n    ipv4 {{ preference {preference}; }};\n{routes}}}\n")
+/// Each network once, with this suffix.
+fn list<'a>(networks: impl Iterator<Item = &'a Ipv4Net>, suffix: &str) -> String {
+    let networks: BTreeSet<_> = networks.collect();
+    let texts: Vec<String> = networks.into_iter().map(|network| format!("{network}{suffix}")).collect();
+    texts.join(", ")
 }
 
 fn install() -> String {
@@ -118,7 +174,13 @@ command -v bird >/dev/null || DEBIAN_FRONTEND=noninteractive apt-get -qy -o DPkg
 bird -p -c bird.conf
 install -D -m 644 bird.conf $config
 systemctl --quiet enable --now bird
-birdc configure >/dev/null
+# systemd does not wait until BIRD listens.
+for _ in $(seq {START_S}); do
+    ! birdc configure >/dev/null 2>&1 || exit 0
+    sleep 1
+done
+echo \"install-routing.sh: bird.conf is installed, but BIRD does not answer. \\`journalctl -u bird\\` shows why.\" >&2
+exit 1
 "
     )
 }

@@ -1,13 +1,22 @@
 //! The configuration of a router with Cisco IOS XE: a tunnel interface (VTI), and routes that OSPF announces while the
 //! gateway answers.
 
+use crate::tunnels::announcement::{self, Announcement, When};
 use crate::tunnels::bfd::{BFD_INTERVAL_MS, BFD_MULTIPLIER};
 use crate::tunnels::file::{LEGACY_WARNING, MARK, RenderedFile};
 use crate::tunnels::{Secret, Tunnel};
-use arbiter_config::{IkeId, Ipv4Net};
+use arbiter_config::{IkeId, Ipv4Net, Returned};
+use std::collections::BTreeMap;
 
-/// The tag of the static routes. Only routes with this tag are announced.
-const TAG: u32 = 7400;
+/// The tag of the preferred tunnel's routes. Each further tunnel has one more, and a cluster has at most 90. Only routes with such a tag
+/// are announced, and the tag decides the metric.
+const TAG: usize = 7_400;
+
+/// The same for last resorts.
+const TAG_OF_LAST_RESORT: usize = 7_500;
+
+/// The distance of a route that those of OSPF precede, which have 110.
+const FLOATING_DISTANCE: usize = 150;
 
 /// The distance of a route that every other one precedes. Routes of distance 255 are never used.
 const WORST_DISTANCE: u8 = 254;
@@ -126,28 +135,27 @@ interface Tunnel{if_id}
     )
 }
 
-/// A route exists while the gateway answers pings through the tunnel. Without this route, one of another router counts, and after that
-/// `Null0`.
+/// The tracked routes exist while the gateway answers pings through the tunnel. Without them, those of another router count, then the
+/// last resorts, and then `Null0`.
 ///
 /// These are the shortest times that lose no route to a single lost ping, as long as a round trip takes less than 400 ms. IOS XE sends at
 /// most one ping a second, and reads the result at most every 500 ms. By default, it reads it every 5 s. A lost ping counts until the next
 /// answer, which is less than the delay of a second. The order of the SLA's times matters: none may be longer than the next one at any
 /// moment.
 fn routes(tunnel: &Tunnel) -> String {
-    let (name, id) = (&tunnel.name, tunnel.if_id);
-    let (target, source) = (tunnel.gateway.inside.address, tunnel.peer.inside.address);
-    let route = |network: &Ipv4Net| {
-        format!(
-            "ip route {} {} Tunnel{id} name {name} track {id} tag {TAG}\n",
-            network.address,
-            network.mask()
-        )
-    };
-    let drop = |network: &Ipv4Net| {
-        format!("ip route {} {} Null0 {WORST_DISTANCE}\n", network.address, network.mask())
-    };
-    let routes: String = tunnel.gateway.networks.iter().map(route).collect();
-    let dropped: String = tunnel.gateway.networks.iter().map(drop).collect();
+    let id = tunnel.if_id;
+    let target = tunnel.gateway.inside.address;
+    let source = tunnel.peer.inside.address;
+
+    let working = announcement::of(tunnel, When::TunnelWorks);
+    let last_resorts = announcement::of(tunnel, When::Always);
+    let tracked: String = working.iter().map(|route| tracked(tunnel, *route)).collect();
+    let always: String = last_resorts.iter().map(|route| static_route(tunnel, *route, "")).collect();
+    let dropped: String = tunnel.gateway.networks.iter().map(dropped).collect();
+    let metrics: BTreeMap<usize, usize> =
+        working.iter().chain(&last_resorts).map(|route| (tag(*route), route.metric())).collect();
+    let route_map: String = metrics.into_iter().map(|(tag, metric)| route_map_entry(tag, metric)).collect();
+
     format!(
         "\
 ip sla {id}
@@ -160,31 +168,69 @@ ip sla schedule {id} life forever start-time now
 track timer ip sla msec 500
 track {id} ip sla {id} reachability
  delay down 1 up 30
-{routes}! Without a tunnel, packets are dropped. They would leave unencrypted by the default route.
+! While the tunnel works. A subnet is two halves here, so that these routes win against each last resort.
+{tracked}! While no tunnel of the site is known to work.
+{always}! Without a tunnel, packets are dropped. They would leave unencrypted by the default route.
 {dropped}!
-route-map route-arbiter permit 10
- match tag {TAG}
-router ospf 1
+{route_map}router ospf 1
  redistribute static subnets route-map route-arbiter
 "
     )
 }
 
+fn tracked(tunnel: &Tunnel, route: Announcement) -> String {
+    static_route(tunnel, route, &format!(" track {}", tunnel.if_id))
+}
+
+/// BFD watches the routes that name the gateway, so a last resort names only the interface.
+fn static_route(tunnel: &Tunnel, route: Announcement, track: &str) -> String {
+    let Tunnel { name, if_id, .. } = tunnel;
+    let address = route.network.address;
+    let mask = route.network.mask();
+    let gateway = match route.when {
+        When::TunnelWorks => format!(" {}", tunnel.gateway.inside.address),
+        When::Always => String::new(),
+    };
+
+    // The last resort of a subnet needs no distance, because the halves are more specific. So no route of OSPF displaces it.
+    let is_floating = route.when == When::Always && route.kind == Returned::Rest;
+    let distance = route.rank + if is_floating { FLOATING_DISTANCE } else { 1 };
+    let tag = tag(route);
+    format!("ip route {address} {mask} Tunnel{if_id}{gateway} {distance} name {name}{track} tag {tag}\n")
+}
+
+fn dropped(network: &Ipv4Net) -> String {
+    format!("ip route {} {} Null0 {WORST_DISTANCE}\n", network.address, network.mask())
+}
+
+const fn tag(route: Announcement) -> usize {
+    match route.when {
+        When::TunnelWorks => TAG + route.rank,
+        When::Always => TAG_OF_LAST_RESORT + route.rank,
+    }
+}
+
+/// A tag always has the same entry, so the files of several tunnels can be pasted into one router.
+fn route_map_entry(tag: usize, metric: usize) -> String {
+    let number = 10 + tag - TAG;
+    format!("route-map route-arbiter permit {number}\n match tag {tag}\n set metric {metric}\n")
+}
+
 /// The lines for BFD. They replace the pings.
 pub(crate) fn bfd(tunnel: &Tunnel) -> RenderedFile {
-    let (name, id, gateway) = (&tunnel.name, tunnel.if_id, tunnel.gateway.inside.address);
-    let route = |network: &Ipv4Net| {
-        let (address, mask) = (network.address, network.mask());
-        format!(
-            "no ip route {address} {mask} Tunnel{id} name {name} track {id} tag {TAG}\n\
-             ip route {address} {mask} Tunnel{id} {gateway} name {name} tag {TAG}\n"
-        )
-    };
-    let routes: String = tunnel.gateway.networks.iter().map(route).collect();
+    let name = &tunnel.name;
+    let id = tunnel.if_id;
+    let gateway = tunnel.gateway.inside.address;
+    let routes: String = announcement::of(tunnel, When::TunnelWorks)
+        .into_iter()
+        .map(|route| format!("no {}{}", tracked(tunnel, route), static_route(tunnel, route, "")))
+        .collect();
+
     let text = format!(
         "\
 ! {MARK}. For BFD, paste this after {name}.ios.
-! Check with `show bfd neighbors` that the session is up. If it is not, paste {name}.ios again.
+! Check with `show bfd neighbors` that the session is up.
+! If it is not, enter `no ip route static bfd Tunnel{id} {gateway}`, and paste {name}.ios again.
 interface Tunnel{id}
  bfd interval {BFD_INTERVAL_MS} min_rx {BFD_INTERVAL_MS} multiplier {BFD_MULTIPLIER}
  no bfd echo

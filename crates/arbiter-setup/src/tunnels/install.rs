@@ -1,5 +1,6 @@
 //! The script that installs the files of an end. It refuses what would not work, before it changes anything.
 
+use crate::tunnels::conntrack;
 use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::tunnel::Host;
 
@@ -22,6 +23,7 @@ pub(crate) fn file(host: &Host<'_>) -> RenderedFile {
     } else {
         needs_xfrm_interfaces(&interface, host.tunnel.if_id)
     };
+    let conntrack = conntrack::activation(host);
     let text = format!(
         "\
 # {MARK}.
@@ -88,7 +90,7 @@ systemctl --quiet enable strongswan {interface} {interface}-watch
 systemctl restart {interface}
 # The `sysctl` of Ubuntu 22.04 does not accept the `*` in these names.
 /lib/systemd/systemd-sysctl /etc/sysctl.d/90-tunnels.conf
-# Only a restart reads the settings, and it closes all tunnels of this host for a moment.
+{conntrack}# Only a restart reads the settings, and it closes all tunnels of this host for a moment.
 if [ $same = yes ] && systemctl --quiet is-active strongswan; then
     swanctl --load-all --noprompt
     # The tunnel may still be open, with the old connection.

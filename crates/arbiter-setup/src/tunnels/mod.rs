@@ -4,9 +4,11 @@
 //! [`render`] returns texts and has no side effects. `arbiterctl tunnels render` writes them to files. The types of
 //! `arbiter-config` guarantee that no value can change the structure of a file.
 
+mod announcement;
 mod bfd;
 mod bird;
 mod cisco;
+mod conntrack;
 mod file;
 mod install;
 mod link;
@@ -36,6 +38,7 @@ pub fn render(tunnel: &Tunnel, end: End, secret: &Secret) -> Vec<RenderedFile> {
             files.extend(swanctl::files(&host, secret));
             files.extend(linux::files(&host));
             files.extend(nftables::files(&host));
+            files.extend(conntrack::files(&host));
             files.extend(watch::files(&host));
             files
         }

@@ -1,6 +1,6 @@
 //! A tunnel and its two ends.
 
-use arbiter_config::{IkeId, Ipv4Net, SharedTunnel, TunnelConfig, TunnelName};
+use arbiter_config::{IkeId, Ipv4Net, ReturnRoute, SharedTunnel, TunnelConfig, TunnelName};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// An IPsec tunnel between a gateway and its peer.
@@ -20,6 +20,8 @@ pub struct Tunnel {
     pub policy_based: bool,
     /// Set if two gateways share it. Then only their nodes open it.
     pub shared: Option<SharedTunnel>,
+    /// What the peer sends back through it.
+    pub returns: Vec<ReturnRoute>,
 }
 
 /// One end of a tunnel, and the networks behind it.
@@ -82,6 +84,7 @@ impl From<&TunnelConfig> for Tunnel {
         Self {
             name: TunnelName::of(config.shared.as_ref().map_or(config.path.as_str(), |it| &it.connection)),
             shared: config.shared.clone(),
+            returns: config.returns.clone(),
             gateway: Side {
                 public: config.public,
                 private: config.private,

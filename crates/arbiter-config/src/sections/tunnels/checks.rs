@@ -190,7 +190,7 @@ fn routes(found: &mut Found, place: &str, tunnel: &TunnelConfig, policy: &Policy
 
 /// Whether one of the networks has all addresses of another one.
 fn covers(networks: &[Ipv4Net], other: Ipv4Net) -> bool {
-    networks.iter().any(|it| it.contains(other.address) && it.prefix_len() <= other.prefix_len())
+    networks.iter().any(|network| network.covers(other))
 }
 
 /// After a failover, the answers need the other tunnel, too.

@@ -18,4 +18,10 @@ command -v bird >/dev/null || DEBIAN_FRONTEND=noninteractive apt-get -qy -o DPkg
 bird -p -c bird.conf
 install -D -m 644 bird.conf $config
 systemctl --quiet enable --now bird
-birdc configure >/dev/null
+# systemd does not wait until BIRD listens.
+for _ in $(seq 30); do
+    ! birdc configure >/dev/null 2>&1 || exit 0
+    sleep 1
+done
+echo "install-routing.sh: bird.conf is installed, but BIRD does not answer. \`journalctl -u bird\` shows why." >&2
+exit 1

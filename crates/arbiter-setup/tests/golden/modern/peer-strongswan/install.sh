@@ -77,6 +77,9 @@ systemctl --quiet enable strongswan ipsec1 ipsec1-watch
 systemctl restart ipsec1
 # The `sysctl` of Ubuntu 22.04 does not accept the `*` in these names.
 /lib/systemd/systemd-sysctl /etc/sysctl.d/90-tunnels.conf
+# A container can't load the module, and a kernel without it has no stateful firewall.
+modprobe nf_conntrack 2>/dev/null || true
+/lib/systemd/systemd-sysctl /etc/sysctl.d/90-tunnels-conntrack.conf
 # Only a restart reads the settings, and it closes all tunnels of this host for a moment.
 if [ $same = yes ] && systemctl --quiet is-active strongswan; then
     swanctl --load-all --noprompt
