@@ -157,7 +157,7 @@ pub(super) fn summary(found: &Found, file: Option<&Path>) -> String {
         text += &format!("  gateway  {name}: {instance}, {address}, {zone}\n");
     }
     found.address.iter().for_each(|it| text += &format!("  address  {}: all routes move with it\n", it.id));
-    for Route { name, table, destinations, home } in &found.routes {
+    for Route { name, table, destinations, home, .. } in &found.routes {
         let to: Vec<String> = destinations.iter().map(ToString::to_string).collect();
         let home = found.gateways.get(*home).map_or("", |it| it.name.as_str());
         text += &format!("  route    {name}: {} in {table}, first via {home}\n", to.join(", "));
@@ -200,7 +200,21 @@ fn route(found: &Found, route: &Route) -> String {
         [one] => format!("destination = {one}\n"),
         several => format!("destinations = [{}]\n", several.join(", ")),
     };
-    text + &paths(found, route.home)
+    text + &paths(found, route.home) + &subnets(found, route)
+}
+
+/// How to fill in `subnets`, if the site must tell them apart. Reading their networks needs a permission that no node has.
+fn subnets(found: &Found, route: &Route) -> String {
+    let has_one_home = found.routes.iter().all(|other| other.home == route.home);
+    if found.is_nat || has_one_home || route.subnets.is_empty() {
+        return String::new();
+    }
+
+    format!(
+        "# The site must send the answers for these subnets back the same way. For `arbiterctl tunnels render`, add `subnets =` and the output of\n\
+         # aws ec2 describe-subnets --output json --query 'Subnets[].CidrBlock' --subnet-ids {}\n",
+        one_line(&route.subnets.join(" "))
+    )
 }
 
 fn paths(found: &Found, home: usize) -> String {

@@ -71,6 +71,8 @@ pub(super) struct Route {
     pub name: String,
     pub table: String,
     pub destinations: Vec<Destination>,
+    /// The ids of the subnets that are associated with the table.
+    pub subnets: Vec<String>,
     /// The index of the gateway that is preferred.
     pub home: usize,
 }
@@ -222,13 +224,15 @@ None if interfaces.iter().all(|it| it.id != route.interface) => assumed.push(for
     }
     let mut names = Names::default();
     let named = by_home.into_iter().map(|((table, home), destinations)| {
-        let tag = tables.iter().find(|it| it.id == table).and_then(|it| it.name.as_deref());
+        let seen = tables.iter().find(|seen| seen.id == table);
+        let tag = seen.and_then(|seen| seen.name.as_deref());
+        let subnets = seen.map(|seen| seen.subnets.clone()).unwrap_or_default();
         // With several destinations, each is at the end of a route's name.
         let suffix =
             destinations.iter().map(|it| it.to_string().len() + 1).max().filter(|_| destinations.len() > 1);
         let name =
             names.cut_name(tag.unwrap_or(table), table, NAME_CHARS_MAX.saturating_sub(suffix.unwrap_or(0)));
-        Route { name, table: table.to_owned(), destinations, home }
+        Route { name, table: table.to_owned(), destinations, subnets, home }
     });
     let mut routes: Vec<Route> = named.collect();
     routes.sort_by(|a, b| (&a.name, &a.table).cmp(&(&b.name, &b.table)));

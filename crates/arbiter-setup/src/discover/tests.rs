@@ -180,6 +180,21 @@ fn only_the_far_ends_of_the_tunnels_are_missing() {
 }
 
 #[test]
+fn routes_with_different_homes_say_how_to_get_their_subnets() {
+    let mut seen = Seen::reference();
+    seen.tables[1].subnets = vec!["subnet-1".to_owned(), "subnet-2".to_owned()];
+    let found = seen.found(&Wanted::default()).unwrap();
+    let text = cluster_toml(&found);
+    assert!(text.contains("--subnet-ids subnet-1 subnet-2\n"), "{text}");
+    assert_eq!(routes_of(&found).len(), 2);
+
+    seen.tables.remove(0);
+    let gateways = ["i-a1".to_owned(), "i-a2".to_owned()].into();
+    let text = cluster_toml(&seen.found(&Wanted { gateways, ..Wanted::default() }).unwrap());
+    assert!(!text.contains("subnet-1"), "{text}");
+}
+
+#[test]
 fn a_place_for_the_witness_is_one_more_missing_line() {
     let mut seen = Seen::reference();
     seen.instances[2].state = InstanceState::Stopped;
