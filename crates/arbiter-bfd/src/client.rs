@@ -4,8 +4,8 @@ use crate::TELL_EVERY_MS;
 use crate::wire::{START_IT, Wanted, Wire};
 use arbiter_control::clock::Clock;
 use arbiter_core::evidence::Verdict;
-use arbiter_core::ids::ProbeId;
-use arbiter_core::policy::Probe;
+use arbiter_core::ids::{PathId, ProbeId};
+use arbiter_core::policy::{Probe, Subject};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +33,8 @@ struct Sessions {
     probes: BTreeMap<ProbeId, (Probe, ProbeStatus)>,
     /// The speaker has yet to hear of these. Each withdrawal is sent only once, so that none outlives the task that decides on it.
     withdrawn: BTreeSet<ProbeId>,
+    /// Nor has it heard that the lines of these work again.
+    back: BTreeSet<ProbeId>,
 }
 
 /// Gets each probe whose state has changed, with the state before.
@@ -60,6 +62,23 @@ impl Client {
     /// Holds exactly these sessions down, for [`LASTS_MS`](crate::withdrawal::LASTS_MS).
     pub fn withdraw(&self, probes: BTreeSet<ProbeId>) {
         self.sessions().withdrawn = probes;
+        self.changed.notify_one();
+    }
+
+    /// A ping has been answered through a path that was `Down`. Its sessions need not wait for their next packet.
+    pub fn line_is_back(&self, path: &PathId) {
+        let Sessions { probes, withdrawn, back } = &mut *self.sessions();
+        let subject = Subject::Path(path.clone());
+        let ended = probes
+            .values()
+            .filter(|(probe, status)| probe.subject == subject && status.state == Verdict::Down);
+        back.extend(ended.map(|(probe, _)| probe.id.clone()));
+        if back.is_empty() {
+            return;
+        }
+
+        // Each message ends the withdrawals that it does not name.
+        withdrawn.extend(probes.iter().filter(|(_, (_, status))| status.withdrawn).map(|(id, _)| id.clone()));
         self.changed.notify_one();
     }
 
@@ -116,9 +135,13 @@ impl Client {
     fn wanted(&self) -> Vec<Wanted> {
         let mut sessions = self.sessions();
         let withdrawn = std::mem::take(&mut sessions.withdrawn);
-        let wanted =
-            |probe: &Probe| Wanted { probe: probe.clone(), withdrawn: withdrawn.contains(&probe.id) };
-        sessions.probes.values().map(|(probe, _)| wanted(probe)).collect()
+        let back = std::mem::take(&mut sessions.back);
+        let wanted = sessions.probes.values().map(|(probe, _)| Wanted {
+            probe: probe.clone(),
+            withdrawn: withdrawn.contains(&probe.id),
+            line_is_back: back.contains(&probe.id),
+        });
+        wanted.collect()
     }
 
     fn update(

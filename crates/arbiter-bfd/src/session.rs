@@ -68,7 +68,8 @@ pub struct Session {
     polling: bool,
     /// `None` if nothing was heard for the detection time.
     peer: Option<Peer>,
-    has_heard: bool,
+    /// Since when the peer has been heard without a silence, or was before the present one.
+    heard_since: Option<MonoMs>,
     /// The last packet that found the session up. One that only arrives proves no session: the peer may never hear this end.
     last_answer: Option<MonoMs>,
     /// It has been up, and the peer has not switched it off since. So the peer's route depends on it.
@@ -94,7 +95,7 @@ impl Session {
             agreed: slow,
             polling: false,
             peer: None,
-            has_heard: false,
+            heard_since: None,
             last_answer: None,
             is_used: false,
             is_withdrawn: false,
@@ -123,7 +124,9 @@ impl Session {
     /// Takes a packet of this session, and returns the answer to a poll. The answer must be sent at once, and moves no regular packet.
     pub fn receive(&mut self, now: MonoMs, packet: &Packet) -> Option<Packet> {
         let ms = |us: u32| u64::from(us).div_ceil(1_000);
-        self.has_heard = true;
+        if self.peer.is_none() {
+            self.heard_since = Some(now);
+        }
         self.peer = Some(Peer {
             heard: now,
             state: packet.state,
@@ -196,10 +199,20 @@ impl Session {
         } else if let Some(peer) = self.peer.filter(|peer| peer.state == State::Init) {
             // It has waited all the time, and its next packet can take a second.
             self.turn(State::Up, NONE);
-            self.decide(Verdict::Up, now);
+            // The line has worked meanwhile. Otherwise each withdrawal would begin the path's waits anew.
+            self.decide(Verdict::Up, self.since.max(self.heard_since.unwrap_or(now)));
             self.last_answer = Some(peer.heard);
         } else {
             self.turn(State::Down, NONE);
+        }
+    }
+
+    /// The line works again. Without a session, each end sends only one packet a second. But the peer answers a poll at once, so the
+    /// sessions of lines that return together come up together.
+    pub fn hurry(&mut self) {
+        if self.state != State::Up && !self.is_withdrawn {
+            self.polling = true;
+            self.sent = None;
         }
     }
 
@@ -229,7 +242,7 @@ impl Session {
             return None;
         }
         Some(match self.peer {
-            None if !self.has_heard => {
+            None if self.heard_since.is_none() => {
                 "no BFD packet from the peer yet: check that it has a BFD session with this host, and that no firewall drops UDP port 3784"
                     .to_owned()
             }

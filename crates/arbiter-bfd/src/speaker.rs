@@ -68,7 +68,9 @@ pub async fn speak(
     let probes = kept.borrow().clone();
     let mut speaker =
         Speaker { clock, ears, lines, node: None, told, tell_at: MonoMs(0), asked: MonoMs(0), kept };
-    speaker.want(probes.into_iter().map(|probe| Wanted { probe, withdrawn: false }).collect());
+    speaker.want(
+        probes.into_iter().map(|probe| Wanted { probe, withdrawn: false, line_is_back: false }).collect(),
+    );
     // Until the node names them, nobody is told of them.
     speaker.want(Vec::new());
     let mut keeping: JoinSet<()> = folder.map(|folder| kept::follow(folder, to_keep)).into_iter().collect();
@@ -162,7 +164,7 @@ impl Speaker {
     fn want(&mut self, probes: Vec<Wanted>) {
         let now = self.clock.now();
         let mut before = std::mem::take(&mut self.lines);
-        for Wanted { probe, withdrawn } in probes.into_iter().take(MAX_SESSIONS) {
+        for Wanted { probe, withdrawn, line_is_back } in probes.into_iter().take(MAX_SESSIONS) {
             let peer = probe.target;
             let mut line = match before.remove(&peer).filter(|line| line.serves(&probe)) {
                 Some(mut line) => {
@@ -175,6 +177,9 @@ impl Speaker {
                 }
             };
             line.session.set_withdrawn(withdrawn, now);
+            if line_is_back {
+                line.session.hurry();
+            }
             self.lines.insert(peer, line);
         }
         let room = MAX_SESSIONS.saturating_sub(self.lines.len());

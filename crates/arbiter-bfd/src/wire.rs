@@ -25,6 +25,9 @@ pub(super) struct Wanted {
     /// The router is to use another path. The node must say this again and again.
     #[serde(default)]
     pub withdrawn: bool,
+    /// A ping has just been answered through its line.
+    #[serde(default)]
+    pub line_is_back: bool,
 }
 
 pub(super) struct Wire {

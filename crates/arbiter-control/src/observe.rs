@@ -16,6 +16,7 @@ use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId, ResourceId};
 use arbiter_core::majority::{is_majority, majority_of};
 use arbiter_core::plan::Lack;
 use arbiter_core::policy::{Policy, Probe};
+use arbiter_core::probe::read_together;
 use arbiter_core::report::{Carries, Change, Denied, Detour, Parcel, Picture, Report, ReportedProbe};
 use arbiter_core::state::{ClusterState, RULES_VERSION};
 use arbiter_core::time::MonoMs;
@@ -255,7 +256,7 @@ impl Observed {
         };
         let forgotten = planted(Bug::StandsAgainstSuccessor);
         let own = Report {
-            probes: own_probes(&*ports.prober, now),
+            probes: own_probes(self.policy(), &*ports.prober, now),
             ending: self.ending,
             notice: self.notice,
             detour: self.detour.clone(),
@@ -379,8 +380,11 @@ impl Observed {
 }
 
 /// The states of this node's own probes, in the form of its report.
-fn own_probes(prober: &dyn Prober, now: MonoMs) -> BTreeMap<ProbeId, ReportedProbe> {
-    let probes = prober.snapshot().into_iter().map(|(id, status)| {
+fn own_probes(policy: &Policy, prober: &dyn Prober, now: MonoMs) -> BTreeMap<ProbeId, ReportedProbe> {
+    let mut states = prober.snapshot();
+    read_together(policy, &mut states);
+
+    let probes = states.into_iter().map(|(id, status)| {
         let status = status.at(now);
         let reported = ReportedProbe {
             state: status.state,
@@ -392,6 +396,7 @@ fn own_probes(prober: &dyn Prober, now: MonoMs) -> BTreeMap<ProbeId, ReportedPro
             error: status.last_error,
             withdrawn: status.withdrawn,
             line: status.line,
+            trouble_ms: status.trouble_since.map(|since| now.since_ms(since)),
         };
         (id, reported)
     });

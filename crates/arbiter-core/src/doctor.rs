@@ -8,14 +8,11 @@ use crate::health::{Alarm, Code, Urgency};
 use crate::ids::NodeId;
 use crate::majority::majority_of;
 use crate::policy::{Policy, Probe, Role, Target};
-use crate::report::Report;
+use crate::report::{Report, ReportedProbe};
 use crate::route_table::{Source, TableRoute, Tables, routes_to};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-
-/// A usual round trip may take half of the timeout. The other half is a reserve.
-const SHARE_OF_TIMEOUT: u64 = 2;
 
 /// The addresses by which a node reaches the EC2 API.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,11 +62,21 @@ fn is_own(address: IpAddr) -> bool {
     }
 }
 
-/// Finds probes of a node whose round trip takes too much of their longest timeout.
-pub fn judge_probe_rtts(policy: &Policy, node: &str, report: &Report) -> Vec<Alarm> {
+/// Finds probes of a node whose round trip is longer than their longest timeout. `all`: the newest reports of all nodes.
+pub fn judge_probe_rtts<'a>(
+    policy: &Policy,
+    node: &str,
+    report: &Report,
+    all: impl Iterator<Item = &'a Report>,
+) -> Vec<Alarm> {
+    // The probes of any node may pass a full line, and its own alarm says why they are slow.
+    if all.flat_map(|report| report.probes.values()).any(ReportedProbe::finds_line_full) {
+        return Vec::new();
+    }
+
     let judge = |probe: &Probe| {
         let rtt_us = report.probes.get(&probe.id)?.last_rtt_us?;
-        let limit_us = probe.timeout_max_ms.saturating_mul(1_000) / SHARE_OF_TIMEOUT;
+        let limit_us = probe.timeout_max_ms.saturating_mul(1_000);
         let detail = || {
             let limit = format!("timeout_max is {} ms", probe.timeout_max_ms);
             format!("{} from {node} to {} and back; {limit}", ms(rtt_us), probe.target)

@@ -59,6 +59,9 @@ pub struct ProbeFact {
     /// What it has measured. Set since rules version 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<Line>,
+    /// How long ago its path began to lose packets in a row. No rule of `apply` reads this, so the log does not have it.
+    #[serde(skip)]
+    pub trouble_ms: Option<u64>,
 }
 
 /// Why the losses of a probe say nothing about its path.
@@ -74,7 +77,16 @@ pub enum Excuse {
 impl ProbeFact {
     /// A probe that has had an answer.
     pub const fn new(state: Verdict, for_ms: u64) -> Self {
-        Self { state, for_ms, unproven: false, not_up_ms: None, excuse: None, line: None }
+        Self { state, for_ms, unproven: false, not_up_ms: None, excuse: None, line: None, trouble_ms: None }
+    }
+
+    /// Removes what the log does not have. The leader's copy of an entry must equal that of its followers.
+    fn keep_only_logged(&mut self) {
+        self.trouble_ms = None;
+        if let Some(line) = &mut self.line {
+            line.full = false;
+            line.few_answers = false;
+        }
     }
 }
 
@@ -325,6 +337,7 @@ impl Evidence {
         let nodes = self.nodes.iter().map(|(id, facts)| {
             let mut facts = facts.clone();
             facts.probes.retain(|probe, _| probes.contains(probe));
+            facts.probes.values_mut().for_each(ProbeFact::keep_only_logged);
             (*id, facts)
         });
         let instances = self.instances.iter().filter(|(id, _)| relevant.contains(id));

@@ -154,6 +154,12 @@ pub enum Bug {
     BadLineIgnored,
     /// A route leaves a bad line for any path that is `Up`.
     AnyLineIsBetter,
+    /// The counters of a tunnel are not read, so a full line looks bad or dead.
+    LoadIgnored,
+    /// A route leaves a failing path for one that has the same fault.
+    SharedFaultIgnored,
+    /// A gateway does not tell its router that the routes have left its path.
+    AnswersStayBehind,
     /// An empty disk replaces one whose instance is not known to be terminated.
     ReplacedUnterminated,
     /// Routes stay on a gateway whose end is announced.

@@ -82,6 +82,8 @@ const FAULTS: &[(&str, GroupedBy, &[Code])] = &[
     // A link has two ends.
     ("detours", GroupedBy::Cluster, &[Code::DetourUnready]),
     ("way back", GroupedBy::Cluster, &[Code::WayBackBroken]),
+    // The key is that of the second alarm alone, so it stays when the cause is found.
+    ("nothing-returns", GroupedBy::Subject, &[Code::AsymmetricRouting, Code::NothingReturns]),
     ("files", GroupedBy::Cluster, &[Code::PolicyDiffers]),
 ];
 

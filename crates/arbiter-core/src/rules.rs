@@ -41,6 +41,16 @@ rules! {
         "A line is bad when a sequential test shows that it is clearly worse than its limits: the worse it is, the sooner."
     "line.chance-is-no-fault":
         "On a line that loses packets, a BFD session that has just ended says nothing while pings are answered."
+    "probe.late-is-alive":
+        "Each new answer shows that a path works, however late. On a busy line, so does any packet that arrives, for a moment."
+    "probe.session-explains-pings":
+        "A ping that is answered now and then is `Up` while the BFD session of its path lives."
+    "probe.load-explains-session":
+        "A BFD session that ends under the load of its line says nothing while packets arrive."
+    "line.full-is-not-bad":
+        "Loss and delay that a line's own load explains make it full, and not bad."
+    "line.one-try":
+        "A bad line whose trouble ends with its load is good at once, and is only full under that load from then on."
     "probe.timeout-adapts":
         "The timeout of a probe adapts to the round-trip time, within its limits."
     "probe.timeout-warns":
@@ -126,6 +136,10 @@ rules! {
         "While an advisory probe fails, for example one of a host behind the far router, no route returns to its path."
     "choose.leaves-bad-line":
         "A route leaves a bad line for one that is clearly better, unless it has an address, or an operator or a followed cluster holds it."
+    "choose.spares-full-line":
+        "No route leaves a bad line for a full one, and none returns to a full one from a line without a flaw."
+    "choose.shared-fault":
+        "A route does not leave a failing path for one that lost its probes at the same moment, until that one has worked for 1.5 s."
     "choose.probation":
         "A route returns to a line that was bad only after a probation, which doubles each time."
     "choose.unproven-blocks-failback":
@@ -220,7 +234,9 @@ rules! {
     "detour.spares-other-sites":
         "A detour takes no packets for which the gateway or the policy has a more specific route."
     "withdraw.for-a-better-path":
-        "A gateway holds the BFD session of a path down only for a better path whose session is up. So never do all gateways."
+        "A gateway holds the BFD session of a path down only for a path whose session is up, and which is better or has its routes."
+    "withdraw.follows-the-routes":
+        "A path that its routes have left is withdrawn until one returns. A path that works is not withdrawn while a route stays on it."
     "withdraw.needs-a-newer-report":
         "The report of that better path must be fresh, and newer than the fault."
     "detour.no-loop":

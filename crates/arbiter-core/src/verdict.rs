@@ -16,6 +16,13 @@ use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Subject};
 use crate::time::HumanMs;
 
+/// A path is `Down` within this time of its first lost probe, also with the longest default timeout.
+const FAILS_WITHIN_MS: u64 = 1_500;
+
+/// One path can stay `Down` through several blips, while another one returns in between. Trouble that begins later is no shared fault. So
+/// a path that flaps does not keep a route on a dead one.
+const BLIPS_WITHIN_MS: u64 = 3_000;
+
 /// How likely a path is to carry traffic, the worst first. A route that must leave its path takes any that has a better prospect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Prospect {
@@ -55,6 +62,10 @@ pub struct Judgement {
     pub prospect: Prospect,
     /// How good the line of a path is. It says something only if the path is `Up`.
     pub grade: Grade,
+    /// What speaks against a path that is `Up`, although no route leaves it for that.
+    pub caveat: Option<Caveat>,
+    /// How long ago a path that is `Up` began to lose packets in a row, while it does so and for a moment afterwards.
+    pub trouble_ms: Option<u64>,
     /// The minimum time for which it has held.
     pub for_ms: u64,
     /// What each node reports, and how old the report is, for people.
@@ -67,13 +78,22 @@ impl Judgement {
         self.reasons.first().filter(|_| self.grade == Grade::Bad)
     }
 
+    /// Whether this path, which is `Up`, had trouble when the other one failed. Then they may share an uplink, and a move is of no use: this
+    /// one is about to fail, or the other one about to return.
+    pub fn shares_fault_of(&self, failed: &Self) -> bool {
+        let Some(trouble_ms) = self.trouble_ms else { return false };
+        let is_together = trouble_ms <= failed.for_ms.saturating_add(FAILS_WITHIN_MS)
+            && failed.for_ms <= trouble_ms.saturating_add(BLIPS_WITHIN_MS);
+        is_together && failed.prospect == Prospect::Failing && !planted(Bug::SharedFaultIgnored)
+    }
+
     pub(crate) const fn new(prospect: Prospect, for_ms: u64, reasons: Vec<String>) -> Self {
         let verdict = match prospect {
             Prospect::Dead | Prospect::Failing => Verdict::Down,
             Prospect::Unsure | Prospect::Opening | Prospect::Standby => Verdict::Unknown,
             Prospect::Works => Verdict::Up,
         };
-        Self { verdict, prospect, grade: Grade::Good, for_ms, reasons }
+        Self { verdict, prospect, grade: Grade::Good, caveat: None, trouble_ms: None, for_ms, reasons }
     }
 }
 
@@ -302,12 +322,16 @@ pub fn can_be_seen(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> b
 /// The verdict on a path.
 pub fn path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement {
     let mut says = ungraded_path(policy, evidence, path);
-    if says.verdict == Verdict::Up
-        && let Some((grade, why)) = line::flaw(policy, evidence, path)
-    {
+    if says.verdict != Verdict::Up {
+        return says;
+    }
+
+    if let Some((grade, why)) = line::flaw(policy, evidence, path) {
         says.grade = grade;
         says.reasons.insert(0, why);
     }
+    says.caveat = line::caveat(policy, evidence, path);
+    says.trouble_ms = line::trouble_ms(policy, evidence, path);
     says
 }
 
@@ -502,7 +526,7 @@ pub mod line;
 mod undecided;
 
 pub use fresh::{Freshness, freshness};
-pub use line::Grade;
+pub use line::{Caveat, Grade};
 
 pub use undecided::undecided;
 

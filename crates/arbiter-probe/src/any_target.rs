@@ -49,6 +49,12 @@ fn best(parts: &[ProbeStatus]) -> Option<ProbeStatus> {
         line: lines.min_by_key(|it| (it.is_bad(), it.times_bad)).cloned(),
         lost: parts.iter().map(|it| it.lost).min()?,
         doubtful: best.doubtful && with(Verdict::Up).all(|it| it.doubtful),
+        packets: [0, 1].map(|way| parts.iter().map(|part| part.packets[way]).sum()),
+        few_answers_since: parts
+            .iter()
+            .filter_map(|part| part.few_answers_since)
+            .min()
+            .filter(|_| best.state == Verdict::Down),
         last_answer: parts.iter().filter_map(|it| it.last_answer).max(),
         ..best.clone()
     })

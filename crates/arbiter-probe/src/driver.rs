@@ -50,6 +50,7 @@ impl Driver {
             let now = self.shared.clock.now();
             let orders = self.shared.table().due(now);
             self.send(orders, now);
+            self.shared.loads().read_if_due(&mut self.shared.table(), now);
             self.shared.announce();
             self.wait().await;
         }
@@ -96,6 +97,11 @@ impl Driver {
             ProbeOutcome::Failed(ProbeError::Network(error)) => Event::Failed { seq, error },
             ProbeOutcome::Failed(ProbeError::Local(error)) => Event::NotSent { seq, error },
         };
+        if matches!(event, Event::Answered { .. }) {
+            let returning = self.shared.table().path_that_is_down(completed.run);
+            returning.iter().for_each(|path| self.shared.sessions.line_is_back(path));
+        }
+
         let now = self.shared.clock.now();
         let order = self.shared.table().feed(completed.run, now, event);
         self.send(order, now);

@@ -27,6 +27,7 @@ mod forwarding;
 mod icmp;
 mod interfaces;
 mod ipsec;
+mod loads;
 mod outcome;
 mod permission;
 mod prober;

@@ -5,7 +5,7 @@ use crate::driver::Driver;
 use crate::shared::Shared;
 use crate::table::Table;
 use arbiter_control::clock::Clock;
-use arbiter_control::prober::Prober;
+use arbiter_control::prober::{Counted, Prober};
 use arbiter_core::ids::{PathId, ProbeId};
 use arbiter_core::policy::{LineLimits, Probe, ProbeKind};
 use arbiter_core::probe::ProbeStatus;
@@ -63,6 +63,7 @@ impl SocketProber {
             table: Mutex::new(table),
             set_changed: Notify::new(),
             sessions: arbiter_bfd::Client::default(),
+            loads: Mutex::default(),
             transitions: watch::Sender::new(0),
             sent: AtomicU64::new(0),
             in_flight: AtomicUsize::new(0),
@@ -125,6 +126,10 @@ impl Prober for SocketProber {
 
     fn measure(&self, limits: &BTreeMap<PathId, LineLimits>) {
         self.shared.table().measure(limits);
+    }
+
+    fn count(&self, tunnels: BTreeMap<PathId, Counted>) {
+        self.shared.loads().follow(tunnels, &mut self.shared.table(), self.shared.clock.now());
     }
 
     fn withdraw(&self, sessions: BTreeSet<ProbeId>) {

@@ -1,5 +1,6 @@
 //! The state of all probes. The driver changes it, and the prober reads it.
 
+use crate::loads::Loads;
 use crate::table::{Table, log_change};
 use arbiter_control::clock::Clock;
 use arbiter_core::policy::Probe;
@@ -15,6 +16,8 @@ pub(crate) struct Shared {
     pub(crate) set_changed: Notify,
     /// The probes of kind `bfd` have no machine in the table: the speaker has their sessions.
     pub(crate) sessions: arbiter_bfd::Client,
+    /// Lock this before the table.
+    pub(crate) loads: Mutex<Loads>,
     pub(crate) transitions: watch::Sender<u64>,
     pub(crate) sent: AtomicU64,
     pub(crate) in_flight: AtomicUsize,
@@ -30,6 +33,10 @@ impl Shared {
     pub(crate) fn announce(&self) {
         let now = self.table().transitions();
         self.transitions.send_if_modified(|known| std::mem::replace(known, now) != now);
+    }
+
+    pub(crate) fn loads(&self) -> MutexGuard<'_, Loads> {
+        self.loads.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) async fn follow_speaker(self: Arc<Self>) {

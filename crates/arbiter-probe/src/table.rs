@@ -7,8 +7,9 @@ use crate::ipsec::IpsecSpec;
 use crate::tcp::TcpSpec;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{PathId, ProbeId};
+use arbiter_core::line::Counters;
 use arbiter_core::policy::{LineLimits, Probe, ProbeKind};
-use arbiter_core::probe::{Effects, Event, ProbeMachine, ProbeStatus, ProbeTiming};
+use arbiter_core::probe::{Effects, Event, ProbeMachine, ProbeStatus, ProbeTiming, Transmission};
 use arbiter_core::time::{MonoMs, UnixMs};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,6 +17,9 @@ use std::sync::Arc;
 /// The most probes of one node: four times the thousand that it is designed for. Further probes of a policy stay
 /// `Unknown`, with an error.
 pub const MAX_PROBES: usize = 4_096;
+
+/// More bytes than any probe ever sends.
+const OFFSET: u64 = 1 << 62;
 
 /// Identifies one run of one probe. A key is never reused, so a late answer to a replaced probe is ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,18 +56,31 @@ impl Run {
         let status = self.machine.status();
         ProbeStatus { last_answer: status.last_answer.or(self.denied), ..status }
     }
+
+    /// The counters without this probe's own packets. Large probes are sent faster on a line that loses some, and that is no load.
+    fn without_own(&self, counters: Counters) -> Counters {
+        let ProbeKind::Icmp { size_bytes, .. } = self.probe.kind else { return counters };
+        let [sent, received] = self.machine.packets().map(|count| count.saturating_mul(size_bytes.into()));
+        // The offset keeps the result from stopping at zero after an interface was made anew.
+        Counters {
+            sent: counters.sent.saturating_add(OFFSET).saturating_sub(sent),
+            received: counters.received.saturating_add(OFFSET).saturating_sub(received),
+        }
+    }
 }
 
 #[derive(Default)]
 pub(crate) struct Table {
     runs: BTreeMap<RunKey, Run>,
     keys: BTreeMap<ProbeId, RunKey>,
+    /// The runs that measure a path.
+    measuring: Vec<RunKey>,
     /// The next deadline of each run's machine.
     deadlines: BTreeSet<(MonoMs, RunKey)>,
     next_key: u64,
     /// Probes beyond [`MAX_PROBES`].
     refused: BTreeSet<ProbeId>,
-    /// How often a probe has changed its state or its word on the line, or has become doubtful.
+    /// How often a probe has had [news](arbiter_core::probe::News).
     transitions: u64,
     /// The difference between the wall clock and the monotonic clock at the start.
     wall_ahead_ms: u64,
@@ -108,6 +125,46 @@ impl Table {
                 self.deadlines.remove(&(run.machine.next_deadline(), key));
             }
         }
+
+        let measuring = self.runs.iter().filter(|(_, run)| run.probe.measures().is_some());
+        self.measuring = measuring.map(|(key, _)| *key).collect();
+    }
+
+    pub(crate) fn watches_counters(&self) -> bool {
+        self.measuring.iter().filter_map(|key| self.runs.get(key)).any(|run| run.machine.watches_counters())
+    }
+
+    /// Passes the counters of each path's tunnel to the probes that measure it.
+    pub(crate) fn counted(&mut self, totals: &BTreeMap<PathId, Counters>, now: MonoMs) {
+        for key in self.measuring.clone() {
+            self.change(key, |run| {
+                let Some(counters) = run.probe.measures().and_then(|path| totals.get(path)) else { return };
+                let counters = run.without_own(*counters);
+                run.machine.counted(now, counters);
+            });
+        }
+    }
+
+    /// The path that a run measures, if the run is `Down`.
+    pub(crate) fn path_that_is_down(&self, key: RunKey) -> Option<PathId> {
+        let run = self.runs.get(&key).filter(|run| run.machine.state() == Verdict::Down)?;
+        run.probe.measures().cloned()
+    }
+
+    /// Changes a run, and notes its new deadline and its news. `None` if the run has ended.
+    fn change<T>(&mut self, key: RunKey, change: impl FnOnce(&mut Run) -> T) -> Option<T> {
+        let run = self.runs.get_mut(&key)?;
+        let deadline = run.machine.next_deadline();
+        let news = run.machine.news();
+        let result = change(run);
+
+        let next_deadline = run.machine.next_deadline();
+        if next_deadline != deadline {
+            self.deadlines.remove(&(deadline, key));
+            self.deadlines.insert((next_deadline, key));
+        }
+        self.transitions += u64::from(run.machine.news() != news);
+        Some(result)
     }
 
     pub(crate) fn measure(&mut self, limits: &BTreeMap<PathId, LineLimits>) {
@@ -131,32 +188,21 @@ impl Table {
 
     /// Passes an event to one machine, and returns the probe to send, if any. Does nothing if the run has ended.
     pub(crate) fn feed(&mut self, key: RunKey, now: MonoMs, event: Event) -> Option<SendOrder> {
-        let run = self.runs.get_mut(&key)?;
-        let before = run.machine.next_deadline();
-        let (was, was_doubtful) = (run.machine.state(), run.machine.is_doubtful());
-        let was_bad = run.machine.finds_line_bad();
-        let is_local = matches!(&*run.spec, ProbeSpec::Ipsec(_) | ProbeSpec::Forwarding(_));
-        if is_local && matches!(event, Event::Failed { .. }) {
-            run.denied = Some(now);
-        }
-        let Effects { send, changed } = run.machine.handle(now, event);
-        let after = run.machine.next_deadline();
-        if before != after {
-            self.deadlines.remove(&(before, key));
-            self.deadlines.insert((after, key));
-        }
-        if let Some(state) = changed {
-            self.transitions += 1;
-            log_change(&run.probe, was, state, &run.machine.status());
-        } else if run.machine.is_doubtful() && !was_doubtful || run.machine.finds_line_bad() != was_bad {
-            self.transitions += 1;
-        }
-        send.map(|send| SendOrder {
-            run: key,
-            seq: send.seq,
-            listen_ms: send.listen_ms,
-            spec: Arc::clone(&run.spec),
-        })
+        self.change(key, |run| {
+            let is_local = matches!(&*run.spec, ProbeSpec::Ipsec(_) | ProbeSpec::Forwarding(_));
+            if is_local && matches!(event, Event::Failed { .. }) {
+                run.denied = Some(now);
+            }
+
+            let was = run.machine.state();
+            let Effects { send, changed } = run.machine.handle(now, event);
+            if let Some(state) = changed {
+                log_change(&run.probe, was, state, &run.machine.status());
+            }
+
+            let Transmission { seq, listen_ms } = send?;
+            Some(SendOrder { run: key, seq, listen_ms, spec: Arc::clone(&run.spec) })
+        })?
     }
 
     /// The earliest deadline.
@@ -169,7 +215,7 @@ impl Table {
         self.transitions += 1;
     }
 
-    /// How often a probe has changed its state or its word on the line, or has become doubtful.
+    /// How often a probe has had [news](arbiter_core::probe::News).
     pub(crate) fn transitions(&self) -> u64 {
         self.transitions
     }

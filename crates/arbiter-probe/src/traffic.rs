@@ -3,6 +3,7 @@
 use crate::interfaces::Interfaces;
 use crate::strongswan::{Charon, StrongswanError, within};
 use crate::vici::{Element, ViciError, elements, value};
+use arbiter_core::line::Counters;
 use arbiter_core::policy::{Probe, ProbeKind};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -42,6 +43,12 @@ impl Count {
 pub struct Carried {
     pub received: Count,
     pub sent: Count,
+}
+
+impl Carried {
+    pub(crate) const fn bytes(self) -> Counters {
+        Counters { sent: self.sent.bytes, received: self.received.bytes }
+    }
 }
 
 /// What counts the packets of a tunnel. Several paths can have the same.
@@ -175,7 +182,7 @@ fn of_interface(name: &str) -> Option<BTreeMap<Counter, Carried>> {
 }
 
 /// After the name and a colon come eight numbers of what was received, and eight of what was sent: first the bytes, then the packets.
-fn interface_counts(table: &str, name: &str) -> Option<Carried> {
+pub(crate) fn interface_counts(table: &str, name: &str) -> Option<Carried> {
     let of_name = |line: &str| {
         let (found, numbers) = line.split_once(':')?;
         (found.trim() == name).then(|| numbers.split_whitespace().map(|number| number.parse().ok()).collect())

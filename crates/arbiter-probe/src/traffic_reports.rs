@@ -3,9 +3,10 @@
 use crate::{Carried, Interfaces, TrafficMeter, TrafficSource};
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
-use arbiter_control::prober::Prober;
-use arbiter_core::ids::{NodeId, PathId};
+use arbiter_control::prober::{Counted, Prober};
+use arbiter_core::ids::{NodeId, PathId, ProbeId};
 use arbiter_core::policy::{Policy, Probe, ProbeKind, Subject};
+use arbiter_core::probe::ProbeStatus;
 use arbiter_core::report::Carries;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
@@ -26,6 +27,9 @@ const WINDOWS: u32 = 2;
 
 /// The fewest packets in a window that count as traffic. With less, nobody waits for an answer.
 const PACKETS_MIN: u64 = 30;
+
+/// So many packets of a probe can be under way, or be counted between two readings: a burst of a round trip.
+const UNDER_WAY: u64 = 10;
 
 /// The receiver of a large transfer acknowledges at least one of so many packets.
 const PACKETS_PER_ANSWER: u64 = 50;
@@ -49,23 +53,46 @@ pub async fn count(
     let mut tunnels: BTreeMap<TrafficSource, Tunnel> = BTreeMap::new();
     while states.has_changed().is_ok() {
         let policy = Arc::clone(&states.borrow().policy);
-        let counted = by_source(probes_of_own_paths(me, &policy), &Interfaces::read());
+        let interfaces = Interfaces::read();
+        let own_paths = probes_of_own_paths(me, &policy);
+        let mut loads = by_own_interface(&own_paths, &interfaces);
+        let counted = by_source(own_paths, &interfaces);
         tunnels.retain(|source, _| counted.contains_key(source));
-        let (mut traffic, states) = (BTreeMap::new(), prober.snapshot());
+
+        let mut traffic = BTreeMap::new();
         for (source, (paths, probes)) in counted {
             let tunnel = tunnels.entry(source.clone()).or_default();
             let Some(total) = tunnel.meter.read(&source).await else { continue };
-            let mut own = OwnPackets { per_window: probes_per_window(&probes), of_sessions: [0; 2] };
-            for status in probes.iter().filter_map(|probe| states.get(&probe.id)) {
-                own.of_sessions = [0, 1].map(|way| own.of_sessions[way] + status.packets[way]);
+            if let [path] = paths[..] {
+                loads.entry(path.clone()).or_insert(Counted::Totals(total.bytes()));
             }
+            let own = OwnPackets::of(&probes, &prober.snapshot());
             traffic.extend(
                 tunnel.carries(total, own, clock.now()).into_iter().flat_map(|it| booked(&paths, it)),
             );
         }
+
+        prober.count(loads);
         control.report_traffic(traffic);
         sleep(EVERY).await;
     }
+}
+
+/// The paths that have a network interface for themselves. What arrives through a shared one says nothing about one of its tunnels.
+fn by_own_interface(
+    paths: &BTreeMap<&PathId, Vec<&Probe>>,
+    interfaces: &Interfaces,
+) -> BTreeMap<PathId, Counted> {
+    let mut users: BTreeMap<String, Vec<&PathId>> = BTreeMap::new();
+    for (path, probes) in paths {
+        let mut measuring = probes.iter().filter(|probe| probe.measures().is_some());
+        if let Some(name) = measuring.find_map(|probe| interfaces.of(probe)) {
+            users.entry(name).or_default().push(path);
+        }
+    }
+
+    let alone = users.into_iter().filter(|(_, paths)| paths.len() == 1);
+    alone.map(|(name, paths)| (paths[0].clone(), Counted::ByInterface(name))).collect()
 }
 
 /// The paths whose packets each source counts, and all their probes.
@@ -104,24 +131,34 @@ pub(crate) fn probes_of_own_paths(me: NodeId, policy: &Policy) -> BTreeMap<&Path
     own.map(|path| (&path.id, probes(&path.id))).collect()
 }
 
-fn probes_per_window(probes: &[&Probe]) -> u64 {
-    let packets = |probe: &&Probe| match probe.kind {
-        ProbeKind::Icmp { .. } | ProbeKind::Tcp { .. } => {
-            WINDOW_MS / probe.interval_ms.max(1) * probe.targets().count() as u64
-        }
-        // Its own count can be a second old.
-        ProbeKind::Bfd => 2_000 / probe.interval_ms.max(1),
-        ProbeKind::Ipsec { .. } | ProbeKind::Forwarding => 0,
-    };
-    probes.iter().map(packets).sum()
+/// The packets of this node's probes.
+#[derive(Debug, Clone, Copy, Default)]
+struct OwnPackets {
+    /// All that they have sent and received.
+    total: [u64; 2],
+    /// By how many packets this may differ from the tunnel's counters.
+    slack: u64,
 }
 
-/// The packets of this node's probes.
-#[derive(Debug, Clone, Copy)]
-struct OwnPackets {
-    per_window: u64,
-    /// All that BFD sessions have sent and received.
-    of_sessions: [u64; 2],
+impl OwnPackets {
+    fn of(probes: &[&Probe], states: &BTreeMap<ProbeId, ProbeStatus>) -> Self {
+        let mut own = Self::default();
+        for probe in probes.iter().filter(|probe| probe.kind.sends_packets()) {
+            let [sent, received] = states.get(&probe.id).map_or([0; 2], |status| status.packets);
+            let per_second = 1_000 / probe.interval_ms.max(1);
+            match probe.kind {
+                // The speaker's count can be a second old, and it sends a third more than its interval says.
+                ProbeKind::Bfd => own.slack += 2 * per_second,
+                // After the answer, it completes the handshake and resets the connection.
+                ProbeKind::Tcp { .. } => own.total[0] += 2 * received,
+                _ => {}
+            }
+            own.total[0] += sent;
+            own.total[1] += received;
+            own.slack += UNDER_WAY;
+        }
+        own
+    }
 }
 
 impl Tunnel {
@@ -134,6 +171,7 @@ impl Tunnel {
             received: rate(total.received.bytes, old.received.bytes),
             sent: rate(total.sent.bytes, old.sent.bytes),
             unanswered: self.answers.are_missing(total, own, now),
+            receives: self.answers.receives,
             received_total: total.received.bytes,
             sent_total: total.sent.bytes,
         })
@@ -144,27 +182,30 @@ impl Tunnel {
 #[derive(Debug, Default)]
 struct Answers {
     /// The start of the window, and the counters then.
-    window: Option<(MonoMs, Carried, [u64; 2])>,
+    window: Option<(MonoMs, Carried, OwnPackets)>,
     /// The windows in a row without answers.
     missing: u32,
+    /// In the last window, traffic has arrived.
+    receives: bool,
 }
 
 impl Answers {
     fn are_missing(&mut self, total: Carried, own: OwnPackets, now: MonoMs) -> bool {
-        let (began, old, of_sessions) = *self.window.get_or_insert((now, total, own.of_sessions));
-        let ms = now.since_ms(began);
-        if ms >= WINDOW_MS {
-            // A probe and its answer are one packet each. Their number varies by some hundredths.
-            let of_probes = own.per_window.saturating_mul(ms) / WINDOW_MS * 102 / 100 + 2;
-            let traffic = |new: u64, old: u64, way: usize| {
-                new.saturating_sub(old)
-                    .saturating_sub(of_probes + own.of_sessions[way].saturating_sub(of_sessions[way]))
-            };
-            let sent = traffic(total.sent.packets, old.sent.packets, 0);
-            let received = traffic(total.received.packets, old.received.packets, 1);
+        let (began, old, old_own) = *self.window.get_or_insert((now, total, own));
+        if now.since_ms(began) >= WINDOW_MS {
+            let all = [
+                total.sent.packets.saturating_sub(old.sent.packets),
+                total.received.packets.saturating_sub(old.received.packets),
+            ];
+            let [sent, received] = [0, 1].map(|way| {
+                let of_probes = own.total[way].saturating_sub(old_own.total[way]);
+                all[way].saturating_sub(of_probes + own.slack)
+            });
+
             let silent = sent >= PACKETS_MIN.saturating_add(received.saturating_mul(PACKETS_PER_ANSWER));
             self.missing = if silent { self.missing.saturating_add(1) } else { 0 };
-            self.window = Some((now, total, own.of_sessions));
+            self.receives = received >= PACKETS_MIN;
+            self.window = Some((now, total, own));
         }
         self.missing >= WINDOWS
     }
@@ -181,7 +222,7 @@ mod tests {
         Carried { received: count(received), sent: count(sent) }
     }
 
-    const PINGS: OwnPackets = OwnPackets { per_window: 600, of_sessions: [0; 2] };
+    const PINGS: OwnPackets = OwnPackets { total: [0; 2], slack: 20 };
 
     #[test]
     fn an_interface_of_several_paths_is_booked_on_none_and_has_the_probes_of_all() {
@@ -194,7 +235,9 @@ mod tests {
         }
         let counted = by_source(probes_of_own_paths(NodeId(1), &policy), &Interfaces::read());
         let (paths, probes) = &counted[&TrafficSource::Interface("wg0".to_owned())];
-        assert_eq!(probes_per_window(probes), 2 * PINGS.per_window);
+        assert_eq!(probes.len(), 2);
+        let own_paths = probes_of_own_paths(NodeId(1), &policy);
+        assert_eq!(by_own_interface(&own_paths, &Interfaces::read()), BTreeMap::new());
         let carries = Carries { sent: 7, ..Carries::default() };
         assert_eq!(booked(paths, carries), []);
         assert_eq!(booked(paths, Carries { unanswered: true, ..carries }).len(), 2);
@@ -213,7 +256,7 @@ mod tests {
         let judged = |received: u64, sent: u64| {
             let mut answers = Answers::default();
             let each = |minute: u64| {
-                let own = OwnPackets { of_sessions: [minute * 1_600, minute * 1_300], ..PINGS };
+                let own = OwnPackets { total: [minute * (600 + 1_600), minute * (600 + 1_300)], ..PINGS };
                 answers.are_missing(
                     after(minute * (received + 1_300), minute * (sent + 1_600)),
                     own,

@@ -75,6 +75,7 @@ fn write_report(report: &Report) -> v1::Report {
         withdrawn: probe.withdrawn,
         line: probe.line.as_ref().map(write_line),
         answered_age_ms: probe.answered_age_ms,
+        trouble_ms: probe.trouble_ms,
     };
     v1::Report {
         node: report.node.0,
@@ -113,7 +114,7 @@ fn write_report(report: &Report) -> v1::Report {
 }
 
 fn write_line(line: &Line) -> v1::MeasuredLine {
-    let Line { loss_permille, round_trip_us, lossy, slow, times_bad, good_for_s, ref losses } = *line;
+    let Line { loss_permille, round_trip_us, lossy, slow, times_bad, good_for_s, ref losses, .. } = *line;
     v1::MeasuredLine {
         loss_permille,
         round_trip_us,
@@ -124,28 +125,32 @@ fn write_line(line: &Line) -> v1::MeasuredLine {
         good_for_s,
         probes: losses.as_ref().map(|it| it.probes.into()),
         lost: losses.iter().flat_map(|it| &it.lost).map(|it| u32::from(*it)).collect(),
+        full: line.full,
+        few_answers: line.few_answers,
     }
 }
 
 /// Losses beyond the bounds of this version count as unknown. A part of them would make the line look better.
 fn read_line(line: &v1::MeasuredLine) -> Line {
-    let v1::MeasuredLine { loss_permille, round_trip_us, slow, times_bad, good_for_s, .. } = *line;
+    let v1::MeasuredLine {
+        loss_permille, round_trip_us, slow, times_bad, good_for_s, full, few_answers, ..
+    } = *line;
     let losses = line.probes.filter(|_| line.lost.len() <= LOSSES_KEPT).and_then(|probes| {
         let lost = line.lost.iter().map(|it| u16::try_from(*it).ok()).collect::<Option<_>>()?;
         Some(Losses { probes: probes.try_into().ok()?, lost })
     });
     let lossy = line.lossy_for_ms.map(|for_ms| Spell { for_ms, probes: line.lossy_probes });
-    Line { loss_permille, round_trip_us, lossy, slow, times_bad, good_for_s, losses }
+    Line { loss_permille, round_trip_us, lossy, slow, times_bad, good_for_s, losses, full, few_answers }
 }
 
 fn write_traffic((path, carries): (&PathId, &Carries)) -> v1::PathTraffic {
-    let Carries { received, sent, unanswered, .. } = *carries;
-    v1::PathTraffic { path: path.0.clone(), received, sent, unanswered }
+    let Carries { received, sent, unanswered, receives, .. } = *carries;
+    v1::PathTraffic { path: path.0.clone(), received, sent, unanswered, receives }
 }
 
 fn read_traffic(traffic: v1::PathTraffic) -> (PathId, Carries) {
-    let v1::PathTraffic { path, received, sent, unanswered } = traffic;
-    (PathId(path), Carries { received, sent, unanswered, ..Carries::default() })
+    let v1::PathTraffic { path, received, sent, unanswered, receives } = traffic;
+    (PathId(path), Carries { received, sent, unanswered, receives, ..Carries::default() })
 }
 
 fn write_heard(heard: &Heard) -> v1::Heard {
@@ -205,6 +210,7 @@ fn read_report(report: v1::Report) -> Result<Report, BadParcel> {
             error: probe.error,
             withdrawn: probe.withdrawn,
             line: probe.line.as_ref().map(read_line),
+            trouble_ms: probe.trouble_ms,
         };
         (ProbeId(probe.id), read)
     };
@@ -316,7 +322,10 @@ mod tests {
                 times_bad: 2,
                 good_for_s: 3,
                 losses: Some(Losses { probes: 300, lost: vec![7, 2] }),
+                full: true,
+                few_answers: true,
             }),
+            trouble_ms: Some(130),
             state: Verdict::Down,
             for_ms: 77,
             last_rtt_us: Some(1_234),
@@ -329,7 +338,8 @@ mod tests {
         let followed = FollowedRoute { path: "tunnel-1".into(), epoch: Epoch(7), index: LogIndex(9) };
         let routes = BTreeMap::from([("private-1".into(), followed)]);
         let heard = Heard { cluster: "cloud".into(), from: "witness".to_owned(), age_ms: 20, routes };
-        let carries = Carries { received: 70, sent: 80, unanswered: true, ..Carries::default() };
+        let carries =
+            Carries { received: 70, sent: 80, unanswered: true, receives: true, ..Carries::default() };
         let report = Report {
             node: NodeId(2),
             boot: 9,

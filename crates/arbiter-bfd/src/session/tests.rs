@@ -333,3 +333,21 @@ fn packets_that_no_peer_sends_are_refused() {
         assert!(read.is_err_and(|said| said.contains(why)), "{why}: {read:?}");
     }
 }
+
+#[test]
+fn a_session_whose_line_is_back_comes_up_within_two_round_trips() {
+    for silent_ms in (500..1_500).step_by(100) {
+        let mut line = Line::up(USUAL, USUAL);
+        line.cut = [true; 2];
+        line.run(silent_ms);
+        assert_eq!(line.verdicts(), [Down, Down]);
+
+        line.cut = [false; 2];
+        line.ends[0].hurry();
+        line.run(4 * DELAY_MS);
+        assert_eq!(line.verdicts(), [Up, Up], "after {silent_ms} ms");
+        line.run(5_000);
+        line.cut = [true; 2];
+        assert!(line.until_down(1) <= 300, "it is fast again");
+    }
+}

@@ -219,7 +219,8 @@ impl Arbiter {
         let policy = Arc::clone(&observed.state.policy);
         let mut own: Vec<_> = doctor::judge_zones(&policy, &observed.view.voters).into_iter().collect();
         for report in observed.picture.reports().filter(|report| observed.hears(report.node, now)) {
-            own.extend(doctor::judge_probe_rtts(&policy, &policy.node_name(report.node), report));
+            let node = policy.node_name(report.node);
+            own.extend(doctor::judge_probe_rtts(&policy, &node, report, observed.picture.reports()));
         }
         let me = observed.settings.me;
         if let Some((_, of_me)) = found.iter().find(|(node, _)| *node == me)

@@ -60,10 +60,20 @@ pub mod examiner {
 /// The interface of the control loop to the probes.
 pub mod prober {
     use arbiter_core::ids::{PathId, ProbeId};
+    use arbiter_core::line::Counters;
     use arbiter_core::policy::{LineLimits, Probe};
     use arbiter_core::probe::ProbeStatus;
     use std::collections::{BTreeMap, BTreeSet};
     use tokio::sync::watch;
+
+    /// How the load of a path's tunnel is known.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub enum Counted {
+        /// This network interface carries nothing else. Its counters can be read at any time.
+        ByInterface(String),
+        /// It has carried this much until now.
+        Totals(Counters),
+    }
 
     /// Sends probes and keeps their states.
     pub trait Prober: Send + Sync + 'static {
@@ -72,6 +82,9 @@ pub mod prober {
 
         /// Lets these probes measure the lines of their paths. A prober that only finds out whether targets answer has nothing to do.
         fn measure(&self, _limits: &BTreeMap<PathId, LineLimits>) {}
+
+        /// Tells the measuring probes the load of their lines. A prober that knows it by itself has nothing to do.
+        fn count(&self, _tunnels: BTreeMap<PathId, Counted>) {}
 
         /// A counter that changes at each transition of any probe.
         fn transitions(&self) -> watch::Receiver<u64>;

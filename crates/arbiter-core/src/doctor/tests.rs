@@ -67,15 +67,25 @@ fn report(rtt_us: u64) -> Report {
 }
 
 #[test]
-fn a_round_trip_may_take_half_of_the_longest_timeout() {
-    assert_eq!(judge_probe_rtts(&policy(), "strongswan-1", &report(250_000)), []);
-    let found = judge_probe_rtts(&policy(), "strongswan-1", &report(250_900));
+fn a_round_trip_may_take_the_longest_timeout_or_pass_a_full_line() {
+    let judged = |rtt_us, other: &Report| {
+        judge_probe_rtts(&policy(), "strongswan-1", &report(rtt_us), std::iter::once(other))
+    };
+    let mut other = report(1_000);
+    assert_eq!([judged(280_000, &other), judged(500_000, &other)], [[], []]);
+
+    let found = judged(500_900, &other);
     assert_eq!(found.len(), 1, "{found:?}");
     assert_eq!((found[0].code, found[0].subject.as_str()), (Code::RttHigh, "inner-1"));
     assert_eq!(
         found[0].detail,
-        "250.9 ms from strongswan-1 to 169.254.100.1 and back; timeout_max is 500 ms"
+        "500.9 ms from strongswan-1 to 169.254.100.1 and back; timeout_max is 500 ms"
     );
+
+    for probe in other.probes.values_mut() {
+        probe.line = Some(crate::line::Line { full: true, ..Default::default() });
+    }
+    assert_eq!(judged(900_000, &other), []);
 }
 
 #[test]

@@ -63,18 +63,30 @@ codes! {
     /// The probes come back, so the tunnel works, and no route moves. `swanctl --list-sas` on the gateway shows the selectors and the bytes
     /// in both directions. If the hosts only send, for example logs over UDP, all is well.
     NothingReturns = "nothing-returns", Warning, "packets are sent through a tunnel, and nothing comes back",
-        "on the far router, check the route back to the VPC, the firewall, and the traffic selectors of the tunnel";
+        "on the far router, check the route back to each subnet, the firewall, and the traffic selectors of the tunnel";
     /// The path is `Up`, and clearly worse than `max_loss` or `max_round_trip`. Its routes leave it if another path is clearly better.
     /// [bad-lines.md](bad-lines.md) has the rules, and says how to recognise a router that limits its answers to pings.
     BadLine = "bad-line", Warning, "a line loses packets, or is slow",
-        "ask the line's provider, and check whether the line is full. If only pings are lost, let the router answer 50 a second";
+        "ask the line's provider. If only pings are lost, let the router answer 50 a second";
+    /// The tunnel's own traffic delays or drops packets. No route leaves for that, because the load would move with it.
+    /// [bad-lines.md](bad-lines.md#full-lines) has the rules.
+    LineFull = "line-full", Info, "the line is full",
+        "nothing, if a transfer runs. Otherwise limit the senders, or get a faster line";
+    /// The path stays `Up`, because its BFD session lives. But nothing measures its loss, so its routes would not leave a bad line.
+    PingsLimited = "pings-limited", Warning, "a router answers few pings, but its BFD session lives",
+        "let the router answer 50 pings a second. If it does, the line loses large packets: ask its provider";
+    /// Packets leave through one tunnel, and nothing but answers to probes returns through it. Another tunnel to the same site receives
+    /// packets. A stateful firewall drops such answers. If the hosts only send, for example logs over UDP, all is well.
+    AsymmetricRouting = "asymmetric-routing", Warning, "the site's answers seem to return through another tunnel",
+        "give the site a return route for each subnet: add `subnets` to the routes, and install the files of `arbiterctl tunnels render`";
     /// The path of the route is `Up`, and a [probe of the route](way-back.md#check-the-whole-way) gets no answer. No move would help. If only the
     /// probed host is dead, other packets still pass: give the probe several `targets`.
     WayBackBroken = "way-back-broken", Warning, "the way back is broken: the path is Up, and nothing returns to the subnet",
         "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up";
-    /// The gateway holds its [BFD session](bfd.md#what-a-gateway-tells-its-router) down, because it is drained or does not carry traffic.
+    /// The gateway holds its [BFD session](bfd.md#what-a-gateway-tells-its-router) down, because its routes use another path, or it is
+    /// drained or does not carry traffic.
     Withdrawn = "withdrawn", Info, "the site's router is told to use another path",
-        "nothing: it ends as soon as the path is good and is not drained, or no other path is better";
+        "nothing: it ends when a route returns to the path, or no other path works";
     /// The alarm names the destinations and the other gateway. It ends when no route points at the gateway any more. If it stays, another
     /// alarm says why the routes don't move. [detour.md](detour.md) describes detours.
     Detour = "detour", Warning, "a gateway sends its packets through another gateway: traffic flows",
@@ -415,8 +427,9 @@ codes! {
     ZoneMajority = "zone-majority", Warning,
         "one zone has a majority of the voters: if it fails, all failover stops",
         "spread the nodes over three zones";
-    /// `RTT` in `arbiterctl probes` shows the round trips.
-    RttHigh = "rtt-high", Warning, "a probe's round trip takes more than half of timeout_max",
+    /// `RTT` in `arbiterctl probes` shows the round trips. Late answers count, but each one starts a burst of probes. A full line raises no
+    /// such alarm.
+    RttHigh = "rtt-high", Warning, "a probe's round trip takes longer than timeout_max",
         "find the cause on the network path. If the time is normal there, raise `timeout_max` in the policy";
     /// The alarm names a connection. [tunnels.md](tunnels.md#reauthentication) has the settings. The
     /// other end can interrupt the tunnel too, which is not visible here. Only nodes with a probe of kind `ipsec` check this.

@@ -8,7 +8,7 @@ pub const LOSSES_KEPT: usize = 128;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Line {
-    /// The loss there and back among the newest 256 probes, in thousandths. If the line has turned lossy within these, since then.
+    /// The loss there and back among the newest 256 probes, in thousandths. If the line has turned lossy or full within these, since then.
     /// A late answer is no loss.
     pub loss_permille: u32,
     /// The smoothed round trip in microseconds, rounded to two digits.
@@ -26,6 +26,12 @@ pub struct Line {
     /// Reports have this only while some line is bad.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub losses: Option<Losses>,
+    /// Its own load delays packets, or drops them. No rule of `apply` reads this, so the log does not have it.
+    #[serde(skip)]
+    pub full: bool,
+    /// Few pings are answered, but the BFD session lives. The log does not have this either.
+    #[serde(skip)]
+    pub few_answers: bool,
 }
 
 impl Line {

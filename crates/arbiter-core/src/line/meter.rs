@@ -1,16 +1,23 @@
 //! Measures a line by the answers to one probe. A probe is lost if a later one is answered first, so no timeout has a part in this.
 
 use super::facts::{LOSSES_KEPT, Line, Losses, Spell};
+use super::load::Counters;
 use super::sequential::SequentialTest;
+use super::strain::Strain;
+use crate::planted::{Bug, planted};
 use crate::policy::LineLimits;
 use crate::time::MonoMs;
 use std::collections::VecDeque;
+use std::ops::Range;
 
 /// Of the losses in a row, so many count. A longer gap is one short interruption, and says little about the next packets.
 const IN_A_ROW_MAX: u64 = 4;
 
 /// The loss that is shown is that of so many probes: 26 s with the defaults.
 const SHOWN_PROBES: u64 = 256;
+
+/// On a line that has just filled, it is that of at least so many. Fewer would make one loss look like many.
+const FEWEST_SHOWN: u64 = 16;
 
 /// Losses are remembered for so many probes. At the lowest limit, they have enough losses to compare two lines.
 const PROBES_KEPT: u16 = 4_096;
@@ -30,6 +37,9 @@ const FALSE_DOWN: f64 = 1e-9;
 
 /// Enough for a line that loses half of its packets. One that loses more may count as dead.
 const LOST_FOR_DOWN_MAX: u32 = 30;
+
+/// A busy line on which nothing has arrived for this long is silent. A BFD session alone has three packets in this time.
+const SILENT_MS: u64 = 150;
 
 #[derive(Debug, Clone)]
 pub struct Meter {
@@ -51,6 +61,11 @@ pub struct Meter {
     answered: MonoMs,
     times_bad: u32,
     last_bad: MonoMs,
+    /// The end of the bad spell before the present one.
+    bad_before: MonoMs,
+    strain: Strain,
+    /// The count at which the line was last seen not to be full.
+    filled_from: u64,
 }
 
 impl Meter {
@@ -70,6 +85,9 @@ impl Meter {
             answered: MonoMs(0),
             times_bad: 0,
             last_bad: MonoMs(0),
+            bad_before: MonoMs(0),
+            strain: Strain::default(),
+            filled_from: 0,
         }
     }
 
@@ -117,21 +135,98 @@ impl Meter {
         if self.loss.as_ref().is_none_or(SequentialTest::is_clear) {
             self.clear = (now, self.counted);
         }
-        (seq - gap.min(IN_A_ROW_MAX)..=seq).for_each(|it| self.count(it, it < seq));
-        let smoothed = |mean: u64| mean.saturating_mul(7).saturating_add(round_trip_us) / 8;
-        self.round_trip_us = Some(self.round_trip_us.map_or(round_trip_us, smoothed));
-        self.slowness
-            .note(self.limits.max_round_trip_ms.is_some_and(|ms| round_trip_us.div_ceil(1_000) > ms));
-        if self.is_bad() {
-            (self.times_bad, self.last_bad) = (self.times_bad.saturating_add(u32::from(!was_bad)), now);
+        if !self.is_full() {
+            self.filled_from = self.counted;
+        }
+
+        if self.test(now, seq - gap.min(IN_A_ROW_MAX)..seq, round_trip_us) {
+            self.acquit();
+        } else {
+            self.count_spells(now, was_bad);
+        }
+    }
+
+    /// Takes the probes that were lost, and the answer after them. Returns whether they show that a bad line was only full.
+    fn test(&mut self, now: MonoMs, lost: Range<u64>, round_trip_us: u64) -> bool {
+        let smoothed_us = self
+            .round_trip_us
+            .map_or(round_trip_us, |mean_us| mean_us.saturating_mul(7).saturating_add(round_trip_us) / 8);
+        self.round_trip_us = Some(smoothed_us);
+        let explained = self.strain.answered(now, smoothed_us);
+
+        let is_slow = self.limits.max_round_trip_ms.is_some_and(|ms| round_trip_us.div_ceil(1_000) > ms);
+        if !(is_slow && explained.delay) {
+            self.slowness.note(is_slow);
+        }
+
+        // A line that is bad already does not get better by its load.
+        let is_tested = !explained.loss || self.is_lossy();
+        let mut was_only_full = false;
+        for seq in lost.start..=lost.end {
+            let is_lost = lost.contains(&seq);
+            self.count(seq, is_lost);
+            if let Some(test) = self.loss.as_mut().filter(|_| is_tested || !is_lost) {
+                test.note(is_lost);
+            }
+            was_only_full |= self.strain.probed(now, is_lost || is_slow);
+        }
+        was_only_full
+    }
+
+    fn count_spells(&mut self, now: MonoMs, was_bad: bool) {
+        let is_bad = self.is_bad();
+        if is_bad != was_bad {
+            self.strain.judged(now, is_bad);
+        }
+        if is_bad && !was_bad {
+            self.times_bad = self.times_bad.saturating_add(1);
+            self.bad_before = self.last_bad;
+        }
+
+        if is_bad {
+            self.last_bad = now;
         } else if now.since_ms(self.last_bad) >= FORGIVEN_AFTER_MS {
             self.times_bad = 0;
         }
     }
 
+    /// Takes back the present bad spell. So there is no probation, and the routes return at once.
+    fn acquit(&mut self) {
+        self.loss = self.limits.max_loss_permille.map(SequentialTest::new);
+        self.slowness = SequentialTest::new(SLOW_PERMILLE);
+        self.times_bad = self.times_bad.saturating_sub(1);
+        self.last_bad = self.bad_before;
+    }
+
+    /// Takes the counters of the line's tunnel, without the bytes of this probe.
+    pub fn counted(&mut self, now: MonoMs, counters: Counters) {
+        if !planted(Bug::LoadIgnored) {
+            self.strain.load.read(now, counters);
+        }
+    }
+
+    /// Whether the line carries enough to have a queue.
+    pub fn is_busy(&self, now: MonoMs) -> bool {
+        self.strain.load.rates(now).is_busy()
+    }
+
+    /// Whether the line is busy, and a packet has arrived after this time.
+    pub fn is_alive_since(&self, since: MonoMs, now: MonoMs) -> bool {
+        self.is_busy(now) && self.strain.load.has_arrival_since(since)
+    }
+
+    /// Whether its load may hold packets up, while others arrive.
+    pub fn is_congested(&self, now: MonoMs) -> bool {
+        self.strain.is_congested(now) && self.strain.load.silent_ms() < SILENT_MS
+    }
+
+    /// As of the last answer.
+    pub fn is_full(&self) -> bool {
+        self.strain.is_full(self.answered) && !self.is_bad()
+    }
+
     fn count(&mut self, seq: u64, is_lost: bool) {
         self.counted += 1;
-        self.loss.iter_mut().for_each(|test| test.note(is_lost));
         self.lost.extend(is_lost.then_some((self.counted, seq)));
         self.kept_from = self.kept_from.max(self.counted.saturating_sub(PROBES_KEPT.into()));
         let is_full = self.lost.len() > LOSSES_KEPT;
@@ -156,14 +251,21 @@ impl Meter {
         self.is_lossy() || self.slowness.is_proved()
     }
 
-    /// Whether probes should be sent more often, so that the test of the loss ends sooner.
+    /// Whether probes should be sent more often, so that a test ends sooner.
     pub fn wants_more_probes(&self) -> bool {
         self.loss.as_ref().is_some_and(SequentialTest::is_suspicious)
+            || self.strain.tests_relief(self.answered)
     }
 
     fn loss_permille(&self) -> u32 {
-        let since = if self.is_lossy() { self.clear.1.max(self.kept_from) } else { self.kept_from };
-        let since = since.max(self.counted.saturating_sub(SHOWN_PROBES));
+        let began = if self.is_lossy() {
+            self.clear.1
+        } else if self.is_full() {
+            self.filled_from.min(self.counted.saturating_sub(FEWEST_SHOWN))
+        } else {
+            0
+        };
+        let since = began.max(self.kept_from).max(self.counted.saturating_sub(SHOWN_PROBES));
         let lost = self.lost.len() - self.lost.partition_point(|(count, _)| *count <= since);
         u32::try_from(lost as u64 * 1_000 / (self.counted - since).max(1)).unwrap_or(1_000)
     }
@@ -199,6 +301,8 @@ impl Meter {
                 probes: since(self.kept_from),
                 lost: self.lost.iter().map(|(count, _)| since(*count)).collect(),
             }),
+            full: self.is_full(),
+            few_answers: false,
         })
     }
 }

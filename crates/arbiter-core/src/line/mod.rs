@@ -2,13 +2,20 @@
 //!
 //! A [`Meter`] gets the answers to one probe, and tests them against the limits of the path. Its result is a [`Line`], which goes into
 //! reports and evidence. [`crate::verdict::line`] compares the lines of two paths.
+//!
+//! The meter also gets the [`Counters`] of the tunnel. Loss and delay that the line's own load explains make it full, and not bad.
 
 mod facts;
+mod load;
 mod meter;
 mod sequential;
+mod strain;
 
+#[cfg(test)]
+mod load_tests;
 #[cfg(test)]
 mod tests;
 
 pub use facts::{LOSSES_KEPT, Line, Losses, Spell};
+pub use load::Counters;
 pub use meter::Meter;

@@ -4,11 +4,12 @@ use super::{Plan, Situation};
 use crate::command::Mode;
 use crate::evidence::{ScheduledEvent, Verdict};
 use crate::health::{Alarm, Code};
-use crate::ids::NodeId;
+use crate::ids::{NodeId, PathId};
 use crate::majority::majority_of;
 use crate::policy::{Gateway, Policy};
 use crate::time::HumanMs;
-use crate::verdict;
+use crate::verdict::{self, Caveat};
+use crate::words::{percent, round_trip};
 
 /// A drain without an end raises an alarm after an hour. An upgrade or a new kernel takes less.
 const DRAIN_LASTS_MS: u64 = 3_600_000;
@@ -40,6 +41,20 @@ fn instance_alarms(situation: &Situation<'_>, policy: &Policy, gateway: &Gateway
         plan.alarms.push(Alarm::interface_detached(gateway));
     }
     plan.alarms.extend(facts.event.as_ref().map(|event| scheduled(policy, gateway, event)));
+}
+
+fn of_caveat(situation: &Situation<'_>, path: &PathId, caveat: Caveat) -> Option<Alarm> {
+    let policy = &situation.state.policy;
+    let line = verdict::line::measured(policy, situation.evidence, policy.path(path)?)?;
+    let loss = percent(line.loss_permille);
+    Some(match caveat {
+        Caveat::Full => {
+            let detail =
+                format!("it loses {loss}, and a round trip takes {}", round_trip(line.round_trip_us));
+            Alarm::new(Code::LineFull, path, detail)
+        }
+        Caveat::FewAnswers => Alarm::new(Code::PingsLimited, path, format!("{loss} of the pings are lost")),
+    })
 }
 
 pub(super) fn standing_alarms(situation: &Situation<'_>, policy: &Policy, plan: &mut Plan) {
@@ -93,6 +108,7 @@ pub(super) fn standing_alarms(situation: &Situation<'_>, policy: &Policy, plan: 
         if let Some(why) = judgement.why_bad() {
             plan.alarms.push(Alarm::new(Code::BadLine, id, why));
         }
+        plan.alarms.extend(judgement.caveat.and_then(|caveat| of_caveat(situation, id, caveat)));
     }
     for gateway in &policy.gateways {
         let Some(judgement) = plan.gateways.get(&gateway.id).filter(|it| it.verdict == Verdict::Up) else {

@@ -9,7 +9,7 @@ use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Path, Route};
 use crate::time::HumanMs;
-use crate::verdict::{self, Judgement, Prospect};
+use crate::verdict::{self, Grade, Judgement, Prospect};
 use std::cmp::Reverse;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,6 +38,12 @@ impl Candidate<'_> {
     /// Whether a route may come here although nothing forces it to.
     fn is_open(&self) -> bool {
         self.judgement.prospect.can_take() && !self.blocked && !self.drained
+    }
+
+    /// Whether a route has nothing to gain by leaving it.
+    fn is_flawless(&self) -> bool {
+        let Judgement { verdict, grade, caveat, .. } = self.judgement;
+        *verdict == Verdict::Up && *grade != Grade::Bad && caveat.is_none()
     }
 }
 
@@ -83,8 +89,9 @@ impl<'a> Chooser<'a> {
         let allowed =
             self.options.iter().filter(|it| may_use(self.situation, self.plan, self.route, it.path).is_ok());
         allowed.filter(|it| suits(it)).min_by_key(|it| {
-            let Judgement { prospect, grade, .. } = it.judgement;
-            (Reverse(prospect), it.blocked, it.drained, Some(&it.path.id) != asked, Reverse(grade), it.rank)
+            let Judgement { prospect, grade, caveat, .. } = it.judgement;
+            let line = (Reverse(grade), caveat);
+            (Reverse(prospect), it.blocked, it.drained, Some(&it.path.id) != asked, line, it.rank)
         })
     }
 
@@ -125,7 +132,7 @@ impl<'a> Chooser<'a> {
     }
 
     /// A route leaves a path for any with a better prospect: a `Down` one at once, an `Unknown` one after `unknown_grace`. No wait, drain or
-    /// earlier failure delays this: the second failover must be as fast as the first.
+    /// earlier failure delays this: the second failover must be as fast as the first. Only a path with the same fault is no refuge.
     fn leave(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         let Situation { state, evidence, .. } = *self.situation;
         let (id, is_down) = (&here.path.id, here.judgement.verdict == Verdict::Down);
@@ -140,6 +147,10 @@ impl<'a> Chooser<'a> {
                 let because = verdict::undecided(&state.policy, evidence, it.path);
                 undecided.extend(because.iter().map(|because| format!("not {} yet: {because}", it.path.id)));
                 because.is_none()
+            }
+            _ if it.judgement.shares_fault_of(here.judgement) => {
+                undecided.push(format!("not {} yet: it lost its probes at the same moment", it.path.id));
+                false
             }
             _ => true,
         });
@@ -320,6 +331,8 @@ impl<'a> Chooser<'a> {
                 why.push(format!("not {id} yet: it has been Up for {since}, and must be for {wait}"));
             } else if let Some(blocked) = self.warned(to, wait_ms) {
                 why.push(format!("not {id} yet: {blocked}"));
+            } else if let Some(caveat) = to.judgement.caveat.filter(|_| here.is_flawless()) {
+                why.push(format!("not {id} yet: {}", caveat.say(id)));
             } else {
                 let mut reasons =
                     vec![format!("{id} is preferred, and has been Up for more than {}", HumanMs(wait_ms))];

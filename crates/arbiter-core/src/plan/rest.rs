@@ -6,7 +6,8 @@ use crate::health::Code;
 use crate::policy::Route;
 
 /// Alarms after which nothing is due. Every other one may stand for a wait.
-const LASTING: [Code; 6] = [
+const LASTING: [Code; 7] = [
+    Code::LineFull,
     Code::Observing,
     Code::Paused,
     Code::Shadowed,

@@ -3,9 +3,9 @@
 use super::ProbeStatus;
 use super::loss::LossTally;
 use super::rtt::RttEstimator;
-use super::timing::{DOUBTFUL_LOST, MIN_LOST, ProbeTiming};
+use super::timing::{DOUBTFUL_LOST, FALTERING_LOST, MIN_LOST, ProbeTiming};
 use crate::evidence::Verdict;
-use crate::line::Meter;
+use crate::line::{Counters, Meter};
 use crate::policy::LineLimits;
 use crate::time::MonoMs;
 use std::collections::VecDeque;
@@ -18,6 +18,19 @@ pub const MAX_PENDING: usize = 64;
 /// least three burst gaps to deliver an answer that had arrived. A machine that is always this late must still be able
 /// to report `Down`.
 const MAX_POSTPONEMENTS: u8 = 3;
+
+/// How long to listen for an answer on a line that may have a queue. TCP hardly works through a longer one.
+const QUEUE_MAX_MS: u64 = 5_000;
+
+/// For so long after the last answer, other packets that arrive show that a busy line lives. They only prove one direction. A full
+/// queue lets one of the 70 probes of this time pass.
+const ARRIVALS_COUNT_MS: u64 = 1_500;
+
+/// Trouble is reported for so long after its end. Two paths that return together are both `Up` by then, with their BFD sessions.
+const TROUBLE_LINGERS_MS: u64 = 1_500;
+
+/// A probe that is `Down` has few answers, and not none, if they are less than this apart. Routers that limit them allow one in 2 s or more.
+const FEW_ANSWERS_MS: u64 = 3_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
@@ -43,8 +56,8 @@ pub struct Transmission {
     /// Increases by one, and is never used twice.
     pub seq: u64,
     /// How long to wait for an answer. This is longer than the timeout, because a late answer still proves that the
-    /// path works. It is [`MAX_PENDING`] burst gaps or the timeout, whichever is longer, so at most twice
-    /// [`MAX_PENDING`] probes are waited for at the same time.
+    /// path works. It is at most [`MAX_PENDING`] burst gaps or the timeout, whichever is longer, so at most twice
+    /// [`MAX_PENDING`] probes are waited for at the same time. Only on a line that may have a queue is it some seconds.
     pub listen_ms: u64,
 }
 
@@ -55,6 +68,16 @@ pub struct Effects {
     pub send: Option<Transmission>,
     /// The new state, if it has changed.
     pub changed: Option<Verdict>,
+}
+
+/// All of a probe's status that others must hear of at once when it changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct News {
+    state: Verdict,
+    is_doubtful: bool,
+    has_trouble: bool,
+    has_few_answers: bool,
+    finds_line_bad: bool,
 }
 
 /// A probe that was sent, and has neither been answered nor timed out.
@@ -75,11 +98,23 @@ impl Pending {
 #[derive(Debug, Clone, Copy)]
 struct Window {
     first_seq: u64,
+    /// When that probe was sent, and when it counted as lost.
+    began: MonoMs,
+    opened: MonoMs,
+    /// Answers take longer than the longest timeout, so each probe counts as lost before its answer comes.
+    is_overdue: bool,
     end: MonoMs,
     lost: u32,
     /// So many must be lost for `Down`.
     needed: u32,
     postponed: u8,
+}
+
+/// Losses in a row that made a probe doubtful or `Down`.
+#[derive(Debug, Clone, Copy)]
+struct Setback {
+    began: MonoMs,
+    last_seen: MonoMs,
 }
 
 /// The state machine of one probe on one observer.
@@ -104,9 +139,10 @@ struct Window {
 ///   that moment. The window opens at the timeout of that probe. From then on, a probe is sent every fifth of an interval, but none
 ///   that could not time out before the window ends. So when the window ends, either all are lost or one was answered. If fewer than
 ///   [`MIN_LOST`] probes would fit, the window lasts until that many are lost.
-/// * **An answer** to any probe of the window, however late, proves that the path works, and closes the window. A late answer also
-///   adapts the timeout, but it does not count towards `rise`. So a path that is slower than `timeout_max_ms` stays `Up`, with probes
-///   in bursts and [`ProbeStatus::timeout_clipped`] set, but it never becomes `Up`.
+/// * **Each new answer**, however late, proves that the path works. It closes the window, adapts the timeout, and counts towards `rise`.
+///   If answers take longer than `timeout_max_ms`, all probes count as lost at first. The probes then go on during the window, and it
+///   ends after one timeout without any answer.
+/// * **On a busy line**, any packet that arrives closes the window, for a while after the last answer. A cut lets none arrive.
 /// * **On a line that loses packets**, the window lasts until so many are lost that this is no chance. While the [`Meter`] suspects too much
 ///   loss, probes are sent as often as in a window.
 /// * **`Up`** needs `rise` answers in a row, also from `Unknown`. Otherwise a restart of the process would make an unstable path `Up`
@@ -128,6 +164,13 @@ pub struct ProbeMachine {
     pending: VecDeque<Pending>,
     window: Option<Window>,
     answers_in_row: u32,
+    /// The answers to consecutive probes, however late.
+    answers_in_sequence: u32,
+    answers: u64,
+    setback: Option<Setback>,
+    few_answers_since: Option<MonoMs>,
+    /// The time of the last event or reading.
+    now: MonoMs,
     highest_answered: Option<u64>,
     /// The round-trip times of earlier probes include a stall of this process, so they are not used.
     sample_from_seq: u64,
@@ -155,6 +198,11 @@ impl ProbeMachine {
             pending: VecDeque::new(),
             window: None,
             answers_in_row: 0,
+            answers_in_sequence: 0,
+            answers: 0,
+            setback: None,
+            few_answers_since: None,
+            now,
             highest_answered: None,
             sample_from_seq: 0,
             blind_since: None,
@@ -174,10 +222,28 @@ impl ProbeMachine {
         Meter::follow(&mut self.meter, limits, self.next_seq);
     }
 
+    /// Takes the counters of the line's tunnel, without the bytes of this probe. This can change [`Self::next_deadline`].
+    pub fn counted(&mut self, now: MonoMs, counters: Counters) {
+        let Some(meter) = &mut self.meter else { return };
+        meter.counted(now, counters);
+        self.now = now;
+
+        let was_answered = self.last_answer.is_some_and(|at| now.since_ms(at) < ARRIVALS_COUNT_MS);
+        if was_answered && self.window.is_some_and(|window| meter.is_alive_since(window.opened, now)) {
+            self.close_window(now);
+        }
+    }
+
+    /// Whether the counters are needed at each event. Otherwise a few readings a second are enough.
+    pub fn watches_counters(&self) -> bool {
+        self.meter.as_ref().is_some_and(|meter| self.suspects() || meter.is_busy(self.now))
+    }
+
     /// Processes what happened at `now`, and returns what to do. Events that make no sense, such as an answer to a
     /// probe that was never sent, change nothing.
     pub fn handle(&mut self, now: MonoMs, event: Event) -> Effects {
         let before = self.state;
+        self.now = now;
         let late_ms = now.since_ms(self.next_deadline());
         if late_ms > self.timing.interval_ms() {
             self.forget_evidence(now);
@@ -191,6 +257,7 @@ impl ProbeMachine {
             Event::NotSent { seq, error } => self.not_sent(now, seq, error),
         }
         self.expire(now);
+        self.remember_trouble(now);
         self.end_window(now, late_ms);
         let send = self.send_if_due(now);
         if self.state != before {
@@ -204,7 +271,7 @@ impl ProbeMachine {
         let timeouts = self.pending.iter().map(Pending::deadline);
         let send = self.wants_to_send(self.next_send).then_some(self.next_send);
         // A window can also wait for a pending probe or for more probes to send. These have their own deadlines.
-        let complete = |window: &Window| window.lost >= window.needed && self.pending_of(window) == 0;
+        let complete = |window: &Window| window.lost >= window.needed && !self.is_awaited(window);
         let end = self.window.filter(complete).map(|window| window.end);
         let earliest = timeouts.chain(send).chain(end).min();
         // There is always a deadline: only a full `pending` or a complete window prevents sending.
@@ -227,7 +294,47 @@ impl ProbeMachine {
             last_answer: self.last_answer,
             last_error: self.last_error.clone(),
             line: self.meter.as_ref().and_then(Meter::line),
-            ..ProbeStatus::default()
+            packets: self.packets(),
+            trouble_since: self.trouble_since(),
+            few_answers_since: self.few_answers_since,
+            congested: self.meter.as_ref().is_some_and(|meter| meter.is_congested(self.now)),
+            withdrawn: false,
+        }
+    }
+
+    pub fn news(&self) -> News {
+        News {
+            state: self.state,
+            is_doubtful: self.is_doubtful(),
+            has_trouble: self.trouble_since().is_some(),
+            has_few_answers: self.few_answers_since.is_some(),
+            finds_line_bad: self.finds_line_bad(),
+        }
+    }
+
+    /// How many probes were sent, and how many were answered.
+    pub const fn packets(&self) -> [u64; 2] {
+        [self.next_seq, self.answers]
+    }
+
+    /// Only a probe that measures a path says so, because only paths are compared.
+    fn trouble_since(&self) -> Option<MonoMs> {
+        self.meter.as_ref()?;
+        let faltering = self.window.filter(|window| window.lost >= FALTERING_LOST);
+        faltering.map(|window| window.began).or(self.setback.map(|setback| setback.began))
+    }
+
+    fn remember_trouble(&mut self, now: MonoMs) {
+        if let Some(window) = self.window.filter(|_| self.is_doubtful()) {
+            self.setback = Some(Setback { began: window.began, last_seen: now });
+        } else if let Some(setback) = self.setback.as_mut().filter(|_| self.state == Verdict::Down) {
+            setback.last_seen = now;
+        }
+        self.setback.take_if(|setback| now.since_ms(setback.last_seen) >= TROUBLE_LINGERS_MS);
+
+        if self.state != Verdict::Down || self.last_answer.is_none_or(|at| now.since_ms(at) >= FEW_ANSWERS_MS)
+        {
+            self.few_answers_since = None;
         }
     }
 
@@ -255,6 +362,7 @@ impl ProbeMachine {
     }
 
     fn answered(&mut self, now: MonoMs, seq: u64, rtt_us: u64) {
+        self.answers += 1;
         self.last_answer = Some(now);
         self.last_rtt_us = Some(rtt_us);
         self.last_error = None;
@@ -273,13 +381,22 @@ impl ProbeMachine {
             self.loss.note(!in_time);
             self.answers_in_row = if in_time { self.answers_in_row.saturating_add(1) } else { 0 };
         }
-        self.highest_answered = self.highest_answered.max(Some(seq));
-        if self.window.is_some_and(|window| seq >= window.first_seq) {
-            self.close_window(now);
+        if self.highest_answered < Some(seq) {
+            self.answered_newest(now, seq);
         }
-        if self.answers_in_row >= self.timing.rise() {
+        if self.answers_in_row.max(self.answers_in_sequence) >= self.timing.rise() {
             self.state = Verdict::Up;
         }
+    }
+
+    fn answered_newest(&mut self, now: MonoMs, seq: u64) {
+        if self.highest_answered.replace(seq) != seq.checked_sub(1) {
+            self.answers_in_sequence = 0;
+        }
+        if seq >= self.sample_from_seq {
+            self.answers_in_sequence = self.answers_in_sequence.saturating_add(1);
+        }
+        self.close_window(now);
     }
 
     fn failed(&mut self, now: MonoMs, seq: u64, error: String) {
@@ -295,6 +412,7 @@ impl ProbeMachine {
             return;
         }
         self.answers_in_row = 0;
+        self.answers_in_sequence = 0;
         self.close_window(now);
         self.skip_sent();
         let blind_since = *self.blind_since.get_or_insert(now);
@@ -321,25 +439,54 @@ impl ProbeMachine {
         self.loss.note(true);
         self.answers_in_row = 0;
         self.blind_since = None;
+        let is_newest = self.highest_answered < Some(probe.seq);
         if self.state == Verdict::Down {
+            if is_newest && self.last_answer > Some(self.since) {
+                self.few_answers_since.get_or_insert(now);
+            }
             return;
         }
         if let Some(window) = &mut self.window {
             if probe.seq >= window.first_seq {
                 window.lost = window.lost.saturating_add(1);
             }
-        } else if self.highest_answered.is_none_or(|answered| answered < probe.seq) {
+        } else if is_newest {
             // An answer to a later probe would already have proved that the path works.
-            let end = probe.sent.plus_ms(self.timing.window_ms());
-            let needed = self.meter.as_ref().map_or(0, Meter::lost_for_down).max(MIN_LOST);
-            self.window = Some(Window { first_seq: probe.seq, end, lost: 1, needed, postponed: 0 });
-            self.next_send = now.max(probe.sent.plus_ms(self.timing.burst_gap_ms()));
+            self.open_window(now, probe);
         }
+    }
+
+    fn open_window(&mut self, now: MonoMs, lost: Pending) {
+        let is_overdue = self.last_round_trip_ms() > self.timing.timeout_max_ms();
+        let end = match is_overdue {
+            true => now.plus_ms(self.timing.window_ms().max(self.timing.timeout_max_ms())),
+            false => lost.sent.plus_ms(self.timing.window_ms()),
+        };
+        self.window = Some(Window {
+            first_seq: lost.seq,
+            began: lost.sent,
+            opened: now,
+            is_overdue,
+            end,
+            lost: 1,
+            needed: self.meter.as_ref().map_or(0, Meter::lost_for_down).max(MIN_LOST),
+            postponed: 0,
+        });
+        self.next_send = now.max(lost.sent.plus_ms(self.timing.burst_gap_ms()));
+    }
+
+    fn last_round_trip_ms(&self) -> u64 {
+        self.last_rtt_us.unwrap_or(0).div_ceil(1_000)
+    }
+
+    /// Whether a window must wait for the timeout of a probe.
+    fn is_awaited(&self, window: &Window) -> bool {
+        !window.is_overdue && self.pending_of(window) > 0
     }
 
     fn end_window(&mut self, now: MonoMs, late_ms: u64) {
         let Some(window) = self.window else { return };
-        if now < window.end || window.lost < window.needed || self.pending_of(&window) > 0 {
+        if now < window.end || window.lost < window.needed || self.is_awaited(&window) {
             return;
         }
         let gap_ms = self.timing.burst_gap_ms();
@@ -349,6 +496,7 @@ impl ProbeMachine {
             return;
         }
         self.state = Verdict::Down;
+        self.answers_in_sequence = 0;
         self.close_window(now);
     }
 
@@ -365,9 +513,17 @@ impl ProbeMachine {
         self.next_seq += 1;
         let timeout_ms = self.timeout_ms();
         self.pending.push_back(Pending { seq, sent: now, timeout_ms });
+        Some(Transmission { seq, listen_ms: self.listen_ms(now, timeout_ms) })
+    }
+
+    fn listen_ms(&self, now: MonoMs, timeout_ms: u64) -> u64 {
         let useful_ms = self.timing.stretched_window_ms(timeout_ms).max(self.timing.timeout_max_ms());
         let bound_ms = self.timing.burst_gap_ms().saturating_mul(MAX_PENDING as u64);
-        Some(Transmission { seq, listen_ms: useful_ms.min(bound_ms).max(timeout_ms) })
+        let usual_ms = useful_ms.min(bound_ms).max(timeout_ms);
+
+        let is_busy = self.meter.as_ref().is_some_and(|meter| meter.is_busy(now));
+        let may_queue = is_busy || self.last_round_trip_ms() > self.timing.timeout_max_ms() / 2;
+        if may_queue { usual_ms.max(QUEUE_MAX_MS) } else { usual_ms }
     }
 
     /// Whether a probe that is sent at `at` is useful. In a window it must time out before the end, unless too few have
@@ -377,7 +533,8 @@ impl ProbeMachine {
             return false;
         }
         self.window.is_none_or(|window| {
-            at.plus_ms(self.timeout_ms()) <= window.end
+            window.is_overdue
+                || at.plus_ms(self.timeout_ms()) <= window.end
                 || window.lost + self.pending_of(&window) < window.needed
         })
     }
@@ -385,6 +542,7 @@ impl ProbeMachine {
     fn forget_evidence(&mut self, now: MonoMs) {
         self.pending.clear();
         self.answers_in_row = 0;
+        self.answers_in_sequence = 0;
         self.blind_since = None;
         self.sample_from_seq = self.next_seq;
         self.skip_sent();

@@ -26,8 +26,11 @@
 mod loss;
 mod machine;
 mod rtt;
+mod sessions;
 mod timing;
 
+#[cfg(test)]
+mod ordinary_day_tests;
 #[cfg(test)]
 mod property_tests;
 #[cfg(test)]
@@ -37,7 +40,8 @@ mod rule_tests;
 #[cfg(test)]
 mod table_tests;
 
-pub use machine::{Effects, Event, MAX_PENDING, ProbeMachine, Transmission};
+pub use machine::{Effects, Event, MAX_PENDING, News, ProbeMachine, Transmission};
+pub use sessions::read_together;
 pub use timing::{BURST_FACTOR, MIN_LOST, ProbeTiming};
 
 use crate::evidence::Verdict;
@@ -79,9 +83,18 @@ pub struct ProbeStatus {
     /// What it has measured, if it is a probe that measures a path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<Line>,
-    /// The packets that a BFD session has sent and received. Their rates depend on the peer.
+    /// The packets that it has sent and received.
     #[serde(default)]
     pub packets: [u64; 2],
+    /// When its path began to lose packets in a row, while it does so and for a moment afterwards.
+    #[serde(skip)]
+    pub trouble_since: Option<MonoMs>,
+    /// It is `Down`, but has been answered now and then since this time.
+    #[serde(skip)]
+    pub few_answers_since: Option<MonoMs>,
+    /// The load of its line may hold packets up.
+    #[serde(skip)]
+    pub congested: bool,
 }
 
 /// A probe that runs is answered within its window, or is `Down`. After so many windows, it can't have been running.

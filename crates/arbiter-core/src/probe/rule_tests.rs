@@ -157,7 +157,7 @@ fn the_timeout_follows_the_round_trip_within_its_bounds() {
 }
 
 #[test]
-fn a_timeout_above_its_limit_is_reported_and_late_answers_do_not_count() {
+fn a_timeout_above_its_limit_is_reported() {
     proves("probe.timeout-warns");
     let timing = ProbeTiming::new(100, 3, 3, 20, 50);
     let mut rig = Rig::up(timing, 2);
@@ -166,10 +166,6 @@ fn a_timeout_above_its_limit_is_reported_and_late_answers_do_not_count() {
     let status = rig.machine.status();
     assert!(status.timeout_clipped);
     assert_eq!((status.state, status.timeout_ms, status.loss_permille), (Verdict::Up, 50, 1_000));
-    let mut rig = Rig::new(timing);
-    rig.run_for(10_000, |_, _| Fate::Answer { rtt_ms: 80 });
-    assert_eq!(rig.machine.state(), Verdict::Unknown);
-    rig.run_until(Verdict::Up, 10_000, answer);
 }
 
 #[test]
@@ -262,18 +258,6 @@ fn a_probe_whose_timeout_is_not_over_prevents_down() {
     let mut rig = Rig::new(timing);
     rig.run_for(2_000, |seq, _| if seq == 9 { Fate::Answer { rtt_ms: 990 } } else { Fate::Lost });
     assert_eq!(rig.machine.state(), Verdict::Unknown);
-}
-
-#[test]
-fn a_late_answer_does_not_count_even_if_it_is_read_before_the_timer() {
-    proves("probe.up-needs-rise");
-    let mut rig = Rig::new(ProbeTiming::new(100, 2, 1, 50, 50));
-    rig.feed(Event::Timer, lose);
-    rig.feed(Event::Answered { seq: 0, rtt_us: 50_001 }, lose);
-    assert_eq!(rig.machine.state(), Verdict::Unknown);
-    rig.run_for(100, lose);
-    rig.feed(Event::Answered { seq: 1, rtt_us: 50_000 }, lose);
-    assert_eq!(rig.machine.state(), Verdict::Up);
 }
 
 #[test]

@@ -17,6 +17,9 @@ pub const MIN_LOST: u32 = 6;
 /// average, and `Down` after 250 ms. At 3 % loss each way, a probe that works is doubtful once in two hours.
 pub(super) const DOUBTFUL_LOST: u32 = 4;
 
+/// So many lost packets in a row show that a path may have the same fault as another one. One alone is mostly a late answer.
+pub(super) const FALTERING_LOST: u32 = 2;
+
 /// The settings of one probe, limited to useful values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProbeTiming {

@@ -43,11 +43,26 @@ pub struct ReportedProbe {
     /// What it has measured, if it is a probe that measures a path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<Line>,
+    /// How long ago its path began to lose packets in a row, while it does so and for a moment afterwards.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trouble_ms: Option<u64>,
 }
 
 impl ReportedProbe {
     pub fn finds_line_bad(&self) -> bool {
         self.line.as_ref().is_some_and(Line::is_bad)
+    }
+
+    pub fn finds_line_full(&self) -> bool {
+        self.line.as_ref().is_some_and(|line| line.full)
+    }
+
+    /// Whether the two differ in anything that matters for a decision.
+    fn differs(&self, other: &Self) -> bool {
+        self.state != other.state
+            || self.finds_line_bad() != other.finds_line_bad()
+            || self.finds_line_full() != other.finds_line_full()
+            || self.trouble_ms.is_some() != other.trouble_ms.is_some()
     }
 }
 
@@ -156,6 +171,9 @@ pub struct Carries {
     pub sent: u64,
     /// For some minutes, packets were sent, and nothing but answers to probes came back.
     pub unanswered: bool,
+    /// In the last minute, more than answers to probes came from the far end.
+    #[serde(default)]
+    pub receives: bool,
     /// The bytes since the start of the sender's process. Only the sender knows them: they are not sent.
     pub received_total: u64,
     pub sent_total: u64,

@@ -321,6 +321,7 @@ impl Picture {
                         not_up_ms,
                         excuse: None,
                         line: probe.line.clone(),
+                        trouble_ms: probe.trouble_ms,
                     },
                 )
             });
@@ -349,11 +350,7 @@ fn differs(old: &Report, new: &Report) -> bool {
         || old.is_slow() != new.is_slow()
         || old.heard.as_ref().map(|heard| &heard.routes) != new.heard.as_ref().map(|heard| &heard.routes)
         || old.probes.len() != new.probes.len()
-        || old.probes.iter().any(|(id, probe)| {
-            new.probes.get(id).is_none_or(|other| {
-                (other.state, other.finds_line_bad()) != (probe.state, probe.finds_line_bad())
-            })
-        })
+        || old.probes.iter().any(|(id, probe)| new.probes.get(id).is_none_or(|other| other.differs(probe)))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use super::fresh::{Freshness, freshness};
 use crate::evidence::{Evidence, ProbeFact, Verdict};
-use crate::ids::NodeId;
+use crate::ids::{NodeId, PathId};
 use crate::line::{Line, Losses};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
@@ -14,7 +14,7 @@ use crate::words::{percent, round_trip};
 const BREAKS_SESSIONS_PERMILLE: u32 = 30;
 
 /// Such a session is back within this time. Its handshake has a packet each second, and these are lost as well.
-pub(super) const SESSION_RETURNS_MS: u64 = 30_000;
+pub(crate) const SESSION_RETURNS_MS: u64 = 30_000;
 
 /// The square of the standard deviations by which two losses must differ: over all that is remembered of the better line, and while the
 /// other one has been bad. The first keeps equal lines from ever looking different. The second is for lines that turn bad together, and
@@ -30,6 +30,29 @@ pub enum Grade {
     /// It was bad, and has not been good for long enough.
     OnProbation,
     Good,
+}
+
+/// A reason not to bring routes to a path that is `Up`, which is no reason to take them away.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Caveat {
+    /// Its own load fills its line.
+    Full,
+    /// Few pings are answered, but its BFD session lives. So nothing measures its loss.
+    FewAnswers,
+}
+
+impl Caveat {
+    fn of(line: &Line) -> Option<Self> {
+        line.few_answers.then_some(Self::FewAnswers).or(line.full.then_some(Self::Full))
+    }
+
+    /// For people.
+    pub fn say(self, path: &PathId) -> String {
+        match self {
+            Self::Full => format!("the line of {path} is full"),
+            Self::FewAnswers => format!("few pings are answered through {path}, but its BFD session lives"),
+        }
+    }
 }
 
 /// Whether a probe shows a line that works, and on which a BFD session ends by chance.
@@ -52,13 +75,18 @@ impl<'a> Measured<'a> {
         gateway.map_or(&self.path.observers, |gateway| std::slice::from_ref(&gateway.node))
     }
 
-    fn by(self, node: NodeId) -> impl Iterator<Item = (&'a Probe, &'a Line)> {
+    /// The measuring probes of a node that are `Up`.
+    fn facts(self, node: NodeId) -> impl Iterator<Item = (&'a Probe, &'a ProbeFact)> {
         let Self { policy, evidence, path } = self;
         let facts =
             evidence.nodes.get(&node).filter(|_| freshness(policy, evidence, node) == Freshness::Fresh);
         policy.probes.iter().filter(|probe| probe.measures() == Some(&path.id)).filter_map(move |probe| {
-            Some((probe, facts?.probes.get(&probe.id).filter(|it| it.state == Verdict::Up)?.line.as_ref()?))
+            Some((probe, facts?.probes.get(&probe.id).filter(|fact| fact.state == Verdict::Up)?))
         })
+    }
+
+    fn by(self, node: NodeId) -> impl Iterator<Item = (&'a Probe, &'a Line)> {
+        self.facts(node).filter_map(|(probe, fact)| Some((probe, fact.line.as_ref()?)))
     }
 
     fn most(self, agrees: impl Fn(NodeId) -> bool) -> bool {
@@ -91,6 +119,20 @@ pub fn measured<'a>(policy: &'a Policy, evidence: &'a Evidence, path: &'a Path) 
     Measured { policy, evidence, path }.agreed()
 }
 
+/// What any observer has against a path.
+pub(super) fn caveat(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<Caveat> {
+    let measured = Measured { policy, evidence, path };
+    let lines = measured.observers().iter().flat_map(|node| measured.by(*node));
+    lines.filter_map(|(_, line)| Caveat::of(line)).max()
+}
+
+/// How long ago the newest trouble of a path began.
+pub(super) fn trouble_ms(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<u64> {
+    let measured = Measured { policy, evidence, path };
+    let facts = measured.observers().iter().flat_map(|node| measured.facts(*node));
+    facts.filter_map(|(_, fact)| fact.trouble_ms).min()
+}
+
 /// The grade of a line that is not good, and the reason.
 pub fn flaw(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<(Grade, String)> {
     let measured = Measured { policy, evidence, path };
@@ -117,7 +159,7 @@ pub fn flaw(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<(Grade,
     Some((measured.grade(line), why))
 }
 
-/// Whether the line of `other` is not bad, and is clearly better in what makes the line of `bad` bad.
+/// Whether the line of `other` is neither bad nor full, and is clearly better in what makes the line of `bad` bad.
 pub fn is_clearly_better(policy: &Policy, evidence: &Evidence, other: &Path, bad: &Path) -> bool {
     let [other, bad] = [other, bad].map(|path| Measured { policy, evidence, path });
     let is_beaten = |line: &Line| {
@@ -137,7 +179,7 @@ fn beats(probe: &Probe, line: &Line, bad: &Line) -> bool {
         )
     };
     let is_faster = bad.slow && line.round_trip_us <= bad.round_trip_us / 3 * 2;
-    !line.is_bad() && (is_faster || loses_less() == Some(true))
+    !line.is_bad() && Caveat::of(line).is_none() && (is_faster || loses_less() == Some(true))
 }
 
 #[derive(Clone, Copy)]

@@ -10,6 +10,7 @@ use arbiter_core::detour::{Detours, Sight, Tunnel, detours, in_words, spared};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
 use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind, ProbeRole, Subject};
+use arbiter_core::probe::read_together;
 use arbiter_core::report::Detour;
 use arbiter_core::state::ClusterState;
 use std::collections::BTreeMap;
@@ -155,7 +156,9 @@ impl DetourTask {
 
     /// What this node's probes say about its gateway's tunnels.
     fn tunnels(&self, policy: &Policy, gateway: &Gateway) -> BTreeMap<PathId, Tunnel> {
-        let probes = self.prober.snapshot();
+        let mut probes = self.prober.snapshot();
+        read_together(policy, &mut probes);
+
         let own = policy.paths.iter().filter(|path| path.gateway.as_ref() == Some(&gateway.id));
         own.map(|path| (path.id.clone(), Tunnel::seen_by(self.me, policy, &path.id, &probes))).collect()
     }

@@ -51,7 +51,8 @@ impl AdminService {
         if !own {
             let is_mine = |(report, _): &&(Report, Option<u64>)| report.node == snapshot.me;
             for (report, _) in snapshot.reports.iter().filter(is_mine) {
-                found.extend(doctor::judge_probe_rtts(policy, &self.me, report));
+                let all = snapshot.reports.iter().map(|(report, _)| report);
+                found.extend(doctor::judge_probe_rtts(policy, &self.me, report, all));
             }
             found.extend(doctor::judge_zones(policy, &snapshot.view.voters));
             seen = snapshot.alarms;

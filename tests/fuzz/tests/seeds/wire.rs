@@ -30,6 +30,7 @@ fn report(node: u64) -> Report {
         error: Some("no route to host".to_owned()),
         withdrawn: false,
         lost: 3,
+        trouble_ms: None,
     };
     let followed = FollowedRoute { path: "tunnel-1".into(), epoch: Epoch(7), index: LogIndex(9) };
     let routes = BTreeMap::from([("private-1".into(), followed)]);

@@ -126,3 +126,54 @@ fn a_session_that_a_lossy_line_has_ended_causes_no_failover() {
         assert_eq!(moves(&cluster, &evidence, 2, Cause::Failover), fails_over, "{for_ms}");
     }
 }
+
+#[test]
+fn no_healthy_route_is_piled_onto_a_full_line() {
+    proves("choose.spares-full-line");
+    let (mut cluster, _) = reference();
+    let full = || Line { full: true, ..good() };
+    assert_eq!(cluster.action_for(1, &with(&cluster, lossy(), full())), None);
+
+    let cut = with(&cluster, good(), full()).tunnel_down(1, 300);
+    assert!(cluster.plan(&cut).alarms(Code::LineFull));
+    assert!(moves(&cluster, &cut, 2, Cause::Failover), "a full line is better than none");
+
+    cluster.intends(set(1, Some(eni(1)), 2), Cause::Failover, &cut).unwrap();
+    let routes = &cluster.state.policy.routes;
+    let returns = |home, here| {
+        let evidence = with(&cluster, home, here).points_at(1, 2);
+        cluster.plan(&evidence).routes[&routes[0].id].desired == Some(tunnel(1))
+    };
+    let few_answers = || Line { few_answers: true, ..good() };
+    assert!(returns(good(), good()));
+    assert!(!returns(full(), good()));
+    assert!(!returns(few_answers(), good()));
+    assert!(returns(full(), full()));
+    assert!(returns(full(), lossy()));
+    assert!(returns(few_answers(), few_answers()));
+}
+
+#[test]
+fn no_route_moves_between_paths_that_fail_or_return_together() {
+    proves("choose.shared-fault");
+    let (cluster, healthy) = reference();
+    let troubled = |evidence: Evidence, trouble_ms| {
+        let mut evidence = evidence;
+        evidence.node(2).probes.get_mut(&"inner-2".into()).unwrap().trouble_ms = Some(trouble_ms);
+        evidence
+    };
+    for (what, down_ms, trouble_ms, leaves) in [
+        ("the other one is about to fail", 0, 130, false),
+        ("the other one has returned first", 20_000, 20_200, false),
+        ("the other one had failed long before", 300, 20_000, true),
+        ("the other one flaps", 20_000, 600, true),
+    ] {
+        let evidence = troubled(healthy.clone().tunnel_down(1, down_ms), trouble_ms);
+        assert_eq!(cluster.action_for(1, &evidence).is_some(), leaves, "{what}");
+    }
+
+    let dead = troubled(healthy.dead(1, 500), 600);
+    assert!(moves(&cluster, &dead, 2, Cause::Failover), "a dead gateway does not return with a line");
+    let logged = dead.restricted_to(&cluster.state.policy, &[route(1)].into(), &[].into());
+    assert_eq!(logged.nodes[&crate::ids::NodeId(2)].probes[&"inner-2".into()].trouble_ms, None);
+}

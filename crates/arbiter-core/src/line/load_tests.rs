@@ -1,0 +1,131 @@
+//! Lines that carry traffic.
+
+use super::{Counters, Line, Meter};
+use crate::policy::LineLimits;
+use crate::rules::proves;
+use crate::time::MonoMs;
+
+/// 5 Mbit/s, in bytes a second.
+const CAPACITY: u64 = 625_000;
+
+/// What a line carries, and what its probes meet.
+#[derive(Clone, Copy)]
+struct Phase {
+    rate: u64,
+    round_trip_ms: u64,
+    /// One probe in so many is lost.
+    loses_one_in: u64,
+}
+
+const IDLE: Phase = Phase { rate: 0, round_trip_ms: 30, loses_one_in: u64::MAX };
+const STEADY: Phase = Phase { rate: CAPACITY / 3, ..IDLE };
+const FLOODED: Phase = Phase { rate: CAPACITY * 5 / 4, round_trip_ms: 170, loses_one_in: 5 };
+const POLICED: Phase = Phase { round_trip_ms: 30, ..FLOODED };
+
+struct Loaded {
+    meter: Meter,
+    now: MonoMs,
+    seq: u64,
+    counters: Counters,
+}
+
+impl Loaded {
+    fn new(limits: LineLimits) -> Self {
+        let meter = Meter::new(limits, 0);
+        let mut line = Self { meter, now: MonoMs(1_000_000), seq: 0, counters: Counters::default() };
+        line.runs(IDLE, 10);
+        line
+    }
+
+    /// Sends probes as often as the meter wants.
+    fn runs(&mut self, phase: Phase, seconds: u64) -> Line {
+        let until = self.now.plus_ms(seconds * 1_000);
+        while self.now < until {
+            let gap_ms = if self.meter.wants_more_probes() { 20 } else { 100 };
+            self.now = self.now.plus_ms(gap_ms);
+            self.counters.sent += phase.rate * gap_ms / 1_000;
+            self.counters.received += 50;
+            self.meter.counted(self.now, self.counters);
+
+            if !(self.seq + 1).is_multiple_of(phase.loses_one_in) {
+                self.meter.answered(self.now, self.seq, phase.round_trip_ms * 1_000);
+            }
+            self.seq += 1;
+        }
+        self.meter.line().unwrap()
+    }
+}
+
+#[test]
+fn a_queue_under_a_new_load_makes_a_line_full_and_never_bad() {
+    proves("line.full-is-not-bad");
+    let mut line = Loaded::new(LineLimits { max_round_trip_ms: Some(80), ..LineLimits::default() });
+    assert!(!line.runs(STEADY, 20).full);
+
+    let flooded = line.runs(FLOODED, 600);
+    assert_eq!((flooded.full, flooded.times_bad), (true, 0));
+    assert!(flooded.loss_permille > 150, "the loss is shown: {flooded:?}");
+    assert!(line.meter.is_congested(line.now));
+
+    assert!(!line.runs(STEADY, 10).full);
+    assert!(!line.meter.is_congested(line.now));
+}
+
+#[test]
+fn a_line_that_turns_bad_under_load_is_found_as_soon_as_an_idle_one() {
+    proves("line.full-is-not-bad");
+    let seconds_until_bad = |before: &[Phase], bad: Phase| {
+        let mut line = Loaded::new(LineLimits::default());
+        for phase in before {
+            line.runs(*phase, 20);
+        }
+        (1..60).find(|_| line.runs(Phase { loses_one_in: 3, ..bad }, 1).is_bad())
+    };
+    let idle = seconds_until_bad(&[], IDLE).unwrap();
+
+    let others_fill_it = Phase { rate: CAPACITY / 6, round_trip_ms: 170, ..IDLE };
+    for (what, before, bad) in [
+        ("a steady load", &[STEADY][..], STEADY),
+        ("the load begins with the loss", &[], STEADY),
+        ("a queue, far below what it has carried", &[STEADY, others_fill_it], others_fill_it),
+    ] {
+        assert!(seconds_until_bad(before, bad).is_some_and(|seconds| seconds <= idle + 1), "{what}");
+    }
+}
+
+#[test]
+fn a_longer_way_under_a_steady_load_makes_a_line_slow() {
+    let mut line = Loaded::new(LineLimits { max_round_trip_ms: Some(80), ..LineLimits::default() });
+    line.runs(STEADY, 20);
+    assert!(line.runs(Phase { round_trip_ms: 130, ..STEADY }, 5).slow);
+}
+
+#[test]
+fn loss_that_leaves_with_the_load_costs_one_try() {
+    proves("line.one-try");
+    let mut line = Loaded::new(LineLimits::default());
+    assert!(line.runs(POLICED, 10).is_bad());
+
+    let relieved = line.runs(IDLE, 4);
+    assert_eq!((relieved.is_bad(), relieved.times_bad, relieved.full), (false, 0, true));
+
+    for _ in 0..3 {
+        let again = line.runs(POLICED, 600);
+        assert_eq!((again.full, again.times_bad), (true, 0));
+        assert!(!line.runs(IDLE, 600).full);
+    }
+
+    line.runs(Phase { loses_one_in: u64::MAX, ..POLICED }, 70);
+    assert!(line.runs(POLICED, 10).is_bad(), "it has carried this load since");
+}
+
+#[test]
+fn loss_that_stays_without_the_load_is_a_bad_line() {
+    proves("line.one-try");
+    let mut line = Loaded::new(LineLimits::default());
+    assert!(line.runs(POLICED, 10).is_bad());
+    assert!(line.runs(Phase { rate: 0, ..POLICED }, 10).is_bad());
+
+    let healed = line.runs(IDLE, 30);
+    assert_eq!((healed.is_bad(), healed.times_bad, healed.full), (false, 1, false));
+}

@@ -1,0 +1,185 @@
+//! Probes on lines that work, and don't look so: full ones, and those whose router limits its answers.
+
+use super::rig::{Dice, Fate, Rig};
+use super::{ProbeStatus, ProbeTiming, read_together};
+use crate::evidence::Verdict::{self, Down, Unknown, Up};
+use crate::fixture::{policy, probe, tunnel};
+use crate::line::Counters;
+use crate::policy::{LineLimits, Probe, ProbeKind, Subject};
+use crate::rules::proves;
+use crate::time::MonoMs;
+use std::collections::BTreeMap;
+
+fn timing() -> ProbeTiming {
+    ProbeTiming::new(100, 2, 3, 20, 500)
+}
+
+fn answer(_: u64, _: MonoMs) -> Fate {
+    Fate::Answer { rtt_ms: 30 }
+}
+
+fn lose(_: u64, _: MonoMs) -> Fate {
+    Fate::Lost
+}
+
+/// A probe that measures a line of 30 ms.
+struct Probed {
+    rig: Rig,
+    counters: Counters,
+}
+
+/// The bytes that a line sends and receives in each step.
+const BACKUP: Counters = Counters { sent: 6_250, received: 130 };
+const BACKUP_INTO_A_CUT: Counters = Counters { received: 0, ..BACKUP };
+const ONLY_A_SESSION: Counters = Counters { sent: 13, received: 13 };
+const STEP_MS: u64 = 10;
+
+impl Probed {
+    fn new() -> Self {
+        let mut rig = Rig::new(timing());
+        rig.machine.measure(Some(LineLimits::default()));
+        let mut probed = Self { rig, counters: Counters::default() };
+        probed.runs(10_000, ONLY_A_SESSION, answer);
+        probed
+    }
+
+    fn runs(&mut self, ms: u64, load: Counters, mut fate: impl FnMut(u64, MonoMs) -> Fate) -> ProbeStatus {
+        for _ in 0..ms / STEP_MS {
+            self.rig.run_for(STEP_MS, &mut fate);
+            self.counters.sent += load.sent;
+            self.counters.received += load.received;
+            self.rig.machine.counted(self.rig.now, self.counters);
+        }
+        self.rig.machine.status()
+    }
+
+    fn down_after_ms(&mut self, load: Counters) -> u64 {
+        let steps = (1..1_000).find(|_| self.runs(STEP_MS, load, lose).state == Down);
+        steps.unwrap() * STEP_MS
+    }
+}
+
+/// A queue that grows by `growth` ms in each ms, from `began` on, up to `longest_ms`.
+fn queue(began: MonoMs, growth: u64, longest_ms: u64) -> impl Fn(u64, MonoMs) -> Fate {
+    move |_, now| Fate::Answer { rtt_ms: 30 + (now.since_ms(began) * growth).min(longest_ms) }
+}
+
+#[test]
+fn a_queue_that_grows_beyond_the_longest_timeout_keeps_a_probe_up() {
+    proves("probe.late-is-alive");
+    for longest_ms in [400, 1_000, 3_000] {
+        let mut rig = Rig::up(timing(), 30);
+        rig.run_for(60_000, queue(rig.now, 1, longest_ms));
+        assert_eq!(rig.changes.len(), 1, "{longest_ms} ms: {:?}", rig.changes);
+    }
+}
+
+#[test]
+fn late_answers_make_a_probe_up_and_their_end_makes_it_down() {
+    proves("probe.late-is-alive");
+    let mut rig = Rig::new(timing());
+    rig.run_until(Up, 3_000, |_, _| Fate::Answer { rtt_ms: 1_000 });
+    rig.run_for(10_000, |_, _| Fate::Answer { rtt_ms: 1_000 });
+
+    rig.run_until(Down, 3_000, lose);
+    let silent_ms = rig.now.since_ms(rig.machine.status().last_answer.unwrap());
+    assert!((500..=700).contains(&silent_ms), "{silent_ms}");
+}
+
+#[test]
+fn a_backup_that_delays_and_drops_probes_is_no_reason_for_doubt() {
+    proves("probe.late-is-alive");
+    for seed in 0..20 {
+        let mut probed = Probed::new();
+        let mut dice = Dice(seed);
+        let delayed = queue(probed.rig.now, 4, 1_000);
+        for _ in 0..3_000 {
+            let status =
+                probed.runs(
+                    STEP_MS,
+                    BACKUP,
+                    |seq, now| if dice.permille(300) { Fate::Lost } else { delayed(seq, now) },
+                );
+            assert_eq!((status.state, status.doubtful), (Up, false), "seed {seed}");
+        }
+
+        let line = probed.rig.machine.status().line.unwrap();
+        assert_eq!((line.full, line.times_bad), (true, 0), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_cut_is_found_as_soon_on_a_busy_line_and_one_of_one_direction_within_two_seconds() {
+    proves("probe.late-is-alive");
+    let after_load = |load| {
+        let mut probed = Probed::new();
+        probed.runs(10_000, BACKUP, answer);
+        probed.down_after_ms(load)
+    };
+    let idle_ms = Probed::new().down_after_ms(ONLY_A_SESSION);
+    assert!(idle_ms <= 300, "{idle_ms}");
+    assert_eq!(after_load(BACKUP_INTO_A_CUT), idle_ms);
+    assert!((1_000..=2_000).contains(&after_load(BACKUP)));
+}
+
+#[test]
+fn trouble_is_told_long_before_down_and_for_a_moment_after_it() {
+    proves("choose.shared-fault");
+    let mut probed = Probed::new();
+    let cut = probed.rig.now;
+    let faltering = probed.runs(180, ONLY_A_SESSION, lose);
+    assert_eq!((faltering.state, faltering.trouble_since), (Up, Some(cut.plus_ms(100))));
+
+    probed.runs(5_000, ONLY_A_SESSION, lose);
+    let returned = probed.runs(1_000, ONLY_A_SESSION, answer);
+    assert_eq!((returned.state, returned.trouble_since), (Up, faltering.trouble_since));
+    assert_eq!(returned.few_answers_since, None);
+    assert_eq!(probed.runs(1_000, ONLY_A_SESSION, answer).trouble_since, None);
+}
+
+/// What a node reports of a ping, and of the session beside it.
+fn reported(ping: &ProbeStatus, session: Verdict) -> (Verdict, Verdict) {
+    let mut policy = policy();
+    let bfd = probe("bfd-1", Subject::Path(tunnel(1)), &[1], "169.254.100.1");
+    policy.probes.push(Probe { kind: ProbeKind::Bfd, ..bfd });
+
+    let since = ping.last_answer.unwrap();
+    let session = ProbeStatus { state: session, since, ..ProbeStatus::default() };
+    let mut states = BTreeMap::from([("inner-1".into(), ping.clone()), ("bfd-1".into(), session)]);
+    read_together(&policy, &mut states);
+    (states[&"inner-1".into()].state, states[&"bfd-1".into()].state)
+}
+
+#[test]
+fn one_answer_a_second_is_enough_while_the_session_lives() {
+    proves("probe.session-explains-pings");
+    let mut probed = Probed::new();
+    let mut next = probed.rig.now;
+    let limited = probed.runs(10_000, ONLY_A_SESSION, |seq, now| {
+        if now < next {
+            return Fate::Lost;
+        }
+        next = now.plus_ms(1_000);
+        answer(seq, now)
+    });
+    assert_eq!(reported(&limited, Up), (Up, Up));
+    assert_eq!(reported(&limited, Down), (Down, Down));
+    assert_eq!(reported(&limited, Unknown), (Down, Unknown));
+
+    let unanswered = probed.runs(3_100, ONLY_A_SESSION, lose);
+    assert_eq!(reported(&unanswered, Up), (Down, Up), "large packets may be lost");
+}
+
+#[test]
+fn a_session_that_ends_in_a_queue_says_nothing_while_packets_arrive() {
+    proves("probe.load-explains-session");
+    let mut probed = Probed::new();
+    let steady = probed.runs(10_000, BACKUP, answer);
+    assert_eq!(reported(&steady, Down), (Up, Down), "this load has no queue");
+
+    let mut probed = Probed::new();
+    let delayed = queue(probed.rig.now, 4, 1_000);
+    assert_eq!(reported(&probed.runs(250, BACKUP, &delayed), Down), (Up, Unknown));
+    assert_eq!(reported(&probed.runs(10_000, BACKUP, &delayed), Down), (Up, Unknown));
+    assert_eq!(reported(&probed.runs(200, BACKUP_INTO_A_CUT, lose), Down).1, Down);
+}

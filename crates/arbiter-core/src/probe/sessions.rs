@@ -1,0 +1,57 @@
+//! What the BFD session of a path and its pings say about each other.
+//!
+//! Each of them can fail on a line that works. A router may answer only a few pings, and a full line may hold up the packets of a session.
+//! The node reports a probe as `Down` only if the other kind does not explain that.
+
+use super::ProbeStatus;
+use crate::evidence::Verdict;
+use crate::ids::ProbeId;
+use crate::policy::{Policy, ProbeKind, Subject};
+use crate::verdict::line::SESSION_RETURNS_MS;
+use std::collections::BTreeMap;
+
+/// Corrects the states of one node's probes.
+pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus>) {
+    for session_probe in policy.probes.iter().filter(|probe| probe.kind == ProbeKind::Bfd) {
+        let Subject::Path(path) = &session_probe.subject else { continue };
+        let Some(session) = states.get(&session_probe.id).cloned() else { continue };
+
+        let mut is_held_up = false;
+        for probe in policy.probes.iter().filter(|probe| probe.measures() == Some(path)) {
+            let Some(ping) = states.get_mut(&probe.id) else { continue };
+            is_held_up |= holds_up(ping, &session);
+            accept_few_answers(ping, &session);
+        }
+
+        if is_held_up {
+            states.insert(session_probe.id.clone(), ProbeStatus { state: Verdict::Unknown, ..session });
+        }
+    }
+}
+
+/// Whether the load that a ping sees explains why a session has ended. One that does not return has another cause.
+fn holds_up(ping: &ProbeStatus, session: &ProbeStatus) -> bool {
+    let may_return = ping.last_answer.is_some_and(|at| at.since_ms(session.since) < SESSION_RETURNS_MS);
+    session.state == Verdict::Down && may_return && ping.state == Verdict::Up && ping.congested
+}
+
+/// A ping that is answered now and then is `Up` while the session lives. Without any answer it stays `Down`: large packets may be lost.
+fn accept_few_answers(ping: &mut ProbeStatus, session: &ProbeStatus) {
+    let Some(since) = ping.few_answers_since else { return };
+    if session.state == Verdict::Down {
+        // The path has worked until then.
+        ping.since = ping.since.max(session.since);
+        return;
+    }
+    if session.state != Verdict::Up && !session.withdrawn {
+        return;
+    }
+
+    ping.state = Verdict::Up;
+    ping.since = since;
+    ping.trouble_since = None;
+    if let Some(line) = &mut ping.line {
+        line.few_answers = true;
+        line.loss_permille = ping.loss_permille;
+    }
+}
