@@ -121,6 +121,7 @@ impl Snapshot {
     /// Raises the alarm for traffic that has stopped. It comes last, because it takes its advice from the others.
     pub fn add_traffic_alarm(&mut self) {
         self.alarms.extend(flow::ways_back_broken(&self.flows));
+        self.alarms.extend(flow::asymmetric_routing(&self.flows));
         self.alarms.extend(flow::alarm(&self.state.policy, &self.flows, &self.alarms));
     }
 

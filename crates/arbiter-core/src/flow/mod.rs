@@ -15,6 +15,8 @@ mod watch;
 mod way;
 mod whole_way;
 
-pub use say::{Seen, alarm, evidence, instead, sentence, stopped_alarm, ways_back_broken};
+pub use say::{
+    Seen, alarm, asymmetric_routing, evidence, instead, sentence, stopped_alarm, ways_back_broken,
+};
 pub use traffic::{Flow, Flows, Sight, Traffic, WayBack};
 pub use watch::Watch;

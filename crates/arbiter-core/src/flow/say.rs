@@ -99,6 +99,17 @@ pub fn ways_back_broken(flows: &Flows) -> impl Iterator<Item = Alarm> {
     broken.map(|(route, traffic)| Alarm::new(Code::WayBackBroken, route, &traffic.evidence))
 }
 
+/// One alarm for each path whose answers seem to return through another one.
+pub fn asymmetric_routing(flows: &Flows) -> impl Iterator<Item = Alarm> {
+    let pairs =
+        flows.values().filter_map(|traffic| traffic.path.as_ref().zip(traffic.answers_seem_to_take.as_ref()));
+    let pairs: BTreeMap<_, _> = pairs.collect();
+    pairs.into_iter().map(|(used, other)| {
+        let detail = format!("packets leave through {used} and none return, while {other} receives some");
+        Alarm::new(Code::AsymmetricRouting, used, detail)
+    })
+}
+
 /// The alarm for all routes whose traffic is stopped. `others`: the alarms that may explain it.
 pub fn alarm(policy: &Policy, flows: &Flows, others: &[Alarm]) -> Option<Alarm> {
     let stopped = || flows.iter().filter(|(_, traffic)| traffic.flow == Flow::Stopped);

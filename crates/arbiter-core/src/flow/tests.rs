@@ -241,6 +241,37 @@ fn a_probe_of_a_route_is_the_evidence_for_its_whole_way() {
         assert_eq!(alarms, Vec::from_iter(is_broken.then_some(Code::WayBackBroken)), "{flows:?}");
     }
     assert_eq!(node.cluster.plan(&says(Verdict::Down, LONG_MS)).actions, [], "it moves nothing");
+
+    let ways_back: Vec<_> =
+        node.looks(&says(Verdict::Up, 500)).values().map(|traffic| traffic.way_back).collect();
+    assert_eq!(
+        ways_back,
+        [super::WayBack::Checked, super::WayBack::Unchecked],
+        "it vouches for no other route"
+    );
+}
+
+#[test]
+fn answers_that_arrive_through_another_tunnel_are_named() {
+    use crate::report::Carries;
+
+    let (mut node, healthy) = Node::new();
+    for receives in [false, true] {
+        let carried = [
+            (1, Carries { receives, ..Carries::default() }),
+            (2, Carries { unanswered: true, ..Carries::default() }),
+        ];
+        let reports = carried.map(|(n, carries)| {
+            let traffic = [(crate::fixture::tunnel(n), carries)].into();
+            (Report { node: NodeId(n), traffic, ..Report::default() }, Some(0))
+        });
+        node.reports = reports.into();
+
+        assert_eq!(node.sees(&healthy), [Passes, Impaired]);
+        let named: Vec<_> =
+            super::asymmetric_routing(&node.looks(&healthy)).map(|alarm| alarm.subject).collect();
+        assert_eq!(named, Vec::from_iter(receives.then_some("tunnel-2")));
+    }
 }
 
 #[test]

@@ -55,6 +55,8 @@ pub struct Traffic {
     /// It is not known, because this node lacks a report or a read. So it may be as it was when it was last known.
     pub is_blind: bool,
     pub way_back: WayBack,
+    /// Nothing returns through its path, and this other one receives packets.
+    pub answers_seem_to_take: Option<PathId>,
 }
 
 impl Traffic {
@@ -73,7 +75,7 @@ pub type Flows = BTreeMap<RouteId, Traffic>;
 /// What is known of the way from the site back to a subnet.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum WayBack {
-    /// No probe of a route to this destination says anything.
+    /// No probe of this route says anything.
     #[default]
     Unchecked,
     Checked,

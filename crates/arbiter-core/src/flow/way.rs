@@ -6,8 +6,8 @@ use crate::evidence::{Ending, ProbeFact, Verdict};
 use crate::ids::{GatewayId, NodeId, PathId, RouteId};
 use crate::line::Line;
 use crate::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
-use crate::report::Report;
-use crate::verdict::{self, Freshness, Judgement, Prospect};
+use crate::report::{Carries, Report};
+use crate::verdict::{self, Caveat, Freshness, Judgement, Prospect};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn decides_by_packets(probe: &Probe) -> bool {
@@ -157,12 +157,34 @@ impl<'a> Ways<'a> {
                 return Traffic::new(flow, format!("{id} is Up, but probe {} is Down", lost.id));
             }
         }
-        if self.report(path).and_then(|report| report.traffic.get(id)).is_some_and(|it| it.unanswered) {
-            return Traffic::new(Flow::Impaired, format!("only probes are answered through {id}"));
+        if self.carries(id).is_some_and(|carries| carries.unanswered) {
+            return self.unanswered(route, id);
         }
-        match self.bad_line(route, id) {
+
+        let is_full = self.sight.paths.get(id).is_some_and(|judged| judged.caveat == Some(Caveat::Full));
+        match self.bad_line(route, id).or_else(|| is_full.then(|| Caveat::Full.say(id))) {
             Some(why) => Traffic::new(Flow::Impaired, why),
             None => Traffic::new(Flow::Flows, format!("{id} is Up")),
+        }
+    }
+
+    fn carries(&self, id: &PathId) -> Option<&'a Carries> {
+        self.report(self.sight.state.policy.path(id)?)?.traffic.get(id)
+    }
+
+    /// A path through which packets leave, and none return. If another tunnel to the site receives some, the answers may come there.
+    fn unanswered(&self, route: &Route, used: &PathId) -> Traffic {
+        let evidence = format!("only probes are answered through {used}");
+        let mut others = route.paths.iter().filter(|id| *id != used);
+        match others.find(|id| self.carries(id).is_some_and(|carries| carries.receives)) {
+            Some(other) => Traffic {
+                answers_seem_to_take: Some(other.clone()),
+                ..Traffic::new(
+                    Flow::Impaired,
+                    format!("{evidence}; the answers seem to return through {other}"),
+                )
+            },
+            None => Traffic::new(Flow::Impaired, evidence),
         }
     }
 

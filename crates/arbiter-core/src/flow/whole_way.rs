@@ -14,7 +14,8 @@ const SITE_FOLLOWS_MS: u64 = 5_000;
 pub(super) struct WholeWays<'a> {
     /// For each route with a probe, the observer that is heard and has the best result.
     of_routes: BTreeMap<&'a RouteId, (&'a Probe, &'a ProbeFact)>,
-    /// For each destination, the best of these. A site answers all subnets in the same way.
+    /// For each destination, the best of these. If it is lost, the site may answer nobody. If not, that proves nothing for other routes:
+    /// the site has a return route for each subnet.
     of_destinations: BTreeMap<&'a str, (&'a Probe, &'a ProbeFact)>,
 }
 
@@ -56,8 +57,9 @@ impl<'a> WholeWays<'a> {
         else {
             return traffic;
         };
+        let checked = if own.is_some() { WayBack::Checked } else { WayBack::Unchecked };
         let (flow, says) = match (fact.state, own.is_some()) {
-            _ if traffic.flow == Flow::Stopped => return Traffic { way_back: WayBack::Checked, ..traffic },
+            _ if traffic.flow == Flow::Stopped => return Traffic { way_back: checked, ..traffic },
             (Verdict::Unknown, _) if !fact.unproven => return traffic,
             (Verdict::Unknown, _) => (Flow::Unknown, "has never had an answer from the site"),
             (Verdict::Down, true) => (Flow::Stopped, "gets no answer through this route"),
@@ -66,7 +68,7 @@ impl<'a> WholeWays<'a> {
                 (Flow::Flows, "is answered through this route")
             }
             (Verdict::Up, true) => (traffic.flow, "is answered through this route"),
-            (Verdict::Up, false) => (traffic.flow, "is answered from the site"),
+            (Verdict::Up, false) => return traffic,
         };
         let is_broken = flow == Flow::Stopped
             && traffic.flow.passes()
@@ -76,7 +78,7 @@ impl<'a> WholeWays<'a> {
             for_ms: if flow == traffic.flow { traffic.for_ms } else { fact.for_ms },
             evidence: format!("{}; probe {id} {says}", traffic.evidence),
             is_blind: traffic.is_blind && flow == Flow::Unknown,
-            way_back: if is_broken { WayBack::Broken } else { WayBack::Checked },
+            way_back: if is_broken { WayBack::Broken } else { checked },
             ..traffic
         }
     }
