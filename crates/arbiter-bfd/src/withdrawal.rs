@@ -1,18 +1,22 @@
 //! A gateway that should carry nothing tells its router so: it holds the BFD session of that path down.
 //!
-//! This needs no vote, so it must be harmless, and it must end with its reason:
+//! It does so when the routes have left the path ([`return_path`]), so that the answers stay with the packets until these return. It also
+//! does so at once when the path fails or is drained. That needs no vote, so it must be harmless, and it must end with its reason:
 //!
-//! - A path is withdrawn only in favour of a better one whose session is up. "Better" is an order, so never are all withdrawn.
+//! - A path is withdrawn only in favour of one whose session is up, and which is better or has its routes. "Better" is an order, and a path
+//!   that works is not withdrawn while routes stay on it. So never are all withdrawn.
 //! - The other gateway must have reported that after this path went bad. So two paths that fail at the same moment both stay.
 //! - The speaker forgets a withdrawal that the node does not repeat. A node that is cut off knows of no better path.
 
-use arbiter_control::Control;
 use arbiter_control::prober::Prober;
+use arbiter_control::{Control, Snapshot};
 use arbiter_core::evidence::{Evidence, ProbeFact, Verdict};
+use arbiter_core::flow::Flows;
 use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId};
 use arbiter_core::planted::{Bug, planted};
-use arbiter_core::policy::{Path, Probe, ProbeKind, ProbeRole, Subject};
-use arbiter_core::state::ClusterState;
+use arbiter_core::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject};
+use arbiter_core::return_path::{self, Placement};
+use arbiter_core::state::{Assignment, ClusterState, OwnIntent};
 use arbiter_core::verdict::{self, Freshness, Grade, Judgement, Prospect};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,8 +30,14 @@ pub const LASTS_MS: u64 = 3_000;
 /// How often to decide anew while a path of this gateway is not at its best. The other gateway may fail meanwhile.
 const BUSY_EVERY: Duration = Duration::from_millis(200);
 
-/// The same otherwise. Only what EC2 says of the gateway has to wait for this.
+/// The same otherwise. Only what EC2 says of the gateway and of its routes has to wait for this.
 const IDLE_EVERY: Duration = Duration::from_secs(5);
+
+/// The same if the control loop has not taken the newest entry of the log yet.
+const BEHIND_EVERY: Duration = Duration::from_millis(10);
+
+/// Two probes through one line become `Up` within this time of each other.
+const RISE_TOGETHER_MS: u64 = 2_000;
 
 /// How well a path would carry the site's answers, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,6 +58,8 @@ pub struct Sight<'a> {
     pub evidence: &'a Evidence,
     /// The verdicts on all paths.
     pub paths: &'a BTreeMap<PathId, Judgement>,
+    /// They say where each route points.
+    pub flows: &'a Flows,
 }
 
 impl<'a> Sight<'a> {
@@ -55,10 +67,76 @@ impl<'a> Sight<'a> {
     pub fn withdrawn(&self, present: &BTreeSet<ProbeId>) -> BTreeSet<ProbeId> {
         let may_begin = !self.state.is_halted_by_operator();
         let sessions = self.sessions().filter(|(session, _)| may_begin || present.contains(&session.id));
-        sessions
-            .filter(|(session, path)| self.gives_way(session, path, present.contains(&session.id)))
-            .map(|(it, _)| it.id.clone())
-            .collect()
+        let placement = self.placement();
+        let withdrawn = sessions.filter(|(session, path)| {
+            self.follows_routes(session, path, &placement)
+                || self.gives_way(session, path, present.contains(&session.id))
+        });
+        withdrawn.map(|(session, _)| session.id.clone()).collect()
+    }
+
+    /// Whether a withdrawal exists, or may soon be needed without any change of the log or of this node's probes.
+    fn is_busy(&self) -> bool {
+        let placement = self.placement();
+        self.sessions().any(|(session, path)| {
+            self.own_rank(session, path).is_some()
+                || !return_path::successors(&path.id, &placement).is_empty()
+        })
+    }
+
+    /// Where each route points, and where it is about to. A call that has failed leaves its answers where its packets are.
+    fn placement(&self) -> Vec<(&'a Route, &'a PathId)> {
+        let mut placement = Vec::new();
+        for route in &self.state.policy.routes {
+            let place = self.place(route);
+            let assignment = self.state.assignments.get(&route.id);
+            let next = assignment.filter(|assignment| place.is_none() || is_under_way(assignment));
+            let paths = place.into_iter().chain(next.map(|assignment| &assignment.path));
+            placement.extend(paths.map(|path| (route, path)));
+        }
+        placement
+    }
+
+    fn place(&self, route: &Route) -> Option<&'a PathId> {
+        self.flows.get(&route.id)?.path.as_ref()
+    }
+
+    /// Whether a route is committed to the path, or can't be moved off it.
+    fn keeps_a_route(&self, path: &Path) -> bool {
+        self.state.policy.routes.iter().any(|route| {
+            let Some(assignment) = self.state.assignments.get(&route.id) else { return false };
+            assignment.path == path.id || self.place(route) == Some(&path.id) && !is_under_way(assignment)
+        })
+    }
+
+    /// Whether the routes have left the path for others through which the site can answer.
+    fn follows_routes(&self, session: &Probe, path: &Path, placement: &Placement<'_>) -> bool {
+        let policy = &self.state.policy;
+        let successors = return_path::successors(&path.id, placement);
+        let all_work = successors.iter().all(|id| {
+            let rank = policy.path(id).and_then(|other| self.other_rank(other));
+            matches!(rank, Some((Rank::Works(_), _)))
+        });
+
+        !successors.is_empty()
+            && all_work
+            && return_path::can_tell(policy, &path.id).is_ok()
+            && !self.has_lost_hosts(session, path)
+            && !planted(Bug::AnswersStayBehind)
+    }
+
+    /// Whether an advisory probe has failed lately while the router answered. A withdrawal may have caused that, and no route would ever
+    /// return.
+    fn has_lost_hosts(&self, session: &Probe, path: &Path) -> bool {
+        let pings = self.facts(path, self.me).filter(|(probe, _)| probe.measures().is_some());
+        let up_ms = pings.map(|(_, fact)| if fact.state == Verdict::Up { fact.for_ms } else { 0 }).min();
+        let lately_ms = self.state.policy.timing.failback_max_ms.saturating_mul(2);
+        let expected_ms = up_ms.unwrap_or(0).saturating_sub(RISE_TOGETHER_MS).min(lately_ms);
+
+        let mut of_hosts = self.facts(path, self.me).filter(|(probe, _)| {
+            probe.role == ProbeRole::Advisory && probe.kind.sends_packets() && probe.target != session.target
+        });
+        expected_ms > 0 && of_hosts.any(|(_, fact)| fact.state != Verdict::Up || fact.for_ms < expected_ms)
     }
 
     /// The sessions of this node through the tunnels of its gateway. The tunnel of a shared address has no other beside it.
@@ -76,6 +154,10 @@ impl<'a> Sight<'a> {
     /// A line that works is withdrawn when routes leave it, and until they may return.
     fn gives_way(&self, session: &Probe, path: &Path, is_withdrawn: bool) -> bool {
         let Some((rank, for_ms)) = self.own_rank(session, path) else { return false };
+        if matches!(rank, Rank::Works(_)) && self.keeps_a_route(path) {
+            return false;
+        }
+
         let is_clear = |other: &&Path| {
             is_withdrawn
                 || rank <= Rank::Drained
@@ -83,7 +165,8 @@ impl<'a> Sight<'a> {
         };
         let is_better = |id: &PathId| {
             let other = self.state.policy.path(id).filter(|_| *id != path.id).filter(is_clear);
-            let other = other.and_then(|it| self.other_rank(it));
+            let other = other.filter(|other| is_withdrawn || !self.shares_fault(other, path));
+            let other = other.and_then(|other| self.other_rank(other));
             other.is_some_and(|(other, age_ms)| other > rank && age_ms < for_ms)
                 || planted(Bug::WithdrawsRegardless)
         };
@@ -91,6 +174,11 @@ impl<'a> Sight<'a> {
         // Hundreds of routes share a few lists of paths.
         let choices: BTreeSet<&[PathId]> = routes.map(|route| route.paths.as_slice()).collect();
         !choices.is_empty() && choices.iter().all(|paths| paths.iter().any(is_better))
+    }
+
+    fn shares_fault(&self, other: &Path, failed: &Path) -> bool {
+        let judged = self.paths.get(&other.id).zip(self.paths.get(&failed.id));
+        judged.is_some_and(|(other, failed)| other.shares_fault_of(failed))
     }
 
     /// What is wrong with a path of this gateway, and for how long that is sure to have been so. `None` if nothing is.
@@ -102,9 +190,7 @@ impl<'a> Sight<'a> {
             return Some((Rank::Dead, u64::MAX));
         }
         let (of_router, of_hosts): (Vec<_>, Vec<_>) = (self.facts(path, self.me))
-            .filter(|(it, _)| {
-                it.role == ProbeRole::Required && it.kind.sends_packets() && it.kind != ProbeKind::Bfd
-            })
+            .filter(|(probe, _)| probe.measures().is_some())
             .partition(|(probe, _)| probe.target == session.target);
         let lost =
             of_router.iter().filter(|(_, fact)| fact.state == Verdict::Down).map(|(_, fact)| fact.for_ms);
@@ -155,10 +241,37 @@ impl<'a> Sight<'a> {
     }
 }
 
+/// Whether the newest call for a route may still take effect.
+fn is_under_way(assignment: &Assignment) -> bool {
+    assignment.own.back().is_some_and(OwnIntent::may_stray)
+}
+
 /// The part of the log that matters here. Most entries change nothing of it.
-fn orders(state: &ClusterState) -> (PolicyVersion, bool, Vec<bool>) {
-    let drained = state.policy.gateways.iter().map(|gateway| state.is_drained(&gateway.id));
-    (state.policy_version, state.is_halted_by_operator(), drained.collect())
+#[derive(PartialEq)]
+struct Orders {
+    policy: PolicyVersion,
+    is_halted: bool,
+    drained: Vec<bool>,
+    /// For each path, how many routes are committed to it, and how many of their calls are under way.
+    routes: BTreeMap<PathId, (usize, usize)>,
+}
+
+impl Orders {
+    fn of(state: &ClusterState) -> Self {
+        let mut routes: BTreeMap<&PathId, (usize, usize)> = BTreeMap::new();
+        for assignment in state.assignments.values() {
+            let (committed, under_way) = routes.entry(&assignment.path).or_default();
+            *committed += 1;
+            *under_way += usize::from(is_under_way(assignment));
+        }
+
+        Self {
+            policy: state.policy_version,
+            is_halted: state.is_halted_by_operator(),
+            drained: state.policy.gateways.iter().map(|gateway| state.is_drained(&gateway.id)).collect(),
+            routes: routes.into_iter().map(|(path, counts)| (path.clone(), counts)).collect(),
+        }
+    }
 }
 
 /// Decides on the withdrawals of this node until the log ends.
@@ -172,28 +285,30 @@ pub async fn follow(
         state.policy.probes.iter().any(|probe| probe.kind == ProbeKind::Bfd && probe.observers.contains(&me))
     };
     let (mut present, mut transitions) = (BTreeSet::new(), prober.transitions());
-    let (mut every, mut before) = (BUSY_EVERY, orders(&states.borrow()));
+    let (mut every, mut before) = (BUSY_EVERY, Orders::of(&states.borrow()));
     while states.wait_for(speaks).await.is_ok() {
         let has_changed = tokio::select! {
             biased;
             changed = transitions.changed() => changed.map(|()| true),
-            changed = states.wait_for(|it| orders(it) != before) => changed.map(|_| true),
+            changed = states.wait_for(|state| Orders::of(state) != before) => changed.map(|_| true),
             () = tokio::time::sleep(every) => Ok(false),
         };
         // The node ends.
         let Ok(has_changed) = has_changed else { return };
-        before = orders(&states.borrow());
+        before = Orders::of(&states.borrow());
         // The control loop may not have taken the change yet.
         every = if has_changed { BUSY_EVERY } else { IDLE_EVERY };
         // Without an answer, nothing is repeated, and so all withdrawals end.
         let Ok(snapshot) = control.snapshot().await else { continue };
-        let sight =
-            Sight { me, state: &snapshot.state, evidence: &snapshot.evidence, paths: &snapshot.plan.paths };
+        let Snapshot { state, evidence, plan, flows, .. } = &snapshot;
+        let sight = Sight { me, state, evidence, paths: &plan.paths, flows };
         let withdrawn = sight.withdrawn(&present);
         if !(withdrawn.is_empty() && present.is_empty()) {
             prober.withdraw(withdrawn.clone());
         }
-        if sight.sessions().any(|(session, path)| sight.own_rank(session, path).is_some()) {
+        if has_changed && Orders::of(state) != before {
+            every = BEHIND_EVERY;
+        } else if sight.is_busy() {
             every = BUSY_EVERY;
         }
         present = withdrawn;

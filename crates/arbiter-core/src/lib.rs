@@ -33,6 +33,7 @@ pub mod policy;
 pub mod probe;
 pub mod problems;
 pub mod report;
+pub mod return_path;
 pub mod route_table;
 pub mod rules;
 pub mod selection;

@@ -1,8 +1,11 @@
 use super::*;
-use arbiter_core::command::Mode;
+use arbiter_core::command::{Mode, Outcome};
 use arbiter_core::evidence::NodeFacts;
+use arbiter_core::flow::Traffic;
+use arbiter_core::ids::IntentId;
 use arbiter_core::policy::Policy;
 use arbiter_core::rules::proves;
+use arbiter_core::time::{LogMs, UnixMs};
 use arbiter_reference::{gateway, line, probe, tunnel, without_probes};
 
 /// Two gateways, each with a session, a ping of its router, and a probe of its kernel.
@@ -10,6 +13,7 @@ use arbiter_reference::{gateway, line, probe, tunnel, without_probes};
 struct Case {
     state: ClusterState,
     evidence: Evidence,
+    flows: Flows,
 }
 
 impl Case {
@@ -27,7 +31,47 @@ impl Case {
         }
         let mut state = ClusterState { policy: Arc::new(policy), ..ClusterState::default() };
         state.overrides.mode = Mode::Act;
-        Self { state, evidence }
+        Self { state, evidence, flows: Flows::new() }
+    }
+
+    /// The two routes are committed to these tunnels, and point there.
+    fn routes_on(mut self, tunnels: [u64; 2]) -> Self {
+        for (route, n) in self.state.policy.clone().routes.iter().zip(tunnels) {
+            let assignment = Assignment {
+                path: tunnel(n),
+                target: self.state.policy.path(&tunnel(n)).unwrap().target.clone(),
+                since: LogMs(0),
+                wall_ms: UnixMs(0),
+                cause: None,
+                index: Default::default(),
+                epoch: Default::default(),
+                moves: Default::default(),
+                flaps: 0,
+                flapped: LogMs(0),
+                repairs: Default::default(),
+                own: Default::default(),
+                tries: Default::default(),
+            };
+            self.state.assignments.insert(route.id.clone(), assignment);
+            self.flows.insert(route.id.clone(), Traffic { path: Some(tunnel(n)), ..Traffic::default() });
+        }
+        self
+    }
+
+    /// The first route still points at this tunnel, and its call has this outcome.
+    fn still_on(mut self, n: u64, outcome: Option<Outcome>) -> Self {
+        let route = self.state.policy.routes[0].id.clone();
+        let assignment = self.state.assignments.get_mut(&route).unwrap();
+        assignment.own.push_back(OwnIntent {
+            id: IntentId { epoch: Default::default(), number: 1 },
+            before: None,
+            after: assignment.target.clone(),
+            at: LogMs(0),
+            outcome,
+            by: None,
+        });
+        self.flows.get_mut(&route).unwrap().path = Some(tunnel(n));
+        self
     }
 
     fn says(mut self, probe: &str, n: u64, state: Verdict, for_ms: u64) -> Self {
@@ -57,10 +101,10 @@ impl Case {
     }
 
     fn goes_on_from(&self, present: &BTreeSet<ProbeId>) -> [bool; 2] {
-        let Self { state, evidence } = self;
+        let Self { state, evidence, flows } = self;
         let judged = |path: &Path| (path.id.clone(), verdict::path(&state.policy, evidence, path));
         let paths = &state.policy.paths.iter().map(judged).collect();
-        [1, 2].map(|n| !Sight { me: NodeId(n), state, evidence, paths }.withdrawn(present).is_empty())
+        [1, 2].map(|n| !Sight { me: NodeId(n), state, evidence, paths, flows }.withdrawn(present).is_empty())
     }
 }
 
@@ -122,4 +166,59 @@ fn a_bad_line_is_withdrawn_for_a_clearly_better_one_until_its_probation_ends() {
         assert_eq!(ended.goes_on_from(&present), [false; 2]);
     }
     assert_eq!(case(&[(36, 60)], &[(0, 60)]).down("ping", 2).goes_on_from(&present), [false, true]);
+}
+
+#[test]
+fn the_answers_follow_the_routes_off_a_path_that_works() {
+    proves("withdraw.follows-the-routes");
+    let on = |tunnels| Case::healthy().routes_on(tunnels);
+    let failed = || Some(Outcome::NotSent { reason: String::new() });
+    let mut one_active = on([1, 1]);
+    Arc::make_mut(&mut one_active.state.policy).routes[1].paths = vec![tunnel(1), tunnel(2)];
+
+    for (why, case, withdraws) in [
+        ("both are at home", on([1, 2]), [false, false]),
+        ("the first has left", on([2, 2]), [true, false]),
+        ("the second has left", on([1, 1]), [false, true]),
+        ("they are swapped", on([2, 1]), [false, false]),
+        ("no route prefers the standby", one_active, [false, false]),
+        ("it is about to leave", on([2, 2]).still_on(1, None), [false, false]),
+        ("it could not leave", on([2, 2]).still_on(1, failed()), [false, false]),
+        ("it is about to return", on([1, 2]).still_on(2, None), [false, false]),
+        ("it could not return", on([1, 2]).still_on(2, failed()), [true, false]),
+        ("the other router has no session", on([2, 2]).says("bfd", 2, Verdict::Unknown, 9), [false, false]),
+        ("the other path fails", on([2, 2]).down("ping", 2), [false, true]),
+        ("the other gateway is drained", on([2, 2]).drained(2), [false, true]),
+    ] {
+        assert_eq!(case.withdraws(), withdraws, "{why}");
+    }
+}
+
+#[test]
+fn a_bad_line_keeps_the_answers_of_the_routes_that_stay_on_it() {
+    proves("withdraw.follows-the-routes");
+    let on = |tunnels| Case::healthy().loses(1, &[(36, 60)]).loses(2, &[(0, 60)]).routes_on(tunnels);
+    assert_eq!(on([1, 2]).withdraws(), [false, false]);
+    assert_eq!(on([1, 1]).withdraws(), [false, true], "both are pinned there");
+    assert_eq!(on([2, 2]).still_on(1, None).withdraws(), [true, false]);
+}
+
+#[test]
+fn no_withdrawal_keeps_an_advisory_probe_down_and_its_routes_away() {
+    let mut case = Case::healthy().routes_on([2, 2]);
+    let host = probe("host-1", Subject::Path(tunnel(1)), &[1], "10.10.0.1");
+    Arc::make_mut(&mut case.state.policy).probes.push(Probe { role: ProbeRole::Advisory, ..host });
+    for (state, for_ms, withdraws) in
+        [(Verdict::Up, 59_000, true), (Verdict::Down, 500, false), (Verdict::Up, 20_000, false)]
+    {
+        assert_eq!(case.clone().says("host", 1, state, for_ms).withdraws(), [withdraws, false], "{state}");
+    }
+}
+
+#[test]
+fn a_path_is_not_withdrawn_for_one_with_the_same_fault() {
+    let mut case = Case::healthy().down("ping", 1);
+    let other = case.evidence.nodes.get_mut(&NodeId(2)).unwrap();
+    other.probes.get_mut(&ProbeId::from("ping-2")).unwrap().trouble_ms = Some(1_200);
+    assert_eq!(case.withdraws(), [false; 2]);
 }

@@ -1,0 +1,110 @@
+//! The way of the site's answers. It must be the way of the packets, because a stateful firewall drops an answer that comes by another
+//! tunnel.
+//!
+//! The site's routers prefer the tunnels in the order of each route's `paths`. A gateway can only tell them not to use its tunnel at all, by
+//! holding its BFD session down. So it does that when its path is *vacated*: no route uses it, and some route prefers it to the path that
+//! it uses. If a path keeps some of its routes, the answers of the others still take it.
+
+use crate::ids::{PathId, RouteId};
+use crate::policy::{Policy, Probe, ProbeKind, Route, Subject};
+use std::collections::BTreeSet;
+use std::fmt;
+
+/// The paths that the routes use. A route whose call is under way is listed with both.
+pub type Placement<'a> = [(&'a Route, &'a PathId)];
+
+/// The paths that the routes of a vacated path use instead. Empty if it is not vacated.
+pub fn successors<'a>(path: &PathId, placement: &Placement<'a>) -> BTreeSet<&'a PathId> {
+    if placement.iter().any(|(_, used)| *used == path) {
+        return BTreeSet::new();
+    }
+    let passing_over = placement.iter().filter(|(route, used)| preferred_to(route, used).contains(path));
+    passing_over.map(|(_, used)| *used).collect()
+}
+
+/// The paths of a route before this one.
+fn preferred_to<'a>(route: &'a Route, used: &PathId) -> &'a [PathId] {
+    let place = route.paths.iter().position(|path| path == used);
+    &route.paths[..place.unwrap_or(0)]
+}
+
+/// Why a site's router goes on answering through a path that a route has left.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Untold {
+    /// The path has no BFD session.
+    NoSession,
+    /// Its probes need the router's route, so the path would not be `Up` again.
+    ProbesNeedRoute,
+    /// Other routes use the path.
+    StillUsed,
+}
+
+impl fmt::Display for Untold {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NoSession => "that path has no BFD session by which to tell the router",
+            Self::ProbesNeedRoute => "the required probes of that path need the router's route",
+            Self::StillUsed => "other routes use that path, and BFD can only move all of its answers",
+        })
+    }
+}
+
+/// Whether the gateway of a vacated path can tell its router so.
+///
+/// # Errors
+/// Why it can't.
+pub fn can_tell(policy: &Policy, path: &PathId) -> Result<(), Untold> {
+    let subject = Subject::Path(path.clone());
+    let session = policy.probes_of(&subject).find(|probe| probe.kind == ProbeKind::Bfd);
+    let router = session.ok_or(Untold::NoSession)?.target;
+
+    let pings: Vec<&Probe> = policy.probes_of(&subject).filter(|probe| probe.measures().is_some()).collect();
+    if pings.is_empty() || pings.iter().any(|ping| ping.target != router) {
+        return Err(Untold::ProbesNeedRoute);
+    }
+    Ok(())
+}
+
+/// A route whose answers would take another path than its packets.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Asymmetry {
+    pub route: RouteId,
+    pub used: PathId,
+    pub answers_take: PathId,
+    pub why: Untold,
+}
+
+/// The routes whose answers can't be made to follow them. `works`: whether the site could answer through a path.
+pub fn asymmetries(
+    policy: &Policy,
+    placement: &Placement<'_>,
+    works: impl Fn(&PathId) -> bool,
+) -> Vec<Asymmetry> {
+    let in_use: BTreeSet<&PathId> = placement.iter().map(|(_, used)| *used).collect();
+    let mut found = Vec::new();
+    for (route, used) in placement.iter().filter(|(route, _)| has_way_back(policy, route)) {
+        let rivals = preferred_to(route, used).iter().filter(|path| works(path));
+        let mut untold = rivals.filter_map(|path| {
+            let still_used = in_use.contains(path).then_some(Untold::StillUsed);
+            let why = can_tell(policy, path).err().or(still_used)?;
+            Some(Asymmetry {
+                route: route.id.clone(),
+                used: (*used).clone(),
+                answers_take: path.clone(),
+                why,
+            })
+        });
+        found.extend(untold.next());
+    }
+    found
+}
+
+/// Whether a site chooses among tunnels for the answers. With a shared address there is only one, and the answers to NAT instances follow
+/// their packets.
+fn has_way_back(policy: &Policy, route: &Route) -> bool {
+    let is_to_site = route.network().is_none_or(|network| !network.is_everything());
+    route.is_in_table() && route.host().is_none() && policy.moves_with(route).is_none() && is_to_site
+}
+
+#[cfg(test)]
+mod tests;
