@@ -11,6 +11,7 @@ use crate::command::{
 };
 use crate::evidence::Evidence;
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
+use crate::return_path::{self, Asymmetry};
 use crate::state::{BATCH_LIMIT, ClusterState, refuse_errors};
 use std::collections::BTreeMap;
 
@@ -34,6 +35,8 @@ pub struct Preview {
     pub start_to_come: Option<GatewayId>,
     /// What keeps routes from moving now, and still would.
     pub held: Option<Hindrance>,
+    /// The routes whose answers would no longer take the way of their packets.
+    pub asymmetric: Vec<Asymmetry>,
 }
 
 /// One call that would be made.
@@ -102,7 +105,10 @@ pub fn preview(situation: &Situation<'_>, at: EntryId, proposal: &Proposal) -> P
     let routes = after.begins.routes.iter().filter(|(id, view)| concerned(id, view));
     let routes =
         routes.filter_map(|(id, _)| Some((id.clone(), after.ends.routes.get(id)?.clone()))).collect();
-    Preview { answer, follows, prevents, routes, quiet, start_to_come, held }
+
+    let mut asymmetric = after.asymmetric;
+    asymmetric.retain(|new| before.asymmetric.binary_search(new).is_err());
+    Preview { answer, follows, prevents, routes, quiet, start_to_come, held, asymmetric }
 }
 
 fn is_of(action: &Action, id: &RouteId) -> bool {
@@ -114,6 +120,8 @@ struct Simulation {
     begins: Plan,
     steps: Vec<Step>,
     ends: Plan,
+    /// At the end, sorted.
+    asymmetric: Vec<Asymmetry>,
 }
 
 impl Simulation {
@@ -129,7 +137,7 @@ impl Simulation {
             steps.extend(made);
             now = trial.plan(situation);
         }
-        Self { begins, steps, ends: now }
+        Self { begins, steps, asymmetric: trial.asymmetries(&now), ends: now }
     }
 }
 
@@ -143,6 +151,19 @@ struct Trial {
 impl Trial {
     fn plan(&self, situation: &Situation<'_>) -> Plan {
         plan(&Situation { state: &self.state, evidence: &self.evidence, ..*situation })
+    }
+
+    fn asymmetries(&self, plan: &Plan) -> Vec<Asymmetry> {
+        let policy = &self.state.policy;
+        let assigned = policy
+            .routes
+            .iter()
+            .filter_map(|route| Some((route, &self.state.assignments.get(&route.id)?.path)));
+        let placement: Vec<_> = assigned.collect();
+
+        let mut found = return_path::asymmetries(policy, &placement, |path| plan.may_work(path));
+        found.sort();
+        found
     }
 
     fn apply(&mut self, command: Command) -> Applied {

@@ -73,7 +73,11 @@ impl Action {
     pub async fn commit(&self, yes: bool, session: &mut Session<'_, '_>) -> Result<(u64, Written), Failure> {
         if !yes {
             preview::confirm(self.command, &self.name, &self.does, &self.operation, session).await?;
+        } else if matches!(self.operation, Operation::Pin(_) | Operation::Switchover(_)) {
+            // These can part a route from its answers for good.
+            preview::caution(self.command, &self.name, &self.operation, session).await;
         }
+
         let reply = session.operate(&self.name, &request_id()?, self.operation.clone()).await?;
         let view = Written {
             answered: reply.answered,

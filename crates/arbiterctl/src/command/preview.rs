@@ -15,6 +15,9 @@ use tokio::time::timeout;
 /// A node gives up on its leader after 2 s. The question does not wait much longer, because it can do without the preview.
 const QUESTION_WAITS: Duration = Duration::from_secs(3);
 
+/// Nobody waits for a question here. A leader that works answers within this time, also with a thousand routes.
+const CAUTION_WAITS: Duration = Duration::from_secs(1);
+
 /// Asks for the preview and shows it. If the change would be refused, the exit code is that of a failure.
 pub(super) async fn operation(
     command: &'static str,
@@ -55,6 +58,21 @@ pub(super) async fn confirm(
         }
     }
     session.confirm(does)
+}
+
+/// Shows the leader's cautions of a change that needs no confirmation. The change does not depend on an answer.
+pub(super) async fn caution(
+    command: &'static str,
+    name: &str,
+    operation: &Operation,
+    session: &mut Session<'_, '_>,
+) {
+    let change = change(operation.clone(), session);
+    let asked = timeout(CAUTION_WAITS, ask(command, name, String::new(), change, session)).await;
+    if let Ok(Ok(view)) = asked {
+        view.cautions.iter().for_each(|caution| session.progress(&format!("caution: {caution}")));
+    }
+    session.reset_deadline();
 }
 
 pub(super) fn change(operation: Operation, session: &Session<'_, '_>) -> Change {

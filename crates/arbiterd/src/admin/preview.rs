@@ -9,12 +9,18 @@ use arbiter_core::command::{Applied, Operation};
 use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::plan::{Preview, Step};
 use arbiter_core::policy::Policy;
+use arbiter_core::return_path::Asymmetry;
 use arbiter_core::time::HumanMs;
+use arbiter_core::words::name_list;
 use arbiter_proto::v1;
 use arbiter_proto::v1::preview_request::Change;
 use arbiter_raft::RaftNode;
 use member_change::node_of;
+use std::collections::BTreeMap;
 use tonic::Status;
+
+/// So many routes are named in a caution; the rest is counted.
+const ROUTES_NAMED: usize = 3;
 
 /// The preview of one change. The caller adds which node answers.
 pub(super) async fn reply(
@@ -74,6 +80,8 @@ fn reply_of(policy: &Policy, preview: Preview) -> v1::PreviewReply {
         desired: name(view.desired),
         why: view.why,
     };
+    let held = preview.held.iter().map(|held| format!("no route moves now: {held}"));
+    let cautions = held.chain(say_asymmetries(&preview.asymmetric)).collect();
     v1::PreviewReply {
         accepted: refusal.is_empty(),
         refusal,
@@ -82,9 +90,25 @@ fn reply_of(policy: &Policy, preview: Preview) -> v1::PreviewReply {
         routes: preview.routes.into_iter().map(route).collect(),
         quiet: Some(preview.quiet),
         start_to_come: preview.start_to_come.map(|gateway| gateway.0).unwrap_or_default(),
-        cautions: preview.held.iter().map(|held| format!("no route moves now: {held}")).collect(),
+        cautions,
         ..v1::PreviewReply::default()
     }
+}
+
+/// One caution for all routes that have the same paths and reason.
+fn say_asymmetries(asymmetric: &[Asymmetry]) -> impl Iterator<Item = String> {
+    let mut groups: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    for Asymmetry { route, used, answers_take, why } in asymmetric {
+        groups.entry((used, answers_take, why)).or_default().push(route.as_str());
+    }
+
+    groups.into_iter().map(|((used, answers_take, why), routes)| {
+        let routes = name_list(routes.into_iter(), ROUTES_NAMED);
+        format!(
+            "{routes} would use {used}, and the site may go on answering through {answers_take}: {why}. A stateful firewall \
+             drops such answers"
+        )
+    })
 }
 
 fn name(path: Option<PathId>) -> String {
