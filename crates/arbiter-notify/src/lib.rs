@@ -21,6 +21,7 @@ mod outages;
 mod outbox;
 mod plain_text;
 mod recorder;
+mod recurrence;
 mod results;
 mod trial;
 

@@ -1,5 +1,6 @@
 //! Decides when problems are recorded. Stopped traffic has rules of its own, in [`crate::outages`].
 
+use crate::recurrence::Recurrences;
 use arbiter_core::command::Incident;
 use arbiter_core::health::Urgency;
 use arbiter_core::problems::{Problem, TRAFFIC};
@@ -26,6 +27,7 @@ pub(crate) struct Recorder {
     differs: BTreeMap<(String, Option<Urgency>, bool), MonoMs>,
     /// When all records of a burst can be written again.
     free_at: MonoMs,
+    recurrences: Recurrences,
 }
 
 /// What to record now, each with how long it has been so. A problem that has become less urgent ends, and begins anew.
@@ -56,12 +58,21 @@ impl Recorder {
         let problems = problems.iter().filter(|problem| problem.key != TRAFFIC);
         let seen: BTreeMap<&str, &Problem> = problems.clone().map(|it| (it.key.as_str(), it)).collect();
         let urgency = |key: &str| seen.get(key).map(|it| it.urgency());
-        let ends = |it: &Incident| it.key != TRAFFIC && urgency(&it.key) < Some(it.urgency) && is_over(it);
+        let worth_telling = seen.iter().filter(|(_, problem)| problem.urgency() >= Urgency::Warning);
+        self.recurrences.look(&worth_telling.map(|(key, _)| *key).collect(), now);
+
+        let recurrences = &self.recurrences;
+        let ends = |known: &Incident| {
+            let is_less_urgent = urgency(&known.key) < Some(known.urgency);
+            let only_pauses = recurrences.recurs(&known.key) && urgency(&known.key) < Some(Urgency::Warning);
+            known.key != TRAFFIC && is_less_urgent && !only_pauses && is_over(known)
+        };
         let begins_after_ms = |problem: &Problem| match recorded.get(&problem.key).map(|open| &open.incident)
         {
             _ if problem.urgency() < Urgency::Warning => None,
             Some(known) if known.urgency == problem.urgency() => news_after_ms(problem, known),
             Some(known) => (known.urgency < problem.urgency() || ends(known)).then_some(LASTS_MS),
+            None if recurrences.recurs(&problem.key) => Some(0),
             None => Some(LASTS_MS),
         };
         let before = std::mem::take(&mut self.differs);
@@ -137,6 +148,22 @@ mod tests {
         assert!(at(0, &down).is_empty() && at(4_999, &down).is_empty());
         assert!(at(5_000, &[]).is_empty() && at(6_000, &down).is_empty(), "it was over in between");
         assert_eq!(at(11_000, &down), ["gateway a"], "what is only for information is left out");
+    }
+
+    #[test]
+    fn a_line_that_fails_for_a_second_in_every_seven_is_one_problem() {
+        let (mut recorder, mut open) = (Recorder::default(), BTreeMap::new());
+        let mut records = Vec::new();
+        for second in 0..300 {
+            let fails = second % 7 == 0 && second <= 140;
+            let problems = [problem("a", if fails { Code::PathDown } else { Code::AwayFromHome })];
+            let due = recorder.due(&open, &problems, |_| true, |_, _| None, MonoMs(second * 1_000));
+            if !due.is_empty() {
+                records.push(second);
+                open = recorded(&vec!["a"; due.began.len()], Urgency::Warning);
+            }
+        }
+        assert_eq!(records, [35, 165]);
     }
 
     #[test]
