@@ -53,6 +53,8 @@ fn of_caveat(situation: &Situation<'_>, path: &PathId, caveat: Caveat) -> Option
                 format!("it loses {loss}, and a round trip takes {}", round_trip(line.round_trip_us));
             Alarm::new(Code::LineFull, path, detail)
         }
+        // An examination raises `rtt-high`.
+        Caveat::Late => return None,
         Caveat::FewAnswers => Alarm::new(Code::PingsLimited, path, format!("{loss} of the pings are lost")),
     })
 }

@@ -120,8 +120,8 @@ numbers! {
         rise: u32 = 3, 1..=100;
         /// The timeout adapts to the round-trip time, and is never shorter than this.
         timeout_min_ms: u64 = 20, 1..=MINUTE;
-        /// The timeout adapts to the round-trip time, and is never longer than this. Increase it if round trips can take
-        /// longer. With `ipsec` and `forwarding` the timeout is always this value.
+        /// The timeout adapts to the round-trip time, and is never longer than this. A later answer still counts, but starts a
+        /// burst of probes. So increase it if round trips usually take longer. With `ipsec` and `forwarding` the timeout is always this value.
         timeout_max_ms: u64 = 500, 1..=MINUTE, at least "`timeout_min`" |it| it.timeout_min_ms;
     }
 }

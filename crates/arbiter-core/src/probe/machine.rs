@@ -22,6 +22,9 @@ const MAX_POSTPONEMENTS: u8 = 3;
 /// How long to listen for an answer on a line that may have a queue. TCP hardly works through a longer one.
 const QUEUE_MAX_MS: u64 = 5_000;
 
+/// While a probe is not `Up`, one packet in so many is listened for as long, in case the round trip has jumped. Each one holds a socket.
+const LONG_LISTEN_EVERY: u64 = 16;
+
 /// For so long after the last answer, other packets that arrive show that a busy line lives. They only prove one direction. A full
 /// queue lets one of the 70 probes of this time pass.
 const ARRIVALS_COUNT_MS: u64 = 1_500;
@@ -523,7 +526,9 @@ impl ProbeMachine {
 
         let is_busy = self.meter.as_ref().is_some_and(|meter| meter.is_busy(now));
         let may_queue = is_busy || self.last_round_trip_ms() > self.timing.timeout_max_ms() / 2;
-        if may_queue { usual_ms.max(QUEUE_MAX_MS) } else { usual_ms }
+        let looks_for_late_ones =
+            self.state != Verdict::Up && self.next_seq.is_multiple_of(LONG_LISTEN_EVERY);
+        if may_queue || looks_for_late_ones { usual_ms.max(QUEUE_MAX_MS) } else { usual_ms }
     }
 
     /// Whether a probe that is sent at `at` is useful. In a window it must time out before the end, unless too few have

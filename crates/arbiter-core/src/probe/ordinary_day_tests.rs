@@ -77,8 +77,9 @@ fn a_queue_that_grows_beyond_the_longest_timeout_keeps_a_probe_up() {
 #[test]
 fn late_answers_make_a_probe_up_and_their_end_makes_it_down() {
     proves("probe.late-is-alive");
-    let mut rig = Rig::new(timing());
-    rig.run_until(Up, 3_000, |_, _| Fate::Answer { rtt_ms: 1_000 });
+    let mut rig = Rig::up(timing(), 30);
+    rig.run_until(Down, 300, |_, _| Fate::Answer { rtt_ms: 1_000 });
+    rig.run_until(Up, 5_000, |_, _| Fate::Answer { rtt_ms: 1_000 });
     rig.run_for(10_000, |_, _| Fate::Answer { rtt_ms: 1_000 });
 
     rig.run_until(Down, 3_000, lose);

@@ -37,19 +37,28 @@ pub enum Grade {
 pub enum Caveat {
     /// Its own load fills its line.
     Full,
+    /// Its answers take longer than `timeout_max`.
+    Late,
     /// Few pings are answered, but its BFD session lives. So nothing measures its loss.
     FewAnswers,
 }
 
 impl Caveat {
-    fn of(line: &Line) -> Option<Self> {
-        line.few_answers.then_some(Self::FewAnswers).or(line.full.then_some(Self::Full))
+    fn of(probe: &Probe, line: &Line) -> Option<Self> {
+        if line.few_answers {
+            Some(Self::FewAnswers)
+        } else if line.full {
+            Some(Self::Full)
+        } else {
+            (line.round_trip_us / 1_000 > probe.timeout_max_ms).then_some(Self::Late)
+        }
     }
 
     /// For people.
     pub fn say(self, path: &PathId) -> String {
         match self {
             Self::Full => format!("the line of {path} is full"),
+            Self::Late => format!("a round trip through {path} takes longer than timeout_max"),
             Self::FewAnswers => format!("few pings are answered through {path}, but its BFD session lives"),
         }
     }
@@ -123,7 +132,7 @@ pub fn measured<'a>(policy: &'a Policy, evidence: &'a Evidence, path: &'a Path) 
 pub(super) fn caveat(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<Caveat> {
     let measured = Measured { policy, evidence, path };
     let lines = measured.observers().iter().flat_map(|node| measured.by(*node));
-    lines.filter_map(|(_, line)| Caveat::of(line)).max()
+    lines.filter_map(|(probe, line)| Caveat::of(probe, line)).max()
 }
 
 /// How long ago the newest trouble of a path began.
@@ -179,7 +188,7 @@ fn beats(probe: &Probe, line: &Line, bad: &Line) -> bool {
         )
     };
     let is_faster = bad.slow && line.round_trip_us <= bad.round_trip_us / 3 * 2;
-    !line.is_bad() && Caveat::of(line).is_none() && (is_faster || loses_less() == Some(true))
+    !(line.is_bad() || line.full || line.few_answers) && (is_faster || loses_less() == Some(true))
 }
 
 #[derive(Clone, Copy)]

@@ -148,6 +148,7 @@ fn no_healthy_route_is_piled_onto_a_full_line() {
     assert!(returns(good(), good()));
     assert!(!returns(full(), good()));
     assert!(!returns(few_answers(), good()));
+    assert!(!returns(Line { round_trip_us: 800_000, ..good() }, good()));
     assert!(returns(full(), full()));
     assert!(returns(full(), lossy()));
     assert!(returns(few_answers(), few_answers()));

@@ -3,59 +3,43 @@
 use super::super::number::{MINUTE, outside};
 use super::super::{LineLimits, Policy, Probe};
 use super::findings::Findings;
-use crate::time::ExactMs;
 use crate::words::percent;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 const OR_OFF: &str = "for no limit, write `\"off\"`";
 
 pub(super) fn check(policy: &Policy, findings: &mut Findings) {
-    // Of the probes that measure a path, the one that gives up first.
-    let mut measuring = BTreeMap::new();
-    for (path, probe) in policy.probes.iter().filter_map(|probe| Some((probe.measures()?, probe))) {
-        let first = measuring.entry(path).or_insert(probe);
-        if probe.timeout_max_ms < first.timeout_max_ms {
-            *first = probe;
-        }
-    }
+    let measured: BTreeSet<_> = policy.probes.iter().filter_map(Probe::measures).collect();
     for (i, path) in policy.paths.iter().enumerate() {
-        let probe = measuring.get(&path.id).copied();
+        let is_measured = measured.contains(&path.id);
         let usual = LineLimits::default().max_loss_permille;
         if let Some(permille) = path.limits.max_loss_permille.filter(|it| Some(*it) != usual) {
-            loss(format!("paths[{i}].limits.max_loss_permille"), permille, probe, findings);
+            loss(format!("paths[{i}].limits.max_loss_permille"), permille, is_measured, findings);
         }
         if let Some(ms) = path.limits.max_round_trip_ms {
-            round_trip(format!("paths[{i}].limits.max_round_trip_ms"), ms, probe, findings);
+            round_trip(format!("paths[{i}].limits.max_round_trip_ms"), ms, is_measured, findings);
         }
     }
 }
 
-fn loss(place: String, permille: u32, probe: Option<&Probe>, findings: &mut Findings) {
+fn loss(place: String, permille: u32, is_measured: bool, findings: &mut Findings) {
     let (least, most) = LineLimits::LOSS_PERMILLE.into_inner();
     let nearest = permille.clamp(least, most);
     if nearest != permille {
         let [given, least, most, nearest] = [permille, least, most, nearest].map(percent);
         let help = format!("the nearest allowed value is `{nearest}`; {OR_OFF}");
         findings.error(place, format!("{given} is not between {least} and {most}"), help);
-    } else if probe.is_none() {
+    } else if !is_measured {
         unmeasured(place, findings);
     }
 }
 
-fn round_trip(place: String, ms: u64, probe: Option<&Probe>, findings: &mut Findings) {
+fn round_trip(place: String, ms: u64, is_measured: bool, findings: &mut Findings) {
     if let Some((message, help)) = outside(&(1..=MINUTE), ms, true) {
         return findings.error(place, message, format!("{help}; {OR_OFF}"));
     }
-    let Some(Probe { id, timeout_max_ms, .. }) = probe else { return unmeasured(place, findings) };
-    if ms >= *timeout_max_ms {
-        let [limit, timeout] = [ms, *timeout_max_ms].map(ExactMs);
-        findings.warning(
-            place,
-            format!(
-                "{limit} is not below the `timeout_max` of probe `{id}` ({timeout}): so slow a path is Down"
-            ),
-            "write a lower limit, or increase `timeout_max`",
-        );
+    if !is_measured {
+        unmeasured(place, findings);
     }
 }
 
@@ -78,15 +62,14 @@ mod tests {
             let policy = policy_with(|policy| {
                 policy.paths[0].limits = LineLimits { max_loss_permille, max_round_trip_ms };
                 for probe in &mut policy.probes {
-                    (probe.kind, probe.timeout_max_ms) = (kind.clone(), 500);
+                    probe.kind = kind.clone();
                 }
             });
             let problems = policy.problems().into_iter().filter(|it| it.place.contains("limits"));
             problems.map(|it| it.to_string()).collect::<String>()
         };
         let tcp = || ProbeKind::Tcp { port: 22 };
-        assert_eq!(said(Some(10), Some(499), tcp()), "");
-        assert!(said(None, Some(500), tcp()).contains("is not below the `timeout_max`"));
+        assert_eq!(said(Some(10), Some(800), tcp()), "");
         assert_eq!(said(Some(10), Some(80), ProbeKind::Bfd).matches("no probe measures").count(), 2);
         for default_or_off in [Some(60), None] {
             assert_eq!(said(default_or_off, None, ProbeKind::Bfd), "");
