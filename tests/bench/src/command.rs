@@ -1,5 +1,6 @@
 //! The command line.
 
+use crate::day::{DayArgs, day};
 use crate::evaluation::{self, GivenBounds};
 use crate::explanations;
 use crate::figures;
@@ -38,6 +39,9 @@ enum Suite {
     /// Measure outages in the lab's network, with Route Arbiter and with other tools, and with the same faults. The exit code is 1 if Route
     /// Arbiter is not faster than every other tool, exceeds its limits, or made a wrong move.
     Outage(OutageArgs),
+    /// Measure an ordinary day in the lab's network: full lines, short silences and firewalls, with static routes, Route Arbiter and
+    /// keepalived. The exit code is 1 if Route Arbiter misses a target.
+    Day(DayArgs),
     /// Execute another program, which ends with its parent process.
     #[command(hide = true)]
     Bound(BoundArgs),
@@ -117,6 +121,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         Suite::Core(args) => unless_interrupted(core(&args)).await,
         Suite::Loss(args) => loss(&args),
         Suite::Outage(args) => unless_interrupted(outage(&args)).await,
+        Suite::Day(args) => unless_interrupted(day(&args)).await,
         Suite::Bound(args) => become_bound(&args).map(|never| match never {}),
     }
 }

@@ -9,9 +9,10 @@
 //! ```
 //!
 //! The suite `loss` does not depend on the machine: it simulates lines in virtual time. The suite `outage` measures outages in the lab's
-//! network, with Route Arbiter and with other tools.
+//! network, with Route Arbiter and with other tools. The suite `day` compares it with static routes there, on full lines and behind firewalls.
 
 pub mod command;
+mod day;
 mod document;
 mod evaluation;
 mod explanations;

@@ -40,12 +40,17 @@ pub(crate) struct Watch<N = Node> {
 impl<N: Copy + Ord + Display> Watch<N> {
     /// Starts the requests. Nodes that do not run yet are asked until they answer.
     pub fn start(listen: &BTreeMap<N, SocketAddr>) -> anyhow::Result<Self> {
+        Self::start_every(listen, ASK_EVERY)
+    }
+
+    /// The same, with another time between two requests to one node.
+    pub fn start_every(listen: &BTreeMap<N, SocketAddr>, every: Duration) -> anyhow::Result<Self> {
         let (mut views, mut clients, mut tasks) = (BTreeMap::new(), BTreeMap::new(), JoinSet::new());
         for (node, at) in listen {
             let endpoint = Endpoint::from_shared(format!("http://{at}"))?.connect_timeout(ASK_TIMEOUT);
             let client = AdminClient::new(endpoint.connect_lazy());
             let (sender, receiver) = watch::channel(None);
-            tasks.spawn(ask(client.clone(), sender));
+            tasks.spawn(ask(client.clone(), sender, every));
             views.insert(*node, receiver);
             clients.insert(*node, client);
         }
@@ -104,12 +109,12 @@ impl<N: Copy + Ord + Display> Watch<N> {
     }
 }
 
-async fn ask(mut client: AdminClient<Channel>, sender: watch::Sender<Option<View>>) {
+async fn ask(mut client: AdminClient<Channel>, sender: watch::Sender<Option<View>>, every: Duration) {
     loop {
         let request = StatusRequest { asking: Some(Asking { stale: true, forwarded: false }) };
         if let Ok(Ok(reply)) = timeout(ASK_TIMEOUT, client.status(request)).await {
             sender.send_replace(Some(View { at: Instant::now(), status: reply.into_inner() }));
         }
-        sleep(ASK_EVERY).await;
+        sleep(every).await;
     }
 }

@@ -2,6 +2,7 @@
 
 use super::cluster::{Pace, Pings};
 use super::control::{self, Answer, Request};
+use super::day_cli::DayArgs;
 use super::faults::{FaultName, FaultOrder, Zone};
 use super::lab::{ExtraFaults, Settings};
 use super::partition_cli::{self, PartitionArgs};
@@ -97,6 +98,9 @@ enum NetCommand {
         #[command(flatten)]
         race: RaceArgs,
     },
+    /// Measure one row of an ordinary day with one tool, in a lab of its own. Prints a line of JSON. `scripts/bench day` runs all of them
+    /// and evaluates them
+    Day(DayArgs),
     /// Measure what a cluster at rest costs, beside keepalived, in a lab of its own. Prints a line of JSON, which `scripts/bench core`
     /// evaluates
     Rest(RestArgs),
@@ -267,6 +271,7 @@ impl BuildArgs {
             accounts,
             detours: self.detours || cases.iter().any(|case| case.makes_detours()),
             extra_faults: ExtraFaults::default(),
+            day: None,
         })
     }
 }
@@ -295,6 +300,7 @@ impl NetArgs {
             NetCommand::Run { scenario, how, build } => run_scenario(&scenario, &how, &build),
             NetCommand::Race(race) => race_cli::start(&race),
             NetCommand::InsideRace { folder, race } => race_cli::inside(folder, &race).await,
+            NetCommand::Day(args) => args.run().await,
             NetCommand::Rest(args) => rest::run(&args).await,
             NetCommand::PartitionTest(test) => partition_test::run(&test).await,
             NetCommand::Partition(partition) => partition_cli::start(&partition),

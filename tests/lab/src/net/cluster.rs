@@ -148,7 +148,15 @@ pub(super) fn cluster_toml(pace: Pace, nodes: &[Node], pings: Pings) -> String {
         pace.of_reports()
     );
     text += REMEDIATION;
-    text += WITHOUT_TLS;
+    text += &nodes_toml(nodes);
+    text += &topology_toml();
+    text += &scenarios::section();
+    text + &probes(pace, pings)
+}
+
+/// The sections that say where these nodes are, and how they talk.
+pub(super) fn nodes_toml(nodes: &[Node]) -> String {
+    let mut text = WITHOUT_TLS.to_owned();
     for node in nodes {
         let host = host_of(*node);
         text += &format!(
@@ -158,9 +166,7 @@ pub(super) fn cluster_toml(pace: Pace, nodes: &[Node], pings: Pings) -> String {
             host.address(),
         );
     }
-    text += &topology_toml();
-    text += &scenarios::section();
-    text + &probes(pace, pings)
+    text
 }
 
 /// An example file for operators, with the lab's folders and shorter waits, and without TLS.

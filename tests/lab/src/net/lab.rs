@@ -4,13 +4,16 @@ use super::accounts;
 use super::asymmetry::PathHistory;
 use super::charon::{self, Esp};
 use super::cluster::{self, Pace, Pings};
+use super::day::{self, Day};
 use super::detour;
 use super::faults::ActiveFaults;
 use super::holders::{self, Holders};
+use super::line::Line;
 use super::links::{self, Machines};
 use super::machine::{Machine, Pids, Service};
-use super::meter::Meter;
+use super::meter::{Meter, Packets};
 use super::nat;
+use super::ospf;
 use super::peers::{self, Peer};
 use super::private_line;
 use super::routers;
@@ -71,6 +74,8 @@ pub(super) struct Settings {
     pub accounts: bool,
     /// Whether the nodes' wall clocks can be set, and whether their disks can be filled.
     pub extra_faults: ExtraFaults,
+    /// The row of an ordinary day that the lab plays. It decides about the policy and the lines.
+    pub day: Option<Day>,
 }
 
 /// Faults of nodes that need preparation.
@@ -107,6 +112,9 @@ impl Settings {
 
     /// The configuration of the cloud's cluster.
     fn cluster_toml(&self) -> String {
+        if let Some(day) = &self.day {
+            return day.cluster_toml();
+        }
         let detours = if self.detours { detour::SECTION } else { "" };
         if self.site == SiteSide::DirectConnect {
             return private_line::cluster_toml(self.pace) + detours;
@@ -130,7 +138,30 @@ impl Settings {
         if self.site.has_one_tunnel() {
             shared_address::render(self, secret).await?;
         }
+        if let Some(day) = &self.day {
+            ospf::render(&self.folder, &day.arbiterctl).await?;
+        }
         Ok(())
+    }
+
+    fn watch(&self) -> anyhow::Result<Watch> {
+        let nodes = cluster::addresses(self.nodes);
+        if self.day.is_some() { Watch::start_every(&nodes, day::LOOK_EVERY) } else { Watch::start(&nodes) }
+    }
+
+    /// What the meter sends.
+    fn packets(&self) -> Packets {
+        self.day.as_ref().map_or(Packets::small(self.pace.packet_interval()), |day| day.row.script().call)
+    }
+
+    /// Gives the routers their lines, if this lab has such.
+    async fn lines(&self, machines: &Machines) -> anyhow::Result<Vec<Line>> {
+        let Some(day) = &self.day else { return Ok(Vec::new()) };
+        let mut lines = Vec::new();
+        for side in SIDES {
+            lines.push(Line::splice(machines, side.router, day.row.script().line).await?);
+        }
+        Ok(lines)
     }
 }
 
@@ -143,6 +174,8 @@ pub(super) struct Lab {
     /// The status of the nodes in the data centre's cluster. `None` without such a cluster.
     pub site_watch: Option<Watch<Host>>,
     pub meter: Meter,
+    /// The lines of both routers. Only an ordinary day has them.
+    pub lines: Vec<Line>,
     pub pids: Pids,
     pub esp: Esp,
     /// The router for each private subnet.
@@ -201,6 +234,7 @@ impl Lab {
             machines.insert(host, machine);
             links::connect(&machines, host).await?;
         }
+        let lines = settings.lines(&machines).await?;
         links::connect_last(&machines).await?;
         let world = endpoint.world().snapshot();
         let mut inner = Inner {
@@ -220,11 +254,11 @@ impl Lab {
             Some(_) => ReturnRoutes::new(),
             None => settings.site.home(),
         });
-        let lines: Vec<_> =
+        let routes: Vec<_> =
             return_routes.borrow().iter().filter_map(|(net, letter)| site::line(net, letter)).collect();
-        inner.machine(Host::Core)?.ip(&lines).await?;
-        let meter = Meter::start(&pids, settings.pace.packet_interval())?;
-        let watch = Watch::start(&cluster::addresses(settings.nodes))?;
+        inner.machine(Host::Core)?.ip(&routes).await?;
+        let meter = Meter::start(&pids, settings.packets())?;
+        let watch = settings.watch()?;
         let site_watch = has_cluster.then(|| Watch::start(&site_cluster::addresses())).transpose()?;
         let path_history = PathHistory::default();
         path_history.record_routes(&world, meter.now_us());
@@ -234,6 +268,7 @@ impl Lab {
             watch,
             site_watch,
             meter,
+            lines,
             pids,
             esp,
             return_routes,
@@ -243,12 +278,16 @@ impl Lab {
             secret,
             inner: Mutex::new(inner),
         };
-        let mut inner = lab.inner.lock().await;
-        for host in lab.settings.hosts() {
-            lab.start_services(&mut inner, host).await?;
-        }
-        drop(inner);
+        lab.start_all_services().await?;
         Ok(lab)
+    }
+
+    async fn start_all_services(&self) -> anyhow::Result<()> {
+        let mut inner = self.inner.lock().await;
+        for host in self.settings.hosts() {
+            self.start_services(&mut inner, host).await?;
+        }
+        Ok(())
     }
 
     pub async fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -436,6 +475,7 @@ impl Lab {
             refused.is_empty(),
             "EC2 refused calls of the nodes: deploy/iam-policy.json does not allow {refused:?}"
         );
+        self.lines.iter().try_for_each(Line::check)?;
         let Inner { machines, may_end, .. } = &mut *self.inner.lock().await;
         machines.iter_mut().try_for_each(|(host, machine)| machine.check(may_end.contains(host)))
     }

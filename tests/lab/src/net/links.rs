@@ -3,6 +3,7 @@
 use super::exec;
 use super::machine::Machine;
 use super::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT, End, Host, LINKS};
+use anyhow::Context;
 use std::collections::BTreeMap;
 
 /// The hosts that are switched on.
@@ -57,6 +58,27 @@ pub(super) async fn connect(machines: &Machines, host: Host) -> anyhow::Result<(
         }
     }
     settle(machines, host).await
+}
+
+/// Cuts the link between two hosts, and leads both halves to the lab. Returns the lab's interfaces, between which it must relay the frames.
+pub(super) async fn splice(machines: &Machines, first: Host, second: Host) -> anyhow::Result<[String; 2]> {
+    let ends = LINKS.iter().find_map(|link| Some([link.end_of(first)?, link.end_of(second)?]));
+    let ends = ends.with_context(|| format!("{first} has no link to {second}"))?;
+    let machine = machines.get(&first).with_context(|| format!("{first} is switched off"))?;
+    machine.ip(&[format!("link del {}", ends[0].interface)]).await?;
+
+    let names = [format!("to-{second}"), format!("at-{second}")];
+    for (end, name) in ends.into_iter().zip(&names) {
+        let machine = machines.get(&end.host).with_context(|| format!("{} is switched off", end.host))?;
+        let half = format!(
+            "link add name {name} up type veth peer name {} netns {}\n",
+            end.interface,
+            machine.pid()
+        );
+        exec::run(&["ip", "-batch", "-"], &half).await?;
+        machine.ip(&address(end)).await?;
+    }
+    Ok(names)
 }
 
 fn link(ends: &[End; 2], pids: &[u32; 2]) -> String {

@@ -84,6 +84,9 @@ pub(super) enum Service {
     Bfd,
     /// The routing daemon of a router.
     Bird,
+    /// FRR on the core router: OSPF, and what sets its routes.
+    Ospfd,
+    Zebra,
     /// strongSwan's daemon.
     Charon,
     /// Another tool in place of the node.
@@ -98,6 +101,8 @@ impl Service {
             Self::Arbiterd => "arbiterd",
             Self::Bfd => "bfd",
             Self::Bird => "bird",
+            Self::Ospfd => "ospfd",
+            Self::Zebra => "zebra",
             Self::Charon => "charon",
             Self::Peer => "peer",
             Self::Pinger => "pinger",

@@ -4,6 +4,7 @@
 //! The VPC's router follows the route tables of the EC2 endpoint ([`vpc`]). Stopping or starting an instance stops or starts its host
 //! ([`lab`]). [`faults`] have names, and a packet stream measures the outages ([`meter`]). [`scenarios`] check whether the cluster behaves
 //! as documented. Partition tests ([`partition`]) inject many faults while operators work, and record what happens.
+//! An ordinary [`day`] has lines with a rate and a queue ([`line`](mod@line)), routers with the rendered files ([`ospf`]), and users' [`traffic`].
 //!
 //! ```text
 //!  up, run ──► sandbox (namespaces of its own) ──► serve ──► lab ──► machines ── links ── charon, nat, vpc, site
@@ -17,15 +18,19 @@ mod charon;
 mod cli;
 mod cluster;
 mod control;
+mod day;
+mod day_cli;
 mod detour;
 mod exec;
 mod faults;
 mod holders;
 mod lab;
+mod line;
 mod links;
 mod machine;
 mod meter;
 mod nat;
+mod ospf;
 mod partition;
 mod partition_cli;
 mod partition_test;
@@ -44,8 +49,10 @@ mod site_cluster;
 mod small_disk;
 mod status;
 mod topology;
+mod traffic;
 mod vpc;
 mod wall_clock;
 
 pub use cli::NetArgs;
+pub use day::{Column, Connections, Measured, Notice, OfSubnet, Row};
 pub use rest::CostAtRest;

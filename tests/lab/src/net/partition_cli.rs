@@ -72,6 +72,7 @@ impl PartitionArgs {
             site: SiteSide::IpSla,
             ikev1: false,
             accounts: false,
+            day: None,
             detours: false,
             extra_faults: self.extra_faults()?,
         })

@@ -84,6 +84,7 @@ impl RaceArgs {
             accounts: false,
             detours: self.detours,
             extra_faults: ExtraFaults::default(),
+            day: None,
         })
     }
 

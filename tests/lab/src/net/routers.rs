@@ -77,10 +77,12 @@ pub(super) fn start(
             command.arg("bfd");
         });
     }
+    if settings.site == SiteSide::Ospf {
+        return Ok(());
+    }
     let side = SIDES.iter().find(|side| side.router == host);
-    let interface = if esp == Esp::Kernel { "wan" } else { "ipsec0" };
     let text = match side {
-        Some(side) => of_router(side, interface, interval_ms, settings),
+        Some(side) => of_router(side, tunnel_interface(esp), interval_ms, settings),
         None if host == Host::Vgw => of_vgw(),
         None if host == Host::Core && settings.site == SiteSide::DirectConnect => {
             let preferred = "import filter { preference = 300; accept; }; export none;";
@@ -89,11 +91,27 @@ pub(super) fn start(
         None if host == Host::Core => of_core(),
         None => return Ok(()),
     };
+    start_bird(machine, home, &text, side, esp)
+}
+
+/// The interface through which a router's packets enter its tunnel.
+pub(super) fn tunnel_interface(esp: Esp) -> &'static str {
+    if esp == Esp::Kernel { "wan" } else { "ipsec0" }
+}
+
+/// Starts BIRD with this configuration. `side`: the tunnel that ends on this host.
+pub(super) fn start_bird(
+    machine: &mut Machine,
+    home: &Path,
+    text: &str,
+    side: Option<&Side>,
+    esp: Esp,
+) -> anyhow::Result<()> {
     let config = home.join("bird.conf");
     std::fs::write(&config, text).with_context(|| format!("{} can't be written", config.display()))?;
     let [own, gateway] = side.map_or([""; 2], |side| [side.inner_router, side.inner_gateway]);
     machine.start(Service::Bird, Path::new("sh"), |command| {
-        command.args(["-c", START, BIRD, interface, own, gateway]).arg(&config).arg(CONTROL);
+        command.args(["-c", START, BIRD, tunnel_interface(esp), own, gateway]).arg(&config).arg(CONTROL);
     })
 }
 

@@ -2,6 +2,8 @@
 
 use super::cluster;
 use super::control;
+use super::day::{self, Day};
+use super::exec;
 use super::lab::{Lab, Settings};
 use super::partition::{self, Order};
 use super::race::{self, Conduct, RaceOrder};
@@ -32,6 +34,21 @@ pub(super) async fn race(settings: Settings, order: RaceOrder) -> anyhow::Result
         Some(_) => ExitCode::SUCCESS,
         None => ExitCode::from(INTERRUPTED),
     })
+}
+
+/// Starts a lab and measures one row of an ordinary day. The lab's folder is copied to `logs`, or else kept if the row could not be measured.
+pub(super) async fn day(settings: Settings, day: &Day, logs: Option<&Path>) -> anyhow::Result<ExitCode> {
+    let folder = settings.folder.clone();
+    let result = live(settings, async |lab: &Lab| day::measure(lab, day, &say).await).await;
+
+    if let Some(logs) = logs {
+        exec::run(&["cp", "--recursive", &folder.to_string_lossy(), &logs.to_string_lossy()], "").await?;
+    }
+    clear_away(&folder, result.is_ok() || logs.is_some())?;
+
+    let Some(measured) = result? else { return Ok(ExitCode::from(INTERRUPTED)) };
+    print_json(&measured)?;
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Starts a lab and runs a partition test. The lab's folder is kept if the test could not be run.

@@ -4,9 +4,11 @@
 use super::exec;
 use super::lab::Lab;
 use super::machine::Pids;
-use super::topology::{Host, SIDES, Side, VPC_NET};
+use super::topology::{Host, SIDES, Side};
 use anyhow::Context;
+use arbiter_setup::tunnels::Ipv4Net;
 use clap::ValueEnum;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::process::Stdio;
@@ -31,6 +33,9 @@ pub(super) enum SiteSide {
     /// The same with `fall = 3` on the gateways
     #[value(name = "bfd-300-fall-3")]
     Bfd300Fall3,
+    /// Routers with the rendered `bird.conf`, which tell the core router their routes by OSPF. Only an ordinary day starts them
+    #[value(skip)]
+    Ospf,
     /// A private line with BGP, which both directions prefer, and routers as with `bfd-50` as its backup
     DirectConnect,
     /// One router with one tunnel. The gateways share an Elastic IP, whose packets have moved when EC2 answers
@@ -64,7 +69,7 @@ impl SiteSide {
     /// The interval of BFD packets in milliseconds, if the routers have BFD.
     pub const fn bfd_ms(self) -> Option<u16> {
         match self {
-            Self::Bfd50 | Self::DirectConnect => Some(50),
+            Self::Bfd50 | Self::Ospf | Self::DirectConnect => Some(50),
             Self::Bfd300 | Self::Bfd300Fall3 => Some(300),
             _ => None,
         }
@@ -85,6 +90,7 @@ impl SiteSide {
     pub const fn protocol(self) -> Option<&'static str> {
         match self {
             Self::Cluster => Some("90"),
+            Self::Ospf => Some("188"),
             Self::Bfd50 | Self::Bfd300 | Self::Bfd300Fall3 | Self::DirectConnect => Some("12"),
             _ => None,
         }
@@ -248,18 +254,21 @@ pub(super) async fn table(pids: &Pids, protocol: &str) -> anyhow::Result<String>
     exec::run(&show, "").await
 }
 
-/// If there are several routes to a network, the kernel uses the first.
 fn of_table(table: &str) -> ReturnRoutes {
-    let mut return_routes = ReturnRoutes::new();
-    for line in table.lines() {
-        let mut words = line.split_whitespace();
-        let (net, via) = (words.next(), words.nth(1));
-        let Some((letter, _)) = routers().find(|(_, router)| Some(router.address()) == via) else { continue };
-        for of in SIDES.iter().filter(|side| net == Some(side.private_net) || net == Some(VPC_NET)) {
-            return_routes.entry(of.private_net).or_insert(letter);
-        }
-    }
-    return_routes
+    SIDES.iter().filter_map(|side| Some((side.private_net, router_to(table, side.private)?))).collect()
+}
+
+/// The kernel uses the most specific route, and of several such the first.
+fn router_to(table: &str, host: Host) -> Option<&'static str> {
+    let address = host.address().parse().ok()?;
+    let routes = table.lines().filter_map(|line| {
+        let network: Ipv4Net = line.split_whitespace().next()?.parse().ok()?;
+        network.contains(address).then_some((network, line))
+    });
+    let (_, route) = routes.min_by_key(|(network, _)| Reverse(network.prefix_len()))?;
+
+    let via = route.split_whitespace().skip_while(|word| *word != "via").nth(1)?;
+    routers().find(|(_, router)| router.address() == via).map(|(letter, _)| letter)
 }
 
 #[cfg(test)]
@@ -285,6 +294,13 @@ mod tests {
                      172.16.3.0/24 via 10.10.2.100 dev router-2 metric 10 \n\
                      172.16.4.0/24 via 10.10.2.100 dev router-2 metric 10 \n";
         assert_eq!(of_table(table), ReturnRoutes::from([("172.16.3.0/24", "a"), ("172.16.4.0/24", "b")]));
+    }
+
+    #[test]
+    fn the_route_of_a_subnet_beats_that_of_the_vpc() {
+        let table = "172.16.0.0/16 nhid 7 via 10.10.1.100 dev router-1 metric 20 \n\
+                     172.16.4.0/25 nhid 9 via 10.10.2.100 dev router-2 metric 20 \n";
+        assert_eq!(of_table(table), at_home());
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use std::collections::VecDeque;
+use std::time::Duration;
 
 /// The number of packets kept: ten minutes with one packet every 5 ms, about 2 MiB.
 const MAX_PACKETS: usize = 120_000;
@@ -11,13 +12,20 @@ const MAX_PACKETS: usize = 120_000;
 pub(super) struct Ledger {
     /// The number of the oldest packet kept.
     first: u64,
-    packets: VecDeque<Packet>,
+    packets: VecDeque<Entry>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Packet {
+struct Entry {
     sent_us: u64,
-    arrived: bool,
+    arrived_us: Option<u64>,
+}
+
+/// When a packet was sent and when it arrived, since the beginning of a measurement.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::net) struct Packet {
+    pub sent: Duration,
+    pub arrived: Option<Duration>,
 }
 
 /// The outage of one stream in a period.
@@ -42,15 +50,24 @@ impl Ledger {
             self.packets.pop_front();
             self.first += 1;
         }
-        self.packets.push_back(Packet { sent_us, arrived: false });
+        self.packets.push_back(Entry { sent_us, arrived_us: None });
         self.first + self.packets.len() as u64 - 1
     }
 
-    pub fn arrive(&mut self, number: u64) {
+    pub fn arrive(&mut self, number: u64, now_us: u64) {
         let index = number.checked_sub(self.first).and_then(|index| usize::try_from(index).ok());
         if let Some(packet) = index.and_then(|index| self.packets.get_mut(index)) {
-            packet.arrived = true;
+            packet.arrived_us = Some(now_us);
         }
+    }
+
+    /// The packets that were sent from `from_us` on.
+    pub fn packets(&self, from_us: u64) -> Vec<Packet> {
+        let packets = self.packets.iter().filter(|entry| entry.sent_us >= from_us).map(|entry| Packet {
+            sent: Duration::from_micros(entry.sent_us - from_us),
+            arrived: entry.arrived_us.map(|arrived_us| Duration::from_micros(arrived_us - from_us)),
+        });
+        packets.collect()
     }
 
     /// The outage among the packets that were sent from `from_us` until before `until_us`.
@@ -61,7 +78,7 @@ impl Ledger {
         for packet in &self.packets {
             if packet.sent_us < from_us {
                 // An interruption begins with the last packet that arrived, even if it was sent before `from_us`.
-                if packet.arrived {
+                if packet.arrived_us.is_some() {
                     last_good_us = Some(packet.sent_us);
                 }
                 continue;
@@ -70,7 +87,7 @@ impl Ledger {
                 break;
             }
             outage.sent += 1;
-            if packet.arrived {
+            if packet.arrived_us.is_some() {
                 if lost_since {
                     outage.note(last_good_us.unwrap_or(from_us), packet.sent_us);
                 }
@@ -105,7 +122,7 @@ mod tests {
         for (i, what) in packets.chars().enumerate() {
             let number = ledger.send(i as u64 * 5_000);
             if what != 'x' {
-                ledger.arrive(number);
+                ledger.arrive(number, i as u64 * 5_000);
             }
         }
         ledger
@@ -152,10 +169,10 @@ mod tests {
         for i in 0..=MAX_PACKETS as u64 {
             assert_eq!(ledger.send(i), i);
         }
-        ledger.arrive(0);
-        ledger.arrive(MAX_PACKETS as u64);
+        ledger.arrive(0, 0);
+        ledger.arrive(MAX_PACKETS as u64, 0);
         assert_eq!(ledger.packets.len(), MAX_PACKETS);
-        assert!(ledger.packets.back().unwrap().arrived);
-        ledger.arrive(u64::MAX);
+        assert!(ledger.packets.back().unwrap().arrived_us.is_some());
+        ledger.arrive(u64::MAX, 0);
     }
 }

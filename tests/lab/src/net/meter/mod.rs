@@ -6,7 +6,7 @@
 
 mod ledger;
 
-pub(super) use ledger::Outage;
+pub(super) use ledger::{Outage, Packet};
 
 use super::machine::Pids;
 use super::topology::{Host, SIDES};
@@ -31,6 +31,22 @@ const SETTLED: Duration = Duration::from_millis(300);
 const HEALTHY_FOR: Duration = Duration::from_secs(1);
 /// The first port. Each pair of hosts has its own.
 const PORT: u16 = 9_000;
+/// A packet begins with its number.
+const NUMBER_BYTES: usize = size_of::<u64>();
+
+/// What each stream sends.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Packets {
+    pub every: Duration,
+    pub bytes: usize,
+}
+
+impl Packets {
+    /// Packets that have only their number.
+    pub const fn small(every: Duration) -> Self {
+        Self { every, bytes: NUMBER_BYTES }
+    }
+}
 
 /// The sender and the receiver of a stream, for people and JSON. A private host is both for the packets that go there and back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -70,8 +86,8 @@ pub(super) struct Meter {
 }
 
 impl Meter {
-    /// Starts the streams, with this time between two packets. All their hosts must be on.
-    pub fn start(pids: &Pids, every: Duration) -> anyhow::Result<Self> {
+    /// Starts the streams. All their hosts must be on.
+    pub fn start(pids: &Pids, packets: Packets) -> anyhow::Result<Self> {
         let (mut streams, mut tasks) = (BTreeMap::new(), JoinSet::new());
         for (port, side) in (PORT..).zip(&SIDES) {
             let (private, site) = (side.private, Host::OnPremises);
@@ -86,10 +102,10 @@ impl Meter {
                     let direction = Direction { from: from.name(), to: to.name() };
                     Arc::clone(streams.entry(direction).or_default())
                 });
-            tasks.spawn(send(Arc::clone(&near_socket), vec![Arc::clone(&there), Arc::clone(&both)], every));
-            tasks.spawn(send(Arc::clone(&far_socket), vec![Arc::clone(&back)], every));
-            tasks.spawn(receive(far_socket, there, None));
-            tasks.spawn(receive(near_socket, back, Some(both)));
+            tasks.spawn(send(Arc::clone(&near_socket), vec![Arc::clone(&there), Arc::clone(&both)], packets));
+            tasks.spawn(send(Arc::clone(&far_socket), vec![Arc::clone(&back)], packets));
+            tasks.spawn(receive(far_socket, there, None, packets));
+            tasks.spawn(receive(near_socket, back, Some(both), packets));
         }
         Ok(Self { streams, _tasks: tasks })
     }
@@ -104,6 +120,12 @@ impl Meter {
         let until_us = now_us();
         sleep(SETTLED).await;
         self.within(from_us, until_us)
+    }
+
+    /// The packets of a stream that were sent from `from_us` on.
+    pub fn packets(&self, from: Host, to: Host, from_us: u64) -> Vec<Packet> {
+        let stream = self.streams.get(&Direction { from: from.name(), to: to.name() });
+        stream.map(|ledger| open(ledger).packets(from_us)).unwrap_or_default()
     }
 
     /// The outages in the last `how_long`, without waiting.
@@ -179,28 +201,35 @@ pub(super) fn socket_in(
 }
 
 /// Sends numbers. Each ledger gives the packets the same numbers.
-async fn send(socket: Arc<UdpSocket>, ledgers: Vec<SharedLedger>, every: Duration) {
-    let mut ticks = interval(every);
+async fn send(socket: Arc<UdpSocket>, ledgers: Vec<SharedLedger>, packets: Packets) {
+    let mut ticks = interval(packets.every);
     // All packets of a stall at once would overflow a queue.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
         let now_us = now_us();
         let number = ledgers.iter().map(|ledger| open(ledger).send(now_us)).max().unwrap_or(0);
+        let mut packet = number.to_be_bytes().to_vec();
+        packet.resize(packets.bytes, 0);
         // A packet that the network rejects is lost and counts as such.
-        let _ = socket.send(&number.to_be_bytes()).await;
+        let _ = socket.send(&packet).await;
     }
 }
 
 /// Records what arrives. The end without a ledger for returned packets is the one that returns them, one byte longer.
-async fn receive(socket: Arc<UdpSocket>, arrived: SharedLedger, returned: Option<SharedLedger>) {
-    let mut packet = [0; 9];
+async fn receive(
+    socket: Arc<UdpSocket>,
+    arrived: SharedLedger,
+    returned: Option<SharedLedger>,
+    packets: Packets,
+) {
+    let mut packet = vec![0; packets.bytes + 1];
     loop {
         // An error is an ICMP "unreachable" for a packet of ours: nothing has arrived.
-        let Ok(length @ 8..=9) = socket.recv(&mut packet).await else { continue };
-        let [number @ .., _] = packet;
+        let Ok(length) = socket.recv(&mut packet).await else { continue };
+        let Some(number) = packet[..length].first_chunk().copied() else { continue };
         let sent_back = returned.as_ref().filter(|_| length == packet.len());
-        open(sent_back.unwrap_or(&arrived)).arrive(u64::from_be_bytes(number));
+        open(sent_back.unwrap_or(&arrived)).arrive(u64::from_be_bytes(number), now_us());
         if returned.is_none() {
             let _ = socket.send(&packet).await;
         }

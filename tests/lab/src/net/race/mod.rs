@@ -8,6 +8,7 @@ mod run;
 mod setup;
 
 pub(super) use fault::RaceFault;
+pub(super) use setup::away;
 
 use super::lab::Lab;
 use super::peers::Peer;

@@ -186,7 +186,7 @@ pub(super) fn require_home(snapshot: &Snapshot) -> Result<(), Unmet> {
     }
 }
 
-pub(super) fn away(snapshot: &Snapshot) -> usize {
+pub(in crate::net) fn away(snapshot: &Snapshot) -> usize {
     let is_shared = snapshot.world.place_of(ALLOCATION).is_some();
     let home = |own| if is_shared { Node::One } else { own };
     GATEWAYS.iter().filter(|it| snapshot.points_at(it.table).map(|at| at.node) != Some(home(it.node))).count()

@@ -31,7 +31,7 @@ const COUNT_FOR: Duration = Duration::from_secs(1);
 const MIN_RATIO: u64 = 3;
 
 /// The alarm of a new cluster that still waits before its first change.
-const NEW_CLUSTER: &str = "new-cluster";
+pub(in crate::net) const NEW_CLUSTER: &str = "new-cluster";
 /// The alarm of a path beyond its limits, and the cause of a move away from it.
 pub(super) const BAD_LINE: &str = "bad-line";
 

@@ -23,14 +23,14 @@ mod withdraw;
 
 pub(super) use case::Case;
 pub(super) use lossy::{Watch, counted};
-pub(super) use notified::section;
+pub(super) use notified::{RECEIVER, section};
 pub(super) use outcome::RunOutcome;
 pub(super) use planned::move_routes;
 
 use super::charon::Esp;
 use super::lab::Lab;
 use super::serve::Run;
-pub(super) use case_run::CaseRun;
+pub(super) use case_run::{CaseRun, NEW_CLUSTER};
 use outcome::CaseOutcome;
 use tokio::time::Instant;
 

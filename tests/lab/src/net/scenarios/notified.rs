@@ -10,7 +10,7 @@ use crate::net::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The receiver, which the lab's endpoint plays.
-const RECEIVER: &str = "people";
+pub(in crate::net) const RECEIVER: &str = "people";
 
 /// The section of the configuration with the receiver.
 pub(in crate::net) fn section() -> String {

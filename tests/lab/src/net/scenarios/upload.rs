@@ -1,14 +1,13 @@
 //! A TCP transfer from `private-1` to the data centre.
 
 use crate::net::machine::Pids;
-use crate::net::meter::open_in;
 use crate::net::topology::Host;
+use crate::net::traffic;
 use anyhow::Context;
-use socket2::SockRef;
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::TcpStream;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 /// The sender offers 8 Mbit/s. Without a limit, the encryption would take the processors from the nodes.
@@ -16,8 +15,6 @@ const CHUNK_BYTES: usize = 20_000;
 const CHUNK_EVERY: Duration = Duration::from_millis(20);
 /// A small buffer keeps the sender from catching up at full speed.
 const BUFFER_BYTES: u32 = 65_536;
-/// A segment that fits into the tunnel.
-const SEGMENT_BYTES: u32 = 1_300;
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 
 /// Both ends of the connection.
@@ -28,17 +25,10 @@ pub(super) struct Upload {
 
 impl Upload {
     pub async fn connect(pids: &Pids) -> anyhow::Result<Self> {
-        let far = open_in(pids, Host::OnPremises, TcpSocket::new_v4)?;
-        far.bind(format!("{}:0", Host::OnPremises.address()).parse()?)?;
-        let listener = far.listen(1)?;
-        let near = open_in(pids, Host::Private1, TcpSocket::new_v4)?;
+        let near = traffic::tcp_socket(pids, Host::Private1)?;
         near.set_send_buffer_size(BUFFER_BYTES)?;
-        SockRef::from(&near).set_tcp_mss(SEGMENT_BYTES)?;
-        // Linux's default, whatever this machine has chosen: the algorithms differ much in how they bear loss.
-        SockRef::from(&near).set_tcp_congestion(b"cubic").context("TCP can't use CUBIC")?;
-        let both = async { tokio::try_join!(near.connect(listener.local_addr()?), listener.accept()) };
-        let (sender, (receiver, _)) =
-            timeout(CONNECT_LIMIT, both).await.context("TCP does not connect")??;
+        let connected = timeout(CONNECT_LIMIT, traffic::connect(pids, near)).await;
+        let (sender, receiver) = connected.context("TCP does not connect")??;
         Ok(Self { sender, receiver })
     }
 

@@ -1,0 +1,129 @@
+//! The policy that the stack writes with its default parameters, with the lab's names and addresses. No time is shortened.
+
+use super::Day;
+use crate::demo::cluster::{GATEWAYS, Gateway, Node};
+use crate::net::topology::{SIDES, SITE_NET, Side, VPC_NET};
+use crate::net::{cluster, detour, scenarios};
+use crate::world::example_sections;
+
+impl Day {
+    pub fn cluster_toml(&self) -> String {
+        let mut text = "version = 1\ncluster.name = \"lab\"\n".to_owned();
+        text += &cluster::nodes_toml(&Node::ALL);
+        text += &example_sections(&["[[gateway]]", "[[path]]"]);
+
+        for (own, other) in [(0, 1), (1, 0)] {
+            text += &route(GATEWAYS[own], GATEWAYS[other]);
+            if self.subnets {
+                text += &format!("subnets = [\"{}\"]\n", SIDES[own].private_net);
+            }
+            text += &probes(GATEWAYS[own], &SIDES[own]);
+            text += &tunnel(GATEWAYS[own], &SIDES[own]);
+        }
+
+        text + detour::SECTION + &scenarios::section()
+    }
+}
+
+fn route(home: Gateway, other: Gateway) -> String {
+    format!(
+        r#"
+[[route]]
+name = "{}"
+table = "{}"
+destination = "{SITE_NET}"
+paths = ["{}", "{}"]
+"#,
+        home.route, home.table, home.tunnel, other.tunnel
+    )
+}
+
+fn probes(gateway: Gateway, side: &Side) -> String {
+    let Gateway { node, tunnel, .. } = gateway;
+    let Side { inner_router, inner_gateway, gateway_address, .. } = side;
+    let number = node.number();
+    format!(
+        r#"
+[[probe]]
+name = "{tunnel}"
+path = "{tunnel}"
+target = "{inner_router}"
+
+[[probe]]
+name = "forwarding-{number}"
+path = "{tunnel}"
+target = "{inner_router}"
+kind = "forwarding"
+
+[[probe]]
+name = "gateway-{number}"
+gateway = "{node}"
+target = "{gateway_address}"
+
+[[probe]]
+name = "bfd-{number}"
+path = "{tunnel}"
+kind = "bfd"
+target = "{inner_router}"
+source = "{inner_gateway}"
+"#
+    )
+}
+
+fn tunnel(gateway: Gateway, side: &Side) -> String {
+    let Side { elastic_ip, inner_gateway, inner_router, router_public, .. } = side;
+    let name = gateway.tunnel;
+    let number = gateway.node.number();
+    format!(
+        r#"
+[[tunnel]]
+path = "{name}"
+public = "{elastic_ip}"
+inside = "{inner_gateway}/30"
+networks = ["{VPC_NET}"]
+peer = "{router_public}"
+peer_inside = "{inner_router}"
+peer_networks = ["{SITE_NET}"]
+if_id = {number}
+secret = "{name}.psk"
+"#
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::net::day::{Column, Row};
+    use std::collections::BTreeMap;
+
+    /// The keys of each probe, by its name.
+    fn probe_keys(text: &str) -> BTreeMap<&str, Vec<&str>> {
+        let mut probes = BTreeMap::new();
+        for section in text.split("[[probe]]\n").skip(1) {
+            let lines = section.lines().map_while(|line| line.split_once(" = "));
+            let (keys, values): (Vec<_>, Vec<_>) = lines.unzip();
+            probes.insert(values[0], keys);
+        }
+        probes
+    }
+
+    #[test]
+    fn the_probes_and_the_times_are_those_of_the_stack() {
+        let stack = concat!(
+            include_str!("../../../../../deploy/aws/cluster.toml.in"),
+            include_str!("../../../../../deploy/aws/bfd.toml.in")
+        );
+        let day = Day {
+            row: Row::Flood,
+            column: Column::Ours,
+            arbiterctl: "".into(),
+            subnets: true,
+            firewalls: false,
+        };
+        let lab = day.cluster_toml();
+
+        assert_eq!(probe_keys(&lab).len(), 8);
+        assert_eq!(probe_keys(&lab), probe_keys(stack));
+        assert!(!stack.contains("[timing]") && !lab.contains("[timing]"));
+    }
+}

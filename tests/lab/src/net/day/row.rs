@@ -1,0 +1,178 @@
+//! The rows as data: the lines, the load, and what happens when.
+
+use crate::net::line::{Queue, SILENT, Shape};
+use crate::net::meter::Packets;
+use clap::ValueEnum;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// Something that happens on an ordinary day.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Row {
+    /// No fault. Each router has a stateful firewall
+    Firewalls,
+    /// The same, and line 1 is silent for 0.5 s, once
+    FirewallsBlip,
+    /// Both tunnels share an uplink, which is silent five times, 2.7 s in all
+    SharedUplink,
+    /// Line 1 is silent for 1 s in every 7
+    FlappingLine,
+    /// private-1 sends a backup of 8 TCP flows, and the lines buffer 1 s
+    Backup,
+    /// private-1 sends 5.5 Mbit/s of UDP
+    Flood,
+    /// The routers answer one ping a second
+    LimitedPings,
+    /// A healthy site at 280 ms
+    FarSite,
+    /// Line 1 is cut while it is idle
+    IdleCut,
+    /// Line 1 is cut while the backup fills it
+    FullCut,
+    /// Line 1 carries 2 Mbit/s of UDP, and then loses 20 % each way
+    LossyLine,
+}
+
+const LINE: Shape =
+    Shape { kbit_per_second: 5_000, round_trip: Duration::from_millis(30), queue: Queue::Packets(64) };
+const BUFFERING_LINE: Shape = Shape { queue: Queue::Time(Duration::from_secs(1)), ..LINE };
+
+/// A phone call with G.711.
+const CALL: Packets = Packets { every: Duration::from_millis(20), bytes: 172 };
+/// An outage of a quarter of a second needs a finer measure.
+const FINE: Packets = Packets::small(Duration::from_millis(5));
+
+/// The traffic runs for this long before a fault, so that the connections are open.
+const LEAD_MS: u64 = 3_000;
+/// The backup has filled the queue after this time.
+const FILLED_MS: u64 = 12_000;
+/// The time from one silence to the next.
+const SILENCE_EVERY_MS: u64 = 7_000;
+const UPLINK_SILENCES_MS: [u64; 5] = [300, 600, 400, 900, 500];
+
+/// What a row does.
+#[derive(Debug, Clone)]
+pub(in crate::net) struct Script {
+    pub line: Shape,
+    /// The call that each subnet has with the data centre.
+    pub call: Packets,
+    pub(super) load: Load,
+    pub(super) faults: Vec<Fault>,
+    pub(super) lasts: Duration,
+}
+
+/// What `private-1` sends besides its call.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Load {
+    Nothing,
+    Backup,
+    Udp { kbit_per_second: u64 },
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Fault {
+    pub at: Duration,
+    pub kind: FaultKind,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum FaultKind {
+    /// So many lines, beginning with line 1, are silent for a while.
+    Silence {
+        lines: usize,
+        lasts: Duration,
+    },
+    /// Line 1 loses packets until the end.
+    Loss {
+        percent: u8,
+    },
+    LimitedPings,
+}
+
+impl Row {
+    pub(in crate::net) const fn has_firewalls(self) -> bool {
+        matches!(self, Self::Firewalls | Self::FirewallsBlip)
+    }
+
+    /// For how long its silences last together. No tool can lose less if they hit both lines.
+    pub fn silent_for(self) -> Duration {
+        let lengths = self.script().faults.into_iter().map(|fault| match fault.kind {
+            FaultKind::Silence { lasts, .. } => lasts,
+            FaultKind::Loss { .. } | FaultKind::LimitedPings => Duration::ZERO,
+        });
+        lengths.sum()
+    }
+
+    /// For how long it is watched.
+    pub fn lasts(self) -> Duration {
+        self.script().lasts
+    }
+
+    pub(in crate::net) fn script(self) -> Script {
+        let cut = FaultKind::Loss { percent: SILENT };
+        match self {
+            Self::Firewalls => quiet(10),
+            // The route returns 30 s after the silence. The rest is for what follows from that.
+            Self::FirewallsBlip => Script { faults: silences(1, &[500]), ..quiet(50) },
+            Self::SharedUplink => Script { faults: silences(2, &UPLINK_SILENCES_MS), ..quiet(45) },
+            Self::FlappingLine => Script { faults: silences(1, &[1_000; 7]), ..quiet(52) },
+            Self::Backup => Script { line: BUFFERING_LINE, load: Load::Backup, ..quiet(45) },
+            Self::Flood => Script { load: Load::Udp { kbit_per_second: 5_500 }, ..quiet(45) },
+            Self::LimitedPings => Script { faults: once(LEAD_MS, FaultKind::LimitedPings), ..quiet(30) },
+            // A new cluster examines its round trips after a minute.
+            Self::FarSite => {
+                Script { line: Shape { round_trip: Duration::from_millis(280), ..LINE }, ..quiet(60) }
+            }
+            Self::IdleCut => Script { call: FINE, faults: once(LEAD_MS, cut), ..quiet(8) },
+            Self::FullCut => Script {
+                call: FINE,
+                faults: once(FILLED_MS, cut),
+                lasts: Duration::from_secs(17),
+                ..Self::Backup.script()
+            },
+            Self::LossyLine => Script {
+                load: Load::Udp { kbit_per_second: 2_000 },
+                faults: once(LEAD_MS, FaultKind::Loss { percent: 20 }),
+                ..quiet(23)
+            },
+        }
+    }
+}
+
+impl Script {
+    pub(super) fn fault_at(&self, place: usize) -> Option<Duration> {
+        self.faults.get(place).map(|fault| fault.at)
+    }
+
+    /// Whether the load is more than line 1 carries.
+    pub(super) const fn fills_line(&self) -> bool {
+        match self.load {
+            Load::Nothing => false,
+            Load::Backup => true,
+            Load::Udp { kbit_per_second } => kbit_per_second > self.line.kbit_per_second,
+        }
+    }
+}
+
+fn quiet(seconds: u64) -> Script {
+    Script {
+        line: LINE,
+        call: CALL,
+        load: Load::Nothing,
+        faults: Vec::new(),
+        lasts: Duration::from_secs(seconds),
+    }
+}
+
+fn once(at_ms: u64, kind: FaultKind) -> Vec<Fault> {
+    vec![Fault { at: Duration::from_millis(at_ms), kind }]
+}
+
+fn silences(lines: usize, lengths_ms: &[u64]) -> Vec<Fault> {
+    let faults = (0..).zip(lengths_ms).map(|(number, length_ms)| Fault {
+        at: Duration::from_millis(LEAD_MS + number * SILENCE_EVERY_MS),
+        kind: FaultKind::Silence { lines, lasts: Duration::from_millis(*length_ms) },
+    });
+    faults.collect()
+}

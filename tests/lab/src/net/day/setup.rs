@@ -1,0 +1,103 @@
+//! Brings the site and the tool up, and waits until the day is an ordinary one.
+
+use super::{Column, Day};
+use crate::demo::cluster::{GATEWAYS, Node};
+use crate::demo::snapshot::{Snapshot, Unmet, require};
+use crate::net::cluster::host_of;
+use crate::net::lab::Lab;
+use crate::net::ospf;
+use crate::net::race::is_home;
+use crate::net::scenarios::NEW_CLUSTER;
+use crate::net::topology::{Host, SIDES};
+use crate::waiting::{self, WaitLimits};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Longer than a route needs to return that has moved while the lab started.
+const TIMEOUT: WaitLimits =
+    WaitLimits { longest: Duration::from_secs(90), report_every: Duration::from_secs(30) };
+/// Each question to a router starts a program.
+const ASK_ROUTERS_EVERY: Duration = Duration::from_secs(1);
+/// OSPF holds an announcement back for 5 s after the last one (MinLSInterval), and its neighbours ignore it for one more (MinLSArrival).
+const OSPF_RESTS: Duration = Duration::from_secs(6);
+
+type Say<'a> = &'a (dyn Fn(&str) + Sync);
+
+pub(super) async fn prepare(lab: &Lab, day: &Day, say: Say<'_>) -> anyhow::Result<()> {
+    start_site(lab, day).await?;
+    if day.column == Column::Keepalived {
+        start_keepalived(lab, say).await?;
+    }
+
+    if day.column != Column::Static {
+        until_routers_are_ready(lab).await?;
+        sleep(OSPF_RESTS).await;
+    }
+
+    until(lab, "all traffic flows", say, |snapshot| {
+        is_home(snapshot)?;
+        if day.column == Column::Ours {
+            check_cluster(snapshot)?;
+        }
+        Ok(lab.meter.check(|_| true)?)
+    })
+    .await
+}
+
+async fn start_site(lab: &Lab, day: &Day) -> anyhow::Result<()> {
+    let folder = &lab.settings.folder;
+    let mut inner = lab.lock().await;
+    for side in &SIDES {
+        ospf::prepare_router(inner.machine(side.router)?, side, folder, day.firewalls).await?;
+    }
+    if day.column == Column::Static {
+        return Ok(());
+    }
+
+    ospf::start_core(inner.machine(Host::Core)?).await?;
+    for side in &SIDES {
+        ospf::start_router(inner.machine(side.router)?, side, folder, lab.esp).await?;
+    }
+    Ok(())
+}
+
+/// One gateway after the other: if both start at once, an outdated takeover can take effect last.
+async fn start_keepalived(lab: &Lab, say: Say<'_>) -> anyhow::Result<()> {
+    lab.with_peer.store(true, Ordering::Relaxed);
+    lab.start_services(&mut *lab.lock().await, host_of(Node::One)).await?;
+    until(lab, "the first keepalived has taken both routes", say, |snapshot| {
+        let holder = snapshot.points_at(GATEWAYS[1].table).map(|gateway| gateway.node);
+        require(holder == Some(Node::One), || "it has not".to_owned())
+    })
+    .await?;
+
+    lab.start_services(&mut *lab.lock().await, host_of(Node::Two)).await
+}
+
+async fn until_routers_are_ready(lab: &Lab) -> anyhow::Result<()> {
+    let deadline = Instant::now() + TIMEOUT.longest;
+    loop {
+        let checked = ospf::check_routers(&mut *lab.lock().await).await;
+        if checked.is_ok() || Instant::now() >= deadline {
+            return checked;
+        }
+        lab.check().await?;
+        sleep(ASK_ROUTERS_EVERY).await;
+    }
+}
+
+fn check_cluster(snapshot: &Snapshot) -> Result<(), Unmet> {
+    let leader = snapshot.check_healthy()?;
+    let is_new = snapshot.status(leader)?.alarms.iter().any(|alarm| alarm.code == NEW_CLUSTER);
+    require(!is_new, || "the new cluster waits before its first change".to_owned())
+}
+
+async fn until(
+    lab: &Lab,
+    what: &str,
+    say: Say<'_>,
+    seen: impl Fn(&Snapshot) -> Result<(), Unmet>,
+) -> anyhow::Result<()> {
+    waiting::until(what, TIMEOUT, say, || Ok(seen(&lab.look(0)?)), async || lab.check().await).await
+}

@@ -1,0 +1,190 @@
+//! A site as users set it up: both routers have the files that `arbiterctl tunnels render` writes, and tell the core router their routes
+//! by OSPF.
+//!
+//! The core router runs FRR. BIRD calculates its routes only once a second, which would add to each outage.
+
+use super::charon::Esp;
+use super::exec;
+use super::lab::Inner;
+use super::machine::{Machine, Service};
+use super::routers;
+use super::topology::{Host, SIDES, SITE_NET, Side, VPC_NET};
+use crate::demo::cluster::GATEWAYS;
+use anyhow::Context;
+use std::path::{Path, PathBuf};
+
+/// Debian's folder of FRR's programs.
+const FRR: &str = "/usr/lib/frr";
+
+/// The rendered file asks for the site's own times. With the defaults, neighbours would need 40 s to meet. No fault of a line depends on these.
+const HELLO_S: u8 = 1;
+const DEAD_S: u8 = 4;
+
+/// What a firewall does that follows connections: it drops an answer to a question that it has not seen.
+const FIREWALL: &str = "\
+table inet firewall {
+    chain forward {
+        type filter hook forward priority filter;
+        ct state invalid counter drop
+    }
+}
+";
+
+/// A router answers one ping a second.
+pub(super) const LIMITED_PINGS: &str = "\
+table inet pings {
+    chain input {
+        type filter hook input priority filter;
+        icmp type echo-request limit rate over 1/second burst 1 packets drop
+    }
+}
+";
+
+/// Fails if BIRD or FRR can't run.
+pub(super) fn check() -> anyhow::Result<()> {
+    routers::check()?;
+    anyhow::ensure!(
+        Path::new(FRR).join("ospfd").is_file(),
+        "FRR not found. Install it with `scripts/lab packages --routers`"
+    );
+    anyhow::ensure!(rustix::process::geteuid().is_root(), "FRR changes to its own user. Run this as root");
+    Ok(())
+}
+
+/// Creates the keys that `cluster.toml` in this folder names, and renders its tunnels.
+pub(super) async fn render(folder: &Path, arbiterctl: &Path) -> anyhow::Result<()> {
+    const SCRIPT: &str = r#"
+        cd "$1"
+        for tunnel in tunnel-1 tunnel-2; do "$0" tunnels secret $tunnel.psk; done
+        "$0" tunnels render cluster.toml --out rendered"#;
+
+    exec::run(&["sh", "-ec", SCRIPT, &arbiterctl.to_string_lossy(), &folder.to_string_lossy()], "").await?;
+    Ok(())
+}
+
+/// The folder with the rendered files of a side's router.
+fn rendered(folder: &Path, side: &Side) -> PathBuf {
+    let gateway = GATEWAYS[usize::from(side.router == SIDES[1].router)];
+    folder.join("rendered").join(gateway.tunnel).join("peer-strongswan")
+}
+
+/// Gives a router its firewall, if it has one, and the rendered kernel settings.
+pub(super) async fn prepare_router(
+    router: &Machine,
+    side: &Side,
+    folder: &Path,
+    has_firewall: bool,
+) -> anyhow::Result<()> {
+    if has_firewall {
+        router.nft(FIREWALL).await?;
+    }
+
+    let settings = rendered(folder, side).join("etc/sysctl.d");
+    router
+        .run(&["sh", "-ec", "sysctl --quiet --load \"$0\"/*.conf", &settings.to_string_lossy()], "")
+        .await?;
+    Ok(())
+}
+
+/// Starts BIRD on a router, with the rendered file.
+pub(super) async fn start_router(
+    router: &mut Machine,
+    side: &Side,
+    folder: &Path,
+    esp: Esp,
+) -> anyhow::Result<()> {
+    // The rendered files are for a tunnel with an interface. So the main table decides, where BIRD's routes are, and not that of charon.
+    let interface = routers::tunnel_interface(esp);
+    let routes = format!(
+        "until ip route replace {VPC_NET} dev {interface} metric 1011 2>/dev/null; do sleep 0.1; done
+         ip rule add pref 100 to {VPC_NET} lookup main"
+    );
+    router.run(&["sh", "-ec", &routes], "").await?;
+
+    let path = rendered(folder, side).join("bird.conf");
+    let text = std::fs::read_to_string(&path).with_context(|| format!("{} can't be read", path.display()))?;
+    let home = folder.join("hosts").join(side.router.name());
+    routers::start_bird(router, &home, &adapted(&text)?, Some(side), esp)?;
+    give_priority(router, Service::Bird).await
+}
+
+/// Real routers have processors of their own, and don't wait while the lab's machine is busy.
+async fn give_priority(machine: &Machine, service: Service) -> anyhow::Result<()> {
+    let pid = machine.pid_of(service).with_context(|| format!("{} has ended", service.name()))?;
+    exec::run(&["chrt", "--all-tasks", "--rr", "--pid", "1", &pid.as_raw_nonzero().to_string()], "").await?;
+    Ok(())
+}
+
+/// The rendered file with the site's times, and with a log.
+fn adapted(rendered: &str) -> anyhow::Result<String> {
+    const TIMES: &str = "{ retransmit ";
+    anyhow::ensure!(
+        rendered.contains(TIMES),
+        "the rendered bird.conf has no `{TIMES}` for the times of OSPF"
+    );
+
+    let times = format!("{{ hello {HELLO_S}; wait {DEAD_S}; dead {DEAD_S}; retransmit ");
+    Ok(format!(
+        "log stderr all;\ndebug protocols {{ states, routes, events }};\n{}",
+        rendered.replace(TIMES, &times)
+    ))
+}
+
+/// Starts FRR on the core router.
+pub(super) async fn start_core(core: &mut Machine) -> anyhow::Result<()> {
+    // FRR's user can't read the lab's folder. Each host has its own mounts.
+    const FOLDERS: &str =
+        "install -d -o frr -g frr /run/frr; mount -t tmpfs tmpfs /var/tmp; cat >/run/frr/frr.conf";
+    const OSPFD: &str = "until [ -e /run/frr/zserv.api ]; do sleep 0.1; done; exec \"$0/ospfd\" \"$@\"";
+    const OPTIONS: [&str; 5] = ["--log", "stdout", "--vty_port", "0", "--config_file"];
+
+    let mut config = String::new();
+    for side in SIDES {
+        config += &format!(
+            "interface {}\n ip ospf hello-interval {HELLO_S}\n ip ospf dead-interval {DEAD_S}\n",
+            side.router
+        );
+    }
+    config += &format!("router ospf\n network {SITE_NET} area 0\n");
+    core.run(&["sh", "-ec", FOLDERS], &config).await?;
+
+    core.start(Service::Zebra, &Path::new(FRR).join("zebra"), |command| {
+        command.args(OPTIONS).arg("/dev/null");
+    })?;
+    core.start(Service::Ospfd, Path::new("sh"), |command| {
+        command.args(["-c", OSPFD, FRR]).args(OPTIONS).arg("/run/frr/frr.conf");
+    })?;
+
+    give_priority(core, Service::Zebra).await?;
+    give_priority(core, Service::Ospfd).await
+}
+
+/// Fails unless each router has its BFD session, and the core router can use what it announces. That is some seconds after they have met.
+pub(super) async fn check_routers(inner: &mut Inner) -> anyhow::Result<()> {
+    let question = ["vtysh", "--daemon", "ospfd", "--command", "show ip ospf border-routers"];
+    let usable = inner.machine(Host::Core)?.run(&question, "").await?;
+
+    for side in &SIDES {
+        anyhow::ensure!(
+            usable.contains(side.router_address),
+            "the core router can't use {}: {usable}",
+            side.router
+        );
+        let session = routers::session(inner.machine(side.router)?, side).await?;
+        anyhow::ensure!(session.contains(" Up "), "{} has no BFD session: {session}", side.router);
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_rendered_file_gets_the_times_of_the_site() {
+        let golden =
+            include_str!("../../../../crates/arbiter-setup/tests/golden/modern/peer-strongswan/bird.conf");
+        assert!(adapted(golden).unwrap().contains("hello 1;"));
+        assert!(adapted("protocol device {}").is_err());
+    }
+}
