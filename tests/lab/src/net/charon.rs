@@ -74,6 +74,7 @@ fn tunnel(side: &Side, ikev1: bool) -> anyhow::Result<Tunnel> {
         legacy: ikev1 && side.gateway == Host::Strongswan2,
         policy_based: true,
         shared: None,
+        returns: Vec::new(),
     })
 }
 
