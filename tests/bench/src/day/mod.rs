@@ -18,9 +18,6 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use table::Report;
 
-/// A lab takes about a fifth of a core.
-const LABS_FOR_EACH_CORE: usize = 2;
-
 #[derive(Debug, Args)]
 pub(crate) struct DayArgs {
     /// Measure only this row. Can be repeated
@@ -29,7 +26,7 @@ pub(crate) struct DayArgs {
     /// Measure only this column. Can be repeated
     #[arg(long, value_enum)]
     column: Vec<Column>,
-    /// The number of labs that run at the same time [default: two for each core]
+    /// The number of labs that run at the same time [default: one for each core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=33))]
     labs: Option<u8>,
     /// Give the routers stateful firewalls in all rows
@@ -61,6 +58,7 @@ pub(crate) struct DayArgs {
 impl DayArgs {
     fn labs(&self) -> anyhow::Result<Labs> {
         let own = programs::folder(None)?;
+        // With more labs than cores, nodes stall for so long that they count as silent.
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
 
         let mut options = vec![format!("--bin-dir={}", self.bin_dir.as_ref().unwrap_or(&own).display())];
@@ -70,7 +68,7 @@ impl DayArgs {
             program: own.join("arbiter-lab"),
             options,
             logs: self.logs.clone().unwrap_or_else(|| own.join("day")),
-            at_once: self.labs.map_or(cores * LABS_FOR_EACH_CORE, usize::from),
+            at_once: self.labs.map_or(cores, usize::from),
         })
     }
 }

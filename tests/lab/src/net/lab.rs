@@ -13,9 +13,9 @@ use super::links::{self, Machines};
 use super::machine::{Machine, Pids, Service};
 use super::meter::{Meter, Packets};
 use super::nat;
-use super::ospf;
 use super::peers::{self, Peer};
 use super::private_line;
+use super::rendered::{self, Rendered};
 use super::routers;
 use super::shared_address;
 use super::site::{self, ReturnRoutes, SiteSide};
@@ -139,7 +139,7 @@ impl Settings {
             shared_address::render(self, secret).await?;
         }
         if let Some(day) = &self.day {
-            ospf::render(&self.folder, &day.arbiterctl).await?;
+            rendered::render(&self.folder, &day.arbiterctl).await?;
         }
         Ok(())
     }
@@ -308,7 +308,14 @@ impl Lab {
         if self.settings.site.shares_address() {
             shared_address::prepare(host, machine, self.settings.site).await?;
         }
+        let boots = !machine.runs(Service::Charon);
         charon::start(host, machine, self.esp).await?;
+        if boots
+            && self.settings.day.is_some()
+            && let Some(rendered) = Rendered::of(host, &self.settings.folder)
+        {
+            rendered.install(machine, self.esp).await?;
+        }
         if let Some(peer) = self.settings.peer
             && self.with_peer.load(Ordering::Relaxed)
         {

@@ -38,6 +38,7 @@ mod peers;
 mod private_line;
 mod race;
 mod race_cli;
+mod rendered;
 mod rest;
 mod routers;
 mod sandbox;

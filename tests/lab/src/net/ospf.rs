@@ -7,11 +7,11 @@ use super::charon::Esp;
 use super::exec;
 use super::lab::Inner;
 use super::machine::{Machine, Service};
+use super::rendered::Rendered;
 use super::routers;
-use super::topology::{Host, SIDES, SITE_NET, Side, VPC_NET};
-use crate::demo::cluster::GATEWAYS;
+use super::topology::{Host, SIDES, SITE_NET, Side};
 use anyhow::Context;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Debian's folder of FRR's programs.
 const FRR: &str = "/usr/lib/frr";
@@ -21,7 +21,7 @@ const HELLO_S: u8 = 1;
 const DEAD_S: u8 = 4;
 
 /// What a firewall does that follows connections: it drops an answer to a question that it has not seen.
-const FIREWALL: &str = "\
+pub(super) const FIREWALL: &str = "\
 table inet firewall {
     chain forward {
         type filter hook forward priority filter;
@@ -51,41 +51,6 @@ pub(super) fn check() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Creates the keys that `cluster.toml` in this folder names, and renders its tunnels.
-pub(super) async fn render(folder: &Path, arbiterctl: &Path) -> anyhow::Result<()> {
-    const SCRIPT: &str = r#"
-        cd "$1"
-        for tunnel in tunnel-1 tunnel-2; do "$0" tunnels secret $tunnel.psk; done
-        "$0" tunnels render cluster.toml --out rendered"#;
-
-    exec::run(&["sh", "-ec", SCRIPT, &arbiterctl.to_string_lossy(), &folder.to_string_lossy()], "").await?;
-    Ok(())
-}
-
-/// The folder with the rendered files of a side's router.
-fn rendered(folder: &Path, side: &Side) -> PathBuf {
-    let gateway = GATEWAYS[usize::from(side.router == SIDES[1].router)];
-    folder.join("rendered").join(gateway.tunnel).join("peer-strongswan")
-}
-
-/// Gives a router its firewall, if it has one, and the rendered kernel settings.
-pub(super) async fn prepare_router(
-    router: &Machine,
-    side: &Side,
-    folder: &Path,
-    has_firewall: bool,
-) -> anyhow::Result<()> {
-    if has_firewall {
-        router.nft(FIREWALL).await?;
-    }
-
-    let settings = rendered(folder, side).join("etc/sysctl.d");
-    router
-        .run(&["sh", "-ec", "sysctl --quiet --load \"$0\"/*.conf", &settings.to_string_lossy()], "")
-        .await?;
-    Ok(())
-}
-
 /// Starts BIRD on a router, with the rendered file.
 pub(super) async fn start_router(
     router: &mut Machine,
@@ -93,18 +58,10 @@ pub(super) async fn start_router(
     folder: &Path,
     esp: Esp,
 ) -> anyhow::Result<()> {
-    // The rendered files are for a tunnel with an interface. So the main table decides, where BIRD's routes are, and not that of charon.
-    let interface = routers::tunnel_interface(esp);
-    let routes = format!(
-        "until ip route replace {VPC_NET} dev {interface} metric 1011 2>/dev/null; do sleep 0.1; done
-         ip rule add pref 100 to {VPC_NET} lookup main"
-    );
-    router.run(&["sh", "-ec", &routes], "").await?;
-
-    let path = rendered(folder, side).join("bird.conf");
-    let text = std::fs::read_to_string(&path).with_context(|| format!("{} can't be read", path.display()))?;
+    let rendered = Rendered::of(side.router, folder).context("a router has a tunnel")?;
+    let text = rendered.read("bird.conf")?;
     let home = folder.join("hosts").join(side.router.name());
-    routers::start_bird(router, &home, &adapted(&text)?, Some(side), esp)?;
+    routers::start_bird(router, &home, &adapted(&text)?, None, esp)?;
     give_priority(router, Service::Bird).await
 }
 

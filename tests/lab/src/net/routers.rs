@@ -99,7 +99,7 @@ pub(super) fn tunnel_interface(esp: Esp) -> &'static str {
     if esp == Esp::Kernel { "wan" } else { "ipsec0" }
 }
 
-/// Starts BIRD with this configuration. `side`: the tunnel that ends on this host.
+/// Starts BIRD with this configuration. `side`: the tunnel whose address this host still needs.
 pub(super) fn start_bird(
     machine: &mut Machine,
     home: &Path,

@@ -48,8 +48,8 @@ pub(super) async fn prepare(lab: &Lab, day: &Day, say: Say<'_>) -> anyhow::Resul
 async fn start_site(lab: &Lab, day: &Day) -> anyhow::Result<()> {
     let folder = &lab.settings.folder;
     let mut inner = lab.lock().await;
-    for side in &SIDES {
-        ospf::prepare_router(inner.machine(side.router)?, side, folder, day.firewalls).await?;
+    for side in SIDES.iter().filter(|_| day.firewalls) {
+        inner.machine(side.router)?.nft(ospf::FIREWALL).await?;
     }
     if day.column == Column::Static {
         return Ok(());
