@@ -16,6 +16,16 @@ Parameters:
   RouteTable2: {Type: String, Default: "",
     Description: The route table of the private subnets that prefer the second gateway. Empty if there is only one table,
     AllowedPattern: '^(rtb-[0-9a-f]+)?$', ConstraintDescription: 'must be the id of a route table, such as rtb-4b8f522f, or empty'}
+  Subnets1: {Type: String, Default: "",
+    Description: 'The networks of the subnets that use RouteTable1, with commas between them. Their answers then come back the same way',
+    AllowedPattern: '^(([0-9]{1,3}\.){3}[0-9]{1,3}/[0-9]{1,2}(,([0-9]{1,3}\.){3}[0-9]{1,3}/[0-9]{1,2})*)?$',
+    ConstraintDescription: 'must be IPv4 networks without spaces, such as 172.16.3.0/24,172.16.6.0/24, or empty'}
+  Subnets2: {Type: String, Default: "",
+    Description: 'The same for RouteTable2. Without them, a stateful firewall of the data centre drops their answers',
+    AllowedPattern: '^(([0-9]{1,3}\.){3}[0-9]{1,3}/[0-9]{1,2}(,([0-9]{1,3}\.){3}[0-9]{1,3}/[0-9]{1,2})*)?$',
+    ConstraintDescription: 'must be IPv4 networks without spaces, such as 172.16.4.0/24,172.16.7.0/24, or empty'}
+  ActiveTunnel: {Type: String, Default: both, AllowedValues: [both, tunnel-1, tunnel-2],
+    Description: 'The tunnel that all subnets prefer. With both, each route table prefers its own gateway. Only with two tunnels'}
   Routes: {Type: String, Default: later, AllowedValues: [later, create, existing],
     Description: 'The routes to DataCentreNetwork. Change it to create when the tunnels are up. Or existing, if the tables have static ones'}
   OwnerRole: {Type: String, Default: "",
@@ -133,6 +143,9 @@ Conditions:
   HasOwner: !Not [!Equals [!Ref OwnerRole, ""]]
   HasExternalId: !Not [!Equals [!Ref ExternalId, ""]]
   HasTable2: !Not [!Equals [!Ref RouteTable2, ""]]
+  HasSubnets1: !Not [!Equals [!Ref Subnets1, ""]]
+  HasSubnets2: !Not [!Equals [!Ref Subnets2, ""]]
+  HasActiveTunnel: !And [!Not [!Equals [!Ref ActiveTunnel, both]], !Not [!Condition OneTunnel]]
   CreatesRoute1: !Equals [!Ref Routes, create]
   CreatesRoute2: !And [!Condition HasTable2, !Condition CreatesRoute1]
   HasDetours: !And [!Equals [!Ref Detours, "true"], !Not [!Condition OneTunnel]]
@@ -557,7 +570,7 @@ Resources:
 
           [cluster]
           name = "${Stack}"
-          mode = "observe"
+          mode = "observe"${Active}
 
           [tls]
           ca = "ca.crt"
@@ -639,7 +652,7 @@ Resources:
           name = "private-1"
           table = "${RouteTable1}"
           destination = "${DataCentreNetwork}"
-          paths = ["tunnel-1", "tunnel-2"]${Role}
+          paths = ["tunnel-1", "tunnel-2"]${Subnets}${Role}
           ${Route2}
           [[tunnel]]
           path = "tunnel-1"
@@ -655,6 +668,14 @@ Resources:
           ${AddressOrTunnel2}
           ${Sessions}${WholeWay}${Detour}
         - Stack: !Ref AWS::StackName
+          Active: !If [HasActiveTunnel, !Sub "\nactive_tunnel = \"${ActiveTunnel}\"", ""]
+          Subnets: !If
+            - HasSubnets1
+            - !Sub
+              - "\nsubnets = [\"${List}\"${Probe}]"
+              - List: !Join ['", "', !Split [",", !Ref Subnets1]]
+                Probe: !If [HasHost, !Sub ', "${ProbeNetwork}"', ""]
+            - ""
           Detour: !If [HasDetours, "\n[detour]", ""]
           Zone1: !If [AsksInstances, !GetAtt Gateway1.AvailabilityZone, !Select [0, !Split [",", !Ref Zones]]]
           Zone2: !If [AsksInstances, !GetAtt Gateway2.AvailabilityZone, !Select [1, !Split [",", !Ref Zones]]]
@@ -684,8 +705,12 @@ Resources:
                 name = "private-2"
                 table = "${RouteTable2}"
                 destination = "${DataCentreNetwork}"
-                paths = ${Paths}${Role}
+                paths = ${Paths}${Subnets}${Role}
               - Paths: !If [OneTunnel, '["tunnel-1", "tunnel-2"]', '["tunnel-2", "tunnel-1"]']
+                Subnets: !If
+                  - HasSubnets2
+                  - !Sub ["\nsubnets = [\"${List}\"]", {List: !Join ['", "', !Split [",", !Ref Subnets2]]}]
+                  - ""
                 Role: !If
                   - HasExternalId
                   - !Sub "\nrole = \"${OwnerRole}\"\nexternal_id = \"${ExternalId}\""

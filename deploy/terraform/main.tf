@@ -26,6 +26,9 @@ locals {
     var.external_id == "" ? "" : "\nexternal_id = \"${var.external_id}\"",
   ])
 
+  # The witness probes from a subnet of the first table.
+  subnets_1 = concat(var.subnets_1, var.data_centre_host == "" ? [] : [var.probe_network])
+
   spokes      = compact([var.spoke_network_1, var.spoke_network_2, var.spoke_network_3])
   spokes_text = join("", [for network in local.spokes : ", \"${network}\""])
 
@@ -140,6 +143,7 @@ locals {
     RouteTable2       = var.route_table_2
     DataCentreNetwork = var.data_centre_network
     Paths             = local.one_tunnel ? "[\"tunnel-1\", \"tunnel-2\"]" : "[\"tunnel-2\", \"tunnel-1\"]"
+    Subnets           = length(var.subnets_2) == 0 ? "" : "\nsubnets = [\"${join("\", \"", var.subnets_2)}\"]"
     Role              = local.role
   })
   sessions = templatefile("${path.module}/../aws/bfd.toml.in", {
@@ -160,6 +164,8 @@ resource "aws_ssm_parameter" "configuration" {
   tier = "Intelligent-Tiering"
   value = templatefile("${path.module}/../aws/cluster.toml.in", {
     Stack             = var.name
+    Active            = var.active_tunnel == "both" || local.one_tunnel ? "" : "\nactive_tunnel = \"${var.active_tunnel}\""
+    Subnets           = length(var.subnets_1) == 0 ? "" : "\nsubnets = [\"${join("\", \"", local.subnets_1)}\"]"
     Detour            = var.detours && !local.one_tunnel ? "\n[detour]" : ""
     Zone1             = data.aws_subnet.of["gateway-1"].availability_zone
     Zone2             = data.aws_subnet.of["gateway-2"].availability_zone

@@ -57,6 +57,36 @@ variable "route_table_2" {
   }
 }
 
+variable "subnets_1" {
+  type        = list(string)
+  default     = []
+  description = "The networks of the subnets that use route_table_1. Their answers then come back the same way"
+  validation {
+    condition     = alltrue([for network in var.subnets_1 : can(cidrnetmask(network))])
+    error_message = "Each must be an IPv4 network, such as 172.16.3.0/24."
+  }
+}
+
+variable "subnets_2" {
+  type        = list(string)
+  default     = []
+  description = "The same for route_table_2. Without them, a stateful firewall of the data centre drops their answers"
+  validation {
+    condition     = alltrue([for network in var.subnets_2 : can(cidrnetmask(network))])
+    error_message = "Each must be an IPv4 network, such as 172.16.4.0/24."
+  }
+}
+
+variable "active_tunnel" {
+  type        = string
+  default     = "both"
+  description = "The tunnel that all subnets prefer. With both, each route table prefers its own gateway. Only with two tunnels"
+  validation {
+    condition     = contains(["both", "tunnel-1", "tunnel-2"], var.active_tunnel)
+    error_message = "It must be both, tunnel-1 or tunnel-2."
+  }
+}
+
 variable "two_tables" {
   type        = bool
   default     = null

@@ -11,6 +11,9 @@ import template
 from stack_resources import SIGNAL_URL
 from test_template import GOOD, OWNED, PARAMETER_BYTES_MAX, USER_DATA_BYTES_MAX
 
+# Older packages refuse these, so they are only there if a parameter asks for them.
+NEW_KEYS = ("subnets", "active_tunnel")
+
 
 class Stack(unittest.TestCase):
     @classmethod
@@ -76,6 +79,16 @@ class Stack(unittest.TestCase):
         self.assertEqual([it["networks"] for it in cluster["tunnel"]], [[GOOD["VpcNetwork"], *spokes.values()]] * 2)
         for group in ("Gateway1Group", "Gateway2Group"):
             self.assertLessEqual({("-1", None, it) for it in spokes.values()}, self.rules(ids[group]))
+
+    def test_the_routers_learn_the_subnets_of_each_table_and_the_one_active_tunnel(self):
+        unchanged = self.configuration(self.made)
+        self.assertEqual([key for it in (unchanged["cluster"], *unchanged["route"]) for key in it if key in NEW_KEYS], [])
+
+        more = {"Subnets1": "172.16.10.0/24", "Subnets2": "172.16.11.0/24,172.16.12.0/24", "ActiveTunnel": "tunnel-2"}
+        cluster = self.configuration(moto_stack.create(self.aws, "returning", self.probing() | more))
+        subnets = [["172.16.10.0/24", "172.16.255.0/28"], ["172.16.11.0/24", "172.16.12.0/24"]]
+        self.assertEqual([route["subnets"] for route in cluster["route"]], subnets)
+        self.assertEqual(cluster["cluster"]["active_tunnel"], "tunnel-2")
 
     def test_the_user_data_of_all_instances_is_a_script_that_fits(self):
         for node in self.nodes.values():

@@ -92,6 +92,8 @@ class Template(unittest.TestCase):
             ("DataCentreNetwork", "172.16.0.0/16", "VpcNetwork and DataCentreNetwork are the same"),
             ("RouteTable1", "private", "RouteTable1: must be the id of a route table, such as rtb-468f5222"),
             ("RouteTable2", "rtb-468f5222", "RouteTable1 and RouteTable2 are the same. Leave RouteTable2 empty"),
+            ("Subnets1", "subnet-a", "Subnets1: must be IPv4 networks without spaces"),
+            ("Subnets2", "172.16.4.0/24,", "Subnets2: must be IPv4 networks without spaces"),
             ("Gateway2Subnet", "subnet-a2", "Both gateways are in the same availability zone"),
             ("Gateway2Subnet", "subnet-x", "A subnet is not in the VPC"),
             ("WitnessSubnet", "subnet-x", "A subnet is not in the VPC"),

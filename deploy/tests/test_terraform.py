@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import tempfile
+import tomllib
 import unittest
 from pathlib import Path
 
@@ -117,6 +118,12 @@ class Plan(WithTofu):
 
 class Apply(WithTofu):
     MORE = 'router_2 = "52.51.34.140"\ndata_centre_host = "10.10.3.10"\nprobe_network = "172.16.255.0/28"'
+    WAY_BACK = """
+        route_table_2 = aws_route_table.of[1].id
+        subnets_1     = ["172.16.10.0/24"]
+        subnets_2     = ["172.16.11.0/24", "172.16.12.0/24"]
+        active_tunnel = "tunnel-2"
+    """
 
     def test_an_installation_of_the_earlier_module_keeps_its_route_and_its_nodes_and_is_then_renewed(self):
         ec2, ssm = (moto_stack.client(it, self.url) for it in ("ec2", "ssm"))
@@ -141,6 +148,12 @@ class Apply(WithTofu):
             cluster.renew("--module module.vpn --terraform tofu")
             self.assertEqual((cluster.images(), cluster.terminated), ([new] * 3, ["witness", "gateway-2"]))
         self.assertEqual(self.planned(self.MORE), {})
+
+        planned = self.planned(self.MORE + self.WAY_BACK)
+        cluster = tomllib.loads(planned["module.vpn.aws_ssm_parameter.configuration"]["value"])
+        subnets = [["172.16.10.0/24", "172.16.255.0/28"], ["172.16.11.0/24", "172.16.12.0/24"]]
+        self.assertEqual([route["subnets"] for route in cluster["route"]], subnets)
+        self.assertEqual(cluster["cluster"]["active_tunnel"], "tunnel-2")
 
 
 if __name__ == "__main__":
