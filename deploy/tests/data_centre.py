@@ -96,7 +96,9 @@ class DataCentre:
         """How many routers announce a working tunnel, and have done so for long enough that OSPF accepts their next update."""
         shown = on(HOST, "vtysh", "-d", "ospfd", "-c", "show ip ospf database external json")
         announced = json.loads(shown)["asExternalLinkStates"]
-        return sum(it["metric"] < LAST_RESORT and SETTLED_AGE <= it["lsaAge"] < MAX_AGE for it in announced)
+        working = [it for it in announced if it["metric"] < LAST_RESORT and it["lsaAge"] < MAX_AGE]
+        unsettled = {it["advertisingRouter"] for it in working if it["lsaAge"] < SETTLED_AGE}
+        return len({it["advertisingRouter"] for it in working} - unsettled)
 
     def switch_off(self):
         for program in self.programs:

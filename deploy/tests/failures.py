@@ -1,12 +1,13 @@
 """The steps of `production.py` in which something fails."""
 
+import ipaddress
 import statistics
 
 import simulated_ec2
 from installation import ROUTERS, Installation
 from setting_up import gateways_are_ready_for_detours
 from systems import on, run, until
-from vpc import NETWORK
+from vpc import PROBE_NETWORK
 
 # The benchmark: so many cuts, and the longest median outage in seconds.
 CUTS, OUTAGE_MAX_S = 5, 0.3
@@ -69,9 +70,14 @@ def broken_way_back_is_noticed(site: Installation):
     def alarms() -> set:
         return {alarm["code"] for alarm in site.answer("status")["alarms"]}
 
-    on("data-centre", "ip", "route", "add", "blackhole", NETWORK)
+    def blackholes(verb: str):
+        """They are more specific than all that the routers announce."""
+        for network in ipaddress.ip_network(PROBE_NETWORK).subnets(prefixlen_diff=2):
+            on("data-centre", "ip", "route", verb, "blackhole", str(network))
+
+    blackholes("add")
     until(30, lambda: {"traffic-stopped", "way-back-broken"} <= alarms())
-    on("data-centre", "ip", "route", "delete", "blackhole", NETWORK)
+    blackholes("delete")
     until(30, lambda: "traffic-stopped" not in alarms())
 
 

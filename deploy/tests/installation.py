@@ -100,7 +100,6 @@ class Installation:
     def bring_home(self):
         """By itself, the route would wait longer after each failure."""
         until(120, lambda: all(path["verdict"] == "up" for route in self.answer("routes")["routes"] for path in route["paths"]))
-        until(60, lambda: self.probes()["bfd-1"] == "up")
         self.operator("arbiterctl switchover private-1 tunnel-1 --yes --wait")
         self.all_is_at_home()
 

@@ -24,6 +24,7 @@ FORMS = {
     "empty-vpc": [
         setting_up.stack_is_created,
         setting_up.routers_are_configured_and_both_tunnels_come_up,
+        setting_up.routing_is_installed_again_while_bird_is_stopped,
         setting_up.route_is_unchanged_until_the_cluster_acts_and_the_stack_is_updated,
         setting_up.bfd_is_up_and_the_witness_gets_answers_through_the_route,
         setting_up.doctor_finds_nothing_critical,

@@ -11,7 +11,7 @@ import systems
 from data_centre import SERVER
 from installation import DATA_CENTRE, ROUTERS, Installation, expect
 from systems import on, run, until
-from vpc import NETWORK, PROBE_NETWORK
+from vpc import NETWORK, PRIVATE_NETWORK, PROBE_NETWORK
 
 
 def package_is_made_and_secrets_are_in_aws(site: Installation):
@@ -37,7 +37,8 @@ def stack_is_created(site: Installation, **more: str):
     if site.userland:
         site.aws.services.resources.adapt = lambda text: text.replace("[[tunnel]]\n", "[[tunnel]]\npolicy_based = true\n")
         site.notes.append("this kernel has no xfrm interfaces: cluster.toml got `policy_based = true`")
-    own = site.parameters | {"DataCentreHost": SERVER, "ProbeNetwork": PROBE_NETWORK, "Router2": ROUTERS["router-2"]} | more
+    own = site.parameters | {"DataCentreHost": SERVER, "ProbeNetwork": PROBE_NETWORK, "Router2": ROUTERS["router-2"]}
+    own |= {"Subnets1": PRIVATE_NETWORK} | more
     words, before = " ".join(f"{name}={value}" for name, value in own.items()), site.routes()
     # Of two values for a parameter, the last one counts.
     site.follow("2. The stack", "s/^package=.*/package=route-arbiter.deb/", f"s|PackageSha256=|{words} &|")
@@ -76,6 +77,14 @@ def routers_are_configured_and_both_tunnels_come_up(site: Installation):
     for router in routers:
         router.inside("sh", "tunnel/install-routing.sh")
     until(120, lambda: site.data_centre.settled_ways() == len(routers))
+
+
+def routing_is_installed_again_while_bird_is_stopped(site: Installation):
+    router = site.systems["router-2"]
+    router.inside("systemctl", "stop", "bird")
+    until(60, lambda: site.data_centre.settled_ways() == 1)
+    router.inside("sh", "tunnel/install-routing.sh")
+    until(120, lambda: site.data_centre.settled_ways() == 2)
 
 
 def the_one_router_is_configured(site: Installation):

@@ -18,6 +18,9 @@ NETWORK = "172.16.0.0/16"
 # A host in a private subnet, and the subnet from which the witness probes.
 PRIVATE, PROBE_NETWORK = "172.16.10.10", "172.16.255.0/28"
 
+# The subnet of that host.
+PRIVATE_NETWORK = "172.16.10.0/24"
+
 # The kernel's table for these two subnets.
 TABLE = "1000"
 
