@@ -1,4 +1,8 @@
 //! ICMP sockets, shared between probes where possible.
+//!
+//! For a firewall or a NAT, all pings of a socket to one host are one flow. It decides on a flow at its first packet, and keeps to that as
+//! long as packets come. So an endless flow would go on failing after a repair, and go on working while no new connection does. Therefore a
+//! socket is replaced every second. The old one stays open until the last of its pings is no longer waited for.
 
 use crate::outcome::{ProbeError, Stage};
 use crate::permission::IcmpNotPermitted;
@@ -20,6 +24,12 @@ const MAX_CLIENTS: usize = 64;
 /// How long to wait before a socket that could not be opened is tried again. Four times a second is soon enough for a
 /// tunnel interface that returns, and cheap for a missing permission.
 const REOPEN_AFTER_MS: u64 = 250;
+
+/// How long a socket is used. Linux remembers each flow for 30 s, so a router on the way has about 30 entries for each probed host.
+const FLOW_MS: u64 = 1_000;
+
+/// With many hosts it is used for this long for each of them. So all its flows take about a thousand entries, and one more for each host.
+const FLOW_MS_PER_HOST: u64 = 30;
 
 /// Probes with the same key share a socket.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,6 +58,12 @@ impl Sequences {
         *number = number.wrapping_add(1);
         *number
     }
+
+    /// How long the socket is used, for as many hosts as it has pinged.
+    fn lifetime_ms(&self) -> u64 {
+        let hosts = self.last.lock().unwrap_or_else(PoisonError::into_inner).len() as u64;
+        FLOW_MS.max(hosts * FLOW_MS_PER_HOST)
+    }
 }
 
 /// An open socket.
@@ -60,7 +76,7 @@ pub(crate) struct EchoSocket {
 }
 
 enum Slot {
-    Open(EchoSocket),
+    Open { socket: EchoSocket, since: MonoMs },
     Closed { why: ProbeError, retry_at: MonoMs },
 }
 
@@ -70,10 +86,12 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    /// The socket for `key`. It is opened if necessary.
+    /// The socket for `key`. A new one is opened if necessary.
     pub(crate) fn socket(&mut self, key: &ClientKey, now: MonoMs) -> Result<EchoSocket, ProbeError> {
         match self.slots.get(key) {
-            Some(Slot::Open(socket)) => return Ok(socket.clone()),
+            Some(Slot::Open { socket, since }) if now.since_ms(*since) < socket.sequences.lifetime_ms() => {
+                return Ok(socket.clone());
+            }
             Some(Slot::Closed { why, retry_at }) if now < *retry_at => return Err(why.clone()),
             None if self.slots.len() >= MAX_CLIENTS => {
                 let text = format!(
@@ -83,9 +101,14 @@ impl Clients {
             }
             _ => {}
         }
-        let opened = open(key);
+
+        let opened = match (open(key), self.slots.get(key)) {
+            // An old flow says more than none, for example while this process has no free file descriptor.
+            (Err(ProbeError::Local(_)), Some(Slot::Open { socket, .. })) => Ok(socket.clone()),
+            (opened, _) => opened,
+        };
         let slot = match &opened {
-            Ok(socket) => Slot::Open(socket.clone()),
+            Ok(socket) => Slot::Open { socket: socket.clone(), since: now },
             Err(why) => Slot::Closed { why: why.clone(), retry_at: now.plus_ms(REOPEN_AFTER_MS) },
         };
         self.slots.insert(key.clone(), slot);
@@ -181,6 +204,17 @@ mod tests {
         let other = IpAddr::from([127, 0, 0, 2]);
         assert_eq!([sequences.next(one), sequences.next(one), sequences.next(one)], [u16::MAX, 0, 1]);
         assert_eq!(sequences.next(other), u16::MAX, "each host has its own count");
+    }
+
+    #[test]
+    fn the_flows_of_many_hosts_last_longer() {
+        let sequences = Sequences::default();
+        for (hosts, lifetime_ms) in [(1_u32, 1_000), (33, 1_000), (1_000, 30_000)] {
+            for host in 0..hosts {
+                sequences.next(IpAddr::V4(host.into()));
+            }
+            assert_eq!(sequences.lifetime_ms(), lifetime_ms);
+        }
     }
 
     #[test]
