@@ -141,3 +141,19 @@ pub(crate) fn routes_with_source(host: &Host<'_>) -> Option<String> {
     };
     Some(host.other.networks.iter().map(route).collect())
 }
+
+/// The IPsec policies by which a gateway accepts the site's packets for its own address, as commands of a shell. The site may send them
+/// through another gateway, and from there they arrive unencrypted. The tunnel's own policies would drop them.
+pub(crate) fn policies_for_own_address(host: &Host<'_>) -> Option<String> {
+    let own = host.source().filter(|_| host.tunnel.policy_based && host.initiates)?;
+
+    let mut commands =
+        "    # The site's packets for this gateway may also come through the tunnel of another one.\n"
+            .to_owned();
+    for network in &host.other.networks {
+        commands += &format!(
+            "    ip xfrm policy add dir in src {network} dst {own}/32 priority 1 tmpl proto esp mode tunnel level use 2>/dev/null\n"
+        );
+    }
+    Some(commands)
+}

@@ -36,6 +36,7 @@ fn program(host: &Host<'_>) -> String {
     let routes = linux::routes_with_source(host).map_or_else(String::new, |routes| {
         format!("    # With the host's address, the kernel removes the routes that use it. `add` changes no existing route.\n{routes}")
     });
+    let policies = linux::policies_for_own_address(host).unwrap_or_default();
     let neighbour = bird::neighbour(host).unwrap_or_default();
     let open = if host.initiates && host.tunnel.shared.is_none() { open(host) } else { String::new() };
     format!(
@@ -44,7 +45,7 @@ fn program(host: &Host<'_>) -> String {
 while true; do
     # `nft flush ruleset` removes the rules of all programs.
     nft list table inet {interface} >/dev/null 2>&1 || nft -f /etc/nftables.d/{interface}.nft
-{routes}{neighbour}{open}    sleep 5
+{routes}{policies}{neighbour}{open}    sleep 5
 done
 "
     )
