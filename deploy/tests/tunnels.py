@@ -245,7 +245,7 @@ class Tunnel:
 
     def has_link(self) -> bool:
         rules = on("gateway", "ip", "rule")
-        return all(f"{number}:\t" in rules for number in (90, 91, 92)) and ",UP," in on("gateway", "ip", "link", "show", "detour")
+        return all(f"\n{number}:\t" in rules for number in (4, 5, 6, 7)) and ",UP," in on("gateway", "ip", "link", "show", "detour")
 
     def link_to_other_gateways_survives_a_restart_of_networkd(self):
         gateway = self.systems["gateway"]

@@ -35,10 +35,10 @@ const TABLE: &[Allowed] = &[
         uses: &["arbiter-core", "arbiter-control"],
         tests_use: &["arbiter-reference"],
     },
-    // A BFD session is a kind of probe.
+    // A BFD session is a kind of probe. `linux` asks the kernel where packets go.
     Allowed {
         name: "arbiter-probe",
-        uses: &["arbiter-core", "arbiter-control", "arbiter-bfd"],
+        uses: &["arbiter-core", "arbiter-control", "arbiter-bfd", "arbiter-linux"],
         tests_use: &["arbiter-isolation", "arbiter-reference"],
     },
     allowed("arbiter-https", &[]),

@@ -1,4 +1,5 @@
 //! Kernel routes of Linux hosts: the provider of a cluster in a data centre, and the detours of a gateway ([`DetourTask`]).
+//! Other crates also ask here where the kernel would send a packet ([`own_way`], [`Arrival`]).
 //!
 //! EC2 accepts calls from every permitted client, in any order. A kernel accepts route changes only from its own host.
 //! So the node on a host sets that host's routes, from the log as it has applied it. It records on its disk which log
@@ -28,10 +29,11 @@ mod provider;
 mod reconcile;
 mod route;
 mod shadows;
+mod ways;
 mod withdraw;
 
 pub use detour::{
-    DETOURS_TABLE, DetourHost, DetourRoutes, DetourTask, LINK, Link, ThisHost, check_link, check_own_tunnels,
+    DETOURS_TABLE, DetourHost, DetourRoutes, DetourTask, Link, ThisHost, check_link, check_own_tunnels,
     guard_detours, masquerades, present_detours, routed_within, set_detours,
 };
 pub use fence::{Fence, FenceError};
@@ -39,9 +41,12 @@ pub use host_routes::{AppliedRoute, HostRoutes, SetRouteError};
 pub use kernel::{Changes, Kernel, KernelError};
 pub use lookup::{RouteFound, Shown};
 pub use netlink::Netlink;
+pub use netlink::changes::WayChanges;
+pub use netlink::way::Way;
 pub use permission::may_set_routes;
 pub use provider::{CarriedOut, Hosts, Linux, carry_out};
 pub use reconcile::reconcile;
 pub use route::{KernelRoute, Net, PROTOCOL};
 pub use shadows::Shadows;
+pub use ways::{Arrival, LINK, has_peers, own_way};
 pub use withdraw::withdraw;

@@ -1,11 +1,13 @@
 //! Kernel routes over netlink.
 
+pub(crate) mod changes;
 pub(crate) mod connections;
 mod message;
 mod request;
 pub(crate) mod rules;
 mod subscription;
 pub(crate) mod tables;
+pub(crate) mod way;
 
 use crate::kernel::{Changes, Kernel, KernelError};
 use crate::route::{KernelRoute, PROTOCOL};
@@ -30,7 +32,7 @@ pub struct Netlink;
 
 /// Runs requests on a thread of their own: the kernel answers only after it has searched its tables, or after another
 /// program has finished its change.
-async fn run<T: Send + 'static>(
+pub(crate) async fn run<T: Send + 'static>(
     what: impl Into<String>,
     requests: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, KernelError> {

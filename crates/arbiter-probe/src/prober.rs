@@ -2,6 +2,7 @@
 
 use crate::any_target::AnyTarget;
 use crate::driver::Driver;
+use crate::lost_routes::LostRoutes;
 use crate::shared::Shared;
 use crate::table::Table;
 use arbiter_control::clock::Clock;
@@ -61,6 +62,7 @@ impl SocketProber {
         let shared = Arc::new(Shared {
             clock,
             table: Mutex::new(table),
+            overruled: Mutex::default(),
             set_changed: Notify::new(),
             sessions: arbiter_bfd::Client::default(),
             loads: Mutex::default(),
@@ -94,6 +96,11 @@ impl SocketProber {
         async move { driver.closed().await }
     }
 
+    /// The task that makes probes `Down` while forwarded packets don't take their tunnel.
+    pub fn lost_routes(&self) -> LostRoutes {
+        LostRoutes { shared: Arc::clone(&self.shared) }
+    }
+
     pub fn counters(&self) -> Counters {
         Counters {
             sent: self.shared.sent.load(Ordering::Relaxed),
@@ -121,6 +128,7 @@ impl Prober for SocketProber {
         let mut states = self.shared.table().snapshot();
         any_target.join(&mut states);
         states.extend(self.shared.sessions.states());
+        self.shared.overruled().correct(&mut states);
         states
     }
 

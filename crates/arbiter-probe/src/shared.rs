@@ -1,10 +1,13 @@
 //! The state of all probes. The driver changes it, and the prober reads it.
 
 use crate::loads::Loads;
+use crate::overruled::Overruled;
 use crate::table::{Table, log_change};
 use arbiter_control::clock::Clock;
+use arbiter_core::ids::ProbeId;
 use arbiter_core::policy::Probe;
 use arbiter_core::probe::ProbeStatus;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, watch};
@@ -13,6 +16,7 @@ use tokio::sync::{Notify, watch};
 pub(crate) struct Shared {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) table: Mutex<Table>,
+    pub(crate) overruled: Mutex<Overruled>,
     pub(crate) set_changed: Notify,
     /// The probes of kind `bfd` have no machine in the table: the speaker has their sessions.
     pub(crate) sessions: arbiter_bfd::Client,
@@ -27,6 +31,25 @@ impl Shared {
     /// Never hold this lock while waiting.
     pub(crate) fn table(&self) -> MutexGuard<'_, Table> {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn overruled(&self) -> MutexGuard<'_, Overruled> {
+        self.overruled.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// From now on, exactly these probes are `Down` for these reasons, whatever their answers.
+    pub(crate) fn overrule(&self, reasons: BTreeMap<ProbeId, String>) {
+        let why = reasons.values().next().cloned();
+        if !self.overruled().set(reasons, self.clock.now()) {
+            return;
+        }
+
+        match why {
+            Some(why) => tracing::warn!(why, "forwarded packets miss a tunnel, so its probes count as Down"),
+            None => tracing::info!("no route into a tunnel is missing any more"),
+        }
+        self.table().count_transition();
+        self.announce();
     }
 
     /// Notifies the receivers of transitions, if there were any.

@@ -13,14 +13,12 @@ const NAMED: usize = 3;
 
 /// What the kernel of this host shows, if it is the gateway of this node.
 pub fn on_this_host(me: NodeId, policy: &Policy) -> Vec<Alarm> {
-    with(&Interfaces::read(), me, policy)
-}
-
-fn with(interfaces: &Interfaces, me: NodeId, policy: &Policy) -> Vec<Alarm> {
+    let interfaces = Interfaces::read();
     let mut alarms = Vec::new();
     for (path, mut probes) in probes_of_own_paths(me, policy) {
         probes.retain(|probe| probe.role == ProbeRole::Required && probe.kind.sends_packets());
         let reasons = interfaces.unprobed(&policy.networks_behind(path), &probes);
+        let reasons = reasons.unwrap_or_else(|error| vec![format!("the kernel can't be asked: {error}")]);
         let detail = name_list(reasons.iter().map(String::as_str), NAMED);
         alarms.extend((!reasons.is_empty()).then(|| Alarm::new(Code::SiteUnprobed, path, detail)));
     }
@@ -43,23 +41,16 @@ pub fn in_the_file(policy: &Policy) -> impl Iterator<Item = String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use arbiter_core::policy::{Probe, Subject};
+    use arbiter_core::policy::Subject;
     use arbiter_reference::{probe, tunnel, without_probes};
 
     #[test]
-    fn a_destination_behind_another_tunnel_than_the_probes_is_named() {
+    fn a_second_destination_without_a_probed_host_is_named() {
         let mut policy = without_probes();
-        let ping = probe("ping", Subject::Path(tunnel(1)), &[1], "10.10.0.1");
-        policy.probes.push(Probe { interface: Some("ipsec1".to_owned()), ..ping });
-        let [network, mask] = [[10, 20, 0, 0], [255, 255, 0, 0]].map(u32::from_ne_bytes);
-        let interfaces = Interfaces::from(format!("Iface\nipsec2 {network:08X} 0 1 0 0 0 {mask:08X}\n"));
-        assert_eq!((with(&interfaces, NodeId(1), &policy), in_the_file(&policy).count()), (vec![], 0));
+        policy.probes.push(probe("ping", Subject::Path(tunnel(1)), &[1], "10.10.0.1"));
+        assert_eq!(in_the_file(&policy).count(), 0);
+
         policy.routes[1].set_destination("10.20.0.0/16");
-        let detail = "10.20.0.0/16 is behind ipsec2, and the probes take ipsec1";
-        assert_eq!(
-            with(&interfaces, NodeId(1), &policy),
-            [Alarm::new(Code::SiteUnprobed, tunnel(1), detail)]
-        );
         assert!(
             in_the_file(&policy)
                 .any(|it| it.starts_with("tunnel-1: its probes also speak for 10.20.0.0/16."))

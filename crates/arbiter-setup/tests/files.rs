@@ -130,7 +130,7 @@ fn with_detours_each_gateway_has_a_link_to_the_other_one() {
     let files = links("[detour]\n");
     for script in files.values().filter(|file| file.path.ends_with("detour.sh")) {
         let at = |rule: &str| script.text.find(rule).unwrap_or_else(|| panic!("{rule}\n{}", script.text));
-        assert!(at("rule 91") < at("rule 92"), "at no time can a packet from the link take a detour");
+        assert!(at("rule 6") < at("rule 7"), "at no time can a packet from the link take a detour");
     }
     check("link", files);
 }

@@ -146,6 +146,8 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     // On its own thread, so that no other work delays a probe.
     let prober = SocketProber::start_on_own_thread(Arc::clone(&clock))?;
     let probes_die = Box::pin(prober.death());
+    let parts = (prober.lost_routes(), local.id, raft.state());
+    tasks.keep("lost routes", parts, |(lost_routes, me, states)| lost_routes.watch(me, states));
     let prober = Arc::new(RememberingProber::new(prober, Arc::clone(&clock), &local.data_dir));
     let ports = Ports {
         consensus: Arc::clone(&consensus) as _,

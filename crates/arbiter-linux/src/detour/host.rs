@@ -2,6 +2,7 @@
 
 use super::guard::Guard;
 use super::routes::{self, DetourRoutes};
+use super::{parts, readiness};
 use crate::kernel::KernelError;
 use crate::permission::may_set_routes;
 use crate::route::Net;
@@ -50,11 +51,11 @@ pub struct ThisHost {
 impl DetourHost for ThisHost {
     async fn check_link(&self, destinations: &[Net], own: Option<Ipv4Addr>) -> Result<Vec<Net>, String> {
         may_set_routes()?;
-        routes::check_link(destinations, own).await
+        readiness::check_link(destinations, own).await
     }
 
     async fn check_own_tunnels(&self, destinations: &[Net]) -> Result<(), String> {
-        routes::check_own_tunnels(destinations).await
+        readiness::check_own_tunnels(destinations).await
     }
 
     async fn masquerades(
@@ -66,7 +67,7 @@ impl DetourHost for ThisHost {
     }
 
     async fn routed_within(&self, destinations: &[Net]) -> Result<BTreeSet<Net>, KernelError> {
-        routes::routed_within(destinations).await
+        parts::routed_within(destinations).await
     }
 
     async fn present_detours(&self) -> Result<DetourRoutes, KernelError> {

@@ -9,13 +9,14 @@
 mod guard;
 mod host;
 mod kernel;
+mod parts;
+mod readiness;
 mod routes;
 mod task;
 
 pub use guard::guard_detours;
 pub use host::{DetourHost, ThisHost};
-pub use routes::{
-    DETOURS_TABLE, DetourRoutes, LINK, check_link, check_own_tunnels, masquerades, present_detours,
-    routed_within, set_detours,
-};
+pub use parts::routed_within;
+pub use readiness::{check_link, check_own_tunnels};
+pub use routes::{DETOURS_TABLE, DetourRoutes, masquerades, present_detours, set_detours};
 pub use task::{DetourTask, Link};

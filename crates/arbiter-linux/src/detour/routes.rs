@@ -12,22 +12,17 @@
 //! So a packet takes at most one detour, and a failover is one change of a route.
 
 use crate::kernel::{Kernel, KernelError};
-use crate::netlink::rules::Rule;
-use crate::netlink::tables::{self, RouteType};
-use crate::netlink::{Netlink, connections, interface, rules};
+use crate::netlink::tables::{self, Routes, Throw};
+use crate::netlink::way::Way;
+use crate::netlink::{Netlink, connections, run};
 use crate::route::{KernelRoute, Net, PROTOCOL, contains};
-use std::collections::btree_map::Entry;
+use crate::ways::{Arrival, LINK, WITHOUT_DETOUR, samples};
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::net::Ipv4Addr;
-
-/// The network interface of the link.
-pub const LINK: &str = "detour";
 
 /// The kernel's routing table of detours.
 pub const DETOURS_TABLE: u32 = 7_400;
-
-/// The tables with a gateway's usual routes: `main`, and that of strongSwan.
-const USUAL_TABLES: [u32; 2] = [254, 220];
 
 /// What the table of detours has.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -56,47 +51,87 @@ fn route(destination: Net, via: Ipv4Addr) -> KernelRoute {
 pub async fn present_detours() -> Result<DetourRoutes, KernelError> {
     let ours = Netlink.ours().await?.into_iter().filter(|route| route.table == DETOURS_TABLE);
     let through = ours.filter_map(|route| Some((route.destination, route.via?))).collect();
-    Ok(DetourRoutes {
-        through,
-        spared: tables::destinations(DETOURS_TABLE, RouteType::Throw, |_| true).await?,
-    })
+    Ok(DetourRoutes { through, spared: run("reading the table of detours", read_spared).await? })
+}
+
+fn read_spared() -> io::Result<BTreeSet<Net>> {
+    let mut spared = BTreeSet::new();
+    tables::each(Routes::ThrowsOf(DETOURS_TABLE), |route| {
+        if route.type_of_service != WITHOUT_DETOUR {
+            spared.insert(route.destination);
+        }
+        Ok(())
+    })?;
+    Ok(spared)
+}
+
+/// Lets all packets for a part of a detour's destination pass the table.
+const fn for_all(destination: Net) -> Throw {
+    Throw { table: DETOURS_TABLE, destination, type_of_service: 0 }
+}
+
+/// Lets the questions pass whether the gateway's own tunnel would take the packets.
+const fn for_questions(destination: Net) -> Throw {
+    Throw { table: DETOURS_TABLE, destination, type_of_service: WITHOUT_DETOUR }
+}
+
+/// The detours of `these` that `others` lacks.
+fn only_in<'a>(
+    these: &'a DetourRoutes,
+    others: &'a DetourRoutes,
+) -> impl Iterator<Item = (Net, Ipv4Addr)> + 'a {
+    let all = these.through.iter().map(|(destination, via)| (*destination, *via));
+    all.filter(|(destination, via)| others.through.get(destination) != Some(via))
 }
 
 /// Changes the detours that the kernel has into the wanted ones. New routes are added before old ones are removed, so that packets always
 /// find one. What is spared is so before a detour begins, and until it has ended.
 ///
 /// # Errors
-/// The kernel refused. Some routes may have changed.
+/// The kernel refused, or it does not send the packets over the link all the same. Some routes may have changed.
 pub async fn set_detours(present: &DetourRoutes, wanted: &DetourRoutes) -> Result<(), KernelError> {
     for network in wanted.spared.difference(&present.spared) {
-        tables::set_throw(DETOURS_TABLE, *network, true).await?;
+        tables::set_throw(for_all(*network), true).await?;
     }
-    let missing =
-        |of: &DetourRoutes, (destination, via): (&Net, &Ipv4Addr)| of.through.get(destination) != Some(via);
-    for (destination, via) in wanted.through.iter().filter(|it| missing(present, *it)) {
-        Netlink.append(&route(*destination, *via)).await?;
+    for (destination, via) in only_in(wanted, present) {
+        tables::set_throw(for_questions(destination), true).await?;
+        Netlink.append(&route(destination, via)).await?;
     }
-    for (destination, via) in present.through.iter().filter(|it| missing(wanted, *it)) {
-        Netlink.remove(&route(*destination, *via)).await?;
+
+    for (destination, via) in only_in(present, wanted) {
+        Netlink.remove(&route(destination, via)).await?;
+        if !wanted.through.contains_key(&destination) {
+            tables::set_throw(for_questions(destination), false).await?;
+        }
     }
     for network in present.spared.difference(&wanted.spared) {
-        tables::set_throw(DETOURS_TABLE, *network, false).await?;
+        tables::set_throw(for_all(*network), false).await?;
     }
-    Ok(())
+
+    if wanted.through.is_empty() {
+        return Ok(());
+    }
+    let wanted = wanted.clone();
+    run("checking the detours", move || check_taken(&wanted)).await
 }
 
-/// The parts of these destinations to which the kernel has routes, also such that refuse packets.
-///
-/// # Errors
-/// They can't be read, or are too many.
-pub async fn routed_within(destinations: &[Net]) -> Result<BTreeSet<Net>, KernelError> {
-    let mut routed = BTreeSet::new();
-    for table in USUAL_TABLES {
-        let wide = destinations.to_vec();
-        let is_part = move |network| wide.iter().any(|wide| contains(*wide, network));
-        routed.append(&mut tables::destinations(table, RouteType::Unspec, is_part).await?);
+/// Asks the kernel whether packets from the VPC really take these detours.
+fn check_taken(detours: &DetourRoutes) -> io::Result<()> {
+    let Some(arrival) = Arrival::from_vpc()? else { return Ok(()) };
+
+    for to in detours.through.keys().copied().flat_map(samples) {
+        if detours.spared.iter().any(|spared| contains(*spared, (to, 32))) {
+            continue;
+        }
+        let instead = match arrival.way_with_detours(to)? {
+            Way::Leaves { interface, .. } if interface == LINK => continue,
+            Way::Stays => continue,
+            Way::Leaves { interface, table, .. } => format!("table {table} sends them through {interface}"),
+            Way::Refused => "the kernel refuses them".to_owned(),
+        };
+        return Err(io::Error::other(format!("packets for {to} don't take the link: {instead}")));
     }
-    Ok(routed)
+    Ok(())
 }
 
 /// A host in one of these destinations to which this gateway masquerades a connection. Over another gateway, the connection would get
@@ -110,137 +145,4 @@ pub async fn masquerades(destinations: &[Net], left_out: &[Net]) -> Result<Optio
     let longest =
         |networks: &[Net], host| networks.iter().filter(|it| contains(**it, (host, 32))).map(|it| it.1).max();
     connections::translated(move |host| longest(&destinations, host) > longest(&left_out, host)).await
-}
-
-/// Checks that what comes over the link for these destinations finds a route into a tunnel.
-///
-/// # Errors
-/// It does not. The text says what is missing.
-pub async fn check_own_tunnels(destinations: &[Net]) -> Result<(), String> {
-    let rules = rules::all().await.map_err(|error| error.to_string())?;
-    for &destination in destinations {
-        let of_link =
-            rules.iter().filter(|it| it.from_interface.as_deref() == Some(LINK) && it.covers(destination));
-        let (address, length) = destination;
-        let mut missing =
-            Some(format!("no routing rule leads packets for {address}/{length} from the link into a tunnel"));
-        for table in of_link.map_while(|rule| rule.table) {
-            let overlaps = move |it| contains(it, destination) || contains(destination, it);
-            let found = tables::destinations(table, RouteType::Unicast, overlaps)
-                .await
-                .map_err(|error| error.to_string())?;
-            let lacks = format!(
-                "table {table} has no route to {address}/{length}, so the detours of other gateways would end here"
-            );
-            missing = missing.and(found.is_empty().then_some(lacks));
-        }
-        missing.map_or(Ok(()), Err)?;
-    }
-    Ok(())
-}
-
-/// Those of these destinations for which a detour would work, without a loop and without reaching another site. `own` is this host's address
-/// in the VPC.
-///
-/// # Errors
-/// There is none. The text says what is missing.
-pub async fn check_link(destinations: &[Net], own: Option<Ipv4Addr>) -> Result<Vec<Net>, String> {
-    interface(LINK).map_err(|error| error.to_string())?;
-    let rules = rules::all().await.map_err(|error| error.to_string())?;
-    let (mut ready, mut missing, mut read) = (Vec::new(), None, BTreeMap::new());
-    for &destination in destinations {
-        match is_ready(&rules, destination, own) {
-            Ok(named) if has_another_way(destination, named, &mut read).await? => {
-                let (address, length) = destination;
-                missing.get_or_insert(format!(
-                    "{address}/{length} has a route of its own, and no routing rule for the link names it"
-                ));
-            }
-            Ok(_) => ready.push(destination),
-            Err(why) => drop(missing.get_or_insert(why)),
-        }
-    }
-    missing.filter(|_| ready.is_empty()).map_or(Ok(ready), Err)
-}
-
-/// Whether a part of the network that a rule names has a route of its own. Over the link, its packets would enter the tunnel of the whole.
-/// `read`: the routes within each such network, so that they are read once for all its parts.
-async fn has_another_way(
-    part: Net,
-    named: Option<Net>,
-    read: &mut BTreeMap<Net, BTreeSet<Net>>,
-) -> Result<bool, String> {
-    let Some(whole) = named.filter(|named| *named != part) else { return Ok(false) };
-    let routed = match read.entry(whole) {
-        Entry::Occupied(known) => known.into_mut(),
-        Entry::Vacant(new) => new.insert(routed_within(&[whole]).await.map_err(|error| error.to_string())?),
-    };
-    Ok(routed.iter().any(|route| *route != whole && contains(*route, part)))
-}
-
-/// Returns the network that the refusing rule names.
-fn is_ready(rules: &[Rule], destination: Net, own: Option<Ipv4Addr>) -> Result<Option<Net>, String> {
-    let leaves = rules.iter().find(|rule| rule.table == Some(DETOURS_TABLE));
-    let leaves = leaves.ok_or_else(|| format!("no routing rule uses the table {DETOURS_TABLE}"))?;
-    let refuses = |rule: &&Rule, network: Net| {
-        rule.refuses && rule.from_interface.as_deref() == Some(LINK) && rule.covers(network)
-    };
-    // Before a packet leaves over the link, the reverse path filter looks up the way back to its sender, as if the answer came over the link.
-    if own.is_some_and(|own| rules.iter().any(|rule| refuses(&rule, (own, 32)))) {
-        let why = "a routing rule also refuses packets for the VPC that come over the link, and so the kernel drops each detour. \
-                   Let it name the site's networks";
-        return Err(why.to_owned());
-    }
-    match rules.iter().find(|rule| refuses(rule, destination)) {
-        Some(refuses) if refuses.priority < leaves.priority => Ok(refuses.to),
-        _ => {
-            let (address, length) = destination;
-            Err(format!("no routing rule refuses packets for {address}/{length} that come over the link"))
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use arbiter_core::rules::proves;
-
-    const SITE: Net = (Ipv4Addr::new(10, 10, 0, 0), 16);
-
-    #[test]
-    fn a_detour_needs_a_rule_that_refuses_what_comes_over_the_link() {
-        proves("detour.no-loop");
-        let refuses = Rule {
-            priority: 91,
-            table: None,
-            refuses: true,
-            from_interface: Some(LINK.to_owned()),
-            to: Some(SITE),
-        };
-        let leaves =
-            Rule { priority: 92, table: Some(DETOURS_TABLE), refuses: false, from_interface: None, to: None };
-        let check = |rules: &[&Rule], destination| {
-            let rules: Vec<_> = rules.iter().map(|rule| (*rule).clone()).collect();
-            is_ready(&rules, destination, Some([172, 16, 1, 157].into()))
-        };
-        assert_eq!(check(&[&refuses, &leaves], SITE), Ok(Some(SITE)));
-        assert_eq!(
-            check(&[&refuses, &leaves], ([10, 10, 4, 0].into(), 24)),
-            Ok(Some(SITE)),
-            "a part of the site"
-        );
-        assert!(check(&[&refuses], SITE).unwrap_err().contains("table 7400"));
-        for (rules, destination) in [
-            (vec![&leaves], SITE),
-            (vec![&leaves, &Rule { priority: 93, ..refuses.clone() }], SITE),
-            (vec![&leaves, &Rule { from_interface: None, ..refuses.clone() }], SITE),
-            (vec![&leaves, &refuses], ([10, 11, 0, 0].into(), 16)),
-            (vec![&leaves, &refuses], ([10, 0, 0, 0].into(), 8)),
-        ] {
-            let refused = check(&rules, destination).unwrap_err();
-            assert!(refused.contains("over the link"), "{refused}");
-        }
-        let everything = Rule { to: None, ..refuses };
-        assert!(check(&[&everything, &leaves], SITE).unwrap_err().contains("for the VPC"));
-    }
 }

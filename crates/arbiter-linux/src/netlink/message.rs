@@ -21,10 +21,18 @@ const TABLE: u16 = 15;
 
 /// What is read of every route. To read the whole message takes ten times as long.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Summary {
+pub(crate) struct Summary {
     pub table: u32,
     pub destination: (Ipv4Addr, u8),
     pub protocol: u8,
+    pub type_of_service: u8,
+}
+
+impl Summary {
+    /// Whether the kernel has made it for the network of an interface's address.
+    pub fn is_connected(&self) -> bool {
+        RouteProtocol::from(self.protocol) == RouteProtocol::Kernel
+    }
 }
 
 /// `None` if the message is damaged.
@@ -35,6 +43,7 @@ pub(super) fn summary(message: &[u8]) -> Option<Summary> {
         // A default route has no address.
         destination: (Ipv4Addr::UNSPECIFIED, header.destination_prefix_length),
         protocol: header.protocol.into(),
+        type_of_service: header.tos,
     };
     for attribute in NlasIterator::new(message.get(HEADER..)?) {
         // The end of a notification may be cut off. The table and the destination come first.
@@ -67,7 +76,7 @@ pub(super) fn read(message: &[u8]) -> io::Result<Option<KernelRoute>> {
             RouteAttribute::Destination(RouteAddress::Inet(address)) => route.destination.0 = *address,
             RouteAttribute::Gateway(RouteAddress::Inet(address)) => route.via = Some(*address),
             // The interface may be gone by now, and the route with it.
-            RouteAttribute::Oif(index) => route.dev = index_to_name(any_socket()?, *index).ok(),
+            RouteAttribute::Oif(index) => route.dev = interface_name(*index).ok(),
             RouteAttribute::Priority(metric) => route.metric = *metric,
             RouteAttribute::Table(table) => route.table = *table,
             _ => {}
@@ -97,6 +106,11 @@ pub(super) fn write(route: &KernelRoute) -> io::Result<RouteMessage> {
 pub(crate) fn interface(name: &str) -> io::Result<u32> {
     let index = name_to_index(any_socket()?, name);
     index.map_err(|_| io::Error::other(format!("there is no interface `{name}`")))
+}
+
+/// The name of a network interface.
+pub(super) fn interface_name(index: u32) -> io::Result<String> {
+    Ok(index_to_name(any_socket()?, index)?)
 }
 
 /// The kernel translates the names of interfaces for any socket.

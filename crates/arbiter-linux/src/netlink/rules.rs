@@ -1,16 +1,15 @@
 //! The kernel's routing rules, as `ip rule` shows them.
 
 use super::request::{damaged, request};
-use super::run;
-use crate::kernel::KernelError;
 use crate::route::{Net, contains};
 use rtnetlink::packet_core::{NLM_F_DUMP, Parseable};
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::RouteNetlinkMessage::GetRule;
 use rtnetlink::packet_route::rule::{RuleAction, RuleAttribute, RuleMessage};
-use std::net::{IpAddr, Ipv4Addr};
+use std::io;
+use std::net::IpAddr;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Rule {
     /// The kernel tries the rules with lower numbers first.
     pub priority: u32,
@@ -21,10 +20,18 @@ pub(crate) struct Rule {
     /// It applies only to packets from this interface.
     pub from_interface: Option<String>,
     /// It applies only to packets for this network.
-    pub to: Option<(Ipv4Addr, u8)>,
+    pub to: Option<Net>,
+    /// It applies only to packets from this network.
+    pub from: Option<Net>,
+    /// It applies only to packets with this mark of a firewall.
+    pub mark: Option<u32>,
 }
 
 impl Rule {
+    pub const fn is_for_all_senders(&self) -> bool {
+        self.from_interface.is_none() && self.from.is_none() && self.mark.is_none()
+    }
+
     /// Whether it applies to all packets for this network.
     pub fn covers(&self, network: Net) -> bool {
         self.to.is_none_or(|to| contains(to, network))
@@ -32,18 +39,16 @@ impl Rule {
 }
 
 /// All rules for IPv4, in the order of the kernel.
-pub(crate) async fn all() -> Result<Vec<Rule>, KernelError> {
-    run("reading the kernel's routing rules", || {
-        let mut wanted = RuleMessage::default();
-        wanted.header.family = AddressFamily::Inet;
-        let mut rules = Vec::new();
-        request(GetRule(wanted), NLM_F_DUMP, |rule| {
-            rules.push(read(&RuleMessage::parse(rule).map_err(damaged)?));
-            Ok(())
-        })?;
-        Ok(rules)
-    })
-    .await
+pub(crate) fn read_all() -> io::Result<Vec<Rule>> {
+    let mut wanted = RuleMessage::default();
+    wanted.header.family = AddressFamily::Inet;
+
+    let mut rules = Vec::new();
+    request(GetRule(wanted), NLM_F_DUMP, |rule| {
+        rules.push(read(&RuleMessage::parse(rule).map_err(damaged)?));
+        Ok(())
+    })?;
+    Ok(rules)
 }
 
 fn read(message: &RuleMessage) -> Rule {
@@ -51,7 +56,7 @@ fn read(message: &RuleMessage) -> Rule {
         message.header.action,
         RuleAction::Unreachable | RuleAction::Prohibit | RuleAction::Blackhole
     );
-    let mut rule = Rule { priority: 0, table: None, refuses, from_interface: None, to: None };
+    let mut rule = Rule { refuses, ..Rule::default() };
     for attribute in &message.attributes {
         match attribute {
             RuleAttribute::Priority(priority) => rule.priority = *priority,
@@ -60,6 +65,10 @@ fn read(message: &RuleMessage) -> Rule {
             RuleAttribute::Destination(IpAddr::V4(address)) => {
                 rule.to = Some((*address, message.header.dst_len));
             }
+            RuleAttribute::Source(IpAddr::V4(address)) => {
+                rule.from = Some((*address, message.header.src_len))
+            }
+            RuleAttribute::FwMark(mark) => rule.mark = Some(*mark),
             _ => {}
         }
     }

@@ -106,7 +106,9 @@ impl Stopwatch {
         }
         let path = snapshot.plan.paths.get(to)?;
         if path.prospect <= Prospect::Failing && !is_way_back {
-            return Some(format!("{id} was not moved to {to}, which is Down: {}", path.reasons.join("; ")));
+            let reasons: Vec<&str> =
+                path.reasons.iter().map(String::as_str).chain(probe_error(snapshot, to)).collect();
+            return Some(format!("{id} was not moved to {to}, which is Down: {}", reasons.join("; ")));
         }
         let patience_ms = PATIENCE_MS + snapshot.state.policy.timing.takeover_wait_ms();
         let why = snapshot.plan.routes.get(id)?.why.join("; ");
@@ -228,4 +230,13 @@ pub(super) fn without_traffic(snapshot: &Snapshot, route: &Route, path: &PathId)
         (!traffic.flow.passes() || traffic.is_detour).then(|| format!("{id}: {}", traffic.evidence))
     });
     doubt.or_else(|| unanswered(snapshot, route))
+}
+
+/// What a node says about a probe of the path that is `Down`.
+fn probe_error<'a>(snapshot: &'a Snapshot, path: &PathId) -> Option<&'a str> {
+    let subject = Subject::Path(path.clone());
+    snapshot.state.policy.probes_of(&subject).find_map(|probe| {
+        let reported = snapshot.reports.iter().filter_map(|(report, _)| report.probes.get(&probe.id));
+        reported.filter(|status| status.state == Verdict::Down).find_map(|status| status.error.as_deref())
+    })
 }

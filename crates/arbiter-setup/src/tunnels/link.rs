@@ -73,6 +73,7 @@ fn script(link: &Link) -> String {
     let peers: String = others.iter().map(peer).collect();
     let senders = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let rules = rules(tunnels);
+    let network = inside.network();
     let userland = if tunnels.iter().any(|(interface, _)| interface.is_none()) {
         format!(
             "# If strongSwan does IPsec itself, answers arrive on ipsec0. Without an address there, the reverse path filter drops them during a detour.\n\
@@ -106,10 +107,12 @@ if [ ! -e /sys/class/net/{LINK} ]; then
     echo 1 >/proc/sys/net/ipv4/conf/{LINK}/disable_xfrm
     ip link set {LINK} mtu {mtu} up
 fi
+# The low numbers put these rules before those of other tunnels. With a VTI, strongSwan has a default route that would take the link's pings.
+rule 4 to {network} lookup main
 # What comes over the link enters this gateway's own tunnel, or is refused. So no loop can arise. The rules name the site's networks: a rule
 # for everything would make the reverse path filter drop what leaves over the link.
 {rules}# All other packets that the gateway forwards may take a detour. arbiterd sets a route in this table while the tunnel fails.
-rule 92 not iif lo lookup {DETOURS}
+rule 7 not iif lo lookup {DETOURS}
 {userland}true
 "
     )
@@ -129,8 +132,8 @@ fn rules(tunnels: &[(Option<String>, Vec<Ipv4Net>)]) -> String {
             interface.as_ref().map_or((String::new(), STRONGSWAN), |it| (route(it), OWN_TUNNELS));
         format!(
             "ip route replace unreachable {network} table {OWN_TUNNELS} metric 1 proto kernel\n\
-             {route}rule 90 iif {LINK} to {network} lookup {table}\n\
-             rule 91 iif {LINK} to {network} unreachable\n"
+             {route}rule 5 iif {LINK} to {network} lookup {table}\n\
+             rule 6 iif {LINK} to {network} unreachable\n"
         )
     };
     networks.into_iter().map(one).collect()

@@ -1,7 +1,9 @@
 //! Tests that send ICMP or BFD, or change settings of the host. Each runs in namespaces of its own.
 
 mod bfd;
+mod flows;
 mod host;
 mod icmp;
 mod load;
 mod permission;
+mod ways;

@@ -21,13 +21,15 @@ if [ ! -e /sys/class/net/detour ]; then
     echo 1 >/proc/sys/net/ipv4/conf/detour/disable_xfrm
     ip link set detour mtu 1300 up
 fi
+# The low numbers put these rules before those of other tunnels. With a VTI, strongSwan has a default route that would take the link's pings.
+rule 4 to 169.254.74.0/24 lookup main
 # What comes over the link enters this gateway's own tunnel, or is refused. So no loop can arise. The rules name the site's networks: a rule
 # for everything would make the reverse path filter drop what leaves over the link.
 ip route replace unreachable 10.10.0.0/16 table 7401 metric 1 proto kernel
-rule 90 iif detour to 10.10.0.0/16 lookup 220
-rule 91 iif detour to 10.10.0.0/16 unreachable
+rule 5 iif detour to 10.10.0.0/16 lookup 220
+rule 6 iif detour to 10.10.0.0/16 unreachable
 # All other packets that the gateway forwards may take a detour. arbiterd sets a route in this table while the tunnel fails.
-rule 92 not iif lo lookup 7400
+rule 7 not iif lo lookup 7400
 # If strongSwan does IPsec itself, answers arrive on ipsec0. Without an address there, the reverse path filter drops them during a detour.
 ip address add 169.254.74.2/32 dev ipsec0 scope host 2>/dev/null
 true
