@@ -34,7 +34,7 @@ fn mistake(active: &PathId, policy: &Policy) -> Option<(String, String)> {
     if !is_tunnel(active, &policy.paths) {
         let tunnels = policy.paths.iter().filter(|path| path.gateway.is_some());
         let help = suggestion(active.as_str(), tunnels.map(|path| path.id.as_str()));
-        return Some((format!("`{active}` is not the path of a gateway"), help));
+        return Some((format!("no gateway has a path `{active}`"), help));
     }
 
     let address = policy.address_of(active)?;

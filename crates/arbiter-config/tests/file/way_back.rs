@@ -177,3 +177,39 @@ fn a_new_policy_removes_the_active_tunnel_from_a_file_only_if_it_contradicts() {
     assert_eq!(policy(&updated), policy(CLUSTER));
     assert!(updated.contains(SECOND), "{updated}");
 }
+
+#[test]
+fn with_three_gateways_each_subnet_has_the_whole_order_of_its_route() {
+    let third = r#"
+[[gateway]]
+name = "third"
+node = "witness"
+zone = "cn-north-1c"
+interface = "eni-0a1b2c3d"
+[[path]]
+name = "tunnel-3"
+gateway = "third"
+[[probe]]
+name = "tunnel-3"
+path = "tunnel-3"
+target = "169.254.200.1"
+[[probe]]
+name = "third"
+gateway = "third"
+target = "172.16.5.10"
+"#;
+    let tunnel = include_str!("../../../../tests/reference/tunnel-2.toml")
+        .replace("tunnel-2", "tunnel-3")
+        .replace("52.51.34.140", "52.51.34.141");
+    let text = changed(&[
+        ("paths = [\"tunnel-1\", \"tunnel-2\"]", "paths = [\"tunnel-1\", \"tunnel-3\", \"tunnel-2\"]"),
+        ("paths = [\"tunnel-2\", \"tunnel-1\"]", "paths = [\"tunnel-2\", \"tunnel-1\", \"tunnel-3\"]"),
+    ]);
+
+    let expected = [
+        "172.16.3.0/24:0 172.16.4.0/24:1 172.16.0.0/16:0",
+        "172.16.3.0/24:2 172.16.4.0/24:0 172.16.0.0/16:2",
+        "172.16.3.0/24:1 172.16.4.0/24:2 172.16.0.0/16:1",
+    ];
+    assert_eq!(returns(&format!("{text}{third}{tunnel}")), expected);
+}
