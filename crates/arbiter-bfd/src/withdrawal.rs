@@ -36,6 +36,10 @@ const IDLE_EVERY: Duration = Duration::from_secs(5);
 /// The same if the control loop has not taken the newest entry of the log yet.
 const BEHIND_EVERY: Duration = Duration::from_millis(10);
 
+/// A withdrawal goes on for so long after the last report of the other gateway. Each change costs the site up to a second in OSPF, and a node
+/// that stalls is back by then.
+const SILENCE_MAX_MS: u64 = 3_000;
+
 /// Two probes through one line become `Up` within this time of each other.
 const RISE_TOGETHER_MS: u64 = 2_000;
 
@@ -69,8 +73,9 @@ impl<'a> Sight<'a> {
         let sessions = self.sessions().filter(|(session, _)| may_begin || present.contains(&session.id));
         let placement = self.placement();
         let withdrawn = sessions.filter(|(session, path)| {
-            self.follows_routes(session, path, &placement)
-                || self.gives_way(session, path, present.contains(&session.id))
+            let is_withdrawn = present.contains(&session.id);
+            self.follows_routes(session, path, &placement, is_withdrawn)
+                || self.gives_way(session, path, is_withdrawn)
         });
         withdrawn.map(|(session, _)| session.id.clone()).collect()
     }
@@ -110,12 +115,19 @@ impl<'a> Sight<'a> {
     }
 
     /// Whether the routes have left the path for others through which the site can answer.
-    fn follows_routes(&self, session: &Probe, path: &Path, placement: &Placement<'_>) -> bool {
+    fn follows_routes(
+        &self,
+        session: &Probe,
+        path: &Path,
+        placement: &Placement<'_>,
+        is_withdrawn: bool,
+    ) -> bool {
         let policy = &self.state.policy;
         let successors = return_path::successors(&path.id, placement);
         let all_work = successors.iter().all(|id| {
-            let rank = policy.path(id).and_then(|other| self.other_rank(other));
-            matches!(rank, Some((Rank::Works(_), _)))
+            let Some(other) = policy.path(id) else { return false };
+            matches!(self.other_rank(other), Some((Rank::Works(_), _)))
+                || is_withdrawn && self.worked_a_moment_ago(other)
         });
 
         !successors.is_empty()
@@ -123,6 +135,20 @@ impl<'a> Sight<'a> {
             && return_path::can_tell(policy, &path.id).is_ok()
             && !self.has_lost_hosts(session, path)
             && !planted(Bug::AnswersStayBehind)
+    }
+
+    /// Whether nothing is wrong with a path, except that its node has just fallen silent.
+    fn worked_a_moment_ago(&self, path: &Path) -> bool {
+        let Some(node) = self.node_of(path) else { return false };
+        let age_ms = self.evidence.nodes.get(&node).and_then(|facts| facts.age_ms);
+        let is_unknown = self.paths.get(&path.id).is_some_and(|judged| judged.verdict == Verdict::Unknown);
+
+        is_unknown
+            && age_ms.is_some_and(|age_ms| age_ms < SILENCE_MAX_MS)
+            && verdict::freshness(&self.state.policy, self.evidence, node) != Freshness::Fresh
+            && self
+                .facts(path, node)
+                .all(|(probe, fact)| probe.role != ProbeRole::Required || fact.state == Verdict::Up)
     }
 
     /// Whether an advisory probe has failed lately while the router answered. A withdrawal may have caused that, and no route would ever

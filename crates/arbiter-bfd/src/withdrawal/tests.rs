@@ -222,3 +222,14 @@ fn a_path_is_not_withdrawn_for_one_with_the_same_fault() {
     other.probes.get_mut(&ProbeId::from("ping-2")).unwrap().trouble_ms = Some(1_200);
     assert_eq!(case.withdraws(), [false; 2]);
 }
+
+#[test]
+fn a_stall_of_the_other_node_ends_no_withdrawal_and_begins_none() {
+    let present = ["bfd-1".into()].into();
+    for (age_ms, goes_on) in [(500, true), (3_000, false)] {
+        let mut case = Case::healthy().routes_on([2, 2]);
+        case.evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(age_ms);
+        assert_eq!(case.goes_on_from(&present), [goes_on, false]);
+        assert_eq!(case.withdraws(), [false; 2]);
+    }
+}

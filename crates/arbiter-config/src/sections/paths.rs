@@ -31,7 +31,7 @@ keys! {
     FOLLOWS = Key::new("follows", Text, "tunnel-1");
     /// The [line is bad](bad-lines.md) if it clearly loses more of its probes, there and back. From 1% to 20%, with at most one decimal.
     MAX_LOSS = line_limits::LOSS;
-    /// The line is bad if most round trips take longer. From 1ms to 1m. Keep it below the `timeout_max` of the path's probes.
+    /// The line is bad if most round trips take longer. From 1ms to 1m.
     MAX_ROUND_TRIP = line_limits::ROUND_TRIP;
 }
 

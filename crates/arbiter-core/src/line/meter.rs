@@ -210,9 +210,9 @@ impl Meter {
         self.strain.load.rates(now).is_busy()
     }
 
-    /// Whether the line is busy, and a packet has arrived after this time.
-    pub fn is_alive_since(&self, since: MonoMs, now: MonoMs) -> bool {
-        self.is_busy(now) && self.strain.load.has_arrival_since(since)
+    /// Whether any packet has arrived after this time.
+    pub fn has_arrival_since(&self, since: MonoMs) -> bool {
+        self.strain.load.has_arrival_since(since)
     }
 
     /// Whether its load may hold packets up, while others arrive.

@@ -80,6 +80,7 @@ pub struct News {
     is_doubtful: bool,
     has_trouble: bool,
     has_few_answers: bool,
+    may_be_limited: bool,
     finds_line_bad: bool,
 }
 
@@ -106,6 +107,8 @@ struct Window {
     opened: MonoMs,
     /// Answers take longer than the longest timeout, so each probe counts as lost before its answer comes.
     is_overdue: bool,
+    /// Other packets have arrived since it opened.
+    has_arrivals: bool,
     end: MonoMs,
     lost: u32,
     /// So many must be lost for `Down`.
@@ -172,6 +175,7 @@ pub struct ProbeMachine {
     answers: u64,
     setback: Option<Setback>,
     few_answers_since: Option<MonoMs>,
+    may_be_limited: bool,
     /// The time of the last event or reading.
     now: MonoMs,
     highest_answered: Option<u64>,
@@ -205,6 +209,7 @@ impl ProbeMachine {
             answers: 0,
             setback: None,
             few_answers_since: None,
+            may_be_limited: false,
             now,
             highest_answered: None,
             sample_from_seq: 0,
@@ -231,8 +236,12 @@ impl ProbeMachine {
         meter.counted(now, counters);
         self.now = now;
 
-        let was_answered = self.last_answer.is_some_and(|at| now.since_ms(at) < ARRIVALS_COUNT_MS);
-        if was_answered && self.window.is_some_and(|window| meter.is_alive_since(window.opened, now)) {
+        let Some(window) = self.window.as_mut().filter(|window| meter.has_arrival_since(window.opened))
+        else {
+            return;
+        };
+        window.has_arrivals = true;
+        if meter.is_busy(now) && self.last_answer.is_some_and(|at| now.since_ms(at) < ARRIVALS_COUNT_MS) {
             self.close_window(now);
         }
     }
@@ -300,6 +309,7 @@ impl ProbeMachine {
             packets: self.packets(),
             trouble_since: self.trouble_since(),
             few_answers_since: self.few_answers_since,
+            may_be_limited: self.may_be_limited,
             congested: self.meter.as_ref().is_some_and(|meter| meter.is_congested(self.now)),
             withdrawn: false,
         }
@@ -311,6 +321,7 @@ impl ProbeMachine {
             is_doubtful: self.is_doubtful(),
             has_trouble: self.trouble_since().is_some(),
             has_few_answers: self.few_answers_since.is_some(),
+            may_be_limited: self.may_be_limited,
             finds_line_bad: self.finds_line_bad(),
         }
     }
@@ -338,6 +349,7 @@ impl ProbeMachine {
         if self.state != Verdict::Down || self.last_answer.is_none_or(|at| now.since_ms(at) >= FEW_ANSWERS_MS)
         {
             self.few_answers_since = None;
+            self.may_be_limited = false;
         }
     }
 
@@ -470,6 +482,7 @@ impl ProbeMachine {
             began: lost.sent,
             opened: now,
             is_overdue,
+            has_arrivals: false,
             end,
             lost: 1,
             needed: self.meter.as_ref().map_or(0, Meter::lost_for_down).max(MIN_LOST),
@@ -499,6 +512,7 @@ impl ProbeMachine {
             return;
         }
         self.state = Verdict::Down;
+        self.may_be_limited = window.has_arrivals;
         self.answers_in_sequence = 0;
         self.close_window(now);
     }

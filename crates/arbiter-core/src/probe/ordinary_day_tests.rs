@@ -172,6 +172,19 @@ fn one_answer_a_second_is_enough_while_the_session_lives() {
 }
 
 #[test]
+fn the_beginning_of_a_limit_is_no_fault_and_a_cut_does_not_wait_for_the_session() {
+    proves("probe.session-explains-pings");
+    let mut probed = Probed::new();
+    let limited = probed.runs(900, ONLY_A_SESSION, lose);
+    assert_eq!(reported(&limited, Up), (Unknown, Up));
+    assert_eq!(reported(&limited, Down), (Down, Down));
+    assert_eq!(reported(&probed.runs(2_300, ONLY_A_SESSION, lose), Up), (Down, Up));
+
+    let cut = Probed::new().runs(300, Counters::default(), lose);
+    assert_eq!(reported(&cut, Up), (Down, Up));
+}
+
+#[test]
 fn a_session_that_ends_in_a_queue_says_nothing_while_packets_arrive() {
     proves("probe.load-explains-session");
     let mut probed = Probed::new();

@@ -6,9 +6,12 @@
 use super::ProbeStatus;
 use crate::evidence::Verdict;
 use crate::ids::ProbeId;
-use crate::policy::{Policy, ProbeKind, Subject};
+use crate::policy::{Policy, Probe, ProbeKind, Subject};
 use crate::verdict::line::SESSION_RETURNS_MS;
 use std::collections::BTreeMap;
+
+/// A larger ping tests whether large packets pass, which a session can't show. With its headers, this size has the 576 bytes of RFC 791.
+const SMALL_BYTES: u16 = 548;
 
 /// Corrects the states of one node's probes.
 pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus>) {
@@ -20,7 +23,7 @@ pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus
         for probe in policy.probes.iter().filter(|probe| probe.measures() == Some(path)) {
             let Some(ping) = states.get_mut(&probe.id) else { continue };
             is_held_up |= holds_up(ping, &session);
-            accept_few_answers(ping, &session);
+            accept_few_answers(probe, ping, &session);
         }
 
         if is_held_up {
@@ -35,9 +38,16 @@ fn holds_up(ping: &ProbeStatus, session: &ProbeStatus) -> bool {
     session.state == Verdict::Down && may_return && ping.state == Verdict::Up && ping.congested
 }
 
-/// A ping that is answered now and then is `Up` while the session lives. Without any answer it stays `Down`: large packets may be lost.
-fn accept_few_answers(ping: &mut ProbeStatus, session: &ProbeStatus) {
-    let Some(since) = ping.few_answers_since else { return };
+/// A ping that is answered now and then is `Up` while the session lives. A small one is `Unknown` until the first of these answers is due.
+/// Without any, it is `Down`.
+fn accept_few_answers(probe: &Probe, ping: &mut ProbeStatus, session: &ProbeStatus) {
+    let Some(since) = ping.few_answers_since else {
+        let is_large = matches!(probe.kind, ProbeKind::Icmp { size_bytes, .. } if size_bytes > SMALL_BYTES);
+        if ping.may_be_limited && !is_large && session.state == Verdict::Up {
+            ping.state = Verdict::Unknown;
+        }
+        return;
+    };
     if session.state == Verdict::Down {
         // The path has worked until then.
         ping.since = ping.since.max(session.since);
