@@ -46,6 +46,7 @@ impl Overruled {
             status.since = if status.state == Verdict::Down { status.since.min(*since) } else { *since };
             status.state = Verdict::Down;
             status.few_answers_since = None;
+            status.may_be_limited = false;
             status.last_error = Some(why.clone());
         }
     }
