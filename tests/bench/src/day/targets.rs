@@ -13,8 +13,6 @@ const UPLINK_LOSS_MAX_PERCENT: u128 = 130;
 /// One try, and its reversal.
 const FLOOD_MOVES_MAX: usize = 2;
 const CUT_MAX_MS: u64 = 300;
-/// On a full line, the probes and BFD may wait longer for an answer.
-const FULL_CUT_MAX_MS: u64 = 1_000;
 /// Chance decides which probes are lost. The slowest of the published runs on an idle line took 4.5 s.
 const LOSSY_MAX_MS: u64 = 5_000;
 
@@ -61,8 +59,7 @@ pub(super) const fn words(row: Row) -> &'static str {
         Row::Flood => "≤ 2 moves; the warning `line-full`",
         Row::LimitedPings => "a warning",
         Row::FarSite => "no page",
-        Row::IdleCut => "≤ 0.3 s",
-        Row::FullCut => "≤ 1 s",
+        Row::IdleCut | Row::FullCut => "≤ 0.3 s",
         Row::LossyLine => "≤ 5 s",
     }
 }
@@ -115,7 +112,7 @@ pub(super) fn misses(measured: &Measured) -> Vec<Miss> {
         }
         Row::FarSite => vec![no_loss, no_page],
         Row::IdleCut => vec![(Miss::Loss, private_1.longest_silence_ms <= CUT_MAX_MS), other_subnet],
-        Row::FullCut => vec![(Miss::Loss, private_1.longest_silence_ms <= FULL_CUT_MAX_MS)],
+        Row::FullCut => vec![(Miss::Loss, private_1.longest_silence_ms <= CUT_MAX_MS)],
         Row::LossyLine => vec![(Miss::Loss, private_1.last_loss_ms <= LOSSY_MAX_MS), other_subnet],
     };
     parts.into_iter().filter(|(_, is_reached)| !is_reached).map(|(miss, _)| miss).collect()
@@ -169,7 +166,7 @@ mod tests {
             (Row::LimitedPings, Miss::NoWarning, |result| result.alarms.clear()),
             (Row::FarSite, Miss::Page, |result| result.pages.push(notice(false))),
             (Row::IdleCut, Miss::Loss, |result| result.private_1.longest_silence_ms = 301),
-            (Row::FullCut, Miss::Loss, |result| result.private_1.longest_silence_ms = 1_001),
+            (Row::FullCut, Miss::Loss, |result| result.private_1.longest_silence_ms = 301),
             (Row::LossyLine, Miss::Loss, |result| result.private_1.last_loss_ms = 5_001),
         ];
 

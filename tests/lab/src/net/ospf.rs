@@ -72,19 +72,18 @@ async fn give_priority(machine: &Machine, service: Service) -> anyhow::Result<()
     Ok(())
 }
 
-/// The rendered file with the site's times, and with a log.
+/// The rendered file with the site's times, and with a log of the lab's own. A host of the lab has no syslog, so BIRD would write to the
+/// machine's console instead, which is slow enough to lengthen an outage.
 fn adapted(rendered: &str) -> anyhow::Result<String> {
-    const TIMES: &str = "{ retransmit ";
-    anyhow::ensure!(
-        rendered.contains(TIMES),
-        "the rendered bird.conf has no `{TIMES}` for the times of OSPF"
-    );
-
     let times = format!("{{ hello {HELLO_S}; wait {DEAD_S}; dead {DEAD_S}; retransmit ");
-    Ok(format!(
-        "log stderr all;\ndebug protocols {{ states, routes, events }};\n{}",
-        rendered.replace(TIMES, &times)
-    ))
+    let log = "log stderr all;\ndebug protocols { states, routes, events };";
+
+    let mut text = rendered.to_owned();
+    for (old, new) in [("{ retransmit ", times.as_str()), ("log syslog all;", log)] {
+        anyhow::ensure!(text.contains(old), "the rendered bird.conf has no `{old}`, which the lab adapts");
+        text = text.replace(old, new);
+    }
+    Ok(text)
 }
 
 /// Starts FRR on the core router.

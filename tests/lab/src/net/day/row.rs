@@ -47,6 +47,8 @@ const FINE: Packets = Packets::small(Duration::from_millis(5));
 const LEAD_MS: u64 = 3_000;
 /// The backup has filled the queue after this time.
 const FILLED_MS: u64 = 12_000;
+/// A new cluster examines its round trips a minute after its start, and may then tell people of them.
+const EXAMINED_S: u64 = 60;
 /// The time from one silence to the next.
 const SILENCE_EVERY_MS: u64 = 7_000;
 const UPLINK_SILENCES_MS: [u64; 5] = [300, 600, 400, 900, 500];
@@ -117,12 +119,11 @@ impl Row {
             Self::FirewallsBlip => Script { faults: silences(1, &[500]), ..quiet(50) },
             Self::SharedUplink => Script { faults: silences(2, &UPLINK_SILENCES_MS), ..quiet(45) },
             Self::FlappingLine => Script { faults: silences(1, &[1_000; 7]), ..quiet(52) },
-            Self::Backup => Script { line: BUFFERING_LINE, load: Load::Backup, ..quiet(45) },
+            Self::Backup => Script { line: BUFFERING_LINE, load: Load::Backup, ..quiet(EXAMINED_S) },
             Self::Flood => Script { load: Load::Udp { kbit_per_second: 5_500 }, ..quiet(45) },
             Self::LimitedPings => Script { faults: once(LEAD_MS, FaultKind::LimitedPings), ..quiet(30) },
-            // A new cluster examines its round trips after a minute.
             Self::FarSite => {
-                Script { line: Shape { round_trip: Duration::from_millis(280), ..LINE }, ..quiet(60) }
+                Script { line: Shape { round_trip: Duration::from_millis(280), ..LINE }, ..quiet(EXAMINED_S) }
             }
             Self::IdleCut => Script { call: FINE, faults: once(LEAD_MS, cut), ..quiet(8) },
             Self::FullCut => Script {
