@@ -64,8 +64,7 @@ pub struct Judgement {
     pub grade: Grade,
     /// What speaks against a path that is `Up`, although no route leaves it for that.
     pub caveat: Option<Caveat>,
-    /// How long ago a path that is `Up` began to lose packets in a row, while it does so and for a moment afterwards.
-    pub trouble_ms: Option<u64>,
+    pub trouble: Trouble,
     /// The minimum time for which it has held.
     pub for_ms: u64,
     /// What each node reports, and how old the report is, for people.
@@ -81,10 +80,14 @@ impl Judgement {
     /// Whether this path, which is `Up`, had trouble when the other one failed. Then they may share an uplink, and a move is of no use: this
     /// one is about to fail, or the other one about to return.
     pub fn shares_fault_of(&self, failed: &Self) -> bool {
-        let Some(trouble_ms) = self.trouble_ms else { return false };
-        let is_together = trouble_ms <= failed.for_ms.saturating_add(FAILS_WITHIN_MS)
-            && failed.for_ms <= trouble_ms.saturating_add(BLIPS_WITHIN_MS);
-        is_together && failed.prospect == Prospect::Failing && !planted(Bug::SharedFaultIgnored)
+        let is_together = self.trouble.began_ms.is_some_and(|began_ms| {
+            began_ms <= failed.for_ms.saturating_add(FAILS_WITHIN_MS)
+                && failed.for_ms <= began_ms.saturating_add(BLIPS_WITHIN_MS)
+        });
+        let may_show_soon = failed.for_ms < self.trouble.shows_after_ms;
+        (is_together || may_show_soon)
+            && failed.prospect == Prospect::Failing
+            && !planted(Bug::SharedFaultIgnored)
     }
 
     pub(crate) const fn new(prospect: Prospect, for_ms: u64, reasons: Vec<String>) -> Self {
@@ -93,7 +96,15 @@ impl Judgement {
             Prospect::Unsure | Prospect::Opening | Prospect::Standby => Verdict::Unknown,
             Prospect::Works => Verdict::Up,
         };
-        Self { verdict, prospect, grade: Grade::Good, caveat: None, trouble_ms: None, for_ms, reasons }
+        Self {
+            verdict,
+            prospect,
+            grade: Grade::Good,
+            caveat: None,
+            trouble: Trouble { began_ms: None, shows_after_ms: 0 },
+            for_ms,
+            reasons,
+        }
     }
 }
 
@@ -331,7 +342,7 @@ pub fn path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement {
         says.reasons.insert(0, why);
     }
     says.caveat = line::caveat(policy, evidence, path);
-    says.trouble_ms = line::trouble_ms(policy, evidence, path);
+    says.trouble = line::trouble(policy, evidence, path);
     says
 }
 
@@ -526,7 +537,7 @@ pub mod line;
 mod undecided;
 
 pub use fresh::{Freshness, freshness};
-pub use line::{Caveat, Grade};
+pub use line::{Caveat, Grade, Trouble};
 
 pub use undecided::undecided;
 

@@ -54,7 +54,7 @@ fn best(parts: &[ProbeStatus]) -> Option<ProbeStatus> {
             .iter()
             .filter_map(|part| part.few_answers_since)
             .min()
-            .filter(|_| best.state == Verdict::Down),
+            .filter(|_| best.state != Verdict::Up),
         last_answer: parts.iter().filter_map(|it| it.last_answer).max(),
         ..best.clone()
     })

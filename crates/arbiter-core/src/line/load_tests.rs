@@ -67,6 +67,9 @@ fn a_queue_under_a_new_load_makes_a_line_full_and_never_bad() {
     assert!(flooded.loss_permille > 150, "the loss is shown: {flooded:?}");
     assert!(line.meter.is_congested(line.now));
 
+    let draining = Phase { round_trip_ms: 1_000, ..IDLE };
+    assert_eq!(line.runs(draining, 4).times_bad, 0);
+
     assert!(!line.runs(STEADY, 10).full);
     assert!(!line.meter.is_congested(line.now));
 }

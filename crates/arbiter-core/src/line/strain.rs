@@ -112,6 +112,8 @@ pub(super) struct Strain {
     suspected: Option<(Rates, Sample)>,
     /// The load that a try has shown to be too much, and the probes under that load.
     capacity: Option<(Rates, Sample)>,
+    /// What its load has last explained, and when.
+    last_explained: Option<(MonoMs, Explained)>,
     /// When it last showed that it is full.
     filled: Option<MonoMs>,
 }
@@ -120,31 +122,39 @@ impl Strain {
     /// Takes the smoothed round trip after an answer.
     pub fn answered(&mut self, now: MonoMs, round_trip_us: u64) -> Explained {
         let rates = self.load.rates(now);
-        let has_queue = self.follow_base(now, rates, round_trip_us);
+        let base = self.base.get_or_insert(Base::new(now, round_trip_us));
+        base.follow(now, round_trip_us);
+        let is_delayed = base.shows_queue(round_trip_us);
+        let has_queue = is_delayed && rates.is_busy();
         self.follow_carried(now, rates, has_queue);
 
-        let is_near_its_best = rates.reaches(self.carried, NEAR);
         if has_queue {
             self.queued = Some(now);
         }
-        if has_queue && is_near_its_best {
+        if has_queue && rates.reaches(self.carried, NEAR) {
             self.filled = Some(now);
         }
 
-        // A longer way adds delay, too. So only a load that the line has never carried explains delay.
-        let had_queue = is_within(self.queued, now, QUEUE_EXPLAINS_MS);
-        let is_at_capacity = self.is_at_capacity(rates);
-        Explained {
-            loss: is_at_capacity || had_queue && is_near_its_best,
-            delay: is_at_capacity || had_queue && rates.reaches(self.carried, ABOVE),
+        let explained = self.explained_by(rates, now);
+        if explained.loss {
+            self.last_explained = Some((now, explained));
+            return explained;
         }
+        // A queue drains for a while after its load has left.
+        let draining = self.last_explained.filter(|(at, _)| is_delayed && now.since_ms(*at) < FULL_FOR_MS);
+        draining.map_or(explained, |(_, before)| before)
     }
 
-    /// Returns whether the line is busy, and has a queue.
-    fn follow_base(&mut self, now: MonoMs, rates: Rates, round_trip_us: u64) -> bool {
-        let base = self.base.get_or_insert(Base::new(now, round_trip_us));
-        base.follow(now, round_trip_us);
-        rates.is_busy() && base.shows_queue(round_trip_us)
+    fn explained_by(&self, rates: Rates, now: MonoMs) -> Explained {
+        let had_queue = is_within(self.queued, now, QUEUE_EXPLAINS_MS);
+        let is_at_capacity = self.is_at_capacity(rates);
+        // A longer way adds delay, too. So only a load that the line has never carried begins to explain delay.
+        let has_explained_delay = self
+            .last_explained
+            .is_some_and(|(at, before)| before.delay && now.since_ms(at) < QUEUE_EXPLAINS_MS);
+        let loss = is_at_capacity || had_queue && rates.reaches(self.carried, NEAR);
+        let delay = is_at_capacity || loss && (has_explained_delay || rates.reaches(self.carried, ABOVE));
+        Explained { loss, delay }
     }
 
     fn follow_carried(&mut self, now: MonoMs, rates: Rates, has_queue: bool) {

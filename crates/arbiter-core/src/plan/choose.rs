@@ -149,7 +149,7 @@ impl<'a> Chooser<'a> {
                 because.is_none()
             }
             _ if it.judgement.shares_fault_of(here.judgement) => {
-                undecided.push(format!("not {} yet: it lost its probes at the same moment", it.path.id));
+                undecided.push(format!("not {} yet: it may have the same fault", it.path.id));
                 false
             }
             _ => true,

@@ -30,9 +30,9 @@ const LONG_LISTEN_EVERY: u64 = 16;
 const ARRIVALS_COUNT_MS: u64 = 1_500;
 
 /// Trouble is reported for so long after its end. Two paths that return together are both `Up` by then, with their BFD sessions.
-const TROUBLE_LINGERS_MS: u64 = 1_500;
+pub(crate) const TROUBLE_LINGERS_MS: u64 = 1_500;
 
-/// A probe that is `Down` has few answers, and not none, if they are less than this apart. Routers that limit them allow one in 2 s or more.
+/// A probe that is not `Up` has few answers, and not none, if they are less than this apart. Routers that limit them allow one in 2 s or more.
 const FEW_ANSWERS_MS: u64 = 3_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -346,8 +346,7 @@ impl ProbeMachine {
         }
         self.setback.take_if(|setback| now.since_ms(setback.last_seen) >= TROUBLE_LINGERS_MS);
 
-        if self.state != Verdict::Down || self.last_answer.is_none_or(|at| now.since_ms(at) >= FEW_ANSWERS_MS)
-        {
+        if self.state == Verdict::Up || self.last_answer.is_none_or(|at| now.since_ms(at) >= FEW_ANSWERS_MS) {
             self.few_answers_since = None;
             self.may_be_limited = false;
         }
@@ -455,10 +454,10 @@ impl ProbeMachine {
         self.answers_in_row = 0;
         self.blind_since = None;
         let is_newest = self.highest_answered < Some(probe.seq);
+        if self.state != Verdict::Up && is_newest && self.last_answer > Some(self.since) {
+            self.few_answers_since.get_or_insert(now);
+        }
         if self.state == Verdict::Down {
-            if is_newest && self.last_answer > Some(self.since) {
-                self.few_answers_since.get_or_insert(now);
-            }
             return;
         }
         if let Some(window) = &mut self.window {

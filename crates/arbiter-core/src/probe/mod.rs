@@ -40,6 +40,7 @@ mod rule_tests;
 #[cfg(test)]
 mod table_tests;
 
+pub(crate) use machine::TROUBLE_LINGERS_MS;
 pub use machine::{Effects, Event, MAX_PENDING, News, ProbeMachine, Transmission};
 pub use sessions::read_together;
 pub use timing::{BURST_FACTOR, MIN_LOST, ProbeTiming};
@@ -89,7 +90,7 @@ pub struct ProbeStatus {
     /// When its path began to lose packets in a row, while it does so and for a moment afterwards.
     #[serde(skip)]
     pub trouble_since: Option<MonoMs>,
-    /// It is `Down`, but has been answered now and then since this time.
+    /// It is not `Up`, but has been answered now and then since this time.
     #[serde(skip)]
     pub few_answers_since: Option<MonoMs>,
     /// It has gone `Down` while other packets arrived, and its last answer is so recent that a router which limits them may send the next.

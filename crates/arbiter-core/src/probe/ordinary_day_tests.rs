@@ -172,6 +172,15 @@ fn one_answer_a_second_is_enough_while_the_session_lives() {
 }
 
 #[test]
+fn a_probe_that_starts_behind_a_limit_does_not_stay_unknown() {
+    proves("probe.session-explains-pings");
+    let mut rig = Rig::new(timing());
+    rig.run_for(5_000, |seq, now| if seq % 2 == 0 { answer(seq, now) } else { Fate::Lost });
+    assert_eq!(rig.machine.state(), Unknown);
+    assert_eq!(reported(&rig.machine.status(), Up), (Up, Up));
+}
+
+#[test]
 fn the_beginning_of_a_limit_is_no_fault_and_a_cut_does_not_wait_for_the_session() {
     proves("probe.session-explains-pings");
     let mut probed = Probed::new();

@@ -6,7 +6,8 @@ use crate::ids::{NodeId, PathId};
 use crate::line::{Line, Losses};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
-use crate::policy::{Path, Policy, Probe};
+use crate::policy::{Path, Policy, Probe, ProbeKind, Subject};
+use crate::probe::TROUBLE_LINGERS_MS;
 use crate::time::HumanMs;
 use crate::words::{percent, round_trip};
 
@@ -15,6 +16,9 @@ const BREAKS_SESSIONS_PERMILLE: u32 = 30;
 
 /// Such a session is back within this time. Its handshake has a packet each second, and these are lost as well.
 pub(crate) const SESSION_RETURNS_MS: u64 = 30_000;
+
+/// From this round trip on, a session with the default times can end before two pings have timed out.
+const LONG_LINE_MS: u64 = 100;
 
 /// The square of the standard deviations by which two losses must differ: over all that is remembered of the better line, and while the
 /// other one has been bad. The first keeps equal lines from ever looking different. The second is for lines that turn bad together, and
@@ -135,11 +139,32 @@ pub(super) fn caveat(policy: &Policy, evidence: &Evidence, path: &Path) -> Optio
     lines.filter_map(|(probe, line)| Caveat::of(probe, line)).max()
 }
 
-/// How long ago the newest trouble of a path began.
-pub(super) fn trouble_ms(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<u64> {
+/// What the probes of a path that is `Up` can say about a fault that it may share with another one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Trouble {
+    /// How long ago it began to lose packets in a row, while it does so and for a moment afterwards.
+    pub began_ms: Option<u64>,
+    /// Its line is so long that a session ends before any ping is missed, and so much later than the fault.
+    pub shows_after_ms: u64,
+}
+
+pub(super) fn trouble(policy: &Policy, evidence: &Evidence, path: &Path) -> Trouble {
     let measured = Measured { policy, evidence, path };
-    let facts = measured.observers().iter().flat_map(|node| measured.facts(*node));
-    facts.filter_map(|(_, fact)| fact.trouble_ms).min()
+    let pings = measured.observers().iter().flat_map(|node| measured.facts(*node));
+    let of_pings = pings.filter_map(|(_, fact)| fact.trouble_ms).min();
+
+    let subject = Subject::Path(path.id.clone());
+    let sessions = policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Bfd);
+    let facts =
+        sessions.filter_map(|probe| evidence.nodes.get(probe.observers.first()?)?.probes.get(&probe.id));
+    let up_ms = facts.filter(|fact| fact.state == Verdict::Up).map(|fact| fact.for_ms).min();
+
+    let round_trip_ms = measured.agreed().map_or(0, |line| line.round_trip_us / 1_000);
+    let is_long = up_ms.is_some() && round_trip_ms >= LONG_LINE_MS;
+    Trouble {
+        began_ms: of_pings.or(up_ms.filter(|ms| is_long && *ms < TROUBLE_LINGERS_MS)),
+        shows_after_ms: if is_long { round_trip_ms / 2 } else { 0 },
+    }
 }
 
 /// The grade of a line that is not good, and the reason.

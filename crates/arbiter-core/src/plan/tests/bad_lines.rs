@@ -178,3 +178,33 @@ fn no_route_moves_between_paths_that_fail_or_return_together() {
     let logged = dead.restricted_to(&cluster.state.policy, &[route(1)].into(), &[].into());
     assert_eq!(logged.nodes[&crate::ids::NodeId(2)].probes[&"inner-2".into()].trouble_ms, None);
 }
+
+#[test]
+fn on_a_long_line_a_failover_waits_for_the_other_session() {
+    proves("choose.shared-fault");
+    let mut session = probe("bfd-2", Subject::Path(tunnel(2)), &[2], "169.254.200.1");
+    session.kind = ProbeKind::Bfd;
+    let (mut cluster, _) = reference();
+    std::sync::Arc::make_mut(&mut cluster.state.policy).probes.push(session);
+
+    for (round_trip_ms, down_ms, session_up_ms, leaves) in [
+        (30, 0, 60_000, true),
+        (280, 0, 60_000, false),
+        (280, 140, 60_000, true),
+        (280, 400, 20, false),
+        (280, 1_900, 1_500, true),
+    ] {
+        let other = Line { round_trip_us: round_trip_ms * 1_000, ..good() };
+        let evidence = with(&cluster, good(), other).tunnel_down(1, down_ms).says(
+            2,
+            "bfd-2",
+            Verdict::Up,
+            session_up_ms,
+        );
+        assert_eq!(
+            cluster.action_for(1, &evidence).is_some(),
+            leaves,
+            "{round_trip_ms} ms, Down for {down_ms} ms"
+        );
+    }
+}
