@@ -3,7 +3,7 @@
 
 use crate::small_file;
 use arbiter_control::clock::Clock;
-use arbiter_control::prober::Prober;
+use arbiter_control::prober::{Counted, Prober};
 use arbiter_core::ids::{PathId, ProbeId};
 use arbiter_core::policy::{LineLimits, Probe};
 use arbiter_core::probe::ProbeStatus;
@@ -107,6 +107,10 @@ impl<P: Prober> Prober for RememberingProber<P> {
 
     fn measure(&self, limits: &BTreeMap<PathId, LineLimits>) {
         self.prober.measure(limits);
+    }
+
+    fn count(&self, tunnels: BTreeMap<PathId, Counted>) {
+        self.inner.count(tunnels);
     }
 
     fn withdraw(&self, sessions: BTreeSet<ProbeId>) {
