@@ -87,6 +87,7 @@ fn check_of(probe: &Probe) -> String {
     format!("{kind:?} {} from {source:?} on {interface:?}", targets.join(" or "))
 }
 
+#[deny(clippy::missing_trait_methods, reason = "a default method would not reach the inner prober")]
 impl<P: Prober> Prober for RememberingProber<P> {
     fn set_probes(&self, probes: Vec<Probe>) {
         let checks: BTreeMap<_, _> = probes.iter().map(|probe| (probe.id.clone(), check_of(probe))).collect();
@@ -110,7 +111,7 @@ impl<P: Prober> Prober for RememberingProber<P> {
     }
 
     fn count(&self, tunnels: BTreeMap<PathId, Counted>) {
-        self.inner.count(tunnels);
+        self.prober.count(tunnels);
     }
 
     fn withdraw(&self, sessions: BTreeSet<ProbeId>) {
