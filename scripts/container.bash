@@ -1,5 +1,4 @@
-# Boots a Debian that is in a folder, in a container. `scripts/installed-test`, `scripts/production-test` and `scripts/tunnel-test` load this
-# file.
+# Boots a Debian that is in a folder: in a container, or in a virtual machine. The scripts that test on whole systems load this file.
 
 # lock_systems FOLDER: only one run at a time uses the systems in this folder. The lock is file descriptor 9, until the script ends.
 lock_systems() {
@@ -31,7 +30,7 @@ make_system() {
     rm -rf --one-file-system "$making"
     mkdir "$making"
     cp -a "$clean" "$making/root"
-    if ! unshare --mount --pid --fork --kill-child bash -euc "$(declare -f apt fill_system "$3"); fill_system \"\$@\"" - \
+    if ! unshare --mount --pid --fork --kill-child bash -euc "$(declare -f apt fill_system make_disk "$3"); fill_system \"\$@\"" - \
         "$making" "${@:3}" >"$making.log" 2>&1; then
         tail -n 5 "$making.log" >&2
         say "the system can't be made; all that was said is in $making.log"
@@ -73,3 +72,49 @@ become_container() {
 
 # first_process PARENT: the first process of a container. `unshare` has started systemd-nspawn, and that has started it.
 first_process() { pgrep -P "$(pgrep -P "$1")"; }
+
+# make_disk: the last step of a function of make_system. Turns `root`, which has a kernel, into the files of a virtual machine.
+make_disk() {
+    mkdir root/srv/test
+    cat >root/etc/systemd/system/test.service <<'UNIT'
+[Unit]
+SuccessAction=poweroff-force
+FailureAction=poweroff-force
+[Service]
+Type=oneshot
+StandardOutput=tty
+StandardError=tty
+TTYPath=/dev/ttyS0
+WorkingDirectory=/srv/test
+ExecStart=tar -xf /dev/vdb
+ExecStart=sh -c 'sh command; echo "ended with $?"'
+[Install]
+WantedBy=multi-user.target
+UNIT
+    systemctl --root=root enable test
+    systemctl --root=root mask serial-getty@ttyS0
+
+    cp root/boot/vmlinuz-* kernel
+    cp root/boot/initrd.img-* initrd
+    umount root/proc root/etc/resolv.conf
+    mke2fs -q -t ext4 -d root disk 3G
+    rm -r --one-file-system root
+}
+
+# run_in_machine FOLDER COMMAND TAR_ARGUMENT...: boots the virtual machine in the folder, without a network, and runs the command beside
+# these files. Succeeds if the command does.
+run_in_machine() {
+    local made=$1
+    echo "$2" >"$made/command"
+    tar -cf "$made/test" "${@:3}" -C "$made" command
+
+    # It is killed with this script. `snapshot` keeps the disk as it is. With `icount`, the system's clock counts instructions: a busy machine
+    # makes no time limit of the test expire, and waiting costs no time.
+    setpriv --pdeathsig KILL timeout --foreground --kill-after=20 2400 qemu-system-x86_64 -accel tcg -smp 1 -m 1536 -no-reboot -nic none \
+        -icount shift=0,sleep=off -rtc clock=vm \
+        -display none -monitor none -serial stdio -kernel "$made/kernel" -initrd "$made/initrd" \
+        -append "root=/dev/vda rw console=ttyS0 quiet systemd.show_status=false mitigations=off" \
+        -drive "file=$made/disk,format=raw,if=virtio,snapshot=on" -drive "file=$made/test,format=raw,if=virtio,readonly=on" \
+        </dev/null | sed -u 's/\r//' | tee "$made/log"
+    grep -qx 'ended with 0' "$made/log"
+}
