@@ -114,3 +114,19 @@ fn chosen<T: ValueEnum + PartialEq>(named: &[T]) -> Vec<T> {
 fn whole_table(results: &Results) -> String {
     Report::of(results, Row::value_variants(), Column::value_variants()).markdown()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::path::Path;
+
+    #[test]
+    fn the_published_table_is_that_of_the_published_results() {
+        let docs = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs"));
+        let results = Results::read(&docs.join("internals/day.jsonl")).unwrap();
+        let page = std::fs::read_to_string(docs.join("benchmarks.md")).unwrap();
+
+        assert_eq!(results.0.len(), Row::value_variants().len() * Column::value_variants().len());
+        assert!(page.contains(&whole_table(&results)), "run `scripts/bench day --no-runs --write`");
+    }
+}

@@ -1,8 +1,8 @@
 //! The results beside their targets, as a table and as JSON.
 
 use super::results::Results;
-use super::targets::{self, Miss, UNTOUCHED_MS, worst_connections, worst_loss_ms};
-use arbiter_lab::net::{Column, Connections, Measured, Row};
+use super::targets::{self, LINE_FULL, Miss, UNTOUCHED_MS, worst_connections, worst_loss_ms};
+use arbiter_lab::net::{Column, Connections, Measured, Row, Urgency};
 use clap::ValueEnum;
 use serde::Serialize;
 
@@ -91,11 +91,13 @@ pub(super) fn cell(measured: &Measured) -> String {
         parts.push(counted(measured.moves, "move"));
     }
     if !measured.pages.is_empty() {
-        let is_critical = measured.pages.iter().any(|page| page.critical);
+        let is_critical = measured.pages.iter().any(|page| page.urgency == Urgency::Critical);
         parts.push(counted(measured.pages.len(), "page") + if is_critical { " (critical)" } else { "" });
     }
     if matches!(measured.row, Row::Backup | Row::Flood | Row::LimitedPings | Row::FarSite) {
-        parts.extend(measured.alarms.iter().map(|alarm| format!("`{}`", alarm.code)));
+        let shown =
+            measured.alarms.iter().filter(|alarm| alarm.urgency > Urgency::Info || alarm.code == LINE_FULL);
+        parts.extend(shown.map(|alarm| format!("`{}`", alarm.code)));
     }
     parts.join("; ")
 }

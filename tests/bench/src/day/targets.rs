@@ -1,6 +1,6 @@
 //! What Route Arbiter must reach in each row.
 
-use arbiter_lab::net::{Connections, Measured, Row};
+use arbiter_lab::net::{Connections, Measured, Row, Urgency};
 use serde::Serialize;
 
 /// Traffic that loses no more than this in a whole row counts as untouched: a busy machine delays some packets also with static routes.
@@ -13,10 +13,12 @@ const UPLINK_LOSS_MAX_PERCENT: u128 = 130;
 /// One try, and its reversal.
 const FLOOD_MOVES_MAX: usize = 2;
 const CUT_MAX_MS: u64 = 300;
+/// No router notices a cut sooner. After a shorter silence, the traffic was not on the line that was cut.
+const CUT_LEAST_MS: u64 = 150;
 /// Chance decides which probes are lost. The slowest of the published runs on an idle line took 4.5 s.
 const LOSSY_MAX_MS: u64 = 5_000;
 
-const LINE_FULL: &str = "line-full";
+pub(super) const LINE_FULL: &str = "line-full";
 
 /// A part of a target that was not reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -27,10 +29,11 @@ pub(super) enum Miss {
     Loss,
     OtherSubnet,
     Moves,
+    NoOutage,
     NoFailback,
     Page,
     CriticalAlarm,
-    NoWarning,
+    NotSaid,
 }
 
 impl Miss {
@@ -41,10 +44,11 @@ impl Miss {
             Self::Loss => "the loss",
             Self::OtherSubnet => "private-2 suffers",
             Self::Moves => "the moves",
+            Self::NoOutage => "the route had left before the cut",
             Self::NoFailback => "no failback",
             Self::Page => "a page",
             Self::CriticalAlarm => "a critical alarm",
-            Self::NoWarning => "no warning",
+            Self::NotSaid => "nothing says so",
         }
     }
 }
@@ -56,7 +60,7 @@ pub(super) const fn words(row: Row) -> &'static str {
         Row::SharedUplink => "≤ 1.3 × the silences",
         Row::FlappingLine => "only the first costs",
         Row::Backup => "as static; no page",
-        Row::Flood => "≤ 2 moves; the warning `line-full`",
+        Row::Flood => "≤ 2 moves; the alarm `line-full`",
         Row::LimitedPings => "a warning",
         Row::FarSite => "no page",
         Row::IdleCut | Row::FullCut => "≤ 0.3 s",
@@ -84,8 +88,10 @@ pub(super) fn misses(measured: &Measured) -> Vec<Miss> {
 
     let other_subnet = (Miss::OtherSubnet, private_2.lost_ms + private_2.late_ms <= UNTOUCHED_MS);
     let no_loss = (Miss::Loss, lost_ms <= UNTOUCHED_MS);
+    let short_cut = (Miss::Loss, private_1.longest_silence_ms <= CUT_MAX_MS);
     let no_page = (Miss::Page, pages.is_empty());
-    let nothing_critical = (Miss::CriticalAlarm, alarms.iter().chain(pages).all(|notice| !notice.critical));
+    let nothing_critical =
+        (Miss::CriticalAlarm, alarms.iter().chain(pages).all(|notice| notice.urgency != Urgency::Critical));
 
     let parts = match row {
         Row::Firewalls => vec![
@@ -105,14 +111,18 @@ pub(super) fn misses(measured: &Measured) -> Vec<Miss> {
         Row::Backup => vec![other_subnet, no_page],
         Row::Flood => vec![
             (Miss::Moves, *moves <= FLOOD_MOVES_MAX),
-            (Miss::NoWarning, alarms.iter().any(|alarm| alarm.code == LINE_FULL)),
+            (Miss::NotSaid, alarms.iter().any(|alarm| alarm.code == LINE_FULL)),
         ],
         Row::LimitedPings => {
-            vec![no_loss, nothing_critical, (Miss::NoWarning, alarms.iter().any(|alarm| !alarm.critical))]
+            vec![
+                no_loss,
+                nothing_critical,
+                (Miss::NotSaid, alarms.iter().any(|alarm| alarm.urgency == Urgency::Warning)),
+            ]
         }
         Row::FarSite => vec![no_loss, no_page],
-        Row::IdleCut => vec![(Miss::Loss, private_1.longest_silence_ms <= CUT_MAX_MS), other_subnet],
-        Row::FullCut => vec![(Miss::Loss, private_1.longest_silence_ms <= CUT_MAX_MS)],
+        Row::IdleCut => vec![short_cut, other_subnet],
+        Row::FullCut => vec![short_cut, (Miss::NoOutage, private_1.longest_silence_ms >= CUT_LEAST_MS)],
         Row::LossyLine => vec![(Miss::Loss, private_1.last_loss_ms <= LOSSY_MAX_MS), other_subnet],
     };
     parts.into_iter().filter(|(_, is_reached)| !is_reached).map(|(miss, _)| miss).collect()
@@ -128,26 +138,26 @@ mod tests {
             row,
             column: Column::Ours,
             counted_ms: 40_000,
-            private_1: OfSubnet::default(),
+            private_1: OfSubnet { longest_silence_ms: 250, ..OfSubnet::default() },
             private_2: OfSubnet::default(),
             connections: vec![Connections::default(); 2],
             moves: 0,
             return_changes: 0,
             away_at_end: 0,
             pages: Vec::new(),
-            alarms: [notice(false)].into(),
+            alarms: [notice(Urgency::Warning)].into(),
         }
     }
 
-    fn notice(critical: bool) -> Notice {
-        Notice { code: LINE_FULL.to_owned(), critical }
+    fn notice(urgency: Urgency) -> Notice {
+        Notice { code: LINE_FULL.to_owned(), urgency }
     }
 
     type Flaw = fn(&mut Measured);
 
     #[test]
     fn each_flaw_misses_its_part_of_the_target() {
-        let flaws: [(Row, Miss, Flaw); 16] = [
+        let flaws: [(Row, Miss, Flaw); 17] = [
             (Row::Firewalls, Miss::NewConnections, |result| result.connections[1].new_ones_fail_ms = 200),
             (Row::FirewallsBlip, Miss::NewConnections, |result| {
                 result.connections[0].new_ones_fail_ms = 3_100
@@ -159,14 +169,15 @@ mod tests {
             (Row::SharedUplink, Miss::Loss, |result| result.private_2.lost_ms = 3_511),
             (Row::FlappingLine, Miss::Loss, |result| result.private_1.lost_later_ms = 200),
             (Row::Backup, Miss::OtherSubnet, |result| result.private_2.late_ms = 200),
-            (Row::Backup, Miss::Page, |result| result.pages.push(notice(false))),
+            (Row::Backup, Miss::Page, |result| result.pages.push(notice(Urgency::Warning))),
             (Row::Flood, Miss::Moves, |result| result.moves = 3),
-            (Row::Flood, Miss::NoWarning, |result| result.alarms.clear()),
-            (Row::LimitedPings, Miss::CriticalAlarm, |result| result.pages.push(notice(true))),
-            (Row::LimitedPings, Miss::NoWarning, |result| result.alarms.clear()),
-            (Row::FarSite, Miss::Page, |result| result.pages.push(notice(false))),
+            (Row::Flood, Miss::NotSaid, |result| result.alarms.clear()),
+            (Row::LimitedPings, Miss::CriticalAlarm, |result| result.pages.push(notice(Urgency::Critical))),
+            (Row::LimitedPings, Miss::NotSaid, |result| result.alarms.clear()),
+            (Row::FarSite, Miss::Page, |result| result.pages.push(notice(Urgency::Warning))),
             (Row::IdleCut, Miss::Loss, |result| result.private_1.longest_silence_ms = 301),
             (Row::FullCut, Miss::Loss, |result| result.private_1.longest_silence_ms = 301),
+            (Row::FullCut, Miss::NoOutage, |result| result.private_1.longest_silence_ms = 40),
             (Row::LossyLine, Miss::Loss, |result| result.private_1.last_loss_ms = 5_001),
         ];
 

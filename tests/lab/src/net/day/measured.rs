@@ -36,7 +36,7 @@ pub struct Measured {
     pub away_at_end: usize,
     /// The messages about a problem that a receiver got.
     pub pages: Vec<Notice>,
-    /// The warnings and critical alarms that the leader showed at any time.
+    /// The alarms that the leader showed at any time.
     pub alarms: BTreeSet<Notice>,
 }
 
@@ -68,11 +68,24 @@ pub struct Connections {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Notice {
     pub code: String,
-    pub critical: bool,
+    pub urgency: Urgency,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Urgency {
+    Info,
+    Warning,
+    Critical,
 }
 
 impl Notice {
     pub(super) fn new(code: &str, urgency: &str) -> Self {
-        Self { code: code.to_owned(), critical: urgency == "critical" }
+        let urgency = match urgency {
+            "info" => Urgency::Info,
+            "warning" => Urgency::Warning,
+            _ => Urgency::Critical,
+        };
+        Self { code: code.to_owned(), urgency }
     }
 }

@@ -100,9 +100,7 @@ impl Timeline {
             for alarm in &status.alarms {
                 open_alarms
                     .insert(format!("alarm {} ({}) about {}", alarm.code, alarm.urgency, alarm.subject));
-                if alarm.urgency != "info" {
-                    self.alarms.insert(Notice::new(&alarm.code, &alarm.urgency));
-                }
+                self.alarms.insert(Notice::new(&alarm.code, &alarm.urgency));
             }
         }
 
