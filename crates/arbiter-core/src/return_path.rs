@@ -23,7 +23,7 @@ pub fn successors<'a>(path: &PathId, placement: &Placement<'a>) -> BTreeSet<&'a 
 }
 
 /// The paths of a route before this one.
-fn preferred_to<'a>(route: &'a Route, used: &PathId) -> &'a [PathId] {
+pub(crate) fn preferred_to<'a>(route: &'a Route, used: &PathId) -> &'a [PathId] {
     let place = route.paths.iter().position(|path| path == used);
     &route.paths[..place.unwrap_or(0)]
 }
@@ -101,7 +101,7 @@ pub fn asymmetries(
 
 /// Whether a site chooses among tunnels for the answers. With a shared address there is only one, and the answers to NAT instances follow
 /// their packets.
-fn has_way_back(policy: &Policy, route: &Route) -> bool {
+pub(crate) fn has_way_back(policy: &Policy, route: &Route) -> bool {
     let is_to_site = route.network().is_none_or(|network| !network.is_everything());
     route.is_in_table() && route.host().is_none() && policy.moves_with(route).is_none() && is_to_site
 }

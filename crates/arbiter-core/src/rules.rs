@@ -137,7 +137,7 @@ rules! {
     "choose.leaves-bad-line":
         "A route leaves a bad line for one that is clearly better, unless it has an address, or an operator or a followed cluster holds it."
     "choose.spares-full-line":
-        "No route leaves a bad line for a full one, and none returns to a full one from a line without a flaw."
+        "No route leaves a bad line for a full one, or returns to one from a flawless line. A failover to one waits 2 s."
     "choose.shared-fault":
         "A route does not leave a failing path for one that lost its probes at the same moment, until that one has worked for 1.5 s."
     "choose.probation":

@@ -23,6 +23,9 @@ const FAILS_WITHIN_MS: u64 = 1_500;
 /// a path that flaps does not keep a route on a dead one.
 const BLIPS_WITHIN_MS: u64 = 3_000;
 
+/// A path that is `Down` for less may only have had a blip. That is no reason to spend the wait for failback on a full line.
+const BLIP_MS: u64 = 2_000;
+
 /// How likely a path is to carry traffic, the worst first. A route that must leave its path takes any that has a better prospect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Prospect {
@@ -88,6 +91,17 @@ impl Judgement {
         (is_together || may_show_soon)
             && failed.prospect == Prospect::Failing
             && !planted(Bug::SharedFaultIgnored)
+    }
+
+    /// Why the routes of a failed path wait a moment before they come to this one, which is `Up`.
+    pub(crate) fn wait_before_leaving(&self, failed: &Self) -> Option<&'static str> {
+        let may_be_a_blip = failed.prospect == Prospect::Failing && failed.for_ms < BLIP_MS;
+        if self.shares_fault_of(failed) {
+            Some("it may have the same fault")
+        } else {
+            (may_be_a_blip && self.caveat == Some(Caveat::Full))
+                .then_some("its line is full, and the fault may be a blip")
+        }
     }
 
     pub(crate) const fn new(prospect: Prospect, for_ms: u64, reasons: Vec<String>) -> Self {

@@ -325,3 +325,24 @@ fn the_traffic_of_a_missing_route_goes_where_other_routes_send_it() {
         assert_eq!(logged.routes[&route(1)].carried_by, None);
     }
 }
+
+#[test]
+fn a_route_whose_answers_may_stay_on_its_home_path_is_impaired() {
+    let (mut node, healthy) = Node::new();
+    let mut session = probe("bfd-1", Subject::Path(crate::fixture::tunnel(1)), &[1], "169.254.100.1");
+    session.kind = crate::policy::ProbeKind::Bfd;
+    Arc::make_mut(&mut node.cluster.state.policy).probes.push(session);
+    let away = healthy.points_at(1, 2);
+
+    for (state, withdrawn, evidence, flow) in [
+        (Verdict::Unknown, true, away.clone(), Passes),
+        (Verdict::Up, false, away.clone(), Impaired),
+        (Verdict::Unknown, true, away.clone().mute(1, 5_000), Impaired),
+        (Verdict::Unknown, true, away.dead(1, 5_000), Passes),
+    ] {
+        let probes =
+            [("bfd-1".into(), ReportedProbe { state, withdrawn, ..ReportedProbe::default() })].into();
+        node.reports = vec![(Report { node: NodeId(1), probes, ..Report::default() }, Some(0))];
+        assert_eq!(node.sees(&evidence), [flow, Passes], "{state}, withdrawn: {withdrawn}");
+    }
+}

@@ -7,6 +7,7 @@ use crate::ids::{GatewayId, NodeId, PathId, RouteId};
 use crate::line::Line;
 use crate::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
 use crate::report::{Carries, Report};
+use crate::return_path;
 use crate::verdict::{self, Caveat, Freshness, Judgement, Prospect};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -162,10 +163,38 @@ impl<'a> Ways<'a> {
         }
 
         let is_full = self.sight.paths.get(id).is_some_and(|judged| judged.caveat == Some(Caveat::Full));
-        match self.bad_line(route, id).or_else(|| is_full.then(|| Caveat::Full.say(id))) {
+        let full = is_full.then(|| Caveat::Full.say(id));
+        match full.or_else(|| self.bad_line(route, id)).or_else(|| self.other_way_back(route, id)) {
             Some(why) => Traffic::new(Flow::Impaired, why),
             None => Traffic::new(Flow::Flows, format!("{id} is Up")),
         }
+    }
+
+    /// A path that the site prefers for this route, and whose BFD session is not held down although the route has left it.
+    fn other_way_back(&self, route: &Route, used: &PathId) -> Option<String> {
+        let policy = &self.sight.state.policy;
+        let preferred = return_path::preferred_to(route, used);
+        let taken =
+            preferred.iter().find(|id| return_path::has_way_back(policy, route) && self.has_session(id))?;
+        Some(format!("answers may return through {taken}, and a stateful firewall would drop them"))
+    }
+
+    /// Whether a path's session is up. A node that has fallen silent holds none down.
+    fn has_session(&self, id: &PathId) -> bool {
+        let subject = Subject::Path(id.clone());
+        let mut sessions =
+            self.sight.state.policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Bfd);
+        let may_work = self.sight.paths.get(id).is_some_and(|judged| judged.verdict != Verdict::Down);
+
+        may_work
+            && sessions.any(|session| {
+                self.sight.reports.iter().any(|(report, _)| {
+                    let said = report.probes.get(&session.id);
+                    said.is_some_and(|said| {
+                        said.state == Verdict::Up || said.withdrawn && !self.is_heard(report.node)
+                    })
+                })
+            })
     }
 
     fn carries(&self, id: &PathId) -> Option<&'a Carries> {

@@ -132,7 +132,8 @@ impl<'a> Chooser<'a> {
     }
 
     /// A route leaves a path for any with a better prospect: a `Down` one at once, an `Unknown` one after `unknown_grace`. No wait, drain or
-    /// earlier failure delays this: the second failover must be as fast as the first. Only a path with the same fault is no refuge.
+    /// earlier failure delays this: the second failover must be as fast as the first. Only a path that may have the same fault, or is full, is
+    /// no refuge for a moment.
     fn leave(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         let Situation { state, evidence, .. } = *self.situation;
         let (id, is_down) = (&here.path.id, here.judgement.verdict == Verdict::Down);
@@ -148,11 +149,11 @@ impl<'a> Chooser<'a> {
                 undecided.extend(because.iter().map(|because| format!("not {} yet: {because}", it.path.id)));
                 because.is_none()
             }
-            _ if it.judgement.shares_fault_of(here.judgement) => {
-                undecided.push(format!("not {} yet: it may have the same fault", it.path.id));
-                false
+            _ => {
+                let because = it.judgement.wait_before_leaving(here.judgement);
+                undecided.extend(because.map(|because| format!("not {} yet: {because}", it.path.id)));
+                because.is_none()
             }
-            _ => true,
         });
         let grace_ms = state.policy.timing.unknown_grace_ms;
         match to {
@@ -296,6 +297,9 @@ impl<'a> Chooser<'a> {
         };
         let Some(to) = self.best(|it| it.path.id != here.path.id && it.is_open() && is_better(it)) else {
             why.push("no other path that may take it is clearly better".to_owned());
+            why.extend(
+                self.options.iter().filter_map(|other| Some(other.judgement.caveat?.say(&other.path.id))),
+            );
             return None;
         };
         let better = format!("{} is clearly better", to.path.id);

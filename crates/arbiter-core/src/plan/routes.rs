@@ -260,13 +260,20 @@ impl Case<'_, '_> {
                 let detail = format!("{} is no longer one of its paths", assignment.path);
                 self.alarm(Code::NoBetterPath, detail);
             }
-            Some(Verdict::Down) if self.address_wants_to_move() => {}
+            Some(Verdict::Down) if self.address_wants_to_move() || self.waits_a_moment(assignment) => {}
             Some(Verdict::Down) => self.alarm(Code::NoBetterPath, assignment.path.to_string()),
             Some(Verdict::Unknown) => self.alarm(Code::PathUnknown, assignment.path.to_string()),
             _ => {}
         }
         self.tell_of_last_move(assignment);
         self.away_from_home(assignment);
+    }
+
+    /// Whether another path is `Up`, and the route is about to move there unless its own path returns.
+    fn waits_a_moment(&self, assignment: &Assignment) -> bool {
+        let Some(here) = self.plan.paths.get(&assignment.path) else { return false };
+        let mut others = self.route.paths.iter().filter_map(|id| self.plan.paths.get(id));
+        others.any(|other| other.wait_before_leaving(here).is_some())
     }
 
     /// An address does not return by itself, so nothing else shows that its other gateway has failed.
