@@ -23,6 +23,7 @@ pub(crate) enum Message {
     HandOver { to: NodeId, reply: Reply<()> },
     Snapshot(oneshot::Sender<Snapshot>),
     Holds(Validity, oneshot::Sender<bool>),
+    Processes(oneshot::Sender<BTreeMap<NodeId, u64>>),
     Examine(Reply<Examined>),
     Ending(Ending, oneshot::Sender<()>),
     Notice(Option<Notice>),
@@ -81,6 +82,11 @@ impl Control {
     /// Whether the plan of a snapshot still holds. With many routes, this takes much less time than a new snapshot.
     pub async fn still_holds(&self, snapshot: &Snapshot) -> bool {
         self.ask(|reply| Message::Holds(snapshot.validity.clone(), reply)).await.is_ok_and(|holds| holds)
+    }
+
+    /// For each node that has reported, a number that changes with each run of its process. This needs no plan, unlike a snapshot.
+    pub async fn processes(&self) -> Result<BTreeMap<NodeId, u64>, AskError> {
+        self.ask(Message::Processes).await
     }
 
     /// Examines the whole cluster, if this node leads. Clients that ask during an examination or shortly after it get the same result.

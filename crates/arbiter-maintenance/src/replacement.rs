@@ -6,9 +6,11 @@
 //!  another instance runs on the interface, and an empty disk answers ──► the old disk is excluded; Raft admits the new one
 //! ```
 //!
-//! `decide` has the rules, and `task` asks and writes. docs/adr/0010-a-terminated-instance-gives-up-its-disk.md says why it is safe.
+//! `decide` has the rules, `schedule` the times, and `task` asks and writes. docs/adr/0010-a-terminated-instance-gives-up-its-disk.md says
+//! why it is safe.
 
 mod decide;
+mod schedule;
 mod task;
 
 pub use decide::with_successors;

@@ -35,6 +35,12 @@ impl Arbiter {
             Message::HandOver { reply, .. } => answer(reply, Err(self.not_leader())),
             Message::Snapshot(reply) => answer(reply, self.snapshot(now)),
             Message::Holds(validity, reply) => answer(reply, validity.holds(&self.inputs(now), now)),
+            Message::Processes(reply) => {
+                answer(
+                    reply,
+                    self.observed.picture.reports().map(|report| (report.node, report.boot)).collect(),
+                );
+            }
             Message::Examine(reply) if self.observed.leads() => {
                 if self.examinations.ask(reply, now) {
                     self.examine_cluster(now);

@@ -1,6 +1,7 @@
 //! The leader's task: it asks EC2 and the nodes, and writes what [`super::decide`] concludes.
 
 use super::decide::{self, Look};
+use super::schedule::{LOOK_EVERY, Schedule};
 use arbiter_control::provider::ProviderError;
 use arbiter_control::{Answer, AskError, Control};
 use arbiter_core::command::Applied;
@@ -15,16 +16,8 @@ use async_trait::async_trait;
 use futures::future::{BoxFuture, join_all};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
-
-/// How often the leader looks at a node that is missing, or whose instance is not known. A look takes two reads of EC2, which allows
-/// twenty a second. An instance needs half a minute to boot.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
-
-/// The same for all other nodes. It only corrects a record that was made from an old answer.
-const AT_REST_EVERY: Duration = Duration::from_secs(60);
 
 /// The author of a gateway's new instance in the history.
 const AUTHOR: &str = "arbiterd";
@@ -72,8 +65,6 @@ pub struct Task {
 /// The result of the newest look at a node.
 #[derive(Debug)]
 struct Visit {
-    /// When the next one is due, if nothing happens.
-    next: Instant,
     obstacle: Option<String>,
     error: Option<String>,
 }
@@ -82,10 +73,11 @@ impl Task {
     /// Runs until the node ends.
     pub fn run(self) -> BoxFuture<'static, ()> {
         Box::pin(async move {
+            let mut schedules = BTreeMap::new();
             let mut visits = BTreeMap::new();
             loop {
                 tokio::time::sleep(LOOK_EVERY).await;
-                self.round(&mut visits).await;
+                self.round(&mut schedules, &mut visits).await;
                 let obstacles = visits.iter().filter_map(|(node, it)| Some((*node, it.obstacle.clone()?)));
                 self.obstacles.0.send_replace(obstacles.collect());
             }
@@ -96,24 +88,29 @@ impl Task {
         Arc::clone(&self.raft.state().borrow())
     }
 
-    async fn round(&self, visits: &mut BTreeMap<NodeId, Visit>) {
+    async fn round(&self, schedules: &mut BTreeMap<NodeId, Schedule>, visits: &mut BTreeMap<NodeId, Visit>) {
         let state = self.state();
         if !self.raft.view().borrow().leads() {
+            schedules.clear();
             return visits.clear();
         }
         let nodes: BTreeSet<NodeId> =
             state.remaining().chain(state.policy.gateways.iter().map(|it| it.node)).collect();
         visits.retain(|node, _| nodes.contains(node));
-        let (detached, now) = (self.detached(&state.policy).await, Instant::now());
-        let due = nodes.into_iter().filter_map(|node| {
-            let is_in_doubt = detached.contains(&node) || self.is_in_doubt(&state, node);
-            // A node that returns gets one more look: its disk may be on another instance now.
-            let next = if is_in_doubt { now } else { now + AT_REST_EVERY };
-            (is_in_doubt || visits.get(&node).is_none_or(|it| it.next <= now)).then_some((node, next))
+        schedules.retain(|node, _| nodes.contains(node));
+
+        let detached = self.detached(&state.policy).await;
+        // If the loop is too busy to answer, every node seems to have restarted, and is looked at.
+        let processes = self.control.processes().await.unwrap_or_default();
+        let now = Instant::now();
+        let due = nodes.into_iter().filter(|node| {
+            let is_in_doubt = detached.contains(node) || self.is_in_doubt(&state, *node);
+            let schedule = schedules.entry(*node).or_insert_with(|| Schedule::new(now));
+            schedule.is_due(now, processes.get(node).copied(), is_in_doubt)
         });
+
         // Each for itself, because a zone or an account can fail alone.
-        let due: Vec<_> =
-            due.map(|(node, next)| async move { (node, self.visit(node, next).await) }).collect();
+        let due: Vec<_> = due.map(|node| async move { (node, self.visit(node).await) }).collect();
         for (node, visit) in join_all(due).await {
             let is_new =
                 |error: &&String| visits.get(&node).is_none_or(|old| old.error.as_ref() != Some(error));
@@ -152,7 +149,7 @@ impl Task {
             .collect()
     }
 
-    async fn visit(&self, node: NodeId, next: Instant) -> Visit {
+    async fn visit(&self, node: NodeId) -> Visit {
         let (before, mut look) = (self.state(), Look::default());
         let unread = self.read(&before, node, &mut look).await.err().map(|error| error.to_string());
         // After the read: a disk that answers now is on the instance that EC2 has shown, or on a later one.
@@ -160,7 +157,7 @@ impl Task {
         let unwritten = self.write(node, &look).await.err();
         let obstacle = self.admit(&before, node, &look).await.err();
         let obstacle = obstacle.map(|why| unread.iter().fold(why, |why, error| format!("{why} ({error})")));
-        Visit { next, obstacle, error: unread.or(unwritten) }
+        Visit { obstacle, error: unread.or(unwritten) }
     }
 
     /// What was read before an error counts.
