@@ -45,6 +45,9 @@ struct Cli {
     /// Draw the installation, whatever the seed is. Default: for two of three seeds from 1000 on
     #[arg(long)]
     drawn: bool,
+    /// Draw an everyday network: lines with a capacity and load, firewalls, a third gateway. Default: for half of the seeds from 1000000 on
+    #[arg(long)]
+    everyday: bool,
     /// Draw an installation with this many routes
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(2..=2_000))]
     routes: Option<u64>,
@@ -74,6 +77,22 @@ struct Cli {
     json: bool,
 }
 
+impl Cli {
+    /// The settings that need no check.
+    fn plain_shape(&self) -> Shape {
+        Shape {
+            trouble_s: self.trouble,
+            pause_s: self.pause,
+            calm_h: self.calm,
+            address: self.address,
+            drawn: self.drawn,
+            everyday: self.everyday,
+            routes: self.routes,
+            ..Shape::default()
+        }
+    }
+}
+
 pub fn run() -> anyhow::Result<ExitCode> {
     let args = &Cli::parse();
     anyhow::ensure!(arbiter_core::planted::POSSIBLE, "a release build can't plant bugs: use `scripts/sim`");
@@ -98,10 +117,7 @@ pub fn run() -> anyhow::Result<ExitCode> {
     let known =
         |count| Nodes::from_count(count).with_context(|| format!("--nodes must be 3, 5 or 7, not {count}"));
     let nodes = args.nodes.map(known).transpose()?;
-    let (trouble_s, pause_s, calm_h) = (args.trouble, args.pause, args.calm);
-    let (address, drawn, routes) = (args.address, args.drawn, args.routes);
-    let shape =
-        Shape { trouble_s, pause_s, calm_h, nodes, address, drawn, routes, nemeses, only, planted: None };
+    let shape = Shape { nodes, nemeses, only, ..args.plain_shape() };
     if !args.planted.is_empty() {
         return look_for(args, &shape, jobs);
     }
@@ -213,7 +229,7 @@ fn print_run(run: &Run, timeline: bool) {
     }
     eprintln!(
         "seed {}: {} nodes, {} virtual s, {} epochs, {} intents, {} calls, {} ms without traffic, {} violations, trace \
-         {:016x}",
+         {:016x}; lost {}",
         run.seed,
         run.nodes,
         run.virtual_ms / 1_000,
@@ -222,7 +238,8 @@ fn print_run(run: &Run, timeline: bool) {
         run.calls,
         run.longest_stopped_ms,
         run.violations.len(),
-        run.digest
+        run.digest,
+        run.lost
     );
 }
 
@@ -236,6 +253,7 @@ fn summary_text(summary: &Summary) -> String {
     let mut lines = vec!["How often each kind of fault had an effect:".to_owned()];
     lines.extend(summary.landed.iter().map(|(kind, count)| format!("  {kind:24} {count}")));
     lines.extend(summary.never_landed.iter().map(|kind| format!("  {kind:24} NEVER, although it should")));
+    lines.extend(lost_traffic_text(summary));
     lines.extend(summary.violations.iter().map(|failure| {
         let smaller = failure.minimised.as_ref().map(minimised_text).unwrap_or_default();
         format!(
@@ -255,6 +273,21 @@ fn summary_text(summary: &Summary) -> String {
         summary.violations.len()
     ));
     lines.join("\n")
+}
+
+fn lost_traffic_text(summary: &Summary) -> Vec<String> {
+    let mut lines = vec![
+        format!("Lost traffic: {}", summary.lost),
+        format!(
+            "  of it in {} seeds with an everyday network: {}",
+            summary.everyday_seeds, summary.everyday_lost
+        ),
+        format!("Seeds that lose more than with static routes: {}", summary.worse_than_static),
+    ];
+    for worse in &summary.worst {
+        lines.push(format!("  seed {}: {}\n    to repeat it: {}", worse.seed, worse.lost, worse.repeat));
+    }
+    lines
 }
 
 /// A closed or full standard output is an error, not a panic.

@@ -1,11 +1,13 @@
 //! Runs many seeds and sums up the results.
 
+use super::lost::LostTraffic;
 use super::minimise::{Minimised, minimised};
 use super::nemesis::{NEMESES, Nemesis};
 use super::policy::Nodes;
 use super::run::{Run, Shape, run};
 use super::workers;
 use serde::Serialize;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -17,6 +19,9 @@ const DRAWN_FOR_ALL: usize = 600;
 
 /// How many failed seeds are minimised. Each takes a minute or two.
 const MINIMISED_SEEDS: usize = 3;
+
+/// How many of the seeds are named in which the cluster is worst against static routes. Somebody is to read each of them.
+const WORST_SEEDS: usize = 10;
 
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
@@ -46,6 +51,15 @@ pub struct Failure {
     pub minimised: Option<Minimised>,
 }
 
+/// A seed in which the cluster has lost more traffic than static routes.
+#[derive(Debug, Clone, Serialize)]
+pub struct Worse {
+    pub seed: u64,
+    pub lost: LostTraffic,
+    /// The command that repeats the run and shows its timeline.
+    pub repeat: String,
+}
+
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Summary {
     /// No guarantee was violated, and every kind of fault had an effect.
@@ -68,6 +82,14 @@ pub struct Summary {
     /// Kinds of faults that never had an effect, although they should have.
     pub never_landed: Vec<&'static str>,
     pub violations: Vec<Failure>,
+    /// The lost traffic of all seeds.
+    pub lost: LostTraffic,
+    /// Seeds with an everyday network, and their part of the lost traffic.
+    pub everyday_seeds: u64,
+    pub everyday_lost: LostTraffic,
+    /// In how many seeds the cluster has lost more than static routes, and the worst of them, the worst first.
+    pub worse_than_static: u64,
+    pub worst: Vec<Worse>,
 }
 
 /// A campaign that is running.
@@ -125,7 +147,10 @@ impl Campaign {
             // A second event needs an installation that fits it. Few have many routes.
             let drawn =
                 self.plan.seeds.iter().take(seeds as usize).filter(|seed| shape.draws(**seed)).count();
-            let occurs = |it: &Nemesis| it.fits.is_none() || drawn >= DRAWN_FOR_ALL;
+            let occurs = |it: &Nemesis| match it.is_everyday {
+                true => summary.everyday_seeds >= SEEDS_FOR_ALL,
+                false => it.fits.is_none() || drawn >= DRAWN_FOR_ALL,
+            };
             let wanted = NEMESES.iter().filter(|it| shape.wants(it.name) && it.suits(largest) && occurs(it));
             let names = wanted.flat_map(|nemesis| nemesis.counted());
             summary.never_landed = names.filter(|name| !summary.landed.contains_key(name)).collect();
@@ -138,6 +163,7 @@ impl Campaign {
         if !run.violations.is_empty() && self.broken.len() < MINIMISED_SEEDS {
             self.broken.push(run.clone());
         }
+        self.add_lost_traffic(run);
         let summary = &mut self.summary;
         summary.seeds += 1;
         summary.of_five_nodes += u64::from(run.nodes == 5);
@@ -158,6 +184,26 @@ impl Campaign {
                 repeat: self.plan.shape.repeat(run.seed),
                 minimised: None,
             });
+        }
+    }
+
+    fn add_lost_traffic(&mut self, run: &Run) {
+        let summary = &mut self.summary;
+        summary.lost += run.lost;
+        if self.plan.shape.is_everyday(run.seed) {
+            summary.everyday_seeds += 1;
+            summary.everyday_lost += run.lost;
+        }
+
+        if run.lost.beyond_static_us() > 0 {
+            summary.worse_than_static += 1;
+            summary.worst.push(Worse {
+                seed: run.seed,
+                lost: run.lost,
+                repeat: self.plan.shape.repeat(run.seed),
+            });
+            summary.worst.sort_by_key(|worse| Reverse(worse.lost.beyond_static_us()));
+            summary.worst.truncate(WORST_SEEDS);
         }
     }
 }

@@ -120,32 +120,38 @@ impl DetourHost for Kernel {
     }
 }
 
-/// The pings to the other gateway.
+/// The pings to the other gateways.
 #[derive(Default)]
 struct Pings {
-    states: Mutex<BTreeMap<ProbeId, ProbeStatus>>,
+    states: Mutex<BTreeMap<ProbeId, (NodeId, ProbeStatus)>>,
     transitions: watch::Sender<u64>,
 }
 
 impl Pings {
-    fn states(&self) -> MutexGuard<'_, BTreeMap<ProbeId, ProbeStatus>> {
+    fn states(&self) -> MutexGuard<'_, BTreeMap<ProbeId, (NodeId, ProbeStatus)>> {
         self.states.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn send(&self, sim: &Sim, node: NodeId) {
-        let (other, mut lost) = (GATEWAYS[usize::from(node == GATEWAYS[0])], 0);
+        let mut lost: BTreeMap<NodeId, u32> = BTreeMap::new();
         loop {
             tokio::time::sleep(PING_EVERY).await;
             sim.net.thawed(node).await;
-            lost = if sim.net.is_cut(node, other) || sim.truth.host_is_dead(other) { lost + 1 } else { 0 };
-            let verdict = match lost {
-                0 => Verdict::Up,
-                FALL.. => Verdict::Down,
-                _ => continue,
-            };
-            for status in self.states().values_mut().filter(|status| status.state != verdict) {
-                status.state = verdict;
-                self.transitions.send_modify(|count| *count += 1);
+            for &other in sim.gateways() {
+                let is_lost = sim.net.is_cut(node, other) || sim.truth.host_is_dead(other);
+                let in_a_row = lost.entry(other).or_default();
+                *in_a_row = if is_lost { *in_a_row + 1 } else { 0 };
+            }
+
+            for (other, status) in self.states().values_mut() {
+                let verdict = match lost.get(other) {
+                    Some(0) => Verdict::Up,
+                    Some(FALL..) => Verdict::Down,
+                    _ => continue,
+                };
+                if std::mem::replace(&mut status.state, verdict) != verdict {
+                    self.transitions.send_modify(|count| *count += 1);
+                }
             }
         }
     }
@@ -153,7 +159,9 @@ impl Pings {
 
 impl Prober for Pings {
     fn set_probes(&self, probes: Vec<Probe>) {
-        *self.states() = probes.into_iter().map(|probe| (probe.id, ProbeStatus::default())).collect();
+        *self.states() = (probes.into_iter())
+            .filter_map(|probe| Some((probe.id, (node_at(probe.target)?, ProbeStatus::default()))))
+            .collect();
     }
 
     fn transitions(&self) -> watch::Receiver<u64> {
@@ -161,6 +169,6 @@ impl Prober for Pings {
     }
 
     fn snapshot(&self) -> BTreeMap<ProbeId, ProbeStatus> {
-        self.states().clone()
+        self.states().iter().map(|(id, (_, status))| (id.clone(), status.clone())).collect()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::dice::Dice;
 use super::packets::{self, SITES, host};
-use super::policy::{Nodes, reference, with_address};
+use super::policy::{Nodes, add_third_gateway, reference, with_address};
 use super::receivers;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::policy::{
@@ -33,9 +33,19 @@ pub const fn is_drawn(seed: u64) -> bool {
     seed >= 1_000 && !seed.is_multiple_of(3)
 }
 
+/// Half of the seeds from a million on have an everyday network: see `sites.rs`. All of them draw their installation.
+pub const fn is_everyday(seed: u64) -> bool {
+    seed >= 1_000_000 && matches!(seed % 6, 2 | 4 | 5)
+}
+
 /// The site to which a route leads. An address belongs to the first one.
 pub fn site_of(route: &Route) -> usize {
     DESTINATIONS.iter().position(|all| all.contains(&route.destination())).unwrap_or(0)
+}
+
+/// Whether a probe with this target is for a site's router, and not for a host behind it.
+pub fn is_router(target: IpAddr) -> bool {
+    matches!(target, IpAddr::V4(address) if address.octets()[3] < 10)
 }
 
 /// The route that has a probe, if one has.
@@ -57,6 +67,7 @@ pub struct Given {
     pub nodes: Nodes,
     pub address: bool,
     pub routes: Option<u64>,
+    pub everyday: bool,
 }
 
 pub fn draw(seed: u64, given: Given) -> Policy {
@@ -74,21 +85,20 @@ pub fn draw(seed: u64, given: Given) -> Policy {
     policy.paths.clear();
     policy.probes.retain(|probe| matches!(probe.subject, Subject::Gateway(_)));
     policy.routes.retain(|route| route.address().is_some());
+
+    let mut everyday = Dice::new(seed, 18);
+    if given.everyday && !shares && everyday.chance(350) {
+        add_third_gateway(&mut policy, given.nodes);
+    }
     for site in 0..sites {
-        add_paths(&mut policy, site, shares && site == 0, &mut dice);
+        let is_like_the_stack = given.everyday && everyday.chance(600);
+        add_paths(&mut policy, site, shares && site == 0, is_like_the_stack, &mut dice);
     }
     add_routes(&mut policy, sites, count, &mut dice);
     if dice.chance(300) && sites > usize::from(shares) {
         policy = select_by_tags(policy, sites - 1);
     }
-    let listed: Vec<_> =
-        policy.routes.iter().filter(|it| it.is_in_table() && it.selected_by.is_none()).collect();
-    if let Some(route) =
-        Some(Dice::new(seed, 13)).and_then(|mut dice| dice.pick(&listed).filter(|_| dice.chance(300)))
-    {
-        let (subject, target) = (Subject::Route(route.id.clone()), host(site_of(route), 100).to_string());
-        policy.probes.push(probe("whole-way", subject, &[3], &target));
-    }
+    policy.probes.extend(draw_probe_of_route(&policy, &mut Dice::new(seed, 13)));
     if Dice::new(seed, 15).chance(200) {
         policy.probes.iter_mut().for_each(add_retired_target);
     }
@@ -96,6 +106,17 @@ pub fn draw(seed: u64, given: Given) -> Policy {
     policy.paths.iter_mut().for_each(|path| path.limits = limits);
     policy.replacements = draw_replacements(&policy, &mut Dice::new(seed, 17));
     Policy { receivers: receivers::draw(&policy, &mut dice), ..policy }
+}
+
+/// The first witness sends it.
+fn draw_probe_of_route(policy: &Policy, dice: &mut Dice) -> Option<Probe> {
+    let listed: Vec<_> =
+        policy.routes.iter().filter(|route| route.is_in_table() && route.selected_by.is_none()).collect();
+    let route = dice.pick(&listed).filter(|_| dice.chance(300))?;
+    let witness = policy.nodes.iter().find(|node| policy.is_witness(node.id))?;
+
+    let target = host(site_of(route), 100).to_string();
+    Some(probe("whole-way", Subject::Route(route.id.clone()), &[witness.id.0], &target))
 }
 
 fn draw_replacements(policy: &Policy, dice: &mut Dice) -> Replacements {
@@ -145,11 +166,12 @@ fn path(site: usize, number: u64) -> PathId {
     PathId(format!("{}-{number}", PATHS[site]))
 }
 
-/// Adds both tunnels of a site. They have the same kinds of probes.
-fn add_paths(policy: &mut Policy, site: usize, shared: bool, dice: &mut Dice) {
+/// Adds the tunnels of a site. They have the same kinds of probes. Those of the stack are BFD, a ping of the router, and the forwarding.
+fn add_paths(policy: &mut Policy, site: usize, shared: bool, is_like_the_stack: bool, dice: &mut Dice) {
     let ping = ProbeKind::Icmp { size_bytes: 56, dont_fragment: false };
     let ipsec = ProbeKind::Ipsec { child: "tunnel".to_owned(), socket: "/run/charon.vici".to_owned() };
     let kinds = match dice.between(0, 19) {
+        _ if is_like_the_stack => vec![ProbeKind::Bfd, ping, ProbeKind::Forwarding],
         0 => vec![ipsec],
         1 => vec![ProbeKind::Forwarding],
         2 | 3 => vec![ProbeKind::Tcp { port: 443 }, ping],
@@ -158,8 +180,9 @@ fn add_paths(policy: &mut Policy, site: usize, shared: bool, dice: &mut Dice) {
         10..=13 => vec![ping, ProbeKind::Forwarding],
         _ => vec![ping],
     };
-    let (one_host, last_advises) = (shared || dice.chance(500), kinds.len() > 1 && dice.chance(200));
-    for number in [1, 2] {
+    let one_host = shared || !is_like_the_stack && dice.chance(500);
+    let last_advises = !is_like_the_stack && kinds.len() > 1 && dice.chance(200);
+    for number in 1..=policy.gateways.len() as u64 {
         let id = path(site, number);
         for (place, kind) in kinds.iter().enumerate() {
             // Two sessions of BFD can't have the same peer.
@@ -192,19 +215,20 @@ fn add_routes(policy: &mut Policy, sites: usize, count: u64, dice: &mut Dice) {
     let destinations = DESTINATIONS.map(|all| dice.pick(all).unwrap_or_default());
     let (foreign, reported) = (dice.pick(&[0, 0, 500, 1_000]), dice.pick(&[0, 0, 500, 1_000]));
     let one_home = dice.chance(400);
+    let gateways = policy.gateways.len() as u64;
     let of_first_site =
         count - dice.between(sites as u64 - 1, (count / 2).min(3) * (sites as u64 - 1)).min(count - 1);
     let accounts: Vec<bool> = (0..count).map(|_| dice.chance(foreign.unwrap_or(0))).collect();
     for number in 0..count {
         let further = number.checked_sub(of_first_site).map(|it| (it, sites as u64 - 1));
         let (table, site) = further.map_or((number, 0), |(it, of)| (it / of, 1 + (it % of) as usize));
-        let at_first = one_home || shares && site == 0 || table % 2 == 0;
+        let home = if one_home || shares && site == 0 { 0 } else { table % gateways };
         let reports = dice.chance(reported.unwrap_or(0));
         let like = a_route(table + 1, &[]);
         policy.routes.push(Route {
             id: RouteId(format!("private-{site}-{table}")),
             resource: like.resource.at(like.table(), destinations[site]),
-            paths: if at_first { [1, 2] } else { [2, 1] }.map(|it| path(site, it)).to_vec(),
+            paths: (0..gateways).map(|step| path(site, 1 + (home + step) % gateways)).collect(),
             drift: if reports { DriftAction::Report } else { DriftAction::Repair },
             role: accounts[table as usize].then(role),
             ..like
@@ -219,7 +243,7 @@ pub fn describe(policy: &Policy) -> String {
     let probes: Vec<_> = of_paths.map(|it| format!("{} {:?} {:?}", it.id, it.kind, it.role)).collect();
     format!(
         "{} sites, {} addresses, {} routes ({} found by tags, {} in another account, {} whose drift is only reported); {}",
-        policy.paths.len() / 2,
+        policy.paths.len() / policy.gateways.len(),
         count(|route| route.address().is_some()),
         count(|route| route.is_in_table()),
         count(|route| route.selected_by.is_some()),
@@ -237,12 +261,15 @@ mod tests {
     fn the_check_accepts_what_is_drawn_and_all_sizes_occur() {
         let (mut sites, mut most_routes) = (BTreeSet::new(), 0);
         for seed in 0..400 {
-            let policy = draw(seed, Given { nodes: Nodes::Three, address: false, routes: None });
+            let given =
+                Given { nodes: Nodes::of_seed(seed), address: false, routes: None, everyday: seed >= 200 };
+            let policy = draw(seed, given);
             assert_eq!(policy.errors(), [], "seed {seed}: {}", describe(&policy));
-            sites.insert((policy.paths.len() / 2, policy.addresses().count()));
+            let gateways = policy.gateways.len();
+            sites.insert((policy.paths.len() / gateways, gateways, policy.addresses().count()));
             most_routes = most_routes.max(policy.routes.len());
         }
-        assert_eq!(sites.len(), 2 * SITES, "{sites:?}");
+        assert_eq!(sites.len(), 3 * SITES, "{sites:?}");
         assert!(most_routes > MANY_ROUTES, "{most_routes}");
     }
 }

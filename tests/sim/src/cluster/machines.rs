@@ -3,11 +3,14 @@
 //! During a run, instances and interfaces are replaced and policies rename things. A node keeps its id, and its disk moves to the new
 //! instance.
 
+use super::lines::Lines;
 use super::packets::{Entry, Hop, World};
-use super::policy::GATEWAYS;
+use super::policy::{GATEWAYS, gateways_of};
 use super::sim::Sim;
+use super::truth::number_of;
 use arbiter_core::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
 use arbiter_core::policy::{Gateway, Policy, Subject, Target};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The policy that operators want in the end, with the first names and the current instances. The number counts replacements, so that no
@@ -39,6 +42,17 @@ impl Sim {
         Arc::clone(&self.wanted.0.lock().unwrap_or_else(PoisonError::into_inner).0)
     }
 
+    /// The nodes of the gateways.
+    pub fn gateways(&self) -> &'static [NodeId] {
+        gateways_of(&self.policy)
+    }
+
+    /// The gateway that the routes of this one prefer next. With two gateways, it is the other one.
+    pub fn next_gateway(&self, node: NodeId) -> NodeId {
+        let gateways = self.gateways();
+        gateways[number_of(node).map_or(0, |number| (number + 1) % gateways.len())]
+    }
+
     /// The gateway on this node, with its current instance and interface.
     pub fn gateway(&self, node: NodeId) -> Option<Gateway> {
         self.wanted().gateway_of_node(node).cloned()
@@ -65,15 +79,25 @@ impl Sim {
                 None => Hop::BlackHole,
             }
         };
-        let (gateways, shared) = self.truth.for_packets();
-        let (detours, link_is_cut) =
-            (GATEWAYS.map(|it| self.truth.detours(it)), self.net.is_cut(GATEWAYS[0], GATEWAYS[1]));
-        let link = self.link.unwrap_or_default();
-        let mut world = World { gateways, shared, detours, link_is_cut, link, ..World::default() };
+        let mut world = World {
+            tables: BTreeMap::new(),
+            gateways: self.gateways().iter().map(|node| self.truth.gateway_for_packets(*node)).collect(),
+            sites: self.lines.as_ref().map(Lines::sites_for_packets).unwrap_or_default(),
+            shared: self.truth.address_for_packets(),
+            detours: GATEWAYS.map(|node| self.truth.detours(node)),
+            cut_links: self.cut_links(),
+            link: self.link.unwrap_or_default(),
+        };
         self.cloud.each_route(|table, destination, target| {
             world.tables.entry(table.to_owned()).or_default().extend(Entry::new(destination, hop(target)));
         });
         world
+    }
+
+    fn cut_links(&self) -> Vec<(usize, usize)> {
+        let count = self.gateways().len();
+        let pairs = (0..count).flat_map(|from| (0..count).map(move |to| (from, to)));
+        pairs.filter(|(from, to)| from != to && self.net.is_cut(GATEWAYS[*from], GATEWAYS[*to])).collect()
     }
 
     /// Replaces the gateway's interface. The old one is gone.

@@ -106,7 +106,7 @@ impl Sim {
         let staying: Vec<NodeId> =
             self.members.staying().into_iter().filter(|node| voters.contains(node)).collect();
         (staying.len() > FEWEST).then_some(())?;
-        let may = |node: &NodeId| *node != leader && !GATEWAYS.contains(node);
+        let may = |node: &NodeId| *node != leader && !self.gateways().contains(node);
         let leaving = dice.pick(&staying.into_iter().filter(may).collect::<Vec<_>>())?;
         self.members.with(|inner| {
             inner.nodes.iter_mut().filter(|it| it.node == leaving).for_each(|it| it.leaves = true);

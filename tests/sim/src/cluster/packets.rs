@@ -9,9 +9,16 @@
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 
 /// The most sites that an installation has.
 pub const SITES: usize = 3;
+
+/// The most gateways that an installation has.
+pub const MOST_GATEWAYS: usize = 3;
+
+/// The order in which a site with one route for the whole VPC prefers its tunnels.
+const ORDER_FOR_VPC: [usize; MOST_GATEWAYS] = [0, 1, 2];
 
 /// The public address of the sites' routers.
 const ROUTER: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 1);
@@ -32,7 +39,7 @@ pub fn site_of(address: Ipv4Addr) -> Option<usize> {
 /// Where a route of a table leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Hop {
-    /// The first or the second gateway.
+    /// A gateway, by its number from 0 on.
     Gateway(usize),
     Internet,
     /// An interface that is gone, or that belongs to no gateway.
@@ -71,6 +78,23 @@ pub struct Gateway {
     pub withdrawn: [bool; SITES],
 }
 
+#[cfg(test)]
+impl Gateway {
+    pub const SOUND: Self =
+        Self { runs: true, forwards: true, lines: [true; SITES], withdrawn: [false; SITES] };
+}
+
+/// How a site sends its answers.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Site {
+    /// Each tunnel ends on a stateful firewall, which drops the answer to a packet that it has not seen.
+    pub has_firewalls: bool,
+    /// For the subnet of each table, the tunnels that the routers prefer, the best first. Other subnets take the route for the whole VPC.
+    pub return_routes: Arc<BTreeMap<String, Vec<usize>>>,
+    /// For each gateway, whether the routers believe that its tunnel works. `None` if they know that at once.
+    pub trusts: Option<Vec<bool>>,
+}
+
 /// The one address from which the first site accepts a tunnel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SharedAddress {
@@ -99,25 +123,28 @@ pub enum Lost {
     Detour,
     Tunnel,
     WayBack,
+    /// The answer takes another tunnel than the packet, and a firewall drops it.
+    Firewall,
 }
 
 /// Everything that decides the way of a packet, at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct World {
     pub tables: BTreeMap<String, Vec<Entry>>,
-    pub gateways: [Gateway; 2],
+    pub gateways: Vec<Gateway>,
+    pub sites: [Site; SITES],
     pub shared: Option<SharedAddress>,
     /// The table of detours in the kernel of each gateway.
-    pub detours: [Vec<Entry>; 2],
-    /// No packet gets from one gateway to the other.
-    pub link_is_cut: bool,
+    pub detours: [Vec<Entry>; MOST_GATEWAYS],
+    /// No packet gets from the first gateway of such a pair to the second one.
+    pub cut_links: Vec<(usize, usize)>,
     pub link: LinkSetup,
 }
 
 impl World {
     /// Whether a packet from the subnet with this table gets to the site, and the answer gets back.
     pub fn round_trip(&self, table: &str, site: usize) -> Result<(), Lost> {
-        self.round_trip_from(self.gateway(table, site).ok_or(Lost::RouteTable)?, site)
+        self.round_trip_from(self.gateway(table, site).ok_or(Lost::RouteTable)?, table, site)
     }
 
     /// The gateway to which a table sends the packets for a site.
@@ -129,20 +156,42 @@ impl World {
     }
 
     /// The rest of the trip for a packet that has reached this gateway.
-    pub fn round_trip_from(&self, gateway: usize, site: usize) -> Result<(), Lost> {
-        let forwards = |gateway: usize| self.gateways[gateway].runs && self.gateways[gateway].forwards;
-        if !forwards(gateway) {
-            return Err(Lost::Gateway);
-        }
-        let exit = self.exit(gateway, site);
-        let is_unfit = [LinkSetup::Masquerading, LinkSetup::EndsAt(exit)].contains(&self.link);
-        if exit != gateway && (self.link_is_cut || is_unfit || !forwards(exit)) {
-            return Err(Lost::Detour);
-        }
-        if !self.tunnel_works(exit, site) {
+    pub fn round_trip_from(&self, gateway: usize, table: &str, site: usize) -> Result<(), Lost> {
+        let there = self.tunnel_there(gateway, site)?;
+        if !self.tunnel_works(there, site) {
             return Err(Lost::Tunnel);
         }
-        if self.way_back(site).is_some_and(forwards) { Ok(()) } else { Err(Lost::WayBack) }
+
+        let back =
+            self.way_back(table, site).filter(|back| self.carries(*back, site)).ok_or(Lost::WayBack)?;
+        if back != there && self.sites[site].has_firewalls {
+            return Err(Lost::Firewall);
+        }
+        Ok(())
+    }
+
+    /// The gateway into whose tunnel a packet goes that has reached this one. The tunnel need not work.
+    pub fn tunnel_there(&self, gateway: usize, site: usize) -> Result<usize, Lost> {
+        if !self.forwards(gateway) {
+            return Err(Lost::Gateway);
+        }
+
+        let exit = self.exit(gateway, site);
+        let is_unfit = [LinkSetup::Masquerading, LinkSetup::EndsAt(exit)].contains(&self.link);
+        let is_cut = self.cut_links.contains(&(gateway, exit));
+        if exit != gateway && (is_cut || is_unfit || !self.forwards(exit)) {
+            return Err(Lost::Detour);
+        }
+        Ok(exit)
+    }
+
+    /// Whether packets pass between the VPC and a site, through this gateway and its own tunnel.
+    pub fn carries(&self, gateway: usize, site: usize) -> bool {
+        self.forwards(gateway) && self.tunnel_works(gateway, site)
+    }
+
+    fn forwards(&self, gateway: usize) -> bool {
+        self.gateways[gateway].runs && self.gateways[gateway].forwards
     }
 
     /// The gateway whose tunnel gets the packets that reach this one. What has come over the link takes no further detour.
@@ -153,10 +202,17 @@ impl World {
         }
     }
 
-    /// The site's router answers through its first tunnel that works and is not withdrawn, whichever the packet came through.
-    pub fn way_back(&self, site: usize) -> Option<usize> {
-        (0..self.gateways.len())
-            .find(|it| self.tunnel_works(*it, site) && !self.gateways[*it].withdrawn[site])
+    /// The tunnel through which a site answers a subnet: the best one that seems to work and is not withdrawn, whichever the packet came
+    /// through. Routers that must find this out have a route of last resort.
+    pub fn way_back(&self, table: &str, site: usize) -> Option<usize> {
+        let Site { return_routes, trusts, .. } = &self.sites[site];
+        let order = return_routes.get(table).map_or(&ORDER_FOR_VPC[..self.gateways.len()], Vec::as_slice);
+        let mut offered = order.iter().copied().filter(|gateway| !self.gateways[*gateway].withdrawn[site]);
+
+        match trusts {
+            Some(trusts) => offered.find(|gateway| trusts[*gateway]).or(order.first().copied()),
+            None => offered.find(|gateway| self.tunnel_works(*gateway, site)),
+        }
     }
 
     fn hop(&self, table: &str, to: Ipv4Addr) -> Hop {
@@ -188,12 +244,7 @@ mod tests {
         let public = vec![entry("0.0.0.0/0", Hop::Internet)];
         World {
             tables: [("private".to_owned(), private), (PUBLIC_TABLE.to_owned(), public)].into(),
-            gateways: [Gateway {
-                runs: true,
-                forwards: true,
-                lines: [true; SITES],
-                withdrawn: [false; SITES],
-            }; 2],
+            gateways: vec![Gateway::SOUND; 2],
             ..World::default()
         }
     }
@@ -234,6 +285,35 @@ mod tests {
             let mut world = world();
             change(&mut world);
             assert_eq!([0, 1].map(|site| world.round_trip("private", site)), expected, "case {number}");
+        }
+    }
+
+    #[test]
+    fn a_firewall_drops_an_answer_that_takes_another_tunnel() {
+        let mut world = world();
+        world.sites[1].has_firewalls = true;
+        assert_eq!(world.round_trip("private", 1), Err(Lost::Firewall));
+
+        world.sites[1].return_routes = Arc::new([("private".to_owned(), vec![1, 0])].into());
+        assert_eq!(world.round_trip("private", 1), Ok(()));
+    }
+
+    #[test]
+    fn routers_go_by_what_they_believe_and_without_any_session_by_their_order() {
+        let mut world = world();
+        world.gateways.push(Gateway::SOUND);
+        world.gateways[2].lines[0] = false;
+        world.sites[0].return_routes = Arc::new([("private".to_owned(), vec![2, 0, 1])].into());
+
+        for (trusts, way_back, trip) in [
+            ([true, true, true], 2, Err(Lost::WayBack)),
+            ([true, true, false], 0, Ok(())),
+            ([false, true, false], 1, Ok(())),
+            ([false, false, false], 2, Err(Lost::WayBack)),
+        ] {
+            world.sites[0].trusts = Some(trusts.to_vec());
+            assert_eq!(world.way_back("private", 0), Some(way_back), "{trusts:?}");
+            assert_eq!(world.round_trip("private", 0), trip, "{trusts:?}");
         }
     }
 }

@@ -1,13 +1,19 @@
 //! The policy of the runs: two gateways, one or more witnesses, two private subnets. Waits that would only make a run longer are shortened.
 //! The times of the safety proof (τ, r, p, W) have their defaults.
 
-use super::packets;
+use super::packets::{self, MOST_GATEWAYS};
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{NodePolicy, Policy, Remediation, Resource, Subject, Timing};
-use arbiter_reference::{gateway, probe, share_address, tunnel, without_probes};
+use arbiter_core::policy::{Gateway, NodePolicy, Policy, Probe, Remediation, Resource, Subject, Timing};
+use arbiter_reference::{eni, gateway, instance, probe, share_address, tunnel, without_probes};
 use std::net::{IpAddr, Ipv4Addr};
 
-pub const GATEWAYS: [NodeId; 2] = [NodeId(1), NodeId(2)];
+/// The nodes that can be gateways. Most runs have only the first two: see [`gateways_of`].
+pub const GATEWAYS: [NodeId; MOST_GATEWAYS] = [NodeId(1), NodeId(2), NodeId(3)];
+
+/// The nodes of the gateways that this policy has.
+pub fn gateways_of(policy: &Policy) -> &'static [NodeId] {
+    &GATEWAYS[..policy.gateways.len()]
+}
 
 /// The number of nodes of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,10 +69,9 @@ pub fn reference(nodes: Nodes) -> Policy {
         probes: [1, 2]
             .into_iter()
             .flat_map(|id| {
-                let others: Vec<u64> = (1..=nodes.count()).filter(|node| *node != id).collect();
-                let (host, site) = (gateway_address(id).to_string(), packets::host(0, id as u8).to_string());
+                let site = packets::host(0, id as u8).to_string();
                 [
-                    probe(&format!("gateway-{id}"), Subject::Gateway(gateway(id)), &others, &host),
+                    probe_of_gateway(id, nodes),
                     probe(&format!("tunnel-{id}"), Subject::Path(tunnel(id)), &[id], &site),
                 ]
             })
@@ -94,6 +99,30 @@ pub fn reference(nodes: Nodes) -> Policy {
         },
         ..without_probes()
     }
+}
+
+/// All other nodes ping this gateway.
+fn probe_of_gateway(id: u64, nodes: Nodes) -> Probe {
+    let others: Vec<u64> = (1..=nodes.count()).filter(|node| *node != id).collect();
+    probe(&format!("gateway-{id}"), Subject::Gateway(gateway(id)), &others, &gateway_address(id).to_string())
+}
+
+/// Makes a gateway of the first witness. It has no paths yet.
+pub fn add_third_gateway(policy: &mut Policy, nodes: Nodes) {
+    let id = GATEWAYS[2].0;
+    let node = &mut policy.nodes[2];
+    node.name = gateway(id).0;
+
+    policy.gateways.push(Gateway {
+        id: gateway(id),
+        node: node.id,
+        zone: node.zone.clone(),
+        instance: instance(id),
+        interface: eni(id).to_string(),
+        remediate: true,
+        role: None,
+    });
+    policy.probes.push(probe_of_gateway(id, nodes));
 }
 
 /// Every eleventh seed has an address. The first thousand have none, because most planted bugs are looked for there, and need two tunnels.

@@ -1,7 +1,11 @@
 //! Simulated probes. Their results follow from the state of hosts, tunnels and connections.
+//!
+//! Most are imitated, because that is fast. In an everyday network, the product's own machine sends those that take a line (`pings.rs`).
 
 use super::dice::Dice;
+use super::lines::Lines;
 use super::net::Net;
+use super::pings::Pings;
 use super::truth::{Flaw, Truth};
 use super::{packets, policy};
 use arbiter_control::clock::Clock;
@@ -15,7 +19,7 @@ use arbiter_core::time::MonoMs;
 use arbiter_probe::AnyTarget;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -54,24 +58,60 @@ impl State {
         meter.answered(now, self.sent, round_trip_ms * 1_000);
         meter.is_bad() != was_bad
     }
+
+    /// Takes the state of a BFD session that the line has decided. Returns whether it has changed.
+    fn follow_session(&mut self, now: MonoMs, is_up: bool) -> bool {
+        let verdict = match self.status.state {
+            _ if is_up => Verdict::Up,
+            // A session that has not been up says nothing.
+            Verdict::Unknown => Verdict::Unknown,
+            Verdict::Up | Verdict::Down => Verdict::Down,
+        };
+        if is_up {
+            self.status.last_answer = Some(now);
+        }
+
+        let has_changed = std::mem::replace(&mut self.status.state, verdict) != verdict;
+        if has_changed {
+            self.status.since = now;
+        }
+        has_changed
+    }
 }
 
 pub struct SimProber {
     me: NodeId,
     net: Net,
     truth: Truth,
+    lines: Option<Lines>,
     clock: Arc<dyn Clock>,
     states: Mutex<BTreeMap<ProbeId, State>>,
+    pings: Mutex<BTreeMap<ProbeId, Pings>>,
     any_target: Mutex<AnyTarget>,
     transitions: watch::Sender<u64>,
 }
 
 impl SimProber {
     /// Starts the probes. They end when the returned `Arc` is dropped.
-    pub fn start(me: NodeId, net: Net, truth: Truth, clock: Arc<dyn Clock>, dice: Dice) -> Arc<Self> {
-        let (states, any_target) = Default::default();
-        let prober =
-            Arc::new(Self { me, net, truth, clock, states, any_target, transitions: watch::Sender::new(0) });
+    pub fn start(
+        me: NodeId,
+        net: Net,
+        truth: Truth,
+        lines: Option<Lines>,
+        clock: Arc<dyn Clock>,
+        dice: Dice,
+    ) -> Arc<Self> {
+        let prober = Arc::new(Self {
+            me,
+            net,
+            truth,
+            lines,
+            clock,
+            states: Mutex::default(),
+            pings: Mutex::default(),
+            any_target: Mutex::default(),
+            transitions: watch::Sender::new(0),
+        });
         tokio::spawn(run(Arc::downgrade(&prober), dice));
         prober
     }
@@ -100,9 +140,40 @@ impl SimProber {
         }
     }
 
+    fn pings(&self) -> MutexGuard<'_, BTreeMap<ProbeId, Pings>> {
+        self.pings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Starts and ends the probes that the product's machine sends. Returns the others.
+    fn set_pings(&self, probes: Vec<Probe>) -> Vec<Probe> {
+        let Some(lines) = &self.lines else { return probes };
+        let mut pings = self.pings();
+        let mut before = std::mem::take(&mut *pings);
+        let mut others = Vec::new();
+
+        for probe in probes {
+            let Some(site) = Pings::site_of(&probe) else {
+                others.push(probe);
+                continue;
+            };
+            let running = match before.remove(&probe.id).filter(|running| running.sends_the_same(&probe)) {
+                Some(running) => running.renamed(probe.clone()),
+                None => {
+                    Pings::new(probe.clone(), lines.end(self.me, site), self.truth.clone(), self.clock.now())
+                }
+            };
+            pings.insert(probe.id, running);
+        }
+        others
+    }
+
     fn look(&self, dice: &mut Dice) {
         let now = self.clock.now();
         let mut changed = false;
+        for pings in self.pings().values_mut() {
+            changed |= pings.run_until(now, dice);
+        }
+
         for state in self.states.lock().unwrap_or_else(PoisonError::into_inner).values_mut() {
             let is_withdrawn =
                 session_to(&state.probe).is_some_and(|site| self.truth.withdrawn(self.me)[site]);
@@ -112,6 +183,15 @@ impl SimProber {
                 (state.status.state, state.lost, state.answered) = (Verdict::Unknown, 0, 0);
                 continue;
             }
+            if let Some((lines, site)) = self.lines.as_ref().zip(session_to(&state.probe)) {
+                let is_up = lines.end(self.me, site).has_session();
+                if is_up {
+                    self.truth.note_answer(self.me, state.probe.target);
+                }
+                changed |= state.follow_session(now, is_up);
+                continue;
+            }
+
             let flaw = self.flaw(&state.probe);
             let answered =
                 self.answers(&state.probe) && (flaw.loses_permille == 0 || !dice.chance(flaw.loses_permille));
@@ -162,6 +242,7 @@ async fn run(prober: Weak<SimProber>, mut dice: Dice) {
 impl Prober for SimProber {
     fn set_probes(&self, probes: Vec<Probe>) {
         let probes = self.any_target.lock().unwrap_or_else(PoisonError::into_inner).split(probes);
+        let probes = self.set_pings(probes);
         let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
         states.retain(|id, _| probes.iter().any(|probe| probe.id == *id));
         for probe in probes {
@@ -188,6 +269,7 @@ impl Prober for SimProber {
             let limits = state.probe.measures().and_then(|path| limits.get(path)).copied();
             Meter::follow(&mut state.meter, limits, state.sent);
         }
+        self.pings().values_mut().for_each(|pings| pings.measure(limits));
     }
 
     fn transitions(&self) -> watch::Receiver<u64> {
@@ -204,7 +286,8 @@ impl Prober for SimProber {
         let states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
         let status =
             |it: &State| ProbeStatus { line: it.meter.as_ref().and_then(Meter::line), ..it.status.clone() };
-        let mut all = states.iter().map(|(id, state)| (id.clone(), status(state))).collect();
+        let mut all: BTreeMap<_, _> = states.iter().map(|(id, state)| (id.clone(), status(state))).collect();
+        all.extend(self.pings().iter().map(|(id, pings)| (id.clone(), pings.status())));
         self.any_target.lock().unwrap_or_else(PoisonError::into_inner).join(&mut all);
         all
     }

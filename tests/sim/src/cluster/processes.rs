@@ -6,7 +6,6 @@ use super::dice::Dice;
 use super::fleet::Reader;
 use super::members::address;
 use super::net::{SimTransport, SimWire};
-use super::policy::GATEWAYS;
 use super::prober::SimProber;
 use super::receivers::SimHost;
 use super::shared_tunnel;
@@ -62,13 +61,14 @@ impl Sim {
 
     /// Removes processes that have ended, lets hosts follow the state of their instances, and starts processes that should run.
     async fn supervise(self: &Arc<Self>) {
-        for node in GATEWAYS {
+        for &node in self.gateways() {
             let Some(gateway) = self.gateway(node) else { continue };
             let state = self.cloud.instance(&gateway.instance);
             let runs = state == InstanceState::Running;
             if !runs && !self.truth.host_is_dead(node) {
                 self.tape.say(format!("host {node} goes down: its instance is {state}"));
                 self.host_dies(node);
+                self.truth.note_stopped_alive(node);
             }
         }
         for id in self.cloud.take_booted() {
@@ -240,6 +240,7 @@ impl Sim {
             node,
             self.net.clone(),
             self.truth.clone(),
+            self.lines.clone(),
             Arc::clone(&clock) as _,
             Dice::new(self.seed ^ self.tape.now_ms(), 3_000_000 + node.0),
         );
@@ -282,7 +283,7 @@ impl Sim {
                 SimHost { sim, me: node, boot, control, consensus: real, clock, results }.run(),
             ));
         }
-        if GATEWAYS.contains(&node) {
+        if self.gateways().contains(&node) {
             let (control, states) = (control.clone(), raft.state());
             beside.extend(self.tasks_of_gateway(shared_tunnel::Process {
                 node,

@@ -4,12 +4,15 @@ use super::commit_faults::CommitFaults;
 use super::dice::Dice;
 use super::installation::{self, Given, MANY_ROUTES};
 use super::invariants::{self, l1, l2, t4};
-use super::nemesis::{NEMESES, Nemesis};
+use super::lines::{self, Lines};
+use super::lost::LostTraffic;
+use super::nemesis::{NEMESES, Nemesis, Running};
 use super::panics;
 use super::planted::{self, Planted};
 use super::policy::{GATEWAYS, Nodes, has_address, reference, with_address};
 use super::shared_tunnel;
 use super::sim::Sim;
+use super::sites;
 use super::standstill;
 use arbiter_core::command::{Mode, Operation};
 use arbiter_core::evidence::InstanceState;
@@ -44,6 +47,12 @@ const SHORTER_WITH_MANY: u64 = 5;
 /// So many second events take place one after the other, when all other faults have ended.
 const SECOND_EVENTS: usize = 2;
 
+/// The time between the beginnings of two everyday events. The longest ones overlap.
+const EVERYDAY_APART_MS: (u64, u64) = (12_000, 40_000);
+
+/// The numbers of everyday events follow this one. Other faults don't get so far in a run of the usual length.
+const EVERYDAY_NUMBERS: u64 = 500_000;
+
 /// The settings of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shape {
@@ -59,6 +68,8 @@ pub struct Shape {
     pub address: bool,
     /// The installation is drawn, whatever the seed is.
     pub drawn: bool,
+    /// The installation is drawn, and has an everyday network.
+    pub everyday: bool,
     /// The installation is drawn, and has this many routes.
     pub routes: Option<u64>,
     /// The kinds of faults to inject. All if empty.
@@ -78,6 +89,7 @@ impl Default for Shape {
             nodes: None,
             address: false,
             drawn: false,
+            everyday: false,
             routes: None,
             nemeses: Vec::new(),
             only: None,
@@ -93,15 +105,20 @@ impl Shape {
 
     /// Whether this seed has a drawn installation, and not the reference case.
     pub(super) fn draws(&self, seed: u64) -> bool {
-        self.drawn || self.routes.is_some() || installation::is_drawn(seed)
+        self.drawn || self.everyday || self.routes.is_some() || installation::is_drawn(seed)
+    }
+
+    pub(super) const fn is_everyday(&self, seed: u64) -> bool {
+        self.everyday || installation::is_everyday(seed)
     }
 
     fn policy(&self, seed: u64) -> Policy {
         let nodes = self.nodes.unwrap_or_else(|| Nodes::of_seed(seed));
         match self.address || has_address(seed) {
-            address if self.draws(seed) => {
-                installation::draw(seed, Given { nodes, address, routes: self.routes })
-            }
+            address if self.draws(seed) => installation::draw(
+                seed,
+                Given { nodes, address, routes: self.routes, everyday: self.is_everyday(seed) },
+            ),
             true => with_address(nodes),
             false => reference(nodes),
         }
@@ -125,6 +142,9 @@ impl Shape {
         }
         if self.drawn {
             command += " --drawn";
+        }
+        if self.everyday {
+            command += " --everyday";
         }
         if let Some(routes) = self.routes {
             command += &format!(" --routes {routes}");
@@ -160,6 +180,7 @@ pub struct Run {
     pub epochs: usize,
     /// How long traffic stayed stopped at most although it could return, without the waits that T1 names.
     pub longest_stopped_ms: u64,
+    pub lost: LostTraffic,
     pub violations: Vec<Violation>,
     /// Two runs with the same digest were the same.
     pub digest: u64,
@@ -178,8 +199,14 @@ pub fn run(seed: u64, shape: &Shape) -> std::io::Result<Run> {
     panics::take();
     let limit = Duration::from_secs(shape.trouble_s + 3_600 * shape.calm_h) + LIMIT;
     let run = standstill::block_on(builder, async {
-        let sim = Sim::new(seed, Duration::from_secs(shape.pause_s), shape.policy(seed));
+        let policy = shape.policy(seed);
+        let lines = shape.is_everyday(seed).then(|| Lines::new(sites::draw(seed, &policy), &policy));
+        let sim = Sim::new(seed, Duration::from_secs(shape.pause_s), policy, lines);
         sim.tape.say(installation::describe(&sim.policy));
+        if let Some(lines) = sim.lines.clone() {
+            sim.tape.say(lines.describe());
+            tokio::spawn(lines::run(lines, sim.truth.clone(), Dice::new(seed, 20)));
+        }
         if let Some(holder) = sim.holder() {
             sim.truth.share_address(holder);
             tokio::spawn(shared_tunnel::strongswan(Arc::clone(&sim)));
@@ -248,6 +275,7 @@ fn result(sim: &Sim, seed: u64) -> Run {
         calls: record.calls.len(),
         epochs: record.epochs(),
         longest_stopped_ms: record.longest_stopped_ms,
+        lost: record.lost,
         violations: record.violations.clone(),
         digest,
         timeline: std::mem::take(&mut record.lines),
@@ -262,14 +290,14 @@ async fn simulate(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
         if shape.calm_h > 0 {
             l2::calm::examine(sim, shape.calm_h).await;
         }
-        inject_faults(sim, seed, shape).await;
+        tokio::join!(inject_faults(sim, seed, shape), inject_everyday_events(sim, seed, shape));
         heal(sim).await;
         let is_well = l1::examine(sim).await;
         if is_well && shape.draws(seed) {
             second_events(sim, seed, shape).await;
             t4::last_words_are_true(sim).await;
         } else if is_well {
-            let gateway = Dice::new(seed, 6).pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+            let gateway = Dice::new(seed, 6).pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
             l2::examine(sim, gateway).await;
             l1::examine(sim).await;
         }
@@ -287,26 +315,31 @@ async fn crash_on_request(sim: Arc<Sim>, commit_faults: CommitFaults) {
     }
 }
 
-/// The kinds of faults of this run.
-fn nemeses(sim: &Sim, seed: u64, shape: &Shape) -> Vec<Nemesis> {
+/// The kinds of faults of this run, and its kinds of everyday events.
+fn nemeses(sim: &Sim, seed: u64, shape: &Shape) -> (Vec<Nemesis>, Vec<Nemesis>) {
     let nodes = sim.policy.nodes.len() as u64;
     let fits = |nemesis: &Nemesis| nemesis.fits.is_none_or(|fits| shape.draws(seed) && fits(&sim.policy));
     let wanted = |nemesis: &&Nemesis| shape.wants(nemesis.name) && nemesis.suits(nodes) && fits(nemesis);
-    NEMESES.iter().filter(wanted).copied().collect()
+    let possible = NEMESES.iter().filter(|nemesis| !nemesis.is_everyday || sim.lines.is_some());
+    possible.filter(wanted).partition(|nemesis| !nemesis.is_everyday)
 }
 
 /// Second events in a healthy cluster, without other faults. So they can be held to short bounds.
 async fn second_events(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
-    let (mut dice, mut events) = (Dice::new(seed, 13), nemeses(sim, seed, shape));
+    let mut dice = Dice::new(seed, 13);
+    let (mut events, mut everyday) = nemeses(sim, seed, shape);
     events.retain(|nemesis| nemesis.fits.is_some());
     dice.shuffle(&mut events);
+    dice.shuffle(&mut everyday);
+    let events = events.into_iter().take(SECOND_EVENTS).chain(everyday.into_iter().take(SECOND_EVENTS));
+
     // A recovered cluster moves nothing in its first wait.
     let waits =
         || sim.leader().and_then(|it| sim.state(it)).is_none_or(|it| it.too_young(it.log_now()).is_some());
     while waits() {
         tokio::time::sleep(PROBES_SEE).await;
     }
-    for (number, event) in (0..).zip(events.into_iter().take(SECOND_EVENTS)) {
+    for (number, event) in (0..).zip(events) {
         tokio::time::sleep(PROBES_SEE).await;
         sim.tape.say(format!("alone: {}", event.name));
         sim.tape.with(|record| (record.second_event, record.alone) = (None, true));
@@ -319,9 +352,8 @@ async fn second_events(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
 
 async fn inject_faults(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
     let mut dice = Dice::new(seed, 4);
-    let wanted = nemeses(sim, seed, shape);
-    let shorter = if sim.policy.routes.len() > MANY_ROUTES { SHORTER_WITH_MANY } else { 1 };
-    let until = Instant::now() + Duration::from_secs(shape.trouble_s / shorter);
+    let (wanted, _) = nemeses(sim, seed, shape);
+    let until = end_of_trouble(sim, shape);
     let mut running = tokio::task::JoinSet::new();
     let mut number = 0;
     while Instant::now() < until {
@@ -333,12 +365,46 @@ async fn inject_faults(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
         // other faults stay the same when `--only` leaves some out.
         let begins = shape.only.as_ref().map_or(running.len() < 3, |only| only.contains(&number));
         if begins {
-            sim.tape.say(format!("trouble {number}: {}", nemesis.name));
-            sim.tape.with(|record| record.troubles.push((number, nemesis.name)));
-            running.spawn(nemesis.run(Arc::clone(sim), Dice::new(seed, 1_000_000 + number)));
+            running.spawn(begin(sim, number, nemesis));
         }
     }
     running.shutdown().await;
+}
+
+/// Everyday events have their own times, so that they meet all other faults, and take the place of none.
+async fn inject_everyday_events(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
+    let mut dice = Dice::new(seed, 21);
+    let (_, wanted) = nemeses(sim, seed, shape);
+    let until = end_of_trouble(sim, shape);
+    let mut running = tokio::task::JoinSet::new();
+
+    for number in EVERYDAY_NUMBERS + 1.. {
+        let Some(nemesis) = dice.pick(&wanted) else { break };
+        let begins =
+            Instant::now() + Duration::from_millis(dice.between(EVERYDAY_APART_MS.0, EVERYDAY_APART_MS.1));
+        tokio::time::sleep_until(begins.min(until)).await;
+        if begins >= until {
+            break;
+        }
+
+        while running.try_join_next().is_some() {}
+        if shape.only.as_ref().is_none_or(|only| only.contains(&number)) {
+            running.spawn(begin(sim, number, nemesis));
+        }
+    }
+    running.shutdown().await;
+}
+
+fn end_of_trouble(sim: &Sim, shape: &Shape) -> Instant {
+    let shorter = if sim.policy.routes.len() > MANY_ROUTES { SHORTER_WITH_MANY } else { 1 };
+    Instant::now() + Duration::from_secs(shape.trouble_s / shorter)
+}
+
+/// Records a fault, and returns the task that injects it.
+fn begin(sim: &Arc<Sim>, number: u64, nemesis: Nemesis) -> Running {
+    sim.tape.say(format!("trouble {number}: {}", nemesis.name));
+    sim.tape.with(|record| record.troubles.push((number, nemesis.name)));
+    nemesis.run(Arc::clone(sim), Dice::new(sim.seed, 1_000_000 + number))
 }
 
 /// Ends all faults. Operators cancel their pauses, pins and drains.
@@ -347,6 +413,7 @@ async fn heal(sim: &Sim) {
     sim.net.heal();
     sim.cloud.heal();
     sim.truth.heal();
+    sim.lines.iter().for_each(Lines::heal);
     sim.receivers.with(|it| it.troubles.clear());
     sim.commit_faults.set(None);
     for node in sim.nodes() {
@@ -358,7 +425,7 @@ async fn heal(sim: &Sim) {
             disk.spare();
         }
     }
-    GATEWAYS.into_iter().for_each(|node| sim.returns_if_running(node));
+    sim.gateways().iter().for_each(|node| sim.returns_if_running(*node));
     let waiting = sim.net.waiting_for_admission();
     if !waiting.is_empty() || sim.some_disk_waits() {
         // Calls that EC2 has yet to carry out come first.

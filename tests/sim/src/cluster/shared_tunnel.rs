@@ -1,6 +1,5 @@
 //! The tunnel of a shared address. The product's own [`Keeper`] opens and closes it on each gateway, and strongSwan is simulated.
 
-use super::policy::GATEWAYS;
 use super::sim::Sim;
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
@@ -33,7 +32,7 @@ pub(super) async fn strongswan(sim: Arc<Sim>) {
     let mut states: BTreeMap<NodeId, ([bool; 3], Instant)> = BTreeMap::new();
     loop {
         let holder = sim.holder();
-        for node in GATEWAYS {
+        for &node in sim.gateways() {
             let reaches = holder == Some(node) && sim.truth.line_works(node, 0);
             sim.truth.shared(|shared| {
                 shared.holder = holder;

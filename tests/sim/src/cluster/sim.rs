@@ -4,6 +4,7 @@ use super::clock::HostClock;
 use super::cloud::Cloud;
 use super::commit_faults::CommitFaults;
 use super::dice::Dice;
+use super::lines::Lines;
 use super::machines::Wanted;
 use super::members::Members;
 use super::net::Net;
@@ -75,6 +76,8 @@ pub struct Sim {
     pub commit_faults: CommitFaults,
     /// `None` if the gateways make no detours.
     pub link: Option<LinkSetup>,
+    /// `None` unless the run has an everyday network.
+    pub lines: Option<Lines>,
     pub seed: u64,
     /// The longest time between the beginnings of two faults. Long faults last for a multiple of it.
     pub pause: Duration,
@@ -85,7 +88,7 @@ pub struct Sim {
 
 impl Sim {
     /// A healthy world, without processes yet.
-    pub fn new(seed: u64, pause: Duration, policy: Policy) -> Arc<Self> {
+    pub fn new(seed: u64, pause: Duration, policy: Policy, lines: Option<Lines>) -> Arc<Self> {
         let tape = Tape::new();
         let mut dice = Dice::new(seed, 3);
         let policy = Arc::new(policy);
@@ -97,6 +100,7 @@ impl Sim {
             cloud: Cloud::new(seed, &policy, tape.clone()),
             commit_faults: CommitFaults::new(tape.clone()),
             link: super::detours::draw(seed, &policy),
+            lines,
             wanted: Wanted::new(&policy),
             policy,
             members: Members::new(nodes),

@@ -1,6 +1,7 @@
 //! Records what happens in a run: for the invariants, for the timeline, and to compare two runs of the same seed.
 
 use super::clock::millis;
+use super::lost::LostTraffic;
 use arbiter_core::command::{Action, Cause, MemberStep, Outcome, SlotEnding};
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{InstanceId, IntentId, NodeId, PathId};
@@ -96,6 +97,7 @@ pub struct Record {
     pub processes: BTreeMap<NodeId, Vec<(u64, bool)>>,
     /// How long traffic stayed stopped at most although it could return, without the waits that T1 names.
     pub longest_stopped_ms: u64,
+    pub lost: LostTraffic,
     /// How many commands operators have sent.
     pub commands: usize,
     /// An operator has asked for a restart by force.
@@ -165,6 +167,11 @@ impl Tape {
     /// Adds a line to the timeline. The line is part of the digest, so a different text gives a different trace.
     pub fn say(&self, line: String) {
         self.mix(&line);
+        self.remark(line);
+    }
+
+    /// Adds a line that only explains the others. It is no part of the digest.
+    pub fn remark(&self, line: String) {
         let now_ms = self.now_ms();
         self.with(|record| record.lines.push((now_ms, line)));
     }

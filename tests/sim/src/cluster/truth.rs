@@ -41,7 +41,11 @@ struct Inner {
     down_tunnels: BTreeSet<NodeId>,
     /// Single tunnels that are down, each with its site.
     cut: BTreeSet<(NodeId, usize)>,
+    /// The same for a moment. This does not end a cut that goes on beside it.
+    interrupted: BTreeSet<(NodeId, usize)>,
     dead_routers: BTreeSet<NodeId>,
+    /// Dead hosts that would run if the cluster had not stopped them.
+    stopped_alive: BTreeSet<NodeId>,
     /// Gateways whose kernel forwards nothing.
     not_forwarding: BTreeSet<NodeId>,
     /// Sites whose probed hosts don't answer, although all other hosts do.
@@ -82,8 +86,13 @@ pub fn number_of(node: NodeId) -> Option<usize> {
 
 impl Inner {
     fn line_works(&self, node: NodeId, site: usize) -> bool {
-        ![&self.dead_hosts, &self.down_tunnels, &self.dead_routers].iter().any(|set| set.contains(&node))
-            && !self.cut.contains(&(node, site))
+        !self.dead_hosts.contains(&node) && self.is_connected(node, site)
+    }
+
+    /// Whether the line and the router work, whatever the host does.
+    fn is_connected(&self, node: NodeId, site: usize) -> bool {
+        ![&self.down_tunnels, &self.dead_routers].iter().any(|set| set.contains(&node))
+            && ![&self.cut, &self.interrupted].iter().any(|set| set.contains(&(node, site)))
     }
 
     fn tunnel_works(&self, node: NodeId, site: usize) -> bool {
@@ -127,9 +136,20 @@ impl Truth {
     /// A host that dies loses its keys.
     pub fn set_host_dead(&self, node: NodeId, dead: bool) {
         self.change(|inner| set(&mut inner.dead_hosts, node, dead));
+        self.look(|inner| inner.stopped_alive.remove(&node));
         if dead {
             self.shared(|shared| shared.close(node));
         }
+    }
+
+    /// This host has just gone down only because the cluster has stopped it.
+    pub fn note_stopped_alive(&self, node: NodeId) {
+        self.look(|inner| inner.stopped_alive.insert(node));
+    }
+
+    /// The numbers of these gateways.
+    pub fn stopped_alive(&self) -> Vec<usize> {
+        self.look(|inner| inner.stopped_alive.iter().copied().filter_map(number_of).collect())
     }
 
     /// All tunnels of a gateway.
@@ -140,6 +160,10 @@ impl Truth {
     /// The tunnel of a gateway to one site.
     pub fn set_cut(&self, node: NodeId, site: usize, cut: bool) {
         self.change(|inner| set(&mut inner.cut, (node, site), cut));
+    }
+
+    pub fn set_interrupted(&self, node: NodeId, site: usize, is_interrupted: bool) {
+        self.change(|inner| set(&mut inner.interrupted, (node, site), is_interrupted));
     }
 
     pub fn set_flaw(&self, node: NodeId, site: usize, flaw: Flaw) {
@@ -185,6 +209,10 @@ impl Truth {
     /// Whether the host, the line and the router work. The tunnel of a shared address needs more.
     pub fn line_works(&self, node: NodeId, site: usize) -> bool {
         self.look(|inner| inner.line_works(node, site))
+    }
+
+    pub fn tunnel_works(&self, node: NodeId, site: usize) -> bool {
+        self.look(|inner| inner.tunnel_works(node, site))
     }
 
     /// Whether a probe that this gateway sends for one of its paths succeeds now.
@@ -233,23 +261,21 @@ impl Truth {
         self.look(|inner| inner.probed_route_works)
     }
 
-    /// The gateways and their address, for following packets.
-    pub fn for_packets(&self) -> ([packets::Gateway; 2], Option<SharedAddress>) {
-        let withdrawn = GATEWAYS.map(|node| self.withdrawn(node));
-        self.look(|inner| {
-            let gateway = |node| packets::Gateway {
-                withdrawn: std::array::from_fn(|site| {
-                    withdrawn[usize::from(node != GATEWAYS[0])][site] && !inner.without_bfd.contains(&site)
-                }),
-                runs: !inner.dead_hosts.contains(&node),
-                forwards: !inner.not_forwarding.contains(&node),
-                lines: std::array::from_fn(|site| inner.line_works(node, site)),
-            };
-            let address = |shared: &Shared| SharedAddress {
-                holder: shared.holder.and_then(number_of),
-                keys: shared.keys.and_then(number_of),
-            };
-            (GATEWAYS.map(gateway), inner.shared.as_ref().map(address))
+    pub fn gateway_for_packets(&self, node: NodeId) -> packets::Gateway {
+        let withdrawn = self.withdrawn(node);
+        self.look(|inner| packets::Gateway {
+            withdrawn: std::array::from_fn(|site| withdrawn[site] && !inner.without_bfd.contains(&site)),
+            runs: !inner.dead_hosts.contains(&node),
+            forwards: !inner.not_forwarding.contains(&node),
+            lines: std::array::from_fn(|site| inner.is_connected(node, site)),
+        })
+    }
+
+    /// `None` in a run without an address.
+    pub fn address_for_packets(&self) -> Option<SharedAddress> {
+        self.shared(|shared| SharedAddress {
+            holder: shared.holder.and_then(number_of),
+            keys: shared.keys.and_then(number_of),
         })
     }
 
@@ -286,6 +312,7 @@ impl Truth {
         self.change(|inner| {
             inner.down_tunnels.clear();
             inner.cut.clear();
+            inner.interrupted.clear();
             inner.flaws.clear();
             inner.dead_routers.clear();
             inner.not_forwarding.clear();

@@ -1,6 +1,5 @@
 //! L1: when all faults have ended, every route is on its home path, its assignment and EC2's table agree, and nothing is unsettled.
 
-use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::{InstanceId, NodeId};
@@ -111,7 +110,7 @@ pub fn problem(sim: &Sim) -> Option<String> {
             }
         }
     }
-    GATEWAYS.iter().find_map(|node| {
+    sim.gateways().iter().find_map(|node| {
         let gateway = sim.gateway(*node)?;
         let state = sim.cloud.instance(&gateway.instance);
         (state != InstanceState::Running).then(|| format!("{} is {state}", gateway.instance))

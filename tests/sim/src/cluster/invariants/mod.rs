@@ -18,6 +18,7 @@ pub mod t4;
 mod tests;
 
 use super::installation::{probed_route, site_of};
+use super::lost::Counter;
 use super::sim::Sim;
 use super::tape::{Accepted, Proposed, Record};
 use arbiter_core::ids::IntentId;
@@ -29,18 +30,20 @@ use std::time::Duration;
 /// How often packets are followed.
 const FOLLOWED_EVERY: Duration = Duration::from_millis(100);
 
-/// Checks T1 to T4 until the run ends.
+/// Checks T1 to T4 and counts the lost traffic, until the run ends.
 pub async fn follow_packets(sim: Arc<Sim>) {
     let (mut returns, mut harm) = (t1::Returns::default(), t2::Harm::default());
     let (mut places, mut claims, mut told) =
         (shown::Places::default(), t3::Claims::default(), t4::Told::default());
     let mut own_repairs = own_repairs::OwnRepairs::default();
+    let mut counter = Counter::new(&sim.policy);
     loop {
         tokio::time::sleep(FOLLOWED_EVERY).await;
         let sight = sight::Sight::of(&sim);
         if let Some((route, _)) = probed_route(&sim.policy) {
             sim.truth.set_probed_route_works(sight.world.round_trip(route.table(), site_of(route)).is_ok());
         }
+        counter.look(&sim, &sight.world);
         let losses = places.look(&sim, &sight);
         for (guarantee, broken) in [
             ("T1", returns.look(&sim, &sight)),

@@ -1,7 +1,7 @@
 //! T2 for what a gateway does without a vote: a detour, and the withdrawal of a path. Each must end with its reason.
 
 use super::sight::{Sight, Signs};
-use crate::cluster::packets::{LinkSetup, SITES};
+use crate::cluster::packets::{LinkSetup, MOST_GATEWAYS, SITES};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use crate::cluster::truth::Flaw;
@@ -18,7 +18,7 @@ pub(super) struct OwnRepairs {
     /// Since when each thing has been wrong, and whether that was reported.
     wrong: BTreeMap<String, (u64, bool)>,
     /// For how much longer each line must work until its last flaw is no reason to withdraw it. By gateway and site.
-    distrusted_ms: [[u64; SITES]; 2],
+    distrusted_ms: [[u64; SITES]; MOST_GATEWAYS],
     looked_ms: u64,
 }
 
@@ -30,7 +30,9 @@ impl OwnRepairs {
         let wrong = |gateway: usize, site: usize| {
             wrong(sim, sight, gateway, site, self.distrusted_ms[gateway][site] > 0)
         };
-        for wrong in (0..SITES).flat_map(|site| [0, 1].map(|gateway| wrong(gateway, site))).flatten() {
+        for wrong in
+            (0..SITES).flat_map(|site| sight.gateways().filter_map(move |gateway| wrong(gateway, site)))
+        {
             let (since_ms, reported) = before.remove(&wrong).unwrap_or((sight.now_ms, false));
             let is_late = sight.now_ms - since_ms > BOUND_MS;
             violation =
@@ -42,7 +44,9 @@ impl OwnRepairs {
 
     fn follow_flaws(&mut self, sim: &Sim, sight: &Sight) {
         let passed_ms = sight.now_ms - std::mem::replace(&mut self.looked_ms, sight.now_ms);
-        for (gateway, site) in (0..SITES).flat_map(|site| [(0, site), (1, site)]) {
+        for (gateway, site) in
+            (0..SITES).flat_map(|site| sight.gateways().map(move |gateway| (gateway, site)))
+        {
             let left_ms = &mut self.distrusted_ms[gateway][site];
             if sim.truth.flaw(GATEWAYS[gateway], site) != Flaw::default() {
                 *left_ms = FOUND_GOOD_MS + sim.policy.timing.probation_ms(u32::MAX);
@@ -54,7 +58,8 @@ impl OwnRepairs {
 }
 
 fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, had_flaw: bool) -> Option<String> {
-    let (world, node, other) = (&sight.world, GATEWAYS[gateway], 1 - gateway);
+    let world = &sight.world;
+    let node = GATEWAYS[gateway];
     let (has_detour, is_withdrawn) =
         (world.exit(gateway, site) != gateway, world.gateways[gateway].withdrawn[site]);
     if !has_detour && !is_withdrawn {
@@ -70,7 +75,8 @@ fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, had_flaw: bool) 
     });
     let has_no_reason =
         sight.signs[gateway][site] == Signs::Works && !is_drained || sim.state(node).is_none();
-    let takes_no_answers = !world.gateways[other].lines[site] || world.gateways[other].withdrawn[site];
+    let takes_no_answers =
+        world.gateways.iter().all(|other| !other.runs || !other.lines[site] || other.withdrawn[site]);
     // Losses in a row begin a detour, and only answers in a row end it.
     let (runs, loses) = (sim.state(node).is_some(), sim.truth.flaw(node, site).loses_permille > 0);
     let what = match (has_detour, is_withdrawn) {

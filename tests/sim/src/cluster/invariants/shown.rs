@@ -50,9 +50,10 @@ impl Places {
                 continue;
             };
             let Some(gateway) = gateway else { continue };
-            // If nobody knows where the route points, both gateways must show it.
-            let all =
-                |is_so: &dyn Fn(usize) -> bool| (0..2).filter(|it| !*is_read || *it == gateway).all(is_so);
+            // If nobody knows where the route points, all gateways must show it.
+            let all = |is_so: &dyn Fn(usize) -> bool| {
+                sight.gateways().filter(|it| !*is_read || *it == gateway).all(is_so)
+            };
             // With a detour, the probes of the other gateway say what the packets meet.
             let exit = |it: usize| {
                 if sight.signs[it][site] == Signs::Dead { it } else { sight.world.exit(it, site) }
@@ -61,14 +62,24 @@ impl Places {
             // Only the reports of a gateway tell the majority of its detour.
             let is_certain = all(&|it| fails(it) && fails(exit(it))) || has_probe(sim, sight, known);
             let is_doubted = all(&|it| sight.own_signs[exit(it)][site] != Signs::Works)
-                || lost == Lost::WayBack && sight.signs[1 - gateway][site] == Signs::Dead;
+                || lost == Lost::WayBack && is_answered_through_the_dead(sight, route, gateway);
             if is_certain || is_doubted {
-                let is_of_answer = lost == Lost::WayBack;
+                let is_of_answer = matches!(lost, Lost::WayBack | Lost::Firewall);
                 losses.push(Loss { place, name: known.id.clone(), is_certain, is_of_answer });
             }
         }
         losses
     }
+}
+
+/// Whether the answers go to another gateway that is known to be dead, or have no way because of one.
+fn is_answered_through_the_dead(sight: &Sight, route: &Route, gateway: usize) -> bool {
+    let site = site_of(route);
+    let way_back = sight.world.way_back(route.table(), site);
+
+    let mut suspects =
+        sight.gateways().filter(|other| *other != gateway && way_back.is_none_or(|back| back == *other));
+    suspects.any(|other| sight.signs[other][site] == Signs::Dead)
 }
 
 /// Whether a node that works with the others sends a probe through this route, and has had an answer.

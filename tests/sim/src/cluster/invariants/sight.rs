@@ -2,12 +2,13 @@
 
 use super::l2::majority_probes;
 use crate::cluster::packets::{self, SITES, World};
-use crate::cluster::policy::{GATEWAYS, gateway_address};
+use crate::cluster::policy::gateway_address;
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Policy, Probe, ProbeKind, ProbeRole, Subject};
 use arbiter_core::state::ClusterState;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,9 +43,9 @@ pub(super) struct Sight {
     /// The newest state that a node has applied.
     pub state: Option<Arc<ClusterState>>,
     /// For each gateway and site.
-    pub signs: [[Signs; SITES]; 2],
-    /// The same if both gateways' nodes count, also one that has only just started.
-    pub own_signs: [[Signs; SITES]; 2],
+    pub signs: Vec<[Signs; SITES]>,
+    /// The same if all gateways' nodes count, also one that has only just started.
+    pub own_signs: Vec<[Signs; SITES]>,
 }
 
 impl Sight {
@@ -54,13 +55,21 @@ impl Sight {
         let state = nodes.iter().filter_map(|node| sim.state(*node)).max_by_key(|state| state.applied.index);
         let policy = state.as_ref().map_or(&sim.policy, |state| &state.policy);
         let working = majority.as_deref().unwrap_or_default();
-        let of = |working| {
-            GATEWAYS.map(|node| std::array::from_fn(|site| signs(sim, policy, working, node, site)))
-        };
-        let signs = of(working);
-        let own_signs = if GATEWAYS.iter().all(|it| working.contains(it)) { signs } else { of(&GATEWAYS) };
+        let signs = all_signs(sim, policy, working);
+        let all_work = sim.gateways().iter().all(|node| working.contains(node));
+        let own_signs = if all_work { signs.clone() } else { all_signs(sim, policy, sim.gateways()) };
         Self { now_ms: sim.tape.now_ms(), world: sim.world(), majority, state, signs, own_signs }
     }
+
+    /// The numbers of all gateways.
+    pub fn gateways(&self) -> Range<usize> {
+        0..self.world.gateways.len()
+    }
+}
+
+fn all_signs(sim: &Sim, policy: &Policy, working: &[NodeId]) -> Vec<[Signs; SITES]> {
+    let gateways = sim.gateways().iter();
+    gateways.map(|node| std::array::from_fn(|site| signs(sim, policy, working, *node, site))).collect()
 }
 
 fn signs(sim: &Sim, policy: &Policy, working: &[NodeId], node: NodeId, site: usize) -> Signs {

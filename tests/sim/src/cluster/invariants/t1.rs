@@ -78,7 +78,8 @@ impl Returns {
             let beyond_ms = stopped_ms.saturating_sub(stopped.waits_ms + PER_ROUTE_MS * stopped.among);
             sim.tape.with(|record| record.longest_stopped_ms = record.longest_stopped_ms.max(beyond_ms));
             if beyond_ms > BOUND_MS && !std::mem::replace(&mut stopped.reported, true) {
-                let (id, signs) = (&route.id, sight.signs.map(|of_gateway| of_gateway[site_of(route)]));
+                let id = &route.id;
+                let signs: Vec<_> = sight.signs.iter().map(|of_gateway| of_gateway[site_of(route)]).collect();
                 violation = Some(format!(
                     "{id} has had no traffic for {stopped_ms} ms, and one move would bring it back (lost at: {at:?}; \
                      the paths show {signs:?})"
@@ -150,14 +151,24 @@ impl<'a> Case<'a> {
         let works = |to: &usize| {
             Some(*to) != here
                 && self.is_usable(*to)
-                && self.sight.world.round_trip_from(*to, self.site).is_ok()
+                && self.sight.world.round_trip_from(*to, self.route.table(), self.site).is_ok()
         };
         let signs = |gateway: usize| self.sight.signs[gateway][self.site];
         let Some(here) = here else {
             // The cluster brings it back to its own path. So that one must work, whichever it is.
-            return (0..2).all(|to| works(&to) && signs(to) == Signs::Works).then(Waits::default);
+            return self
+                .sight
+                .gateways()
+                .all(|to| works(&to) && signs(to) == Signs::Works)
+                .then(Waits::default);
         };
-        match (signs(here), signs((0..2).find(works)?)) {
+        let best = self
+            .sight
+            .gateways()
+            .filter(works)
+            .map(signs)
+            .max_by_key(|signs| (*signs == Signs::Works, *signs == Signs::Mute))?;
+        match (signs(here), best) {
             (Signs::Dead, _) | (Signs::Fails, Signs::Works) => Some(Waits::default()),
             (Signs::Fails, Signs::Mute) => Some(Waits { freeze: true, ..Waits::default() }),
             // A node that does not work with the others may still be heard, and its probes are answered.
@@ -170,10 +181,12 @@ impl<'a> Case<'a> {
         }
     }
 
-    /// Whether the answers go to a gateway that knows that it forwards nothing, and both gateways have a BFD session with the router.
+    /// Whether the answers go to a gateway that knows that it forwards nothing, and all gateways have a BFD session with the router.
     fn can_tell_the_router(&self) -> bool {
         let (world, site) = (&self.sight.world, self.site);
-        let Some(back) = world.way_back(site).filter(|it| self.sight.signs[*it][site] == Signs::Dead) else {
+        let Some(back) =
+            world.way_back(self.route.table(), site).filter(|it| self.sight.signs[*it][site] == Signs::Dead)
+        else {
             return false;
         };
         let has_session = |node: &NodeId| {
@@ -188,8 +201,8 @@ impl<'a> Case<'a> {
         told.gateways[back].withdrawn[site] = true;
         (site > 0 || world.shared.is_none())
             && self.sim.truth.speaks_bfd(site)
-            && GATEWAYS.iter().all(has_session)
-            && self.is_usable(1 - back)
+            && self.sim.gateways().iter().all(has_session)
+            && told.way_back(self.route.table(), site).is_some_and(|next| self.is_usable(next))
             && self.state.policy.routes.iter().any(|route| route.destination() == self.route.destination())
             && told.round_trip(self.route.table(), site).is_ok()
     }
@@ -203,7 +216,9 @@ impl<'a> Case<'a> {
             let has_keys = shared.keys == Some(to) && shared.holder == Some(to);
             self.is_usable(to)
                 && (has_keys || wrong_key != Some(GATEWAYS[to]))
-                && World { shared: there, ..self.sight.world.clone() }.round_trip_from(to, 0).is_ok()
+                && World { shared: there, ..self.sight.world.clone() }
+                    .round_trip_from(to, self.route.table(), 0)
+                    .is_ok()
         };
         if !self.can_move(address) || !(0..2).any(works) {
             return None;

@@ -5,7 +5,7 @@
 
 use super::sight::{Sight, Signs};
 use crate::cluster::installation::site_of;
-use crate::cluster::packets::{PUBLIC_TABLE, SITES, World};
+use crate::cluster::packets::{Lost, MOST_GATEWAYS, PUBLIC_TABLE, SITES, World};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use crate::cluster::tape::Accepted;
@@ -17,8 +17,11 @@ use arbiter_core::policy::{Address, Route};
 /// How old the facts behind an intent may be: the age of a report, the probes that must notice a change, and the proposal.
 const NOTICED_MS: u64 = 6_000;
 
+/// Its subnet has no return route of its own.
+const ANY_TABLE: &str = "";
+
 /// When each path was last in some state. By gateway and site.
-type Last = [[Option<u64>; SITES]; 2];
+type Last = [[Option<u64>; SITES]; MOST_GATEWAYS];
 
 #[derive(Default)]
 pub(super) struct Harm {
@@ -60,7 +63,7 @@ impl Harm {
             if unmoved.round_trip(route.table(), site).is_err() {
                 found.extend(self.of_stop(sim, from, site));
             } else if site > 0 || before.shared.is_none() {
-                found.extend(self.of_route(sim, route, from));
+                found.extend(self.of_route(sim, sight, route, from));
             } else if let Some((route, address)) = address.take() {
                 found.extend(self.of_address(sim, route, address, from));
             }
@@ -70,10 +73,13 @@ impl Harm {
 
     fn remember(&mut self, sim: &Sim, sight: &Sight) {
         let all_work = sight.majority.as_ref().is_some_and(|nodes| nodes.len() == sim.nodes().len());
-        for (gateway, site) in (0..2).flat_map(|gateway| (0..SITES).map(move |site| (gateway, site))) {
+        for (gateway, site) in
+            sight.gateways().flat_map(|gateway| (0..SITES).map(move |site| (gateway, site)))
+        {
             let signs = sight.signs[gateway][site];
             let loses = sim.truth.flaw(GATEWAYS[gateway], site).loses_permille > 0;
-            let carries = sight.world.round_trip_from(gateway, site).is_ok();
+            let trip = sight.world.round_trip_from(gateway, ANY_TABLE, site);
+            let carries = matches!(trip, Ok(()) | Err(Lost::Firewall));
             let unseen = matches!(signs, Signs::Dead | Signs::Silent) || !all_work;
             for (last, is_so) in [
                 (&mut self.seemed_well, carries || sight.own_signs[gateway][site] == Signs::Works),
@@ -95,9 +101,10 @@ impl Harm {
     }
 
     /// A route has left a gateway that carried its traffic for one that does not.
-    fn of_route(&self, sim: &Sim, route: &Route, from: usize) -> Option<String> {
+    fn of_route(&self, sim: &Sim, sight: &Sight, route: &Route, from: usize) -> Option<String> {
         let (id, intent, lately) = blamed(sim, sim.cloud.changed_by(route)?)?;
-        let (site, to) = (site_of(route), 1 - from);
+        let site = site_of(route);
+        let to = sight.world.gateway(route.table(), site).unwrap_or((from + 1) % sight.gateways().end);
         let is_forced = !intent.cause.is_asked_for()
             && !matches!(intent.cause, Cause::Failback | Cause::Follow | Cause::BadLine);
         // The new path has only just failed, or fails unseen. Or the old one seemed not to work.
@@ -151,7 +158,8 @@ impl Harm {
             Cause::OperatorRestart => {
                 // Routes may have come to it since, by a failover or by hand.
                 sim.tape.with(|record| record.forced_restart || lately(record.edited_ms))
-                    || lately(self.seemed_ill[1 - gateway][site])
+                    || (0..sim.gateways().len())
+                        .any(|other| other != gateway && lately(self.seemed_ill[other][site]))
                     || sim.cloud.was_late(id)
             }
             _ => lately(self.seemed_gone[gateway][site]),

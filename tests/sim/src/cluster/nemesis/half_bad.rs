@@ -24,7 +24,7 @@ fn in_use(sim: &Sim, dice: &mut Dice) -> NodeId {
     let owner = |node: &NodeId| {
         sim.gateway(*node).is_some_and(|it| Some(it.interface) == target.as_ref().map(ToString::to_string))
     };
-    GATEWAYS.into_iter().find(owner).or_else(|| dice.pick(&GATEWAYS)).unwrap_or(GATEWAYS[0])
+    sim.gateways().iter().copied().find(owner).or_else(|| dice.pick(sim.gateways())).unwrap_or(GATEWAYS[0])
 }
 
 /// A tunnel in use fails for a while.
@@ -42,7 +42,7 @@ pub(super) async fn reads_refused(sim: Arc<Sim>, mut dice: Dice) {
     let (routes, instances) =
         dice.pick(&[(true, false), (false, true), (true, true)]).unwrap_or((true, true));
     let mut zones = Dice::new(sim.seed, 11);
-    let zone_of = zones.pick(&GATEWAYS).filter(|_| instances && zones.chance(500));
+    let zone_of = zones.pick(sim.gateways()).filter(|_| instances && zones.chance(500));
     sim.cloud.refuse_reads(RefusedReads { routes, instances: instances && zone_of.is_none(), zone_of });
     if dice.chance(500) {
         let mut sent = sim.cloud.sent();

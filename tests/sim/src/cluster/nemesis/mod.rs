@@ -25,7 +25,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-type Running = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub(super) type Running = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// One kind of fault.
 #[derive(Clone, Copy)]
@@ -35,6 +35,8 @@ pub struct Nemesis {
     run: fn(Arc<Sim>, Dice) -> Running,
     /// For a second event: which drawn installations have what it needs.
     pub(super) fits: Option<fn(&Policy) -> bool>,
+    /// It needs an everyday network, and is drawn apart from the others.
+    pub(super) is_everyday: bool,
 }
 
 impl Nemesis {
@@ -62,13 +64,20 @@ impl std::fmt::Debug for Nemesis {
 }
 
 macro_rules! nemeses {
-    ($($name:literal => $run:path,)* ; $($event:literal if $fits:path => $play:path,)*) => {
+    ($($name:literal => $run:path,)* ; $($event:literal if $fits:path => $play:path,)* ; $($usual:literal if $needs:path => $act:path,)*) => {
         &[
-            $(Nemesis { name: $name, run: |sim, dice| Box::pin($run(sim, dice)), fits: None },)*
+            $(Nemesis { name: $name, run: |sim, dice| Box::pin($run(sim, dice)), fits: None, is_everyday: false },)*
             $(Nemesis {
                 name: $event,
                 run: |sim, dice| Box::pin(second::play($event, sim, dice, $play)),
                 fits: Some($fits),
+                is_everyday: false,
+            },)*
+            $(Nemesis {
+                name: $usual,
+                run: |sim, dice| Box::pin(second::play_beside($usual, sim, dice, $act)),
+                fits: Some($needs),
+                is_everyday: true,
             },)*
         ]
     };
@@ -203,6 +212,13 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "end-announced" if second::any => second::maintenance::announced,
     "patch-jobs" if second::any => second::maintenance::patch_jobs,
     "drill" if second::any => second::maintenance::drill,
+    ;
+    "backup" if second::any => second::everyday::backup,
+    "flood" if second::any => second::everyday::flood,
+    "uplink-blips" if second::any => second::everyday::uplink_blips,
+    "line-blip" if second::any => second::everyday::line_blip,
+    "line-flaps" if second::any => second::everyday::line_flaps,
+    "pings-limited" if second::has_bfd => second::everyday::pings_limited,
 };
 
 /// Waits for a random time.

@@ -53,7 +53,7 @@ pub(super) async fn drop_and_return(sim: Arc<Sim>, mut dice: Dice) {
 
 /// Terminates a gateway's instance, whatever calls on it are in progress. The new instance's process starts later.
 pub(super) async fn machine(sim: Arc<Sim>, mut dice: Dice) {
-    let node = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+    let node = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
     if dice.chance(700) {
         sim.host_dies(node);
         between(&mut dice, 0, 9_000).await;
@@ -68,7 +68,7 @@ pub(super) async fn machine(sim: Arc<Sim>, mut dice: Dice) {
 
 /// Replaces a gateway's interface, also while the gateway is being stopped and started.
 pub(super) async fn interface(sim: Arc<Sim>, mut dice: Dice) {
-    let node = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+    let node = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
     if dice.chance(700) {
         sim.host_dies(node);
         between(&mut dice, 3_000, 12_000).await;

@@ -161,7 +161,7 @@ pub(super) async fn slow_line(sim: Arc<Sim>, mut dice: Dice) {
 
 /// All reports of a gateway's node arrive seconds late and in order, as from a full buffer. Meanwhile its tunnel fails and returns.
 pub(super) async fn late_reports(sim: Arc<Sim>, mut dice: Dice) {
-    let node = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+    let node = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
     let late_ms = dice.between(8_000, 12_000);
     sim.truth.set_tunnel_down(node, true);
     others(&sim, node).into_iter().for_each(|other| sim.net.line(node, other, |line| line.late_ms = late_ms));

@@ -18,7 +18,7 @@ async fn ask(sim: &Sim, name: &'static str, operation: Operation) {
 
 /// Pauses the cluster while a tunnel is down, so that there is a change that must not be made.
 pub(super) async fn pause(sim: Arc<Sim>, mut dice: Dice) {
-    let gateway = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+    let gateway = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
     if dice.chance(500) {
         sim.truth.set_tunnel_down(gateway, true);
     }

@@ -122,7 +122,7 @@ pub(super) async fn pause_ten_windows(sim: Arc<Sim>, mut dice: Dice) {
 /// Sets a fault for the next intents, and lets a tunnel fail so that there are some.
 async fn with_commit_fault(sim: &Sim, fault: CommitFault, dice: &mut Dice) {
     sim.commit_faults.set(Some(fault));
-    let gateway = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+    let gateway = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
     sim.truth.set_tunnel_down(gateway, true);
     between(dice, 1_000, 6_000).await;
     sim.truth.set_tunnel_down(gateway, false);

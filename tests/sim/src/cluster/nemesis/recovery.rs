@@ -2,7 +2,6 @@
 
 use super::{others, until};
 use crate::cluster::dice::Dice;
-use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::{Applied, Operation};
 use arbiter_core::evidence::InstanceState;
@@ -23,7 +22,7 @@ pub(super) async fn lost_majority(sim: Arc<Sim>, mut dice: Dice) {
     if sim.tape.with(|record| std::mem::replace(&mut record.recovering, true)) {
         return;
     }
-    let Some(gateway) = dice.pick(&GATEWAYS) else { return };
+    let Some(gateway) = dice.pick(sim.gateways()) else { return };
     // An operator does not choose a node that is about to be removed.
     let staying: Vec<_> = sim.staying().into_iter().filter(|node| *node != gateway).collect();
     let Some(survivor) = dice.pick(&staying) else { return };

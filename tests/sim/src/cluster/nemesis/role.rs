@@ -25,7 +25,7 @@ pub(super) async fn start_denied(sim: Arc<Sim>, mut dice: Dice) {
     let from_ms = sim.tape.now_ms();
     // Until every leader has learned it from a dry run.
     between(&mut dice, 70_000, 80_000).await;
-    let node = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+    let node = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
     sim.host_dies(node);
     between(&mut dice, 8_000, 20_000).await;
     let until_ms = sim.tape.now_ms();
@@ -43,7 +43,8 @@ pub(super) async fn powerless(sim: Arc<Sim>, mut dice: Dice) {
         let runs = |node| {
             sim.gateway(node).is_some_and(|it| sim.cloud.instance(&it.instance) == InstanceState::Running)
         };
-        state.is_some_and(|it| it.slot.is_none() && it.unsettled.is_empty()) && GATEWAYS.into_iter().all(runs)
+        state.is_some_and(|it| it.slot.is_none() && it.unsettled.is_empty())
+            && sim.gateways().iter().copied().all(runs)
     };
     if !dice.chance(250) || !super::until(100, 100, calm).await {
         return;
@@ -52,7 +53,7 @@ pub(super) async fn powerless(sim: Arc<Sim>, mut dice: Dice) {
         return;
     }
     sim.tape.landed("role-powerless");
-    let node = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+    let node = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
     sim.host_dies(node);
     between(&mut dice, 6_000, 15_000).await;
     sim.returns_if_running(node);

@@ -4,7 +4,6 @@ use super::{between, others};
 use crate::cluster::commit_faults::CommitFault;
 use crate::cluster::dice::Dice;
 use crate::cluster::notify::Subscription;
-use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::Operation;
 use arbiter_core::evidence::InstanceState;
@@ -31,8 +30,8 @@ impl Failover {
         fault: Option<CommitFault>,
         dice: &mut Dice,
     ) -> Option<(Self, NodeId)> {
-        let from = dice.pick(&GATEWAYS)?;
-        let to = GATEWAYS.into_iter().find(|other| *other != from)?;
+        let from = dice.pick(sim.gateways())?;
+        let to = sim.next_gateway(from);
         let mut failover = Self { from, to, sent: sim.cloud.sent() };
         failover.end(sim);
         // Time for the routes to return home, unless another fault prevents it.
@@ -189,7 +188,7 @@ pub(super) async fn second_stop(sim: Arc<Sim>, mut dice: Dice) {
 
 /// A silent gateway is stopped. EC2 carries out the stop long after the client's timeout, when the gateway has already recovered.
 pub(super) async fn late_stop(sim: Arc<Sim>, mut dice: Dice) {
-    let Some(node) = dice.pick(&GATEWAYS).filter(|node| !sim.truth.host_is_dead(*node)) else { return };
+    let Some(node) = dice.pick(sim.gateways()).filter(|node| !sim.truth.host_is_dead(*node)) else { return };
     let Some(gateway) = sim.gateway(node) else { return };
     let mut stopping = sim.commit_faults.stopping();
     sim.host_dies(node);

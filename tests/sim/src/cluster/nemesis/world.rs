@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) async fn tunnel_down(sim: Arc<Sim>, mut dice: Dice) {
-    let gateway = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+    let gateway = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
     sim.tape.landed("tunnel-down");
     sim.tape.say(format!("the tunnel of node {gateway} goes down"));
     sim.truth.set_tunnel_down(gateway, true);
@@ -21,17 +21,17 @@ pub(super) async fn tunnel_down(sim: Arc<Sim>, mut dice: Dice) {
 pub(super) async fn router_dead(sim: Arc<Sim>, mut dice: Dice) {
     sim.tape.landed("router-dead");
     let both = dice.chance(500);
-    let gateway = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
-    for node in GATEWAYS.into_iter().filter(|node| both || *node == gateway) {
+    let gateway = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
+    for node in sim.gateways().iter().copied().filter(|node| both || *node == gateway) {
         sim.truth.set_router_dead(node, true);
     }
     between(&mut dice, 500, 10_000).await;
-    GATEWAYS.into_iter().for_each(|node| sim.truth.set_router_dead(node, false));
+    sim.gateways().iter().for_each(|&node| sim.truth.set_router_dead(node, false));
 }
 
 /// A host dies silently, and EC2 still reports it as running. Some hosts return without a restart.
 pub(super) async fn gateway_dead(sim: Arc<Sim>, mut dice: Dice) {
-    let gateway = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+    let gateway = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
     if sim.truth.host_is_dead(gateway) {
         return;
     }
@@ -55,7 +55,7 @@ pub(super) async fn hand_edit(sim: Arc<Sim>, mut dice: Dice) {
 
 /// A gateway dies again each time it has returned. Meanwhile leaders change and clocks are set.
 pub(super) async fn relapse(sim: Arc<Sim>, mut dice: Dice) {
-    let gateway = dice.pick(&GATEWAYS).unwrap_or(GATEWAYS[0]);
+    let gateway = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
     for _ in 0..4 {
         if !sim.truth.host_is_dead(gateway) {
             sim.tape.landed("gateway-relapse");

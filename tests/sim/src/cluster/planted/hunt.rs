@@ -1,6 +1,7 @@
 //! Looks for each planted bug, seed after seed, until a guarantee is violated. Then runs the same seeds without a bug.
 
 use super::super::minimise::{Minimised, minimised};
+use super::super::nemesis::NEMESES;
 use super::super::run::{Run, Shape, run};
 use super::super::workers;
 use super::Planted;
@@ -77,12 +78,15 @@ pub fn hunt(
 fn shape_for(bug: &'static Planted, shape: &Shape) -> Shape {
     let nemeses = bug.nemesis.map_or_else(|| shape.nemeses.clone(), |name| vec![name]);
     let nodes = bug.nodes.or(shape.nodes);
+    let needs_everyday =
+        NEMESES.iter().any(|nemesis| nemesis.is_everyday && Some(nemesis.name) == bug.nemesis);
     Shape {
         planted: Some(bug),
         nemeses,
         nodes,
         address: bug.address || shape.address,
         drawn: bug.drawn || shape.drawn,
+        everyday: needs_everyday || shape.everyday,
         calm_h: bug.calm_h.max(shape.calm_h),
         ..shape.clone()
     }

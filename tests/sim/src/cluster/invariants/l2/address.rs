@@ -27,7 +27,7 @@ pub(super) async fn examine(sim: &Sim, route: &Route, address: &Address) {
     }
 
     let before = check.moves();
-    GATEWAYS.into_iter().for_each(|node| sim.truth.set_router_dead(node, true));
+    sim.gateways().iter().for_each(|&node| sim.truth.set_router_dead(node, true));
     tokio::time::sleep(Duration::from_millis(RETRIES * address.retry_after_ms - BOUND_MS)).await;
     let moves = check.moves() - before;
     // Two tries, each with its way back.

@@ -3,7 +3,6 @@
 
 use super::{BOUND_MS, Loss, check_failover, wait_until};
 use crate::cluster::dice::Dice;
-use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::Operation;
 use arbiter_core::ids::NodeId;
@@ -36,7 +35,7 @@ const DENIED_BOUND_MS: u64 = 5_000;
 /// Checks L2 under the disturbance of this seed.
 pub(super) async fn examine(sim: &Sim) {
     let Some(leader) = sim.leader() else { return };
-    let Some(gateway) = GATEWAYS.into_iter().find(|gateway| *gateway != leader) else { return };
+    let Some(gateway) = sim.gateways().iter().copied().find(|gateway| *gateway != leader) else { return };
     // The size of the cluster follows from `seed % 16`. Each size must meet each disturbance.
     match (sim.seed % 4 + sim.seed / 16) % 4 {
         0 => {

@@ -1,6 +1,6 @@
 //! Moves of a shared address that don't help, or that others make.
 
-use super::{Scene, other, wait};
+use super::{Scene, wait};
 use crate::cluster::accounts::{Outage, Trouble};
 use crate::cluster::installation::{role, site_of};
 use arbiter_core::command::Operation;
@@ -25,7 +25,7 @@ impl Scene {
 /// The holder is drained, and the standby has a wrong key.
 pub async fn standby_broken(scene: Scene) -> Option<()> {
     let holder = scene.sim.holder()?;
-    scene.sim.truth.shared(|it| it.wrong_key = Some(other(holder)));
+    scene.sim.truth.shared(|it| it.wrong_key = Some(scene.sim.next_gateway(holder)));
     let drained = scene.drained(holder, scene.lasts()).await;
     scene.sim.truth.shared(|it| it.wrong_key = None);
     drained
@@ -51,7 +51,8 @@ pub async fn routes_refused(mut scene: Scene) -> Option<()> {
 /// The standby's host is dead, and another tool gives it the address.
 pub async fn misplaced(scene: Scene) -> Option<()> {
     let (sim, wanted) = (&scene.sim, scene.sim.wanted());
-    let ((address, _), standby) = (wanted.addresses().next()?, sim.gateway(other(sim.holder()?))?);
+    let ((address, _), standby) =
+        (wanted.addresses().next()?, sim.gateway(scene.sim.next_gateway(sim.holder()?))?);
     let dies = async {
         loop {
             if !sim.truth.host_is_dead(standby.node) {
@@ -78,7 +79,7 @@ pub async fn misplaced(scene: Scene) -> Option<()> {
 
 /// Only the probed host is dead. Sometimes the standby has a wrong key, too.
 pub async fn probe_dead(mut scene: Scene) -> Option<()> {
-    let broken = Some(other(scene.sim.holder()?)).filter(|_| scene.dice.chance(400));
+    let broken = Some(scene.sim.next_gateway(scene.sim.holder()?)).filter(|_| scene.dice.chance(400));
     scene.say(&format!("the probed host stops answering; wrong key: {broken:?}"));
     scene.sim.truth.shared(|it| it.wrong_key = broken);
     scene.sim.truth.set_silent(0, true);
@@ -91,7 +92,7 @@ pub async fn probe_dead(mut scene: Scene) -> Option<()> {
 /// EC2 shows the address as it was 15 s ago. It fails over to a gateway whose line works only some seconds later.
 pub async fn read_old(mut scene: Scene) -> Option<()> {
     let (route, sim) = (scene.route(|it| site_of(it) == 0)?, scene.sim.clone());
-    let standby = other(sim.holder()?);
+    let standby = scene.sim.next_gateway(sim.holder()?);
     sim.cloud.call_faults(|it| it.address_stale_ms = 15_000);
     sim.truth.set_cut(standby, 0, true);
     let late_ms = scene.dice.between(0, 9_000);

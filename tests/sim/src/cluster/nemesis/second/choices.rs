@@ -1,12 +1,11 @@
 //! No path is perfect, and the cluster must take the better one.
 
-use super::{Scene, other, over_two_tunnels, wait};
+use super::{Scene, over_two_tunnels, wait};
 use crate::cluster::installation::site_of;
 use crate::cluster::invariants::l2::majority_probes;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::nemesis::until;
 use crate::cluster::packets::{SITES, host};
-use crate::cluster::policy::GATEWAYS;
 use arbiter_core::command::Operation;
 use arbiter_core::ids::{NodeId, ProbeId};
 use arbiter_core::policy::{DriftAction, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
@@ -46,8 +45,8 @@ pub async fn probed_host_dead(mut scene: Scene) -> Option<()> {
 pub async fn never_answered(mut scene: Scene) -> Option<()> {
     let (sim, wanted) = (scene.sim.clone(), scene.sim.wanted());
     let route = over_two_tunnels(&wanted)?;
-    let (node, site) = (scene.dice.pick(&GATEWAYS)?, site_of(route));
-    let (broken, drained) = (sim.gateway(node)?.id, sim.gateway(other(node))?.id);
+    let (node, site) = (scene.dice.pick(scene.sim.gateways())?, site_of(route));
+    let (broken, drained) = (sim.gateway(node)?.id, sim.gateway(scene.sim.next_gateway(node))?.id);
     let path =
         route.paths.iter().find(|id| wanted.path(id).is_some_and(|it| it.gateway == Some(broken.clone())))?;
     let subject = Subject::Path(path.clone());
@@ -96,7 +95,7 @@ pub async fn stop_unanswered(mut scene: Scene) -> Option<()> {
     wait(2_500).await;
     stopped.then_some(())?;
     scene.say(&format!("node {node} is back, and the other tunnel is cut"));
-    sim.truth.set_cut(other(node), site, true);
+    sim.truth.set_cut(scene.sim.next_gateway(node), site, true);
     if is_judged && !sim.truth.host_is_dead(node) {
         // Earlier faults may have frozen it, and then it waits until the path has been `Up` for a while.
         let state = sim.leader().and_then(|it| sim.state(it));
@@ -108,7 +107,7 @@ pub async fn stop_unanswered(mut scene: Scene) -> Option<()> {
             .await;
     }
     scene.lasts().await;
-    sim.truth.set_cut(other(node), site, false);
+    sim.truth.set_cut(scene.sim.next_gateway(node), site, false);
     Some(())
 }
 
@@ -117,7 +116,7 @@ pub async fn moved_and_cut(mut scene: Scene) -> Option<()> {
     let site = site_of(over_two_tunnels(&scene.sim.policy)?);
     let reported = scene.route(|it| site_of(it) == site && it.drift == DriftAction::Report);
     let route = reported.or_else(|| scene.route(|it| site_of(it) == site))?;
-    let to = scene.sim.gateway(other(scene.gateway_of(&route)?))?;
+    let to = scene.sim.gateway(scene.sim.next_gateway(scene.gateway_of(&route)?))?;
     scene.sim.cloud.set_by_hand(&route, Target::Interface(to.interface));
     wait(scene.dice.between(0, 5_000)).await;
     scene.cut_in_use(&route).await
@@ -139,7 +138,7 @@ pub async fn frozen_and_dead(scene: Scene) -> Option<()> {
 
 /// The kernel of a gateway stops forwarding, while its tunnels work.
 pub async fn not_forwarding(mut scene: Scene) -> Option<()> {
-    let node = scene.dice.pick(&GATEWAYS)?;
+    let node = scene.dice.pick(scene.sim.gateways())?;
     scene.say(&format!("node {node} forwards nothing"));
     scene.sim.truth.set_forwarding(node, false);
     scene.lasts().await;
@@ -181,9 +180,9 @@ pub async fn site_cut(mut scene: Scene) -> Option<()> {
     }
     sim.truth.set_cut(node, site, false);
     if ends {
-        sim.truth.set_cut(other(node), site, true);
+        sim.truth.set_cut(scene.sim.next_gateway(node), site, true);
         scene.lasts().await;
-        sim.truth.set_cut(other(node), site, false);
+        sim.truth.set_cut(scene.sim.next_gateway(node), site, false);
     }
     Some(())
 }

@@ -19,7 +19,7 @@ pub async fn slow_disks(mut scene: Scene) -> Option<()> {
     set_latency(Duration::from_millis(100));
     let wanted = sim.wanted();
     for moved in wanted.routes.iter().filter(|it| it.is_in_table() && it.id != route.id).take(EDITS) {
-        let gateway = scene.gateway_of(moved).and_then(|node| sim.gateway(super::other(node)));
+        let gateway = scene.gateway_of(moved).and_then(|node| sim.gateway(sim.next_gateway(node)));
         gateway.into_iter().for_each(|it| sim.cloud.set_by_hand(moved, Target::Interface(it.interface)));
     }
     wait(sim.policy.timing.reconcile_interval_ms).await;

@@ -1,6 +1,6 @@
 //! Lines that work, but lose packets or are slow.
 
-use super::{Scene, other, wait};
+use super::{Scene, wait};
 use crate::cluster::installation::site_of;
 use crate::cluster::invariants::l2::explain;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
@@ -39,7 +39,7 @@ impl Scene {
     }
 
     /// Whether the gateway has a session with its router, and pings nothing else through that tunnel.
-    fn can_tell_router(&self, node: NodeId, route: &Route) -> bool {
+    pub(super) fn can_tell_router(&self, node: NodeId, route: &Route) -> bool {
         let wanted = self.sim.wanted();
         let is_own = |it: &&Probe| {
             it.observers == [node] && matches!(&it.subject, Subject::Path(id) if route.paths.contains(id))
@@ -51,7 +51,7 @@ impl Scene {
         })
     }
 
-    async fn violates(&self, guarantee: &'static str, says: String) {
+    pub(super) async fn violates(&self, guarantee: &'static str, says: String) {
         explain(&self.sim).await;
         self.sim.tape.violation(guarantee, format!("{}: {says}", self.name));
     }
@@ -62,8 +62,9 @@ impl Scene {
         let bound_ms =
             FOUND_WITHIN_MS + policy.timing.freeze_for_ms + PER_ROUTE_MS * policy.routes.len() as u64;
         let has_left = || {
-            self.gateway_of(route) == Some(other(node))
-                && (!tells || self.sim.world().way_back(site_of(route)) == number_of(other(node)))
+            let way_back = self.sim.world().way_back(route.table(), site_of(route));
+            self.gateway_of(route).is_some_and(|gateway| gateway != node)
+                && (!tells || way_back.is_some() && way_back != number_of(node))
         };
         if !until(u32::try_from(bound_ms / 100).unwrap_or(u32::MAX), 100, has_left).await && self.is_alone() {
             self.violates("T1", format!("{} is on the bad line after {bound_ms} ms", route.id)).await;
@@ -85,7 +86,8 @@ impl Scene {
     /// Without other faults, no node may say that all is well with this route while its packets or their answers meet a flaw.
     async fn is_told_truly(&self, route: &Route) {
         let (world, site) = (self.sim.world(), site_of(route));
-        let mut ways = world.gateway(route.table(), site).into_iter().chain(world.way_back(site));
+        let mut ways =
+            world.gateway(route.table(), site).into_iter().chain(world.way_back(route.table(), site));
         if !self.is_alone() || ways.all(|it| self.sim.truth.flaw(GATEWAYS[it], site) == Flaw::default()) {
             return;
         }
@@ -101,7 +103,11 @@ impl Scene {
 
     /// Mends both lines. Without other faults, waits until the nodes have seen that.
     async fn mend_lines(&self, route: &Route) {
-        GATEWAYS.into_iter().for_each(|node| self.sim.truth.set_flaw(node, site_of(route), Flaw::default()));
+        self.sim
+            .gateways()
+            .iter()
+            .copied()
+            .for_each(|node| self.sim.truth.set_flaw(node, site_of(route), Flaw::default()));
         if self.is_alone() {
             wait(2 * FOUND_WITHIN_MS).await;
         }
@@ -128,13 +134,15 @@ pub async fn one_is_bad(mut scene: Scene) -> Option<()> {
     Some(())
 }
 
-/// Both lines turn equally bad, one a little after the other.
+/// All lines turn equally bad, one a little before the others.
 pub async fn both_are_bad(mut scene: Scene) -> Option<()> {
     let (route, limits) = scene.measured_route()?;
-    let (node, flaw) = (scene.dice.pick(&GATEWAYS)?, scene.beyond(limits)?);
+    let (node, flaw) = (scene.dice.pick(scene.sim.gateways())?, scene.beyond(limits)?);
     scene.spoil(node, &route, flaw);
     wait(scene.dice.between(0, 5_000)).await;
-    scene.spoil(other(node), &route, flaw);
+    for &other in scene.sim.gateways().iter().filter(|other| **other != node) {
+        scene.spoil(other, &route, flaw);
+    }
     wait(FOUND_WITHIN_MS).await;
     scene.nothing_moves().await;
     scene.is_told_truly(&route).await;

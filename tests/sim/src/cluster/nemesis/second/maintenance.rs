@@ -1,6 +1,6 @@
 //! Instances that come and go, jobs that patch all nodes, and drills.
 
-use super::{Scene, other, over_two_tunnels, wait};
+use super::{Scene, over_two_tunnels, wait};
 use crate::cluster::accounts::{Outage, Trouble};
 use crate::cluster::installation::site_of;
 use crate::cluster::nemesis::until;
@@ -130,7 +130,7 @@ pub async fn volume_returns(mut scene: Scene) -> Option<()> {
 
 /// AWS announces the end of a gateway. Sometimes the other one has no tunnel, and T2 says that the routes stay.
 pub async fn announced(mut scene: Scene) -> Option<()> {
-    let (node, sim) = (scene.dice.pick(&GATEWAYS)?, Arc::clone(&scene.sim));
+    let (node, sim) = (scene.dice.pick(scene.sim.gateways())?, Arc::clone(&scene.sim));
     let notice = scene.dice.pick(&[Notice::Spot, Notice::AutoScaling, Notice::ScheduledEvent])?;
     let (control, instance, date) =
         (sim.net.control(node)?, sim.gateway(node)?.instance, sim.clock(node)?.wall_ms());
@@ -141,14 +141,14 @@ pub async fn announced(mut scene: Scene) -> Option<()> {
     scene.allows_a_try();
     let is_last = scene.dice.chance(300);
     if is_last {
-        sim.truth.set_tunnel_down(other(node), true);
+        sim.truth.set_tunnel_down(scene.sim.next_gateway(node), true);
         wait(8_000).await;
     }
     scene.say(&format!("node {node}: {notice}"));
     announce(true);
     if is_last {
         scene.lasts().await;
-        sim.truth.set_tunnel_down(other(node), false);
+        sim.truth.set_tunnel_down(scene.sim.next_gateway(node), false);
     }
     // A clock that was set back, or a freeze, delays it.
     let is_on_time = !is_last
@@ -205,8 +205,10 @@ enum Mishap {
 /// Whatever happens, the route is back in the end, and the result is true.
 pub async fn drill(mut scene: Scene) -> Option<()> {
     let (sim, wanted, carried) = (Arc::clone(&scene.sim), scene.sim.wanted(), scene.route(|_| true)?);
-    let (route, standby) =
-        (wanted.moves_with(&carried).unwrap_or(&carried), other(scene.gateway_of(&carried)?));
+    let (route, standby) = (
+        wanted.moves_with(&carried).unwrap_or(&carried),
+        scene.sim.next_gateway(scene.gateway_of(&carried)?),
+    );
     let mishap = scene.dice.pick(&[
         Mishap::Nothing,
         Mishap::LeaderCrashes,

@@ -4,6 +4,7 @@
 
 pub(super) mod address;
 pub(super) mod choices;
+pub(super) mod everyday;
 pub(super) mod leaders;
 pub(super) mod lines;
 pub(super) mod maintenance;
@@ -101,12 +102,20 @@ pub(super) async fn play<F: Future<Output = Option<()>>>(
     sim.tape.with(|record| record.second_event = None);
 }
 
-async fn wait(ms: u64) {
-    tokio::time::sleep(Duration::from_millis(ms)).await;
+/// Plays an everyday event. It needs nothing that a second event changes, so both can go on together.
+pub(super) async fn play_beside<F: Future<Output = Option<()>>>(
+    name: &'static str,
+    sim: Arc<Sim>,
+    dice: Dice,
+    event: fn(Scene) -> F,
+) {
+    if event(Scene { sim: Arc::clone(&sim), dice, name }).await.is_none() {
+        sim.tape.say(format!("{name} finds nothing to do"));
+    }
 }
 
-fn other(gateway: NodeId) -> NodeId {
-    GATEWAYS[usize::from(gateway == GATEWAYS[0])]
+async fn wait(ms: u64) {
+    tokio::time::sleep(Duration::from_millis(ms)).await;
 }
 
 impl Scene {
@@ -156,8 +165,10 @@ impl Scene {
         Some(())
     }
 
-    /// Without other faults, the traffic of this route must be back within this time.
+    /// Without other faults, the traffic of this route must be back within this time, and the time that the routers need.
     async fn returns_within(&self, route: &Route, bound_ms: u64) {
+        let bound_ms =
+            bound_ms + self.sim.lines.as_ref().map_or(0, |lines| lines.routers_learn_ms(site_of(route)));
         let looks = u32::try_from(bound_ms / 50).unwrap_or(u32::MAX);
         if self.is_alone() && !until(looks, 50, || self.flows(route)).await {
             explain(&self.sim).await;

@@ -1,10 +1,9 @@
 //! Traffic stops and no move can help, while something keeps people from hearing of it.
 
-use super::{Scene, other, wait};
+use super::{Scene, wait};
 use crate::cluster::installation::site_of;
 use crate::cluster::invariants::t4::{BOUND_MS, has_all_clear, has_heard, knows_of_a_stop};
 use crate::cluster::nemesis::{others, until};
-use crate::cluster::policy::GATEWAYS;
 use arbiter_core::command::Operation;
 use std::time::Duration;
 
@@ -15,9 +14,9 @@ impl Scene {
     /// Both tunnels to all sites are cut for so long.
     async fn outage(&self, ms: u64) {
         self.say("all tunnels are cut");
-        GATEWAYS.into_iter().for_each(|node| self.sim.truth.set_tunnel_down(node, true));
+        self.sim.gateways().iter().for_each(|&node| self.sim.truth.set_tunnel_down(node, true));
         wait(ms).await;
-        GATEWAYS.into_iter().for_each(|node| self.sim.truth.set_tunnel_down(node, false));
+        self.sim.gateways().iter().for_each(|&node| self.sim.truth.set_tunnel_down(node, false));
     }
 
     /// Until the pager has heard of an outage, or for longer than T4 allows.
@@ -50,7 +49,7 @@ pub async fn refuses(mut scene: Scene) -> Option<()> {
     sim.receivers.trouble(PAGER, |it| {
         (it.refuses_warnings, it.busy_until_ms) = (busy_ms.is_none(), now_ms + busy_ms.unwrap_or(0))
     });
-    sim.truth.set_tunnel_down(scene.dice.pick(&GATEWAYS)?, true);
+    sim.truth.set_tunnel_down(scene.dice.pick(scene.sim.gateways())?, true);
     wait(7_000).await;
     for _ in 0..2 {
         let began_ms = sim.tape.now_ms();
@@ -64,7 +63,7 @@ pub async fn refuses(mut scene: Scene) -> Option<()> {
 
 /// One gateway's tunnels are down, and those of the other one come and go.
 pub async fn flapping(mut scene: Scene) -> Option<()> {
-    let (sim, dead) = (scene.sim.clone(), scene.dice.pick(&GATEWAYS)?);
+    let (sim, dead) = (scene.sim.clone(), scene.dice.pick(scene.sim.gateways())?);
     let (down_ms, up_ms) = (scene.dice.between(1_500, 4_500), scene.dice.between(1_000, 4_500));
     scene.say(&format!(
         "the tunnels of node {dead} are down, and the others for {down_ms} ms after each {up_ms} ms"
@@ -72,9 +71,9 @@ pub async fn flapping(mut scene: Scene) -> Option<()> {
     sim.truth.set_tunnel_down(dead, true);
     for _ in 0..=15_000 / down_ms {
         wait(up_ms).await;
-        sim.truth.set_tunnel_down(other(dead), true);
+        sim.truth.set_tunnel_down(scene.sim.next_gateway(dead), true);
         wait(down_ms).await;
-        sim.truth.set_tunnel_down(other(dead), false);
+        sim.truth.set_tunnel_down(scene.sim.next_gateway(dead), false);
     }
     sim.truth.set_tunnel_down(dead, false);
     Some(())

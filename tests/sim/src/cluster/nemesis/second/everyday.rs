@@ -1,0 +1,188 @@
+//! What happens to a network on a day without a failure. Without other faults, the cluster must then be no worse than static routes.
+
+use super::{Scene, wait};
+use crate::cluster::installation::site_of;
+use crate::cluster::lines::Lines;
+use crate::cluster::lost::LostTraffic;
+use crate::cluster::sites::{Routers, subnets};
+use crate::cluster::traffic::{BACK, Load, Rate, THERE};
+use arbiter_core::ids::NodeId;
+use arbiter_core::policy::Route;
+use arbiter_notify::State;
+
+/// What the cluster may lose, in percent of what static routes lose.
+const ALLOWED_PERCENT: u64 = 130;
+
+/// This comes on top: a move and its way back each part a route from its answers for a moment.
+const ALLOWED_US: u64 = 1_500_000;
+
+/// After an event, the count goes on for this long. The longest hold-down is over then.
+const AFTERMATH_MS: u64 = 20_000;
+
+/// The beginning of an event.
+struct Beginning {
+    at_ms: u64,
+    lost: LostTraffic,
+}
+
+impl Scene {
+    fn lines(&self) -> Option<Lines> {
+        self.sim.lines.clone()
+    }
+
+    fn beginning(&self) -> Beginning {
+        Beginning { at_ms: self.sim.tape.now_ms(), lost: self.sim.tape.with(|record| record.lost) }
+    }
+
+    /// Whether the site can be made to answer through the gateway that has this route, or need not.
+    fn can_move_freely(&self, route: &Route) -> bool {
+        let Some(lines) = self.lines() else { return true };
+        let site = lines.site(site_of(route));
+        match site.routers {
+            // Each move of an address interrupts, and nothing tells a blip from a failure.
+            Routers::HaveOneTunnel => false,
+            Routers::Ping => !site.has_firewalls,
+            Routers::SpeakBfd => {
+                !site.has_firewalls
+                    || self.sim.gateways().iter().all(|node| self.can_tell_router(*node, route))
+            }
+        }
+    }
+
+    /// Without other faults, the cluster must have lost little more than static routes.
+    async fn is_no_worse(&self, beginning: &Beginning) {
+        if !self.is_alone() {
+            return;
+        }
+        wait(AFTERMATH_MS).await;
+
+        let lost = self.sim.tape.with(|record| record.lost) - beginning.lost;
+        if lost.cluster_us > lost.static_us * ALLOWED_PERCENT / 100 + ALLOWED_US {
+            self.violates("T2", format!("lost: {lost}")).await;
+        }
+    }
+
+    /// Without other faults, no critical problem may have begun.
+    async fn has_paged_nobody(&self, beginning: &Beginning) {
+        let page = self.sim.receivers.with(|inboxes| {
+            let heard = inboxes.heard.values().flatten().filter(|heard| heard.at_ms > beginning.at_ms);
+            let mut messages = heard.map(|heard| &heard.message);
+            messages
+                .find(|message| message.is_critical && message.state == State::Problem)
+                .map(|message| message.title.clone())
+        });
+        if let Some(title) = page.filter(|_| self.is_alone()) {
+            self.violates("T3", format!("nothing has failed, and somebody is paged: {title}")).await;
+        }
+    }
+
+    /// A subnet sends or receives this much for a while.
+    async fn load(&mut self, route: &Route, rate: Rate) -> Option<()> {
+        let lines = self.lines()?;
+        let site = site_of(route);
+        let subnet = subnets(&self.sim.policy, site).position(|other| other.table() == route.table())?;
+        let load = Load { subnet, direction: self.dice.pick(&[THERE, THERE, BACK])?, rate };
+
+        let beginning = self.beginning();
+        self.say(&format!("{} has {load:?}", route.id));
+        lines.begin_load(site, load);
+        wait(self.dice.between(15_000, 40_000)).await;
+        lines.end_load(site, load);
+        self.say("the load ends");
+
+        self.is_no_worse(&beginning).await;
+        self.has_paged_nobody(&beginning).await;
+        Some(())
+    }
+
+    /// These lines fall silent together, and return a moment apart.
+    async fn interrupt(&mut self, nodes: &[NodeId], site: usize, for_ms: u64) {
+        self.say(&format!("the lines of nodes {nodes:?} to site {site} are silent for {for_ms} ms"));
+        nodes.iter().for_each(|node| self.sim.truth.set_interrupted(*node, site, true));
+        wait(for_ms).await;
+
+        let mut nodes = nodes.to_vec();
+        self.dice.shuffle(&mut nodes);
+        for node in nodes {
+            self.sim.truth.set_interrupted(node, site, false);
+            wait(self.dice.between(0, 60)).await;
+        }
+    }
+
+    /// The line that a route uses now is silent so many times.
+    async fn interrupt_in_use(&mut self, times: u64) -> Option<()> {
+        let route = self.route(|_| true)?;
+        let node = self.gateway_of(&route)?;
+        let silent_ms = self.dice.between(300, 1_500);
+        let apart_ms = self.dice.between(2_000, 6_000);
+
+        let beginning = self.beginning();
+        for _ in 0..times {
+            self.interrupt(&[node], site_of(&route), silent_ms).await;
+            wait(apart_ms).await;
+        }
+        if self.can_move_freely(&route) {
+            self.is_no_worse(&beginning).await;
+        }
+        Some(())
+    }
+}
+
+/// TCP fills the line of one subnet.
+pub async fn backup(mut scene: Scene) -> Option<()> {
+    let route = scene.route(|_| true)?;
+    scene.load(&route, Rate::Elastic).await
+}
+
+/// One subnet has more UDP than its line takes.
+pub async fn flood(mut scene: Scene) -> Option<()> {
+    let route = scene.route(|_| true)?;
+    let capacity_kbit = scene.lines()?.site(site_of(&route)).line.capacity_kbit;
+    let percent = scene.dice.between(105, 150);
+    scene.load(&route, Rate::FixedKbit(capacity_kbit * percent / 100)).await
+}
+
+/// All tunnels of a site share an uplink, which is silent for some moments.
+pub async fn uplink_blips(mut scene: Scene) -> Option<()> {
+    let route = scene.route(|_| true)?;
+    let beginning = scene.beginning();
+
+    for _ in 0..scene.dice.between(2, 5) {
+        let silent_ms = scene.dice.between(200, 1_200);
+        scene.interrupt(scene.sim.gateways(), site_of(&route), silent_ms).await;
+        wait(scene.dice.between(2_000, 7_000)).await;
+    }
+    if scene.lines()?.site(site_of(&route)).routers != Routers::HaveOneTunnel {
+        scene.is_no_worse(&beginning).await;
+    }
+    Some(())
+}
+
+/// One line is silent for a moment, once.
+pub async fn line_blip(mut scene: Scene) -> Option<()> {
+    scene.interrupt_in_use(1).await
+}
+
+/// One line is silent again and again, and the others are perfect.
+pub async fn line_flaps(mut scene: Scene) -> Option<()> {
+    let times = scene.dice.between(4, 8);
+    scene.interrupt_in_use(times).await
+}
+
+/// The routers of a site answer only a few pings a second. They still speak BFD, and forward everything.
+pub async fn pings_limited(mut scene: Scene) -> Option<()> {
+    let lines = scene.lines()?;
+    let route = scene.route(|route| lines.site(site_of(route)).has_sessions)?;
+    let every_ms = scene.dice.pick(&[200, 500, 1_000, 1_000])?;
+
+    let beginning = scene.beginning();
+    scene.say(&format!("the routers of site {} answer one ping in {every_ms} ms", site_of(&route)));
+    lines.limit_answers(site_of(&route), every_ms);
+    wait(scene.dice.between(15_000, 40_000)).await;
+    lines.limit_answers(site_of(&route), 0);
+    scene.say("the limit ends");
+
+    scene.is_no_worse(&beginning).await;
+    scene.has_paged_nobody(&beginning).await;
+    Some(())
+}

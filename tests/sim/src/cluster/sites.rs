@@ -1,0 +1,89 @@
+//! Draws the sites of an everyday network: their lines, their routers and their firewalls.
+
+use super::dice::Dice;
+use super::installation::site_of;
+use super::packets::SITES;
+use super::traffic::Line;
+use super::truth::number_of;
+use arbiter_core::policy::{Policy, ProbeKind, Route, Subject};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// How the routers of a site learn that a tunnel has failed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Routers {
+    SpeakBfd,
+    #[default]
+    Ping,
+    /// The gateways share an address, so the router has only one tunnel.
+    HaveOneTunnel,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Site {
+    pub line: Line,
+    pub routers: Routers,
+    /// The gateways speak BFD, also with a router that has only one tunnel.
+    pub has_sessions: bool,
+    pub has_firewalls: bool,
+    /// Empty if the site has one route for the whole VPC.
+    pub return_routes: Arc<BTreeMap<String, Vec<usize>>>,
+}
+
+/// The routes of the subnets that reach this site. A load names its subnet by the place in this list.
+pub fn subnets(policy: &Policy, site: usize) -> impl Iterator<Item = &Route> {
+    policy.routes.iter().filter(move |route| route.is_in_table() && site_of(route) == site)
+}
+
+/// The numbers of a route's gateways, its home first.
+pub fn gateways_in_order(policy: &Policy, route: &Route) -> Vec<usize> {
+    let gateways = route.paths.iter().filter_map(|path| policy.gateway(policy.path(path)?.gateway.as_ref()?));
+    gateways.filter_map(|gateway| number_of(gateway.node)).collect()
+}
+
+pub fn draw(seed: u64, policy: &Policy) -> [Site; SITES] {
+    let mut dice = Dice::new(seed, 19);
+    std::array::from_fn(|site| draw_site(policy, site, &mut dice).unwrap_or_default())
+}
+
+/// `None` if no route leads to this site.
+fn draw_site(policy: &Policy, site: usize, dice: &mut Dice) -> Option<Site> {
+    let first = subnets(policy, site).next()?;
+    let path = policy.path(first.paths.first()?)?;
+    let has_sessions =
+        policy.probes_of(&Subject::Path(path.id.clone())).any(|probe| probe.kind == ProbeKind::Bfd);
+    let routers = match policy.address_of(&path.id) {
+        Some(_) => Routers::HaveOneTunnel,
+        None if has_sessions => Routers::SpeakBfd,
+        None => Routers::Ping,
+    };
+
+    // Behind firewalls, one route for the whole VPC never works for a subnet with another home, with or without the cluster.
+    let has_one_route = dice.chance(250);
+    let have_one_home = subnets(policy, site).all(|route| route.paths == first.paths);
+    let can_have_firewalls = routers != Routers::HaveOneTunnel && (have_one_home || !has_one_route);
+    let return_routes = subnets(policy, site)
+        .filter(|_| !has_one_route)
+        .map(|route| (route.table().to_owned(), gateways_in_order(policy, route)));
+
+    Some(Site {
+        line: draw_line(path.limits.max_round_trip_ms.is_some(), dice)?,
+        routers,
+        has_sessions,
+        has_firewalls: dice.chance(500) && can_have_firewalls,
+        return_routes: Arc::new(return_routes.collect()),
+    })
+}
+
+/// Nobody sets a limit for the round trip that the line never keeps.
+fn draw_line(has_limit: bool, dice: &mut Dice) -> Option<Line> {
+    let capacity_kbit = dice.pick(&[2_000, 5_000, 5_000, 50_000, 500_000])?;
+    let round_trips_ms: &[u64] = if has_limit { &[20] } else { &[5, 30, 30, 90, 280] };
+
+    Some(Line {
+        capacity_kbit,
+        queue_ms: dice.pick(&[0, 30, 150, 400, 1_000, 2_000])?,
+        round_trip_ms: dice.pick(round_trips_ms)?,
+        steady_kbit: capacity_kbit * dice.pick(&[0, 2, 10, 40])? / 100,
+    })
+}
