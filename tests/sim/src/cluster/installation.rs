@@ -240,7 +240,8 @@ fn add_routes(policy: &mut Policy, sites: usize, count: u64, dice: &mut Dice) {
 pub fn describe(policy: &Policy) -> String {
     let count = |test: fn(&Route) -> bool| policy.routes.iter().filter(|route| test(route)).count();
     let of_paths = policy.probes.iter().filter(|probe| !matches!(probe.subject, Subject::Gateway(_)));
-    let probes: Vec<_> = of_paths.map(|it| format!("{} {:?} {:?}", it.id, it.kind, it.role)).collect();
+    let probes: Vec<_> =
+        of_paths.map(|it| format!("{} {:?} {:?} {}", it.id, it.kind, it.role, it.target)).collect();
     format!(
         "{} sites, {} addresses, {} routes ({} found by tags, {} in another account, {} whose drift is only reported); {}",
         policy.paths.len() / policy.gateways.len(),

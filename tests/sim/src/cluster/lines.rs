@@ -110,9 +110,9 @@ impl State {
 
     fn speak_bfd(&mut self, condition: Condition, dice: &mut Dice) {
         if condition.is_held_down {
-            // The end that lets it come up again says so at once.
+            // The other end waits all the time, so one packet brings it up again.
             self.has_session = false;
-            self.next_handshake_ms = STEP_MS + 2 * self.line.round_trip_ms;
+            self.next_handshake_ms = self.line.round_trip_ms / 2;
             return;
         }
 
@@ -292,6 +292,18 @@ impl End {
 
     pub fn has_session(&self) -> bool {
         self.with(|state| state.has_session)
+    }
+
+    /// The gateway asks its router at once, because a ping shows that the line is back.
+    pub fn hurry_session(&self) {
+        self.with(|state| {
+            state.next_handshake_ms = state.next_handshake_ms.min(2 * state.line.round_trip_ms)
+        });
+    }
+
+    /// What the gateway has sent into the tunnel, and received from it.
+    pub fn bytes(&self) -> [u64; 2] {
+        self.with(|state| state.bytes)
     }
 
     /// Sends a ping that only the load and the router's limit can still keep from being answered. Returns its round trip.

@@ -1,12 +1,12 @@
 //! Counts the lost traffic of a run three times: with the cluster, with static routes, and with the best choice at each moment.
 //!
 //! This count has no exemptions: a paused cluster, a lost majority and a route that somebody has moved count like everything else. Where
-//! there is a doubt, static routes get its benefit. Their routers leave a dead tunnel at once, nobody edits them, they follow a replaced
-//! interface, and a gateway that the cluster restarts comes back for them too.
+//! there is a doubt, static routes get its benefit. Nobody edits them, they follow a replaced interface, and a gateway that the cluster
+//! restarts comes back for them too. Routers that speak BFD with the cluster leave a dead tunnel at once for static routes.
 
 use super::packets::{SITES, SharedAddress, World};
 use super::sim::Sim;
-use super::sites::{gateways_in_order, subnets};
+use super::sites::{Routers, gateways_in_order, subnets};
 use super::traffic::{Traffic, Way};
 use super::truth::number_of;
 use arbiter_core::policy::Policy;
@@ -87,6 +87,8 @@ struct Subnet {
 struct Moment {
     world: World,
     traffic: [Traffic; SITES],
+    /// For each site, whether its routers check the tunnels by their own pings. They do that with static routes, too.
+    pings_by_itself: [bool; SITES],
     /// The gateways that would run if the cluster had not stopped them.
     stopped_alive: Vec<usize>,
     /// The gateway that can't open the tunnel of the shared address.
@@ -108,8 +110,17 @@ impl Moment {
             loads: sim.lines.as_ref().map(|lines| lines.loads(site)).unwrap_or_default(),
             flaws: sim.gateways().iter().map(|node| sim.truth.flaw(*node, site).loses_permille).collect(),
         });
+        let pings_by_itself = std::array::from_fn(|site| {
+            sim.lines.as_ref().is_some_and(|lines| lines.site(site).routers == Routers::Ping)
+        });
         let wrong_key = sim.truth.shared(|shared| shared.wrong_key).flatten().and_then(number_of);
-        Self { world: world.clone(), traffic, stopped_alive: sim.truth.stopped_alive(), wrong_key }
+        Self {
+            world: world.clone(),
+            traffic,
+            pings_by_itself,
+            stopped_alive: sim.truth.stopped_alive(),
+            wrong_key,
+        }
     }
 
     fn shares(&self, subnets: &[Vec<Subnet>; SITES]) -> Shares {
@@ -142,7 +153,11 @@ impl Moment {
         let mut world = self.world.clone();
         world.detours = Default::default();
         world.shared = world.shared.and(Some(SharedAddress { holder: Some(0), keys: Some(0) }));
-        world.sites.iter_mut().for_each(|site| site.trusts = None);
+        for (site, pings) in world.sites.iter_mut().zip(self.pings_by_itself) {
+            if !pings || !self.stopped_alive.is_empty() {
+                site.trusts = None;
+            }
+        }
 
         for (number, gateway) in world.gateways.iter_mut().enumerate() {
             gateway.withdrawn = [false; SITES];

@@ -7,6 +7,7 @@ use super::packets;
 use super::truth::Truth;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::PathId;
+use arbiter_core::line::Counters;
 use arbiter_core::policy::{LineLimits, Probe, ProbeKind, Subject};
 use arbiter_core::probe::{Event, ProbeMachine, ProbeStatus, ProbeTiming, Transmission};
 use arbiter_core::time::MonoMs;
@@ -15,6 +16,9 @@ use std::net::IpAddr;
 
 /// The prober looks more often than this, unless its process stands still.
 const STALL_MS: u64 = 60;
+
+/// How often a node reads the counters of an idle tunnel.
+const IDLE_COUNTED_EVERY_MS: u64 = 500;
 
 struct Answer {
     arrives: MonoMs,
@@ -30,6 +34,7 @@ pub struct Pings {
     /// In the order of their arrival. The machine bounds how many it waits for.
     under_way: VecDeque<Answer>,
     looked: MonoMs,
+    counted: MonoMs,
 }
 
 impl Pings {
@@ -45,7 +50,7 @@ impl Pings {
 
     pub fn new(probe: Probe, line: End, truth: Truth, now: MonoMs) -> Self {
         let machine = ProbeMachine::new(ProbeTiming::from(&probe), now, now);
-        Self { probe, line, truth, machine, under_way: VecDeque::new(), looked: now }
+        Self { probe, line, truth, machine, under_way: VecDeque::new(), looked: now, counted: now }
     }
 
     pub fn sends_the_same(&self, probe: &Probe) -> bool {
@@ -71,7 +76,7 @@ impl Pings {
     /// Gives the machine what has happened since the last look, each event at its own time. So a probe needs no timers, which would slow
     /// the run down. After a stall, the machine gets all of it late. Returns whether the control loop must be woken.
     pub fn run_until(&mut self, now: MonoMs, dice: &mut Dice) -> bool {
-        let before = self.news();
+        let before = self.machine.news();
         let looked = std::mem::replace(&mut self.looked, now);
         let earliest = if now.since_ms(looked) > STALL_MS { now } else { looked };
 
@@ -79,16 +84,25 @@ impl Pings {
             let at = due.max(earliest);
             if matches!(event, Event::Answered { .. }) {
                 self.truth.note_answer(self.line.node, self.probe.target);
+                if self.machine.state() == Verdict::Down {
+                    self.line.hurry_session();
+                }
             }
             if let Some(transmission) = self.machine.handle(at, event).send {
                 self.send(at, transmission, dice);
             }
         }
-        self.news() != before
+
+        self.read_counters(now);
+        self.machine.news() != before
     }
 
-    fn news(&self) -> (Verdict, bool, bool) {
-        (self.machine.state(), self.machine.is_doubtful(), self.machine.finds_line_bad())
+    fn read_counters(&mut self, now: MonoMs) {
+        if self.machine.watches_counters() || now.since_ms(self.counted) >= IDLE_COUNTED_EVERY_MS {
+            self.counted = now;
+            let [sent, received] = self.line.bytes();
+            self.machine.counted(now, Counters { sent, received });
+        }
     }
 
     fn next_event(&mut self, now: MonoMs) -> Option<(MonoMs, Event)> {

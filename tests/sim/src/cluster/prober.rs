@@ -45,6 +45,8 @@ struct State {
     answered: u32,
     sent: u64,
     meter: Option<Meter>,
+    /// Since when the router of a withdrawn session has been heard. The session counts as `Up` from then on when it returns.
+    heard_since: Option<MonoMs>,
 }
 
 impl State {
@@ -73,7 +75,7 @@ impl State {
 
         let has_changed = std::mem::replace(&mut self.status.state, verdict) != verdict;
         if has_changed {
-            self.status.since = now;
+            self.status.since = self.heard_since.take().unwrap_or(now);
         }
         has_changed
     }
@@ -178,6 +180,9 @@ impl SimProber {
             let is_withdrawn =
                 session_to(&state.probe).is_some_and(|site| self.truth.withdrawn(self.me)[site]);
             state.status.withdrawn = is_withdrawn && state.status.last_answer.is_some();
+            if is_withdrawn || state.heard_since.is_some() {
+                state.heard_since = self.answers(&state.probe).then(|| state.heard_since.unwrap_or(now));
+            }
             if is_withdrawn || session_to(&state.probe).is_some_and(|site| !self.truth.speaks_bfd(site)) {
                 changed |= state.status.state != Verdict::Unknown;
                 (state.status.state, state.lost, state.answered) = (Verdict::Unknown, 0, 0);
@@ -214,7 +219,8 @@ impl SimProber {
                 same => same,
             };
             if verdict != state.status.state {
-                (state.status.state, state.status.since, changed) = (verdict, now, true);
+                (state.status.state, state.status.since, changed) =
+                    (verdict, state.heard_since.take().unwrap_or(now), true);
             }
         }
         if changed {
@@ -257,7 +263,7 @@ impl Prober for SimProber {
             let status = ProbeStatus { since, last_answer, window_ms, ..ProbeStatus::default() };
             states.insert(
                 probe.id.clone(),
-                State { probe, status, lost: 0, answered: 0, sent: 0, meter: None },
+                State { probe, status, lost: 0, answered: 0, sent: 0, meter: None, heard_since: None },
             );
         }
         drop(states);

@@ -1,9 +1,11 @@
 //! T2 for what a gateway does without a vote: a detour, and the withdrawal of a path. Each must end with its reason.
 
+use super::shown::READ_WITHIN_MS;
 use super::sight::{Sight, Signs};
 use crate::cluster::packets::{LinkSetup, MOST_GATEWAYS, SITES};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
+use crate::cluster::sites::{gateways_in_order, subnets};
 use crate::cluster::truth::Flaw;
 use std::collections::BTreeMap;
 
@@ -19,6 +21,8 @@ pub(super) struct OwnRepairs {
     wrong: BTreeMap<String, (u64, bool)>,
     /// For how much longer each line must work until its last flaw is no reason to withdraw it. By gateway and site.
     distrusted_ms: [[u64; SITES]; MOST_GATEWAYS],
+    /// For how much longer a gateway may not have read that a route is back on its path.
+    vacated_ms: [[u64; SITES]; MOST_GATEWAYS],
     looked_ms: u64,
 }
 
@@ -26,9 +30,10 @@ impl OwnRepairs {
     /// Returns a violation, if one is new.
     pub fn look(&mut self, sim: &Sim, sight: &Sight) -> Option<String> {
         let (mut before, mut violation) = (std::mem::take(&mut self.wrong), None);
-        self.follow_flaws(sim, sight);
+        self.follow_reasons(sim, sight);
         let wrong = |gateway: usize, site: usize| {
-            wrong(sim, sight, gateway, site, self.distrusted_ms[gateway][site] > 0)
+            let may_withdraw = self.distrusted_ms[gateway][site] > 0 || self.vacated_ms[gateway][site] > 0;
+            wrong(sim, sight, gateway, site, may_withdraw)
         };
         for wrong in
             (0..SITES).flat_map(|site| sight.gateways().filter_map(move |gateway| wrong(gateway, site)))
@@ -42,7 +47,7 @@ impl OwnRepairs {
         violation
     }
 
-    fn follow_flaws(&mut self, sim: &Sim, sight: &Sight) {
+    fn follow_reasons(&mut self, sim: &Sim, sight: &Sight) {
         let passed_ms = sight.now_ms - std::mem::replace(&mut self.looked_ms, sight.now_ms);
         for (gateway, site) in
             (0..SITES).flat_map(|site| sight.gateways().map(move |gateway| (gateway, site)))
@@ -53,11 +58,33 @@ impl OwnRepairs {
             } else if sight.signs[gateway][site] == Signs::Works {
                 *left_ms = left_ms.saturating_sub(passed_ms);
             }
+
+            let left_ms = &mut self.vacated_ms[gateway][site];
+            if sight.world.gateways[gateway].withdrawn[site] && is_vacated(sim, sight, gateway, site) {
+                *left_ms = sim.policy.timing.reconcile_interval_ms + READ_WITHIN_MS;
+            } else if *left_ms > 0 && sim.cloud.shows_routes() && sim.cloud.reads_are_new() {
+                *left_ms = left_ms.saturating_sub(passed_ms);
+            }
         }
     }
 }
 
-fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, had_flaw: bool) -> Option<String> {
+/// Whether no route to the site points at this gateway, and one of them prefers it to its present place.
+fn is_vacated(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> bool {
+    let mut is_passed_over = false;
+    for route in subnets(&sim.policy, site) {
+        let place = sight.world.gateway(route.table(), site);
+        if place == Some(gateway) {
+            return false;
+        }
+        let mut preferred =
+            gateways_in_order(&sim.policy, route).into_iter().take_while(|other| Some(*other) != place);
+        is_passed_over |= preferred.any(|other| other == gateway);
+    }
+    is_passed_over
+}
+
+fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, may_withdraw: bool) -> Option<String> {
     let world = &sight.world;
     let node = GATEWAYS[gateway];
     let (has_detour, is_withdrawn) =
@@ -84,7 +111,7 @@ fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, had_flaw: bool) 
         (true, _) if world.link == LinkSetup::Masquerading => {
             "has sent them on a detour that resets their connections"
         }
-        (_, true) if has_no_reason && !(runs && had_flaw) && !is_unknown => {
+        (_, true) if has_no_reason && !(runs && may_withdraw) && !is_unknown => {
             "has withdrawn its path without a reason"
         }
         (_, true) if takes_no_answers => "has withdrawn its path, and the router has no other",

@@ -113,6 +113,18 @@ fn a_policer_drops_what_does_not_fit_and_the_best_choice_spreads_the_load() {
 }
 
 #[test]
+fn a_router_that_pings_needs_its_time_with_static_routes_too() {
+    let mut moment = healthy();
+    moment.world.sites[0].return_routes = Arc::default();
+    moment.world.sites[0].trusts = Some(vec![true, true]);
+    moment.world.gateways[0].lines[0] = false;
+    assert_eq!(lost(&moment), [2_000, 1_000, 0]);
+
+    moment.pings_by_itself[0] = true;
+    assert_eq!(lost(&moment), [2_000, 2_000, 0]);
+}
+
+#[test]
 fn the_best_choice_takes_a_third_gateway() {
     let mut moment = healthy();
     moment.world.gateways = vec![Gateway::default(), Gateway::default(), Gateway::SOUND];

@@ -511,4 +511,31 @@ pub const PLANTED: &[Planted] = &[
             40,
         ),
     ),
+    with_second_event(
+        "backup",
+        bug(
+            "load-ignored",
+            "the counters of a tunnel are not read, so a full line looks bad or dead",
+            &[Guard(Bug::LoadIgnored)],
+            20,
+        ),
+    ),
+    with_second_event(
+        "uplink-blips",
+        bug(
+            "shared-fault-ignored",
+            "a route leaves a failing path for one that has the same fault",
+            &[Guard(Bug::SharedFaultIgnored)],
+            20,
+        ),
+    ),
+    with_second_event(
+        "line-flaps",
+        bug(
+            "answers-stay-behind",
+            "a gateway does not tell its router that the routes have left its path",
+            &[Guard(Bug::AnswersStayBehind)],
+            20,
+        ),
+    ),
 ];

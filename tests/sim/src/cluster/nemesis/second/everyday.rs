@@ -6,6 +6,7 @@ use crate::cluster::lines::Lines;
 use crate::cluster::lost::LostTraffic;
 use crate::cluster::sites::{Routers, subnets};
 use crate::cluster::traffic::{BACK, Load, Rate, THERE};
+use arbiter_core::command::Cause;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Route;
 use arbiter_notify::State;
@@ -34,12 +35,12 @@ impl Scene {
         Beginning { at_ms: self.sim.tape.now_ms(), lost: self.sim.tape.with(|record| record.lost) }
     }
 
-    /// Whether the site can be made to answer through the gateway that has this route, or need not.
+    /// Whether a move of this route costs only a moment: its answers follow it, or need not.
     fn can_move_freely(&self, route: &Route) -> bool {
         let Some(lines) = self.lines() else { return true };
         let site = lines.site(site_of(route));
         match site.routers {
-            // Each move of an address interrupts, and nothing tells a blip from a failure.
+            // Each move of an address interrupts, and nothing can test the standby.
             Routers::HaveOneTunnel => false,
             Routers::Ping => !site.has_firewalls,
             Routers::SpeakBfd => {
@@ -59,6 +60,17 @@ impl Scene {
         let lost = self.sim.tape.with(|record| record.lost) - beginning.lost;
         if lost.cluster_us > lost.static_us * ALLOWED_PERCENT / 100 + ALLOWED_US {
             self.violates("T2", format!("lost: {lost}")).await;
+        }
+    }
+
+    /// Without other faults, no route may have failed over.
+    async fn has_moved_nothing(&self, beginning: &Beginning) {
+        let failover = self.sim.tape.with(|record| {
+            let mut intents = record.accepted.iter().filter(|(_, intent)| intent.at_ms > beginning.at_ms);
+            intents.find(|(_, intent)| intent.cause == Cause::Failover).map(|(id, _)| *id)
+        });
+        if let Some(id) = failover.filter(|_| self.is_alone()) {
+            self.violates("T2", format!("{id} moves a route, although all paths have failed together")).await;
         }
     }
 
@@ -90,8 +102,11 @@ impl Scene {
         lines.end_load(site, load);
         self.say("the load ends");
 
-        self.is_no_worse(&beginning).await;
-        self.has_paged_nobody(&beginning).await;
+        // A line that drops packets without a queue is left for one try.
+        if self.can_move_freely(route) {
+            self.is_no_worse(&beginning).await;
+            self.has_paged_nobody(&beginning).await;
+        }
         Some(())
     }
 
@@ -153,6 +168,7 @@ pub async fn uplink_blips(mut scene: Scene) -> Option<()> {
         wait(scene.dice.between(2_000, 7_000)).await;
     }
     if scene.lines()?.site(site_of(&route)).routers != Routers::HaveOneTunnel {
+        scene.has_moved_nothing(&beginning).await;
         scene.is_no_worse(&beginning).await;
     }
     Some(())
