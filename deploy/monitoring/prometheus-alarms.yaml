@@ -36,14 +36,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}packets are sent through a tunnel, and nothing comes back"
-          description: "on the far router, check the route back to the VPC, the firewall, and the traffic selectors of the tunnel"
+          description: "on the far router, check the route back to each subnet, the firewall, and the traffic selectors of the tunnel"
       - alert: RouteArbiterBadLine
         expr: max by (job, subject) (arbiter_alarm_active{code="bad-line"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a line loses packets, or is slow"
-          description: "ask the line's provider, and check whether the line is full. If only pings are lost, let the router answer 50 a second"
+          description: "ask the line's provider. If only pings are lost, let the router answer 50 a second"
+      - alert: RouteArbiterPingsLimited
+        expr: max by (job, subject) (arbiter_alarm_active{code="pings-limited"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a router answers few pings, but its BFD session lives"
+          description: "let the router answer 50 pings a second. If it does, the line loses large packets: ask its provider"
+      - alert: RouteArbiterAsymmetricRouting
+        expr: max by (job, subject) (arbiter_alarm_active{code="asymmetric-routing"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the site's answers seem to return through another tunnel"
+          description: "give the site a return route for each subnet: add `subnets` to the routes, and install the files of `arbiterctl tunnels render`"
       - alert: RouteArbiterWayBackBroken
         expr: max by (job, subject) (arbiter_alarm_active{code="way-back-broken"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
@@ -546,7 +560,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a probe's round trip takes more than half of timeout_max"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a probe's round trip takes longer than timeout_max"
           description: "find the cause on the network path. If the time is normal there, raise `timeout_max` in the policy"
       - alert: RouteArbiterReauthentication
         expr: max by (job, subject) (arbiter_alarm_active{code="reauthentication"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))

@@ -268,9 +268,10 @@ fn answers_that_arrive_through_another_tunnel_are_named() {
         node.reports = reports.into();
 
         assert_eq!(node.sees(&healthy), [Passes, Impaired]);
-        let named: Vec<_> =
-            super::asymmetric_routing(&node.looks(&healthy)).map(|alarm| alarm.subject).collect();
-        assert_eq!(named, Vec::from_iter(receives.then_some("tunnel-2")));
+        let named: Vec<_> = super::asymmetric_routing(&node.looks(&healthy))
+            .map(|alarm| (alarm.code, alarm.subject))
+            .collect();
+        assert_eq!(named, Vec::from_iter(receives.then(|| (Code::AsymmetricRouting, "tunnel-2".to_owned()))));
     }
 }
 

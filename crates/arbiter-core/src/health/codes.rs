@@ -297,7 +297,8 @@ codes! {
         "repair the name server that the alarm names, or remove it from /etc/resolv.conf";
     /// For ICMP, the setting `net.ipv4.ping_group_range` is enough, too. For `ipsec`, see [strongSwan's
     /// socket](tunnels.md#the-socket-for-probes-of-kind-ipsec). If strongSwan has no child SA, its log says why. If the host does not have the address or
-    /// interface of the probe, correct the policy. [BFD](bfd.md) needs a service of its own.
+    /// interface of the probe, correct the policy. [BFD](bfd.md) needs a service of its own. If the gateway has lost its route into the
+    /// tunnel, the alarm says so: restore it.
     ProbeBroken = "probe-broken", Warning, "a probe can't be sent or received",
         "read the error in the alarm. ICMP probes need `CAP_NET_RAW`, `ipsec` probes need access to strongSwan's \
          socket, and `bfd` probes need the service `arbiterd-bfd`";

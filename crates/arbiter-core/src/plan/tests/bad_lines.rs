@@ -149,6 +149,7 @@ fn no_healthy_route_is_piled_onto_a_full_line() {
         cluster.plan(&evidence).routes[&routes[0].id].desired == Some(tunnel(1))
     };
     let few_answers = || Line { few_answers: true, ..good() };
+    assert!(cluster.plan(&with(&cluster, few_answers(), good())).alarms(Code::PingsLimited));
     assert!(returns(good(), good()));
     assert!(!returns(full(), good()));
     assert!(!returns(few_answers(), good()));
