@@ -6,9 +6,11 @@ use crate::cluster::lines::Lines;
 use crate::cluster::lost::LostTraffic;
 use crate::cluster::sites::{Routers, subnets};
 use crate::cluster::traffic::{BACK, Load, Rate, THERE};
+use arbiter_control::clock::Clock as _;
 use arbiter_core::command::Cause;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Route;
+use arbiter_core::time::UnixMs;
 use arbiter_notify::State;
 
 /// What the cluster may lose, in percent of what static routes lose.
@@ -23,6 +25,8 @@ const AFTERMATH_MS: u64 = 20_000;
 /// The beginning of an event.
 struct Beginning {
     at_ms: u64,
+    /// By the leader's clock, which dates the problems.
+    wall: Option<UnixMs>,
     lost: LostTraffic,
 }
 
@@ -32,7 +36,12 @@ impl Scene {
     }
 
     fn beginning(&self) -> Beginning {
-        Beginning { at_ms: self.sim.tape.now_ms(), lost: self.sim.tape.with(|record| record.lost) }
+        let clock = self.sim.leader().and_then(|leader| self.sim.clock(leader));
+        Beginning {
+            at_ms: self.sim.tape.now_ms(),
+            wall: clock.map(|clock| clock.wall_ms()),
+            lost: self.sim.tape.with(|record| record.lost),
+        }
     }
 
     /// Whether a move of this route costs only a moment: its answers follow it, or need not.
@@ -74,12 +83,13 @@ impl Scene {
         }
     }
 
-    /// Without other faults, no critical problem may have begun.
+    /// Without other faults, no critical problem may have begun. The message about an earlier one can come later.
     async fn has_paged_nobody(&self, beginning: &Beginning) {
         let page = self.sim.receivers.with(|inboxes| {
             let heard = inboxes.heard.values().flatten().filter(|heard| heard.at_ms > beginning.at_ms);
-            let mut messages = heard.map(|heard| &heard.message);
+            let messages = heard.map(|heard| &heard.message);
             messages
+                .filter(|message| Some(message.since) >= beginning.wall)
                 .find(|message| message.is_critical && message.state == State::Problem)
                 .map(|message| message.title.clone())
         });
