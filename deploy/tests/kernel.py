@@ -31,6 +31,12 @@ PING_EVERY_MS = 10
 # The most that a cut tunnel may cost, if the way back is ready.
 CUT_COSTS_MS = 300
 
+# The same if the way back needs BFD, and then OSPF. The site's core router is BIRD here, which computes its routes once a second.
+CUT_WITH_OSPF_MS = 2 * CUT_COSTS_MS + 1_000
+
+# OSPF holds back the next update of a route for so long (MinLSInterval, RFC 2328). An earlier cut loses the answers for some seconds.
+OSPF_HOLDS_S = 5
+
 
 class Installation:
     def __init__(self, name: str, form: kernel_forms.Rendered | kernel_forms.Vti) -> None:
@@ -160,8 +166,7 @@ def gateways_and_the_site_reach_each_other(site: Installation) -> None:
 
 
 def route_leaves_a_cut_tunnel_and_returns(site: Installation) -> None:
-    # Behind BFD, the way back needs the router's 300 ms, and then OSPF.
-    with site.pings(2 * CUT_COSTS_MS if site.form.bfd else CUT_COSTS_MS):
+    with site.pings(CUT_WITH_OSPF_MS if site.form.bfd else CUT_COSTS_MS):
         cut_first_line()
     expect(site.vpc.targets[1] == 2, "the route has moved")
 
@@ -170,8 +175,10 @@ def route_leaves_a_cut_tunnel_and_returns(site: Installation) -> None:
 
 
 def detour_carries_the_traffic_while_ec2_refuses(site: Installation) -> None:
+    # The last step has ended with a failback, which the router has announced.
+    time.sleep(OSPF_HOLDS_S)
     ask_ec2("faults", "POST", {"scope": {"action": "ReplaceRoute"}, "effect": {"kind": "refuse", "code": "InternalError"}})
-    with site.pings(2 * CUT_COSTS_MS if site.form.bfd else CUT_COSTS_MS):
+    with site.pings(CUT_WITH_OSPF_MS if site.form.bfd else CUT_COSTS_MS):
         cut_first_line()
     expect(site.vpc.targets[1] == 1 and "detour" in site.alarms(), "a detour is in use")
 
