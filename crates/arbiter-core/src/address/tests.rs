@@ -193,6 +193,18 @@ fn an_address_that_no_gateway_has_goes_to_the_first_one() {
     assert_eq!(cluster.path_of(ADDRESS), tunnel(1));
 }
 
+#[test]
+fn a_dead_gateway_is_stopped_while_its_routes_wait_for_an_address_that_only_a_read_has_confirmed() {
+    let mut cluster = cluster();
+    let id = begins_move(&mut cluster, Cause::Failover);
+    cluster.ended(id, no_answer());
+    let evidence = seen(cluster.after(100), 2, &[1, 2]).dead(1, LONG_MS);
+
+    let actions = cluster.plan(&evidence).actions;
+    let stop = actions.iter().find(|planned| planned.cause == Cause::Remediate).expect("a stop");
+    assert_eq!(cluster.grants(stop, &evidence).err(), None);
+}
+
 proptest::proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 

@@ -97,8 +97,6 @@ pub fn evidence_for<'a>(
         match action {
             Action::SetRoute { route, .. } => {
                 routes.insert(route.clone());
-                let address = state.policy.route(route).and_then(|route| state.policy.moves_with(route));
-                routes.extend(address.map(|address| address.id.clone()));
             }
             Action::Start { gateway, .. } => {
                 gateways.insert(gateway.clone());
@@ -116,5 +114,11 @@ pub fn evidence_for<'a>(
             }
         }
     }
-    evidence.restricted_to(&state.policy, &routes, &gateways)
+
+    // The verdicts on the paths of an address depend on where it was read.
+    let policy = &state.policy;
+    let addresses = routes.iter().filter_map(|id| policy.moves_with(policy.route(id)?));
+    let mut addresses: BTreeSet<_> = addresses.map(|address| address.id.clone()).collect();
+    routes.append(&mut addresses);
+    evidence.restricted_to(policy, &routes, &gateways)
 }
