@@ -55,4 +55,4 @@ pub use prober::{Counters, SocketProber};
 pub use reauthentication::vici_preflight;
 pub use strongswan::StrongswanError;
 pub use table::MAX_PROBES;
-pub use traffic::{Carried, Count, TrafficMeter, TrafficSource};
+pub use traffic::{TrafficMeter, TrafficSource};

@@ -1,10 +1,9 @@
 //! Reads the counters of the tunnels for the probes that measure them.
 
 use crate::table::Table;
-use crate::traffic::interface_counts;
 use arbiter_control::prober::Counted;
 use arbiter_core::ids::PathId;
-use arbiter_core::line::Counters;
+use arbiter_core::line::{Carried, Counters};
 use arbiter_core::time::MonoMs;
 use std::collections::BTreeMap;
 
@@ -49,7 +48,7 @@ impl Loads {
         let totals = self
             .interfaces
             .iter()
-            .filter_map(|(path, name)| Some((path.clone(), interface_counts(&all, name)?.bytes())));
+            .filter_map(|(path, name)| Some((path.clone(), Carried::by_interface(&all, name)?.bytes())));
         let totals: BTreeMap<PathId, Counters> = totals.collect();
         table.counted(&totals, now);
     }

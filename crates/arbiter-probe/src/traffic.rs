@@ -3,7 +3,7 @@
 use crate::interfaces::Interfaces;
 use crate::strongswan::{Charon, StrongswanError, within};
 use crate::vici::{Element, ViciError, elements, value};
-use arbiter_core::line::Counters;
+use arbiter_core::line::Carried;
 use arbiter_core::policy::{Probe, ProbeKind};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,41 +15,6 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 /// The most SAs of one tunnel that are remembered. charon has two while it rekeys, and leaves out a busy one.
 const SAS_MAX: usize = 64;
-
-/// Bytes and packets in one direction.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Count {
-    pub bytes: u64,
-    pub packets: u64,
-}
-
-impl Count {
-    /// What was added since `before`. A smaller count has begun anew.
-    fn since(self, before: Self) -> Self {
-        if self.bytes < before.bytes || self.packets < before.packets {
-            return self;
-        }
-        Self { bytes: self.bytes - before.bytes, packets: self.packets - before.packets }
-    }
-
-    fn add(&mut self, more: Self) {
-        self.bytes = self.bytes.saturating_add(more.bytes);
-        self.packets = self.packets.saturating_add(more.packets);
-    }
-}
-
-/// What came from the far end of a tunnel, and what was sent there.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Carried {
-    pub received: Count,
-    pub sent: Count,
-}
-
-impl Carried {
-    pub(crate) const fn bytes(self) -> Counters {
-        Counters { sent: self.sent.bytes, received: self.received.bytes }
-    }
-}
 
 /// What counts the packets of a tunnel. Several paths can have the same.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -177,24 +142,14 @@ fn counts(message: &[u8], child: &str, target: IpAddr) -> Result<BTreeMap<Counte
 }
 
 fn of_interface(name: &str) -> Option<BTreeMap<Counter, Carried>> {
-    let carried = interface_counts(&std::fs::read_to_string("/proc/net/dev").ok()?, name)?;
+    let carried = Carried::by_interface(&std::fs::read_to_string("/proc/net/dev").ok()?, name)?;
     Some(BTreeMap::from([(Counter::Interface(name.to_owned()), carried)]))
-}
-
-/// After the name and a colon come eight numbers of what was received, and eight of what was sent: first the bytes, then the packets.
-pub(crate) fn interface_counts(table: &str, name: &str) -> Option<Carried> {
-    let of_name = |line: &str| {
-        let (found, numbers) = line.split_once(':')?;
-        (found.trim() == name).then(|| numbers.split_whitespace().map(|number| number.parse().ok()).collect())
-    };
-    let numbers: Vec<Option<u64>> = table.lines().find_map(of_name)?;
-    let count = |at: usize| Some(Count { bytes: (*numbers.get(at)?)?, packets: (*numbers.get(at + 1)?)? });
-    Some(Carried { received: count(0)?, sent: count(8)? })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use arbiter_core::line::Count;
 
     const fn both(bytes: u64) -> Carried {
         let (received, sent) =
@@ -231,9 +186,9 @@ mod tests {
     #[test]
     fn the_counters_of_an_interface_are_read() {
         let counts = "Inter-| Receive\n    lo: 1 2 0 0 0 0 0 0 1 2 0 0 0 0 0 0\nipsec1:100 1 0 0 0 0 0 0 200 2 0 0 0 0 0 0\n";
-        assert_eq!(interface_counts(counts, "ipsec1"), Some(both(100)));
+        assert_eq!(Carried::by_interface(counts, "ipsec1"), Some(both(100)));
         assert_eq!(
-            [interface_counts(counts, "ipsec"), interface_counts("ipsec1: 1", "ipsec1")],
+            [Carried::by_interface(counts, "ipsec"), Carried::by_interface("ipsec1: 1", "ipsec1")],
             [None, None]
         );
     }

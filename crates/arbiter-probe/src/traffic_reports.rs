@@ -1,10 +1,11 @@
 //! Counts what the tunnels of this node's gateway carry, for its reports.
 
-use crate::{Carried, Interfaces, TrafficMeter, TrafficSource};
+use crate::{Interfaces, TrafficMeter, TrafficSource};
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::{Counted, Prober};
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
+use arbiter_core::line::Carried;
 use arbiter_core::policy::{Policy, Probe, ProbeKind, Subject};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::report::Carries;
@@ -214,7 +215,7 @@ impl Answers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Count;
+    use arbiter_core::line::Count;
 
     /// The counters after these packets of 100 bytes.
     fn after(received: u64, sent: u64) -> Carried {

@@ -5,6 +5,7 @@
 //!
 //! The meter also gets the [`Counters`] of the tunnel. Loss and delay that the line's own load explains make it full, and not bad.
 
+mod carried;
 mod facts;
 mod load;
 mod meter;
@@ -14,8 +15,11 @@ mod strain;
 #[cfg(test)]
 mod load_tests;
 #[cfg(test)]
+mod pace_tests;
+#[cfg(test)]
 mod tests;
 
+pub use carried::{Carried, Count};
 pub use facts::{LOSSES_KEPT, Line, Losses, Spell};
 pub use load::Counters;
 pub use meter::Meter;

@@ -4,10 +4,9 @@ use crate::charon::{Behaviour, Charon, sa};
 use crate::support::{PATIENCE, ipsec, prober, status, until, until_state};
 use arbiter_control::prober::Prober;
 use arbiter_core::evidence::Verdict;
+use arbiter_core::line::{Carried, Count};
 use arbiter_core::policy::Probe;
-use arbiter_probe::{
-    Carried, Count, Interfaces, SocketProber, StrongswanError, TrafficMeter, TrafficSource, vici_preflight,
-};
+use arbiter_probe::{Interfaces, SocketProber, StrongswanError, TrafficMeter, TrafficSource, vici_preflight};
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
