@@ -49,6 +49,8 @@ rules! {
         "A BFD session that ends under the load of its line says nothing while packets arrive."
     "line.full-is-not-bad":
         "Loss and delay that a line's own load explains make it full, and not bad."
+    "line.limit-is-no-loss":
+        "Losses between answers that come at an even pace are a limit of the router, and don't count against the line."
     "line.one-try":
         "A bad line whose trouble ends with its load is good at once, and is only full under that load from then on."
     "probe.timeout-adapts":

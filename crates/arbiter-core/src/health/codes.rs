@@ -72,8 +72,8 @@ codes! {
     /// [bad-lines.md](bad-lines.md#full-lines) has the rules.
     LineFull = "line-full", Info, "the line is full",
         "nothing, if a transfer runs. Otherwise limit the senders, or get a faster line";
-    /// The path stays `Up`, because its BFD session lives. But nothing measures its loss, so its routes would not leave a bad line.
-    PingsLimited = "pings-limited", Warning, "a router answers few pings, but its BFD session lives",
+    /// The answers come at an even pace, or the BFD session lives. So the path stays `Up`. But nothing measures its loss, so its routes would not leave a bad line.
+    PingsLimited = "pings-limited", Warning, "a router answers only some of the pings",
         "let the router answer 50 pings a second. If it does, the line loses large packets: ask its provider";
     /// Packets leave through one tunnel, and nothing but answers to probes returns through it. Another tunnel to the same site receives
     /// packets. A stateful firewall drops such answers. If the hosts only send, for example logs over UDP, all is well.

@@ -29,7 +29,7 @@ pub struct Line {
     /// Its own load delays packets, or drops them. No rule of `apply` reads this, so the log does not have it.
     #[serde(skip)]
     pub full: bool,
-    /// Few pings are answered, but the BFD session lives. The log does not have this either.
+    /// Its router limits its answers to pings. The log does not have this either.
     #[serde(skip)]
     pub few_answers: bool,
 }

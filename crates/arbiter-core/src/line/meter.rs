@@ -2,6 +2,7 @@
 
 use super::facts::{LOSSES_KEPT, Line, Losses, Spell};
 use super::load::Counters;
+use super::pace::{Blame, Pace};
 use super::sequential::SequentialTest;
 use super::strain::Strain;
 use crate::planted::{Bug, planted};
@@ -64,6 +65,7 @@ pub struct Meter {
     /// The end of the bad spell before the present one.
     bad_before: MonoMs,
     strain: Strain,
+    pace: Pace,
     /// The count at which the line was last seen not to be full.
     filled_from: u64,
 }
@@ -87,6 +89,7 @@ impl Meter {
             last_bad: MonoMs(0),
             bad_before: MonoMs(0),
             strain: Strain::default(),
+            pace: Pace::default(),
             filled_from: 0,
         }
     }
@@ -161,16 +164,27 @@ impl Meter {
 
         // A line that is bad already does not get better by its load.
         let is_tested = !explained.loss || self.is_lossy();
+        let sent = MonoMs(now.0.saturating_sub(round_trip_us / 1_000));
+        let blame = self.pace.answered(sent, if is_tested { lost.end - lost.start } else { 0 });
+        self.test_loss(blame);
+
         let mut was_only_full = false;
         for seq in lost.start..=lost.end {
             let is_lost = lost.contains(&seq);
             self.count(seq, is_lost);
-            if let Some(test) = self.loss.as_mut().filter(|_| is_tested || !is_lost) {
-                test.note(is_lost);
-            }
             was_only_full |= self.strain.probed(now, is_lost || is_slow);
         }
         was_only_full
+    }
+
+    /// Takes one answer, and the losses before it.
+    fn test_loss(&mut self, blame: Blame) {
+        let Some(test) = &mut self.loss else { return };
+        match blame {
+            Blame::Line(lost) => (0..lost).for_each(|_| test.note(true)),
+            Blame::NewLimit => test.drop_suspicion(),
+        }
+        test.note(false);
     }
 
     fn count_spells(&mut self, now: MonoMs, was_bad: bool) {
@@ -253,8 +267,9 @@ impl Meter {
 
     /// Whether probes should be sent more often, so that a test ends sooner.
     pub fn wants_more_probes(&self) -> bool {
-        self.loss.as_ref().is_some_and(SequentialTest::is_suspicious)
-            || self.strain.tests_relief(self.answered)
+        let is_undecided =
+            |test: &SequentialTest| test.is_suspicious() || self.pace.is_undecided() && !test.is_proved();
+        self.loss.as_ref().is_some_and(is_undecided) || self.strain.tests_relief(self.answered)
     }
 
     fn loss_permille(&self) -> u32 {
@@ -302,7 +317,7 @@ impl Meter {
                 lost: self.lost.iter().map(|(count, _)| since(*count)).collect(),
             }),
             full: self.is_full(),
-            few_answers: false,
+            few_answers: self.pace.is_limited(),
         })
     }
 }

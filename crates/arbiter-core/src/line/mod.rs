@@ -9,6 +9,7 @@ mod carried;
 mod facts;
 mod load;
 mod meter;
+mod pace;
 mod sequential;
 mod strain;
 

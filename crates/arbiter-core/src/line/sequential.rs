@@ -41,6 +41,13 @@ impl SequentialTest {
         self.add(-CLEARLY.ln() - self.hit);
     }
 
+    /// The last misses had another cause. A line that is bad already stays so.
+    pub fn drop_suspicion(&mut self) {
+        if !self.is_proved {
+            self.score = 0.0;
+        }
+    }
+
     fn add(&mut self, step: f64) {
         self.score = (self.score + step).clamp(0.0, PROVED);
         self.is_proved = self.score >= PROVED || self.is_proved && !self.is_clear();

@@ -43,7 +43,7 @@ pub enum Caveat {
     Full,
     /// Its answers take longer than `timeout_max`.
     Late,
-    /// Few pings are answered, but its BFD session lives. So nothing measures its loss.
+    /// Its router limits its answers to pings. So nothing measures its loss.
     FewAnswers,
 }
 
@@ -63,7 +63,7 @@ impl Caveat {
         match self {
             Self::Full => format!("the line of {path} is full"),
             Self::Late => format!("a round trip through {path} takes longer than timeout_max"),
-            Self::FewAnswers => format!("few pings are answered through {path}, but its BFD session lives"),
+            Self::FewAnswers => format!("the router of {path} answers only some of the pings"),
         }
     }
 }
