@@ -18,7 +18,7 @@ const BREAKS_SESSIONS_PERMILLE: u32 = 30;
 pub(crate) const SESSION_RETURNS_MS: u64 = 30_000;
 
 /// From this round trip on, a session with the default times can end before two pings have timed out.
-const LONG_LINE_MS: u64 = 100;
+const LONG_LINE_MS: u64 = 50;
 
 /// The square of the standard deviations by which two losses must differ: over all that is remembered of the better line, and while the
 /// other one has been bad. The first keeps equal lines from ever looking different. The second is for lines that turn bad together, and
@@ -154,17 +154,21 @@ pub(super) fn trouble(policy: &Policy, evidence: &Evidence, path: &Path) -> Trou
     let of_pings = pings.filter_map(|(_, fact)| fact.trouble_ms).min();
 
     let subject = Subject::Path(path.id.clone());
-    let sessions = policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Bfd);
-    let facts =
-        sessions.filter_map(|probe| evidence.nodes.get(probe.observers.first()?)?.probes.get(&probe.id));
+    let sessions: Vec<_> = policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Bfd).collect();
+    let facts = sessions
+        .iter()
+        .filter_map(|probe| evidence.nodes.get(probe.observers.first()?)?.probes.get(&probe.id));
     let up_ms = facts.filter(|fact| fact.state == Verdict::Up).map(|fact| fact.for_ms).min();
 
     let round_trip_ms = measured.agreed().map_or(0, |line| line.round_trip_us / 1_000);
-    let is_long = up_ms.is_some() && round_trip_ms >= LONG_LINE_MS;
-    Trouble {
-        began_ms: of_pings.or(up_ms.filter(|ms| is_long && *ms < TROUBLE_LINGERS_MS)),
-        shows_after_ms: if is_long { round_trip_ms / 2 } else { 0 },
-    }
+    let is_long = !sessions.is_empty() && round_trip_ms >= LONG_LINE_MS;
+    let shows_after_ms = match (is_long, up_ms) {
+        (false, _) => 0,
+        (true, Some(_)) => round_trip_ms / 2,
+        // Its session is withdrawn, so only its pings can show the fault.
+        (true, None) => round_trip_ms,
+    };
+    Trouble { began_ms: of_pings.or(up_ms.filter(|ms| is_long && *ms < TROUBLE_LINGERS_MS)), shows_after_ms }
 }
 
 /// The grade of a line that is not good, and the reason.

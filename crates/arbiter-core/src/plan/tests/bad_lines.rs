@@ -194,6 +194,7 @@ fn on_a_long_line_a_failover_waits_for_the_other_session() {
 
     for (round_trip_ms, down_ms, session_up_ms, leaves) in [
         (30, 0, 60_000, true),
+        (90, 0, 60_000, false),
         (280, 0, 60_000, false),
         (280, 140, 60_000, true),
         (280, 400, 20, false),
