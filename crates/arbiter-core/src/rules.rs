@@ -134,6 +134,8 @@ rules! {
         "A route returns to a better path only after that has been `Up` for `failback_after` without interruption."
     "choose.failback-grows-and-decays":
         "The wait before the return grows with each failover, and shrinks again as failovers are forgotten."
+    "choose.return-together":
+        "If the site's answers follow the routes, all routes that have left a path wait equally long before they return."
     "choose.advisory-blocks-failback":
         "While an advisory probe fails, for example one of a host behind the far router, no route returns to its path."
     "choose.leaves-bad-line":

@@ -8,9 +8,11 @@ use crate::follow::Preference;
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Path, Route};
+use crate::return_path;
 use crate::time::HumanMs;
 use crate::verdict::{self, Grade, Judgement, Prospect};
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Choice {
@@ -214,7 +216,7 @@ impl<'a> Chooser<'a> {
             return None;
         }
         // After a failover, a return to the pinned path waits like every failback. A new pin does not wait.
-        let wait_ms = self.wait_ms();
+        let wait_ms = self.wait_before_return_ms(to);
         if cause == Cause::Pin && self.failed_over() {
             if to.judgement.for_ms < wait_ms {
                 let since = HumanMs(to.judgement.for_ms);
@@ -312,6 +314,10 @@ impl<'a> Chooser<'a> {
         state.policy.timing.failback_wait_ms(state.flaps(&self.route.id, self.situation.now))
     }
 
+    fn wait_before_return_ms(&self, to: &Candidate<'a>) -> u64 {
+        self.wait_ms().max(self.plan.common_waits_ms.get(&to.path.id).copied().unwrap_or(0))
+    }
+
     fn fail_back(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         if self.route.address().is_some() {
             why.push("an address stays where it works, because each move interrupts its traffic".to_owned());
@@ -320,9 +326,8 @@ impl<'a> Chooser<'a> {
         if self.is_held(here) {
             return None;
         }
-        let wait_ms = self.wait_ms();
         for to in self.options.iter().filter(|option| option.rank < here.rank) {
-            let id = &to.path.id;
+            let (id, wait_ms) = (&to.path.id, self.wait_before_return_ms(to));
             if to.blocked {
                 why.push(format!("not {id}: its gateway is being stopped and started"));
             } else if to.drained {
@@ -353,6 +358,22 @@ impl<'a> Chooser<'a> {
         verdict::failback_blocked(&state.policy, evidence, to.path, wait_ms)
             .filter(|_| to.judgement.verdict == Verdict::Up)
     }
+}
+
+/// The first route that returns to a path brings the site's answers back for all. So each waits as long as the one with the longest wait.
+pub(super) fn common_waits_ms(situation: &Situation<'_>) -> BTreeMap<PathId, u64> {
+    let Situation { state, now, .. } = *situation;
+    let mut waits_ms = BTreeMap::new();
+    for route in &state.policy.routes {
+        let Some(assignment) = state.assignments.get(&route.id) else { continue };
+        for path in return_path::preferred_to(route, &assignment.path) {
+            let wait_ms = state.policy.timing.failback_wait_ms(state.flaps(&route.id, now));
+            let longest_ms = waits_ms.entry(path.clone()).or_insert(0);
+            *longest_ms = wait_ms.max(*longest_ms);
+        }
+    }
+    waits_ms.retain(|path, _| return_path::can_tell(&state.policy, path).is_ok());
+    waits_ms
 }
 
 /// Whether any call may point the route at this path. A path that is `Down`, and a gateway that is being stopped and started, are used only

@@ -65,6 +65,8 @@ pub struct Plan {
     pub routes: BTreeMap<RouteId, RouteView>,
     pub gateways: BTreeMap<GatewayId, Judgement>,
     pub paths: BTreeMap<PathId, Judgement>,
+    /// How long a path must have been `Up` before any route returns to it, if all must return together.
+    pub common_waits_ms: BTreeMap<PathId, u64>,
     pub alarms: Vec<Alarm>,
 }
 
