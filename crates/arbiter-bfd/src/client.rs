@@ -31,8 +31,8 @@ pub struct Client {
 #[derive(Default)]
 struct Sessions {
     probes: BTreeMap<ProbeId, (Probe, ProbeStatus)>,
-    /// The speaker has yet to hear of these. Each withdrawal is sent only once, so that none outlives the task that decides on it.
-    withdrawn: BTreeSet<ProbeId>,
+    /// A decision that the speaker has yet to hear of. Each is sent only once, so the speaker notices if the task that decides hangs.
+    withdrawn: Option<BTreeSet<ProbeId>>,
     /// Nor has it heard that the lines of these work again.
     back: BTreeSet<ProbeId>,
 }
@@ -53,33 +53,28 @@ impl Client {
             let same = before.remove(&probe.id).filter(|(old, _)| old.target == probe.target);
             let status =
                 same.map_or_else(|| ProbeStatus { since: now, ..ProbeStatus::default() }, |(_, it)| it);
-            sessions.withdrawn.extend(status.withdrawn.then(|| probe.id.clone()));
             sessions.probes.insert(probe.id.clone(), (probe, status));
         }
         self.changed.notify_one();
     }
 
-    /// Holds exactly these sessions down, for [`LASTS_MS`](crate::withdrawal::LASTS_MS).
+    /// Holds exactly these sessions down: for [`LASTS_MS`](crate::withdrawal::LASTS_MS), and then until their tunnels carry packets.
     pub fn withdraw(&self, probes: BTreeSet<ProbeId>) {
-        self.sessions().withdrawn = probes;
+        self.sessions().withdrawn = Some(probes);
         self.changed.notify_one();
     }
 
     /// A ping has been answered through a path that was `Down`. Its sessions need not wait for their next packet.
     pub fn line_is_back(&self, path: &PathId) {
-        let Sessions { probes, withdrawn, back } = &mut *self.sessions();
+        let Sessions { probes, back, .. } = &mut *self.sessions();
         let subject = Subject::Path(path.clone());
         let ended = probes
             .values()
             .filter(|(probe, status)| probe.subject == subject && status.state == Verdict::Down);
         back.extend(ended.map(|(probe, _)| probe.id.clone()));
-        if back.is_empty() {
-            return;
+        if !back.is_empty() {
+            self.changed.notify_one();
         }
-
-        // Each message ends the withdrawals that it does not name.
-        withdrawn.extend(probes.iter().filter(|(_, (_, status))| status.withdrawn).map(|(id, _)| id.clone()));
-        self.changed.notify_one();
     }
 
     pub fn states(&self) -> Vec<(ProbeId, ProbeStatus)> {
@@ -134,11 +129,12 @@ impl Client {
 
     fn wanted(&self) -> Vec<Wanted> {
         let mut sessions = self.sessions();
-        let withdrawn = std::mem::take(&mut sessions.withdrawn);
+        let withdrawn = sessions.withdrawn.take();
         let back = std::mem::take(&mut sessions.back);
-        let wanted = sessions.probes.values().map(|(probe, _)| Wanted {
+        let wanted = sessions.probes.values().map(|(probe, status)| Wanted {
             probe: probe.clone(),
-            withdrawn: withdrawn.contains(&probe.id),
+            withdrawn: withdrawn.as_ref().map_or(status.withdrawn, |ids| ids.contains(&probe.id)),
+            undecided: withdrawn.is_none(),
             line_is_back: back.contains(&probe.id),
         });
         wanted.collect()

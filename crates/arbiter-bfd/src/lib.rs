@@ -33,6 +33,7 @@ mod line;
 mod packet;
 mod session;
 mod speaker;
+mod unattended;
 mod wire;
 pub mod withdrawal;
 

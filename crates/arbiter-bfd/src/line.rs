@@ -1,5 +1,7 @@
 //! One session with its socket.
 
+use crate::unattended::Unattended;
+use crate::withdrawal::LASTS_MS;
 use crate::{HOPS, PORT, Packet, SOURCE_PORTS, Session, Times};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::policy::Probe;
@@ -36,6 +38,8 @@ pub(super) struct Line {
     interface: Option<u32>,
     /// Since when the node does not name this session any more.
     pub unwanted: Option<MonoMs>,
+    /// When the node last asked for the present withdrawal, and what has been seen since.
+    withdrawal: Option<(MonoMs, Unattended)>,
 }
 
 impl Line {
@@ -53,6 +57,7 @@ impl Line {
             packets: [0; 2],
             interface: None,
             unwanted: None,
+            withdrawal: None,
         }
     }
 
@@ -99,7 +104,19 @@ impl Line {
         }
     }
 
+    pub fn set_withdrawn(&mut self, is_withdrawn: bool, now: MonoMs) {
+        self.withdrawal = is_withdrawn.then(|| (now, Unattended::default()));
+        self.session.set_withdrawn(is_withdrawn, now);
+    }
+
     pub fn run(&mut self, now: MonoMs) {
+        if let Some((asked, unattended)) = &mut self.withdrawal
+            && now.since_ms(*asked) >= LASTS_MS
+            && unattended.must_end(now, self.interface, self.packets[0])
+        {
+            tracing::info!(peer = %self.probe.target, "the node does not repeat its withdrawal, and the tunnel may carry packets");
+            self.set_withdrawn(false, now);
+        }
         if let Some(packet) = self.session.due(now) {
             self.send(&packet);
         }

@@ -3,7 +3,6 @@
 use crate::ear::{Ear, Heard};
 use crate::line::Line;
 use crate::wire::{self, Wanted, Wire};
-use crate::withdrawal::LASTS_MS;
 use crate::{MAX_SESSIONS, TELL_EVERY_MS, kept};
 use arbiter_control::clock::Clock;
 use arbiter_core::evidence::Verdict;
@@ -42,8 +41,6 @@ struct Speaker {
     node: Option<Wire>,
     told: Told,
     tell_at: MonoMs,
-    /// When the node last named its sessions.
-    asked: MonoMs,
     /// The probes of all lines, for the disk.
     kept: watch::Sender<Vec<Probe>>,
 }
@@ -66,10 +63,12 @@ pub async fn speak(
     let (lines, told) = (BTreeMap::new(), Told::new());
     let (kept, to_keep) = watch::channel(folder.as_deref().map(kept::read).unwrap_or_default());
     let probes = kept.borrow().clone();
-    let mut speaker =
-        Speaker { clock, ears, lines, node: None, told, tell_at: MonoMs(0), asked: MonoMs(0), kept };
+    let mut speaker = Speaker { clock, ears, lines, node: None, told, tell_at: MonoMs(0), kept };
     speaker.want(
-        probes.into_iter().map(|probe| Wanted { probe, withdrawn: false, line_is_back: false }).collect(),
+        probes
+            .into_iter()
+            .map(|probe| Wanted { probe, withdrawn: false, undecided: true, line_is_back: false })
+            .collect(),
     );
     // Until the node names them, nobody is told of them.
     speaker.want(Vec::new());
@@ -99,14 +98,7 @@ impl Speaker {
     fn run(&mut self) -> Duration {
         let now = self.clock.now();
         self.hear(now);
-        // A node that has stopped or hangs withdraws nothing. But not at once: in a shutdown the farewell follows, and OSPF ignores a
-        // second change within a second.
-        for line in self.lines.values_mut() {
-            if now.since_ms(line.unwanted.unwrap_or(self.asked)) >= LASTS_MS {
-                line.session.set_withdrawn(false, now);
-            }
-            line.run(now);
-        }
+        self.lines.values_mut().for_each(|line| line.run(now));
         let over: Vec<_> = self.lines.extract_if(.., |_, line| line.is_over(now)).collect();
         for (peer, _) in over {
             tracing::info!(%peer, "neither the node nor the peer wants the BFD session any more");
@@ -164,7 +156,7 @@ impl Speaker {
     fn want(&mut self, probes: Vec<Wanted>) {
         let now = self.clock.now();
         let mut before = std::mem::take(&mut self.lines);
-        for Wanted { probe, withdrawn, line_is_back } in probes.into_iter().take(MAX_SESSIONS) {
+        for Wanted { probe, withdrawn, undecided, line_is_back } in probes.into_iter().take(MAX_SESSIONS) {
             let peer = probe.target;
             let mut line = match before.remove(&peer).filter(|line| line.serves(&probe)) {
                 Some(mut line) => {
@@ -176,7 +168,9 @@ impl Speaker {
                     Line::new(probe, self.new_discriminator(), now)
                 }
             };
-            line.session.set_withdrawn(withdrawn, now);
+            if !undecided {
+                line.set_withdrawn(withdrawn, now);
+            }
             if line_is_back {
                 line.session.hurry();
             }
@@ -187,7 +181,7 @@ impl Speaker {
             line.unwanted.get_or_insert(now);
             self.lines.insert(peer, line);
         }
-        (self.tell_at, self.asked) = (now, now);
+        self.tell_at = now;
         self.keep();
     }
 

@@ -25,6 +25,9 @@ pub(super) struct Wanted {
     /// The router is to use another path. The node must say this again and again.
     #[serde(default)]
     pub withdrawn: bool,
+    /// This message has no new decision on that. `withdrawn` is then only for a speaker that does not know this field.
+    #[serde(default)]
+    pub undecided: bool,
     /// A ping has just been answered through its line.
     #[serde(default)]
     pub line_is_back: bool,

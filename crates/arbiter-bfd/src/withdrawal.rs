@@ -6,25 +6,28 @@
 //! - A path is withdrawn only in favour of one whose session is up, and which is better or has its routes. "Better" is an order, and a path
 //!   that works is not withdrawn while routes stay on it. So never are all withdrawn.
 //! - The other gateway must have reported that after this path went bad. So two paths that fail at the same moment both stay.
-//! - The speaker forgets a withdrawal that the node does not repeat. A node that is cut off knows of no better path.
+//! - A node that is cut off, or has just started, decides nothing. The speaker ends a withdrawal that the node does not repeat as soon as
+//!   the tunnel carries packets.
 
 use arbiter_control::prober::Prober;
 use arbiter_control::{Control, Snapshot};
+use arbiter_core::command::Outcome;
 use arbiter_core::evidence::{Evidence, ProbeFact, Verdict};
 use arbiter_core::flow::Flows;
-use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId};
+use arbiter_core::ids::{Epoch, NodeId, PathId, PolicyVersion, ProbeId};
+use arbiter_core::majority::majority_of;
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject};
 use arbiter_core::return_path::{self, Placement};
-use arbiter_core::state::{Assignment, ClusterState, OwnIntent};
-use arbiter_core::verdict::{self, Freshness, Grade, Judgement, Prospect};
+use arbiter_core::state::{Assignment, ClusterState};
+use arbiter_core::verdict::{self, Freshness, Judgement, Prospect};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// A withdrawal ends this long after the node last asked for it. A busy node misses some of its looks, and a router that changes its route
-/// for that would do more harm.
+/// A withdrawal lasts at least this long after the node last asked for it. A busy node misses some of its looks. And in a shutdown the
+/// farewell follows, while OSPF ignores a second change within a second.
 pub const LASTS_MS: u64 = 3_000;
 
 /// How often to decide anew while a path of this gateway is not at its best. The other gateway may fail meanwhile.
@@ -36,9 +39,8 @@ const IDLE_EVERY: Duration = Duration::from_secs(5);
 /// The same if the control loop has not taken the newest entry of the log yet.
 const BEHIND_EVERY: Duration = Duration::from_millis(10);
 
-/// A withdrawal goes on for so long after the last report of the other gateway. Each change costs the site up to a second in OSPF, and a node
-/// that stalls is back by then.
-const SILENCE_MAX_MS: u64 = 3_000;
+/// A node has heard the others, has caught up with the log, and its probes have decided, this long after its start.
+const STARTS_WITHIN_MS: u64 = 3_000;
 
 /// Two probes through one line become `Up` within this time of each other.
 const RISE_TOGETHER_MS: u64 = 2_000;
@@ -51,7 +53,7 @@ enum Rank {
     /// It loses probes, for example the large ones.
     Failing,
     Drained,
-    Works(Grade),
+    Works,
 }
 
 /// What the node of a gateway knows.
@@ -67,6 +69,17 @@ pub struct Sight<'a> {
 }
 
 impl<'a> Sight<'a> {
+    /// Whether this node hears enough to know where the routes are.
+    pub fn is_in_touch(&self) -> bool {
+        let voters = &self.evidence.voters;
+        let heard = voters.iter().filter(|node| self.hears(**node)).count();
+        self.evidence.listening_ms >= STARTS_WITHIN_MS && heard >= majority_of(voters.len())
+    }
+
+    fn hears(&self, node: NodeId) -> bool {
+        verdict::freshness(&self.state.policy, self.evidence, node) == Freshness::Fresh
+    }
+
     /// The sessions to hold down. `present`: those that are.
     pub fn withdrawn(&self, present: &BTreeSet<ProbeId>) -> BTreeSet<ProbeId> {
         let may_begin = !self.state.is_halted_by_operator();
@@ -89,29 +102,21 @@ impl<'a> Sight<'a> {
         })
     }
 
-    /// Where each route points, and where it is about to. A call that has failed leaves its answers where its packets are.
     fn placement(&self) -> Vec<(&'a Route, &'a PathId)> {
-        let mut placement = Vec::new();
-        for route in &self.state.policy.routes {
-            let place = self.place(route);
-            let assignment = self.state.assignments.get(&route.id);
-            let next = assignment.filter(|assignment| place.is_none() || is_under_way(assignment));
-            let paths = place.into_iter().chain(next.map(|assignment| &assignment.path));
-            placement.extend(paths.map(|path| (route, path)));
+        let routes = self.state.policy.routes.iter();
+        routes.flat_map(|route| self.places(route).into_iter().map(move |path| (route, path))).collect()
+    }
+
+    /// Where a route may point, and where it is about to. A call that has failed leaves its answers where its packets are.
+    fn places(&self, route: &'a Route) -> Vec<&'a PathId> {
+        let place = self.flows.get(&route.id).and_then(|traffic| traffic.path.as_ref());
+        let Some(assignment) = self.state.assignments.get(&route.id) else { return Vec::from_iter(place) };
+        match place {
+            Some(place) if is_under_way(assignment, self.state.tenure.epoch) => vec![place, &assignment.path],
+            Some(place) => vec![place],
+            None if is_acknowledged(assignment) => vec![&assignment.path],
+            None => route.paths.iter().collect(),
         }
-        placement
-    }
-
-    fn place(&self, route: &Route) -> Option<&'a PathId> {
-        self.flows.get(&route.id)?.path.as_ref()
-    }
-
-    /// Whether a route is committed to the path, or can't be moved off it.
-    fn keeps_a_route(&self, path: &Path) -> bool {
-        self.state.policy.routes.iter().any(|route| {
-            let Some(assignment) = self.state.assignments.get(&route.id) else { return false };
-            assignment.path == path.id || self.place(route) == Some(&path.id) && !is_under_way(assignment)
-        })
     }
 
     /// Whether the routes have left the path for others through which the site can answer.
@@ -126,8 +131,8 @@ impl<'a> Sight<'a> {
         let successors = return_path::successors(&path.id, placement);
         let all_work = successors.iter().all(|id| {
             let Some(other) = policy.path(id) else { return false };
-            matches!(self.other_rank(other), Some((Rank::Works(_), _)))
-                || is_withdrawn && self.worked_a_moment_ago(other)
+            matches!(self.other_rank(other), Some((Rank::Works, _)))
+                || is_withdrawn && self.only_lacks_its_node(other)
         });
 
         !successors.is_empty()
@@ -137,18 +142,12 @@ impl<'a> Sight<'a> {
             && !planted(Bug::AnswersStayBehind)
     }
 
-    /// Whether nothing is wrong with a path, except that its node has just fallen silent.
-    fn worked_a_moment_ago(&self, path: &Path) -> bool {
+    /// Whether nothing is known against a path, except that its node is silent or has just started. Its routes stay there meanwhile.
+    fn only_lacks_its_node(&self, path: &Path) -> bool {
         let Some(node) = self.node_of(path) else { return false };
-        let age_ms = self.evidence.nodes.get(&node).and_then(|facts| facts.age_ms);
+        let heard_ms = self.evidence.nodes.get(&node).map_or(0, |facts| facts.heard_for_ms);
         let is_unknown = self.paths.get(&path.id).is_some_and(|judged| judged.verdict == Verdict::Unknown);
-
-        is_unknown
-            && age_ms.is_some_and(|age_ms| age_ms < SILENCE_MAX_MS)
-            && verdict::freshness(&self.state.policy, self.evidence, node) != Freshness::Fresh
-            && self
-                .facts(path, node)
-                .all(|(probe, fact)| probe.role != ProbeRole::Required || fact.state == Verdict::Up)
+        is_unknown && (!self.hears(node) || heard_ms < STARTS_WITHIN_MS)
     }
 
     /// Whether an advisory probe has failed lately while the router answered. A withdrawal may have caused that, and no route would ever
@@ -177,20 +176,11 @@ impl<'a> Sight<'a> {
         })
     }
 
-    /// A line that works is withdrawn when routes leave it, and until they may return.
+    /// Whether the path fails or is drained, and each of its routes has a better one.
     fn gives_way(&self, session: &Probe, path: &Path, is_withdrawn: bool) -> bool {
         let Some((rank, for_ms)) = self.own_rank(session, path) else { return false };
-        if matches!(rank, Rank::Works(_)) && self.keeps_a_route(path) {
-            return false;
-        }
-
-        let is_clear = |other: &&Path| {
-            is_withdrawn
-                || rank <= Rank::Drained
-                || verdict::line::is_clearly_better(&self.state.policy, self.evidence, other, path)
-        };
         let is_better = |id: &PathId| {
-            let other = self.state.policy.path(id).filter(|_| *id != path.id).filter(is_clear);
+            let other = self.state.policy.path(id).filter(|_| *id != path.id);
             let other = other.filter(|other| is_withdrawn || !self.shares_fault(other, path));
             let other = other.and_then(|other| self.other_rank(other));
             other.is_some_and(|(other, age_ms)| other > rank && age_ms < for_ms)
@@ -210,7 +200,7 @@ impl<'a> Sight<'a> {
     /// What is wrong with a path of this gateway, and for how long that is sure to have been so. `None` if nothing is.
     ///
     /// The answers to a probe of a host behind the router may need the route that is withdrawn. Such a probe would never be `Up` again. So
-    /// it is no reason, and it must not be made to fail by a drain or a bad line.
+    /// it is no reason, and it must not be made to fail by a drain.
     fn own_rank(&self, session: &Probe, path: &Path) -> Option<(Rank, u64)> {
         if self.paths.get(&path.id)?.prospect == Prospect::Dead {
             return Some((Rank::Dead, u64::MAX));
@@ -220,24 +210,22 @@ impl<'a> Sight<'a> {
             .partition(|(probe, _)| probe.target == session.target);
         let lost =
             of_router.iter().filter(|(_, fact)| fact.state == Verdict::Down).map(|(_, fact)| fact.for_ms);
-        let planned =
-            self.rank_while_up(path).filter(|it| of_hosts.is_empty() && *it < Rank::Works(Grade::Good));
+        let planned = self.rank_while_up(path).filter(|rank| of_hosts.is_empty() && *rank == Rank::Drained);
         lost.max().map(|for_ms| (Rank::Failing, for_ms)).or(planned.map(|rank| (rank, u64::MAX)))
     }
 
     fn rank_while_up(&self, path: &Path) -> Option<Rank> {
         let is_drained = self.state.is_drained(path.gateway.as_ref()?);
-        Some(if is_drained { Rank::Drained } else { Rank::Works(self.paths.get(&path.id)?.grade) })
+        Some(if is_drained { Rank::Drained } else { Rank::Works })
     }
 
     /// The rank of a path for which the router has a route, and the age of the report that says so.
     fn other_rank(&self, path: &Path) -> Option<(Rank, u64)> {
         let node = self.node_of(path)?;
-        let is_heard = verdict::freshness(&self.state.policy, self.evidence, node) == Freshness::Fresh;
         let mut sessions =
             self.facts(path, node).filter(|(probe, _)| probe.kind == ProbeKind::Bfd).peekable();
         let has_session = sessions.peek().is_some();
-        if !is_heard || !sessions.all(|(_, fact)| fact.state == Verdict::Up) {
+        if !self.hears(node) || !sessions.all(|(_, fact)| fact.state == Verdict::Up) {
             return None;
         }
         let rank = match self.paths.get(&path.id)?.prospect {
@@ -267,9 +255,18 @@ impl<'a> Sight<'a> {
     }
 }
 
-/// Whether the newest call for a route may still take effect.
-fn is_under_way(assignment: &Assignment) -> bool {
-    assignment.own.back().is_some_and(OwnIntent::may_stray)
+/// Whether the present leader waits for the first call of a move. One that repeats a failed call is as likely to fail.
+fn is_under_way(assignment: &Assignment, epoch: Epoch) -> bool {
+    let mut newest_first = assignment.own.iter().rev();
+    let is_open = newest_first.next().is_some_and(|own| own.outcome.is_none() && own.id.epoch == epoch);
+    let repeats = newest_first
+        .next()
+        .is_some_and(|own| own.after == assignment.target && own.outcome != Some(Outcome::Done));
+    is_open && !repeats
+}
+
+fn is_acknowledged(assignment: &Assignment) -> bool {
+    assignment.own.back().is_none_or(|own| own.outcome == Some(Outcome::Done))
 }
 
 /// The part of the log that matters here. Most entries change nothing of it.
@@ -278,7 +275,7 @@ struct Orders {
     policy: PolicyVersion,
     is_halted: bool,
     drained: Vec<bool>,
-    /// For each path, how many routes are committed to it, and how many of their calls are under way.
+    /// For each path, how many routes are committed to it, and how many of their calls are acknowledged.
     routes: BTreeMap<PathId, (usize, usize)>,
 }
 
@@ -286,9 +283,9 @@ impl Orders {
     fn of(state: &ClusterState) -> Self {
         let mut routes: BTreeMap<&PathId, (usize, usize)> = BTreeMap::new();
         for assignment in state.assignments.values() {
-            let (committed, under_way) = routes.entry(&assignment.path).or_default();
+            let (committed, acknowledged) = routes.entry(&assignment.path).or_default();
             *committed += 1;
-            *under_way += usize::from(is_under_way(assignment));
+            *acknowledged += usize::from(is_acknowledged(assignment));
         }
 
         Self {
@@ -310,7 +307,9 @@ pub async fn follow(
     let speaks = |state: &Arc<ClusterState>| {
         state.policy.probes.iter().any(|probe| probe.kind == ProbeKind::Bfd && probe.observers.contains(&me))
     };
-    let (mut present, mut transitions) = (BTreeSet::new(), prober.transitions());
+    // The last decision. `None` while the speaker decides alone.
+    let mut decided: Option<BTreeSet<ProbeId>> = None;
+    let mut transitions = prober.transitions();
     let (mut every, mut before) = (BUSY_EVERY, Orders::of(&states.borrow()));
     while states.wait_for(speaks).await.is_ok() {
         let has_changed = tokio::select! {
@@ -324,12 +323,18 @@ pub async fn follow(
         before = Orders::of(&states.borrow());
         // The control loop may not have taken the change yet.
         every = if has_changed { BUSY_EVERY } else { IDLE_EVERY };
-        // Without an answer, nothing is repeated, and so all withdrawals end.
         let Ok(snapshot) = control.snapshot().await else { continue };
         let Snapshot { state, evidence, plan, flows, .. } = &snapshot;
         let sight = Sight { me, state, evidence, paths: &plan.paths, flows };
-        let withdrawn = sight.withdrawn(&present);
-        if !(withdrawn.is_empty() && present.is_empty()) {
+        if !sight.is_in_touch() {
+            (decided, every) = (None, BUSY_EVERY);
+            continue;
+        }
+
+        let present = decided.take();
+        let is_news = present.as_ref().is_none_or(|present| !present.is_empty());
+        let withdrawn = sight.withdrawn(&present.unwrap_or_else(|| held_down(&*prober)));
+        if is_news || !withdrawn.is_empty() {
             prober.withdraw(withdrawn.clone());
         }
         if has_changed && Orders::of(state) != before {
@@ -337,8 +342,12 @@ pub async fn follow(
         } else if sight.is_busy() {
             every = BUSY_EVERY;
         }
-        present = withdrawn;
+        decided = Some(withdrawn);
     }
+}
+
+fn held_down(prober: &dyn Prober) -> BTreeSet<ProbeId> {
+    prober.snapshot().into_iter().filter(|(_, status)| status.withdrawn).map(|(id, _)| id).collect()
 }
 
 #[cfg(test)]

@@ -241,6 +241,8 @@ rules! {
         "A gateway holds the BFD session of a path down only for a path whose session is up, and which is better or has its routes."
     "withdraw.follows-the-routes":
         "A path that its routes have left is withdrawn until one returns. A path that works is not withdrawn while a route stays on it."
+    "withdraw.outlasts-a-node":
+        "A withdrawal goes on while the node of either gateway is away, until packets come back to its tunnel."
     "withdraw.needs-a-newer-report":
         "The report of that better path must be fresh, and newer than the fault."
     "detour.no-loop":

@@ -1,10 +1,11 @@
 use super::*;
-use arbiter_core::command::{Mode, Outcome};
+use arbiter_core::command::Mode;
 use arbiter_core::evidence::NodeFacts;
 use arbiter_core::flow::Traffic;
 use arbiter_core::ids::IntentId;
 use arbiter_core::policy::Policy;
 use arbiter_core::rules::proves;
+use arbiter_core::state::OwnIntent;
 use arbiter_core::time::{LogMs, UnixMs};
 use arbiter_reference::{gateway, line, probe, tunnel, without_probes};
 
@@ -71,6 +72,11 @@ impl Case {
             by: None,
         });
         self.flows.get_mut(&route).unwrap().path = Some(tunnel(n));
+        self
+    }
+
+    fn unread(mut self) -> Self {
+        self.flows.clear();
         self
     }
 
@@ -156,19 +162,6 @@ fn a_probe_that_needs_the_routers_route_keeps_it() {
 }
 
 #[test]
-fn a_bad_line_is_withdrawn_for_a_clearly_better_one_until_its_probation_ends() {
-    let case = |first, second| Case::healthy().loses(1, first).loses(2, second);
-    assert_eq!(case(&[(36, 60)], &[(0, 60)]).withdraws(), [true, false]);
-    assert_eq!(case(&[(12, 600)], &[(8, 600)]).withdraws(), [false; 2]);
-    let present = ["bfd-1".into()].into();
-    assert_eq!(case(&[(36, 60), (0, 100)], &[(0, 60)]).goes_on_from(&present), [true, false]);
-    for ended in [case(&[(36, 60), (0, 200)], &[(0, 60)]), case(&[(36, 60)], &[(36, 60)])] {
-        assert_eq!(ended.goes_on_from(&present), [false; 2]);
-    }
-    assert_eq!(case(&[(36, 60)], &[(0, 60)]).down("ping", 2).goes_on_from(&present), [false, true]);
-}
-
-#[test]
 fn the_answers_follow_the_routes_off_a_path_that_works() {
     proves("withdraw.follows-the-routes");
     let on = |tunnels| Case::healthy().routes_on(tunnels);
@@ -186,6 +179,9 @@ fn the_answers_follow_the_routes_off_a_path_that_works() {
         ("it could not leave", on([2, 2]).still_on(1, failed()), [false, false]),
         ("it is about to return", on([1, 2]).still_on(2, None), [false, false]),
         ("it could not return", on([1, 2]).still_on(2, failed()), [true, false]),
+        ("it has failed to return before", on([1, 2]).still_on(2, failed()).still_on(2, None), [true, false]),
+        ("nobody can read it", on([2, 2]).unread(), [true, false]),
+        ("nobody can read or move it", on([2, 2]).still_on(1, failed()).unread(), [false, false]),
         ("the other router has no session", on([2, 2]).says("bfd", 2, Verdict::Unknown, 9), [false, false]),
         ("the other path fails", on([2, 2]).down("ping", 2), [false, true]),
         ("the other gateway is drained", on([2, 2]).drained(2), [false, true]),
@@ -200,7 +196,11 @@ fn a_bad_line_keeps_the_answers_of_the_routes_that_stay_on_it() {
     let on = |tunnels| Case::healthy().loses(1, &[(36, 60)]).loses(2, &[(0, 60)]).routes_on(tunnels);
     assert_eq!(on([1, 2]).withdraws(), [false, false]);
     assert_eq!(on([1, 1]).withdraws(), [false, true], "both are pinned there");
-    assert_eq!(on([2, 2]).still_on(1, None).withdraws(), [true, false]);
+    assert_eq!(on([2, 2]).withdraws(), [true, false]);
+
+    let no_answer = || Some(Outcome::NoAnswer { message: String::new() });
+    let repeated = on([2, 2]).still_on(1, no_answer()).still_on(1, None);
+    assert_eq!(repeated.withdraws(), [false, false], "EC2 does not answer");
 }
 
 #[test]
@@ -224,12 +224,38 @@ fn a_path_is_not_withdrawn_for_one_with_the_same_fault() {
 }
 
 #[test]
-fn a_stall_of_the_other_node_ends_no_withdrawal_and_begins_none() {
+fn a_restart_of_the_other_node_ends_no_withdrawal_and_begins_none() {
+    proves("withdraw.outlasts-a-node");
     let present = ["bfd-1".into()].into();
-    for (age_ms, goes_on) in [(500, true), (3_000, false)] {
-        let mut case = Case::healthy().routes_on([2, 2]);
-        case.evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(age_ms);
-        assert_eq!(case.goes_on_from(&present), [goes_on, false]);
-        assert_eq!(case.withdraws(), [false; 2]);
+    for (why, age_ms, heard_for_ms, goes_on) in [
+        ("it is stopped", 600_000, 0, true),
+        ("its probes have not decided yet", 100, 200, true),
+        ("its probes stay undecided", 100, 60_000, false),
+    ] {
+        let mut case = Case::healthy().routes_on([2, 2]).says("ping", 2, Verdict::Unknown, heard_for_ms);
+        let other = case.evidence.nodes.get_mut(&NodeId(2)).unwrap();
+        (other.age_ms, other.heard_for_ms) = (Some(age_ms), heard_for_ms);
+        assert_eq!(case.goes_on_from(&present), [goes_on, false], "{why}");
+        assert_eq!(case.withdraws(), [false; 2], "{why}");
+    }
+}
+
+#[test]
+fn a_node_that_is_cut_off_or_has_just_started_decides_nothing() {
+    for (listening_ms, other_age_ms, decides) in
+        [(60_000, 100, true), (500, 100, false), (60_000, 5_000, false)]
+    {
+        let Case { state, mut evidence, flows } = Case::healthy();
+        evidence.voters = [1, 2, 3].map(NodeId).into();
+        evidence.listening_ms = listening_ms;
+        evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(other_age_ms);
+        let sight = Sight {
+            me: NodeId(1),
+            state: &state,
+            evidence: &evidence,
+            paths: &BTreeMap::new(),
+            flows: &flows,
+        };
+        assert_eq!(sight.is_in_touch(), decides, "{listening_ms} ms after its start");
     }
 }

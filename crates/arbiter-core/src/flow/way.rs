@@ -179,7 +179,7 @@ impl<'a> Ways<'a> {
         Some(format!("answers may return through {taken}, and a stateful firewall would drop them"))
     }
 
-    /// Whether a path's session is up. A node that has fallen silent holds none down.
+    /// Whether a path's session may be up. Nothing confirms the withdrawal of a node that has fallen silent.
     fn has_session(&self, id: &PathId) -> bool {
         let subject = Subject::Path(id.clone());
         let mut sessions =
@@ -251,7 +251,7 @@ impl<'a> Ways<'a> {
         (!is_cut && !self.is_withdrawn(id)).then_some(*gateway)
     }
 
-    /// A node that falls silent no longer tells its router to avoid a path. So its last word counts while the host lives. Returns the gateway,
+    /// Nothing shows whether the router still avoids the path of a node that has fallen silent. So its last word counts while the host lives. Returns the gateway,
     /// if the path is among those of `said`.
     fn last_heard(&self, said: &BTreeSet<(&PathId, NodeId)>, id: &PathId) -> Option<&'a GatewayId> {
         if said.is_empty() {

@@ -294,6 +294,11 @@ impl End {
         self.with(|state| state.has_session)
     }
 
+    /// Whether the router limits its answers to pings, and has no session that would show it.
+    pub fn hides_its_limit(&self) -> bool {
+        self.with(|state| state.answers_every_ms > 0 && !state.has_session)
+    }
+
     /// The gateway asks its router at once, because a ping shows that the line is back.
     pub fn hurry_session(&self) {
         self.with(|state| {

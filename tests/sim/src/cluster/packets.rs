@@ -155,6 +155,12 @@ impl World {
         }
     }
 
+    /// Whether this gateway forwards the packets of any subnet into its tunnel to a site, whatever becomes of them.
+    pub fn sends_into(&self, gateway: usize, site: usize) -> bool {
+        let mut places = self.tables.keys().filter_map(|table| self.gateway(table, site));
+        self.forwards(gateway) && places.any(|place| self.tunnel_there(place, site) == Ok(gateway))
+    }
+
     /// The rest of the trip for a packet that has reached this gateway.
     pub fn round_trip_from(&self, gateway: usize, table: &str, site: usize) -> Result<(), Lost> {
         let there = self.tunnel_there(gateway, site)?;

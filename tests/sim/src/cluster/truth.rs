@@ -57,8 +57,9 @@ struct Inner {
     unpingable: BTreeSet<NodeId>,
     /// The addresses that have answered each node's probes. A node keeps this on its disk.
     answered: BTreeSet<(NodeId, IpAddr)>,
-    /// What the node of each gateway has set, and until when that lasts if it is not set again.
+    /// What the node of each gateway has set, and from when on its speaker decides alone.
     withdrawn: BTreeMap<NodeId, ([bool; SITES], u64)>,
+    /// What the node of each gateway has set, and until when that lasts if it is not set again.
     detours: BTreeMap<NodeId, (Vec<Entry>, u64)>,
     /// Whether the packets of the route that has a probe get there and back.
     probed_route_works: bool,
@@ -133,12 +134,13 @@ impl Truth {
         });
     }
 
-    /// A host that dies loses its keys.
+    /// A host that dies loses its keys and its withdrawals.
     pub fn set_host_dead(&self, node: NodeId, dead: bool) {
         self.change(|inner| set(&mut inner.dead_hosts, node, dead));
         self.look(|inner| inner.stopped_alive.remove(&node));
         if dead {
             self.shared(|shared| shared.close(node));
+            self.look(|inner| inner.withdrawn.remove(&node));
         }
     }
 
@@ -240,8 +242,18 @@ impl Truth {
     }
 
     pub fn withdrawn(&self, node: NodeId) -> [bool; SITES] {
-        let set = self.look(|inner| inner.withdrawn.get(&node).copied());
-        set.filter(|(_, until_ms)| self.1.now_ms() < *until_ms).unwrap_or_default().0
+        self.look(|inner| inner.withdrawn.get(&node).copied()).unwrap_or_default().0
+    }
+
+    /// The counters of a gateway show traffic into this tunnel. That ends a withdrawal that its node has not repeated.
+    pub fn count_traffic(&self, node: NodeId, site: usize) {
+        self.look(|inner| {
+            let unattended =
+                inner.withdrawn.get_mut(&node).filter(|(_, from_ms)| self.1.now_ms() >= *from_ms);
+            if let Some((sites, _)) = unattended {
+                sites[site] = false;
+            }
+        });
     }
 
     pub fn set_detours(&self, node: NodeId, table: Vec<Entry>) {

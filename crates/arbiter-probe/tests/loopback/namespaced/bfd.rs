@@ -3,6 +3,7 @@
 //! `scripts/lab packages --routers` installs them.
 
 use crate::support::{PATIENCE, echo, probe, prober, status, until, until_state, within};
+use arbiter_bfd::withdrawal::LASTS_MS;
 use arbiter_bfd::{PORT, Packet, State, preflight, speak};
 use arbiter_control::prober::Prober;
 use arbiter_core::evidence::Verdict;
@@ -14,6 +15,7 @@ use std::net::{IpAddr, UdpSocket};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::oneshot;
 
 const GATEWAY: &str = "169.254.100.2";
@@ -214,6 +216,18 @@ fn bird_drops_its_route_when_the_session_ends() {
     });
 }
 
+/// Adds a host whose packets the gateway forwards. The result sends one of them to the router.
+fn subnet() -> impl Fn() {
+    std::fs::write("/proc/sys/net/ipv4/ip_forward", "1").unwrap();
+    execute("ip", &["netns", "add", "subnet"]);
+    execute("ip", &["link", "add", "vpc", "up", "type", "veth", "peer", "name", "vpc", "netns", "subnet"]);
+    execute("ip", &["address", "add", "172.16.3.1/24", "dev", "vpc"]);
+
+    let run = |script: &str| drop(execute("ip", &["netns", "exec", "subnet", "bash", "-ec", script]));
+    run("ip address add 172.16.3.2/24 dev vpc; ip link set vpc up; ip route add default via 172.16.3.1");
+    move || run(&format!("echo > /dev/udp/{ROUTER}/9"))
+}
+
 #[test]
 fn a_router_with_the_rendered_file_uses_the_second_tunnel_while_the_first_is_withdrawn() {
     require_programs(&["/usr/sbin/bird"]);
@@ -232,7 +246,8 @@ fn a_router_with_the_rendered_file_uses_the_second_tunnel_while_the_first_is_wit
         runtime.block_on(async {
             let (_speaker, node) = (Speaker::start(), prober());
             let second = Probe { id: "second".into(), target: [169, 254, 200, 1].into(), ..session() };
-            node.set_probes(vec![session(), second]);
+            let sessions = || vec![session(), second.clone()];
+            node.set_probes(sessions());
             until_state(&node, "second", Verdict::Up).await;
             router("the first tunnel", || uses(GATEWAY)).await;
             router("the second tunnel", || {
@@ -240,23 +255,29 @@ fn a_router_with_the_rendered_file_uses_the_second_tunnel_while_the_first_is_wit
                 uses("169.254.200.2") && status(&node, "bfd").withdrawn
             })
             .await;
-            router("the first one again, because the node does not repeat it", || uses(GATEWAY)).await;
 
-            let began = tokio::time::Instant::now();
-            router("the second tunnel again", || {
-                node.withdraw(["bfd".into()].into());
-                uses("169.254.200.2")
-            })
-            .await;
             // The prober of the detours has no session, and says so when the speaker is free.
             let of_detours = prober();
             of_detours.set_probes(vec![]);
             drop(node);
-            router("the first one, because the node has ended", || uses(GATEWAY)).await;
-            assert!(
-                began.elapsed().as_millis() >= u128::from(arbiter_bfd::withdrawal::LASTS_MS),
-                "the route flaps in a shutdown"
-            );
+            let node = prober();
+            node.set_probes(sessions());
+            until(&node, "the withdrawal, after a restart", || status(&node, "bfd").withdrawn).await;
+
+            let own = UdpSocket::bind((GATEWAY, 0)).unwrap();
+            let has_ended = within(Duration::from_millis(2 * LASTS_MS), || {
+                own.send_to(b"of the gateway itself", (ROUTER, 9)).unwrap();
+                !status(&node, "bfd").withdrawn
+            });
+            assert!(!has_ended.await, "nobody has repeated it, but no subnet's packet has come back");
+            assert!(uses("169.254.200.2"));
+
+            let send_from_a_subnet = subnet();
+            router("the first tunnel, because packets take it", || {
+                send_from_a_subnet();
+                uses(GATEWAY)
+            })
+            .await;
         });
     });
 }

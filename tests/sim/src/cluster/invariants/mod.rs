@@ -21,6 +21,7 @@ use super::installation::{probed_route, site_of};
 use super::lost::Counter;
 use super::sim::Sim;
 use super::tape::{Accepted, Proposed, Record};
+use crate::cluster::packets::{SITES, World};
 use arbiter_core::ids::IntentId;
 use arbiter_guarantees::{Intents, calls_in_quiet_pauses, calls_without_intent, older_calls};
 use arbiter_simulated_ec2::described_intent;
@@ -43,6 +44,7 @@ pub async fn follow_packets(sim: Arc<Sim>) {
         if let Some((route, _)) = probed_route(&sim.policy) {
             sim.truth.set_probed_route_works(sight.world.round_trip(route.table(), site_of(route)).is_ok());
         }
+        count_for_speakers(&sim, &sight.world);
         counter.look(&sim, &sight.world);
         let losses = places.look(&sim, &sight);
         for (guarantee, broken) in [
@@ -57,6 +59,20 @@ pub async fn follow_packets(sim: Arc<Sim>) {
             l2::explain(&sim).await;
             sim.tape.violation(guarantee, says);
         }
+    }
+}
+
+/// Shows each BFD speaker its counters. It takes a node's own probes for traffic if the gateway forwards packets to any site.
+fn count_for_speakers(sim: &Sim, world: &World) {
+    for (gateway, node) in sim.gateways().iter().enumerate() {
+        if sim.truth.withdrawn(*node) == [false; SITES] {
+            continue;
+        }
+        let sends: [bool; SITES] = std::array::from_fn(|site| world.sends_into(gateway, site));
+        let probes_count = sends.contains(&true) && sim.state(*node).is_some();
+        (0..SITES)
+            .filter(|site| sends[*site] || probes_count)
+            .for_each(|site| sim.truth.count_traffic(*node, site));
     }
 }
 

@@ -6,21 +6,15 @@ use crate::cluster::packets::{LinkSetup, MOST_GATEWAYS, SITES};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use crate::cluster::sites::{gateways_in_order, subnets};
-use crate::cluster::truth::Flaw;
 use std::collections::BTreeMap;
 
 /// A node that has stopped keeps both for three seconds, and a report is stale after less than that.
 const BOUND_MS: u64 = 6_000;
 
-/// With the lowest limit, a line is good again when its probes have been answered for 24 s. Its probation follows.
-const FOUND_GOOD_MS: u64 = 30_000;
-
 #[derive(Default)]
 pub(super) struct OwnRepairs {
     /// Since when each thing has been wrong, and whether that was reported.
     wrong: BTreeMap<String, (u64, bool)>,
-    /// For how much longer each line must work until its last flaw is no reason to withdraw it. By gateway and site.
-    distrusted_ms: [[u64; SITES]; MOST_GATEWAYS],
     /// For how much longer a gateway may not have read that a route is back on its path.
     vacated_ms: [[u64; SITES]; MOST_GATEWAYS],
     looked_ms: u64,
@@ -32,7 +26,7 @@ impl OwnRepairs {
         let (mut before, mut violation) = (std::mem::take(&mut self.wrong), None);
         self.follow_reasons(sim, sight);
         let wrong = |gateway: usize, site: usize| {
-            let may_withdraw = self.distrusted_ms[gateway][site] > 0 || self.vacated_ms[gateway][site] > 0;
+            let may_withdraw = self.vacated_ms[gateway][site] > 0;
             wrong(sim, sight, gateway, site, may_withdraw)
         };
         for wrong in
@@ -52,13 +46,6 @@ impl OwnRepairs {
         for (gateway, site) in
             (0..SITES).flat_map(|site| sight.gateways().map(move |gateway| (gateway, site)))
         {
-            let left_ms = &mut self.distrusted_ms[gateway][site];
-            if sim.truth.flaw(GATEWAYS[gateway], site) != Flaw::default() {
-                *left_ms = FOUND_GOOD_MS + sim.policy.timing.probation_ms(u32::MAX);
-            } else if sight.signs[gateway][site] == Signs::Works {
-                *left_ms = left_ms.saturating_sub(passed_ms);
-            }
-
             let left_ms = &mut self.vacated_ms[gateway][site];
             if sight.world.gateways[gateway].withdrawn[site] && is_vacated(sim, sight, gateway, site) {
                 *left_ms = sim.policy.timing.reconcile_interval_ms + READ_WITHIN_MS;
@@ -102,16 +89,22 @@ fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, may_withdraw: bo
     });
     let has_no_reason =
         sight.signs[gateway][site] == Signs::Works && !is_drained || sim.state(node).is_none();
-    let takes_no_answers =
-        world.gateways.iter().all(|other| !other.runs || !other.lines[site] || other.withdrawn[site]);
-    // Losses in a row begin a detour, and only answers in a row end it.
-    let (runs, loses) = (sim.state(node).is_some(), sim.truth.flaw(node, site).loses_permille > 0);
+    // A withdrawal outlasts the nodes, while it is in no packet's way.
+    let all_nodes_work = sight.signs.iter().all(|signs| signs[site] != Signs::Silent);
+    let is_in_the_way = world.sends_into(gateway, site);
+    let takes_no_answers = (all_nodes_work || is_in_the_way)
+        && world.gateways.iter().all(|other| !other.runs || !other.lines[site] || other.withdrawn[site]);
+    let runs = sim.state(node).is_some();
+    let may_withdraw = if runs { may_withdraw } else { !is_in_the_way };
+    // Losses in a row begin a detour, and only answers in a row end it. Only a session can show that they are a limit of the router.
+    let loses = sim.truth.flaw(node, site).loses_permille > 0
+        || sim.lines.as_ref().is_some_and(|lines| lines.end(node, site).hides_its_limit());
     let what = match (has_detour, is_withdrawn) {
         (true, _) if has_no_reason && !(runs && loses) => "has sent them on a detour without a reason",
         (true, _) if world.link == LinkSetup::Masquerading => {
             "has sent them on a detour that resets their connections"
         }
-        (_, true) if has_no_reason && !(runs && may_withdraw) && !is_unknown => {
+        (_, true) if has_no_reason && !may_withdraw && !is_unknown => {
             "has withdrawn its path without a reason"
         }
         (_, true) if takes_no_answers => "has withdrawn its path, and the router has no other",
