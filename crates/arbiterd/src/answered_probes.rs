@@ -168,6 +168,12 @@ mod tests {
     impl Prober for OneProbe {
         fn set_probes(&self, _: Vec<Probe>) {}
 
+        fn measure(&self, _: &BTreeMap<PathId, LineLimits>) {}
+
+        fn count(&self, _: BTreeMap<PathId, Counted>) {}
+
+        fn withdraw(&self, _: BTreeSet<ProbeId>) {}
+
         fn transitions(&self) -> watch::Receiver<u64> {
             watch::channel(0).1
         }

@@ -80,11 +80,11 @@ pub mod prober {
         /// Replaces the set of probes that this node sends. A probe that stays the same keeps its state.
         fn set_probes(&self, probes: Vec<Probe>);
 
-        /// Lets these probes measure the lines of their paths. A prober that only finds out whether targets answer has nothing to do.
-        fn measure(&self, _limits: &BTreeMap<PathId, LineLimits>) {}
+        /// Lets these probes measure the lines of their paths.
+        fn measure(&self, limits: &BTreeMap<PathId, LineLimits>);
 
-        /// Tells the measuring probes the load of their lines. A prober that knows it by itself has nothing to do.
-        fn count(&self, _tunnels: BTreeMap<PathId, Counted>) {}
+        /// Tells the measuring probes the load of their lines.
+        fn count(&self, tunnels: BTreeMap<PathId, Counted>);
 
         /// A counter that changes at each transition of any probe.
         fn transitions(&self) -> watch::Receiver<u64>;
@@ -92,8 +92,8 @@ pub mod prober {
         /// The current state of every probe.
         fn snapshot(&self) -> BTreeMap<ProbeId, ProbeStatus>;
 
-        /// Holds exactly these BFD sessions down, for some seconds. A prober without sessions has nothing to do.
-        fn withdraw(&self, _sessions: BTreeSet<ProbeId>) {}
+        /// Holds exactly these BFD sessions down.
+        fn withdraw(&self, sessions: BTreeSet<ProbeId>);
     }
 }
 

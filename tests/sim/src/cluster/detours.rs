@@ -6,10 +6,10 @@ use super::policy::{GATEWAYS, gateway_address, node_at};
 use super::shared_tunnel::Process;
 use super::sim::Sim;
 use super::truth::number_of;
-use arbiter_control::prober::Prober;
+use arbiter_control::prober::{Counted, Prober};
 use arbiter_core::evidence::Verdict;
-use arbiter_core::ids::{NodeId, ProbeId};
-use arbiter_core::policy::{Policy, Probe};
+use arbiter_core::ids::{NodeId, PathId, ProbeId};
+use arbiter_core::policy::{LineLimits, Policy, Probe};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_linux::{DetourHost, DetourRoutes, DetourTask, KernelError, Link, Net};
 use async_trait::async_trait;
@@ -163,6 +163,12 @@ impl Prober for Pings {
             .filter_map(|probe| Some((probe.id, (node_at(probe.target)?, ProbeStatus::default()))))
             .collect();
     }
+
+    fn measure(&self, _: &BTreeMap<PathId, LineLimits>) {}
+
+    fn count(&self, _: BTreeMap<PathId, Counted>) {}
+
+    fn withdraw(&self, _: BTreeSet<ProbeId>) {}
 
     fn transitions(&self) -> watch::Receiver<u64> {
         self.transitions.subscribe()

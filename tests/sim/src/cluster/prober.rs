@@ -9,7 +9,7 @@ use super::pings::Pings;
 use super::truth::{Flaw, Truth};
 use super::{packets, policy};
 use arbiter_control::clock::Clock;
-use arbiter_control::prober::Prober;
+use arbiter_control::prober::{Counted, Prober};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
 use arbiter_core::line::Meter;
@@ -277,6 +277,9 @@ impl Prober for SimProber {
         }
         self.pings().values_mut().for_each(|pings| pings.measure(limits));
     }
+
+    /// [`Pings`] reads the counters of its line by itself.
+    fn count(&self, _: BTreeMap<PathId, Counted>) {}
 
     fn transitions(&self) -> watch::Receiver<u64> {
         self.transitions.subscribe()

@@ -1,10 +1,10 @@
 //! Probes whose verdicts the test sets.
 
 use arbiter_control::clock::Clock;
-use arbiter_control::prober::Prober;
+use arbiter_control::prober::{Counted, Prober};
 use arbiter_core::evidence::Verdict;
-use arbiter_core::ids::ProbeId;
-use arbiter_core::policy::Probe;
+use arbiter_core::ids::{PathId, ProbeId};
+use arbiter_core::policy::{LineLimits, Probe};
 use arbiter_core::probe::ProbeStatus;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -85,6 +85,12 @@ impl Prober for WorldProber {
         }
         self.transitions.send_modify(|count| *count += 1);
     }
+
+    fn measure(&self, _: &BTreeMap<PathId, LineLimits>) {}
+
+    fn count(&self, _: BTreeMap<PathId, Counted>) {}
+
+    fn withdraw(&self, _: BTreeSet<ProbeId>) {}
 
     fn transitions(&self) -> watch::Receiver<u64> {
         self.transitions.subscribe()
