@@ -139,7 +139,11 @@ impl FaultyConsensus {
             Command::Intents(batch) => {
                 for intent in &batch.intents {
                     let policy = Arc::clone(&state.policy);
-                    record.proposed.insert(intent.id, Proposed { at_ms, by: self.node, policy });
+                    let gateways = policy.gateways.iter().map(|gateway| gateway.id.clone());
+                    let about_to_stop = gateways.filter(|id| state.is_about_to_stop(id)).collect();
+                    record
+                        .proposed
+                        .insert(intent.id, Proposed { at_ms, by: self.node, policy, about_to_stop });
                 }
             }
             Command::CloseSlot { .. } => {

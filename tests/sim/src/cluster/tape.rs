@@ -4,7 +4,7 @@ use super::clock::millis;
 use super::lost::LostTraffic;
 use arbiter_core::command::{Action, Cause, MemberStep, Outcome, SlotEnding};
 use arbiter_core::evidence::Evidence;
-use arbiter_core::ids::{InstanceId, IntentId, NodeId, PathId};
+use arbiter_core::ids::{GatewayId, InstanceId, IntentId, NodeId, PathId};
 use arbiter_core::policy::Policy;
 use arbiter_core::state::{Entry, Event};
 use arbiter_guarantees::{Call, Quiet, Violation};
@@ -31,6 +31,8 @@ pub struct Proposed {
     pub by: NodeId,
     /// The policy whose names it uses.
     pub policy: Arc<Policy>,
+    /// The gateways whose stop could take effect at any moment.
+    pub about_to_stop: Vec<GatewayId>,
 }
 
 #[derive(Debug, Clone)]

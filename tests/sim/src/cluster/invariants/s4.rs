@@ -47,7 +47,8 @@ pub fn check(record: &Record) -> Vec<Violation> {
     let mut found = Vec::new();
     for (id, accepted) in &record.accepted {
         let Action::SetRoute { route, before, path, .. } = &accepted.action else { continue };
-        let Some(policy) = record.proposed.get(id).map(|proposed| &*proposed.policy) else { continue };
+        let Some(proposed) = record.proposed.get(id) else { continue };
+        let policy = &*proposed.policy;
         let (Some(evidence), Some(route)) = (&accepted.evidence, policy.route(route)) else { continue };
         // The probes of an address say little without knowing where it is. T1 and T2 judge its moves by the packets.
         if policy.address_of(path).is_some() {
@@ -69,7 +70,12 @@ pub fn check(record: &Record) -> Vec<Violation> {
                 found.push(Violation::new("S4", says));
             }
         }
-        let others = || route.paths.iter().filter(|other| *other != path);
+        // A stop in doubt can't be taken back, so its gateway may get no route.
+        let is_about_to_stop = |other: &PathId| {
+            let gateway = policy.path(other).and_then(|other| other.gateway.as_ref());
+            gateway.is_some_and(|gateway| proposed.about_to_stop.contains(gateway))
+        };
+        let others = || route.paths.iter().filter(|other| *other != path && !is_about_to_stop(other));
         let worse = says_of(path) == Some(Verdict::Down)
             && others().any(|other| says_of(other).is_some_and(|verdict| verdict != Verdict::Down));
         let moves = matches!(

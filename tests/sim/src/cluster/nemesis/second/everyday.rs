@@ -4,12 +4,13 @@ use super::{Scene, wait};
 use crate::cluster::installation::site_of;
 use crate::cluster::lines::Lines;
 use crate::cluster::lost::LostTraffic;
-use crate::cluster::sites::{Routers, subnets};
+use crate::cluster::packets::SITES;
+use crate::cluster::sites::{Routers, gateways_in_order, subnets};
 use crate::cluster::traffic::{BACK, Load, Rate, THERE};
 use arbiter_control::clock::Clock as _;
 use arbiter_core::command::Cause;
-use arbiter_core::ids::NodeId;
-use arbiter_core::policy::Route;
+use arbiter_core::ids::{NodeId, PathId};
+use arbiter_core::policy::{ProbeKind, Route, Subject};
 use arbiter_core::time::UnixMs;
 use arbiter_notify::State;
 
@@ -59,9 +60,24 @@ impl Scene {
         }
     }
 
+    /// Whether an earlier fault has moved a route off a path through which no probe sends packets. Nothing can show that this path works,
+    /// so a return could stop traffic that flows.
+    fn has_stranded_route(&self) -> bool {
+        let (policy, world) = (&self.sim.policy, self.sim.world());
+        let mut routes = (0..SITES).flat_map(|site| subnets(policy, site));
+        routes.any(|route| {
+            let home = gateways_in_order(policy, route).first().copied();
+            let is_tested = |path: &PathId| {
+                let subject = Subject::Path(path.clone());
+                policy.probes_of(&subject).any(|probe| probe.kind != ProbeKind::Forwarding)
+            };
+            world.gateway(route.table(), site_of(route)) != home && !route.paths.iter().any(is_tested)
+        })
+    }
+
     /// Without other faults, the cluster must have lost little more than static routes.
     async fn is_no_worse(&self, beginning: &Beginning) {
-        if !self.is_alone() {
+        if !self.is_alone() || self.has_stranded_route() {
             return;
         }
         wait(AFTERMATH_MS).await;

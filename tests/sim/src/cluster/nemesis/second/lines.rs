@@ -15,6 +15,9 @@ use arbiter_core::policy::{LineLimits, Probe, ProbeKind, Route, Subject};
 /// The test of the least of these flaws takes a quarter of this time on average.
 const FOUND_WITHIN_MS: u64 = 20_000;
 
+/// The lower its limit on loss, the more answers a bad line needs to be good again: a minute at 2 %.
+const FOUND_GOOD_AT_1_PERMILLE_MS: u64 = 1_200_000;
+
 impl Scene {
     /// A route whose lines are measured, and their limits.
     fn measured_route(&mut self) -> Option<(Route, LineLimits)> {
@@ -109,7 +112,10 @@ impl Scene {
             .copied()
             .for_each(|node| self.sim.truth.set_flaw(node, site_of(route), Flaw::default()));
         if self.is_alone() {
-            wait(2 * FOUND_WITHIN_MS).await;
+            let wanted = self.sim.wanted();
+            let limits = route.paths.iter().filter_map(|id| wanted.path(id)?.limits.max_loss_permille);
+            let found_good_ms = FOUND_GOOD_AT_1_PERMILLE_MS / u64::from(limits.min().unwrap_or(1_000).max(1));
+            wait(FOUND_WITHIN_MS + found_good_ms.max(FOUND_WITHIN_MS)).await;
         }
     }
 }
