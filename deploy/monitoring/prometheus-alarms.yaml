@@ -49,7 +49,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a router answers few pings, but its BFD session lives"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a router answers only some of the pings"
           description: "let the router answer 50 pings a second. If it does, the line loses large packets: ask its provider"
       - alert: RouteArbiterAsymmetricRouting
         expr: max by (job, subject) (arbiter_alarm_active{code="asymmetric-routing"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
