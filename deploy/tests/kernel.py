@@ -28,14 +28,12 @@ IN_THE_MACHINE = Path("/srv/test")
 
 PING_EVERY_MS = 10
 
-# The most that a cut tunnel may cost, if the way back is ready.
+# The most that a cut tunnel may cost.
 CUT_COSTS_MS = 300
 
-# The same if the way back needs BFD, and then OSPF. The site's core router is BIRD here, which computes its routes once a second.
-CUT_WITH_OSPF_MS = 2 * CUT_COSTS_MS + 1_000
-
-# OSPF holds back the next update of a route for so long (MinLSInterval, RFC 2328). An earlier cut loses the answers for some seconds.
-OSPF_HOLDS_S = 5
+# The core router ignores a change of a route within this time after the last one (MinLSArrival, RFC 2328). A cut so soon after a failback
+# loses the answers for 2 s, until OSPF repeats the change: see "Put the routers on a common network" in docs/tunnels.md.
+OSPF_IGNORES_S = 1
 
 
 class Installation:
@@ -70,6 +68,9 @@ class Installation:
 
     def comes_to_rest(self) -> None:
         eventually(45, self.is_at_rest)
+        if self.form.bfd:
+            eventually(10, lambda: kernel_forms.answers_are_home(self.hosts["site"]))
+            time.sleep(OSPF_IGNORES_S)
 
     @contextmanager
     def pings(self, limit_ms: int) -> Iterator[None]:
@@ -166,7 +167,7 @@ def gateways_and_the_site_reach_each_other(site: Installation) -> None:
 
 
 def route_leaves_a_cut_tunnel_and_returns(site: Installation) -> None:
-    with site.pings(CUT_WITH_OSPF_MS if site.form.bfd else CUT_COSTS_MS):
+    with site.pings(CUT_COSTS_MS):
         cut_first_line()
     expect(site.vpc.targets[1] == 2, "the route has moved")
 
@@ -175,10 +176,8 @@ def route_leaves_a_cut_tunnel_and_returns(site: Installation) -> None:
 
 
 def detour_carries_the_traffic_while_ec2_refuses(site: Installation) -> None:
-    # The last step has ended with a failback, which the router has announced.
-    time.sleep(OSPF_HOLDS_S)
     ask_ec2("faults", "POST", {"scope": {"action": "ReplaceRoute"}, "effect": {"kind": "refuse", "code": "InternalError"}})
-    with site.pings(CUT_WITH_OSPF_MS if site.form.bfd else CUT_COSTS_MS):
+    with site.pings(CUT_COSTS_MS):
         cut_first_line()
     expect(site.vpc.targets[1] == 1 and "detour" in site.alarms(), "a detour is in use")
 
@@ -191,7 +190,9 @@ def stays_down_and_says(site: Installation, why: str) -> None:
     """The first gateway has just lost its route to the site, and its probes are answered again."""
     until(10, lambda: site.vpc.targets[1] == 2)
     unencrypted = systems.counted("unencrypted")
-    site.cluster.restart("gateway-1")
+    # The new node has yet to learn what is wrong. Meanwhile, the router must not be told to use the tunnel.
+    with site.pings(limit_ms=0):
+        site.cluster.restart("gateway-1")
     eventually(30, lambda: why in json.dumps(site.cluster.ask("status")["alarms"]))
 
     site.hosts["private-1"].run(f"ping -q -c {3 * FAILBACK_AFTER_S} {SITE_HOST} | grep ' 0% packet loss'")
@@ -210,7 +211,8 @@ def path_is_down_while_its_rendered_route_is_lost(site: Installation) -> None:
     gateway = site.hosts["gateway-1"]
     # It would restore the route.
     gateway.stop("watch")
-    gateway.run("ip link set ipsec1 down; ip link set ipsec1 up")
+    with site.pings(CUT_COSTS_MS):
+        gateway.run("ip link set ipsec1 down; ip link set ipsec1 up")
     stays_down_and_says(site, f"refuses to forward packets for {SITE}")
 
     kernel_forms.start_watch(gateway, SIDES[0])

@@ -10,11 +10,9 @@ from systems import REPOSITORY
 
 CHARON_LOG = "charon {\n filelog {\n  stderr {\n   default = 1\n  }\n }\n}\n"
 
-CORE_ROUTER = """
-protocol device {}
-protocol kernel { ipv4 { export all; }; }
-protocol ospf v2 { area 0 { interface "router-*" { wait 2; }; }; }
-"""
+# The site's core router runs FRR, as in the lab. BIRD calculates its routes only once a second, which would add to each outage.
+CORE_ROUTER = f"router ospf\n network {SITE} area 0\n"
+FRR_OPTIONS = "--log stdout --vty_port 0 --config_file"
 
 
 class Rendered:
@@ -44,13 +42,26 @@ class Rendered:
 
             gateway = hosts[f"gateway-{side.number}"]
             install_end(gateway, [tunnel / "gateway", rendered / "link" / gateway.name], side)
-            gateway.run("sh /usr/local/lib/detour.sh")
+            start_link(gateway)
 
-        site = hosts["site"]
-        site.write("etc/bird/bird.conf", CORE_ROUTER)
-        site.switch_on()
-        start_bird(site)
-        eventually(120, lambda: site.run("birdc show ospf neighbors").count("Full") == len(SIDES))
+        start_core_router(hosts["site"])
+
+
+def start_core_router(site: Host) -> None:
+    site.write("etc/frr/ospfd.conf", CORE_ROUTER)
+    site.switch_on()
+    site.run("install -d -o frr -g frr /run/frr")
+    site.start("zebra", f"/usr/lib/frr/zebra {FRR_OPTIONS} /dev/null")
+    eventually(30, lambda: site.run("ls /run/frr/zserv.api"))
+    site.start("ospfd", f"/usr/lib/frr/ospfd {FRR_OPTIONS} /etc/frr/ospfd.conf")
+
+    # With OSPF's default times, the routers meet after 40 s.
+    eventually(120, lambda: answers_are_home(site))
+
+
+def answers_are_home(site: Host) -> bool:
+    """Whether the core router sends to each subnet through that subnet's first tunnel."""
+    return all(f"via 10.10.{side.number}.100 " in site.run(f"ip route get {side.private}") for side in SIDES)
 
 
 def install_end(host: Host, folders: list[Path], side: Side) -> None:
@@ -69,6 +80,13 @@ def install_end(host: Host, folders: list[Path], side: Side) -> None:
     host.start("charon", "charon-systemd")
     eventually(30, lambda: host.run("swanctl --load-all --noprompt"))
     start_watch(host, side)
+
+
+def start_link(gateway: Host) -> None:
+    """The unit's command keeps running, and restores what is missing."""
+    unit = (gateway.folder / "etc/systemd/system/detour.service").read_text()
+    [command] = re.findall(r"^ExecStart=(.*)", unit, re.MULTILINE)
+    gateway.start("link", command)
 
 
 def start_bird(host: Host) -> None:
