@@ -230,10 +230,15 @@ impl Session {
             timeout_ms: detection_ms,
             window_ms: detection_ms,
             last_answer: self.last_answer,
-            withdrawn: self.is_withdrawn && self.is_used,
+            withdrawn: self.is_withdrawn && (self.is_used || self.peer_waits()),
             last_error: self.complaint(),
             ..ProbeStatus::default()
         }
+    }
+
+    /// Whether the peer hears this host, and would come up at once.
+    fn peer_waits(&self) -> bool {
+        self.peer.is_some_and(|peer| peer.state == State::Init)
     }
 
     /// What prevents the session, for people.

@@ -256,6 +256,17 @@ fn a_withdrawal_ends_the_session_at_once_and_its_end_brings_it_back_at_once() {
 }
 
 #[test]
+fn a_session_that_is_withdrawn_before_it_was_up_says_so_once_the_peer_hears_it() {
+    let mut line = Line::new(USUAL, USUAL);
+    line.ends[0].set_withdrawn(true, line.now);
+    for (cut, is_told) in [([false, true], false), ([false; 2], true)] {
+        line.cut = cut;
+        line.run(10_000);
+        assert_eq!(line.ends[0].status().withdrawn, is_told);
+    }
+}
+
+#[test]
 fn a_peer_that_has_started_anew_is_recognised_by_its_address() {
     let mut line = Line::up(USUAL, USUAL);
     line.ends[1] = Session::new(11, USUAL, line.now);

@@ -179,7 +179,9 @@ impl SimProber {
         for state in self.states.lock().unwrap_or_else(PoisonError::into_inner).values_mut() {
             let is_withdrawn =
                 session_to(&state.probe).is_some_and(|site| self.truth.withdrawn(self.me)[site]);
-            state.status.withdrawn = is_withdrawn && state.status.last_answer.is_some();
+            let speaks_bfd = || session_to(&state.probe).is_some_and(|site| self.truth.speaks_bfd(site));
+            state.status.withdrawn = is_withdrawn
+                && (state.status.last_answer.is_some() || speaks_bfd() && self.answers(&state.probe));
             if is_withdrawn || state.heard_since.is_some() {
                 state.heard_since = self.answers(&state.probe).then(|| state.heard_since.unwrap_or(now));
             }
