@@ -9,13 +9,31 @@ use arbiter_control::Snapshot;
 use arbiter_core::feature::Feature;
 use arbiter_core::flow::Flow;
 use arbiter_core::health::Urgency;
-use arbiter_core::time::UnixMs;
+use arbiter_core::time::{MonoMs, UnixMs};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::MissedTickBehavior;
 
 /// How often a node looks. Times in this crate that count looks are seconds.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+/// A look that comes this long after the last one shows that the process has stood still. An election takes less.
+const STALL_MS: u64 = 3_000;
+
+/// A leader that has stood still may have a successor, and learns that only in the next moment. Its news would undo that one's all-clear.
+struct Stalls {
+    looked: MonoMs,
+    has_paused: bool,
+}
+
+impl Stalls {
+    /// Whether this look must tell nothing. On a host that is always this slow, every second one does.
+    fn pauses(&mut self, now: MonoMs) -> bool {
+        let is_late = now.since_ms(std::mem::replace(&mut self.looked, now)) >= STALL_MS;
+        self.has_paused = is_late && !self.has_paused;
+        self.has_paused
+    }
+}
 
 /// Runs until it is dropped. `shown` gets the snapshot of each look, so that other code that needs one each second causes no second plan.
 /// While nothing happens, that is the same one for some seconds.
@@ -26,6 +44,7 @@ pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&S
     let (mut outages, mut leading) = (Outages::default(), None::<Leading>);
     outages.adopt(alone.outage(), UnixMs::default());
     let mut uneventful = None;
+    let mut stalls = Stalls { looked: host.now(), has_paused: false };
     loop {
         ticks.tick().await;
         let snapshot = match renewed(&*host, uneventful.take()).await {
@@ -47,7 +66,8 @@ pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&S
         }
         let is_telling = leading.is_some() || alone.has_episodes();
         results.keep(|name| is_telling && state.policy.receivers.iter().any(|it| it.name == name));
-        if let Some(leading) = leading.as_mut().filter(|_| snapshot.leads()) {
+        let may_tell = !stalls.pauses(now) && snapshot.leads();
+        if let Some(leading) = leading.as_mut().filter(|_| may_tell) {
             leading.look(&host, &snapshot, &outages, now);
         }
         let can_record = snapshot.leads() && leading.as_ref().is_none_or(Leading::can_record);

@@ -12,6 +12,7 @@ use arbiter_control::Snapshot;
 use arbiter_core::ids::NodeId;
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::policy::Receiver;
+use arbiter_core::time::MonoMs;
 use queue::{Attempt, Queue};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -95,7 +96,7 @@ impl Outboxes {
         outbox.queue.set(messages, now);
         let attempts = if rests { outbox.queue.due(&nodes, now) } else { Vec::new() };
         if !attempts.is_empty() {
-            outbox.sending.spawn(send(Arc::clone(host), receiver.clone(), attempts));
+            outbox.sending.spawn(send(Arc::clone(host), receiver.clone(), attempts, now));
         }
         Some(outbox.queue.owed()).filter(|_| outbox.sending.is_empty() || outbox.queue.has_failures())
     }
@@ -109,8 +110,8 @@ fn senders(snapshot: &Snapshot) -> Vec<NodeId> {
     std::iter::once(&snapshot.me).chain(snapshot.view.voters.iter().filter(helps)).copied().collect()
 }
 
-async fn send(host: Arc<dyn Host>, receiver: Receiver, attempts: Vec<Attempt>) -> Sent {
-    let (began, mut sent) = (host.now(), Sent::new());
+async fn send(host: Arc<dyn Host>, receiver: Receiver, attempts: Vec<Attempt>, began: MonoMs) -> Sent {
+    let mut sent = Sent::new();
     for attempt in attempts {
         let result = host.send(attempt.via, &receiver, &attempt.message).await;
         let has_failed = result.is_err();
