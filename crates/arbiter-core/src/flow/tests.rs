@@ -170,9 +170,10 @@ fn a_gateway_that_does_not_forward_may_still_get_the_answers() {
     Arc::make_mut(&mut node.cluster.state.policy).probes.push(forwards);
     let drops = healthy.says(1, "kernel", Verdict::Down, 500);
     assert_eq!(node.sees(&drops), [Stopped, Unknown]);
-    assert_eq!(node.sees(&drops.clone().tunnel_down(1, 500)), [Stopped, Passes]);
+    assert_eq!(node.sees(&drops.clone().tunnel_down(1, 500)), [Stopped, Unknown], "the router needs time");
+    assert_eq!(node.sees(&drops.clone().tunnel_down(1, 3_500)), [Stopped, Passes]);
     let silent = drops.silent(1, 6_000);
-    assert_eq!(node.sees(&silent), [Unknown, Unknown], "its node hangs, and withdraws nothing");
+    assert_eq!(node.sees(&silent), [Unknown, Unknown], "its node hangs, and nothing confirms a withdrawal");
 }
 
 #[test]

@@ -11,6 +11,9 @@ use crate::return_path;
 use crate::verdict::{self, Caveat, Freshness, Judgement, Prospect};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A router that pings its gateway, as the rendered Cisco files do, leaves a dead tunnel within this time.
+const ROUTER_NOTICES_MS: u64 = 3_500;
+
 pub(super) fn decides_by_packets(probe: &Probe) -> bool {
     probe.role == ProbeRole::Required && probe.kind.sends_packets()
 }
@@ -246,8 +249,10 @@ impl<'a> Ways<'a> {
         let (gateway, _) = self.dropping.get_key_value(policy.path(id)?.gateway.as_ref()?)?;
         let mut of_tunnel =
             self.said(id).filter(|(it, fact)| it.kind != ProbeKind::Forwarding && !fact.unproven);
-        let is_cut =
-            of_tunnel.any(|(it, fact)| it.role == ProbeRole::Required && fact.state == Verdict::Down);
+        let is_cut = of_tunnel.any(|(it, fact)| {
+            let router_knows = it.kind == ProbeKind::Bfd || fact.for_ms >= ROUTER_NOTICES_MS;
+            it.role == ProbeRole::Required && fact.state == Verdict::Down && router_knows
+        });
         (!is_cut && !self.is_withdrawn(id)).then_some(*gateway)
     }
 
