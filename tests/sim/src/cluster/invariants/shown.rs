@@ -2,7 +2,7 @@
 
 use super::sight::{Sight, Signs};
 use crate::cluster::installation::{probed_route, site_of};
-use crate::cluster::packets::Lost;
+use crate::cluster::packets::{Lost, MOST_GATEWAYS, SITES};
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::RouteId;
 use arbiter_core::policy::Route;
@@ -10,6 +10,9 @@ use std::collections::BTreeMap;
 
 /// What a read may take beyond its interval: it is late, and shows an older state.
 pub const READ_WITHIN_MS: u64 = 5_000;
+
+/// A probe is `Down`, and all nodes have heard that, this long after its path has failed.
+const PROBES_DECIDE_MS: u64 = 1_000;
 
 pub(super) struct Loss {
     /// The place of the route in the first policy.
@@ -20,11 +23,17 @@ pub(super) struct Loss {
     pub is_certain: bool,
     /// The packet gets there, and its answer is lost.
     pub is_of_answer: bool,
+    /// The path of its gateway has worked until a moment ago. No probe can show that loss yet, however long the route had none before.
+    pub has_new_cause: bool,
 }
 
-/// For each route: its gateway, since when EC2 has shown that, and whether all nodes have had time to read it.
 #[derive(Default)]
-pub(super) struct Places(BTreeMap<usize, (Option<usize>, u64, bool)>);
+pub(super) struct Places {
+    /// For each route: its gateway, since when EC2 has shown that, and whether all nodes have had time to read it.
+    routes: BTreeMap<usize, (Option<usize>, u64, bool)>,
+    /// When each gateway last carried packets to each site.
+    carried_ms: [[Option<u64>; SITES]; MOST_GATEWAYS],
+}
 
 impl Places {
     pub fn look(&mut self, sim: &Sim, sight: &Sight) -> Vec<Loss> {
@@ -32,10 +41,18 @@ impl Places {
         let read_ms = sim.policy.timing.reconcile_interval_ms + READ_WITHIN_MS;
         let all_work = sight.majority.as_ref().is_some_and(|nodes| nodes.len() == sim.nodes().len());
         let is_shown = all_work && sim.cloud.shows_routes() && sim.cloud.reads_are_new();
+        for (gateway, site) in
+            (0..SITES).flat_map(|site| sight.gateways().map(move |gateway| (gateway, site)))
+        {
+            if sight.world.carries(gateway, site) {
+                self.carried_ms[gateway][site] = Some(sight.now_ms);
+            }
+        }
+
         for (place, route) in wanted.routes.iter().enumerate().filter(|(_, it)| it.is_in_table()) {
             let site = site_of(route);
             let gateway = sight.world.gateway(route.table(), site);
-            let (was, since_ms, is_read) = self.0.entry(place).or_insert((gateway, sight.now_ms, false));
+            let (was, since_ms, is_read) = self.routes.entry(place).or_insert((gateway, sight.now_ms, false));
             if std::mem::replace(was, gateway) != gateway {
                 (*since_ms, *is_read) = (sight.now_ms, false);
             }
@@ -65,7 +82,9 @@ impl Places {
                 || lost == Lost::WayBack && is_answered_through_the_dead(sight, route, gateway);
             if is_certain || is_doubted {
                 let is_of_answer = matches!(lost, Lost::WayBack | Lost::Firewall);
-                losses.push(Loss { place, name: known.id.clone(), is_certain, is_of_answer });
+                let failed_ms = self.carried_ms[gateway][site].map(|at_ms| sight.now_ms - at_ms);
+                let has_new_cause = failed_ms.is_some_and(|ms| (1..=PROBES_DECIDE_MS).contains(&ms));
+                losses.push(Loss { place, name: known.id.clone(), is_certain, is_of_answer, has_new_cause });
             }
         }
         losses

@@ -44,7 +44,7 @@ impl Claims {
             let lasting = losses
                 .iter()
                 .filter(|it| self.since_ms.get(&key(it)).is_some_and(|at| sight.now_ms - at >= ms));
-            lasting.map(|it| it.name.clone()).collect()
+            lasting.filter(|it| !it.has_new_cause).map(|it| it.name.clone()).collect()
         };
         let (lost, long_lost) = (lost_for(BOUND_MS), lost_for(BOUND_MS + UNDER_WAY_MS));
         let looked_ms = std::mem::replace(&mut self.looked_ms, sight.now_ms);
