@@ -35,6 +35,13 @@ pub(crate) const TROUBLE_LINGERS_MS: u64 = 1_500;
 /// A probe that is not `Up` has few answers, and not none, if they are less than this apart. Routers that limit them allow one in 2 s or more.
 const FEW_ANSWERS_MS: u64 = 3_000;
 
+/// While a probe is `Down` on a line that lives, so many of each so many packets are sent in a burst: one whole interval in two seconds. At
+/// its regular times, another probe could always take the last answer that the router's limit allows.
+const SEARCH: (u64, u64) = (5, 24);
+
+/// A line lives if any packet has arrived within this time. A withdrawn BFD session has one a second.
+const LIVES_MS: u64 = 1_500;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
     /// The deadline has passed.
@@ -582,11 +589,17 @@ impl ProbeMachine {
     fn send_after(&self, now: MonoMs) -> MonoMs {
         let tests_loss =
             self.state == Verdict::Up && self.meter.as_ref().is_some_and(Meter::wants_more_probes);
-        if self.window.is_some() || tests_loss {
+        if self.window.is_some() || tests_loss || self.searches(now) {
             now.plus_ms(self.timing.burst_gap_ms())
         } else {
             self.slot_after(now)
         }
+    }
+
+    fn searches(&self, now: MonoMs) -> bool {
+        let lately = MonoMs(now.0.saturating_sub(LIVES_MS));
+        let lives = self.meter.as_ref().is_some_and(|meter| meter.has_arrival_since(lately));
+        self.state == Verdict::Down && lives && self.next_seq % SEARCH.1 < SEARCH.0
     }
 
     /// The first regular time to send after `now`.

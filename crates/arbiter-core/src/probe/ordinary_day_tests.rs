@@ -206,3 +206,39 @@ fn a_session_that_ends_in_a_queue_says_nothing_while_packets_arrive() {
     assert_eq!(reported(&probed.runs(10_000, BACKUP, &delayed), Down), (Up, Unknown));
     assert_eq!(reported(&probed.runs(200, BACKUP_INTO_A_CUT, lose), Down).1, Down);
 }
+
+#[test]
+fn a_probe_whose_regular_times_another_one_takes_still_finds_the_limit() {
+    proves("probe.session-explains-pings");
+    let mut probed = Probed::new();
+    assert_eq!(probed.runs(5_000, ONLY_A_SESSION, lose).state, Down);
+
+    // The router's one answer in 100 ms is free for 30 ms, which have no regular packet of this probe.
+    let phase = probed.rig.machine.status().last_answer.unwrap().0 - 30;
+    let is_free = |now: MonoMs| (40..70).contains(&((now.0 - phase) % 100));
+    let starved = probed
+        .runs(10_000, ONLY_A_SESSION, |seq, now| if is_free(now) { answer(seq, now) } else { Fate::Lost });
+    assert_eq!(reported(&starved, Up), (Up, Up));
+}
+
+#[test]
+fn a_limit_that_one_ping_has_found_explains_the_others_of_the_same_router() {
+    proves("probe.session-explains-pings");
+    let mut policy = policy();
+    let small = policy.probes.iter().find(|probe| probe.id.as_str() == "inner-1").unwrap().clone();
+    let large = ProbeKind::Icmp { size_bytes: 1_200, dont_fragment: true };
+    policy.probes.push(Probe { id: "large".into(), kind: large, ..small.clone() });
+    policy.probes.push(Probe { id: "host".into(), target: [10, 10, 3, 10].into(), ..small.clone() });
+    policy.probes.push(Probe { id: "bfd".into(), kind: ProbeKind::Bfd, ..small });
+
+    let lost = Probed::new().runs(10_000, ONLY_A_SESSION, lose);
+    let healthy = Probed::new().runs(10_000, ONLY_A_SESSION, answer);
+    let limited = ProbeStatus { few_answers_since: Some(lost.since), ..lost.clone() };
+    for (small, session, large) in [(&limited, Up, Up), (&limited, Down, Down), (&healthy, Up, Down)] {
+        let session = ProbeStatus { state: session, ..ProbeStatus::default() };
+        let all = [("inner-1", small), ("large", &lost), ("host", &lost), ("bfd", &session)];
+        let mut states = all.map(|(id, status)| (id.into(), status.clone())).into();
+        read_together(&policy, &mut states);
+        assert_eq!([&states[&"large".into()], &states[&"host".into()]].map(|it| it.state), [large, Down]);
+    }
+}

@@ -7,8 +7,10 @@ use super::ProbeStatus;
 use crate::evidence::Verdict;
 use crate::ids::ProbeId;
 use crate::policy::{Policy, Probe, ProbeKind, Subject};
+use crate::time::MonoMs;
 use crate::verdict::line::SESSION_RETURNS_MS;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 /// A larger ping tests whether large packets pass, which a session can't show. With its headers, this size has the 576 bytes of RFC 791.
 const SMALL_BYTES: u16 = 548;
@@ -19,11 +21,16 @@ pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus
         let Subject::Path(path) = &session_probe.subject else { continue };
         let Some(session) = states.get(&session_probe.id).cloned() else { continue };
 
+        let pings: Vec<&Probe> =
+            policy.probes.iter().filter(|probe| probe.measures() == Some(path)).collect();
         let mut is_held_up = false;
-        for probe in policy.probes.iter().filter(|probe| probe.measures() == Some(path)) {
+        for probe in &pings {
             let Some(ping) = states.get_mut(&probe.id) else { continue };
             is_held_up |= holds_up(ping, &session);
             accept_few_answers(probe, ping, &session);
+        }
+        if session.state == Verdict::Up || session.withdrawn {
+            share_limits(&pings, states);
         }
 
         if is_held_up {
@@ -63,5 +70,24 @@ fn accept_few_answers(probe: &Probe, ping: &mut ProbeStatus, session: &ProbeStat
     if let Some(line) = &mut ping.line {
         line.few_answers = true;
         line.loss_permille = ping.loss_permille;
+    }
+}
+
+/// All pings of one router draw on the same limit, and one of them can use it up. So if one has found a limit, the others prove nothing.
+fn share_limits(pings: &[&Probe], states: &mut BTreeMap<ProbeId, ProbeStatus>) {
+    let is_icmp = |probe: &&&Probe| matches!(probe.kind, ProbeKind::Icmp { .. });
+    let limited_since = |probe: &&Probe| {
+        let ping = states.get(&probe.id).filter(|ping| ping.state == Verdict::Up)?;
+        ping.line.as_ref().filter(|line| line.few_answers).map(|_| (probe.target, ping.since))
+    };
+    let limits: BTreeMap<IpAddr, MonoMs> = pings.iter().filter(is_icmp).filter_map(limited_since).collect();
+
+    for probe in pings.iter().filter(is_icmp) {
+        let (Some(since), Some(ping)) = (limits.get(&probe.target), states.get_mut(&probe.id)) else {
+            continue;
+        };
+        if ping.state != Verdict::Up && ping.last_answer.is_some() {
+            (ping.state, ping.since, ping.trouble_since) = (Verdict::Up, *since, None);
+        }
     }
 }
