@@ -3,9 +3,9 @@
 //! It does so when the routes have left the path ([`return_path`]), so that the answers stay with the packets until these return. It also
 //! does so at once when the path fails or is drained. That needs no vote, so it must be harmless, and it must end with its reason:
 //!
-//! - A path is withdrawn only in favour of one whose session is up, and which is better or has its routes. "Better" is an order, and a path
+//! - A path is withdrawn only in favour of one that has its routes, or that is better and has a session. "Better" is an order, and a path
 //!   that works is not withdrawn while routes stay on it. So never are all withdrawn.
-//! - The other gateway must have reported that after this path went bad. So two paths that fail at the same moment both stay.
+//! - A better path must have been reported after this one went bad. So two paths that fail at the same moment both stay.
 //! - A node that is cut off, or has just started, decides nothing. The speaker ends a withdrawal that the node does not repeat as soon as
 //!   the tunnel carries packets.
 
@@ -87,8 +87,7 @@ impl<'a> Sight<'a> {
         let placement = self.placement();
         let withdrawn = sessions.filter(|(session, path)| {
             let is_withdrawn = present.contains(&session.id);
-            self.follows_routes(session, path, &placement, is_withdrawn)
-                || self.gives_way(session, path, is_withdrawn)
+            self.follows_routes(session, path, &placement) || self.gives_way(session, path, is_withdrawn)
         });
         withdrawn.map(|(session, _)| session.id.clone()).collect()
     }
@@ -120,19 +119,12 @@ impl<'a> Sight<'a> {
     }
 
     /// Whether the routes have left the path for others through which the site can answer.
-    fn follows_routes(
-        &self,
-        session: &Probe,
-        path: &Path,
-        placement: &Placement<'_>,
-        is_withdrawn: bool,
-    ) -> bool {
+    fn follows_routes(&self, session: &Probe, path: &Path, placement: &Placement<'_>) -> bool {
         let policy = &self.state.policy;
         let successors = return_path::successors(&path.id, placement);
         let all_work = successors.iter().all(|id| {
             let Some(other) = policy.path(id) else { return false };
-            matches!(self.other_rank(other), Some((Rank::Works, _)))
-                || is_withdrawn && self.only_lacks_its_node(other)
+            matches!(self.other_rank(other), Some((Rank::Works, _))) || self.only_lacks_its_node(other)
         });
 
         !successors.is_empty()

@@ -238,7 +238,7 @@ rules! {
     "detour.spares-other-sites":
         "A detour takes no packets for which the gateway or the policy has a more specific route."
     "withdraw.for-a-better-path":
-        "A gateway holds the BFD session of a path down only for a path whose session is up, and which is better or has its routes."
+        "A gateway holds the BFD session of a path down only for a path that has its routes, or that is better and whose session is up."
     "withdraw.follows-the-routes":
         "A path that its routes have left is withdrawn until one returns. A path that works is not withdrawn while a route stays on it."
     "withdraw.outlasts-a-node":

@@ -224,7 +224,7 @@ fn a_path_is_not_withdrawn_for_one_with_the_same_fault() {
 }
 
 #[test]
-fn a_restart_of_the_other_node_ends_no_withdrawal_and_begins_none() {
+fn the_answers_follow_the_routes_to_a_gateway_whose_node_is_away() {
     proves("withdraw.outlasts-a-node");
     let present = ["bfd-1".into()].into();
     for (why, age_ms, heard_for_ms, goes_on) in [
@@ -236,7 +236,7 @@ fn a_restart_of_the_other_node_ends_no_withdrawal_and_begins_none() {
         let other = case.evidence.nodes.get_mut(&NodeId(2)).unwrap();
         (other.age_ms, other.heard_for_ms) = (Some(age_ms), heard_for_ms);
         assert_eq!(case.goes_on_from(&present), [goes_on, false], "{why}");
-        assert_eq!(case.withdraws(), [false; 2], "{why}");
+        assert_eq!(case.withdraws(), [goes_on, false], "{why}");
     }
 }
 
