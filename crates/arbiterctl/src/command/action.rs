@@ -73,8 +73,11 @@ impl Action {
     pub async fn commit(&self, yes: bool, session: &mut Session<'_, '_>) -> Result<(u64, Written), Failure> {
         if !yes {
             preview::confirm(self.command, &self.name, &self.does, &self.operation, session).await?;
-        } else if matches!(self.operation, Operation::Pin(_) | Operation::Switchover(_)) {
-            // These can part a route from its answers for good.
+        } else if matches!(
+            self.operation,
+            Operation::Pin(_) | Operation::Switchover(_) | Operation::Drain(_) | Operation::DrainFor(_)
+        ) {
+            // These can part a route from its answers for long.
             preview::caution(self.command, &self.name, &self.operation, session).await;
         }
 
