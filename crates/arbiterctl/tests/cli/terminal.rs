@@ -73,10 +73,10 @@ fn the_question_is_below_the_leaders_preview() {
     let (before, after) = err.split_once(QUESTION).unwrap();
     assert!(before.contains("private-1: tunnel-1 → tunnel-2 (eni-2d75e606) (drain): the gateway"), "{err}");
     assert_eq!((exit, after), (Exit::Ok, ""));
-    // Two reads and the change. With `--yes`, nobody reads the preview.
+    // Two reads and the change. With `--yes`, the preview is read only for its cautions.
     fake.asked(|asked| assert_eq!((asked.status.len(), asked.preview.len(), asked.operate.len()), (1, 1, 1)));
     assert_eq!(answered(&fake, &[&DRAIN[..], &["--yes"]].concat(), "").0, Exit::Ok);
-    fake.asked(|asked| assert_eq!((asked.status.len(), asked.preview.len(), asked.operate.len()), (2, 1, 2)));
+    fake.asked(|asked| assert_eq!((asked.status.len(), asked.preview.len(), asked.operate.len()), (2, 2, 2)));
 }
 
 #[test]
