@@ -78,15 +78,14 @@ pub(super) async fn line_is_slow(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.check_calls(&[])
 }
 
-/// The line is suddenly slower than the probe's window. The routes leave it, and stay away although it answers. The way back stays.
+/// A transfer makes the line slower than the probe's window. Its late answers show that it lives, so the routes stay.
 pub(super) async fn line_is_congested(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.inject_fault().await?;
-    traffic_uses(run, OWN_TUNNELS, Host::Vgw).await?;
-    run.no_more_changes(LONG_ENOUGH).await?;
-    let is_late = |probe: &ProbeStatus| probe.state() == Verdict::Down && probe.last_rtt_us >= Some(SLOW_US);
-    until_probe(run, "is Down with late answers", is_late).await?;
+    run.no_change(LONG_ENOUGH).await?;
+    let is_late = |probe: &ProbeStatus| probe.state() == Verdict::Up && probe.last_rtt_us >= Some(SLOW_US);
+    until_probe(run, "is Up with late answers", is_late).await?;
     run.repair().await?;
-    check_moves(run, 4)
+    run.check_calls(&[])
 }
 
 /// The line loses few packets. The status shows it, and no route moves. An operator's switchover ends the loss towards the data centre.
