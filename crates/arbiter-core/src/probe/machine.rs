@@ -123,7 +123,7 @@ struct Window {
     postponed: u8,
 }
 
-/// Losses in a row that made a probe doubtful or `Down`.
+/// At least [`DOUBTFUL_LOST`] losses in a row.
 #[derive(Debug, Clone, Copy)]
 struct Setback {
     began: MonoMs,
@@ -316,7 +316,7 @@ impl ProbeMachine {
             packets: self.packets(),
             trouble_since: self.trouble_since(),
             few_answers_since: self.few_answers_since,
-            may_be_limited: self.may_be_limited,
+            may_be_limited: self.may_be_limited(),
             congested: self.meter.as_ref().is_some_and(|meter| meter.is_congested(self.now)),
             withdrawn: false,
         }
@@ -328,9 +328,13 @@ impl ProbeMachine {
             is_doubtful: self.is_doubtful(),
             has_trouble: self.trouble_since().is_some(),
             has_few_answers: self.few_answers_since.is_some(),
-            may_be_limited: self.may_be_limited,
+            may_be_limited: self.may_be_limited(),
             finds_line_bad: self.finds_line_bad(),
         }
+    }
+
+    fn may_be_limited(&self) -> bool {
+        self.may_be_limited || self.is_doubtful() && self.window.is_some_and(|window| window.has_arrivals)
     }
 
     /// How many probes were sent, and how many were answered.
@@ -411,6 +415,12 @@ impl ProbeMachine {
     }
 
     fn answered_newest(&mut self, now: MonoMs, seq: u64) {
+        // On a long line, this answer can come before the probes of the gap have timed out.
+        if let Some(window) =
+            self.window.filter(|window| seq.saturating_sub(window.first_seq) >= DOUBTFUL_LOST.into())
+        {
+            self.setback = Some(Setback { began: window.began, last_seen: now });
+        }
         if self.highest_answered.replace(seq) != seq.checked_sub(1) {
             self.answers_in_sequence = 0;
         }

@@ -93,7 +93,8 @@ pub struct ProbeStatus {
     /// It is not `Up`, but has been answered now and then since this time.
     #[serde(skip)]
     pub few_answers_since: Option<MonoMs>,
-    /// It has gone `Down` while other packets arrived, and its last answer is so recent that a router which limits them may send the next.
+    /// It is doubtful or has gone `Down` while other packets arrived. Its last answer is so recent that a router which limits them may
+    /// still send the next.
     #[serde(skip)]
     pub may_be_limited: bool,
     /// The load of its line may hold packets up.

@@ -140,6 +140,11 @@ fn trouble_is_told_long_before_down_and_for_a_moment_after_it() {
 
 /// What a node reports of a ping, and of the session beside it.
 fn reported(ping: &ProbeStatus, session: Verdict) -> (Verdict, Verdict) {
+    let [ping, session] = corrected(ping, session);
+    (ping.state, session.state)
+}
+
+fn corrected(ping: &ProbeStatus, session: Verdict) -> [ProbeStatus; 2] {
     let mut policy = policy();
     let bfd = probe("bfd-1", Subject::Path(tunnel(1)), &[1], "169.254.100.1");
     policy.probes.push(Probe { kind: ProbeKind::Bfd, ..bfd });
@@ -148,7 +153,7 @@ fn reported(ping: &ProbeStatus, session: Verdict) -> (Verdict, Verdict) {
     let session = ProbeStatus { state: session, since, ..ProbeStatus::default() };
     let mut states = BTreeMap::from([("inner-1".into(), ping.clone()), ("bfd-1".into(), session)]);
     read_together(&policy, &mut states);
-    (states[&"inner-1".into()].state, states[&"bfd-1".into()].state)
+    ["inner-1", "bfd-1"].map(|id| states[&id.into()].clone())
 }
 
 #[test]
@@ -231,14 +236,39 @@ fn a_limit_that_one_ping_has_found_explains_the_others_of_the_same_router() {
     policy.probes.push(Probe { id: "host".into(), target: [10, 10, 3, 10].into(), ..small.clone() });
     policy.probes.push(Probe { id: "bfd".into(), kind: ProbeKind::Bfd, ..small });
 
-    let lost = Probed::new().runs(10_000, ONLY_A_SESSION, lose);
-    let healthy = Probed::new().runs(10_000, ONLY_A_SESSION, answer);
-    let limited = ProbeStatus { few_answers_since: Some(lost.since), ..lost.clone() };
-    for (small, session, large) in [(&limited, Up, Up), (&limited, Down, Down), (&healthy, Up, Down)] {
+    let after = |ms, fate: fn(u64, MonoMs) -> Fate| Probed::new().runs(ms, ONLY_A_SESSION, fate);
+    let (healthy, just_lost, lost) = (after(10_000, answer), after(900, lose), after(10_000, lose));
+    let now = healthy.last_answer.unwrap();
+    let limited = ProbeStatus { few_answers_since: Some(lost.since), last_answer: Some(now), ..lost.clone() };
+
+    for (why, small, large, session, state) in [
+        ("the small one has all answers", &limited, &lost, Up, Up),
+        ("nothing shows that it is a limit", &limited, &lost, Down, Down),
+        ("a limit may have begun", &just_lost, &just_lost, Up, Unknown),
+        ("large packets get lost from now on", &healthy, &just_lost, Up, Down),
+        ("large packets get lost", &healthy, &lost, Up, Down),
+    ] {
         let session = ProbeStatus { state: session, ..ProbeStatus::default() };
-        let all = [("inner-1", small), ("large", &lost), ("host", &lost), ("bfd", &session)];
+        let all = [("inner-1", small), ("large", large), ("host", &lost), ("bfd", &session)];
         let mut states = all.map(|(id, status)| (id.into(), status.clone())).into();
         read_together(&policy, &mut states);
-        assert_eq!([&states[&"large".into()], &states[&"host".into()]].map(|it| it.state), [large, Down]);
+        assert_eq!(
+            ["large", "host"].map(|id| states[&id.into()].clone().at(now).state),
+            [state, Down],
+            "{why}"
+        );
+    }
+}
+
+#[test]
+fn lost_pings_begin_no_detour_while_the_session_is_heard() {
+    proves("probe.session-explains-pings");
+    for (load, session, doubts) in
+        [(ONLY_A_SESSION, Up, false), (ONLY_A_SESSION, Unknown, true), (Counters::default(), Up, true)]
+    {
+        let mut probed = Probed::new();
+        let doubtful =
+            (0..100).map(|_| probed.runs(STEP_MS, load, lose)).find(|status| status.doubtful).unwrap();
+        assert_eq!(corrected(&doubtful, session)[0].doubtful, doubts, "{load:?}, {session}");
     }
 }

@@ -15,6 +15,9 @@ use std::net::IpAddr;
 /// A larger ping tests whether large packets pass, which a session can't show. With its headers, this size has the 576 bytes of RFC 791.
 const SMALL_BYTES: u16 = 548;
 
+/// Small pings that have lately lost this share compete with a large one for a limit. Without one, they lose nothing when large packets do.
+const COMPETES_PERMILLE: u32 = 20;
+
 /// Corrects the states of one node's probes.
 pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus>) {
     for session_probe in policy.probes.iter().filter(|probe| probe.kind == ProbeKind::Bfd) {
@@ -27,7 +30,10 @@ pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus
         for probe in &pings {
             let Some(ping) = states.get_mut(&probe.id) else { continue };
             is_held_up |= holds_up(ping, &session);
-            accept_few_answers(probe, ping, &session);
+            accept_few_answers(ping, &session);
+        }
+        if session.state == Verdict::Up {
+            await_limits(&pings, states);
         }
         if session.state == Verdict::Up || session.withdrawn {
             share_limits(&pings, states);
@@ -45,16 +51,9 @@ fn holds_up(ping: &ProbeStatus, session: &ProbeStatus) -> bool {
     session.state == Verdict::Down && may_return && ping.state == Verdict::Up && ping.congested
 }
 
-/// A ping that is answered now and then is `Up` while the session lives. A small one is `Unknown` until the first of these answers is due.
-/// Without any, it is `Down`.
-fn accept_few_answers(probe: &Probe, ping: &mut ProbeStatus, session: &ProbeStatus) {
-    let Some(since) = ping.few_answers_since else {
-        let is_large = matches!(probe.kind, ProbeKind::Icmp { size_bytes, .. } if size_bytes > SMALL_BYTES);
-        if ping.may_be_limited && !is_large && session.state == Verdict::Up {
-            ping.state = Verdict::Unknown;
-        }
-        return;
-    };
+/// A ping that is answered now and then is `Up` while the session lives.
+fn accept_few_answers(ping: &mut ProbeStatus, session: &ProbeStatus) {
+    let Some(since) = ping.few_answers_since else { return };
     if session.state == Verdict::Down {
         // The path has worked until then.
         ping.since = ping.since.max(session.since);
@@ -73,21 +72,40 @@ fn accept_few_answers(probe: &Probe, ping: &mut ProbeStatus, session: &ProbeStat
     }
 }
 
-/// All pings of one router draw on the same limit, and one of them can use it up. So if one has found a limit, the others prove nothing.
-fn share_limits(pings: &[&Probe], states: &mut BTreeMap<ProbeId, ProbeStatus>) {
-    let is_icmp = |probe: &&&Probe| matches!(probe.kind, ProbeKind::Icmp { .. });
-    let limited_since = |probe: &&Probe| {
-        let ping = states.get(&probe.id).filter(|ping| ping.state == Verdict::Up)?;
-        ping.line.as_ref().filter(|line| line.few_answers).map(|_| (probe.target, ping.since))
-    };
-    let limits: BTreeMap<IpAddr, MonoMs> = pings.iter().filter(is_icmp).filter_map(limited_since).collect();
+/// While other packets arrive, lost pings raise no doubt. They are `Unknown` until the first answer under a limit is due, and then `Down`.
+/// Large ones are `Down` at once if the same target answers all small ones.
+fn await_limits(pings: &[&Probe], states: &mut BTreeMap<ProbeId, ProbeStatus>) {
+    let is_large =
+        |probe: &Probe| matches!(probe.kind, ProbeKind::Icmp { size_bytes, .. } if size_bytes > SMALL_BYTES);
+    let suffers = |ping: &ProbeStatus| ping.may_be_limited || ping.loss_permille >= COMPETES_PERMILLE;
+    let small = pings.iter().filter(|probe| !is_large(probe) && states.get(&probe.id).is_some_and(suffers));
+    let losing_small_ones: Vec<IpAddr> = small.map(|probe| probe.target).collect();
 
-    for probe in pings.iter().filter(is_icmp) {
-        let (Some(since), Some(ping)) = (limits.get(&probe.target), states.get_mut(&probe.id)) else {
-            continue;
-        };
+    for probe in pings {
+        let Some(ping) = states.get_mut(&probe.id).filter(|ping| ping.may_be_limited) else { continue };
+        ping.doubtful = false;
+        if ping.state == Verdict::Down && losing_small_ones.contains(&probe.target) {
+            ping.state = Verdict::Unknown;
+        }
+    }
+}
+
+/// All pings of one router draw on the same limit, and one of them can use it up. So if one has found a limit, it answers for the others.
+fn share_limits(pings: &[&Probe], states: &mut BTreeMap<ProbeId, ProbeStatus>) {
+    let pings = || pings.iter().filter(|probe| matches!(probe.kind, ProbeKind::Icmp { .. }));
+    let limited = pings().filter_map(|probe| {
+        let ping = states.get(&probe.id).filter(|ping| ping.state == Verdict::Up)?;
+        ping.line.as_ref().filter(|line| line.few_answers)?;
+        Some((probe.target, (ping.since, ping.last_answer)))
+    });
+    let limits: BTreeMap<IpAddr, (MonoMs, Option<MonoMs>)> = limited.collect();
+
+    for probe in pings() {
+        let Some((since, last_answer)) = limits.get(&probe.target) else { continue };
+        let Some(ping) = states.get_mut(&probe.id) else { continue };
         if ping.state != Verdict::Up && ping.last_answer.is_some() {
             (ping.state, ping.since, ping.trouble_since) = (Verdict::Up, *since, None);
+            ping.last_answer = ping.last_answer.max(*last_answer);
         }
     }
 }
