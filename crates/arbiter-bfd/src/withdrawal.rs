@@ -124,7 +124,7 @@ impl<'a> Sight<'a> {
         let successors = return_path::successors(&path.id, placement);
         let all_work = successors.iter().all(|id| {
             let Some(other) = policy.path(id) else { return false };
-            matches!(self.other_rank(other), Some((Rank::Works, _))) || self.only_lacks_its_node(other)
+            matches!(self.other_rank(other), Some((Rank::Works, _))) || self.is_only_undecided(other)
         });
 
         !successors.is_empty()
@@ -134,12 +134,18 @@ impl<'a> Sight<'a> {
             && !planted(Bug::AnswersStayBehind)
     }
 
-    /// Whether nothing is known against a path, except that its node is silent or has just started. Its routes stay there meanwhile.
-    fn only_lacks_its_node(&self, path: &Path) -> bool {
+    /// Whether nothing is known against a path that is `Unknown`, and its session is up or its node is away. Its routes stay there meanwhile.
+    fn is_only_undecided(&self, path: &Path) -> bool {
         let Some(node) = self.node_of(path) else { return false };
         let heard_ms = self.evidence.nodes.get(&node).map_or(0, |facts| facts.heard_for_ms);
         let is_unknown = self.paths.get(&path.id).is_some_and(|judged| judged.verdict == Verdict::Unknown);
-        is_unknown && (!self.hears(node) || heard_ms < STARTS_WITHIN_MS)
+        // Its gateway may still send the packets here, on a detour.
+        let has_failed = self
+            .facts(path, node)
+            .any(|(probe, fact)| probe.role == ProbeRole::Required && fact.state == Verdict::Down);
+        let is_away = !self.hears(node) || heard_ms < STARTS_WITHIN_MS;
+
+        is_unknown && !has_failed && (is_away || self.other_rank(path).is_some())
     }
 
     /// Whether an advisory probe has failed lately while the router answered. A withdrawal may have caused that, and no route would ever

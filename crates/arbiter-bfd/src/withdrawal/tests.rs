@@ -183,6 +183,7 @@ fn the_answers_follow_the_routes_off_a_path_that_works() {
         ("nobody can read it", on([2, 2]).unread(), [true, false]),
         ("nobody can read or move it", on([2, 2]).still_on(1, failed()).unread(), [false, false]),
         ("the other router has no session", on([2, 2]).says("bfd", 2, Verdict::Unknown, 9), [false, false]),
+        ("the other pings may be limited", on([2, 2]).says("ping", 2, Verdict::Unknown, 9), [true, false]),
         ("the other path fails", on([2, 2]).down("ping", 2), [false, true]),
         ("the other gateway is drained", on([2, 2]).drained(2), [false, true]),
     ] {
@@ -232,11 +233,13 @@ fn the_answers_follow_the_routes_to_a_gateway_whose_node_is_away() {
         ("its probes have not decided yet", 100, 200, true),
         ("its probes stay undecided", 100, 60_000, false),
     ] {
-        let mut case = Case::healthy().routes_on([2, 2]).says("ping", 2, Verdict::Unknown, heard_for_ms);
+        let case = Case::healthy().routes_on([2, 2]).says("ping", 2, Verdict::Unknown, heard_for_ms);
+        let mut case = case.says("bfd", 2, Verdict::Unknown, heard_for_ms);
         let other = case.evidence.nodes.get_mut(&NodeId(2)).unwrap();
         (other.age_ms, other.heard_for_ms) = (Some(age_ms), heard_for_ms);
         assert_eq!(case.goes_on_from(&present), [goes_on, false], "{why}");
         assert_eq!(case.withdraws(), [goes_on, false], "{why}");
+        assert!(!case.down("ping", 2).goes_on_from(&present)[0], "{why}, and its tunnel had failed");
     }
 }
 

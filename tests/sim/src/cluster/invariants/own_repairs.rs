@@ -91,7 +91,7 @@ fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, may_withdraw: bo
         sight.signs[gateway][site] == Signs::Works && !is_drained || sim.state(node).is_none();
     // A withdrawal outlasts the nodes, while it is in no packet's way.
     let all_nodes_work = sight.signs.iter().all(|signs| signs[site] != Signs::Silent);
-    let is_in_the_way = world.sends_into(gateway, site);
+    let is_in_the_way = world.sends_into(gateway, site) && world.carries(gateway, site);
     let takes_no_answers = (all_nodes_work || is_in_the_way)
         && world.gateways.iter().all(|other| !other.runs || !other.lines[site] || other.withdrawn[site]);
     let runs = sim.state(node).is_some();
