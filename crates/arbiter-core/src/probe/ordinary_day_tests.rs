@@ -209,6 +209,8 @@ fn a_session_that_ends_in_a_queue_says_nothing_while_packets_arrive() {
     let delayed = queue(probed.rig.now, 4, 1_000);
     assert_eq!(reported(&probed.runs(250, BACKUP, &delayed), Down), (Up, Unknown));
     assert_eq!(reported(&probed.runs(10_000, BACKUP, &delayed), Down), (Up, Unknown));
+    let [ping, _] = corrected(&probed.runs(10, BACKUP, &delayed), Down);
+    assert_eq!(ping.trouble_since, ping.last_answer, "the session may have ended by a blip of all lines");
     assert_eq!(reported(&probed.runs(200, BACKUP_INTO_A_CUT, lose), Down).1, Down);
 }
 
@@ -271,4 +273,16 @@ fn lost_pings_begin_no_detour_while_the_session_is_heard() {
             (0..100).map(|_| probed.runs(STEP_MS, load, lose)).find(|status| status.doubtful).unwrap();
         assert_eq!(corrected(&doubtful, session)[0].doubtful, doubts, "{load:?}, {session}");
     }
+}
+
+#[test]
+fn a_blip_of_a_long_line_is_trouble_although_an_answer_comes_before_its_timeouts() {
+    proves("choose.shared-fault");
+    let far = |_, _| Fate::Answer { rtt_ms: 280 };
+    let mut probed = Probed::new();
+    assert_eq!(probed.runs(30_000, ONLY_A_SESSION, far).trouble_since, None);
+
+    probed.runs(400, ONLY_A_SESSION, lose);
+    let after = probed.runs(800, ONLY_A_SESSION, far);
+    assert!(after.state == Up && after.trouble_since.is_some(), "{after:?}");
 }

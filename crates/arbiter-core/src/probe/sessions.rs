@@ -8,7 +8,7 @@ use crate::evidence::Verdict;
 use crate::ids::ProbeId;
 use crate::policy::{Policy, Probe, ProbeKind, Subject};
 use crate::time::MonoMs;
-use crate::verdict::line::SESSION_RETURNS_MS;
+use crate::verdict::line::{BLIP_ENDS_MS, SESSION_RETURNS_MS};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -29,7 +29,10 @@ pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus
         let mut is_held_up = false;
         for probe in &pings {
             let Some(ping) = states.get_mut(&probe.id) else { continue };
-            is_held_up |= holds_up(ping, &session);
+            if holds_up(ping, &session) {
+                is_held_up = true;
+                inherit_trouble(ping, &session);
+            }
             accept_few_answers(ping, &session);
         }
         if session.state == Verdict::Up {
@@ -49,6 +52,13 @@ pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus
 fn holds_up(ping: &ProbeStatus, session: &ProbeStatus) -> bool {
     let may_return = ping.last_answer.is_some_and(|at| at.since_ms(session.since) < SESSION_RETURNS_MS);
     session.state == Verdict::Down && may_return && ping.state == Verdict::Up && ping.congested
+}
+
+/// The load also rises when a line returns from a blip. So the end of the session may still be a fault that another path has shared.
+fn inherit_trouble(ping: &mut ProbeStatus, session: &ProbeStatus) {
+    if ping.last_answer.is_some_and(|at| at.since_ms(session.since) < BLIP_ENDS_MS) {
+        ping.trouble_since.get_or_insert(session.since);
+    }
 }
 
 /// A ping that is answered now and then is `Up` while the session lives.

@@ -17,6 +17,9 @@ const BREAKS_SESSIONS_PERMILLE: u32 = 30;
 /// Such a session is back within this time. Its handshake has a packet each second, and these are lost as well.
 pub(crate) const SESSION_RETURNS_MS: u64 = 30_000;
 
+/// After a blip of a second, the sessions of all lines are back within this time of their end.
+pub(crate) const BLIP_ENDS_MS: u64 = 3_000;
+
 /// From this round trip on, a session with the default times can end before two pings have timed out.
 const LONG_LINE_MS: u64 = 50;
 
@@ -155,10 +158,15 @@ pub(super) fn trouble(policy: &Policy, evidence: &Evidence, path: &Path) -> Trou
 
     let subject = Subject::Path(path.id.clone());
     let sessions: Vec<_> = policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Bfd).collect();
-    let facts = sessions
-        .iter()
-        .filter_map(|probe| evidence.nodes.get(probe.observers.first()?)?.probes.get(&probe.id));
-    let up_ms = facts.filter(|fact| fact.state == Verdict::Up).map(|fact| fact.for_ms).min();
+    let in_state_ms = |state: Verdict| {
+        let facts = sessions
+            .iter()
+            .filter_map(|probe| evidence.nodes.get(probe.observers.first()?)?.probes.get(&probe.id));
+        facts.filter(|fact| fact.state == state).map(|fact| fact.for_ms).min()
+    };
+    let up_ms = in_state_ms(Verdict::Up);
+    // On a line that loses packets, the path stays `Up` without its session.
+    let of_session = in_state_ms(Verdict::Down).filter(|ms| *ms < BLIP_ENDS_MS);
 
     let round_trip_ms = measured.agreed().map_or(0, |line| line.round_trip_us / 1_000);
     let is_long = !sessions.is_empty() && round_trip_ms >= LONG_LINE_MS;
@@ -168,7 +176,10 @@ pub(super) fn trouble(policy: &Policy, evidence: &Evidence, path: &Path) -> Trou
         // Its session is withdrawn, so only its pings can show the fault.
         (true, None) => round_trip_ms,
     };
-    Trouble { began_ms: of_pings.or(up_ms.filter(|ms| is_long && *ms < TROUBLE_LINGERS_MS)), shows_after_ms }
+    Trouble {
+        began_ms: of_pings.or(of_session).or(up_ms.filter(|ms| is_long && *ms < TROUBLE_LINGERS_MS)),
+        shows_after_ms,
+    }
 }
 
 /// The grade of a line that is not good, and the reason.
