@@ -12,7 +12,7 @@ use crate::net::topology::Host;
 use crate::world::{Destination, TABLE_1, Target};
 use anyhow::Context;
 use arbiter_proto::v1::{ProbeStatus, Verdict};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Longer than a failover takes, and than the lab's routes wait before they return home.
 const LONG_ENOUGH: Duration = Duration::from_secs(6);
@@ -78,14 +78,20 @@ pub(super) async fn line_is_slow(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.check_calls(&[])
 }
 
-/// A transfer makes the line slower than the probe's window. Its late answers show that it lives, so the routes stay.
+/// A transfer makes the line slower than the probe's window. Its late answers show that it lives. The routes leave it at most once, if the
+/// queue fills before the first of them comes.
 pub(super) async fn line_is_congested(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.inject_fault().await?;
-    run.no_change(LONG_ENOUGH).await?;
-    let is_late = |probe: &ProbeStatus| probe.state() == Verdict::Up && probe.last_rtt_us >= Some(SLOW_US);
-    until_probe(run, "is Up with late answers", is_late).await?;
+    let began = Instant::now();
+    let is_late = |probe: &ProbeStatus| {
+        let has_lasted = Duration::from_millis(probe.for_ms).min(began.elapsed()) >= LONG_ENOUGH;
+        probe.state() == Verdict::Up && probe.last_rtt_us >= Some(SLOW_US) && has_lasted
+    };
+    until_probe(run, "stays Up with late answers", is_late).await?;
     run.repair().await?;
-    run.check_calls(&[])
+
+    let has_moved = !run.calls()?.is_empty();
+    check_moves(run, if has_moved { 4 } else { 0 })
 }
 
 /// The line loses few packets. The status shows it, and no route moves. An operator's switchover ends the loss towards the data centre.
@@ -183,7 +189,11 @@ async fn traffic_uses(run: &mut CaseRun<'_>, paths: [&str; 2], back: Host) -> an
     Ok(())
 }
 
-async fn until_probe(run: &mut CaseRun<'_>, what: &str, is: fn(&ProbeStatus) -> bool) -> anyhow::Result<()> {
+async fn until_probe(
+    run: &mut CaseRun<'_>,
+    what: &str,
+    is: impl Fn(&ProbeStatus) -> bool,
+) -> anyhow::Result<()> {
     let what = format!("the probe over the line {what}");
     let seen = run
         .until(&what, |_, snapshot| {
