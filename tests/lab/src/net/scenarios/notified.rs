@@ -27,6 +27,8 @@ impl Case {
             Self::AccountRefuses => return None,
             // At this loss, a probe or a BFD session can be Down by chance.
             Self::BadLine | Self::BothLinesBad | Self::PrivateLineBad => return None,
+            // The path is Down for a moment only if the queue fills at once.
+            Self::PrivateLineCongested => return None,
             // These labs have no receiver.
             _ if self.site().is_some_and(SiteSide::shares_address) => 0,
             // No route and no gateway is worse off.
