@@ -12,7 +12,8 @@ use crate::net::topology::Host;
 use crate::world::{Destination, TABLE_1, Target};
 use anyhow::Context;
 use arbiter_proto::v1::{ProbeStatus, Verdict};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// Longer than a failover takes, and than the lab's routes wait before they return home.
 const LONG_ENOUGH: Duration = Duration::from_secs(6);
