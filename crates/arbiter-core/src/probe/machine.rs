@@ -181,6 +181,8 @@ pub struct ProbeMachine {
     answers_in_sequence: u32,
     answers: u64,
     setback: Option<Setback>,
+    /// The first probe that was answered while the state is not `Up`. A loss after it shows that only some are answered.
+    first_answered: Option<u64>,
     few_answers_since: Option<MonoMs>,
     may_be_limited: bool,
     /// The time of the last event or reading.
@@ -215,6 +217,7 @@ impl ProbeMachine {
             answers_in_sequence: 0,
             answers: 0,
             setback: None,
+            first_answered: None,
             few_answers_since: None,
             may_be_limited: false,
             now,
@@ -358,6 +361,7 @@ impl ProbeMachine {
         self.setback.take_if(|setback| now.since_ms(setback.last_seen) >= TROUBLE_LINGERS_MS);
 
         if self.state == Verdict::Up || self.last_answer.is_none_or(|at| now.since_ms(at) >= FEW_ANSWERS_MS) {
+            self.first_answered = None;
             self.few_answers_since = None;
             self.may_be_limited = false;
         }
@@ -392,6 +396,7 @@ impl ProbeMachine {
         self.last_rtt_us = Some(rtt_us);
         self.last_error = None;
         self.blind_since = None;
+        self.first_answered.get_or_insert(seq);
         if let Some(meter) = &mut self.meter {
             if self.state != Verdict::Up {
                 meter.skip_to(seq);
@@ -471,7 +476,7 @@ impl ProbeMachine {
         self.answers_in_row = 0;
         self.blind_since = None;
         let is_newest = self.highest_answered < Some(probe.seq);
-        if self.state != Verdict::Up && is_newest && self.last_answer > Some(self.since) {
+        if self.state != Verdict::Up && self.first_answered.is_some_and(|seq| seq < probe.seq) {
             self.few_answers_since.get_or_insert(now);
         }
         if self.state == Verdict::Down {
@@ -528,6 +533,7 @@ impl ProbeMachine {
             return;
         }
         self.state = Verdict::Down;
+        self.first_answered = None;
         self.may_be_limited = window.has_arrivals;
         self.answers_in_sequence = 0;
         self.close_window(now);

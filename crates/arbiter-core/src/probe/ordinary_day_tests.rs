@@ -286,3 +286,14 @@ fn a_blip_of_a_long_line_is_trouble_although_an_answer_comes_before_its_timeouts
     let after = probed.runs(800, ONLY_A_SESSION, far);
     assert!(after.state == Up && after.trouble_since.is_some(), "{after:?}");
 }
+
+#[test]
+fn a_limit_is_found_on_a_line_so_long_that_the_next_answer_comes_before_each_timeout() {
+    proves("probe.session-explains-pings");
+    let mut rig = Rig::new(timing());
+    rig.run_for(5_000, lose);
+    assert_eq!(rig.machine.state(), Down);
+
+    rig.run_for(5_000, |seq, _| if seq % 2 == 0 { Fate::Answer { rtt_ms: 280 } } else { Fate::Lost });
+    assert_eq!(reported(&rig.machine.status(), Up), (Up, Up));
+}
