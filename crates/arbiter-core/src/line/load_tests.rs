@@ -132,3 +132,30 @@ fn loss_that_stays_without_the_load_is_a_bad_line() {
     let healed = line.runs(IDLE, 30);
     assert_eq!((healed.is_bad(), healed.times_bad, healed.full), (false, 1, false));
 }
+
+#[test]
+fn a_delay_that_never_swings_is_a_longer_way_also_under_a_new_load() {
+    let limits = LineLimits { max_round_trip_ms: Some(80), ..LineLimits::default() };
+    let longer = Phase { round_trip_ms: 130, ..STEADY };
+    assert!(Loaded::new(limits).runs(longer, 20).slow);
+
+    let mut queueing = Loaded::new(limits);
+    for _ in 0..20 {
+        queueing.runs(longer, 5);
+        assert_eq!(queueing.runs(Phase { round_trip_ms: 110, ..longer }, 1).times_bad, 0);
+    }
+}
+
+#[test]
+fn a_busy_line_that_drops_a_probe_may_also_end_a_session() {
+    proves("probe.load-explains-session");
+    let mut line = Loaded::new(LineLimits::default());
+    line.runs(STEADY, 20);
+    assert!(!line.meter.is_congested(line.now));
+
+    line.runs(Phase { loses_one_in: 25, ..STEADY }, 3);
+    assert!(line.meter.is_congested(line.now));
+
+    line.runs(STEADY, 6);
+    assert!(!line.meter.is_congested(line.now));
+}

@@ -155,6 +155,7 @@ impl Meter {
             .round_trip_us
             .map_or(round_trip_us, |mean_us| mean_us.saturating_mul(7).saturating_add(round_trip_us) / 8);
         self.round_trip_us = Some(smoothed_us);
+        self.strain.sampled(now, round_trip_us, !lost.is_empty());
         let explained = self.strain.answered(now, smoothed_us);
 
         let is_slow = self.limits.max_round_trip_ms.is_some_and(|ms| round_trip_us.div_ceil(1_000) > ms);

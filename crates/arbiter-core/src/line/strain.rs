@@ -19,6 +19,9 @@ const QUEUE_EXPLAINS_MS: u64 = 1_000;
 /// The lowest round trip is remembered for one or two of these periods, because a provider may change the line's way for good.
 const BASE_PERIOD_MS: u64 = 3_600_000;
 
+/// A round trip that has kept within half of [`QUEUE_US`] for this long, without a loss, shows a longer way. A queue swings, or overflows.
+const STEADY_MS: u64 = 15_000;
+
 /// A load counts as carried when it has lasted this long without a queue. TCP fills a queue sooner.
 const CARRIED_AFTER_MS: u64 = 3_000;
 
@@ -91,6 +94,27 @@ impl Base {
     }
 }
 
+/// The newest round trips that are nearly the same, with no loss between them.
+#[derive(Debug, Clone, Copy)]
+struct Steady {
+    since: MonoMs,
+    shortest_us: u64,
+    longest_us: u64,
+}
+
+impl Steady {
+    const fn begin(now: MonoMs, round_trip_us: u64) -> Self {
+        Self { since: now, shortest_us: round_trip_us, longest_us: round_trip_us }
+    }
+
+    /// `None` if this round trip differs too much.
+    fn with(self, round_trip_us: u64) -> Option<Self> {
+        let shortest_us = self.shortest_us.min(round_trip_us);
+        let longest_us = self.longest_us.max(round_trip_us);
+        (longest_us - shortest_us <= QUEUE_US / 2).then_some(Self { shortest_us, longest_us, ..self })
+    }
+}
+
 /// What a line's load explains of one answer, and of the losses before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Explained {
@@ -102,8 +126,11 @@ pub(super) struct Explained {
 pub(super) struct Strain {
     pub load: Load,
     base: Option<Base>,
+    steady: Option<Steady>,
     /// When the line was last busy, and had a queue.
     queued: Option<MonoMs>,
+    /// When it was last busy, and lost a probe.
+    dropped: Option<MonoMs>,
     /// The beginning of the last seconds without a queue, and the lowest load in them.
     calm: (MonoMs, Rates),
     /// The highest load that it has carried without a queue.
@@ -119,6 +146,20 @@ pub(super) struct Strain {
 }
 
 impl Strain {
+    /// Takes the round trip of one answer, and whether probes were lost before it.
+    pub fn sampled(&mut self, now: MonoMs, round_trip_us: u64, follows_loss: bool) {
+        if follows_loss && self.load.rates(now).is_busy() {
+            self.dropped = Some(now);
+        }
+
+        let goes_on = self.steady.filter(|_| !follows_loss).and_then(|steady| steady.with(round_trip_us));
+        let steady = self.steady.insert(goes_on.unwrap_or(Steady::begin(now, round_trip_us)));
+        let is_longer = self.base.is_some_and(|base| base.shows_queue(steady.shortest_us));
+        if is_longer && now.since_ms(steady.since) >= STEADY_MS {
+            self.base = Some(Base::new(now, steady.shortest_us));
+        }
+    }
+
     /// Takes the smoothed round trip after an answer.
     pub fn answered(&mut self, now: MonoMs, round_trip_us: u64) -> Explained {
         let rates = self.load.rates(now);
@@ -216,7 +257,7 @@ impl Strain {
     /// Whether the load may hold packets up now. A load that has just risen may do so before any answer shows its queue.
     pub fn is_congested(&self, now: MonoMs) -> bool {
         let rates = self.load.rates(now);
-        let has_signs = self.is_full(now) || is_within(self.queued, now, FULL_FOR_MS);
+        let has_signs = is_within(self.filled.max(self.queued).max(self.dropped), now, FULL_FOR_MS);
         has_signs && rates.is_busy() || rates.reaches(self.calm.1, RISEN)
     }
 }
