@@ -256,8 +256,8 @@ impl<'a> Ways<'a> {
         (!is_cut && !self.is_withdrawn(id)).then_some(*gateway)
     }
 
-    /// Nothing shows whether the router still avoids the path of a node that has fallen silent. So its last word counts while the host lives. Returns the gateway,
-    /// if the path is among those of `said`.
+    /// Nothing shows whether the router still avoids the path of a silent node. So its last word counts while the host lives.
+    /// Returns the gateway, if the path is among those of `said`.
     fn last_heard(&self, said: &BTreeSet<(&PathId, NodeId)>, id: &PathId) -> Option<&'a GatewayId> {
         if said.is_empty() {
             return None;

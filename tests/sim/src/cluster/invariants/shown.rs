@@ -23,7 +23,7 @@ pub(super) struct Loss {
     pub is_certain: bool,
     /// The packet gets there, and its answer is lost.
     pub is_of_answer: bool,
-    /// The path of its gateway has worked until a moment ago. No probe can show that loss yet, however long the route had none before.
+    /// It has just come to a path that worked until a moment ago. No probe can show that loss yet, however long the route had none before.
     pub has_new_cause: bool,
 }
 
@@ -31,6 +31,8 @@ pub(super) struct Loss {
 pub(super) struct Places {
     /// For each route: its gateway, since when EC2 has shown that, and whether all nodes have had time to read it.
     routes: BTreeMap<usize, (Option<usize>, u64, bool)>,
+    /// When each route last came to another gateway.
+    moved_ms: BTreeMap<usize, u64>,
     /// When each gateway last carried packets to each site.
     carried_ms: [[Option<u64>; SITES]; MOST_GATEWAYS],
 }
@@ -55,6 +57,7 @@ impl Places {
             let (was, since_ms, is_read) = self.routes.entry(place).or_insert((gateway, sight.now_ms, false));
             if std::mem::replace(was, gateway) != gateway {
                 (*since_ms, *is_read) = (sight.now_ms, false);
+                self.moved_ms.insert(place, sight.now_ms);
             }
             if !is_shown {
                 *since_ms = sight.now_ms;
@@ -83,7 +86,10 @@ impl Places {
             if is_certain || is_doubted {
                 let is_of_answer = matches!(lost, Lost::WayBack | Lost::Firewall);
                 let failed_ms = self.carried_ms[gateway][site].map(|at_ms| sight.now_ms - at_ms);
-                let has_new_cause = failed_ms.is_some_and(|ms| (1..=PROBES_DECIDE_MS).contains(&ms));
+                let is_new_here =
+                    self.moved_ms.get(&place).is_some_and(|at_ms| sight.now_ms - at_ms <= PROBES_DECIDE_MS);
+                let has_new_cause =
+                    is_new_here && failed_ms.is_some_and(|ms| (1..=PROBES_DECIDE_MS).contains(&ms));
                 losses.push(Loss { place, name: known.id.clone(), is_certain, is_of_answer, has_new_cause });
             }
         }
