@@ -65,6 +65,13 @@ groups:
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the way back is broken: the path is Up, and nothing returns to the subnet"
           description: "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up"
+      - alert: RouteArbiterPathAvoided
+        expr: max by (job, subject) (arbiter_alarm_active{code="path-avoided"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}traffic has stopped on a path that is Up, so routes avoid it"
+          description: "check the gateway's firewall and NAT rules, and the site's route back through it. Then test it with `arbiterctl drill ROUTE`"
       - alert: RouteArbiterDetour
         expr: max by (job, subject) (arbiter_alarm_active{code="detour"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
@@ -323,7 +330,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the cluster has no leader: no route can be moved"
-          description: "make sure that a majority of the nodes run and reach each other. `arbiterctl status --stale` shows what one node hears"
+          description: "make sure that a majority of the nodes run and reach each other. `arbiterctl status --stale` shows what one node hears. If a majority has lost its disks, run `arbiterd recover` on a survivor"
       - alert: RouteArbiterNotInOffice
         expr: max by (job, subject) (arbiter_alarm_active{code="not-in-office"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 1m

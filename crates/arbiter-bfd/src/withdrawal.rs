@@ -122,9 +122,11 @@ impl<'a> Sight<'a> {
     fn follows_routes(&self, session: &Probe, path: &Path, placement: &Placement<'_>) -> bool {
         let policy = &self.state.policy;
         let successors = return_path::successors(&path.id, placement);
+        // A drained path does not give way to a distrusted one, so this withdraws only one of them.
+        let least = if self.state.is_distrusted(path) { Rank::Drained } else { Rank::Works };
         let all_work = successors.iter().all(|id| {
             let Some(other) = policy.path(id) else { return false };
-            matches!(self.other_rank(other), Some((Rank::Works, _))) || self.is_only_undecided(other)
+            self.other_rank(other).is_some_and(|(rank, _)| rank >= least) || self.is_only_undecided(other)
         });
 
         !successors.is_empty()
@@ -187,7 +189,9 @@ impl<'a> Sight<'a> {
         let routes = self.state.policy.routes.iter().filter(|route| route.paths.contains(&path.id));
         // Hundreds of routes share a few lists of paths.
         let choices: BTreeSet<&[PathId]> = routes.map(|route| route.paths.as_slice()).collect();
-        !choices.is_empty() && choices.iter().all(|paths| paths.iter().any(is_better))
+        let is_in_doubt =
+            rank == Rank::Drained && choices.iter().any(|paths| self.state.distrusts_any(paths));
+        !choices.is_empty() && !is_in_doubt && choices.iter().all(|paths| paths.iter().any(is_better))
     }
 
     fn shares_fault(&self, other: &Path, failed: &Path) -> bool {
@@ -273,6 +277,7 @@ struct Orders {
     policy: PolicyVersion,
     is_halted: bool,
     drained: Vec<bool>,
+    distrusted: Vec<bool>,
     /// For each path, how many routes are committed to it, and how many of their calls are acknowledged.
     routes: BTreeMap<PathId, (usize, usize)>,
 }
@@ -290,6 +295,7 @@ impl Orders {
             policy: state.policy_version,
             is_halted: state.is_halted_by_operator(),
             drained: state.policy.gateways.iter().map(|gateway| state.is_drained(&gateway.id)).collect(),
+            distrusted: state.policy.paths.iter().map(|path| state.is_distrusted(path)).collect(),
             routes: routes.into_iter().map(|(path, counts)| (path.clone(), counts)).collect(),
         }
     }

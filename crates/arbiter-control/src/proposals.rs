@@ -184,7 +184,7 @@ impl Proposals {
             .proved
             .iter()
             .map(|(address, index)| Record::Proved { address: address.clone(), index: *index });
-        let mut records: Vec<Record> = proved.take(most).collect();
+        let mut records: Vec<Record> = plan.trials.results.iter().cloned().chain(proved).take(most).collect();
         for Adoption { route, path, reason } in plan.adoptions.iter().take(most - records.len()).cloned() {
             tracing::info!(%route, %path, %reason, "adopting the observed path");
             self.adopting.push(route.clone());

@@ -167,7 +167,8 @@ impl Sight<'_> {
         let own: Vec<&Tunnel> = route.paths.iter().filter_map(|path| self.tunnels.get(path)).collect();
         let (through, is_good) = self.best_other(route, present)?;
         // Planned work is no reason for a worse way.
-        let leaves = (self.host_ends || self.state.is_drained(&self.gateway.id)) && is_good;
+        let is_drained = self.state.is_drained(&self.gateway.id) && !self.state.distrusts_any(&route.paths);
+        let leaves = (self.host_ends || is_drained) && is_good;
         if own.is_empty() || own.contains(&&Tunnel::Works) && !leaves {
             return None;
         }

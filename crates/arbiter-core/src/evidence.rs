@@ -325,6 +325,7 @@ impl Evidence {
             subjects.insert(Subject::Path(path.clone()));
             relevant.extend(policy.path(path).and_then(|path| path.gateway.clone()));
         }
+        subjects.extend(routes.iter().flat_map(|id| policy.probed_with(id)).cloned().map(Subject::Route));
         subjects.extend(relevant.iter().cloned().map(Subject::Gateway));
         let paths = policy.paths.iter().filter(|path| subjects.contains(&Subject::Path(path.id.clone())));
         let probes: BTreeSet<&ProbeId> = policy

@@ -5,7 +5,7 @@
 use crate::policy::{Policy, Probe, ProbeKind, Subject};
 
 /// The highest version that this program knows. It is raised when a change would make old and new nodes compute different states.
-pub const RULES_VERSION: u32 = 7;
+pub const RULES_VERSION: u32 = 8;
 
 /// Something that a log has from some version of the rules on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -76,6 +76,14 @@ pub enum Feature {
     BadLines,
     /// The log says which instance holds each disk, which nodes are about to go, and how far a drill has come.
     Maintenance,
+    /// Each move off a path that is `Up` is a trial with a result. A route whose own probe is lost tries another path.
+    Trials,
+    /// The permission to go has an owner, and lasts a day at most. A node that is down need not wait for notices.
+    OwnedPermission,
+    /// An operator's command overrules a notice of AWS.
+    OverruledNotices,
+    /// A policy may forbid failbacks.
+    ManualFailback,
 }
 
 impl Feature {
@@ -110,6 +118,7 @@ impl Feature {
             | Self::ForwardingOfGateway
             | Self::BadLines
             | Self::Maintenance => 7,
+            Self::Trials | Self::OwnedPermission | Self::OverruledNotices | Self::ManualFailback => 8,
         }
     }
 }
@@ -143,6 +152,7 @@ pub fn too_new(policy: &Policy, rules_version: u32) -> Option<&'static str> {
             !policy.replacements.is_default(),
             "`admit_replacements` and the `interface` of a node need",
         ),
+        (Feature::ManualFailback, policy.manual_failback, "`failback = false` needs"),
     ];
     used.into_iter().find(|(feature, is_used, _)| *is_used && !feature.is_in(rules_version)).map(|it| it.2)
 }

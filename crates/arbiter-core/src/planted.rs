@@ -168,6 +168,12 @@ pub enum Bug {
     AllMayGo,
     /// A drill that has failed leaves the route where it is.
     DrillStaysAway,
+    /// A planned move stays, although the route's probe is lost.
+    NeverRolledBack,
+    /// A path from which a move was rolled back is tried again at once.
+    RollbackForgotten,
+    /// A route stays on a path that is `Up`, although its probe is lost.
+    NeverRescued,
 }
 
 thread_local! {

@@ -101,6 +101,7 @@ const OF_GATEWAYS: &[Code] = &[
     Code::NotStoring,
     Code::PathDown,
     Code::PathUnknown,
+    Code::PathAvoided,
     Code::BadLine,
     Code::NoBetterPath,
     Code::AddressMoved,

@@ -526,6 +526,22 @@ rules! {
         "No disk is replaced without an operator while the successor of another one is not admitted yet."
     "leave.one-at-a-time":
         "One node at a time has the permission to go, and only if the other nodes and paths can do without it."
+    "leave.has-an-owner":
+        "Only the owner of a permission extends it or gives it back, unless somebody forces that. It lasts a day at most."
+    "leave.down-goes-first":
+        "No node may go while another one is drained or has a notice, except for one that is down."
+    "leave.person-outranks-notice":
+        "A notice keeps no routes off a gateway to which an operator has since sent some."
+    "trial.newer-evidence":
+        "A planned move is verified only by answers to the route's own probe from well after the move. Without any, it is unverified."
+    "trial.rolls-back":
+        "A planned move after which the route's probe is lost is taken back, with all routes without a probe that have made the same move."
+    "trial.avoids-failed-path":
+        "No planned move goes to a path on which traffic has stopped until a growing wait is over, or an operator asks for it."
+    "trial.rescue":
+        "A route whose probe is lost on a path that is `Up` tries another path. If that does not help, it returns, and the next try waits."
+    "choose.manual-failback":
+        "With `failback = false`, only an operator brings a route back to a path that it prefers."
     "leave.notice-drains":
         "Routes leave a gateway whose end is announced, but only for a path that can take them."
     "drill.puts-back":

@@ -548,9 +548,10 @@ pub fn failback_blocked(policy: &Policy, evidence: &Evidence, path: &Path, for_m
 
 mod fresh;
 pub mod line;
+pub mod route;
 mod undecided;
 
-pub use fresh::{Freshness, freshness};
+pub use fresh::{Freshness, freshness, is_down};
 pub use line::{Caveat, Grade, Trouble};
 
 pub use undecided::undecided;

@@ -24,7 +24,7 @@ pub const fn is_judged(operation: &Operation) -> bool {
 pub fn objection(snapshot: &Snapshot, operation: &Operation) -> Option<Refusal> {
     match operation {
         Operation::MayGo { node, .. } => {
-            let turn = snapshot.state.has_its_turn(*node).err();
+            let turn = snapshot.state.no_other_has_leave(*node).err();
             turn.or_else(|| readiness::why_needed(snapshot, *node).map(Refusal::Other))
         }
         Operation::Drill { route } => drill::objection(snapshot, route).map(Refusal::Other),

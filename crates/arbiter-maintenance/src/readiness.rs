@@ -8,18 +8,49 @@ use arbiter_core::majority::majority_of;
 use arbiter_core::policy::{Path, ProbeKind, Route, Subject};
 use arbiter_core::report::Denied;
 use arbiter_core::time::HumanMs;
+use arbiter_core::verdict;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What is missing to a whole cluster. Empty if every voter works, and every path of every route could take its traffic.
+/// What is missing to a whole cluster. Empty if every voter works, no traffic is stopped, and every path of every route could take it.
 pub fn missing(snapshot: &Snapshot) -> Vec<String> {
     let policy = &snapshot.state.policy;
     let of_nodes = snapshot.view.voters.iter().filter_map(|node| flaw_of_node(snapshot, *node));
     let used: BTreeSet<&PathId> = policy.routes.iter().flat_map(|route| &route.paths).collect();
-    let failed = policy.paths.iter().filter(|path| snapshot.state.has_failed_try(path));
-    let failed = failed.map(|path| {
-        format!("the last move to {} had to be taken back, and no drill has passed since", path.id)
-    });
-    of_nodes.chain(used.into_iter().filter_map(|path| flaw_of_path(snapshot, path))).chain(failed).collect()
+    let of_paths = used.into_iter().filter_map(|path| flaw_of_path(snapshot, path));
+    let failed = policy.paths.iter().filter_map(|path| failed_try(snapshot, path));
+    of_nodes.chain(of_paths).chain(failed).chain(flaw_of_traffic(snapshot)).collect()
+}
+
+/// Whether the traffic of a route is not known to flow, and no move would change that: all its paths are `Down`, or the probe of its
+/// destination was no better on another path.
+pub fn is_stopped_anyway(snapshot: &Snapshot, route: &Route) -> bool {
+    let (state, plan) = (&snapshot.state, &snapshot.plan);
+    if snapshot.flows.get(&route.id).is_none_or(|traffic| traffic.flow.passes()) {
+        return false;
+    }
+
+    let address = state.policy.moves_with(route).unwrap_or(route);
+    let is_tried = state.assignments.get(&address.id).is_some_and(|it| it.tries.on_trial);
+    let is_down = |id: &PathId| plan.paths.get(id).is_some_and(|it| it.verdict == Verdict::Down);
+    let mut lost = plan.trials.lost_anyway.iter().filter_map(|id| state.policy.route(id));
+    !is_tried && route.paths.iter().all(is_down) || lost.any(|it| it.destination() == route.destination())
+}
+
+fn failed_try(snapshot: &Snapshot, path: &Path) -> Option<String> {
+    let (state, id) = (&snapshot.state, &path.id);
+    if state.policy.address_of(id).is_some() && state.has_failed_try(path) {
+        return Some(format!("the last move to {id} had to be taken back, and no drill has passed since"));
+    }
+    state.avoided_until(id, snapshot.inputs.now).map(|_| format!("traffic has lately stopped on {id}"))
+}
+
+/// The first route whose traffic is stopped, or whose move is still on trial.
+fn flaw_of_traffic(snapshot: &Snapshot) -> Option<String> {
+    let stopped = snapshot.flows.iter().find(|(_, traffic)| traffic.flow == Flow::Stopped);
+    let tried = || snapshot.state.assignments.iter().find(|(_, it)| it.open_trial().is_some());
+    stopped
+        .map(|(route, traffic)| format!("the traffic of {route} is stopped: {}", traffic.evidence))
+        .or_else(|| tried().map(|(route, _)| format!("the move of {route} is on trial")))
 }
 
 /// Why the cluster needs this node now.
@@ -30,22 +61,25 @@ pub(crate) fn why_needed(snapshot: &Snapshot, node: NodeId) -> Option<String> {
 
 fn needed_to_act(snapshot: &Snapshot, node: NodeId) -> Option<String> {
     let voters = &snapshot.view.voters;
-    // Nothing is lost with a node that does not help now. Work on it may be its repair.
-    if !snapshot.working_voters().contains(&node) {
+    let others = || voters.iter().copied().filter(|other| *other != node);
+    let flaw = others().find_map(|other| flaw_of_node(snapshot, other));
+    let working = snapshot.working_voters();
+    if others().filter(|other| working.contains(other)).count() < majority_of(voters.len()) {
+        return Some(flaw.unwrap_or_else(|| "the other voters are no majority".to_owned()));
+    }
+
+    // Nothing more is lost with a node that does not help now, and work on it may be its repair. One that has only stalled will help again.
+    let is_down = verdict::is_down(&snapshot.state.policy, &snapshot.evidence, node);
+    if is_down || !voters.contains(&node) || snapshot.is_fresh(node) && !working.contains(&node) {
         return None;
     }
     if snapshot.view.joint.is_some() {
         return Some("a change of the members is under way".to_owned());
     }
-    if voters.len() <= majority_of(voters.len()) {
-        return Some("the other voters are no majority".to_owned());
-    }
-    let others = || voters.iter().copied().filter(|other| *other != node);
     let can_move = |node| {
         snapshot.report_of(node).is_some_and(|(it, _)| !it.provider_unreachable && it.denied < Denied::Routes)
     };
     let is_last = can_move(node) && !others().any(can_move);
-    let flaw = others().find_map(|other| flaw_of_node(snapshot, other));
     flaw.or_else(|| is_last.then(|| "no other node can move routes: `arbiterctl doctor` says why".to_owned()))
 }
 
@@ -84,8 +118,10 @@ fn doubt_about(snapshot: &Snapshot, path: &Path) -> Option<String> {
     if let Some(gateway) = path.gateway.as_ref().filter(|gateway| state.is_worked_on(gateway)) {
         return Some(format!("{gateway} is drained"));
     }
+    let mut stopped =
+        snapshot.flows.iter().filter(|(_, it)| it.flow == Flow::Stopped && it.path.as_ref() == Some(id));
     if let Some((route, traffic)) =
-        snapshot.flows.iter().find(|(_, it)| it.flow == Flow::Stopped && it.path.as_ref() == Some(id))
+        stopped.find(|(route, _)| !snapshot.plan.trials.lost_anyway.contains(route))
     {
         return Some(format!("the traffic of {route} is stopped on {id}: {}", traffic.evidence));
     }

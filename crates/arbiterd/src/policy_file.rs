@@ -158,6 +158,9 @@ impl PolicyFile {
         if file.replacements != force.replacements {
             differences.push("`admit_replacements`, or the `interface` of a node".to_owned());
         }
+        if file.manual_failback != force.manual_failback {
+            differences.push("`failback`".to_owned());
+        }
         if file.timing != force.timing {
             differences.push("[timing]".to_owned());
         }

@@ -5,7 +5,7 @@ use arbiter_core::flow::Traffic;
 use arbiter_core::ids::IntentId;
 use arbiter_core::policy::Policy;
 use arbiter_core::rules::proves;
-use arbiter_core::state::OwnIntent;
+use arbiter_core::state::{FailedTry, OwnIntent};
 use arbiter_core::time::{LogMs, UnixMs};
 use arbiter_reference::{gateway, line, probe, tunnel, without_probes};
 
@@ -52,6 +52,8 @@ impl Case {
                 repairs: Default::default(),
                 own: Default::default(),
                 tries: Default::default(),
+                trial: None,
+                vain_rescue: None,
             };
             self.state.assignments.insert(route.id.clone(), assignment);
             self.flows.insert(route.id.clone(), Traffic { path: Some(tunnel(n)), ..Traffic::default() });
@@ -261,4 +263,14 @@ fn a_node_that_is_cut_off_or_has_just_started_decides_nothing() {
         };
         assert_eq!(sight.is_in_touch(), decides, "{listening_ms} ms after its start");
     }
+}
+
+#[test]
+fn after_a_rollback_the_drained_path_takes_the_answers_of_the_distrusted_one() {
+    let mut case = Case::healthy().routes_on([1, 1]).drained(1);
+    assert_eq!(case.withdraws(), [true, false]);
+
+    let target = case.state.policy.paths[1].target.clone();
+    case.state.distrusted.insert(tunnel(2), FailedTry { target, times: 1, at: LogMs(0), asked_again: false });
+    assert_eq!(case.withdraws(), [false, true]);
 }

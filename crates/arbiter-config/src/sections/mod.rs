@@ -63,6 +63,9 @@ keys! {
     /// Whether the cluster admits the empty disk of a new instance by itself, if the node's old instance is terminated
     /// ([replacing.md](replacing.md)). Otherwise that needs `arbiterctl member replace`.
     ADMIT_REPLACEMENTS = Key::flag("admit_replacements", true);
+    /// Whether a route returns by itself to a path that it prefers. Each move resets the connections that pass NAT, so `false` leaves the
+    /// time for that to you: `arbiterctl switchover`. Failovers go on.
+    FAILBACK = Key::flag("failback", true);
     /// One tunnel for the whole site: each route that lists this path prefers it to its other tunnels. Each `[[site]]` prefers the same
     /// gateway ([tunnels.md](tunnels.md#the-way-back)).
     ACTIVE_TUNNEL = active_tunnel::KEY;
@@ -110,6 +113,9 @@ pub fn render_policy(policy: &Policy) -> String {
     page.text(NAME, &policy.cluster);
     if !policy.replacements.admit {
         page.raw(ADMIT_REPLACEMENTS, false);
+    }
+    if policy.manual_failback {
+        page.raw(FAILBACK, false);
     }
     nodes::write(policy, &mut page);
     site::write_linux(policy, &mut page);
@@ -223,5 +229,6 @@ fn cluster(root: &mut Table<'_, '_>, policy: &mut Policy) -> (Seed, Profile, Opt
     let mut table = Table::open(root.context, raw, &section(), "");
     policy.cluster = table.name_of_cluster(NAME);
     policy.replacements.admit = table.flag(ADMIT_REPLACEMENTS);
+    policy.manual_failback = !table.flag(FAILBACK);
     (Seed { mode: table.choice(MODE) }, table.choice(PROFILE), table.text(ACTIVE_TUNNEL).map(PathId::from))
 }

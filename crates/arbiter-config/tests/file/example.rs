@@ -202,3 +202,14 @@ fn the_status_port_is_as_the_example_says() {
         arbiter_config::parse(Path::new(EXAMPLE), &text, "strongswan-1").unwrap_or_else(|it| panic!("{it}"));
     assert_eq!(on.config.local.http, Some("127.0.0.1:7480".parse().unwrap()));
 }
+
+#[test]
+fn failback_can_be_switched_off() {
+    let path = std::path::Path::new("cluster.toml");
+    let read = |text: &str| arbiter_config::parse_policy(path, text).unwrap().0;
+    let example = include_str!("../../../../cluster.example.toml");
+    let manual = read(&example.replace("failback = true", "failback = false"));
+    assert!(manual.manual_failback && !read(example).manual_failback);
+    assert_eq!(read(&arbiter_config::with_policy(path, example, &manual).unwrap()), manual);
+    assert!(arbiter_core::feature::too_new(&manual, 7).is_some());
+}

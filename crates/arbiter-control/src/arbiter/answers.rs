@@ -82,27 +82,30 @@ impl Arbiter {
             let why = format!("{} commands are under way already: {cause}", self.requests);
             return answer(reply, Err(AskError::Unavailable(why)));
         }
-        let command = command(tenure.stamp(now));
-        if let Some(refusal) = self.objection(&command, now) {
-            let state = &self.observed.state;
-            let (applied, start_to_come) = (Applied::Refused(refusal), state.start_to_come().cloned());
-            return answer(
-                reply,
-                Ok(Answer { entry: None, applied, quiet: state.is_quiet(), start_to_come }),
-            );
+        match self.judged(command(tenure.stamp(now)), now) {
+            Ok(command) => {
+                self.requests += 1;
+                self.tasks.propose(AnswerTo::Operator(reply), command, now);
+            }
+            Err(refusal) => {
+                let state = &self.observed.state;
+                let (applied, start_to_come) = (Applied::Refused(refusal), state.start_to_come().cloned());
+                answer(reply, Ok(Answer { entry: None, applied, quiet: state.is_quiet(), start_to_come }));
+            }
         }
-        self.requests += 1;
-        self.tasks.propose(AnswerTo::Operator(reply), command, now);
     }
 
-    /// The reason not to propose a command, if there is one. It comes from what this node observes; `apply` checks the state.
-    fn objection(&self, command: &Command, now: MonoMs) -> Option<Refusal> {
+    /// The command with what this node observes, or the reason not to propose it. `apply` checks the state.
+    fn judged(&self, command: Command, now: MonoMs) -> Result<Command, Refusal> {
         let state = &self.observed.state;
+        let (evidence, inputs) = (self.observed.evidence(now), self.plan_inputs(now));
+        let situation = inputs.situation(state, &evidence);
+
         let index = LogIndex(state.applied.index.0 + 1);
         let at = EntryId { index, term: state.tenure.term, node: state.tenure.node };
-        let proposal = Proposal { wall_ms: self.tasks.ports.clock.wall_ms(), command: command.clone() };
-        let evidence = self.observed.evidence(now);
-        plan::objection(&self.plan_inputs(now).situation(state, &evidence), at, &proposal)
+        let command = plan::completed(&situation, command);
+        let proposal = Proposal { wall_ms: self.tasks.ports.clock.wall_ms(), command };
+        plan::objection(&situation, at, &proposal).map_or(Ok(proposal.command), Err)
     }
 
     pub(super) fn operated(&mut self, reply: Reply<Answer>, result: Proposed) {

@@ -11,6 +11,7 @@ mod line;
 mod observed;
 mod restart;
 mod routes;
+mod trial;
 
 #[cfg(test)]
 pub(crate) mod ask;
@@ -73,6 +74,16 @@ pub fn outweighs_freeze(state: &ClusterState, evidence: &Evidence, route: &Route
         || policy
             .path(to)
             .is_some_and(|to| observed.path_can_take(to, policy.timing.frozen_leaves_after_ms()))
+}
+
+/// The routes whose probes decide the trial of this move.
+pub fn watched(
+    state: &ClusterState,
+    evidence: &Evidence,
+    route: &RouteId,
+    cause: Cause,
+) -> BTreeSet<RouteId> {
+    observed::Observed::new(state, evidence).watched(route, cause)
 }
 
 /// Whether the evidence supports closing the slot.

@@ -32,6 +32,7 @@ pub(super) fn routes_keep_working(
         require(!in_doubt, || format!("a call for route {} is in doubt", route.id))?;
         affected.must_use_its_alternative()?;
         if !force {
+            affected.is_not_on_trial()?;
             affected.keeps_a_working_path()?;
             affected.is_observed_elsewhere()?;
         }
@@ -80,6 +81,15 @@ impl<'a> AffectedRoute<'a> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// A route that is on trial may need its old path again.
+    fn is_not_on_trial(&self) -> Result<(), String> {
+        let trial = self.state.assignments.get(&self.route.id).and_then(|it| it.open_trial());
+        let has_left_it = self.paths().any(|path| {
+            self.uses_gateway(path) && trial.is_some_and(|it| it.is_watched() && it.from == path.id)
+        });
+        require(!has_left_it, || format!("the move of route {} is not verified yet", self.route.id))
     }
 
     fn keeps_a_working_path(&self) -> Result<(), String> {

@@ -77,8 +77,7 @@ impl<'a> Case<'a> {
         else {
             return Ok(());
         };
-        let is_free =
-            cause.is_asked_for() || matches!(cause, Cause::Failback | Cause::Follow | Cause::BadLine);
+        let is_free = cause.is_tried() || cause == Cause::Follow;
         let is_last =
             self.is_led() || !is_free && !self.open().any(|path| self.observed.path_can_take(path, 0));
         let is_up = self.observed.gateway_is_up(gateway) && !self.state.is_about_to_stop(&gateway.id);
@@ -127,9 +126,12 @@ impl<'a> Case<'a> {
         self.up_if_possible()
     }
 
-    /// The address is on trial. Its path has not come up in time, or a route can't follow.
+    /// Its trial has failed. For an address, its path may also not have come up in time, or a route can't follow.
     fn taken_back(&self) -> Result<(), String> {
         let from = self.moves()?;
+        if self.assigned.is_some_and(|assigned| self.observed.trial_fails(assigned, self.to)) {
+            return self.can_take();
+        }
         let tried = self.assigned.filter(|it| it.tries.on_trial).zip(self.route.address());
         let (assigned, address) = tried.ok_or("it is not on trial")?;
         let stays_closed = assigned.cause.is_some_and(Cause::is_asked_for)
@@ -146,8 +148,19 @@ impl<'a> Case<'a> {
         self.can_take()
     }
 
-    /// A planned move of an address that had to be taken back is repeated only on request, and after a wait.
+    fn rescue(&self) -> Result<(), String> {
+        self.moves()?;
+        let assigned =
+            self.assigned.filter(|_| self.state.has(Feature::Trials)).ok_or("the log has no trials")?;
+        self.observed.may_rescue(&self.route.id, assigned, self.to, self.now)?;
+        self.can_take()
+    }
+
+    /// A planned move that had to be taken back is repeated on request, or after a wait. That of an address needs both.
     fn may_try_again(&self) -> Result<(), String> {
+        require(self.state.avoided_until(&self.to.id, self.now).is_none(), || {
+            format!("traffic has lately stopped on {}", self.to.id)
+        })?;
         let failed =
             self.assigned.and_then(|it| it.tries.failed_on(&self.to.target)).zip(self.route.address());
         require(
@@ -215,8 +228,9 @@ impl<'a> Case<'a> {
                 self.can_take()
             }),
             Cause::TakenBack => self.taken_back(),
-            Cause::BadLine => self.bad_line(),
-            Cause::Failback => self.failback(),
+            Cause::Rescue => self.rescue(),
+            Cause::BadLine => self.bad_line().and_then(|()| self.may_try_again()),
+            Cause::Failback => self.failback().and_then(|()| self.may_try_again()),
             Cause::Follow => self.follow(),
             Cause::Switchover => self.asked(self.state.switched(&self.route.id), "switched"),
             Cause::Pin => {
@@ -279,7 +293,10 @@ impl<'a> Case<'a> {
         use Cause::{DriftRepair, Initial, PolicyChange, Reissue, WithAddress};
         let fits = match self.is_led() {
             true => matches!(cause, WithAddress | Initial | PolicyChange | DriftRepair | Reissue),
-            false => self.route.address().is_none() || !matches!(cause, Cause::Failback | Cause::BadLine),
+            false => {
+                self.route.address().is_none()
+                    || !matches!(cause, Cause::Failback | Cause::BadLine | Cause::Rescue)
+            }
         };
         require(fits, || format!("{cause} is no cause to move an address, or what moves with one"))
     }
@@ -301,6 +318,7 @@ impl<'a> Case<'a> {
     }
 
     fn failback(&self) -> Result<(), String> {
+        require(!self.observed.policy.manual_failback, || "the policy forbids failbacks".to_owned())?;
         let from = self.moves()?;
         let listed = |path: &Path| self.route.paths.iter().position(|id| *id == path.id);
         // The path of the followed cluster has priority over all others.

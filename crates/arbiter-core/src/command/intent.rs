@@ -110,10 +110,12 @@ pub enum Cause {
     TargetRefused,
     /// The address that its paths need is on another one of them. Since rules version 6.
     WithAddress,
-    /// The move of an address has not brought its traffic along in time. Since rules version 7.
+    /// A move has not brought its traffic along in time. Since rules version 7 for an address, and since 8 for a route.
     TakenBack,
     /// Its line is worse than its limits, and another one is clearly better. Since rules version 7.
     BadLine,
+    /// Its traffic has stopped, although its path is `Up`. Since rules version 8.
+    Rescue,
     /// A gateway has been `Down` for too long.
     Remediate,
     /// An operator asked for the gateway to be stopped and started.
@@ -134,6 +136,11 @@ impl Cause {
     /// Whether an operator has asked for the move.
     pub const fn is_asked_for(self) -> bool {
         matches!(self, Self::Switchover | Self::Pin | Self::Drain)
+    }
+
+    /// Whether the move is a trial: its old path is `Up`, so it can be taken back.
+    pub const fn is_tried(self) -> bool {
+        self.is_asked_for() || matches!(self, Self::Failback | Self::BadLine | Self::Rescue)
     }
 
     /// Whether the route leaves a path that has failed it.
@@ -160,6 +167,7 @@ impl fmt::Display for Cause {
             Self::WithAddress => "with-address",
             Self::TakenBack => "taken-back",
             Self::BadLine => "bad-line",
+            Self::Rescue => "rescue",
             Self::Remediate => "remediate",
             Self::OperatorRestart => "operator-restart",
             Self::ForceStop => "force-stop",

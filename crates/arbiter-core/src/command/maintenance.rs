@@ -1,4 +1,4 @@
-//! What the leader records about instances, their announced ends, and drills. Since rules version 7.
+//! What the leader records about instances, their announced ends, drills and trials.
 
 use crate::ids::{InstanceId, LogIndex, PathId};
 use serde::{Deserialize, Serialize};
@@ -32,6 +32,17 @@ impl fmt::Display for Notice {
             Self::ScheduledEvent => "an event that AWS has scheduled is due",
         })
     }
+}
+
+/// How a trial has ended. Since rules version 8.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum TrialResult {
+    /// The route's own probe was answered after the move.
+    Verified,
+    /// Nothing could tell. The route stays.
+    Unverified,
+    RolledBack,
 }
 
 /// The figures of one move of a drill. Each is `None` if it could not be measured.

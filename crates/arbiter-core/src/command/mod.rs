@@ -8,7 +8,7 @@ mod maintenance;
 pub use answer::{Applied, Refusal};
 pub use incident::{Episode, Incident, IncidentRecord};
 pub use intent::{Action, Cause, Intent, Outcome, is_denial, is_throttling};
-pub use maintenance::{DrillMove, DrillStep, HostFact, Notice};
+pub use maintenance::{DrillMove, DrillStep, HostFact, Notice, TrialResult};
 
 use crate::choice;
 use crate::evidence::Evidence;
@@ -254,10 +254,22 @@ pub enum Operation {
         for_ms: u64,
         /// The node comes back on another instance, so the cluster must be ready to admit that.
         new_disk: bool,
+        /// The job that asks. If empty, the operator. Since rules version 8.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        owner: String,
+        /// The node has been silent for a while, so it goes first. The leader sets this, since rules version 8.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_down: bool,
     },
     /// Take that permission back. Since rules version 7.
     Back {
         node: NodeId,
+        /// As in [`Self::MayGo`].
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        owner: String,
+        /// Whoever owns it. Since rules version 8.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        force: bool,
     },
     /// Move a route to each of its other paths and back. Since rules version 7.
     Drill {
@@ -336,6 +348,12 @@ pub enum Record {
         notice: Option<Notice>,
     },
     DrillStep(DrillStep),
+    /// The route stays where the entry `began` has put it. Since rules version 8.
+    Trial {
+        route: RouteId,
+        began: LogIndex,
+        is_verified: bool,
+    },
 }
 
 /// An entry of the history that changes nothing.

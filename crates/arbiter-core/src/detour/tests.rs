@@ -182,3 +182,14 @@ fn a_detour_spares_all_that_has_a_more_specific_route() {
     detours.append(&mut present());
     assert_eq!(spared(&policy, &detours, &routed), [network("10.20.0.0/16")].into());
 }
+
+#[test]
+fn a_drain_makes_no_detour_to_a_path_on_which_traffic_has_stopped() {
+    let mut case = Case { own: Tunnel::Works, ..Case::reference() }.told(drain(1));
+    assert_eq!(case.detours(), through_the_other());
+
+    let state = &mut case.cluster.state;
+    let (target, at) = (state.policy.paths[1].target.clone(), state.log_now());
+    state.distrusted.insert(tunnel(2), crate::state::FailedTry { target, times: 1, at, asked_again: false });
+    assert_eq!(case.detours(), []);
+}

@@ -1,5 +1,5 @@
 //! What the traffic of each route does. This is the only place that decides it: the status, the page, the metrics and the messages show
-//! the result. No move depends on it.
+//! the result. No move depends on it: trials read the probes of routes themselves.
 //!
 //! ```text
 //!  reads, and the cluster's own calls ─► where the route points (`place`) ─┐

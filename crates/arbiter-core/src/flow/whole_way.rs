@@ -1,53 +1,33 @@
-//! What the probes of routes say. Only they take a route table, and the way from the site back to a subnet.
+//! How the probes of routes correct what places and paths show.
 
 use super::{Flow, Sight, Traffic, WayBack};
-use crate::evidence::{ProbeFact, Verdict};
+use crate::evidence::Verdict;
 use crate::ids::RouteId;
 use crate::planted::{Bug, planted};
-use crate::policy::{Probe, Route, Subject};
-use crate::verdict::{self, Freshness};
+use crate::policy::{Probe, Route};
+use crate::verdict::route::{SITE_FOLLOWS_MS, Said, better, probed};
 use std::collections::BTreeMap;
-
-/// A site has changed its routes within this time after a failover, if it changes them at all.
-const SITE_FOLLOWS_MS: u64 = 5_000;
 
 pub(super) struct WholeWays<'a> {
     /// For each route with a probe, the observer that is heard and has the best result.
-    of_routes: BTreeMap<&'a RouteId, (&'a Probe, &'a ProbeFact)>,
+    of_routes: BTreeMap<&'a RouteId, Said<'a>>,
     /// For each destination, the best of these. If it is lost, the site may answer nobody. If not, that proves nothing for other routes:
     /// the site has a return route for each subnet.
-    of_destinations: BTreeMap<&'a str, (&'a Probe, &'a ProbeFact)>,
-}
-
-/// The worst first.
-fn rank(fact: &ProbeFact) -> u8 {
-    match fact.state {
-        Verdict::Down => 0,
-        Verdict::Unknown => 1,
-        Verdict::Up => 2,
-    }
+    of_destinations: BTreeMap<&'a str, Said<'a>>,
 }
 
 impl<'a> WholeWays<'a> {
     pub fn new(sight: &Sight<'a>) -> Self {
-        let (policy, evidence) = (&*sight.state.policy, sight.evidence);
-        let mut ways = Self { of_routes: BTreeMap::new(), of_destinations: BTreeMap::new() };
-        for probe in policy.probes.iter().filter(|_| !planted(Bug::WayBackIgnored)) {
-            let Subject::Route(route) = &probe.subject else { continue };
-            let heard = probe
-                .observers
-                .iter()
-                .filter(|it| verdict::freshness(policy, evidence, **it) == Freshness::Fresh);
-            for fact in heard.filter_map(|node| evidence.nodes.get(node)?.probes.get(&probe.id)) {
-                let best = ways.of_routes.entry(route).or_insert((probe, fact));
-                *best = std::cmp::max_by_key(*best, (probe, fact), |(_, fact)| rank(fact));
-            }
+        let policy = &*sight.state.policy;
+        let mut of_routes = probed(policy, sight.evidence);
+        of_routes.retain(|_, _| !planted(Bug::WayBackIgnored));
+
+        let mut of_destinations = BTreeMap::new();
+        for (route, said) in of_routes.iter().filter_map(|(id, said)| Some((policy.route(id)?, *said))) {
+            let known = of_destinations.entry(route.destination()).or_insert(said);
+            *known = better(*known, said);
         }
-        for (route, said) in ways.of_routes.iter().filter_map(|(id, said)| Some((policy.route(id)?, *said))) {
-            let known = ways.of_destinations.entry(route.destination()).or_insert(said);
-            *known = std::cmp::max_by_key(*known, said, |(_, fact)| rank(fact));
-        }
-        ways
+        Self { of_routes, of_destinations }
     }
 
     /// `traffic`: what the route's place and its path show.

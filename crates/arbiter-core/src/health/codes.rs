@@ -72,7 +72,8 @@ codes! {
     /// [bad-lines.md](bad-lines.md#full-lines) has the rules.
     LineFull = "line-full", Info, "the line is full",
         "nothing, if a transfer runs. Otherwise limit the senders, or get a faster line";
-    /// The answers come at an even pace, or the BFD session lives. So the path stays `Up`. But nothing measures its loss, so its routes would not leave a bad line.
+    /// The answers come at an even pace, or the BFD session lives. So the path stays `Up`. But nothing measures its loss, so its routes
+    /// would not leave a bad line.
     PingsLimited = "pings-limited", Warning, "a router answers only some of the pings",
         "let the router answer 50 pings a second. If it does, the line loses large packets: ask its provider";
     /// Packets leave through one tunnel, and nothing but answers to probes returns through it. Another tunnel to the same site receives
@@ -83,6 +84,10 @@ codes! {
     /// probed host is dead, other packets still pass: give the probe several `targets`.
     WayBackBroken = "way-back-broken", Warning, "the way back is broken: the path is Up, and nothing returns to the subnet",
         "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up";
+    /// A [probe of a route](way-back.md#check-the-whole-way) was lost on this path, so routes have left it. Only a failover takes it
+    /// meanwhile ([trials.md](trials.md)).
+    PathAvoided = "path-avoided", Warning, "traffic has stopped on a path that is Up, so routes avoid it",
+        "check the gateway's firewall and NAT rules, and the site's route back through it. Then test it with `arbiterctl drill ROUTE`";
     /// The gateway holds its [BFD session](bfd.md#what-a-gateway-tells-its-router) down, because its routes use another path, or it is
     /// drained or does not carry traffic.
     Withdrawn = "withdrawn", Info, "the site's router is told to use another path",
@@ -264,7 +269,7 @@ codes! {
     /// only if the alarm stays.
     NoLeader = "no-leader", Critical, "the cluster has no leader: no route can be moved",
         "make sure that a majority of the nodes run and reach each other. `arbiterctl status --stale` shows \
-         what one node hears";
+         what one node hears. If a majority has lost its disks, run `arbiterd recover` on a survivor";
     /// The alarm names the node, and says for how long it has led. Its log may show the cause.
     NotInOffice = "not-in-office", Critical, "the leader can't begin its epoch: no route can be moved",
         "wait: after two seconds it transfers the leadership. If the alarm comes again on the same node, \

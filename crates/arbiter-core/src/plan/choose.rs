@@ -1,6 +1,6 @@
 //! Selects the path of a route. The rules are applied in a fixed order.
 
-use super::{Plan, Situation};
+use super::{Choice, Plan, Situation};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::feature::Feature;
@@ -10,20 +10,10 @@ use crate::planted::{Bug, planted};
 use crate::policy::{Path, Route};
 use crate::return_path;
 use crate::time::HumanMs;
-use crate::verdict::{self, Grade, Judgement, Prospect};
+use crate::verdict::route::SITE_FOLLOWS_MS;
+use crate::verdict::{self, Freshness, Grade, Judgement, Prospect};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Choice {
-    /// The route stays. The reasons say why it does not move.
-    Stay(Vec<String>),
-    Move {
-        to: PathId,
-        cause: Cause,
-        reasons: Vec<String>,
-    },
-}
 
 /// One of the route's paths.
 struct Candidate<'a> {
@@ -34,12 +24,14 @@ struct Candidate<'a> {
     /// Its gateway is being stopped and started.
     blocked: bool,
     drained: bool,
+    /// Traffic has lately stopped on it.
+    avoided: bool,
 }
 
 impl Candidate<'_> {
     /// Whether a route may come here although nothing forces it to.
     fn is_open(&self) -> bool {
-        self.judgement.prospect.can_take() && !self.blocked && !self.drained
+        self.judgement.prospect.can_take() && !self.blocked && !self.drained && !self.avoided
     }
 
     /// Whether a route has nothing to gain by leaving it.
@@ -71,6 +63,7 @@ impl<'a> Chooser<'a> {
                 rank: if followed.is_some_and(|(followed, _)| followed == id) { 0 } else { rank + 1 },
                 blocked: gateway.is_some_and(|gateway| state.is_blocked(gateway)),
                 drained: gateway.is_some_and(|gateway| state.is_drained(gateway)),
+                avoided: state.avoided_until(id, situation.now).is_some(),
             })
         };
         let options = route.paths.iter().enumerate().filter_map(option).collect();
@@ -84,8 +77,8 @@ impl<'a> Chooser<'a> {
         overrides.pins.get(&self.route.id).map(|path| (path, Cause::Pin)).or(switched)
     }
 
-    /// The best of the paths that suit: by its prospect, and then by what people want. A gateway that is being restarted, or is drained,
-    /// comes after all others that are as good.
+    /// The best of the paths that suit: by its prospect, and then by what people want. A gateway that is being restarted, is avoided or is
+    /// drained comes after all others that are as good.
     fn best(&self, mut suits: impl FnMut(&Candidate<'a>) -> bool) -> Option<&Candidate<'a>> {
         let asked = self.asked().map(|(path, _)| path);
         let allowed =
@@ -93,7 +86,7 @@ impl<'a> Chooser<'a> {
         allowed.filter(|it| suits(it)).min_by_key(|it| {
             let Judgement { prospect, grade, caveat, .. } = it.judgement;
             let line = (Reverse(grade), caveat);
-            (Reverse(prospect), it.blocked, it.drained, Some(&it.path.id) != asked, line, it.rank)
+            (Reverse(prospect), it.blocked, it.avoided, it.drained, Some(&it.path.id) != asked, line, it.rank)
         })
     }
 
@@ -110,18 +103,36 @@ impl<'a> Chooser<'a> {
                 |(to, reasons)| Choice::Move { to, cause: Cause::PolicyChange, reasons },
             );
         };
-        let mut why = Vec::new();
+        let (trials, id, mut why) = (&self.plan.trials, &self.route.id, Vec::new());
         let choice = match here.judgement.verdict {
             Verdict::Down => self.leave(here, &mut why),
-            Verdict::Up | Verdict::Unknown => self
-                .follow_operator(here, &mut why)
+            Verdict::Up | Verdict::Unknown if self.has_just_rolled_back() => self.leave(here, &mut why),
+            Verdict::Up | Verdict::Unknown => (trials.ways_back.get(id).cloned())
+                .or_else(|| self.follow_operator(here, &mut why))
                 .or_else(|| self.drain(here, &mut why))
+                .or_else(|| trials.rescues.get(id).cloned())
                 .or_else(|| self.follow(here, &mut why))
                 .or_else(|| self.leave(here, &mut why))
-                .or_else(|| self.leave_bad_line(here, &mut why))
-                .or_else(|| self.fail_back(here, &mut why)),
+                .or_else(|| self.improve(here, &mut why)),
         };
         choice.unwrap_or(Choice::Stay(why))
+    }
+
+    /// The probe of a route must have answers again before its next trial, or it could not decide that.
+    fn has_just_rolled_back(&self) -> bool {
+        let Situation { state, now, .. } = *self.situation;
+        let assignment = state.assignments.get(&self.route.id).filter(|_| self.route.address().is_none());
+        assignment
+            .is_some_and(|it| it.cause == Some(Cause::TakenBack) && now.since_ms(it.since) < SITE_FOLLOWS_MS)
+    }
+
+    /// The moves that nobody waits for. They begin no trial before the last one has ended.
+    fn improve(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
+        let choice = self.leave_bad_line(here, why).or_else(|| self.fail_back(here, why));
+        let trial = self.situation.state.assignments.get(&self.route.id).and_then(|it| it.open_trial());
+        let is_decided_soon =
+            trial.is_some_and(|it| it.arrived.is_some() && (it.is_watched() || it.is_rescue()));
+        choice.filter(|_| !is_decided_soon)
     }
 
     fn option(&self, path: &PathId) -> Option<&Candidate<'a>> {
@@ -146,6 +157,7 @@ impl<'a> Chooser<'a> {
         let to = self.best(|it| match it.judgement.prospect {
             prospect if prospect <= here.judgement.prospect || prospect == Prospect::Opening => false,
             Prospect::Failing => state.has(Feature::LeavesDeadGateway) && !planted(Bug::DeadIsNoWorse),
+            Prospect::Unsure if self.could_not_open(it, here) => false,
             Prospect::Unsure => {
                 let because = verdict::undecided(&state.policy, evidence, it.path);
                 undecided.extend(because.iter().map(|because| format!("not {} yet: {because}", it.path.id)));
@@ -184,6 +196,15 @@ impl<'a> Chooser<'a> {
         None
     }
 
+    /// Only its node opens the tunnel of a gateway that gets an address. So the address stays with one that lives, and may get answers again.
+    fn could_not_open(&self, to: &Candidate<'a>, here: &Candidate<'a>) -> bool {
+        let Situation { state, evidence, .. } = *self.situation;
+        let gateway = to.path.gateway.as_ref().and_then(|id| state.policy.gateway(id));
+        let is_silent = gateway
+            .is_some_and(|it| verdict::freshness(&state.policy, evidence, it.node) != Freshness::Fresh);
+        self.route.address().is_some() && is_silent && here.judgement.prospect != Prospect::Dead
+    }
+
     /// What the other paths are, if none is a refuge.
     fn others(&self, here: &Candidate<'a>) -> String {
         let mut others = self.options.iter().filter(|it| it.path.id != here.path.id);
@@ -209,6 +230,10 @@ impl<'a> Chooser<'a> {
         let to = self.option(asked)?;
         if to.drained {
             why.push(format!("{asked}, which an operator asked for ({cause}), is on a drained gateway"));
+            return None;
+        }
+        if to.avoided {
+            why.push(format!("traffic has lately stopped on {asked}, which an operator asked for ({cause})"));
             return None;
         }
         if !to.is_open() {
@@ -271,7 +296,12 @@ impl<'a> Chooser<'a> {
             return None;
         }
         let Some(to) = self.best(Candidate::is_open) else {
-            why.push("its gateway is drained, but no other path is Up".to_owned());
+            why.push(match self.options.iter().find(|it| it.avoided && it.path.id != here.path.id) {
+                Some(avoided) => {
+                    format!("its gateway is drained, but traffic has lately stopped on {}", avoided.path.id)
+                }
+                None => "its gateway is drained, but no other path is Up".to_owned(),
+            });
             return None;
         };
         let mut reasons = vec![format!("the gateway of {} is drained", here.path.id)];
@@ -335,6 +365,10 @@ impl<'a> Chooser<'a> {
                 why.push(format!("not {id}: its gateway is being stopped and started"));
             } else if to.drained {
                 why.push(format!("not {id}: its gateway is drained"));
+            } else if self.situation.state.policy.manual_failback {
+                why.push(format!("not {id}: the policy has `failback = false`"));
+            } else if to.avoided {
+                why.push(format!("not {id} yet: traffic has lately stopped on it"));
             } else if to.judgement.verdict != Verdict::Up {
                 let because = to.judgement.reasons.join("; ");
                 why.push(format!("not {id}: it is {} ({because})", to.judgement.verdict));
@@ -368,7 +402,8 @@ pub(super) fn common_waits_ms(situation: &Situation<'_>) -> BTreeMap<PathId, u64
     let Situation { state, now, .. } = *situation;
     let mut waits_ms = BTreeMap::new();
     for route in &state.policy.routes {
-        let Some(assignment) = state.assignments.get(&route.id) else { continue };
+        let is_held = state.overrides.pins.contains_key(&route.id) || state.switched(&route.id).is_some();
+        let Some(assignment) = state.assignments.get(&route.id).filter(|_| !is_held) else { continue };
         for path in return_path::preferred_to(route, &assignment.path) {
             let wait_ms = state.policy.timing.failback_wait_ms(state.flaps(&route.id, now));
             let longest_ms = waits_ms.entry(path.clone()).or_insert(0);

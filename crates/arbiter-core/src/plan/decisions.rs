@@ -1,13 +1,14 @@
 //! The output of the planner: the [`Plan`] and its parts.
 
-use crate::command::{Action, Cause, SlotEnding};
+use crate::command::{Action, Cause, Record, SlotEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, LogIndex, PathId, RouteId};
-use crate::policy::Target;
+use crate::policy::{Route, Target};
+use crate::state::ClusterState;
 use crate::verdict::{Judgement, Prospect};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A call that the plan proposes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,6 +45,31 @@ pub struct RouteView {
     pub why: Vec<String>,
 }
 
+/// What the rules say about one route.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Choice {
+    /// The route stays. The reasons say why it does not move.
+    Stay(Vec<String>),
+    Move {
+        to: PathId,
+        cause: Cause,
+        reasons: Vec<String>,
+    },
+}
+
+/// What trials add to a plan.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Trials {
+    /// The results of moves that are kept.
+    pub results: Vec<Record>,
+    /// The routes whose probe is still lost, and was no better on another path.
+    pub lost_anyway: BTreeSet<RouteId>,
+    pub(super) ways_back: BTreeMap<RouteId, Choice>,
+    pub(super) rescues: BTreeMap<RouteId, Choice>,
+    /// Time alone may lead to a result, or to a move.
+    pub(super) are_waiting: bool,
+}
+
 /// The result of planning.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
@@ -52,6 +78,7 @@ pub struct Plan {
     pub adoptions: Vec<Adoption>,
     /// Addresses whose move has succeeded, each with the entry of its assignment.
     pub proved: Vec<(RouteId, LogIndex)>,
+    pub trials: Trials,
     /// Intents of older epochs whose settling time is over.
     pub settle: Vec<IntentId>,
     /// Assignments of the followed cluster that are not in the state yet.
@@ -92,6 +119,12 @@ impl Plan {
     /// Whether the path is `Up`, or stands by.
     pub fn can_take(&self, path: &PathId) -> bool {
         self.prospect(path).can_take()
+    }
+
+    /// Whether a route may come to this path by a trial, or on its way back. Its gateway may be drained.
+    pub(super) fn is_usable(&self, state: &ClusterState, route: &Route, id: &PathId) -> bool {
+        let gateway = state.policy.path(id).and_then(|path| path.gateway.as_ref());
+        route.paths.contains(id) && self.can_take(id) && !gateway.is_some_and(|it| state.is_blocked(it))
     }
 
     /// Whether the path is `Up` or `Unknown`.

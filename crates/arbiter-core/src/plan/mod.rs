@@ -14,22 +14,23 @@ mod next;
 mod planner;
 mod preview;
 mod remediate;
+mod rescue;
 mod rest;
 mod restart;
 mod routes;
 mod situation;
 mod starts;
 mod stops;
+mod trials;
 mod with_address;
 
 #[cfg(test)]
 mod tests;
 
-pub use choose::Choice;
-pub use decisions::{Adoption, Plan, PlannedAction, Readiness, RouteView};
+pub use decisions::{Adoption, Choice, Plan, PlannedAction, Readiness, RouteView, Trials};
 pub use hindrance::{Act, Hindrance};
 pub use next::{by_hand, next};
 pub use planner::plan;
-pub use preview::{Preview, Step, objection, preview};
+pub use preview::{Preview, Step, completed, objection, preview};
 pub use rest::is_at_rest;
 pub use situation::{Lack, Situation};

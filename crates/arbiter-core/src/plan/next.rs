@@ -213,7 +213,18 @@ impl<'a> Case<'a> {
         if let Some(why) = kept_away(state, self.route, home) {
             return Some(format!("it stays on {on}: {why}"));
         }
-        if state.policy.path(home).is_some_and(|path| state.has_failed_try(path)) {
+        if let Some(until) = state.avoided_until(home, now) {
+            return Some(format!(
+                "traffic has stopped on {home}, so it tries that again in {}",
+                HumanMs(until.since_ms(now))
+            ));
+        }
+        if state
+            .policy
+            .address_of(home)
+            .and(state.policy.path(home))
+            .is_some_and(|it| state.has_failed_try(it))
+        {
             return Some(format!("it stays on {on}: its last move to {home} had to be taken back"));
         }
         let wait_ms = state.policy.timing.failback_wait_ms(state.flaps(&self.route.id, now));
@@ -251,6 +262,12 @@ pub(super) fn kept_away(state: &ClusterState, route: &Route, home: &PathId) -> O
             "an operator moved it to {to}. To move it home: `arbiterctl switchover {id} {home}`"
         ));
     }
+    let is_pinned = state.overrides.pins.contains_key(id);
+    if state.policy.manual_failback && !is_pinned {
+        return Some(format!(
+            "the policy has `failback = false`. To move it home: `arbiterctl switchover {id} {home}`"
+        ));
+    }
     let gateway = state.policy.path(home)?.gateway.as_ref()?;
     let drained = state.overrides.drains.contains_key(gateway);
     if drained {
@@ -261,7 +278,7 @@ pub(super) fn kept_away(state: &ClusterState, route: &Route, home: &PathId) -> O
     {
         return Some(format!("{gateway} is about to go ({why})"));
     }
-    let stays = route.address().is_some() && !state.overrides.pins.contains_key(id);
+    let stays = route.address().is_some() && !is_pinned;
     stays.then(|| {
         format!("an address does not return by itself. To move it home: `arbiterctl switchover {id} {home}`")
     })

@@ -10,9 +10,11 @@ use crate::command::{
     Stamp,
 };
 use crate::evidence::Evidence;
+use crate::feature::Feature;
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::return_path::{self, Asymmetry};
 use crate::state::{BATCH_LIMIT, ClusterState, refuse_errors};
+use crate::verdict;
 use std::collections::BTreeMap;
 
 /// How many plans are carried out in a row: one moves the routes, the next one stops their gateway. Two are a reserve.
@@ -72,8 +74,18 @@ pub fn objection(situation: &Situation<'_>, at: EntryId, proposal: &Proposal) ->
     }
 }
 
+/// Adds to a command what only the leader knows.
+pub fn completed(situation: &Situation<'_>, mut command: Command) -> Command {
+    let Situation { state, evidence, .. } = *situation;
+    if let Command::Operator { operation: Operation::MayGo { node, is_down, .. }, .. } = &mut command {
+        *is_down = state.has(Feature::OwnedPermission) && verdict::is_down(&state.policy, evidence, *node);
+    }
+    command
+}
+
 /// The effects of a command that the leader would propose as entry `at`.
 pub fn preview(situation: &Situation<'_>, at: EntryId, proposal: &Proposal) -> Preview {
+    let proposal = &Proposal { command: completed(situation, proposal.command.clone()), ..*proposal };
     let mut state = situation.state.clone();
     let answer = match objection(situation, at, proposal) {
         Some(refusal) => Applied::Refused(refusal),
@@ -126,29 +138,29 @@ struct Simulation {
 
 impl Simulation {
     fn of(situation: &Situation<'_>, at: EntryId, state: ClusterState) -> Self {
-        let mut trial = Trial { state, evidence: situation.evidence.clone(), at };
-        let begins = trial.plan(situation);
+        let mut sketch = Sketch { state, evidence: situation.evidence.clone(), at };
+        let begins = sketch.plan(situation);
         let (mut steps, mut now) = (Vec::new(), begins.clone());
         for _ in 0..ROUNDS {
-            let made = trial.carry_out(situation, &now.actions);
+            let made = sketch.carry_out(situation, &now.actions);
             if made.is_empty() {
                 break;
             }
             steps.extend(made);
-            now = trial.plan(situation);
+            now = sketch.plan(situation);
         }
-        Self { begins, steps, asymmetric: trial.asymmetries(&now), ends: now }
+        Self { begins, steps, asymmetric: sketch.asymmetries(&now), ends: now }
     }
 }
 
 /// A copy of the cluster.
-struct Trial {
+struct Sketch {
     state: ClusterState,
     evidence: Evidence,
     at: EntryId,
 }
 
-impl Trial {
+impl Sketch {
     fn plan(&self, situation: &Situation<'_>) -> Plan {
         plan(&Situation { state: &self.state, evidence: &self.evidence, ..*situation })
     }

@@ -21,7 +21,8 @@ pub fn is_at_rest(situation: &Situation<'_>, plan: &Plan) -> bool {
     let is_where_wanted = |route: &Route| {
         let (assigned, view) = (state.assignments.get(&route.id)?, plan.routes.get(&route.id)?);
         let asked = overrides.pins.get(&route.id).or_else(|| state.switched(&route.id));
-        let stays = state.policy.address_of(&assigned.path).map(|_| &assigned.path);
+        let returns = state.policy.address_of(&assigned.path).is_none() && !state.policy.manual_failback;
+        let stays = (!returns).then_some(&assigned.path);
         let wanted = asked.or(stays).or_else(|| state.home(route))?;
         Some(
             *wanted == assigned.path
@@ -33,6 +34,7 @@ pub fn is_at_rest(situation: &Situation<'_>, plan: &Plan) -> bool {
     let waits = state.slot.is_some() || state.policy.gateways.iter().any(|it| state.is_drained(&it.id));
     !has_work
         && !waits
+        && !plan.trials.are_waiting
         && situation.in_flight.is_empty()
         && plan.alarms.iter().all(|alarm| LASTING.contains(&alarm.code))
         && plan.paths.values().all(|path| path.prospect.can_take())

@@ -164,6 +164,10 @@ impl Case<'_> {
         if let Some(tried) = self.elsewhere.iter().find(is_tried).filter(|_| !self.force) {
             return Some(Readiness::Waits(format!("route {id}: {} has not come up yet", tried.id)));
         }
+        let trial = state.assignments.get(id).and_then(|it| it.open_trial()).filter(|it| it.is_watched());
+        if trial.is_some_and(|trial| self.here.iter().any(|path| path.id == trial.from)) && !self.force {
+            return Some(Readiness::Waits(format!("route {id}: its move is not verified yet")));
+        }
         if let (Some(works), None, false) = (works, alternative, self.force) {
             let verdict = self.verdict(&works.id);
             return Some(Readiness::Blocked(format!(
@@ -194,7 +198,11 @@ impl Case<'_> {
         let state = self.situation.state;
         let says = |path: &&Path| {
             let drained = path.gateway.as_ref().is_some_and(|gateway| state.is_drained(gateway));
-            let word = if drained { "drained".to_owned() } else { self.verdict(&path.id).to_string() };
+            let word = match self.verdict(&path.id) {
+                _ if drained => "drained".to_owned(),
+                Verdict::Up if state.is_distrusted(path) => "Up, but traffic has stopped on it".to_owned(),
+                verdict => verdict.to_string(),
+            };
             format!("{} is {word}", path.id)
         };
         let all: Vec<String> = self.elsewhere.iter().map(says).collect();

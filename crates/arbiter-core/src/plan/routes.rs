@@ -2,11 +2,12 @@
 
 mod keep;
 
-use super::choose::{Choice, Chooser, may_use};
+use super::Choice;
+use super::choose::{Chooser, may_use};
 use super::next::kept_away;
 use super::with_address::Together;
 use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
-use crate::command::{Action, Cause, Mode, Refusal};
+use crate::command::{Action, Cause, Mode, Refusal, TrialResult};
 use crate::evidence::{RouteFacts, Verdict};
 use crate::feature::Feature;
 use crate::health::{Alarm, Code};
@@ -14,7 +15,7 @@ use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Route, Target};
 use crate::route_table::say_missing;
-use crate::state::Assignment;
+use crate::state::{Assignment, Trial};
 use crate::time::HumanMs;
 use crate::verdict::{Judgement, Prospect};
 
@@ -183,6 +184,7 @@ impl Case<'_, '_> {
             Choice::Move { to, cause, reasons } => self.moves(assignment, &to, cause, reasons),
             Choice::Stay(why) => {
                 self.why(why);
+                self.why(assignment.trial.as_ref().map(say_trial));
                 self.standing(assignment);
                 self.say_what_holds_it(assignment);
                 self.keep(assignment);
@@ -194,7 +196,8 @@ impl Case<'_, '_> {
     fn choose(&mut self, assignment: &Assignment) -> Choice {
         let choice = Chooser::new(self.situation, self.plan, self.route).choose(&assignment.path);
         let Some(together) = Together::of(self.situation, self.route) else { return choice };
-        if together.is_proved(self.plan) {
+        let is_watched = assignment.open_trial().is_some_and(Trial::is_watched);
+        if together.is_proved(self.plan) && !is_watched {
             self.plan.proved.push((self.route.id.clone(), assignment.index));
         }
         let choice = together.way_back(self.plan).unwrap_or(choice);
@@ -377,6 +380,16 @@ impl Case<'_, '_> {
         }
         self.plan.actions.push(PlannedAction { action, cause, reasons, importance: self.route.importance });
     }
+}
+
+fn say_trial(Trial { from, to, result, .. }: &Trial) -> String {
+    let said = match result {
+        None => "is on trial",
+        Some(TrialResult::Verified) => "is verified by a probe of the route",
+        Some(TrialResult::Unverified) => "is unverified: no probe of the route could tell",
+        Some(TrialResult::RolledBack) => "was rolled back",
+    };
+    format!("its move from {from} to {to} {said}")
 }
 
 /// Describes a route that has no assignment yet and is on none of its paths.

@@ -30,6 +30,14 @@ pub(super) fn choose(situation: &Situation<'_>, plan: &Plan, address: &Route, cu
     let to = still_there.unwrap_or(&assignment.path);
     let reasons = vec![format!("it moves with the address {name}, which is on {to}")];
     let moves_on = is(to, Verdict::Down) && other.is_some_and(|other| !is(other, Verdict::Down));
+    // The node on the gateway that still has the address may be silent.
+    let is_refused = assignment.failed_calls().next().is_some_and(|own| !own.may_stray());
+    let waits = is_refused && !situation.has_arrived(address) && plan.may_work(current);
+    if waits && *to != *current && *to == assignment.path {
+        return Choice::Stay(vec![format!(
+            "it moves with the address {name}, whose move to {to} has failed"
+        )]);
+    }
     if to == current || moves_on {
         return Choice::Stay(reasons);
     }

@@ -39,6 +39,9 @@ pub struct Policy {
     pub receivers: Vec<Receiver>,
     #[serde(default, skip_serializing_if = "Replacements::is_default")]
     pub replacements: Replacements,
+    /// A route returns to a path that it prefers only when an operator moves it. Since rules version 8.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub manual_failback: bool,
 }
 
 impl Policy {
@@ -64,6 +67,15 @@ impl Policy {
         self.with_tables(|selection| {
             let same = known.selections.iter().filter(|old| selection.continues(old, &selections));
             same.flat_map(|old| known.tables_of(&old.route.id)).collect()
+        })
+    }
+
+    /// The routes with a probe whose traffic moves with this route or address. One with several probes is listed for each.
+    pub fn probed_with<'a>(&'a self, moved: &'a RouteId) -> impl Iterator<Item = &'a RouteId> {
+        self.probes.iter().filter_map(move |probe| {
+            let Subject::Route(id) = &probe.subject else { return None };
+            let address = || self.moves_with(self.route(id)?);
+            (id == moved || address().is_some_and(|address| address.id == *moved)).then_some(id)
         })
     }
 

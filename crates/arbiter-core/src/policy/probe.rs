@@ -51,7 +51,7 @@ impl ProbeKind {
 pub enum Subject {
     Gateway(GatewayId),
     Path(PathId),
-    /// The whole way of a route, there and back. Such a probe moves nothing. Since rules version 7.
+    /// The whole way of a route, there and back. It decides trials. Since rules version 7.
     Route(RouteId),
 }
 

@@ -1,5 +1,6 @@
 //! The committed path of a route, with the calls and tries that are remembered of it.
 
+use super::Trial;
 use crate::command::{Cause, Outcome};
 use crate::ids::{Epoch, IntentId, LogIndex, NodeId, PathId, RouteKey};
 use crate::planted::{Bug, planted};
@@ -42,12 +43,28 @@ pub struct Assignment {
     /// For an address: its moves that did not help.
     #[serde(default, skip_serializing_if = "Tries::is_empty")]
     pub tries: Tries,
+    /// The trial of its last move, or the one that this move has reversed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trial: Option<Trial>,
+    /// The last rescue, if it has not helped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vain_rescue: Option<FailedTry>,
 }
 
 impl Assignment {
     /// When its newest call was accepted, or when it was adopted.
     pub fn called(&self) -> LogMs {
         self.own.back().map_or(self.since, |own| own.at.max(self.since))
+    }
+
+    pub(super) fn call_ended(&mut self, id: IntentId, outcome: Option<&Outcome>, now: LogMs) {
+        let Some(own) = self.own.iter_mut().find(|own| own.id == id) else { return };
+        own.outcome = outcome.cloned();
+
+        let has_arrived = own.outcome == Some(Outcome::Done) && own.after == self.target;
+        if let Some(trial) = self.trial.as_mut().filter(|trial| trial.is_open() && has_arrived) {
+            trial.arrived.get_or_insert(now);
+        }
     }
 
     /// The calls for this target that have failed since the last one that succeeded, newest first. A rate limit is no failure.
@@ -103,10 +120,10 @@ pub struct Tries {
     pub failed: Option<FailedTry>,
 }
 
-/// A move that an operator asked for, and that had to be taken back.
+/// A move that had to be taken back, or a path that had to be left.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedTry {
-    /// Where the address was to go.
+    /// Where the traffic has not flowed.
     pub target: Target,
     /// How often that has failed in a row.
     pub times: u32,
@@ -128,10 +145,21 @@ impl Tries {
 }
 
 impl FailedTry {
-    /// When the next planned try may be made. `None` until an operator asks for one.
+    /// One more failure in a row.
+    pub(super) fn after(before: Option<&Self>, target: Target, now: LogMs) -> Self {
+        let times = before.map_or(0, |before| before.times).saturating_add(1);
+        Self { target, times, at: now, asked_again: false }
+    }
+
+    /// The end of a wait that doubles with each failure.
+    pub fn after_wait(&self, first_wait_ms: u64) -> LogMs {
+        let wait_ms = first_wait_ms.saturating_mul(1 << self.times.saturating_sub(1).min(32));
+        self.at.plus_ms(wait_ms.min(WAIT_MAX_MS))
+    }
+
+    /// When the next planned move of an address may be made. `None` until an operator asks for one.
     pub fn next(&self, address: &Address) -> Option<LogMs> {
-        let wait_ms = address.retry_after_ms.saturating_mul(1 << self.times.saturating_sub(1).min(32));
-        self.asked_again.then(|| self.at.plus_ms(wait_ms.min(WAIT_MAX_MS)))
+        self.asked_again.then(|| self.after_wait(address.retry_after_ms))
     }
 }
 

@@ -1,7 +1,8 @@
 //! What the replicated state contains, and the questions that it answers.
 
 use super::{
-    Assignment, Drill, Entry, Event, Host, InstanceRecord, Overrides, Restart, Retired, Slot, history, shared,
+    Assignment, Drill, Entry, Event, FailedTry, Host, InstanceRecord, Overrides, Restart, Retired, Slot,
+    history, shared,
 };
 use crate::command::{Cause, EntryId, Incident, Intent, Mode, Notice, Refusal};
 use crate::feature::Feature;
@@ -74,9 +75,12 @@ pub struct ClusterState {
     /// The newest drill. It may have ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,
-    /// When a drill, or the move of an address, has last shown that a path carries traffic. For people.
+    /// When a drill, a trial, or the move of an address has last shown that a path carries traffic. For people.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub proved: BTreeMap<PathId, UnixMs>,
+    /// The paths on which traffic has stopped although they were `Up`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub distrusted: BTreeMap<PathId, FailedTry>,
     /// The events, newest last.
     #[serde(with = "shared::list")]
     pub history: VecDeque<Arc<Entry>>,

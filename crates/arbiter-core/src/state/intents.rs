@@ -4,7 +4,7 @@
 //! and in every snapshot. Only an `Outcome` from its own epoch or a `Settle` from a newer one settles it.
 
 use super::remediation::{start_guards, stop_guards};
-use super::{Assignment, ClusterState, Event, OWN_INTENTS_REMEMBERED_MS, OwnIntent, Tries, Unsettled};
+use super::{Assignment, ClusterState, Event, OWN_INTENTS_REMEMBERED_MS, OwnIntent, Trial, Tries, Unsettled};
 use crate::check;
 use crate::command::{
     Action, Applied, Cause, EntryId, Intent, IntentBatch, Mode, Note, Outcome, Record, Refusal, SlotEnding,
@@ -154,7 +154,11 @@ impl ClusterState {
                 let from = self.assignments.get(route).map(|assignment| assignment.path.clone());
                 self.assign(at, wall_ms, route, path, after, intent.cause);
                 self.remember_own(route, intent.id, before.as_ref(), after);
-                from.filter(|from| from != path)
+                let from = from.filter(|from| from != path);
+                if let Some(from) = &from {
+                    self.follow_move(at, route, from, intent.cause, evidence);
+                }
+                from
             }
             Action::Stop { gateway, instance, .. } => {
                 self.stop_accepted(intent.id, gateway, instance, intent.cause);
@@ -213,7 +217,9 @@ impl ClusterState {
         };
         let changed = old.is_none_or(|assignment| assignment.path != *path);
         let failed = changed && cause.is_failure();
-        let flap = failed && !old.is_some_and(Assignment::tries_a_plan);
+        let reversed = old.and_then(Assignment::open_trial).filter(|_| cause == Cause::TakenBack);
+        let ends_rescue = reversed.is_some_and(Trial::is_rescue);
+        let flap = failed && reversed.is_none() && !old.is_some_and(Assignment::tries_a_plan);
         let is_try = changed
             && self.has(Feature::AddressTries)
             && self.policy.address_of(path).is_some_and(|it| it.id == *route);
@@ -233,6 +239,8 @@ impl ClusterState {
             repairs: repairs(cause == Cause::DriftRepair),
             own: old.map(|a| a.own.clone()).unwrap_or_default(),
             tries: tries.unwrap_or_default(),
+            trial: old.and_then(|a| a.trial.clone()),
+            vain_rescue: old.and_then(|a| a.vain_rescue.clone()),
         };
         let from = self.assignments.insert(route.clone(), assignment).map(|old| old.path);
         let home = self.policy.route(route).and_then(|route| self.home(route)) == Some(path);
@@ -241,7 +249,7 @@ impl ClusterState {
             Some(drill) => failed && from.as_ref() == Some(&drill.start),
             None => failed || cause == Cause::Switchover && home,
         };
-        if over {
+        if over && !ends_rescue {
             self.overrides.switchovers.remove(route);
         }
         if let Some(from) = from.filter(|_| failed) {
@@ -321,11 +329,12 @@ impl ClusterState {
                 Some(key) => self.policy.route_by_key(key).map(|route| route.id.clone()),
                 None => Some(route.clone()),
             };
+            let now = self.log_now();
             let assigned = name.and_then(|name| self.assignments.get_mut(&name));
             let retired = self.retired.iter_mut().find(|retired| Some(&retired.key) == key);
             let assigned = assigned.or_else(|| retired.map(|retired| &mut retired.assignment));
-            if let Some(own) = assigned.and_then(|it| it.own.iter_mut().find(|own| own.id == id)) {
-                own.outcome = outcome.cloned();
+            if let Some(assigned) = assigned {
+                assigned.call_ended(id, outcome, now);
             }
         }
         self.instance_call_ended(id, action, outcome);
@@ -377,6 +386,8 @@ impl ClusterState {
             repairs: old.map(|a| a.repairs.clone()).unwrap_or_default(),
             own: old.map(|a| a.own.clone()).unwrap_or_default(),
             tries: Tries::default(),
+            trial: None,
+            vain_rescue: None,
         };
         self.assignments.insert(route.clone(), assignment);
         let (route, path, reason) = (route.clone(), path.clone(), reason.to_owned());
@@ -419,6 +430,9 @@ impl ClusterState {
                 Record::Host { node, disk, fact } => self.apply_host(*node, *disk, fact),
                 Record::Notice { node, notice } => Ok(self.apply_notice(at, wall_ms, *node, *notice)),
                 Record::DrillStep(step) => self.apply_drill_step(at, wall_ms, step),
+                Record::Trial { route, began, is_verified } => {
+                    self.apply_trial_result(wall_ms, route, *began, *is_verified)
+                }
             };
             answer = answer.or(applied);
         }

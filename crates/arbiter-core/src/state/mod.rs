@@ -3,8 +3,8 @@
 //! The guards of the safety protocol are here, in `apply`. So all nodes refuse an intent that breaks a rule, whatever the leader
 //! assumes.
 //!
-//! The data is in `cluster`, with its parts in `assignment`, `drill`, `instances`, `overrides` and `history`. The code that changes it
-//! begins in `apply`.
+//! The data is in `cluster`, with its parts in `assignment`, `drill`, `instances`, `overrides`, `trial` and `history`. The code that
+//! changes it begins in `apply`.
 
 mod apply;
 mod assignment;
@@ -29,6 +29,8 @@ mod restart;
 mod shared;
 #[cfg(test)]
 mod tests;
+mod trial;
+mod trials;
 mod tries;
 
 pub use crate::feature::RULES_VERSION;
@@ -44,3 +46,4 @@ pub use policy_change::refuse_errors;
 pub use recovery::{RECOVERY_GAP, Recovery};
 pub use remediation::stop_guards;
 pub use restart::RESTART_WAITS_MS;
+pub use trial::Trial;

@@ -35,9 +35,14 @@ impl ClusterState {
             return Ok(Applied::Repeated);
         }
         let before = Arc::clone(&self.policy);
+        let ends_drain = matches!(operation, Operation::Undrain { gateway } if self.overrides.drains.contains_key(gateway));
         self.operate(at, wall_ms, by, operation)?;
         self.carry_over_reasons(&before);
         self.allow_tries(operation);
+        self.allow_trials(operation);
+        if !ends_drain {
+            self.overrule_notices(operation);
+        }
         if self.requests.len() >= REQUESTS_REMEMBERED {
             self.requests.pop_front();
         }
@@ -106,11 +111,16 @@ impl ClusterState {
                 self.ask_restart(wall_ms, Asked { gateway, reason, force: *force, by })?;
             }
             Operation::CancelRestart { gateway } => self.cancel_restart(gateway)?,
-            Operation::MayGo { node, reason, for_ms, new_disk } => {
+            Operation::MayGo { node, reason, for_ms, new_disk, owner, is_down } => {
                 let (reason, until) = (shortened(reason), self.log_now().plus_ms(*for_ms));
-                self.grant_leave(Leave { node: *node, reason, by: by.to_owned(), until }, *new_disk)?;
+                let owner = self.owner(owner, by);
+                let leave = Leave { node: *node, reason, by: by.to_owned(), owner, until };
+                self.grant_leave(leave, *new_disk, *is_down)?;
             }
-            Operation::Back { node } => drop(self.overrides.leave.take_if(|leave| leave.node == *node)),
+            Operation::Back { node, owner, force } => {
+                let owner = self.owner(owner, by).filter(|_| !force);
+                self.take_leave_back(*node, owner.as_ref())?;
+            }
             Operation::Drill { route } => self.begin_drill(at, route)?,
             Operation::ApplyPolicy { version, policy } => {
                 let before = Arc::clone(&self.policy);
@@ -195,7 +205,11 @@ impl ClusterState {
                 "gateway {waits} waits for its restart by hand: `arbiterctl gateway restart {waits} --cancel` first"
             )));
         }
-        if let Some(leaving) = gateway.filter(|gateway| self.is_drained(gateway)) {
+        let is_leaving = |gateway: &&GatewayId| match self.has(Feature::OverruledNotices) {
+            true => self.is_worked_on(gateway),
+            false => self.is_drained(gateway),
+        };
+        if let Some(leaving) = gateway.filter(is_leaving) {
             return Err(Refusal::Other(format!("gateway {leaving} is about to go")));
         }
         let home = self.policy.route(route).and_then(|route| self.home(route)) == Some(path);

@@ -4,7 +4,7 @@ use crate::command::Mode;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, RouteId};
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What operators have set with commands.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +31,9 @@ pub struct Overrides {
     pub restart: Option<Restart>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leave: Option<Leave>,
+    /// The nodes whose notice keeps no routes away, because an operator has sent some there.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overruled: BTreeSet<NodeId>,
 }
 
 /// The permission of one node to go down.
@@ -39,6 +42,9 @@ pub struct Leave {
     pub node: NodeId,
     pub reason: String,
     pub by: String,
+    /// Who may extend it, and give it back. `None` before rules version 8: then anybody may.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<String>,
     /// When it expires.
     pub until: LogMs,
 }

@@ -3,7 +3,7 @@
 //! Since rules version 2, an assignment belongs to a route table and a destination. A slot, a restart and a drain belong to an
 //! instance. So a policy can rename a route or gateway, drop it, and add it again while calls are under way. Names are only for people.
 
-use super::{ClusterState, Retired};
+use super::{ClusterState, Retired, Trial};
 use crate::command::{Action, Refusal, SlotEnding};
 use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, PathId, PolicyVersion, ResourceId, RouteId, RouteKey};
@@ -55,9 +55,12 @@ impl ClusterState {
         self.overrides.drain_times.retain(|gateway, _| policy.gateway(gateway).is_some());
         self.overrides.leave.take_if(|leave| policy.node(leave.node).is_none());
         self.notices.retain(|node, _| policy.node(*node).is_some());
-        self.proved.retain(|id, _| {
+        let is_same = |id: &PathId| {
             old.path(id).zip(policy.path(id)).is_some_and(|(old, new)| old.target == new.target)
-        });
+        };
+        self.proved.retain(|id, _| is_same(id));
+        self.distrusted.retain(|id, _| is_same(id));
+        self.overrides.overruled.retain(|node| policy.node(*node).is_some());
         self.forget_restart();
         Ok(())
     }
@@ -170,6 +173,9 @@ impl ClusterState {
         for Retired { key, mut assignment } in known {
             if let Some(route) = by_key.get(&key) {
                 assignment.path = renamed(&assignment.path, &assignment.target, &policy, route);
+                if let Some(trial) = &mut assignment.trial {
+                    rename_in(trial, old, &policy, route, &names);
+                }
                 self.assignments.insert(route.id.clone(), assignment);
             } else if self.unsettled_on(&ResourceId::Route(key.clone())).next().is_some() {
                 self.retired.push(Retired { key, assignment });
@@ -223,6 +229,9 @@ impl ClusterState {
         for gateway in policy.gateways.iter().filter(|gateway| gateway.has_instance()) {
             if old.gateway_of_instance(&gateway.instance).is_none() {
                 self.instances.entry(gateway.instance.clone()).or_default().installed = Some(now);
+                self.distrusted.retain(|id, _| {
+                    policy.path(id).is_some_and(|it| it.gateway.as_ref() != Some(&gateway.id))
+                });
             }
         }
     }
@@ -241,6 +250,22 @@ fn renamed(name: &PathId, target: &Target, policy: &Policy, route: &Route) -> Pa
         return name.clone();
     }
     policy.path_by_target(route, target).map_or_else(|| name.clone(), |path| path.id.clone())
+}
+
+/// Gives the paths and routes of a trial their new names. `names`: the new route for each old name.
+fn rename_in(
+    trial: &mut Trial,
+    old: &Policy,
+    new: &Policy,
+    route: &Route,
+    names: &BTreeMap<&RouteId, &Route>,
+) {
+    for path in [&mut trial.from, &mut trial.to] {
+        if let Some(known) = old.path(path) {
+            *path = renamed(path, &known.target, new, route);
+        }
+    }
+    trial.watched = trial.watched.iter().filter_map(|name| Some(names.get(name)?.id.clone())).collect();
 }
 
 /// Refuses a policy with errors.

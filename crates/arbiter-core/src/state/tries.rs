@@ -32,8 +32,7 @@ impl Assignment {
     pub(super) fn tries_after_move(&self, cause: Cause, now: LogMs) -> Tries {
         let Tries { unproved_since, on_trial, failed } = self.tries.clone();
         let plan_fails = self.tries_a_plan() && cause.is_failure();
-        let times = self.tries.failed_on(&self.target).map_or(0, |failed| failed.times).saturating_add(1);
-        let new = FailedTry { target: self.target.clone(), times, at: now, asked_again: false };
+        let new = FailedTry::after(self.tries.failed_on(&self.target), self.target.clone(), now);
         Tries {
             unproved_since: unproved_since.or(Some(now)),
             // A planned move is always a try, also if the move before it has not proved itself.
@@ -44,11 +43,11 @@ impl Assignment {
 }
 
 impl ClusterState {
-    /// Whether the last planned move of an address to this path had to be taken back.
+    /// Whether the last planned move to this path had to be taken back. For an address, asking again does not change that.
     pub fn has_failed_try(&self, path: &Path) -> bool {
         let assignment =
             self.policy.address_of(&path.id).and_then(|address| self.assignments.get(&address.id));
-        assignment.is_some_and(|assignment| assignment.tries.failed_on(&path.target).is_some())
+        self.is_distrusted(path) || assignment.is_some_and(|it| it.tries.failed_on(&path.target).is_some())
     }
 
     /// The address carries traffic where the entry `index` has put it.

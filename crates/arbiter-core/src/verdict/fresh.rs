@@ -5,6 +5,9 @@ use crate::ids::NodeId;
 use crate::planted::{Bug, planted};
 use crate::policy::Policy;
 
+/// A stall, an election and a restart of the process are over sooner.
+const DOWN_AFTER_MS: u64 = 5_000;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Freshness {
     /// The report is new enough to count.
@@ -24,4 +27,9 @@ pub fn freshness(policy: &Policy, evidence: &Evidence, node: NodeId) -> Freshnes
         None if evidence.listening_ms > limit_ms => Freshness::Stale { for_ms: evidence.listening_ms },
         None => Freshness::NotYet,
     }
+}
+
+/// Whether a node is down, and has not only stalled.
+pub fn is_down(policy: &Policy, evidence: &Evidence, node: NodeId) -> bool {
+    matches!(freshness(policy, evidence, node), Freshness::Stale { for_ms } if for_ms >= DOWN_AFTER_MS)
 }

@@ -150,7 +150,7 @@ impl Stopwatch {
                 .max();
             let has_held =
                 now.since_ms(shown.max(self.flows_since?)) >= LOSS_LASTS_MS.max(notices_ms.unwrap_or(0));
-            return has_held.then_some(Ok(()));
+            return (has_held && assignment.open_trial().is_none()).then_some(Ok(()));
         };
         let failed = assignment.failed_calls().next().and_then(|call| call.outcome.as_ref());
         // A route that was never away needs no call.

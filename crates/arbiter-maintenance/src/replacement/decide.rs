@@ -90,9 +90,12 @@ pub(super) fn gateway(
         look.shows_terminated(it) || state.host_of(node).is_some_and(|host| host.terminated.contains(it))
     };
     let instance = look.attached.clone().filter(|it| *it != gateway.instance && !has_ended(it))?;
+    // EC2 forgets an instance that has failed to boot. It never had the disk, so its end is not recorded either.
+    let has_disk = state.host_of(node).is_some_and(|host| host.instance == instance);
+    let is_forgotten = has_disk && look.running().is_some() && !look.states.contains_key(&gateway.instance);
     let is_open = is_followed
         || !gateway.has_instance()
-        || state.policy.replacements.admit && has_ended(&gateway.instance);
+        || state.policy.replacements.admit && (has_ended(&gateway.instance) || is_forgotten);
     (is_open && gateway.interface == look.interface).then(|| Operation::ReplaceGateway {
         gateway: gateway.id.clone(),
         instance,

@@ -108,7 +108,7 @@ async fn values_and_rules_of_a_later_version_are_refused_and_left_unchanged() {
         (of(SNAPSHOT, "\"adopted\"", "\"adapted\""), ["a snapshot", "unknown variant `adapted`"]),
         (
             of(SNAPSHOT, "\"rules_version\":1", "\"rules_version\":9"),
-            ["a snapshot follows rules version 9", "up to version 7"],
+            ["a snapshot follows rules version 9", "up to version 8"],
         ),
     ] {
         let folder = folder_of("0.1.0", "member");

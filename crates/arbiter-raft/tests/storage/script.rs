@@ -55,6 +55,7 @@ pub fn entries() -> Vec<Entry> {
     script.problems();
     script.bookkeeping();
     script.maintenance();
+    script.trials();
     script.entries
 }
 
@@ -353,6 +354,8 @@ impl Script {
             reason: "a new image".to_owned(),
             for_ms: 60_000,
             new_disk: true,
+            owner: String::new(),
+            is_down: false,
         });
         self.accept(Command::InstanceReplaced {
             node,
@@ -361,7 +364,7 @@ impl Script {
         });
         self.accept(Command::Admit { node, incarnation: disk(11) });
         for operation in [
-            Operation::Back { node },
+            Operation::Back { node, owner: String::new(), force: false },
             Operation::Resume,
             Operation::Undrain { gateway: gateway.id.clone() },
             Operation::Drill { route: route(1) },
@@ -375,5 +378,25 @@ impl Script {
         let reason = "a disk is replaced".to_owned();
         self.operator_command(Operation::Drain { gateway: gateway.id, reason: reason.clone() });
         self.operator_command(Operation::Pause { reason, for_ms: None });
+    }
+
+    /// The commands of rules version 8. No trial is open, so its result is refused. So is a permission during the drill.
+    fn trials(&mut self) {
+        let (stamp, supported_by) = (self.stamp(), [1, 2, 3, 4].map(NodeId).to_vec());
+        self.accept(Command::RaiseRules { stamp, version: 8, supported_by });
+        let records = vec![Record::Trial { route: route(1), began: LogIndex(40), is_verified: true }];
+        self.refuse(Command::Records { stamp: self.stamp(), records });
+
+        let (node, owner) = (NodeId(2), "patches".to_owned());
+        self.operator_command(Operation::Back { node, owner: owner.clone(), force: true });
+        let reason = "a repair".to_owned();
+        let operation =
+            Operation::MayGo { node, reason, for_ms: 60_000, new_disk: false, owner, is_down: true };
+        self.refuse(Command::Operator {
+            stamp: self.stamp(),
+            request: "repair".to_owned(),
+            by: "ops".to_owned(),
+            operation,
+        });
     }
 }

@@ -59,7 +59,7 @@ pub fn start(n: u64) -> Action {
 }
 
 /// All causes.
-pub const CAUSES: [Cause; 19] = [
+pub const CAUSES: [Cause; 20] = [
     Cause::Initial,
     Cause::Failover,
     Cause::UnknownGrace,
@@ -75,6 +75,7 @@ pub const CAUSES: [Cause; 19] = [
     Cause::WithAddress,
     Cause::TakenBack,
     Cause::BadLine,
+    Cause::Rescue,
     Cause::Remediate,
     Cause::OperatorRestart,
     Cause::ForceStop,

@@ -18,9 +18,15 @@ pub struct MayGoArgs {
     /// The node comes back on a new instance: refuse if the cluster would not admit that by itself
     #[arg(long)]
     pub new_disk: bool,
+    /// The name of your job. Only the owner can extend the permission, and give it back. The default is your user and host
+    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    pub owner: Option<String>,
     /// Give the permission back
     #[arg(long, conflicts_with_all = ["reason", "for_ms", "new_disk"])]
     pub done: bool,
+    /// With --done: also if it has another owner
+    #[arg(long, requires = "done")]
+    pub force: bool,
     /// Wait until the node may go; with --done, until the cluster is whole again. The default of --timeout is then 15m
     #[arg(long, conflicts_with = "dry_run")]
     pub wait: bool,

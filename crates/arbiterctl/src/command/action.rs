@@ -1,6 +1,6 @@
 //! Commands that an operator must confirm: they describe the change, ask, send it, and wait for the result.
 
-use super::preview;
+use super::{preview, trials};
 use crate::cli::ChangeArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -61,7 +61,7 @@ impl Action {
         match self.goal {
             None => view.says.push(self.then),
             Some(goal) => {
-                view.says.push(goal.wait(&self.name, index, session).await?);
+                view.says.extend(goal.wait(&self.name, index, session).await?);
                 view.reached = Some(true);
             }
         }
@@ -71,14 +71,15 @@ impl Action {
 
     /// Asks for confirmation unless `--yes` was given, and sends the change. Returns its log index and the result to show.
     pub async fn commit(&self, yes: bool, session: &mut Session<'_, '_>) -> Result<(u64, Written), Failure> {
+        let mut cautions = Vec::new();
         if !yes {
             preview::confirm(self.command, &self.name, &self.does, &self.operation, session).await?;
         } else if matches!(
             self.operation,
             Operation::Pin(_) | Operation::Switchover(_) | Operation::Drain(_) | Operation::DrainFor(_)
         ) {
-            // These can part a route from its answers for long.
-            preview::caution(self.command, &self.name, &self.operation, session).await;
+            // These can part a route from its answers for long, or leave other routes behind.
+            cautions = preview::caution(self.command, &self.name, &self.operation, session).await;
         }
 
         let reply = session.operate(&self.name, &request_id()?, self.operation.clone()).await?;
@@ -86,7 +87,7 @@ impl Action {
             answered: reply.answered,
             command: self.command.to_owned(),
             index: Some(reply.index),
-            says: vec![format!("committed at log index {}: {}", reply.index, self.does)],
+            says: [vec![format!("committed at log index {}: {}", reply.index, self.does)], cautions].concat(),
             ..Written::default()
         };
         Ok((reply.index, view))
@@ -94,19 +95,21 @@ impl Action {
 }
 
 impl Goal {
-    /// Polls the status until all is done.
+    /// Polls the status until all is done. Returns the lines that say so.
     pub async fn wait(
         mut self,
         name: &str,
         index: u64,
         session: &mut Session<'_, '_>,
-    ) -> Result<String, Failure> {
+    ) -> Result<Vec<String>, Failure> {
         let (mut pending, mut still) = ("no node has answered".to_owned(), String::new());
         loop {
             // During an election there may be no answer. That is no reason to give up early.
             if let Ok(status) = session.status(name).await {
                 match (self.pending)(&status, index) {
-                    None if who(&status.answered).linearizable => return Ok(self.says),
+                    None if who(&status.answered).linearizable => {
+                        return Ok(trials::kept(&status, index).chain([self.says]).collect());
+                    }
                     None => pending = "only a stale view shows the result".to_owned(),
                     Some(words) => pending = words,
                 }

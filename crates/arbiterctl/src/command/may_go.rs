@@ -8,6 +8,7 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::{Session, refused, request_id};
 use crate::view::who;
+use arbiter_core::feature::Feature;
 use arbiter_core::flow::Flow;
 use arbiter_core::time::HumanMs;
 use arbiter_proto::v1::operate_request::Operation;
@@ -29,17 +30,19 @@ const TELL_EVERY: Duration = Duration::from_secs(15);
 
 pub(crate) async fn run(args: &MayGoArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let name = format!("{COMMAND} {}{}", args.node, if args.done { " --done" } else { "" });
-    let mut wait = Wait { name: &name, is_wanted: args.wait, told: None };
+    let mut wait = Wait { name: &name, is_wanted: args.wait, told: None, cautions: Vec::new() };
     let status = wait.for_cluster(session).await?;
     let member = node(&status, &args.node)?;
     let (id, node) = (&member.name, member.id);
+    let owner = args.owner.clone().unwrap_or_default();
+    let back = Operation::Back(v1::Back { node, owner: owner.clone(), force: args.force });
     let (operation, does, goal) = if args.done {
-        (Operation::Back(v1::Back { node }), format!("end the permission of {id} to go"), None)
+        (back.clone(), format!("end the permission of {id} to go"), None)
     } else {
         let MayGoArgs { ref reason, for_ms, new_disk, .. } = *args;
         let does = format!("let {id} go ({reason}), and no other node for up to {}", HumanMs(for_ms));
         (
-            Operation::MayGo(v1::MayGo { node, reason: reason.clone(), for_ms, new_disk }),
+            Operation::MayGo(v1::MayGo { node, reason: reason.clone(), for_ms, new_disk, owner }),
             does,
             Some(until_free(&status, id)),
         )
@@ -55,13 +58,14 @@ pub(crate) async fn run(args: &MayGoArgs, session: &mut Session<'_, '_>) -> Resu
     }
     let reply = wait.for_commit(&operation, session).await?;
     let mut says = vec![format!("committed at log index {}: {does}", reply.index)];
+    says.append(&mut wait.cautions);
     match goal {
         Some(goal) => match goal.wait(&name, reply.index, session).await {
             // A job that only extends its permission may be at work already.
             Err(failure) if failure.exit == Exit::Failed && member.may_go_ms.is_none() => {
-                return Err(given_back(&name, node, failure, session).await);
+                return Err(given_back(&name, back, failure, session).await);
             }
-            result => says.push(result?),
+            result => says.extend(result?),
         },
         None if args.wait => says.push(wait.until_whole(reply.index, session).await?),
         None => {}
@@ -80,9 +84,9 @@ pub(crate) async fn run(args: &MayGoArgs, session: &mut Session<'_, '_>) -> Resu
 }
 
 /// Nobody may be watching the job, so the routes must not stay away for the whole time.
-async fn given_back(name: &str, node: u64, failure: Failure, session: &mut Session<'_, '_>) -> Failure {
-    let back = async { session.operate(name, &request_id()?, Operation::Back(v1::Back { node })).await };
-    match back.await {
+async fn given_back(name: &str, back: Operation, failure: Failure, session: &mut Session<'_, '_>) -> Failure {
+    let given = async { session.operate(name, &request_id()?, back).await };
+    match given.await {
         Ok(_) => Failure::new(failure.exit, failure.what)
             .hint("the node must not go. Its permission has ended, and its routes may return"),
         Err(error) => failure.hint(error.what),
@@ -94,6 +98,8 @@ struct Wait<'a> {
     name: &'a str,
     is_wanted: bool,
     told: Option<Instant>,
+    /// Those of the accepted command that were not shown.
+    cautions: Vec<String>,
 }
 
 impl Wait<'_> {
@@ -127,7 +133,7 @@ impl Wait<'_> {
 
     /// Asks before it sends, because the log also stores a command that is refused.
     async fn offer(
-        &self,
+        &mut self,
         operation: &Operation,
         session: &mut Session<'_, '_>,
     ) -> Result<OperateReply, Failure> {
@@ -136,6 +142,7 @@ impl Wait<'_> {
         if !preview.accepted {
             return Ok(OperateReply { refusal: preview.refusal, ..OperateReply::default() });
         }
+        self.cautions = preview::show_cautions(&preview, session);
         session.offer(self.name, &request_id()?, operation.clone()).await
     }
 
@@ -192,15 +199,25 @@ fn unconfirmed(status: &StatusReply, index: u64, except: Option<&str>) -> Option
         .map(|it| format!("no confirmation yet from {}", it.name))
 }
 
-/// A route that could use the gateway, and whose traffic is stopped. The cluster itself takes back the move of an address.
+/// Whether the other voters that have reported since the log entry `index` are a majority.
+fn has_majority_without(status: &StatusReply, index: u64, name: &str) -> bool {
+    let others = status.members.iter().filter(|it| it.name != name && it.fresh);
+    let confirmed = others.filter(|it| it.role == "leader" || it.role == "follower" && it.applied >= index);
+    confirmed.count() >= status.quorum as usize
+}
+
+/// A route that could use the gateway, and whose traffic is stopped, in a cluster without trials. That takes back only the move of an address.
 fn stopped(status: &StatusReply, gateway: &str) -> Option<String> {
+    if Feature::Trials.is_in(status.rules_version) {
+        return None;
+    }
     let of_addresses: Vec<_> =
         status.routes.iter().filter(|it| it.is_address()).flat_map(|it| &it.paths).map(|it| &it.id).collect();
     let mut routes = status
         .routes
         .iter()
         .filter(|it| it.paths.iter().any(|it| it.gateway == gateway && !of_addresses.contains(&&it.id)));
-    let route = routes.find(|it| it.packets().flow() == Flow::Stopped)?;
+    let route = routes.find(|it| it.packets().flow() == Flow::Stopped && !it.stopped_anyway)?;
     Some(format!("the traffic of {} is stopped: {}", route.id, route.packets().evidence))
 }
 
@@ -217,7 +234,9 @@ fn until_free(status: &StatusReply, name: &str) -> Goal {
     let (free_since, lost, id) = (Cell::new(None), has_lost_it.clone(), name.to_owned());
     let pending = move |status: &StatusReply, index| {
         let is_heard = node(status, &id).is_ok_and(|node| node.fresh);
-        lost(status).or_else(|| unconfirmed(status, index, Some(&id)).filter(|_| is_heard)).or_else(|| {
+        let unconfirmed = unconfirmed(status, index, Some(&id))
+            .filter(|_| is_heard || !has_majority_without(status, index, &id));
+        lost(status).or(unconfirmed).or_else(|| {
             let used = unused.as_ref()?(status, index);
             let since = free_since.take().unwrap_or_else(Instant::now);
             free_since.set(used.is_none().then_some(since));

@@ -35,5 +35,6 @@ pub(crate) mod resume;
 pub(crate) mod routes;
 pub(crate) mod status;
 pub(crate) mod switchover;
+mod trials;
 pub(crate) mod tunnels;
 mod watch;

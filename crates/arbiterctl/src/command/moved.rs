@@ -1,10 +1,11 @@
 //! What `--wait` waits for when routes move: traffic that flows on the new path.
 
 use super::action::{Goal, Setback, all_drained, no_moves, route};
+use super::trials;
 use crate::view::who;
 use arbiter_core::health::Code;
 use arbiter_core::words::name_list;
-use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply};
+use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply, Verdict};
 use std::collections::BTreeSet;
 
 /// So many routes are named; the rest is counted.
@@ -46,7 +47,9 @@ pub(super) fn until_unused(id: &str) -> Goal {
     let pending = move |status: &StatusReply, _index: u64| {
         let is_on_it = |route: &&RouteStatus| {
             let uses = |path: &PathStatus| [&route.committed, &route.observed].contains(&&path.id);
-            route.paths.iter().any(|path| path.gateway == gateway && uses(path))
+            let has_nowhere_to_go =
+                route.stopped_anyway && route.paths.iter().all(|it| it.verdict() == Verdict::Down);
+            route.paths.iter().any(|path| path.gateway == gateway && uses(path)) && !has_nowhere_to_go
         };
         let still: Vec<&str> = status.routes.iter().filter(is_on_it).map(|route| route.id.as_str()).collect();
         let has = (!still.is_empty())
@@ -70,7 +73,9 @@ pub(super) fn until_unused(id: &str) -> Goal {
     Goal {
         pending: Box::new(pending),
         obstacle: Box::new(obstacle),
-        says: format!("no route uses {id}: none is committed to it, and EC2 shows none on it"),
+        says: format!(
+            "no route of the policy uses {id}: none is committed to it, and EC2 shows none of them on it"
+        ),
         hint: format!("don't reboot {id} now; `arbiterctl explain ROUTE` shows what a route waits for"),
     }
 }
@@ -102,7 +107,7 @@ fn unread(status: &StatusReply, route: &RouteStatus) -> Option<String> {
     (is_old || route.observed_age_ms.is_none()).then(|| format!("{} was not read recently", route.id))
 }
 
-/// A note unless the route rests on its committed path, and its traffic flows there.
+/// A note unless the route rests on its committed path, and its traffic flows there or would flow nowhere.
 fn no_traffic(status: &StatusReply, route: &RouteStatus) -> Option<String> {
     let id = &route.id;
     let Some(path) = committed(route).filter(|path| path.id == route.observed) else {
@@ -111,22 +116,25 @@ fn no_traffic(status: &StatusReply, route: &RouteStatus) -> Option<String> {
     if status.unsettled.iter().any(|call| call.resource.strip_prefix("route ") == Some(id)) {
         return Some(format!("a call for {id} is unsettled"));
     }
+    if let Some(open) = trials::open(route) {
+        return Some(open);
+    }
     let traffic = route.packets();
     let is_there = traffic.flow().passes() && !traffic.detour && traffic.path == path.id;
-    (!is_there).then(|| format!("{id} is on {}, but {}", path.id, traffic.evidence))
+    (!is_there && !route.stopped_anyway).then(|| format!("{id} is on {}, but {}", path.id, traffic.evidence))
 }
 
 fn committed(route: &RouteStatus) -> Option<&PathStatus> {
     route.paths.iter().find(|path| path.id == route.committed)
 }
 
-/// The addresses that were seen where a command wants them. One that comes back stays for a long time, because each try interrupts the
-/// traffic. An ordinary route moves again as soon as its path works.
+/// Finds the moves that were rolled back. The nodes of older versions don't say so. For them, this remembers the addresses that were seen
+/// where a command wants them.
 #[derive(Default)]
 pub(super) struct Trips(BTreeSet<String>);
 
 impl Trips {
-    /// A note if an address has left this gateway, and is on it again.
+    /// A note if a route has left this gateway, and is on it again.
     pub fn came_back_to(&mut self, status: &StatusReply, gateway: &str) -> Option<String> {
         status.routes.iter().find_map(|route| self.came_back(status, route, |path| path.gateway != gateway))
     }
@@ -138,7 +146,13 @@ impl Trips {
         is_wanted: impl Fn(&PathStatus) -> bool,
     ) -> Option<String> {
         // A stale view may be from before the move.
-        let path = committed(route).filter(|_| route.is_address() && who(&status.answered).linearizable)?;
+        let path = committed(route).filter(|_| who(&status.answered).linearizable)?;
+        if let Some(note) = trials::rolled_back(route, &is_wanted) {
+            return Some(note);
+        }
+        if !route.is_address() {
+            return None;
+        }
         if is_wanted(path) {
             self.0.insert(route.id.clone());
             return None;

@@ -94,7 +94,7 @@ async fn apply(args: &ApplyArgs, session: &mut Session<'_, '_>) -> Result<Exit, 
         ..Written::default()
     };
     if args.wait {
-        view.says.push(applied_everywhere(version).wait(name, reply.index, session).await?);
+        view.says.extend(applied_everywhere(version).wait(name, reply.index, session).await?);
         view.reached = Some(true);
     }
     session.show(&view)?;

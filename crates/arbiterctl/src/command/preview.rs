@@ -1,6 +1,7 @@
 //! The leader's preview of a change: whether it would accept it, and what would follow. `--dry-run` shows it, and so does the
 //! question whether to make the change.
 
+use crate::cli::Output;
 use crate::client::{Admin, Kind};
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -60,19 +61,31 @@ pub(super) async fn confirm(
     session.confirm(does)
 }
 
-/// Shows the leader's cautions of a change that needs no confirmation. The change does not depend on an answer.
+/// Shows the leader's cautions of a change that needs no confirmation. The change does not depend on an answer. Returns what
+/// [`show_cautions`] does.
 pub(super) async fn caution(
     command: &'static str,
     name: &str,
     operation: &Operation,
     session: &mut Session<'_, '_>,
-) {
+) -> Vec<String> {
     let change = change(operation.clone(), session);
     let asked = timeout(CAUTION_WAITS, ask(command, name, String::new(), change, session)).await;
-    if let Ok(Ok(view)) = asked {
-        view.cautions.iter().for_each(|caution| session.progress(&format!("caution: {caution}")));
-    }
     session.reset_deadline();
+    match asked {
+        Ok(Ok(view)) => show_cautions(&view, session),
+        _ => Vec::new(),
+    }
+}
+
+/// Shows the cautions at once. With JSON, it returns them instead: they become lines of the result.
+pub(super) fn show_cautions(view: &PreviewReply, session: &mut Session<'_, '_>) -> Vec<String> {
+    let lines = view.cautions.iter().map(|caution| format!("caution: {caution}"));
+    if matches!(session.output(), Output::Json) {
+        return lines.collect();
+    }
+    lines.for_each(|line| session.progress(&line));
+    Vec::new()
 }
 
 pub(super) fn change(operation: Operation, session: &Session<'_, '_>) -> Change {

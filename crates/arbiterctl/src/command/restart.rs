@@ -41,7 +41,7 @@ pub(crate) async fn run(args: &RestartArgs, session: &mut Session<'_, '_>) -> Re
         return action.run(args.change, session).await;
     }
     let (index, mut view) = action.commit(args.change.yes, session).await?;
-    view.says.push(wait(&id, &action.name, index, session).await?);
+    view.says.extend(wait(&id, &action.name, index, session).await?);
     view.reached = Some(true);
     session.show(&view)?;
     Ok(Exit::Ok)
@@ -88,7 +88,12 @@ impl Progress {
     }
 }
 
-async fn wait(id: &str, name: &str, index: u64, session: &mut Session<'_, '_>) -> Result<String, Failure> {
+async fn wait(
+    id: &str,
+    name: &str,
+    index: u64,
+    session: &mut Session<'_, '_>,
+) -> Result<Vec<String>, Failure> {
     let all = HistoryArgs {
         limit: history::EVENTS_KEPT,
         subject: Some(id.to_owned()),

@@ -237,7 +237,7 @@ fn each_field_of_the_state_is_in_the_file_or_the_manual_says_why_not() {
         slot | instances => Err("a requested or running restart"),
         incidents | told | owed => Err("open problems"),
         notices => Err("which node is about to go"),
-        drill | proved => Err("drills"),
+        drill | proved | distrusted => Err("drills"),
     });
     let of_overrides = places!(Overrides {
         mode => Ok("/mode"),
@@ -249,7 +249,7 @@ fn each_field_of_the_state_is_in_the_file_or_the_manual_says_why_not() {
         switchovers => Ok("/switchovers/0/path"),
         switchover_reasons => Ok("/switchovers/0/reason"),
         restart => Err("a requested or running restart"),
-        leave => Err("which node is about to go"),
+        leave | overruled => Err("which node is about to go"),
     });
     let file: Value =
         serde_json::from_slice(&std::fs::read(taken().path().join("vpn.json")).unwrap()).unwrap();

@@ -5,8 +5,8 @@ use arbiter_core::ids::{NodeId, RouteId};
 use arbiter_core::policy::{Gateway, Policy, Probe};
 use arbiter_proto::v1::{
     Alarm, Answered, Ending, Event, ExplainReply, GatewayStatus, HistoryReply, LineDay, LineFigures,
-    LineGrade, MemberStatus, MoveStages, PathStatus, Pause, ProbeStatus, Problem, RouteStatus, StatusReply,
-    UnsettledIntent, Verdict,
+    LineGrade, MemberStatus, MoveStages, PathStatus, Pause, ProbeStatus, Problem, RouteStatus, RouteTrial,
+    StatusReply, TrialResult, UnsettledIntent, Verdict,
 };
 use std::path::Path;
 use std::sync::LazyLock;
@@ -61,6 +61,7 @@ fn path(number: u64, verdict: Verdict, for_ms: u64) -> PathStatus {
         grade: if verdict == Verdict::Up { LineGrade::Good } else { LineGrade::Unknown }.into(),
         line: of(0, 12).filter(|_| verdict == Verdict::Up),
         day: Some(LineDay { for_ms: 7_800_000, mean: of(1, 12), worst: of(20, 31) }),
+        distrusted: false,
     }
 }
 
@@ -225,6 +226,8 @@ pub fn failing_over() -> StatusReply {
     route.since_wall_ms = NOW - 120;
     route.cause = "failover".into();
     route.why = vec!["not tunnel-1: it is Down (strongswan-1 says that its probe tunnel-1 is Down)".into()];
+    let (from, to) = ("tunnel-2".into(), "tunnel-1".into());
+    route.trial = Some(RouteTrial { index: 16, from, to, result: TrialResult::RolledBack.into() });
     route.paths[0] = path(1, Verdict::Down, 340);
     route.right = false;
     route.flaps = 1;

@@ -324,7 +324,7 @@ fn operation_text(policy: &Policy, operation: &Operation) -> (String, String) {
         Operation::MayGo { node, reason, for_ms, .. } => {
             (policy.node_name(*node), format!("may go for {}: {reason}", HumanMs(*for_ms)))
         }
-        Operation::Back { node } => (policy.node_name(*node), "end the permission to go".to_owned()),
+        Operation::Back { node, .. } => (policy.node_name(*node), "end the permission to go".to_owned()),
         Operation::Drill { route } => (route.0.clone(), "drill".to_owned()),
         Operation::ApplyPolicy { version, .. } => (String::new(), format!("apply policy version {version}")),
     }

@@ -303,7 +303,7 @@ impl Admin for AdminService {
         };
         self.require_majority().await?;
         let state = Arc::clone(&self.raft.state().borrow());
-        let operation = operation::with_known_instances(operation, &state);
+        let operation = operation::fitted_to(operation, &state);
         operation::check_rules(&operation, state.rules_version)?;
         operation::check_cluster_name(&operation, self.raft.cluster_name())?;
         let (operation, _) = self.own_alarms.tables.complete(operation, &state).await;

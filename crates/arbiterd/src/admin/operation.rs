@@ -85,7 +85,9 @@ pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<
             Operation::CancelRestart { gateway: GatewayId(name("gateway", cancel.gateway)?) }
         }
         Some(Wire::MayGo(asked)) => may_go(asked)?,
-        Some(Wire::Back(back)) => Operation::Back { node: NodeId(back.node) },
+        Some(Wire::Back(v1::Back { node, owner, force })) => {
+            Operation::Back { node: NodeId(node), owner: optional_owner(owner)?, force }
+        }
         Some(Wire::Drill(drill)) => Operation::Drill { route: RouteId(name("route", drill.route)?) },
         Some(Wire::ApplyPolicy(v1::ApplyPolicy { version, toml })) => {
             let (policy, _) = arbiter_config::parse_new_policy(Path::new("policy"), &toml)
@@ -103,7 +105,7 @@ pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<
     })
 }
 
-fn may_go(v1::MayGo { node, reason, for_ms, new_disk }: v1::MayGo) -> Result<Operation, Status> {
+fn may_go(v1::MayGo { node, reason, for_ms, new_disk, owner }: v1::MayGo) -> Result<Operation, Status> {
     if for_ms == 0 {
         return Err(Status::invalid_argument("a permission for 0 ms ends at once"));
     }
@@ -112,12 +114,26 @@ fn may_go(v1::MayGo { node, reason, for_ms, new_disk }: v1::MayGo) -> Result<Ope
         reason: reason_for("a permission to go", reason)?,
         for_ms,
         new_disk,
+        owner: optional_owner(owner)?,
+        is_down: false,
     })
 }
 
-/// A policy that names no instance for a gateway, or one that has been replaced, keeps the one that is known.
-pub(super) fn with_known_instances(operation: Operation, state: &ClusterState) -> Operation {
+fn optional_owner(owner: String) -> Result<String, Status> {
+    if owner.is_empty() { Ok(owner) } else { name("owner", owner) }
+}
+
+/// A policy that names no instance for a gateway, or one that has been replaced, keeps the one that is known. A log whose permissions have no
+/// owner gets none, because older nodes would not store it.
+pub(super) fn fitted_to(operation: Operation, state: &ClusterState) -> Operation {
+    let has_owners = state.has(Feature::OwnedPermission);
     match operation {
+        Operation::MayGo { node, reason, for_ms, new_disk, .. } if !has_owners => {
+            Operation::MayGo { node, reason, for_ms, new_disk, owner: String::new(), is_down: false }
+        }
+        Operation::Back { node, .. } if !has_owners => {
+            Operation::Back { node, owner: String::new(), force: false }
+        }
         Operation::ApplyPolicy { version, policy } => {
             let policy = Box::new(with_successors(policy.completed_by(&state.policy), state));
             Operation::ApplyPolicy { version, policy }
@@ -239,8 +255,9 @@ mod tests {
         assert!(check_rules(&pin("why"), 5).is_err());
         assert!(check_rules(&pin("why"), 6).is_ok() && check_rules(&pin(""), 5).is_ok());
         let asked =
-            may_go(v1::MayGo { node: 1, reason: "r".to_owned(), for_ms: 1, new_disk: false }).unwrap();
-        for new in [asked, Operation::Back { node: NodeId(1) }, Operation::Drill { route: "r".into() }] {
+            may_go(v1::MayGo { node: 1, reason: "r".to_owned(), for_ms: 1, ..v1::MayGo::default() }).unwrap();
+        let back = Operation::Back { node: NodeId(1), owner: String::new(), force: false };
+        for new in [asked, back, Operation::Drill { route: "r".into() }] {
             assert!(check_rules(&new, 6).is_err() && check_rules(&new, 7).is_ok());
         }
 

@@ -37,7 +37,7 @@ pub(super) async fn reply(
         }
         Some(Change::Operate(request)) => {
             let operation = work.run(move || operation::read(request.operation)).await??;
-            let operation = operation::with_known_instances(operation, &snapshot.state);
+            let operation = operation::fitted_to(operation, &snapshot.state);
             operation::check_rules(&operation, snapshot.state.rules_version)?;
             operation::check_cluster_name(&operation, raft.cluster_name())?;
             if let Some(refusal) = arbiter_maintenance::objection(&snapshot, &operation) {

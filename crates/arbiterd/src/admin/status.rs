@@ -4,6 +4,7 @@ use super::events::action_text;
 use super::{drill, following, next_failure, pauses};
 use arbiter_control::consensus::Role;
 use arbiter_control::{Examined, Snapshot, Stages};
+use arbiter_core::command::TrialResult;
 use arbiter_core::doctor::Finding;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::{Alarm, Urgency};
@@ -12,10 +13,11 @@ use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Act, Readiness, RouteView};
 use arbiter_core::policy::{Choice, Gateway, Path, Policy, ProbeKind, Route};
 use arbiter_core::problems::{self, Problem};
-use arbiter_core::state::{Membership, Restart};
+use arbiter_core::state::{Membership, Restart, Trial};
 use arbiter_core::time::LogMs;
 use arbiter_core::verdict::Prospect;
 use arbiter_ec2::move_command;
+use arbiter_maintenance::readiness;
 use arbiter_proto::report::{ending, verdict};
 use arbiter_proto::v1;
 use arbiter_web::line::{self, LineDays};
@@ -56,7 +58,7 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
         next_failure: next_failure::describe(snapshot, voters, heard),
         examination: snapshot.examined.as_ref().map(examination),
         following: following::of_cluster(snapshot),
-        missing: arbiter_maintenance::readiness::missing(snapshot),
+        missing: readiness::missing(snapshot),
         drill: drill::report(snapshot),
         ..v1::StatusReply::default()
     }
@@ -135,7 +137,24 @@ fn route_status(
         by_hand: plan::by_hand(&snapshot.situation(), &snapshot.plan, route)
             .and_then(|path| move_command(route, path))
             .unwrap_or_default(),
+        trial: assignment.and_then(|it| it.trial.as_ref()).map(trial),
+        stopped_anyway: readiness::is_stopped_anyway(snapshot, route),
         ..v1::RouteStatus::default()
+    }
+}
+
+fn trial(trial: &Trial) -> v1::RouteTrial {
+    let result = match trial.result {
+        None => v1::TrialResult::Open,
+        Some(TrialResult::Verified) => v1::TrialResult::Verified,
+        Some(TrialResult::Unverified) => v1::TrialResult::Unverified,
+        Some(TrialResult::RolledBack) => v1::TrialResult::RolledBack,
+    };
+    v1::RouteTrial {
+        index: trial.began.0,
+        from: trial.from.0.clone(),
+        to: trial.to.0.clone(),
+        result: result.into(),
     }
 }
 
@@ -156,6 +175,7 @@ fn path_status(snapshot: &Snapshot, days: &LineDays, path: &Path) -> v1::PathSta
         grade: grade.into(),
         line,
         day: days.get(&path.id).copied(),
+        distrusted: snapshot.state.is_distrusted(path),
     }
 }
 

@@ -1,12 +1,10 @@
 //! Drills with real nodes and the real client.
 
-use crate::accounts::{edit, start_with};
 use crate::backup::{arbiterctl, says};
-use crate::cluster::{Cluster, ONE, Plan, ProbeTarget, WITNESS, probe, route_of};
+use crate::cluster::{Cluster, ONE, Plan, WITNESS};
 use crate::shared_address::{all_on, sharing};
-use arbiter_core::flow::Flow;
+use crate::trials::probed;
 use arbiter_lab::faults::{Effect, Fault};
-use arbiter_lab::world::{Destination, ON_PREMISES, Target};
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiterctl::exit::Exit;
@@ -60,30 +58,8 @@ async fn without_its_client_and_its_leader_a_drill_takes_the_address_back_from_a
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn planned_moves_are_taken_back_unless_the_routes_own_probe_is_answered() {
-    let (mut cluster, mut host) =
-        (Cluster::prepare(&Plan::default()).await, ProbeTarget::open_at([127, 0, 9, 1]));
-    let site = "127.0.9.0/24";
-    edit(&cluster, |world| {
-        let routes = world.tables.values_mut().flat_map(|table| &mut table.routes);
-        routes
-            .filter(|it| it.target != Target::Local)
-            .for_each(|it| it.destination = Destination::parse(site).unwrap());
-    });
-    let whole_way = probe("whole-way", "route = \"private-1\"\nobservers = [\"witness\"]", host.address());
-    start_with(&mut cluster, |text| text.replace(ON_PREMISES, site) + &whole_way);
-    cluster.until_well().await;
-    cluster
-        .until_status(ONE, "answers", |it| route_of(it, "private-1").packets().flow() == Flow::Flows)
-        .await;
-    host.fall_silent().await;
-    cluster
-        .until_status(ONE, "a loss", |it| route_of(it, "private-1").packets().flow() == Flow::Stopped)
-        .await;
-    says(&cluster, "may-go strongswan-1 --wait --yes", Exit::Failed, "permission has ended").await;
-    host.answer();
-    cluster.until_well().await;
-
+async fn a_drill_fails_if_nobody_reports_on_the_routes_own_probe() {
+    let (mut cluster, _host) = probed([127, 0, 9, 1]).await;
     cluster.accepted(ONE, Operation::Drill(v1::BeginDrill { route: "private-1".to_owned() })).await;
     cluster.kill(WITNESS).await;
     let report = until_ended(&mut cluster).await;

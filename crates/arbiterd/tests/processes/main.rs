@@ -70,4 +70,6 @@ mod strangers;
 #[cfg(test)]
 mod tls;
 #[cfg(test)]
+mod trials;
+#[cfg(test)]
 mod work_done;

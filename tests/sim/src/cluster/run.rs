@@ -446,7 +446,7 @@ async fn heal(sim: &Sim) {
     }
     for node in sim.nodes() {
         sim.net.control(node).map(|control| control.report_notice(None));
-        sim.retry(Operation::Back { node }).await;
+        sim.retry(Operation::Back { node, owner: String::new(), force: true }).await;
     }
     sim.resume().await;
     sim.retry(Operation::SetMode(Mode::Act)).await;

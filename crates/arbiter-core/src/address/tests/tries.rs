@@ -258,3 +258,20 @@ fn the_traffic_of_a_try_is_stopped_while_strongswan_has_no_tunnel() {
         Watch::default().look(&Sight { state, evidence, paths, reports: &[], leads: true }, MonoMs(0));
     assert_eq!(flows[&route(ADDRESS)].flow, Flow::Stopped);
 }
+
+#[test]
+fn an_address_stays_off_a_gateway_whose_node_could_not_open_the_tunnel() {
+    let cluster = cluster();
+    let unattended = seen(&cluster, 1, &[1, 2]).mute(2, 30_000);
+    assert_eq!(cluster.action_for(ADDRESS, &unattended), None);
+}
+
+#[test]
+fn routes_stay_with_an_address_that_ec2_has_refused_to_move_while_its_holder_is_silent() {
+    let mut cluster = cluster();
+    drain(&mut cluster);
+    let evidence = seen(&cluster, 1, &[2]);
+    let id = cluster.grants(&cluster.only_action(&evidence), &evidence).unwrap();
+    cluster.ended(id, crate::fixture::failed());
+    assert_eq!(cluster.action_for(1, &evidence.mute(1, 25_000)), None);
+}

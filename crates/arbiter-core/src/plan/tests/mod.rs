@@ -18,6 +18,7 @@ mod restart;
 mod slot;
 mod starts;
 mod takeover;
+mod trials;
 mod world;
 
 use super::Plan;

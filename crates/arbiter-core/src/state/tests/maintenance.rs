@@ -29,10 +29,23 @@ fn replaces(cluster: &mut Cluster, n: u64) -> bool {
     cluster.apply(command) == Applied::Accepted
 }
 
+fn permission(n: u64, owner: &str, for_ms: u64) -> Operation {
+    Operation::MayGo {
+        node: NodeId(n),
+        reason: "patches".into(),
+        for_ms,
+        new_disk: false,
+        owner: owner.into(),
+        is_down: false,
+    }
+}
+
+fn back(n: u64, owner: &str, force: bool) -> Operation {
+    Operation::Back { node: NodeId(n), owner: owner.into(), force }
+}
+
 fn may_go(cluster: &mut Cluster, n: u64) -> bool {
-    let asked =
-        Operation::MayGo { node: NodeId(n), reason: "patches".into(), for_ms: 60_000, new_disk: false };
-    cluster.asked(asked) == Applied::Accepted
+    cluster.asked(permission(n, "", 60_000)) == Applied::Accepted
 }
 
 fn announces(cluster: &mut Cluster, n: u64, notice: Notice) {
@@ -75,7 +88,7 @@ fn one_node_at_a_time_may_go_and_is_not_restarted_meanwhile() {
     assert_ne!(cluster.asked(restart), Applied::Accepted);
     assert_eq!(cluster.does(&healthy)[0].cause, Cause::Drain);
     let dead = healthy.points_at(1, 2).dead(1, LONG_MS);
-    cluster.told(Operation::Back { node: NodeId(3) });
+    cluster.told(back(3, "", false));
     assert_eq!(cluster.after(59_999).plan(&dead).actions, []);
     assert!(matches!(cluster.after(1).last_event(), Event::LeaveExpired { .. }));
     assert_eq!(cluster.only_action(&dead).cause, Cause::Remediate);
@@ -160,4 +173,66 @@ fn a_drill_gives_way_to_a_failover_and_to_an_operator() {
     assert_eq!((cluster.path_of(1), cluster.action_for(1, &healthy)), (tunnel(1), None));
     ends_step(&mut cluster, None);
     assert!(cluster.state.proved.is_empty(), "a result from before the failover does not count");
+}
+
+#[test]
+fn a_permission_belongs_to_its_owner_for_a_day_at_most() {
+    proves("leave.has-an-owner");
+    let mut cluster = Cluster::reference();
+    cluster.told(permission(1, "first", u64::MAX));
+    for of_another in [permission(1, "second", 1), permission(1, "", 1), back(1, "second", false)] {
+        assert!(matches!(cluster.asked(of_another), Applied::Refused(_)));
+    }
+    for ends_it in [back(1, "first", false), back(1, "second", true)] {
+        let mut cluster = cluster.clone();
+        cluster.told(ends_it);
+        assert_eq!(cluster.state.overrides.leave, None);
+    }
+    assert!(cluster.after(86_399_999).state.overrides.leave.is_some());
+    assert!(cluster.after(1).state.overrides.leave.is_none());
+
+    cluster.state.rules_version = 7;
+    cluster.told(permission(1, "", 1_000));
+    cluster.raises_rules();
+    cluster.told(back(1, "anybody", false));
+}
+
+#[test]
+fn only_a_node_that_is_down_goes_before_one_that_waits_or_is_drained() {
+    proves("leave.down-goes-first");
+    let (mut waiting, mut drained) = (Cluster::reference(), Cluster::reference());
+    announces(&mut waiting, 1, Notice::AutoScaling);
+    drained.told(Operation::Drain { gateway: gateway(1), reason: "patches".into() });
+
+    for cluster in [waiting, drained] {
+        let silent = |ms| Evidence::healthy(&policy()).silent(3, ms);
+        assert_ne!(cluster.would_answer(permission(3, "", 1), &silent(700)), Applied::Accepted);
+        assert_eq!(cluster.would_answer(permission(3, "", 1), &silent(5_000)), Applied::Accepted);
+    }
+}
+
+#[test]
+fn an_operator_brings_routes_back_to_a_gateway_with_a_notice() {
+    proves("leave.person-outranks-notice");
+    let (mut cluster, healthy) = (Cluster::reference(), Evidence::healthy(&policy()));
+    announces(&mut cluster, 1, Notice::ScheduledEvent);
+    cluster.does(&healthy);
+    let moved = healthy.points_at(1, 2);
+
+    for command in [
+        Operation::Pin { route: route(1), path: tunnel(1), reason: String::new() },
+        Operation::Switchover { route: route(1), path: tunnel(1), reason: String::new() },
+        Operation::Drain { gateway: gateway(2), reason: "it forwards nothing".into() },
+        Operation::Undrain { gateway: gateway(1) },
+    ] {
+        let mut cluster = cluster.clone();
+        cluster.told(command.clone());
+        assert_eq!(cluster.action_for(1, &moved).map(|(to, _)| to), Some(tunnel(1)), "{command:?}");
+        announces(&mut cluster, 1, Notice::Spot);
+        assert!(cluster.state.is_drained(&gateway(1)), "another notice counts again");
+    }
+
+    cluster.told(Operation::Drain { gateway: gateway(1), reason: "patches".into() });
+    cluster.told(Operation::Undrain { gateway: gateway(1) });
+    assert_eq!(cluster.action_for(1, &moved), None, "the end of a drain says nothing about the notice");
 }

@@ -84,3 +84,13 @@ fn nothing_is_written_that_an_older_node_cannot_read() {
     assert_eq!(host(&state, NODE, &look(&[(1, Running)], ShownDisk::Member(DISK))), None);
     assert!(successor(&state, NODE, &look(&[(5, Running)], ShownDisk::Empty)).is_err());
 }
+
+#[test]
+fn a_gateway_leaves_an_instance_that_ec2_has_forgotten_for_the_one_with_its_disk() {
+    let next = look(&[(5, Running)], ShownDisk::Member(DISK));
+    assert!(gateway(&recorded(5, &[9]), NODE, &next, false).is_some());
+    assert_eq!(gateway(&recorded(9, &[9]), NODE, &next, false), None, "it is not admitted yet");
+
+    let beside = look(&[(5, Running), (1, Running)], ShownDisk::Member(DISK));
+    assert_eq!(gateway(&recorded(5, &[9]), NODE, &beside, false), None);
+}

@@ -105,8 +105,7 @@ impl Harm {
         let (id, intent, lately) = blamed(sim, sim.cloud.changed_by(route)?)?;
         let site = site_of(route);
         let to = sight.world.gateway(route.table(), site).unwrap_or((from + 1) % sight.gateways().end);
-        let is_forced = !intent.cause.is_asked_for()
-            && !matches!(intent.cause, Cause::Failback | Cause::Follow | Cause::BadLine);
+        let is_forced = !intent.cause.is_tried() && intent.cause != Cause::Follow;
         // The new path has only just failed, or fails unseen. Or the old one seemed not to work.
         let excused = lately(self.seemed_well[to][site])
             || lately(self.seemed_gone[to][site]) && sim.cloud.was_late(id)

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 impl Scene {
-    fn state(&self) -> Option<Arc<ClusterState>> {
+    pub(super) fn state(&self) -> Option<Arc<ClusterState>> {
         self.sim.state(self.sim.leader()?)
     }
 
@@ -39,7 +39,7 @@ impl Scene {
     }
 
     /// For T2, a notice and a new instance count as an operator who asks again.
-    fn allows_a_try(&self) {
+    pub(super) fn allows_a_try(&self) {
         self.sim.tape.with(|record| record.commands += 1);
     }
 
@@ -163,19 +163,21 @@ pub async fn announced(mut scene: Scene) -> Option<()> {
     ended
 }
 
-/// Each gateway has a job that reboots it, and both begin at the same moment.
+/// Each gateway has a job that reboots it, and the first one has two. All begin at the same moment.
 pub async fn patch_jobs(scene: Scene) -> Option<()> {
     let (sim, gone) = (&scene.sim, AtomicUsize::new(0));
-    let job = async |node: NodeId| {
+    let job = async |number: u8, node: NodeId| {
+        let owner = format!("job {number}");
         for _ in 0..40 {
+            let (reason, owner) = ("patches".to_owned(), owner.clone());
             let asked =
-                Operation::MayGo { node, reason: "patches".to_owned(), for_ms: 300_000, new_disk: false };
+                Operation::MayGo { node, reason, for_ms: 300_000, new_disk: false, owner, is_down: false };
             if scene.is_accepted(asked).await {
                 scene.say(&format!("node {node} may go"));
                 scene.expects(
                     "T2",
                     gone.fetch_add(1, Ordering::Relaxed) == 0,
-                    "both gateways may go at once",
+                    "two jobs have the permission at once",
                 );
                 if scene.until_unused(node).await {
                     sim.host_dies(node);
@@ -187,9 +189,9 @@ pub async fn patch_jobs(scene: Scene) -> Option<()> {
             }
             wait(1_000).await;
         }
-        sim.retry(Operation::Back { node }).await;
+        sim.retry(Operation::Back { node, owner, force: false }).await;
     };
-    tokio::join!(job(GATEWAYS[0]), job(GATEWAYS[1]));
+    tokio::join!(job(1, GATEWAYS[0]), job(2, GATEWAYS[1]), job(3, GATEWAYS[0]));
     Some(())
 }
 

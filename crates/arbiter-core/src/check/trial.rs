@@ -1,0 +1,73 @@
+//! The conditions for the way back from a trial, and for a rescue. Since rules version 8.
+
+use super::observed::{Observed, require};
+use crate::command::Cause;
+use crate::evidence::{ProbeFact, Verdict};
+use crate::ids::RouteId;
+use crate::policy::{Path, Subject};
+use crate::state::{Assignment, Trial};
+use crate::time::LogMs;
+use std::collections::BTreeSet;
+
+/// For how long a probe must be lost before a move is taken back, and before a rescue.
+const ENDS_TRIAL_MS: u64 = 2_000;
+const BEGINS_RESCUE_MS: u64 = 5_000;
+
+impl<'a> Observed<'a> {
+    /// What the nodes that are heard say about the probes of a route.
+    fn of_route(&self, route: &RouteId) -> Vec<&'a ProbeFact> {
+        let subject = Subject::Route(route.clone());
+        let probes = self.policy.probes.iter().filter(|probe| probe.subject == subject);
+        let sent = probes.flat_map(|probe| probe.observers.iter().map(move |node| (probe, node)));
+        sent.filter(|(_, node)| self.hears(**node))
+            .filter_map(|(probe, node)| self.evidence.nodes.get(node)?.probes.get(&probe.id))
+            .collect()
+    }
+
+    fn route_is_lost(&self, route: &RouteId, at_least_ms: u64) -> bool {
+        let facts = self.of_route(route);
+        !facts.is_empty() && facts.iter().all(|it| it.state == Verdict::Down && it.for_ms >= at_least_ms)
+    }
+
+    /// The routes whose probes decide about this move of a route or an address.
+    pub fn watched(&self, moved: &RouteId, cause: Cause) -> BTreeSet<RouteId> {
+        let decides = |id: &&RouteId| match cause {
+            Cause::Rescue => self.route_is_lost(id, 0),
+            _ => self.of_route(id).iter().any(|fact| fact.state == Verdict::Up),
+        };
+        self.policy.probed_with(moved).filter(decides).cloned().collect()
+    }
+
+    /// Whether the open trial of this assignment has failed, and came from `back`.
+    pub fn trial_fails(&self, assigned: &Assignment, back: &Path) -> bool {
+        let Some(trial) = assigned.open_trial().filter(|trial| trial.from == back.id) else { return false };
+        if trial.is_watched() {
+            return trial.watched.iter().any(|route| self.route_is_lost(route, ENDS_TRIAL_MS));
+        }
+        let mut later = self.state.assignments.values().filter(|other| other.since >= assigned.since);
+        later.any(|other| other.failed_trial().is_some_and(|failed| failed.is_same_move(trial, self.policy)))
+    }
+
+    /// The route's own probe is lost, or the route follows one whose probe was.
+    pub fn may_rescue(
+        &self,
+        route: &RouteId,
+        assigned: &Assignment,
+        to: &Path,
+        now: LogMs,
+    ) -> Result<(), String> {
+        let leads =
+            |it: &Trial| it.is_rescue() && it.is_watched() && it.from == assigned.path && it.to == to.id;
+        let mut there =
+            self.state.assignments.values().filter(|it| it.path == to.id && it.since >= assigned.since);
+        if there.any(|other| other.trial.as_ref().is_some_and(leads)) {
+            return Ok(());
+        }
+
+        require(self.route_is_lost(route, BEGINS_RESCUE_MS), || "its own probe is not lost".to_owned())?;
+        let wait_ms = self.policy.timing.failback_after_ms;
+        require(assigned.vain_rescue.as_ref().is_none_or(|vain| vain.after_wait(wait_ms) <= now), || {
+            "its last rescue has not helped".to_owned()
+        })
+    }
+}

@@ -1,0 +1,166 @@
+//! A route whose own probe is lost on a path that is `Up` tries another path, once.
+//!
+//! The other routes of the path go along, unless a probe shows that it carries some traffic. Only then do the site's answers leave it, too.
+//! If the probe is no better there, the probed host may be dead. Then all go back, and the next try waits.
+
+use super::{Choice, Plan, Situation, Trials};
+use crate::command::Cause;
+use crate::evidence::{ProbeFact, Verdict};
+use crate::ids::{PathId, RouteId};
+use crate::planted::{Bug, planted};
+use crate::policy::Route;
+use crate::state::Assignment;
+use crate::time::HumanMs;
+use crate::verdict::route::{SITE_FOLLOWS_MS, Said};
+use crate::verdict::{Caveat, Grade};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// After a rescue in vain, the same outage waits so many times `failback_max`: half an hour with the defaults.
+const SAME_OUTAGE_WAITS: u64 = 3;
+
+pub(super) fn plan(
+    situation: &Situation<'_>,
+    plan: &Plan,
+    probes: &BTreeMap<&RouteId, Said<'_>>,
+    trials: &mut Trials,
+) {
+    if planted(Bug::NeverRescued) {
+        return;
+    }
+    let rescuer = Rescuer { situation, plan, probes };
+    rescuer.begin(trials);
+    rescuer.take_others_along(trials);
+}
+
+struct Rescuer<'a> {
+    situation: &'a Situation<'a>,
+    plan: &'a Plan,
+    probes: &'a BTreeMap<&'a RouteId, Said<'a>>,
+}
+
+impl<'a> Rescuer<'a> {
+    /// The routes that have a probe and a choice of their own.
+    fn probed(&self) -> impl Iterator<Item = (&'a Route, &'a Assignment, Said<'a>)> {
+        let state = self.situation.state;
+        self.probes.iter().filter_map(move |(id, said)| {
+            let route = state.policy.route(id).filter(|route| state.policy.moves_with(route).is_none())?;
+            Some((route, state.assignments.get(id)?, *said))
+        })
+    }
+
+    /// Of the paths of one route, only one is left at a time. Otherwise two routes would change places, and no answer would move.
+    fn begin(&self, trials: &mut Trials) {
+        let open = self.probed().filter_map(|(_, assignment, _)| assignment.open_trial());
+        let mut left: BTreeSet<&PathId> = open.filter(|it| it.is_rescue()).map(|it| &it.from).collect();
+
+        for (route, assignment, (probe, fact)) in self.probed().filter(|it| it.2.1.state == Verdict::Down) {
+            trials.are_waiting = true;
+            let is_repeated = self.was_in_vain(assignment, fact);
+            if is_repeated {
+                trials.lost_anyway.insert(route.id.clone());
+            }
+
+            let here = &assignment.path;
+            let has_its_turn = route.paths.iter().all(|path| path == here || !left.contains(path));
+            let is_due =
+                has_its_turn && self.is_stopped(route, assignment, fact) && self.may_repeat(assignment, fact);
+            // The probed host is probably still dead, and that is no reason to use a gateway on which somebody works.
+            let is_worth_it = |to: &&PathId| is_due && !(is_repeated && self.is_drained(to));
+            let Some(to) = self.other_path(route, here).filter(is_worth_it) else { continue };
+
+            left.insert(here);
+            let why = format!(
+                "{here} is Up, but probe {} has had no answer for {}",
+                probe.id,
+                HumanMs(fact.for_ms)
+            );
+            trials.rescues.insert(route.id.clone(), rescue(to, why));
+        }
+    }
+
+    /// Whether nothing but the path explains the loss.
+    fn is_stopped(&self, route: &Route, assignment: &Assignment, fact: &ProbeFact) -> bool {
+        let Situation { evidence, now, .. } = *self.situation;
+        let read = evidence.routes.get(&route.id);
+        let is_there = read.is_some_and(|read| read.target.as_ref() == Some(&assignment.target));
+
+        is_there
+            && assignment.open_trial().is_none()
+            && self.is_sound(&assignment.path)
+            && fact.for_ms.min(now.since_ms(assignment.called())) >= SITE_FOLLOWS_MS
+    }
+
+    /// Whether a path has been `Up` for a while, on a line that does not lose probes by itself.
+    fn is_sound(&self, path: &PathId) -> bool {
+        self.plan.paths.get(path).is_some_and(|it| {
+            let loses = it.grade == Grade::Bad || it.caveat == Some(Caveat::Full);
+            it.verdict == Verdict::Up && it.for_ms >= SITE_FOLLOWS_MS && !loses
+        })
+    }
+
+    /// Whether the probe has been lost since a rescue that has not helped.
+    fn was_in_vain(&self, assignment: &Assignment, fact: &ProbeFact) -> bool {
+        assignment
+            .vain_rescue
+            .as_ref()
+            .is_some_and(|vain| fact.for_ms >= self.situation.now.since_ms(vain.at))
+    }
+
+    fn may_repeat(&self, assignment: &Assignment, fact: &ProbeFact) -> bool {
+        let Situation { state, now, .. } = *self.situation;
+        let first_wait_ms = match self.was_in_vain(assignment, fact) {
+            true => SAME_OUTAGE_WAITS * state.policy.timing.failback_max_ms,
+            false => state.policy.timing.failback_after_ms,
+        };
+        assignment.vain_rescue.as_ref().is_none_or(|vain| vain.after_wait(first_wait_ms) <= now)
+    }
+
+    /// A path on which traffic has stopped comes last, after a drained gateway.
+    fn other_path(&self, route: &'a Route, here: &PathId) -> Option<&'a PathId> {
+        let state = self.situation.state;
+        let suits = |id: &&PathId| {
+            *id != here && self.is_sound(id) && self.plan.is_usable(self.situation.state, route, id)
+        };
+        route
+            .paths
+            .iter()
+            .filter(suits)
+            .min_by_key(|id| (state.distrusted.contains_key(*id), self.is_drained(id)))
+    }
+
+    fn is_drained(&self, path: &PathId) -> bool {
+        let state = self.situation.state;
+        state.policy.path(path).and_then(|path| path.gateway.as_ref()).is_some_and(|it| state.is_drained(it))
+    }
+
+    fn take_others_along(&self, trials: &mut Trials) {
+        let Situation { state, now, .. } = *self.situation;
+        let carries = |path: &PathId| {
+            self.probed().any(|(_, it, (_, fact))| it.path == *path && fact.state == Verdict::Up)
+        };
+        for (leading, led, _) in self.probed() {
+            let trial =
+                led.trial.as_ref().filter(|it| it.is_rescue() && it.is_watched() && it.to == led.path);
+            let Some(trial) = trial.filter(|it| state.avoided_until(&it.from, now).is_some()) else {
+                continue;
+            };
+            if carries(&trial.from) {
+                continue;
+            }
+
+            let is_left_behind = |route: &&Route| {
+                let assignment = state.assignments.get(&route.id);
+                assignment.is_some_and(|it| it.path == trial.from && it.since <= led.since)
+                    && self.plan.is_usable(self.situation.state, route, &trial.to)
+            };
+            for route in state.policy.routes.iter().filter(is_left_behind) {
+                let why = format!("the traffic of {} has stopped on {}", leading.id, trial.from);
+                trials.rescues.entry(route.id.clone()).or_insert_with(|| rescue(&trial.to, why));
+            }
+        }
+    }
+}
+
+fn rescue(to: &PathId, why: String) -> Choice {
+    Choice::Move { to: to.clone(), cause: Cause::Rescue, reasons: vec![why] }
+}

@@ -1,0 +1,36 @@
+//! What the probes of routes say. Only they take a route table, and the way from the site back to a subnet.
+
+use super::{Freshness, freshness};
+use crate::evidence::{Evidence, ProbeFact, Verdict};
+use crate::ids::RouteId;
+use crate::policy::{Policy, Probe, Subject};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// A site has changed its routes within this time after a move, if it changes them at all.
+pub const SITE_FOLLOWS_MS: u64 = 5_000;
+
+/// A probe, and what one of its observers says.
+pub type Said<'a> = (&'a Probe, &'a ProbeFact);
+
+/// For each route with a probe, the best result of the observers that are heard.
+pub fn probed<'a>(policy: &'a Policy, evidence: &'a Evidence) -> BTreeMap<&'a RouteId, Said<'a>> {
+    let mut best: BTreeMap<&RouteId, Said<'_>> = BTreeMap::new();
+    for probe in &policy.probes {
+        let Subject::Route(route) = &probe.subject else { continue };
+        let heard = probe.observers.iter().filter(|it| freshness(policy, evidence, **it) == Freshness::Fresh);
+        for fact in heard.filter_map(|node| evidence.nodes.get(node)?.probes.get(&probe.id)) {
+            let known = best.entry(route).or_insert((probe, fact));
+            *known = better(*known, (probe, fact));
+        }
+    }
+    best
+}
+
+/// Of two that are lost, the one that had an answer later.
+pub fn better<'a>(one: Said<'a>, other: Said<'a>) -> Said<'a> {
+    std::cmp::max_by_key(one, other, |(_, fact)| {
+        let lost_ms = if fact.state == Verdict::Down { fact.for_ms } else { 0 };
+        Reverse((fact.state, lost_ms))
+    })
+}

@@ -1,0 +1,49 @@
+//! Reads the results of trials from the status. The leader decides them.
+
+use arbiter_core::words::name_list;
+use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply, TrialResult, Verdict};
+
+/// So many routes are named; the rest is counted.
+const NAMED: usize = 10;
+
+/// A note while the leader has not decided whether the route stays.
+pub(super) fn open(route: &RouteStatus) -> Option<String> {
+    let trial = route.trial.as_ref().filter(|trial| trial.result() == TrialResult::Open)?;
+    Some(format!("the move of {} to {} is on trial", route.id, trial.to))
+}
+
+/// A note if the route is on none of the wanted paths, and stays away because traffic has stopped there.
+pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -> bool) -> Option<String> {
+    let here = route.paths.iter().find(|path| path.id == route.committed && !is_wanted(path))?;
+    let wanted = || route.paths.iter().filter(|path| is_wanted(path));
+    let failed = wanted().find(|path| path.distrusted)?;
+    if wanted().any(|path| !path.distrusted && path.verdict() == Verdict::Up) {
+        return None;
+    }
+
+    let (id, on) = (&route.id, &here.id);
+    let rolled_back =
+        format!("traffic has not flowed on {}, so the move was rolled back. {id} stays on {on}", failed.id);
+    Some(match here.gateway.as_str() {
+        "" => rolled_back,
+        gateway => format!("{rolled_back}. {gateway} still carries the traffic, and must not be rebooted"),
+    })
+}
+
+/// One line for the moves since the log entry `index` that are verified, and one for those that are not.
+pub(super) fn kept(status: &StatusReply, index: u64) -> impl Iterator<Item = String> {
+    let results = [
+        (TrialResult::Verified, "verified by a probe of the route"),
+        (
+            TrialResult::Unverified,
+            "unverified, because no probe of the route could tell whether traffic flows",
+        ),
+    ];
+    results.into_iter().filter_map(move |(result, words)| {
+        let has_it = |route: &&RouteStatus| {
+            route.trial.as_ref().is_some_and(|trial| trial.index > index && trial.result() == result)
+        };
+        let routes: Vec<&str> = status.routes.iter().filter(has_it).map(|route| route.id.as_str()).collect();
+        (!routes.is_empty()).then(|| format!("{words}: {}", name_list(routes.into_iter(), NAMED)))
+    })
+}
