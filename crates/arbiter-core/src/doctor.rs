@@ -7,12 +7,16 @@ use crate::destination::Destination;
 use crate::health::{Alarm, Code, Urgency};
 use crate::ids::NodeId;
 use crate::majority::majority_of;
-use crate::policy::{Policy, Probe, Role, Target};
+use crate::policy::{Gateway, Policy, Probe, Role, Target};
 use crate::report::{Report, ReportedProbe};
 use crate::route_table::{Source, TableRoute, Tables, routes_to};
+use crate::words::name_list;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+
+/// So many routes are named in a finding; the rest is counted.
+const ROUTES_NAMED: usize = 10;
 
 /// The addresses by which a node reaches the EC2 API.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,6 +64,26 @@ fn is_own(address: IpAddr) -> bool {
         IpAddr::V4(address) => address.is_loopback() || address.is_link_local(),
         IpAddr::V6(address) => address.is_loopback() || address.is_unicast_link_local(),
     }
+}
+
+/// Names the routes of these tables that point at an interface of the gateway, and that the cluster would not move.
+pub fn judge_unmanaged_routes(policy: &Policy, gateway: &Gateway, tables: &Tables) -> Option<Alarm> {
+    let paths = policy.paths.iter().filter(|path| path.gateway.as_ref() == Some(&gateway.id));
+    let targets: Vec<Target> =
+        paths.map(|path| path.target.clone()).chain([Target::of_id(&gateway.interface)]).collect();
+    let managed: BTreeSet<(&str, Destination)> =
+        policy.routes.iter().filter_map(|route| Some((route.table(), route.network()?))).collect();
+
+    let all =
+        tables.iter().flat_map(|(table, routes)| routes.iter().map(move |route| (table.as_str(), route)));
+    let unmanaged: Vec<String> = all
+        .filter(|(_, route)| targets.contains(&route.target))
+        .filter(|(table, route)| !managed.contains(&(*table, route.destination.clone())))
+        .map(|(table, route)| format!("{} in {table}", route.destination))
+        .collect();
+
+    let named = name_list(unmanaged.iter().map(String::as_str), ROUTES_NAMED);
+    (!unmanaged.is_empty()).then(|| Alarm::new(Code::UnmanagedRoutes, &gateway.id, named))
 }
 
 /// Finds probes of a node whose round trip is longer than their longest timeout. `all`: the newest reports of all nodes.

@@ -32,7 +32,9 @@ impl Code {
                 | Self::NotForwarding
                 | Self::NoElasticIp
                 | Self::AutoScalingMember
-                | Self::NotReplaceable | Self::NotStoppable
+                | Self::NotReplaceable
+                | Self::NotStoppable
+                | Self::UnmanagedRoutes
                 | Self::VolumeKey
                 | Self::ApiPath
                 | Self::ApiProxy

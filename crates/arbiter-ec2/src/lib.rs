@@ -36,6 +36,7 @@ mod slow_names;
 pub mod sns;
 mod sockets;
 mod tagging;
+mod unmanaged;
 mod vpc;
 
 pub use accounts::Account;

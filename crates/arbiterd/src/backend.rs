@@ -2,8 +2,8 @@
 
 use crate::admin::forward::Peers;
 use crate::hosts::{HandService, OtherHosts};
-use crate::selected_tables;
 use crate::tasks::Tasks;
+use crate::{selected_tables, unmanaged_routes};
 use anyhow::Context;
 use arbiter_config::LocalConfig;
 use arbiter_control::provider::{Provider, ProviderError};
@@ -87,9 +87,12 @@ impl Backend {
     pub async fn preflight(&self, me: NodeId, policy: &Policy) -> Vec<Alarm> {
         match self {
             Self::Ec2(ec2) => {
-                let (found, of_tables) =
-                    tokio::join!(ec2.preflight(policy), selected_tables::examine(ec2, policy));
-                [found, of_tables].concat()
+                let (found, of_tables, unmanaged) = tokio::join!(
+                    ec2.preflight(policy),
+                    selected_tables::examine(ec2, policy),
+                    unmanaged_routes::examine(ec2, policy)
+                );
+                [found, of_tables, unmanaged].concat()
             }
             Self::Linux(hand) => {
                 let refused = may_set_routes().err().filter(|_| hand.local_routes(policy).next().is_some());

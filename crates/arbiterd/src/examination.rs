@@ -11,6 +11,7 @@ use arbiter_control::examiner::Examiner;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind, Receiver};
+use arbiter_ec2::Ec2;
 use arbiter_notify::channel::Channels;
 use arbiter_probe::{forwarding_preflight, icmp_preflight, vici_preflight};
 use arbiter_probe::{shared_tunnels, unprobed_sites};
@@ -118,6 +119,10 @@ impl Examination {
             checks.push(check(receiver));
         }
         futures::future::join_all(checks).await.into_iter().flatten().collect()
+    }
+
+    pub fn ec2(&self) -> Option<Arc<Ec2>> {
+        self.backend.ec2()
     }
 
     /// Which part of a gateway the provider does not have.

@@ -43,6 +43,7 @@ mod stream_endpoint;
 mod systemd;
 mod tasks;
 mod trust;
+mod unmanaged_routes;
 
 pub use backend::withdraw_routes;
 pub use check::check;

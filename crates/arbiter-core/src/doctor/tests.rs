@@ -168,3 +168,24 @@ fn a_cluster_that_observes_lacks_only_permissions_to_read() {
     );
     assert_eq!(Code::MissingToAct.urgency(), Urgency::Info);
 }
+
+#[test]
+fn routes_that_point_at_a_gateway_and_would_not_move_are_named() {
+    let (policy, first) = (policy(), crate::fixture::eni(1));
+    let to = |destination, target: &Target| TableRoute {
+        destination: Destination::parse(destination).unwrap(),
+        target: target.clone(),
+        source: Source::Static,
+        blackhole: false,
+    };
+    let managed = policy.routes[0].table().to_owned();
+    let own =
+        vec![to("10.10.0.0/16", &first), to("pl-0a1b", &first), to("0.0.0.0/0", &Target::of_id("nat-1"))];
+    let tables =
+        Tables::from([(managed.clone(), own), ("rtb-other".to_owned(), vec![to("10.10.0.0/16", &first)])]);
+
+    let found = judge_unmanaged_routes(&policy, &policy.gateways[0], &tables).unwrap();
+    assert_eq!(found.code, Code::UnmanagedRoutes);
+    assert_eq!(found.detail, format!("pl-0a1b in {managed}, 10.10.0.0/16 in rtb-other"));
+    assert_eq!(judge_unmanaged_routes(&policy, &policy.gateways[1], &tables), None);
+}

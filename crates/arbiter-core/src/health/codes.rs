@@ -155,6 +155,9 @@ codes! {
     /// propagated, disable the propagation into this route table. Beside a default route, only propagated routes raise the alarm.
     Shadowed = "shadowed", Warning, "a more specific route takes part of a route's traffic",
         "remove the more specific route, or add it to the policy";
+    /// The hourly examination looks at all route tables of the gateway's VPC. `drain` and `may-go` look again, and name these routes too.
+    UnmanagedRoutes = "unmanaged-routes", Info, "routes that the policy does not name point at a gateway: they never move",
+        "add them to the policy. Otherwise their traffic stops whenever this gateway does";
     /// The user agent of Route Arbiter's own calls contains `arbiter/`. `arbiterctl explain ROUTE` shows where the route points and where
     /// it should point. The change is reverted, unless the policy says `drift = "report"`.
     Drift = "drift", Warning, "a route was changed outside Route Arbiter",

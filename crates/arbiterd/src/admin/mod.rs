@@ -368,8 +368,8 @@ impl Admin for AdminService {
             self.check_replacement(&operation::read(Some(replaced.clone()))?).await?;
         }
         let (snapshot, answered) = self.snapshot(&asking, None).await?;
-        let tables = &self.own_alarms.tables;
-        let reply = preview::reply(snapshot, &self.raft, request.change, &self.previews, tables).await?;
+        let (tables, ec2) = (&self.own_alarms.tables, self.examination.ec2());
+        let reply = preview::reply(snapshot, &self.raft, request.change, &self.previews, tables, ec2).await?;
         Ok(Response::new(v1::PreviewReply { answered: Some(answered), ..reply }))
     }
 

@@ -4,6 +4,7 @@ use super::events::{action_subject, action_text};
 use super::long_work::LongWork;
 use super::{member_change, operation};
 use crate::selected_tables::SelectedTables;
+use crate::unmanaged_routes;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Applied, Operation};
 use arbiter_core::ids::{NodeId, PathId};
@@ -12,11 +13,13 @@ use arbiter_core::policy::Policy;
 use arbiter_core::return_path::Asymmetry;
 use arbiter_core::time::HumanMs;
 use arbiter_core::words::name_list;
+use arbiter_ec2::Ec2;
 use arbiter_proto::v1;
 use arbiter_proto::v1::preview_request::Change;
 use arbiter_raft::RaftNode;
 use member_change::node_of;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use tonic::Status;
 
 /// So many routes are named in a caution; the rest is counted.
@@ -29,6 +32,7 @@ pub(super) async fn reply(
     change: Option<Change>,
     work: &LongWork,
     tables: &SelectedTables,
+    ec2: Option<Arc<Ec2>>,
 ) -> Result<v1::PreviewReply, Status> {
     match change {
         Some(Change::HandOver(request)) => hand_over(&snapshot, &request.to),
@@ -50,12 +54,16 @@ pub(super) async fn reply(
                 _ => Vec::new(),
             };
             let (operation, of_tables) = tables.complete(operation, &snapshot.state).await;
+            let (policy, asked) = (Arc::clone(&snapshot.state.policy), operation.clone());
             // With a thousand routes this takes as long as some tens of plans.
             let previewed =
                 work.run(move || reply_of(&snapshot.state.policy, snapshot.preview(&request.by, operation)));
             let mut reply = previewed.await?;
             reply.cautions.extend(of_tables);
             reply.cautions.extend(costs.into_iter().filter(|_| reply.accepted));
+            if let Some(ec2) = ec2.filter(|_| reply.accepted) {
+                reply.cautions.extend(unmanaged_routes::caution(&ec2, &policy, &asked).await);
+            }
             Ok(reply)
         }
         None => Err(Status::invalid_argument("no change, or one that this node's version does not support")),

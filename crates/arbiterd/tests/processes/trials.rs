@@ -1,7 +1,7 @@
 //! Planned moves onto a gateway that forwards nothing, and the permission to go, with real nodes and the real client.
 
 use crate::accounts::{edit, start_with};
-use crate::backup::says;
+use crate::backup::{arbiterctl, says};
 use crate::cluster::{Cluster, ONE, Plan, ProbeTarget, WITNESS, has_alarm, probe, route_of};
 use arbiter_core::flow::Flow;
 use arbiter_lab::faults::{Effect, Fault};
@@ -129,4 +129,32 @@ async fn a_site_that_is_down_on_all_paths_keeps_no_gateway_from_going() {
     }
     cluster.until_status(ONE, "an outage", |it| it.routes.iter().all(|route| route.stopped_anyway)).await;
     says(&cluster, "may-go strongswan-1 --wait --yes", Exit::Ok, "may go now").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_route_outside_the_policy_is_named_before_its_gateway_goes() {
+    let mut cluster = Cluster::start(&Plan::default()).await;
+    let table = route_of(&cluster.until_status(ONE, "a status", |_| true).await, "private-1").table.clone();
+    edit(&cluster, |world| {
+        let routes = &mut world.tables.get_mut(&table).unwrap().routes;
+        let mut other = routes.iter().find(|it| it.target != Target::Local).unwrap().clone();
+        other.destination = Destination::parse("192.0.2.0/24").unwrap();
+        routes.push(other);
+    });
+
+    let named = format!("192.0.2.0/24 in {table}");
+    assert!(arbiterctl(&cluster, &["doctor", "-o", "json"]).await.1.contains(&named));
+    for line in [
+        "drain strongswan-1 --reason patch --yes",
+        "drain strongswan-1 --reason patch --yes -o json",
+        "may-go strongswan-1 --wait --yes",
+    ] {
+        // A busy machine may miss the time for the look-up.
+        let is_named = async || says(&cluster, line, Exit::Ok, "committed").await.contains(&named);
+        let asked = async { while !is_named().await {} };
+        tokio::time::timeout(Duration::from_secs(60), asked).await.expect(line);
+    }
+    let (_, of_other) =
+        arbiterctl(&cluster, &["drain", "strongswan-2", "--reason", "patch", "--dry-run"]).await;
+    assert!(of_other.contains("DRY RUN") && !of_other.contains(&named), "{of_other}");
 }
