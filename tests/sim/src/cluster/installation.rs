@@ -105,6 +105,7 @@ pub fn draw(seed: u64, given: Given) -> Policy {
     let limits = draw_limits(&mut Dice::new(seed, 16));
     policy.paths.iter_mut().for_each(|path| path.limits = limits);
     policy.replacements = draw_replacements(&policy, &mut Dice::new(seed, 17));
+    policy.manual_failback = Dice::new(seed, 29).chance(60);
     Policy { receivers: receivers::draw(&policy, &mut dice), ..policy }
 }
 

@@ -48,6 +48,10 @@ struct Inner {
     stopped_alive: BTreeSet<NodeId>,
     /// Gateways whose kernel forwards nothing.
     not_forwarding: BTreeSet<NodeId>,
+    /// Gateways whose firewall drops what they forward. All their own probes succeed.
+    dropping: BTreeSet<NodeId>,
+    /// The host that the probe of a route asks.
+    route_target_is_dead: bool,
     /// Sites whose probed hosts don't answer, although all other hosts do.
     silent_sites: BTreeSet<usize>,
     /// Sites whose routers have switched BFD off, and say `AdminDown`.
@@ -184,6 +188,14 @@ impl Truth {
         self.change(|inner| set(&mut inner.not_forwarding, node, !forwards));
     }
 
+    pub fn set_dropping(&self, node: NodeId, drops: bool) {
+        self.look(|inner| set(&mut inner.dropping, node, drops));
+    }
+
+    pub fn set_route_target_dead(&self, is_dead: bool) {
+        self.look(|inner| inner.route_target_is_dead = is_dead);
+    }
+
     /// The hosts that are probed at this site, and no others, stop answering.
     pub fn set_silent(&self, site: usize, silent: bool) {
         self.change(|inner| set(&mut inner.silent_sites, site, silent));
@@ -270,7 +282,7 @@ impl Truth {
     }
 
     pub fn probed_route_works(&self) -> bool {
-        self.look(|inner| inner.probed_route_works)
+        self.look(|inner| inner.probed_route_works && !inner.route_target_is_dead)
     }
 
     pub fn gateway_for_packets(&self, node: NodeId) -> packets::Gateway {
@@ -278,7 +290,7 @@ impl Truth {
         self.look(|inner| packets::Gateway {
             withdrawn: std::array::from_fn(|site| withdrawn[site] && !inner.without_bfd.contains(&site)),
             runs: !inner.dead_hosts.contains(&node),
-            forwards: !inner.not_forwarding.contains(&node),
+            forwards: !inner.not_forwarding.contains(&node) && !inner.dropping.contains(&node),
             lines: std::array::from_fn(|site| inner.is_connected(node, site)),
         })
     }
@@ -328,6 +340,8 @@ impl Truth {
             inner.flaws.clear();
             inner.dead_routers.clear();
             inner.not_forwarding.clear();
+            inner.dropping.clear();
+            inner.route_target_is_dead = false;
             inner.silent_sites.clear();
             inner.without_bfd.clear();
         });

@@ -512,6 +512,33 @@ pub const PLANTED: &[Planted] = &[
         ),
     ),
     with_second_event(
+        "bad-target",
+        bug(
+            "never-rolled-back",
+            "a planned move stays although the route's probe is lost",
+            &[Guard(Bug::NeverRolledBack)],
+            40,
+        ),
+    ),
+    with_second_event(
+        "bad-target",
+        bug(
+            "rollback-forgotten",
+            "a move that was rolled back is made again at once",
+            &[Guard(Bug::RollbackForgotten)],
+            40,
+        ),
+    ),
+    with_second_event(
+        "drops-in-use",
+        bug(
+            "never-rescued",
+            "a route stays on a path that is Up and forwards nothing",
+            &[Guard(Bug::NeverRescued)],
+            80,
+        ),
+    ),
+    with_second_event(
         "backup",
         bug(
             "load-ignored",

@@ -75,9 +75,9 @@ impl Scene {
         })
     }
 
-    /// Without other faults, the cluster must have lost little more than static routes.
+    /// Without other faults, the cluster must have lost little more than static routes. A policy without failback asks it to stay away.
     async fn is_no_worse(&self, beginning: &Beginning) {
-        if !self.is_alone() || self.has_stranded_route() {
+        if !self.is_alone() || self.has_stranded_route() || self.sim.policy.manual_failback {
             return;
         }
         wait(AFTERMATH_MS).await;

@@ -10,10 +10,11 @@ pub(super) mod lines;
 pub(super) mod maintenance;
 pub(super) mod outages;
 pub(super) mod tags;
+pub(super) mod trials;
 
 use super::until;
 use crate::cluster::dice::Dice;
-use crate::cluster::installation::{MANY_ROUTES, site_of};
+use crate::cluster::installation::{MANY_ROUTES, probed_route, site_of};
 use crate::cluster::invariants::l2::explain;
 use crate::cluster::invariants::shown::READ_WITHIN_MS;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
@@ -49,6 +50,10 @@ pub(super) fn has_address_and_role(policy: &Policy) -> bool {
 
 pub(super) fn has_bfd(policy: &Policy) -> bool {
     policy.probes.iter().any(|probe| probe.kind == ProbeKind::Bfd)
+}
+
+pub(super) fn has_route_probe(policy: &Policy) -> bool {
+    probed_route(policy).is_some()
 }
 
 pub(super) fn has_limits(policy: &Policy) -> bool {

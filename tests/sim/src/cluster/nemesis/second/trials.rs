@@ -1,0 +1,204 @@
+//! Gateways whose probes are all answered, and that forward nothing. Only the probe of a route can show that.
+
+use super::{Scene, wait};
+use crate::cluster::installation::{probed_route, site_of};
+use crate::cluster::invariants::t1::PER_ROUTE_MS;
+use crate::cluster::policy::GATEWAYS;
+use crate::cluster::sites::gateways_in_order;
+use crate::cluster::truth::number_of;
+use arbiter_core::command::{Action, Cause, Notice, Operation};
+use arbiter_core::ids::{NodeId, PathId};
+use arbiter_core::policy::Route;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// What a bad target may cost: three seconds, and the two calls.
+const COSTS_MS: u64 = 3_500;
+
+/// The traffic is watched for so long after a trigger. In these runs, a path is tried again after 15 s.
+const WATCHED_MS: u64 = 14_000;
+
+/// A stopped route is rescued within this time: its probe is lost for five seconds, and the answers follow.
+const RESCUED_WITHIN_MS: u64 = 8_000;
+
+/// Less than the wait after a rescue that has not helped.
+const HOST_DEAD_MS: u64 = 35_000;
+
+#[derive(Debug, Clone, Copy)]
+enum Trigger {
+    Drain,
+    Pin,
+    Switchover,
+    MayGo,
+    Notice,
+    Drill,
+}
+
+impl Scene {
+    /// The route with a probe, while its traffic flows.
+    fn probed(&self) -> Option<Route> {
+        probed_route(&self.sim.wanted()).map(|(route, _)| route.clone()).filter(|route| self.flows(route))
+    }
+
+    async fn begin(&self, trigger: Trigger, route: &Route, [node, target]: [NodeId; 2]) -> Option<()> {
+        let (wanted, reason) = (self.sim.wanted(), "patches".to_owned());
+        let (gateway, to) = (self.sim.gateway(node)?.id, self.sim.gateway(target)?.id);
+        let moved = wanted.moves_with(route).unwrap_or(route);
+        let leads_there = |id: &&_| wanted.path(id).is_some_and(|path| path.gateway.as_ref() == Some(&to));
+        let (route, path) = (moved.id.clone(), moved.paths.iter().find(leads_there)?.clone());
+
+        let operation = match trigger {
+            Trigger::Drain => Operation::Drain { gateway, reason },
+            Trigger::Pin => Operation::Pin { route, path, reason },
+            Trigger::Switchover => Operation::Switchover { route, path, reason },
+            Trigger::MayGo => Operation::MayGo {
+                node,
+                reason,
+                for_ms: 60_000,
+                new_disk: false,
+                owner: String::new(),
+                is_down: false,
+            },
+            Trigger::Drill => Operation::Drill { route },
+            Trigger::Notice => {
+                self.allows_a_try();
+                self.sim.net.control(node)?.report_notice(Some(Notice::Spot));
+                return Some(());
+            }
+        };
+        self.sim.ask(operation).await.map(drop)
+    }
+
+    /// Ends what any trigger has begun, and tells the cluster that the target is repaired.
+    async fn end(&self, route: &Route, [node, target]: [NodeId; 2]) -> Option<()> {
+        let (sim, wanted) = (&self.sim, self.sim.wanted());
+        let moved = wanted.moves_with(route).unwrap_or(route);
+        sim.net.control(node).map(|control| control.report_notice(None));
+        sim.retry(Operation::Back { node, owner: String::new(), force: false }).await;
+        for node in [node, target] {
+            sim.retry(Operation::Undrain { gateway: sim.gateway(node)?.id }).await;
+        }
+        sim.retry(Operation::Unpin { route: moved.id.clone() }).await;
+
+        if moved.address().is_none() {
+            let (route, path) = (moved.id.clone(), moved.paths.first()?.clone());
+            sim.retry(Operation::Switchover { route, path, reason: String::new() }).await;
+        }
+        Some(())
+    }
+
+    /// For how long the traffic of a route is stopped within this time.
+    async fn stopped_ms(&self, route: &Route, within_ms: u64) -> u64 {
+        let mut stopped_ms = 0;
+        for _ in 0..within_ms / 100 {
+            wait(100).await;
+            stopped_ms += if self.flows(route) { 0 } else { 100 };
+        }
+        stopped_ms
+    }
+
+    /// Where each move of a route has led since this time, and why.
+    fn moves_since(&self, route: &Route, began_ms: u64) -> Vec<(PathId, Cause)> {
+        self.sim.tape.with(|record| {
+            let later = record.accepted.values().filter(|it| it.at_ms >= began_ms);
+            let moves = later.filter_map(|it| match &it.action {
+                Action::SetRoute { route: id, path, .. } if *id == route.id => Some((path.clone(), it.cause)),
+                _ => None,
+            });
+            moves.collect()
+        })
+    }
+
+    /// What comes on top of a trial: the calls of many routes, and two openings of a shared tunnel.
+    fn other_costs_ms(&self, route: &Route) -> u64 {
+        let policy = &self.sim.policy;
+        let address = policy.moves_with(route).and_then(Route::address);
+        2 * (PER_ROUTE_MS * policy.routes.len().saturating_sub(50) as u64
+            + address.map_or(0, |it| it.opens_within_ms))
+    }
+
+    /// Whether the route's traffic would flow if all routes left this gateway, and nothing holds a rescue back.
+    fn can_be_rescued(&self, route: &Route, node: NodeId) -> Option<bool> {
+        let (state, site, here) = (self.state()?, site_of(route), number_of(node)?);
+        let order = gateways_in_order(&self.sim.policy, route);
+        let to = *order.iter().find(|gateway| **gateway != here)?;
+        let mut vacated = self.sim.world();
+        vacated.gateways[here].withdrawn[site] = order[0] == here && self.can_tell_router(node, route);
+
+        let is_tested =
+            route.paths.iter().all(|path| state.policy.probes.iter().any(|it| it.measures() == Some(path)));
+        let is_free = state.assignments.values().all(|it| it.vain_rescue.is_none() && it.moves.len() < 2);
+        let is_ordinary = state.policy.moves_with(route).is_none();
+        Some(is_ordinary && is_tested && is_free && vacated.round_trip_from(to, route.table(), site).is_ok())
+    }
+}
+
+/// The other gateway forwards nothing, and something asks for a move there. Sometimes the leader crashes half-way.
+pub async fn bad_target(mut scene: Scene) -> Option<()> {
+    use Trigger::{Drain, Drill, MayGo, Notice, Pin, Switchover};
+    let (route, sim) = (scene.probed()?, scene.sim.clone());
+    let node = scene.gateway_of(&route)?;
+    let (target, trigger) =
+        (sim.next_gateway(node), scene.dice.pick(&[Drain, Pin, Switchover, MayGo, Notice, Drill])?);
+    let crashes_after_ms = scene.dice.chance(300).then(|| scene.dice.between(0, 2_500));
+
+    let began_ms = sim.tape.now_ms();
+    sim.truth.set_dropping(target, true);
+    // The answers may take that gateway, and then the traffic has stopped before any move.
+    if scene.stopped_ms(&route, 2_000).await == 0
+        && scene.begin(trigger, &route, [node, target]).await.is_some()
+    {
+        scene.say(&format!("node {target} forwards nothing, and {} gets a {trigger:?}", route.id));
+        let mut allowed_ms = COSTS_MS + scene.other_costs_ms(&route);
+        let mut stopped_ms = scene.stopped_ms(&route, crashes_after_ms.unwrap_or(0)).await;
+        if let Some(leader) =
+            sim.leader().filter(|it| crashes_after_ms.is_some() && !GATEWAYS[..2].contains(it))
+        {
+            sim.crash(leader, 0, Duration::from_secs(1));
+            allowed_ms += sim.policy.timing.takeover_wait_ms();
+        }
+
+        stopped_ms += scene.stopped_ms(&route, WATCHED_MS).await;
+        // A third gateway has a trial of its own. It fails too if the site's answers take the second one.
+        let moves = scene.moves_since(&route, began_ms);
+        let tried: BTreeSet<_> =
+            moves.iter().filter(|(_, cause)| cause.is_tried()).map(|(to, _)| to).collect();
+        allowed_ms *= tried.len().max(1) as u64;
+        if stopped_ms > allowed_ms && scene.is_alone() {
+            scene.violates("T2", format!("a {trigger:?} has stopped {} for {stopped_ms} ms", route.id)).await;
+        }
+    }
+    sim.truth.set_dropping(target, false);
+    scene.end(&route, [node, target]).await
+}
+
+/// The gateway that the route uses begins to drop what it should forward.
+pub async fn drops_in_use(scene: Scene) -> Option<()> {
+    let route = scene.probed()?;
+    let node = scene.gateway_of(&route)?;
+    scene.say(&format!("node {node} drops the packets of {}", route.id));
+    scene.sim.truth.set_dropping(node, true);
+
+    if scene.can_be_rescued(&route, node) == Some(true) {
+        scene.returns_within(&route, RESCUED_WITHIN_MS + scene.other_costs_ms(&route)).await;
+    }
+    scene.lasts().await;
+    scene.sim.truth.set_dropping(node, false);
+    Some(())
+}
+
+/// Only the host that the route's probe asks is dead.
+pub async fn target_dead(scene: Scene) -> Option<()> {
+    let (route, began_ms) = (scene.probed()?, scene.sim.tape.now_ms());
+    scene.say("the probed host of the route dies");
+    scene.sim.truth.set_route_target_dead(true);
+    wait(HOST_DEAD_MS).await;
+
+    let rescues =
+        scene.moves_since(&route, began_ms).iter().filter(|(_, cause)| *cause == Cause::Rescue).count();
+    if scene.is_alone() && (rescues > 1 || !scene.flows(&route)) {
+        scene.violates("T2", format!("a dead host has cost {} more than one trial", route.id)).await;
+    }
+    scene.sim.truth.set_route_target_dead(false);
+    Some(())
+}
