@@ -4,13 +4,13 @@
 //! not. Its volume outlives it: it may vote, store and lead at any time, even beside the new disk. The real `apply` says which disk is
 //! recorded. Raft and its gate are modelled: a node learns what is committed with the entries, and refuses disks by what it has learnt.
 
-use arbiter_core::command::{Applied, Command, EntryId, HostFact, Mode, Proposal, Record, Stamp};
-use arbiter_core::ids::{Epoch, Incarnation, LogIndex, NodeId};
+use crate::small::{SmallSearch, apply, formed, stamp};
+use arbiter_core::command::{Command, HostFact, Record};
+use arbiter_core::ids::{Incarnation, NodeId};
 use arbiter_core::state::{ClusterState, RULES_VERSION};
-use arbiter_core::time::UnixMs;
-use arbiter_reference::{eni, instance, without_probes};
+use arbiter_reference::{eni, instance};
 use serde::Serialize;
-use stateright::{Checker, Model, Property};
+use stateright::{Model, Property};
 
 const OLD: usize = 2;
 const NEW: usize = 3;
@@ -20,9 +20,6 @@ const NODE: NodeId = NodeId(1);
 
 /// The first leader has term 1. So there are three elections: enough for one after each step of a replacement.
 const TERMS: u8 = 4;
-
-const KEPT: &str = "what is committed stays";
-const LEADS: &str = "the new disk leads";
 
 /// A part of the argument that is left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -99,37 +96,20 @@ struct Replacement {
     first: ClusterState,
 }
 
-fn apply(state: &mut ClusterState, command: Command) -> bool {
-    let at = EntryId { index: LogIndex(state.applied.index.0 + 1), node: NODE, ..EntryId::default() };
-    state.apply(at, &Proposal { wall_ms: UnixMs(0), command }) == Applied::Accepted
-}
-
 const fn disk(number: usize) -> Incarnation {
     Incarnation(number as u64)
 }
 
 fn about_old_disk(fact: HostFact) -> Command {
     let records = vec![Record::Host { node: NODE, disk: disk(OLD), fact }];
-    Command::Records { stamp: Stamp { epoch: Epoch(2), elapsed_ms: 0 }, records }
+    Command::Records { stamp: stamp(0), records }
 }
 
 impl Replacement {
     fn new(shortcut: Option<Shortcut>) -> Self {
-        let (mut first, policy, members) =
-            (ClusterState::default(), Box::new(without_probes()), vec![(NODE, disk(OLD))]);
-        for command in [
-            Command::FormByRules {
-                rules_version: RULES_VERSION,
-                cluster_id: "model".into(),
-                policy,
-                members,
-                mode: Mode::Act,
-            },
-            Command::BeginEpoch { node: NODE },
-            about_old_disk(HostFact::RunsOn { instance: instance(1), interface: eni(1).to_string() }),
-        ] {
-            assert!(apply(&mut first, command));
-        }
+        let mut first = formed(RULES_VERSION, vec![(NODE, disk(OLD))]);
+        let runs_on = HostFact::RunsOn { instance: instance(1), interface: eni(1).to_string() };
+        assert!(apply(&mut first, about_old_disk(runs_on)));
         Self { shortcut, first }
     }
 
@@ -267,45 +247,13 @@ impl Model for Replacement {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always(KEPT, |_, world: &World| !world.is_lost),
-            Property::sometimes(LEADS, |_, world: &World| world.disks[NEW].leads),
+            Property::always("what is committed stays", |_, world: &World| !world.is_lost),
+            Property::sometimes("the new disk leads", |_, world: &World| world.disks[NEW].leads),
         ]
     }
 }
 
-#[derive(Debug, Serialize)]
-pub struct DiskSearch {
-    pub shortcut: Option<Shortcut>,
-    pub states: usize,
-    /// A new disk has come to lead, and an entry was lost exactly if there is a shortcut.
-    pub ok: bool,
-    /// The steps after which an entry is lost. Disk 2 is the old one, and disk 3 the new one.
-    pub broken: Vec<String>,
-}
-
-impl DiskSearch {
-    pub fn run(shortcut: Option<Shortcut>) -> Self {
-        let checker = Replacement::new(shortcut).checker().spawn_bfs().join();
-        let steps = checker.discovery(KEPT).map(|path| path.into_actions()).unwrap_or_default();
-        let ok = checker.discovery(LEADS).is_some() && steps.is_empty() == shortcut.is_none();
-        Self {
-            shortcut,
-            states: checker.unique_state_count(),
-            ok,
-            broken: steps.iter().map(|step| format!("{step:?}")).collect(),
-        }
-    }
-
-    pub fn line(&self) -> String {
-        let with = self.shortcut.map(|it| format!(" with the shortcut {it:?}")).unwrap_or_default();
-        let found = match &self.broken[..] {
-            [] => "no entry is lost".to_owned(),
-            steps => format!("an entry is lost after {}", steps.join(", ")),
-        };
-        format!(
-            "a replaced instance{with}: {} states, {found}{}",
-            self.states,
-            if self.ok { "" } else { ": WRONG" }
-        )
-    }
+/// In its steps, disk 2 is the old one, and disk 3 the new one.
+pub fn search(shortcut: Option<Shortcut>) -> SmallSearch<Shortcut> {
+    SmallSearch::run("a replaced instance", Replacement::new(shortcut), shortcut)
 }

@@ -14,6 +14,7 @@
 //! sequence of steps that violates a guarantee ([`invariants`]). A clause that is enforced in several places is left out in all of them.
 //!
 //! All this takes for granted that Raft keeps what is committed. [`disks`] checks that for a node whose instance is replaced.
+//! [`permission`] checks that two jobs never take two nodes away.
 //!
 //! # Why fewer states are explored, and nothing is missed
 //!
@@ -52,10 +53,12 @@ mod fingerprint;
 pub mod invariants;
 pub mod ledger;
 pub mod moves;
+pub mod permission;
 mod reference;
 pub mod report;
 pub mod search;
 mod short_list;
+pub mod small;
 pub mod sound;
 pub mod step;
 pub mod world;

@@ -2,9 +2,9 @@
 
 use super::bounds::Bounds;
 use super::clause::{CLAUSES, Clause};
-use super::disks::{DiskSearch, SEARCHES};
 use super::search::{SearchResult, explore};
-use super::sound;
+use super::small::SmallSearch;
+use super::{disks, permission, sound};
 use serde::Serialize;
 use std::fmt::Write as _;
 use std::sync::Mutex;
@@ -49,14 +49,21 @@ pub struct Report {
     /// The searches with one clause left out.
     pub clauses: Vec<ClauseResult>,
     /// The searches with an instance that is replaced.
-    pub disks: Vec<DiskSearch>,
+    pub disks: Vec<SmallSearch<disks::Shortcut>>,
+    /// The searches with two jobs that ask for the permission to go.
+    pub permission: Vec<SmallSearch<permission::Shortcut>>,
 }
 
 impl Report {
     /// Runs all searches on two threads, because the smallest machines have two cores. `told` gets a line after each search.
     pub fn make(size: sound::Size, told: impl Fn(&str) + Sync) -> Self {
-        let disks = in_parallel(&SEARCHES, |shortcut| {
-            let search = DiskSearch::run(*shortcut);
+        let permission = in_parallel(&permission::SEARCHES, |shortcut| {
+            let search = permission::search(*shortcut);
+            told(&search.line());
+            search
+        });
+        let disks = in_parallel(&disks::SEARCHES, |shortcut| {
+            let search = disks::search(*shortcut);
             told(&search.line());
             search
         });
@@ -74,8 +81,9 @@ impl Report {
         });
         let ok = sound.iter().all(|worlds| worlds.ok)
             && disks.iter().all(|search| search.ok)
+            && permission.iter().all(|search| search.ok)
             && clauses.iter().all(|clause| clause.counterexample_steps.is_some());
-        Self { ok, states: sound.iter().map(|worlds| worlds.states).sum(), sound, clauses, disks }
+        Self { ok, states: sound.iter().map(|worlds| worlds.states).sum(), sound, clauses, disks, permission }
     }
 }
 
