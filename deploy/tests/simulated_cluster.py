@@ -20,6 +20,7 @@ loader = importlib.machinery.SourceFileLoader("renew", str(template.AWS.parent.p
 renew = sys.modules["renew"] = importlib.util.module_from_spec(importlib.util.spec_from_loader("renew", loader))
 loader.exec_module(renew)
 renew.POLL_S = 0.02
+renew.SILENCE_S = 0
 
 # No node starts on it.
 BAD_IMAGE = "ami-00000bad"
@@ -35,6 +36,7 @@ class Cluster:
         self.policy = "".join(f'[[node]]\nname = "{it}"\n\n' for it in interfaces)
         # The node that may go, and those whose instances were terminated.
         self.going, self.terminated = None, []
+        self.owner = None
         # The script is killed after so many calls that change something.
         self.changes_left = -1
 
@@ -56,7 +58,8 @@ class Cluster:
         if program == "tofu":
             return self.tofu(*words)
         answer = {"aws": self.aws, "arbiterctl": self.arbiterctl}[program](*words)
-        if not words[1].startswith(("describe-", "get-", "-o", "show")):
+        shows_life = "/renewing" in words[-1] and "Overwrite" in words[-1]
+        if not shows_life and not words[1].startswith(("describe-", "get-", "-o", "show")):
             self.changes_left -= 1
             if self.changes_left == 0:
                 raise Killed
@@ -89,13 +92,15 @@ class Cluster:
                 return {"policy_version": 4, "toml": self.policy}
             case ("policy", "apply", file, "--version", "5", "--yes"):
                 self.policy = Path(file).read_text()
-            case ("may-go", node, "--new-disk", *_, "--yes"):
+            case ("may-go", node, "--new-disk", *_, "--owner", owner, "--wait", "--timeout", _, "--yes"):
                 named = {it["name"]: it["interface"] for it in tomllib.loads(self.policy)["node"] if "interface" in it}
                 assert named == {"witness": self.interfaces["witness"]}, named
                 if self.going not in (None, node) or not all(self.works(it) for it in self.interfaces if it != node):
                     raise renew.Stop("the rest of the cluster is not whole")
-                self.going = node
-            case ("may-go", node, "--done", *more, "--yes"):
+                assert not self.going or owner == self.owner, "the permission belongs to another run"
+                self.going, self.owner = node, owner
+            case ("may-go", node, "--done", "--owner", owner, *more, "--yes"):
+                assert self.going != node or owner == self.owner, "the permission belongs to another run"
                 assert not more or self.works(node), "the cluster could restart it in its first boot"
                 self.going = None if self.going == node else self.going
             case _:

@@ -70,6 +70,21 @@ class Renew(unittest.TestCase):
                 self.assert_at_rest([image] * 3)
                 self.assertEqual(self.cluster.terminated, ORDER)
 
+    def test_a_second_run_stops_while_the_first_one_works(self):
+        launch = renew.Stack.launch
+
+        def launch_after_a_second_run(stack, node):
+            self.stops(f"--set Image={NEW}", "another run works on witness")
+            launch(stack, node)
+
+        with (
+            mock.patch.multiple(renew, ALIVE_EVERY_S=0.2, SILENCE_S=120),
+            mock.patch.object(renew.Stack, "launch", launch_after_a_second_run),
+        ):
+            self.renew("witness")
+        self.assert_at_rest([OLD] * 3)
+        self.assertEqual(self.cluster.terminated, ["witness"])
+
     def test_a_bad_image_costs_one_node_and_the_message_has_the_way_back(self):
         for _ in range(2):
             said = self.stops(f"--set Image={BAD_IMAGE}", "witness has not come back, so no further node is touched: its node has not")
