@@ -44,7 +44,7 @@ pub(crate) async fn run(args: &MayGoArgs, session: &mut Session<'_, '_>) -> Resu
         (
             Operation::MayGo(v1::MayGo { node, reason: reason.clone(), for_ms, new_disk, owner }),
             does,
-            Some(until_free(&status, id)),
+            Some(until_free(&status, id, args.owner.as_deref())),
         )
     };
     match args.change {
@@ -222,7 +222,8 @@ fn stopped(status: &StatusReply, gateway: &str) -> Option<String> {
 }
 
 /// The node still has its permission, the other voters live, and no traffic has needed its gateway for a moment.
-fn until_free(status: &StatusReply, name: &str) -> Goal {
+fn until_free(status: &StatusReply, name: &str, owner: Option<&str>) -> Goal {
+    let owner = owner.map(|owner| format!(" --owner {owner:?}")).unwrap_or_default();
     let gateway = status.gateways.iter().find(|gateway| gateway.node == name);
     let (unused, mut stuck) =
         gateway.map(|it| until_unused(&it.id)).map(|goal| (goal.pending, goal.obstacle)).unzip();
@@ -258,7 +259,9 @@ fn until_free(status: &StatusReply, name: &str) -> Goal {
     Goal {
         pending: Box::new(pending),
         obstacle: Box::new(obstacle),
-        says: format!("{name} may go now. Afterwards: `arbiterctl {COMMAND} {name} --done --wait`"),
-        hint: format!("{name} must not go; `arbiterctl {COMMAND} {name} --done` gives the permission back"),
+        says: format!("{name} may go now. Afterwards: `arbiterctl {COMMAND} {name}{owner} --done --wait`"),
+        hint: format!(
+            "{name} must not go; `arbiterctl {COMMAND} {name}{owner} --done` gives the permission back"
+        ),
     }
 }
