@@ -130,7 +130,9 @@ impl<'a> Case<'a> {
     fn taken_back(&self) -> Result<(), String> {
         let from = self.moves()?;
         if self.assigned.is_some_and(|assigned| self.observed.trial_fails(assigned, self.to)) {
-            return self.can_take();
+            // The path has carried traffic a moment ago, so the silence of its node is no reason to stay away.
+            let may_carry = self.route.address().is_none() && !self.observed.path_is_down(self.to);
+            return if may_carry { Ok(()) } else { self.can_take() };
         }
         let tried = self.assigned.filter(|it| it.tries.on_trial).zip(self.route.address());
         let (assigned, address) = tried.ok_or("it is not on trial")?;

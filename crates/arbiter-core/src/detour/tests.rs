@@ -188,8 +188,11 @@ fn a_drain_makes_no_detour_to_a_path_on_which_traffic_has_stopped() {
     let mut case = Case { own: Tunnel::Works, ..Case::reference() }.told(drain(1));
     assert_eq!(case.detours(), through_the_other());
 
-    let state = &mut case.cluster.state;
+    let state = &case.cluster.state;
     let (target, at) = (state.policy.paths[1].target.clone(), state.log_now());
-    state.distrusted.insert(tunnel(2), crate::state::FailedTry { target, times: 1, at, asked_again: false });
-    assert_eq!(case.detours(), []);
+    for asked_again in [false, true] {
+        let failed = crate::state::FailedTry { target: target.clone(), times: 1, at, asked_again };
+        case.cluster.state.distrusted.insert(tunnel(2), failed);
+        assert_eq!(case.detours(), []);
+    }
 }

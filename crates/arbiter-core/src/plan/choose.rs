@@ -156,6 +156,7 @@ impl<'a> Chooser<'a> {
         let mut undecided = Vec::new();
         let to = self.best(|it| match it.judgement.prospect {
             prospect if prospect <= here.judgement.prospect || prospect == Prospect::Opening => false,
+            _ if self.is_known_to_be_worse(it, here) => false,
             Prospect::Failing => state.has(Feature::LeavesDeadGateway) && !planted(Bug::DeadIsNoWorse),
             Prospect::Unsure if self.could_not_open(it, here) => false,
             Prospect::Unsure => {
@@ -194,6 +195,15 @@ impl<'a> Chooser<'a> {
             }
         }
         None
+    }
+
+    /// A path whose node is only silent probably carries traffic. One on which traffic has stopped probably does not.
+    fn is_known_to_be_worse(&self, to: &Candidate<'a>, here: &Candidate<'a>) -> bool {
+        let is_worse = match self.plan.trials.carries.get(&here.path.id) {
+            Some(carries) => *carries && self.situation.state.is_distrusted(to.path),
+            None => to.avoided,
+        };
+        is_worse && here.judgement.verdict == Verdict::Unknown
     }
 
     /// Only its node opens the tunnel of a gateway that gets an address. So the address stays with one that lives, and may get answers again.

@@ -64,6 +64,8 @@ pub struct Trials {
     pub results: Vec<Record>,
     /// The routes whose probe is still lost, and was no better on another path.
     pub lost_anyway: BTreeSet<RouteId>,
+    /// For each path that has a route with a probe: whether all such probes have had answers within the last seconds.
+    pub(super) carries: BTreeMap<PathId, bool>,
     pub(super) ways_back: BTreeMap<RouteId, Choice>,
     pub(super) rescues: BTreeMap<RouteId, Choice>,
     /// Time alone may lead to a result, or to a move.
@@ -121,10 +123,12 @@ impl Plan {
         self.prospect(path).can_take()
     }
 
-    /// Whether a route may come to this path by a trial, or on its way back. Its gateway may be drained.
+    /// Whether a route may come to this path by a rescue, or on its way back. Its gateway may be drained. Its node may be silent, unless it
+    /// must open the tunnel of an address.
     pub(super) fn is_usable(&self, state: &ClusterState, route: &Route, id: &PathId) -> bool {
         let gateway = state.policy.path(id).and_then(|path| path.gateway.as_ref());
-        route.paths.contains(id) && self.can_take(id) && !gateway.is_some_and(|it| state.is_blocked(it))
+        let may_carry = if route.address().is_some() { self.can_take(id) } else { self.may_work(id) };
+        route.paths.contains(id) && may_carry && !gateway.is_some_and(|it| state.is_blocked(it))
     }
 
     /// Whether the path is `Up` or `Unknown`.

@@ -28,6 +28,10 @@ pub(super) fn plan(
         return;
     }
     let rescuer = Rescuer { situation, plan, probes };
+    for (_, assignment, (_, fact)) in rescuer.probed() {
+        let carries = fact.state == Verdict::Up || !rescuer.has_lasted(assignment, fact);
+        *trials.carries.entry(assignment.path.clone()).or_insert(true) &= carries;
+    }
     rescuer.begin(trials);
     rescuer.take_others_along(trials);
 }
@@ -80,14 +84,18 @@ impl<'a> Rescuer<'a> {
 
     /// Whether nothing but the path explains the loss.
     fn is_stopped(&self, route: &Route, assignment: &Assignment, fact: &ProbeFact) -> bool {
-        let Situation { evidence, now, .. } = *self.situation;
-        let read = evidence.routes.get(&route.id);
+        let read = self.situation.evidence.routes.get(&route.id);
         let is_there = read.is_some_and(|read| read.target.as_ref() == Some(&assignment.target));
 
         is_there
             && assignment.open_trial().is_none()
             && self.is_sound(&assignment.path)
-            && fact.for_ms.min(now.since_ms(assignment.called())) >= SITE_FOLLOWS_MS
+            && self.has_lasted(assignment, fact)
+    }
+
+    /// Whether the probe has been lost on the route's present path for longer than a site needs to follow.
+    fn has_lasted(&self, assignment: &Assignment, fact: &ProbeFact) -> bool {
+        fact.for_ms.min(self.situation.now.since_ms(assignment.called())) >= SITE_FOLLOWS_MS
     }
 
     /// Whether a path has been `Up` for a while, on a line that does not lose probes by itself.
@@ -151,6 +159,7 @@ impl<'a> Rescuer<'a> {
             let is_left_behind = |route: &&Route| {
                 let assignment = state.assignments.get(&route.id);
                 assignment.is_some_and(|it| it.path == trial.from && it.since <= led.since)
+                    && self.plan.is_up(&trial.to)
                     && self.plan.is_usable(self.situation.state, route, &trial.to)
             };
             for route in state.policy.routes.iter().filter(is_left_behind) {

@@ -36,10 +36,10 @@ impl ClusterState {
         self.distrusted.get(&path.id).or_else(of_address).is_some_and(|failed| !failed.asked_again)
     }
 
-    /// Whether one of these paths is distrusted. A drained gateway then sends no packets or answers away by itself, because they might
-    /// take that one.
+    /// Whether traffic has stopped on one of these paths, and no trial there has ended well since. A drained gateway then sends no packets
+    /// or answers away by itself, also if a person has asked again. They might take that path before its trial has begun.
     pub fn distrusts_any(&self, paths: &[PathId]) -> bool {
-        paths.iter().filter_map(|id| self.policy.path(id)).any(|path| self.is_distrusted(path))
+        paths.iter().any(|id| self.distrusted.contains_key(id))
     }
 
     /// Until when no planned move goes to this path, if that is later than `now`.

@@ -140,6 +140,18 @@ fn each_planned_move_is_rolled_back_once_if_the_probe_is_lost_also_by_another_le
 }
 
 #[test]
+fn a_route_returns_to_a_gateway_whose_node_is_silent_and_stays_while_its_traffic_flows() {
+    proves("trial.rolls-back");
+    let mut cluster = on_trial(|it| it.told(drain()));
+    acts(cluster.after(2_000), |it| lost_for(2_000)(it).silent(1, 2_000));
+    assert_eq!([1, 3].map(|n| cluster.path_of(n)), [tunnel(1), tunnel(1)]);
+
+    let causes = acts(cluster.after(60_000), |it| answered(it).silent(1, 62_000));
+    assert_eq!(causes, [], "the other path is known to be worse");
+    assert_eq!(acts(&mut cluster, |it| lost_for(5_000)(it).silent(1, 62_000)), [Cause::UnknownGrace; 2]);
+}
+
+#[test]
 fn only_its_own_answers_from_after_the_move_verify_a_route() {
     proves("trial.newer-evidence");
     let mut cluster = on_trial(|it| it.told(drain()));

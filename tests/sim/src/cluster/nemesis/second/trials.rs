@@ -11,6 +11,7 @@ use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::policy::Route;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// What a bad target may cost: three seconds, and the two calls.
 const COSTS_MS: u64 = 3_500;
@@ -32,6 +33,17 @@ enum Trigger {
     MayGo,
     Notice,
     Drill,
+}
+
+/// What happens while the trial runs.
+#[derive(Debug, Clone, Copy)]
+enum Second {
+    Nothing,
+    LeaderCrashes,
+    /// That of the gateway which the route leaves.
+    NodeHangs,
+    /// The command is given again, without a repair.
+    Repeated,
 }
 
 impl Scene {
@@ -87,6 +99,23 @@ impl Scene {
         Some(())
     }
 
+    /// Crashes the leader, unless it is on one of the two gateways. Returns what that may cost.
+    fn crash_leader(&self) -> u64 {
+        let Some(leader) = self.sim.leader().filter(|it| !GATEWAYS[..2].contains(it)) else { return 0 };
+        self.sim.crash(leader, 0, Duration::from_secs(1));
+        self.sim.policy.timing.takeover_wait_ms()
+    }
+
+    /// Stops the process of a node while the traffic is watched. Returns what that may cost: it may be the leader. An address needs the node.
+    fn hang(&self, route: &Route, node: NodeId) -> u64 {
+        if self.sim.policy.moves_with(route).is_some() {
+            return 0;
+        }
+        self.say(&format!("node {node} hangs"));
+        self.sim.net.freeze(node, Instant::now() + Duration::from_millis(WATCHED_MS));
+        self.sim.policy.timing.takeover_wait_ms()
+    }
+
     /// For how long the traffic of a route is stopped within this time.
     async fn stopped_ms(&self, route: &Route, within_ms: u64) -> u64 {
         let mut stopped_ms = 0;
@@ -133,14 +162,16 @@ impl Scene {
     }
 }
 
-/// The other gateway forwards nothing, and something asks for a move there. Sometimes the leader crashes half-way.
+/// The other gateway forwards nothing, and something asks for a move there. Most times a second event follows.
 pub async fn bad_target(mut scene: Scene) -> Option<()> {
     use Trigger::{Drain, Drill, MayGo, Notice, Pin, Switchover};
     let (route, sim) = (scene.probed()?, scene.sim.clone());
     let node = scene.gateway_of(&route)?;
     let (target, trigger) =
         (sim.next_gateway(node), scene.dice.pick(&[Drain, Pin, Switchover, MayGo, Notice, Drill])?);
-    let crashes_after_ms = scene.dice.chance(300).then(|| scene.dice.between(0, 2_500));
+    let second =
+        scene.dice.pick(&[Second::Nothing, Second::LeaderCrashes, Second::NodeHangs, Second::Repeated])?;
+    let second_after_ms = scene.dice.between(0, 2_500);
 
     let began_ms = sim.tape.now_ms();
     sim.truth.set_dropping(target, true);
@@ -150,12 +181,15 @@ pub async fn bad_target(mut scene: Scene) -> Option<()> {
     {
         scene.say(&format!("node {target} forwards nothing, and {} gets a {trigger:?}", route.id));
         let mut allowed_ms = COSTS_MS + scene.other_costs_ms(&route);
-        let mut stopped_ms = scene.stopped_ms(&route, crashes_after_ms.unwrap_or(0)).await;
-        if let Some(leader) =
-            sim.leader().filter(|it| crashes_after_ms.is_some() && !GATEWAYS[..2].contains(it))
-        {
-            sim.crash(leader, 0, Duration::from_secs(1));
-            allowed_ms += sim.policy.timing.takeover_wait_ms();
+        let mut stopped_ms = scene.stopped_ms(&route, second_after_ms).await;
+        match second {
+            Second::Nothing => {}
+            Second::LeaderCrashes => allowed_ms += scene.crash_leader(),
+            Second::NodeHangs => allowed_ms += scene.hang(&route, node),
+            Second::Repeated => {
+                stopped_ms += scene.stopped_ms(&route, COSTS_MS).await;
+                allowed_ms += scene.begin(trigger, &route, [node, target]).await.map_or(0, |()| allowed_ms);
+            }
         }
 
         stopped_ms += scene.stopped_ms(&route, WATCHED_MS).await;
