@@ -9,7 +9,8 @@ use crate::evidence::{ProbeFact, Verdict};
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::Route;
-use crate::state::Assignment;
+use crate::return_path;
+use crate::state::{Assignment, Trial};
 use crate::time::HumanMs;
 use crate::verdict::route::{SITE_FOLLOWS_MS, Said};
 use crate::verdict::{Caveat, Grade};
@@ -141,6 +142,16 @@ impl<'a> Rescuer<'a> {
         state.policy.path(path).and_then(|path| path.gateway.as_ref()).is_some_and(|it| state.is_drained(it))
     }
 
+    /// Whether the site has answered through the new path all along. A stateful firewall then explains the loss, and the other routes of
+    /// the old path may well work.
+    fn has_joined_its_answers(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> bool {
+        let state = self.situation.state;
+        let was_in_use =
+            || state.assignments.values().any(|it| it.path == trial.to && it.since < assignment.since);
+        return_path::preferred_to(route, &trial.from).contains(&trial.to)
+            && (return_path::can_tell(&state.policy, &trial.to).is_err() || was_in_use())
+    }
+
     fn take_others_along(&self, trials: &mut Trials) {
         let Situation { state, now, .. } = *self.situation;
         let carries = |path: &PathId| {
@@ -152,7 +163,7 @@ impl<'a> Rescuer<'a> {
             let Some(trial) = trial.filter(|it| state.avoided_until(&it.from, now).is_some()) else {
                 continue;
             };
-            if carries(&trial.from) {
+            if carries(&trial.from) || self.has_joined_its_answers(leading, led, trial) {
                 continue;
             }
 

@@ -232,6 +232,17 @@ fn a_route_whose_traffic_stops_takes_the_others_to_a_path_that_works() {
 }
 
 #[test]
+fn a_route_that_returns_to_the_path_of_its_answers_takes_no_other_along() {
+    let mut cluster = Cluster::formed(&probed());
+    cluster.told(Operation::Pin { route: route(1), path: tunnel(2), reason: String::new() });
+    acts(&mut cluster, lost_for(1_000));
+    acts(cluster.after(3_000), lost_for(4_000));
+
+    assert_eq!(acts(cluster.after(2_000), lost_for(6_000)), [Cause::Rescue]);
+    assert_eq!([1, 2].map(|n| cluster.path_of(n)), [tunnel(1), tunnel(2)]);
+}
+
+#[test]
 fn a_dead_probed_host_costs_one_trial_and_its_reversal() {
     proves("trial.rescue");
     let mut cluster = Cluster::formed(&probed());
