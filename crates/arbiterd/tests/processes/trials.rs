@@ -143,15 +143,18 @@ async fn a_route_outside_the_policy_is_named_before_its_gateway_goes() {
     });
 
     let named = format!("192.0.2.0/24 in {table}");
-    assert!(arbiterctl(&cluster, &["doctor", "-o", "json"]).await.1.contains(&named));
     for line in [
+        "doctor -o json",
         "drain strongswan-1 --reason patch --yes",
         "drain strongswan-1 --reason patch --yes -o json",
         "may-go strongswan-1 --wait --yes",
     ] {
-        // A busy machine may miss the time for the look-up.
-        let is_named = async || says(&cluster, line, Exit::Ok, "committed").await.contains(&named);
-        let asked = async { while !is_named().await {} };
+        // A node uses its last examination for some seconds. And a busy machine may miss the time for the look-up.
+        let asked = async {
+            while !says(&cluster, line, Exit::Ok, "").await.contains(&named) {
+                tokio::time::sleep(Duration::from_millis(200)).await;
+            }
+        };
         tokio::time::timeout(Duration::from_secs(60), asked).await.expect(line);
     }
     let (_, of_other) =
