@@ -7,7 +7,7 @@ use super::choose::{Chooser, may_use};
 use super::next::kept_away;
 use super::with_address::Together;
 use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
-use crate::command::{Action, Cause, Mode, Refusal, TrialResult};
+use crate::command::{Action, Cause, Mode, Refusal};
 use crate::evidence::{RouteFacts, Verdict};
 use crate::feature::Feature;
 use crate::health::{Alarm, Code};
@@ -184,7 +184,6 @@ impl Case<'_, '_> {
             Choice::Move { to, cause, reasons } => self.moves(assignment, &to, cause, reasons),
             Choice::Stay(why) => {
                 self.why(why);
-                self.why(assignment.trial.as_ref().map(say_trial));
                 self.standing(assignment);
                 self.say_what_holds_it(assignment);
                 self.keep(assignment);
@@ -380,16 +379,6 @@ impl Case<'_, '_> {
         }
         self.plan.actions.push(PlannedAction { action, cause, reasons, importance: self.route.importance });
     }
-}
-
-fn say_trial(Trial { from, to, result, .. }: &Trial) -> String {
-    let said = match result {
-        None => "is on trial",
-        Some(TrialResult::Verified) => "is verified by a probe of the route",
-        Some(TrialResult::Unverified) => "is unverified: no probe of the route could tell",
-        Some(TrialResult::RolledBack) => "was rolled back",
-    };
-    format!("its move from {from} to {to} {said}")
 }
 
 /// Describes a route that has no assignment yet and is on none of its paths.

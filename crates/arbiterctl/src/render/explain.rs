@@ -9,7 +9,8 @@ use arbiter_core::time::{HumanMs, Utc};
 use arbiter_proto::lists::epoch;
 use arbiter_proto::problems::explained;
 use arbiter_proto::v1::{
-    Answered, Event, ExplainedGateway, ExplainedPath, ExplainedRoute, PathStatus, RouteStatus,
+    Answered, Event, ExplainedGateway, ExplainedPath, ExplainedRoute, PathStatus, RouteStatus, RouteTrial,
+    TrialResult,
 };
 use arbiter_proto::words::{line, note, observed, or_dash, path_state, resource, verdict};
 
@@ -124,6 +125,16 @@ fn position(route: &RouteStatus) -> String {
     }
 }
 
+fn say_trial(trial: &RouteTrial) -> Span {
+    let said = |result| format!("its move from {} to {} {result}", trial.from, trial.to);
+    match trial.result() {
+        TrialResult::Open => Span::plain(said("is not decided yet")),
+        TrialResult::Verified => Span::plain(said("is verified by a probe of the route")),
+        TrialResult::Unverified => Span::plain(said("is unverified: no probe of the route could tell")),
+        TrialResult::RolledBack => Span::new(Style::Warn, said("was rolled back")),
+    }
+}
+
 /// Where a route is, whether its traffic flows, why, and what happens next.
 fn answer(page: &mut Page, route: &RouteStatus, reasons: usize) {
     let text = format!("{} ({}) {}: ", route.id, resource(route), position(route));
@@ -136,6 +147,9 @@ fn answer(page: &mut Page, route: &RouteStatus, reasons: usize) {
             cause => format!("the rule `{cause}` moved it there"),
         };
         page.field("WHY", [Span::plain(rule)]);
+    }
+    if let Some(trial) = &route.trial {
+        page.field("TRIAL", [say_trial(trial)]);
     }
     for done in &route.overrides {
         page.field("OPERATOR", [Span::new(Style::Warn, done)]);
