@@ -286,9 +286,10 @@ impl Meter {
         u32::try_from(lost as u64 * 1_000 / (self.counted - since).max(1)).unwrap_or(1_000)
     }
 
-    /// So many losses in a row are no chance on this line. Zero if its loss has no limit.
+    /// So many losses in a row are no chance on this line. Zero if its loss has no limit, unless the line is full: only `Down` takes the routes
+    /// off a lossy line then.
     pub fn lost_for_down(&self) -> u32 {
-        if self.loss.is_none() {
+        if self.loss.is_none() && !self.is_full() {
             return 0;
         }
         let loss = f64::from(self.loss_permille()) / 1_000.0;
