@@ -304,10 +304,22 @@ impl<'a> Ways<'a> {
             format!("{} is {}, and {own} sends the packets through {through}", path.id, judged.verdict);
         match verdicts.map(|it| it.verdict).min()? {
             _ if self.dropping.contains_key(&through) => None,
-            Verdict::Up => Some(Traffic { is_detour: true, ..Traffic::new(Flow::Impaired, evidence) }),
+            Verdict::Up => Some(match self.preferred_to_detour(route, path, &through) {
+                Some(other) => Traffic::blind(format!("{evidence}, but answers may return through {other}")),
+                None => Traffic { is_detour: true, ..Traffic::new(Flow::Impaired, evidence) },
+            }),
             Verdict::Unknown => Some(Traffic::blind(evidence)),
             Verdict::Down => None,
         }
+    }
+
+    /// A third path that the site prefers to that of a detour. A stateful firewall would drop its answers.
+    fn preferred_to_detour<'r>(&self, route: &'r Route, left: &Path, through: &GatewayId) -> Option<&'r PathId> {
+        let policy = &self.sight.state.policy;
+        let is_elsewhere = |id: &&PathId| policy.path(id).and_then(|it| it.gateway.as_ref()) != Some(through);
+        let may_work = |id: &PathId| self.sight.paths.get(id).is_some_and(|it| it.verdict != Verdict::Down);
+        let mut preferred = route.paths.iter().take_while(is_elsewhere);
+        preferred.find(|id| **id != left.id && may_work(id) && !self.is_withdrawn(id))
     }
 }
 
