@@ -8,9 +8,13 @@ use crate::follow::Preference;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Route, Target};
+use crate::return_path;
 use crate::state::{Assignment, ClusterState, OWN_INTENTS_REMEMBERED_MS, OwnIntent};
 use crate::time::LogMs;
 use std::collections::VecDeque;
+
+/// For how long a path must have been `Up` before a route returns to it, if the site's answers take it anyway.
+const RETURNS_TO_ANSWERS_MS: u64 = 1_500;
 
 pub(super) struct Change<'a> {
     pub route: &'a RouteId,
@@ -239,7 +243,7 @@ impl<'a> Case<'a> {
                 self.asked(self.state.overrides.pins.get(&self.route.id), "pinned")?;
                 let failed = [Some(Cause::Failover), Some(Cause::UnknownGrace)];
                 let comes_back = self.assigned.is_some_and(|assigned| failed.contains(&assigned.cause));
-                if comes_back { self.has_been_up_long_enough() } else { Ok(()) }
+                if comes_back { self.has_been_up_for(self.failback_wait_ms()) } else { Ok(()) }
             }
             Cause::Drain => self.drain(),
             Cause::WithAddress => self.with_address(),
@@ -328,7 +332,23 @@ impl<'a> Case<'a> {
         require(rank(self.to) < rank(from), || format!("{} is not preferred to {}", self.to.id, from.id))?;
         self.is_not_held(from)?;
         self.not_drained()?;
-        self.has_been_up_long_enough()
+        let longest_ms = if self.has_answers_there() { RETURNS_TO_ANSWERS_MS } else { u64::MAX };
+        self.has_been_up_for(self.failback_wait_ms().min(longest_ms))
+    }
+
+    /// Whether the site answers through the new path already. A router that can't be told counts when the route has been away for its wait.
+    fn has_answers_there(&self) -> bool {
+        let policy = self.observed.policy;
+        let has_waited = self.assigned.is_some_and(|it| self.now.since_ms(it.since) >= self.failback_wait_ms());
+        let is_taken = match return_path::can_tell(policy, &self.to.id) {
+            Ok(()) => self.state.assignments.values().any(|other| other.path == self.to.id),
+            Err(_) => has_waited,
+        };
+        is_taken && self.state.has(Feature::Trials) && return_path::has_way_back(policy, self.route)
+    }
+
+    fn failback_wait_ms(&self) -> u64 {
+        self.observed.policy.timing.failback_wait_ms(self.state.flaps(&self.route.id, self.now))
     }
 
     fn is_not_held(&self, from: &Path) -> Result<(), String> {
@@ -388,10 +408,8 @@ impl<'a> Case<'a> {
         })
     }
 
-    /// The path has been `Up`, and no advisory probe has failed, for as long as a return requires.
-    fn has_been_up_long_enough(&self) -> Result<(), String> {
-        let flaps = self.state.flaps(&self.route.id, self.now);
-        let wait_ms = self.observed.policy.timing.failback_wait_ms(flaps);
+    /// The path has been `Up`, and no advisory probe has failed, for this long.
+    fn has_been_up_for(&self, wait_ms: u64) -> Result<(), String> {
         let up = self.observed.path_can_take(self.to, wait_ms);
         require(up, || format!("path {} has not been Up for {wait_ms} ms", self.to.id))?;
         // The probes of a standby say nothing.

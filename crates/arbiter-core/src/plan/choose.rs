@@ -9,11 +9,15 @@ use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Path, Route};
 use crate::return_path;
+use crate::state::ClusterState;
 use crate::time::HumanMs;
 use crate::verdict::route::SITE_FOLLOWS_MS;
 use crate::verdict::{self, Freshness, Grade, Judgement, Prospect};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A path is back when it has been `Up` for this long. Paths that share a fault also return within this time of each other.
+const BACK_MS: u64 = 1_500;
 
 /// One of the route's paths.
 struct Candidate<'a> {
@@ -361,6 +365,24 @@ impl<'a> Chooser<'a> {
         self.wait_ms().max(self.plan.common_waits_ms.get(&to.path.id).copied().unwrap_or(0))
     }
 
+    /// Whether the site answers through this path anyway, so that a wait only keeps the route apart from its answers. Either other routes
+    /// have sat out the fault there. Or the router can't be told, and only a fault of both paths has begun the wait anew.
+    fn waits_in_vain(&self, here: &Candidate<'a>, to: &Candidate<'a>) -> bool {
+        let Situation { state, now, .. } = *self.situation;
+        let applies = state.has(Feature::Trials) && return_path::has_way_back(&state.policy, self.route);
+        let Some(assignment) = state.assignments.get(&self.route.id).filter(|_| applies && self.failed_over())
+        else {
+            return false;
+        };
+
+        if return_path::can_tell(&state.policy, &to.path.id).is_ok() {
+            return self.plan.kept_homes.contains(&to.path.id);
+        }
+        let returned_together = here.judgement.verdict == Verdict::Up
+            && here.judgement.for_ms.abs_diff(to.judgement.for_ms) <= BACK_MS;
+        returned_together && now.since_ms(assignment.since) >= self.wait_ms()
+    }
+
     fn fail_back(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         if self.route.address().is_some() {
             why.push("an address stays where it works, because each move interrupts its traffic".to_owned());
@@ -370,7 +392,9 @@ impl<'a> Chooser<'a> {
             return None;
         }
         for to in self.options.iter().filter(|option| option.rank < here.rank) {
-            let (id, wait_ms) = (&to.path.id, self.wait_before_return_ms(to));
+            let id = &to.path.id;
+            let longest_ms = if self.waits_in_vain(here, to) { BACK_MS } else { u64::MAX };
+            let wait_ms = self.wait_before_return_ms(to).min(longest_ms);
             if to.blocked {
                 why.push(format!("not {id}: its gateway is being stopped and started"));
             } else if to.drained {
@@ -422,6 +446,18 @@ pub(super) fn common_waits_ms(situation: &Situation<'_>) -> BTreeMap<PathId, u64
     }
     waits_ms.retain(|path, _| return_path::can_tell(&state.policy, path).is_ok());
     waits_ms
+}
+
+/// The paths on which a route is at home that could have left, and that no operator holds.
+pub(super) fn kept_homes(state: &ClusterState) -> BTreeSet<PathId> {
+    let is_free = |route: &&Route| {
+        route.paths.len() > 1 && !state.overrides.pins.contains_key(&route.id) && state.switched(&route.id).is_none()
+    };
+    let kept = state.policy.routes.iter().filter(is_free).filter_map(|route| {
+        let path = &state.assignments.get(&route.id)?.path;
+        (route.paths.first() == Some(path)).then_some(path)
+    });
+    kept.collect::<BTreeSet<_>>().into_iter().cloned().collect()
 }
 
 /// Whether any call may point the route at this path. A path that is `Down`, and a gateway that is being stopped and started, are used only

@@ -96,6 +96,8 @@ pub struct Plan {
     pub paths: BTreeMap<PathId, Judgement>,
     /// How long a path must have been `Up` before any route returns to it, if all must return together.
     pub common_waits_ms: BTreeMap<PathId, u64>,
+    /// The paths that still have routes which prefer them. So the site's answers take them.
+    pub kept_homes: BTreeSet<PathId>,
     pub alarms: Vec<Alarm>,
 }
 

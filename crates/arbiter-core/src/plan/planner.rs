@@ -27,6 +27,7 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     }
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
     plan.common_waits_ms = choose::common_waits_ms(situation);
+    plan.kept_homes = choose::kept_homes(situation.state);
     trials::plan(situation, &mut plan);
     let mut order: Vec<_> = policy.routes.iter().collect();
     // An address has the importance 0. It comes before its routes, because they look at its plan.
