@@ -195,6 +195,7 @@ def script_of_the_manual(side: Side, other: Side) -> str:
         SIDES[0].gateway: side.gateway,
         SIDES[1].gateway: other.gateway,
         "169.254.74.1/": f"169.254.74.{side.number}/",
+        "via 169.254.74.2": f"via 169.254.74.{other.number}",
         "ipsec1": "vti1",
     }
     return re.sub("|".join(map(re.escape, changes)), lambda found: changes[found[0]], script)

@@ -182,6 +182,8 @@ pub struct LinkConfig {
     pub address: Ipv4Addr,
     /// Its address on the link.
     pub inside: Ipv4Net,
+    /// That of the gateway through which it sends pings, to see that it forwards.
+    pub next: Option<Ipv4Addr>,
     /// Its tunnels.
     pub tunnels: Vec<TunnelConfig>,
 }
@@ -226,6 +228,8 @@ pub struct TunnelConfig {
     pub shared: Option<SharedTunnel>,
     /// What the peer sends back through the tunnel.
     pub returns: Vec<ReturnRoute>,
+    /// The address on the link of the gateway that sends pings through this tunnel. The peer must answer them through it.
+    pub pinged_from: Option<Ipv4Addr>,
 }
 
 /// A route of a site's router through one of its tunnels.

@@ -19,6 +19,8 @@ impl Document {
         let mut all = self.tunnels;
         for tunnel in &mut all {
             tunnel.secret = folder.join(&tunnel.secret);
+            tunnel.pinged_from =
+                self.detour.and_then(|config| detour::pinged_from(&config, &self.policy, tunnel));
         }
         let copy = |tunnel| tunnels::for_other_gateway(tunnel, &self.policy, &self.nodes);
         let copies: Vec<_> = all.iter().filter_map(copy).collect();

@@ -157,6 +157,7 @@ fn tunnel(table: &mut Table<'_, '_>, policy: &Policy, nodes: &[NodeEntry]) -> Op
         legacy,
         policy_based,
         returns: Vec::new(),
+        pinged_from: None,
     })
 }
 

@@ -90,6 +90,13 @@ impl Policy {
         self.gateways.iter().find(|gateway| gateway.node == id)
     }
 
+    /// The gateway through which this node sends pings, to see that it forwards: the next one by the ids of their nodes, in a ring.
+    pub fn next_gateway(&self, node: NodeId) -> Option<&Gateway> {
+        self.gateway_of_node(node)?;
+        let others = self.gateways.iter().filter(|gateway| gateway.node != node);
+        others.min_by_key(|gateway| (gateway.node < node, gateway.node))
+    }
+
     pub fn path(&self, id: &PathId) -> Option<&Path> {
         self.paths.iter().find(|path| path.id == *id)
     }

@@ -13,6 +13,8 @@ const LINK: &str = "detour";
 const DETOURS: u32 = 7_400;
 /// The table with the routes into the gateway's own tunnels.
 const OWN_TUNNELS: u32 = 7_401;
+/// The table for the pings that `arbiterd` sends through the next gateway.
+const THROUGH_NEXT: u32 = 7_402;
 /// strongSwan's table: without an interface of its own, a tunnel has its routes there.
 const STRONGSWAN: u32 = 220;
 
@@ -32,6 +34,8 @@ pub struct Link {
     pub others: BTreeSet<Ipv4Addr>,
     /// The gateway's address on the link.
     pub inside: Ipv4Net,
+    /// That of the gateway through which it sends pings.
+    pub next: Option<Ipv4Addr>,
     /// The size of the largest packet in a tunnel, in bytes.
     pub mtu: u16,
     /// The networks behind each of the gateway's tunnels, with the tunnel's interface if it has one.
@@ -50,6 +54,7 @@ impl Link {
             own: own.address,
             others: others.collect(),
             inside: own.inside,
+            next: own.next,
             mtu: own.tunnels.iter().map(|tunnel| tunnel.mtu).min().unwrap_or(MTU_MIN),
             tunnels: tunnels.collect(),
         }
@@ -68,12 +73,19 @@ pub fn render_link(link: &Link) -> Vec<RenderedFile> {
 }
 
 fn script(link: &Link) -> String {
-    let Link { own, others, inside, mtu, tunnels } = link;
+    let Link { own, others, inside, next, mtu, tunnels } = link;
     let peer = |peer: &Ipv4Addr| format!("    bridge fdb append 00:00:00:00:00:00 dev {LINK} dst {peer}\n");
     let peers: String = others.iter().map(peer).collect();
     let senders = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let rules = rules(tunnels);
     let network = inside.network();
+    let through_next = next.map_or_else(String::new, |next| {
+        format!(
+            "# arbiterd pings the routers of the next gateway through that gateway, to see that it forwards. No other packet takes this route.\n\
+             ip route replace default via {next} dev {LINK} table {THROUGH_NEXT} proto kernel\n\
+             rule 4 oif {LINK} lookup {THROUGH_NEXT}\n"
+        )
+    });
     let userland = if tunnels.iter().any(|(interface, _)| interface.is_none()) {
         format!(
             "# If strongSwan does IPsec itself, answers arrive on ipsec0. Without an address there, the reverse path filter drops them during a detour.\n\
@@ -109,7 +121,7 @@ if [ ! -e /sys/class/net/{LINK} ]; then
 fi
 # The low numbers put these rules before those of other tunnels. With a VTI, strongSwan has a default route that would take the link's pings.
 rule 4 to {network} lookup main
-# What comes over the link enters this gateway's own tunnel, or is refused. So no loop can arise. The rules name the site's networks: a rule
+{through_next}# What comes over the link enters this gateway's own tunnel, or is refused. So no loop can arise. The rules name the site's networks: a rule
 # for everything would make the reverse path filter drop what leaves over the link.
 {rules}# All other packets that the gateway forwards may take a detour. arbiterd sets a route in this table while the tunnel fails.
 rule 7 not iif lo lookup {DETOURS}

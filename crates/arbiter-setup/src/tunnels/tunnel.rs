@@ -22,6 +22,8 @@ pub struct Tunnel {
     pub shared: Option<SharedTunnel>,
     /// What the peer sends back through it.
     pub returns: Vec<ReturnRoute>,
+    /// The address on the link of the gateway that sends pings through it.
+    pub pinged_from: Option<Ipv4Addr>,
 }
 
 /// One end of a tunnel, and the networks behind it.
@@ -85,6 +87,7 @@ impl From<&TunnelConfig> for Tunnel {
             name: TunnelName::of(config.shared.as_ref().map_or(config.path.as_str(), |it| &it.connection)),
             shared: config.shared.clone(),
             returns: config.returns.clone(),
+            pinged_from: config.pinged_from,
             gateway: Side {
                 public: config.public,
                 private: config.private,

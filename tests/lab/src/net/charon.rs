@@ -75,6 +75,7 @@ fn tunnel(side: &Side, ikev1: bool) -> anyhow::Result<Tunnel> {
         policy_based: true,
         shared: None,
         returns: Vec::new(),
+        pinged_from: None,
     })
 }
 

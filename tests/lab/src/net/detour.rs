@@ -25,6 +25,7 @@ pub(super) async fn prepare(host: Host, machine: &Machine) -> anyhow::Result<()>
     let site: Ipv4Net = SITE_NET.parse().ok().context("the site has a network")?;
     let link = Link {
         own: side.gateway_address.parse()?,
+        next: others.clone().next().map(|side| address(side.gateway).parse()).transpose()?,
         others: others.map(|side| side.gateway_address.parse()).collect::<Result<_, _>>()?,
         inside: Ipv4Net::new(address(host).parse()?, 24).context("the prefix is too long")?,
         mtu: 1_400,
