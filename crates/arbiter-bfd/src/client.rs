@@ -19,7 +19,7 @@ use tokio::time::{sleep, timeout};
 const RECONNECT: Duration = Duration::from_millis(200);
 
 /// A speaker that says nothing for this long hangs.
-const SILENCE: Duration = Duration::from_millis(5 * TELL_EVERY_MS);
+const SILENCE: Duration = Duration::from_millis(20 * TELL_EVERY_MS);
 
 /// The probes of kind `bfd`, with their states.
 #[derive(Default)]

@@ -55,5 +55,5 @@ const HOPS: u8 = 255;
 /// The most sessions of one host. A gateway has a few tunnels. Each session costs about fifty small packets a second.
 const MAX_SESSIONS: usize = 64;
 
-/// How often the speaker tells the node the states, even if none has changed.
-const TELL_EVERY_MS: u64 = 1_000;
+/// How often the speaker tells the node the states, even if none has changed. The node takes their packets off a tunnel's counters.
+const TELL_EVERY_MS: u64 = 250;

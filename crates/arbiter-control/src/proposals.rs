@@ -180,11 +180,7 @@ impl Proposals {
             return;
         }
         let most = if by.state.has(Feature::BatchedBookkeeping) { BATCH_LIMIT } else { 1 };
-        let proved = plan
-            .proved
-            .iter()
-            .map(|(address, index)| Record::Proved { address: address.clone(), index: *index });
-        let mut records: Vec<Record> = plan.trials.results.iter().cloned().chain(proved).take(most).collect();
+        let mut records: Vec<Record> = plan.trials.results.iter().take(most).cloned().collect();
         for Adoption { route, path, reason } in plan.adoptions.iter().take(most - records.len()).cloned() {
             tracing::info!(%route, %path, %reason, "adopting the observed path");
             self.adopting.push(route.clone());

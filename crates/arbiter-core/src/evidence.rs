@@ -5,8 +5,8 @@
 
 use crate::feature::Feature;
 use crate::follow::Heard;
-use crate::ids::{GatewayId, InstanceId, NodeId, ProbeId, RouteId};
-use crate::line::Line;
+use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
+use crate::line::{Line, Passage};
 use crate::policy::{Policy, Subject, Target};
 use crate::route_table::TableRoute;
 use crate::time::{UnixMs, Utc};
@@ -115,6 +115,12 @@ pub struct NodeFacts {
     pub ending: Ending,
     #[serde(default)]
     pub probes: BTreeMap<ProbeId, ProbeFact>,
+    /// What the counters of its gateway's tunnels show. Set since rules version 8.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub passages: BTreeMap<PathId, Passage>,
+    /// Whether its pings through another gateway are answered. No rule of `apply` reads this, so the log does not have it.
+    #[serde(skip)]
+    pub forwarded: BTreeMap<PathId, bool>,
 }
 
 /// The state of an instance, as the provider reports it.
@@ -294,6 +300,9 @@ impl Evidence {
     /// Without the facts that older versions of the rules don't have. All nodes must decide alike while one of them is older.
     #[must_use]
     pub fn for_rules(mut self, rules_version: u32) -> Self {
+        if !Feature::Trials.is_in(rules_version) {
+            self.nodes.values_mut().for_each(|facts| facts.passages.clear());
+        }
         if !Feature::BadLines.is_in(rules_version) {
             self.nodes
                 .values_mut()
@@ -339,6 +348,8 @@ impl Evidence {
             let mut facts = facts.clone();
             facts.probes.retain(|probe, _| probes.contains(probe));
             facts.probes.values_mut().for_each(ProbeFact::keep_only_logged);
+            facts.passages.retain(|path, _| subjects.contains(&Subject::Path(path.clone())));
+            facts.forwarded.clear();
             (*id, facts)
         });
         let instances = self.instances.iter().filter(|(id, _)| relevant.contains(id));

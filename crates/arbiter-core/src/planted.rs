@@ -174,6 +174,12 @@ pub enum Bug {
     RollbackForgotten,
     /// A route stays on a path that is `Up`, although its probe is lost.
     NeverRescued,
+    /// A planned move stays, although the counters show that its traffic has stopped.
+    CountersIgnored,
+    /// Routes go to a gateway that no longer forwards the pings of another one.
+    LinkIgnored,
+    /// A planned move stays, although the node that could show its traffic has fallen silent.
+    SilentTargetKept,
 }
 
 thread_local! {

@@ -533,9 +533,11 @@ rules! {
     "leave.person-outranks-notice":
         "A notice keeps no routes off a gateway to which an operator has since sent some."
     "trial.newer-evidence":
-        "A planned move is verified only by answers to the route's own probe from well after the move. Without any, it is unverified."
+        "A planned move is verified only by the route's own probe or the tunnels' counters, well after the move. Without either, it is unverified."
     "trial.rolls-back":
-        "A planned move after which the route's probe is lost is taken back, with all routes without a probe that have made the same move."
+        "A planned move after which a probe or the counters show no traffic is taken back, with all routes without a probe that have made the same move."
+    "trial.fails-before-move":
+        "No planned move goes to a gateway that has ceased to forward the pings of another one, and its routes leave."
     "trial.avoids-failed-path":
         "No planned move goes to a path on which traffic has stopped until a growing wait is over, or an operator asks for it."
     "trial.rescue":

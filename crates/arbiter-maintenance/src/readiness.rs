@@ -41,7 +41,7 @@ fn failed_try(snapshot: &Snapshot, path: &Path) -> Option<String> {
     if state.policy.address_of(id).is_some() && state.has_failed_try(path) {
         return Some(format!("the last move to {id} had to be taken back, and no drill has passed since"));
     }
-    state.avoided_until(id, snapshot.inputs.now).map(|_| format!("traffic has lately stopped on {id}"))
+    state.is_avoided(id, snapshot.inputs.now).then(|| format!("traffic has lately stopped on {id}"))
 }
 
 /// The first route whose traffic is stopped, or whose move is still on trial.

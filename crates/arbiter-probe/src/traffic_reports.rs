@@ -5,20 +5,21 @@ use arbiter_control::Control;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::{Counted, Prober};
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
-use arbiter_core::line::Carried;
+use arbiter_core::line::{Carried, PassageMeter, Reading};
 use arbiter_core::policy::{Policy, Probe, ProbeKind, Subject};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::report::Carries;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
+use futures::TryFutureExt as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// How often to count. The rates are means of this time.
-const EVERY: Duration = Duration::from_secs(5);
+/// The rates are means of this time. The kernel is asked as often which interfaces the tunnels have.
+const RATES_EVERY_MS: u64 = 5_000;
 
 /// Whether answers come back is judged over this time, so that a few lost packets make no difference.
 const WINDOW_MS: u64 = 60_000;
@@ -41,6 +42,8 @@ struct Tunnel {
     meter: TrafficMeter,
     newest: Option<(MonoMs, Carried)>,
     answers: Answers,
+    rates: Option<Carries>,
+    passage: PassageMeter,
 }
 
 /// Sends the rates to the control loop, until the node ends.
@@ -51,31 +54,78 @@ pub async fn count(
     clock: Arc<dyn Clock>,
     states: watch::Receiver<Arc<ClusterState>>,
 ) {
-    let mut tunnels: BTreeMap<TrafficSource, Tunnel> = BTreeMap::new();
-    while states.has_changed().is_ok() {
-        let policy = Arc::clone(&states.borrow().policy);
+    let mut counting = Counting { control, prober, clock, states, tunnels: BTreeMap::new() };
+    while counting.states.has_changed().is_ok() {
+        let policy = Arc::clone(&counting.states.borrow().policy);
         let interfaces = Interfaces::read();
         let own_paths = probes_of_own_paths(me, &policy);
-        let mut loads = by_own_interface(&own_paths, &interfaces);
-        let counted = by_source(own_paths, &interfaces);
-        tunnels.retain(|source, _| counted.contains_key(source));
+        let loads = by_own_interface(&own_paths, &interfaces);
+        let sources = by_source(own_paths, &interfaces);
+        counting.tunnels.retain(|source, _| sources.contains_key(source));
 
+        let began = counting.clock.now();
+        counting.read(&sources, Some(loads)).await;
+        while counting.rest(sources.is_empty()).await.since_ms(began) < RATES_EVERY_MS {
+            counting.read(&sources, None).await;
+        }
+    }
+}
+
+/// For each source, the paths whose packets it counts, and all their probes.
+type Sources<'a> = BTreeMap<TrafficSource, (Vec<&'a PathId>, Vec<&'a Probe>)>;
+
+struct Counting {
+    control: Control,
+    prober: Arc<dyn Prober>,
+    clock: Arc<dyn Clock>,
+    states: watch::Receiver<Arc<ClusterState>>,
+    tunnels: BTreeMap<TrafficSource, Tunnel>,
+}
+
+impl Counting {
+    /// Reads all counters, and reports them. With `loads`, it also finds the rates, and gives the prober what to count.
+    async fn read(&mut self, sources: &Sources<'_>, mut loads: Option<BTreeMap<PathId, Counted>>) {
         let mut traffic = BTreeMap::new();
-        for (source, (paths, probes)) in counted {
-            let tunnel = tunnels.entry(source.clone()).or_default();
-            let Some(total) = tunnel.meter.read(&source).await else { continue };
-            if let [path] = paths[..] {
-                loads.entry(path.clone()).or_insert(Counted::Totals(total.bytes()));
+        for (source, (paths, probes)) in sources {
+            let tunnel = self.tunnels.entry(source.clone()).or_default();
+            let Some(total) = tunnel.meter.read(source).await else { continue };
+            let (states, now) = (self.prober.snapshot(), self.clock.now());
+            let own = OwnPackets::of(probes, &states);
+
+            if let Some(loads) = &mut loads {
+                tunnel.rates = tunnel.carries(total, own, now);
+                if let [path] = paths[..] {
+                    loads.entry(path.clone()).or_insert(Counted::Totals(total.bytes()));
+                }
             }
-            let own = OwnPackets::of(&probes, &prober.snapshot());
+            let reading = Reading {
+                packets: [total.sent.packets, total.received.packets],
+                own: own.total,
+                slack: own.lag,
+                is_withdrawn: probes.iter().any(|probe| states.get(&probe.id).is_some_and(|it| it.withdrawn)),
+            };
+            let passage = tunnel.passage.read(now, reading);
             traffic.extend(
-                tunnel.carries(total, own, clock.now()).into_iter().flat_map(|it| booked(&paths, it)),
+                tunnel.rates.into_iter().flat_map(|rates| booked(paths, Carries { passage, ..rates })),
             );
         }
 
-        prober.count(loads);
-        control.report_traffic(traffic);
-        sleep(EVERY).await;
+        if let Some(loads) = loads {
+            self.prober.count(loads);
+        }
+        self.control.report_traffic(traffic);
+    }
+
+    /// Waits for the next reading, and returns its time. A trial that begins meanwhile needs one at once.
+    async fn rest(&mut self, is_idle: bool) -> MonoMs {
+        let has_open_trial = self.states.borrow().has_open_trial();
+        let every_ms = if is_idle { RATES_EVERY_MS } else { PassageMeter::every_ms(has_open_trial) };
+        tokio::select! {
+            biased;
+            Ok(()) = self.states.wait_for(|state| state.has_open_trial()).map_ok(drop), if !has_open_trial && !is_idle => {}
+            () = sleep(Duration::from_millis(every_ms)) => {}
+        }
+        self.clock.now()
     }
 }
 
@@ -96,11 +146,7 @@ fn by_own_interface(
     alone.map(|(name, paths)| (paths[0].clone(), Counted::ByInterface(name))).collect()
 }
 
-/// The paths whose packets each source counts, and all their probes.
-fn by_source<'a>(
-    paths: BTreeMap<&'a PathId, Vec<&'a Probe>>,
-    interfaces: &Interfaces,
-) -> BTreeMap<TrafficSource, (Vec<&'a PathId>, Vec<&'a Probe>)> {
+fn by_source<'a>(paths: BTreeMap<&'a PathId, Vec<&'a Probe>>, interfaces: &Interfaces) -> Sources<'a> {
     let mut counted: BTreeMap<_, (Vec<_>, Vec<_>)> = BTreeMap::new();
     for (path, probes) in paths {
         let Some(source) = TrafficSource::of(&probes, interfaces) else { continue };
@@ -139,6 +185,8 @@ struct OwnPackets {
     total: [u64; 2],
     /// By how many packets this may differ from the tunnel's counters.
     slack: u64,
+    /// The part of this that is usual: the speaker tells its count four times a second.
+    lag: u64,
 }
 
 impl OwnPackets {
@@ -148,8 +196,11 @@ impl OwnPackets {
             let [sent, received] = states.get(&probe.id).map_or([0; 2], |status| status.packets);
             let per_second = 1_000 / probe.interval_ms.max(1);
             match probe.kind {
-                // The speaker's count can be a second old, and it sends a third more than its interval says.
-                ProbeKind::Bfd => own.slack += 2 * per_second,
+                // A session sends a third more than its interval says.
+                ProbeKind::Bfd => {
+                    own.slack += 2 * per_second;
+                    own.lag += per_second / 2;
+                }
                 // After the answer, it completes the handshake and resets the connection.
                 ProbeKind::Tcp { .. } => own.total[0] += 2 * received,
                 _ => {}
@@ -173,6 +224,7 @@ impl Tunnel {
             sent: rate(total.sent.bytes, old.sent.bytes),
             unanswered: self.answers.are_missing(total, own, now),
             receives: self.answers.receives,
+            passage: None,
             received_total: total.received.bytes,
             sent_total: total.sent.bytes,
         })
@@ -223,7 +275,7 @@ mod tests {
         Carried { received: count(received), sent: count(sent) }
     }
 
-    const PINGS: OwnPackets = OwnPackets { total: [0; 2], slack: 20 };
+    const PINGS: OwnPackets = OwnPackets { total: [0; 2], slack: 20, lag: 0 };
 
     #[test]
     fn an_interface_of_several_paths_is_booked_on_none_and_has_the_probes_of_all() {

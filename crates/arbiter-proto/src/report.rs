@@ -5,7 +5,7 @@ use arbiter_core::command::Notice;
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::follow::{FollowedRoute, Heard};
 use arbiter_core::ids::{ClusterId, Epoch, LogIndex, NodeId, PathId, ProbeId, RouteId, Term};
-use arbiter_core::line::{LOSSES_KEPT, Line, Losses, Spell};
+use arbiter_core::line::{LOSSES_KEPT, Line, Losses, Passage, Spell};
 use arbiter_core::policy::FOLLOWING_ROUTES_MAX;
 use arbiter_core::report::{Carries, Denied, Detour, Echo, LogEnd, Parcel, Report, ReportedProbe};
 use arbiter_core::time::{MonoMs, UnixMs};
@@ -109,6 +109,9 @@ fn write_report(report: &Report) -> v1::Report {
         detour: report.detour.through.clone(),
         detour_problem: report.detour.problem.clone(),
         takes_no_detours: report.detour.takes_none,
+        forwarded: (report.detour.forwarded.iter())
+            .map(|(path, answered)| v1::ForwardedPings { path: path.0.clone(), answered: *answered })
+            .collect(),
         traffic: report.traffic.iter().map(write_traffic).collect(),
     }
 }
@@ -145,12 +148,24 @@ fn read_line(line: &v1::MeasuredLine) -> Line {
 
 fn write_traffic((path, carries): (&PathId, &Carries)) -> v1::PathTraffic {
     let Carries { received, sent, unanswered, receives, .. } = *carries;
-    v1::PathTraffic { path: path.0.clone(), received, sent, unanswered, receives }
+    let passage = carries.passage.map(|Passage { sent, received, is_steady, withdrawn_ms }| v1::Passage {
+        sent,
+        received,
+        steady: is_steady,
+        withdrawn_ms,
+    });
+    v1::PathTraffic { path: path.0.clone(), received, sent, unanswered, receives, passage }
 }
 
 fn read_traffic(traffic: v1::PathTraffic) -> (PathId, Carries) {
-    let v1::PathTraffic { path, received, sent, unanswered, receives } = traffic;
-    (PathId(path), Carries { received, sent, unanswered, receives, ..Carries::default() })
+    let v1::PathTraffic { path, received, sent, unanswered, receives, passage } = traffic;
+    let passage = passage.map(|v1::Passage { sent, received, steady, withdrawn_ms }| Passage {
+        sent,
+        received,
+        is_steady: steady,
+        withdrawn_ms,
+    });
+    (PathId(path), Carries { received, sent, unanswered, receives, passage, ..Carries::default() })
 }
 
 fn write_heard(heard: &Heard) -> v1::Heard {
@@ -241,6 +256,7 @@ fn read_report(report: v1::Report) -> Result<Report, BadParcel> {
             through: report.detour,
             problem: report.detour_problem,
             takes_none: report.takes_no_detours,
+            forwarded: report.forwarded.into_iter().map(|it| (PathId(it.path), it.answered)).collect(),
         },
         traffic: report.traffic.into_iter().map(read_traffic).collect(),
         probes: report.probes.into_iter().map(probe).collect(),
@@ -338,8 +354,15 @@ mod tests {
         let followed = FollowedRoute { path: "tunnel-1".into(), epoch: Epoch(7), index: LogIndex(9) };
         let routes = BTreeMap::from([("private-1".into(), followed)]);
         let heard = Heard { cluster: "cloud".into(), from: "witness".to_owned(), age_ms: 20, routes };
-        let carries =
-            Carries { received: 70, sent: 80, unanswered: true, receives: true, ..Carries::default() };
+        let passage = Some(Passage { sent: 40, received: 30, is_steady: true, withdrawn_ms: Some(900) });
+        let carries = Carries {
+            received: 70,
+            sent: 80,
+            unanswered: true,
+            receives: true,
+            passage,
+            ..Carries::default()
+        };
         let report = Report {
             node: NodeId(2),
             boot: 9,
@@ -368,6 +391,7 @@ mod tests {
                 through: Some("10.10.0.0/16".to_owned()),
                 problem: Some("no link".to_owned()),
                 takes_none: true,
+                forwarded: BTreeMap::from([("tunnel-2".into(), true)]),
             },
             traffic: BTreeMap::from([("tunnel-1".into(), carries)]),
         };

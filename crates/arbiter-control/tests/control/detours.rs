@@ -20,7 +20,7 @@ async fn every_node_names_a_detour_while_a_route_needs_it_and_a_link_that_fails(
     };
     let report = |through: Option<&str>, problem: Option<&str>| {
         let [through, problem] = [through, problem].map(|text| text.map(str::to_owned));
-        assert!(world.control(ONE).report_detour(Detour { through, problem, takes_none: false }));
+        assert!(world.control(ONE).report_detour(Detour { through, problem, ..Detour::default() }));
     };
     let gateway = || "strongswan-1".to_owned();
     report(Some("10.10.0.0/16 through strongswan-2"), None);

@@ -50,10 +50,13 @@ fn begins_move(cluster: &mut Cluster, cause: Cause) -> IntentId {
     cluster.grants(&cluster.only_action(&evidence), &evidence).unwrap()
 }
 
+fn proofs(plan: crate::plan::Plan) -> Vec<Record> {
+    plan.trials.results.into_iter().filter(|record| matches!(record, Record::Proved { .. })).collect()
+}
+
 /// The leader records that the address works where it is.
 fn proves_it(cluster: &mut Cluster, evidence: &Evidence) {
-    let proved = cluster.plan(evidence).proved.into_iter();
-    let records = proved.map(|(address, index)| Record::Proved { address, index }).collect();
+    let records = proofs(cluster.plan(evidence));
     cluster.applies(Command::Records { stamp: cluster.stamp(), records });
 }
 
@@ -221,7 +224,7 @@ proptest::proptest! {
                 _ => {}
             }
             let evidence = dice.evidence(&cluster.state.policy);
-            if !cluster.plan(&evidence).proved.is_empty() {
+            if !proofs(cluster.plan(&evidence)).is_empty() {
                 proves_it(&mut cluster, &evidence);
             }
             let before = cluster.clone();

@@ -23,7 +23,7 @@ use crate::evidence::Evidence;
 use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, PathId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::state::{ClusterState, Slot};
+use crate::state::{ClusterState, Counted, Slot};
 use crate::time::LogMs;
 use observed::require;
 use std::collections::BTreeSet;
@@ -84,6 +84,18 @@ pub fn watched(
     cause: Cause,
 ) -> BTreeSet<RouteId> {
     observed::Observed::new(state, evidence).watched(route, cause)
+}
+
+/// What the counters of two paths show when a route leaves the first for the second.
+pub fn counted(state: &ClusterState, evidence: &Evidence, [from, to]: [&PathId; 2]) -> Option<Counted> {
+    let observed = observed::Observed::new(state, evidence);
+    let from = observed.passage(from).filter(|passage| passage.sent > 0)?;
+    Some(Counted { from, to: observed.passage(to)? })
+}
+
+/// Whether the counters of a path speak against it.
+pub fn is_silent(state: &ClusterState, evidence: &Evidence, path: &PathId) -> bool {
+    observed::Observed::new(state, evidence).is_silent(path)
 }
 
 /// Whether the evidence supports closing the slot.

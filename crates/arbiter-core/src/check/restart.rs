@@ -87,7 +87,7 @@ impl<'a> AffectedRoute<'a> {
     fn is_not_on_trial(&self) -> Result<(), String> {
         let trial = self.state.assignments.get(&self.route.id).and_then(|it| it.open_trial());
         let has_left_it = self.paths().any(|path| {
-            self.uses_gateway(path) && trial.is_some_and(|it| it.is_watched() && it.from == path.id)
+            self.uses_gateway(path) && trial.is_some_and(|it| it.has_evidence() && it.from == path.id)
         });
         require(!has_left_it, || format!("the move of route {} is not verified yet", self.route.id))
     }

@@ -164,7 +164,7 @@ impl<'a> Case<'a> {
 
     /// A planned move that had to be taken back is repeated on request, or after a wait. That of an address needs both.
     fn may_try_again(&self) -> Result<(), String> {
-        require(self.state.avoided_until(&self.to.id, self.now).is_none(), || {
+        require(!self.state.is_avoided(&self.to.id, self.now), || {
             format!("traffic has lately stopped on {}", self.to.id)
         })?;
         let failed =
@@ -332,17 +332,21 @@ impl<'a> Case<'a> {
         require(rank(self.to) < rank(from), || format!("{} is not preferred to {}", self.to.id, from.id))?;
         self.is_not_held(from)?;
         self.not_drained()?;
-        let longest_ms = if self.has_answers_there() { RETURNS_TO_ANSWERS_MS } else { u64::MAX };
+        let longest_ms = if self.has_answers_there(from) { RETURNS_TO_ANSWERS_MS } else { u64::MAX };
         self.has_been_up_for(self.failback_wait_ms().min(longest_ms))
     }
 
-    /// Whether the site answers through the new path already. A router that can't be told counts when the route has been away for its wait.
-    fn has_answers_there(&self) -> bool {
+    /// Whether the site answers through the new path already. A router that can't be told counts when the route has been away for its wait,
+    /// and its present path has failed within that time too.
+    fn has_answers_there(&self, from: &Path) -> bool {
         let policy = self.observed.policy;
-        let has_waited = self.assigned.is_some_and(|it| self.now.since_ms(it.since) >= self.failback_wait_ms());
+        let has_waited =
+            self.assigned.is_some_and(|it| self.now.since_ms(it.since) >= self.failback_wait_ms());
         let is_taken = match return_path::can_tell(policy, &self.to.id) {
             Ok(()) => self.state.assignments.values().any(|other| other.path == self.to.id),
-            Err(_) => has_waited,
+            Err(_) => {
+                has_waited && !self.observed.path_is_up(from, self.failback_wait_ms() + RETURNS_TO_ANSWERS_MS)
+            }
         };
         is_taken && self.state.has(Feature::Trials) && return_path::has_way_back(policy, self.route)
     }

@@ -3,7 +3,8 @@
 use super::observed::{Observed, require};
 use crate::command::Cause;
 use crate::evidence::{ProbeFact, Verdict};
-use crate::ids::RouteId;
+use crate::ids::{PathId, RouteId};
+use crate::line::Passage;
 use crate::policy::{Path, Subject};
 use crate::state::{Assignment, Trial};
 use crate::time::LogMs;
@@ -29,6 +30,18 @@ impl<'a> Observed<'a> {
         !facts.is_empty() && facts.iter().all(|it| it.state == Verdict::Down && it.for_ms >= at_least_ms)
     }
 
+    /// The counters of a path, if its node is heard. Those of an address don't count: its move interrupts the traffic for long.
+    pub fn passage(&self, id: &PathId) -> Option<Passage> {
+        let path = self.policy.path(id).filter(|_| self.policy.address_of(id).is_none())?;
+        let node = self.gateway_of(path).map(|gateway| gateway.node).filter(|node| self.hears(*node))?;
+        self.evidence.nodes.get(&node)?.passages.get(id).copied()
+    }
+
+    /// Whether the counters of a path show no traffic in one of its directions.
+    pub fn is_silent(&self, id: &PathId) -> bool {
+        self.passage(id).is_some_and(|passage| passage.sent == 0 || passage.received == 0)
+    }
+
     /// The routes whose probes decide about this move of a route or an address.
     pub fn watched(&self, moved: &RouteId, cause: Cause) -> BTreeSet<RouteId> {
         let decides = |id: &&RouteId| match cause {
@@ -41,14 +54,22 @@ impl<'a> Observed<'a> {
     /// Whether the open trial of this assignment has failed, and came from `back`.
     pub fn trial_fails(&self, assigned: &Assignment, back: &Path) -> bool {
         let Some(trial) = assigned.open_trial().filter(|trial| trial.from == back.id) else { return false };
+        if trial.counted.is_some() && self.is_silent(&trial.to)
+            || self.state.not_forwarded.contains(&trial.to)
+        {
+            return true;
+        }
         if trial.is_watched() {
             return trial.watched.iter().any(|route| self.route_is_lost(route, ENDS_TRIAL_MS));
+        }
+        if self.policy.path(&trial.to).is_some_and(|to| self.path_is_unknown(to, ENDS_TRIAL_MS)) {
+            return true;
         }
         let mut later = self.state.assignments.values().filter(|other| other.since >= assigned.since);
         later.any(|other| other.failed_trial().is_some_and(|failed| failed.is_same_move(trial, self.policy)))
     }
 
-    /// The route's own probe is lost, or the route follows one whose probe was.
+    /// The route's own probe is lost, or the route follows one whose probe was, or its gateway forwards nothing.
     pub fn may_rescue(
         &self,
         route: &RouteId,
@@ -56,6 +77,9 @@ impl<'a> Observed<'a> {
         to: &Path,
         now: LogMs,
     ) -> Result<(), String> {
+        if self.state.not_forwarded.contains(&assigned.path) {
+            return Ok(());
+        }
         let leads =
             |it: &Trial| it.is_rescue() && it.is_watched() && it.from == assigned.path && it.to == to.id;
         let mut there =

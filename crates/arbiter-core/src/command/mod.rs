@@ -354,6 +354,12 @@ pub enum Record {
         began: LogIndex,
         is_verified: bool,
     },
+    /// The gateway of a path has ceased to forward the pings of another one, or that is over. Since rules version 8.
+    Forwarding {
+        path: PathId,
+        /// `None`: nothing can tell any more.
+        forwards: Option<bool>,
+    },
 }
 
 /// An entry of the history that changes nothing.

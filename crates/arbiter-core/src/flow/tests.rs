@@ -348,3 +348,17 @@ fn a_route_whose_answers_may_stay_on_its_home_path_is_impaired() {
         assert_eq!(node.sees(&evidence), [flow, Passes], "{state}, withdrawn: {withdrawn}");
     }
 }
+
+#[test]
+fn nothing_vouches_for_a_detour_while_the_site_prefers_a_third_tunnel() {
+    let (mut node, _) = Node::new();
+    let policy = Arc::make_mut(&mut node.cluster.state.policy);
+    policy.paths.push(crate::policy::Path { id: tunnel(3), gateway: None, ..policy.paths[1].clone() });
+    policy.routes[0].paths.insert(1, tunnel(3));
+
+    let through = Some(format!("{} through strongswan-2", policy.routes[0].destination()));
+    let cut = Evidence::healthy(policy).tunnel_down(1, 500);
+    let detour = Detour { through, ..Detour::default() };
+    node.reports = vec![(Report { node: NodeId(1), detour, ..Report::default() }, Some(0))];
+    assert_eq!(node.sees(&cut)[0], Unknown);
+}

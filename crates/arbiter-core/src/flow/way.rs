@@ -136,6 +136,12 @@ impl<'a> Ways<'a> {
         if let Some((gateway, why)) = path.gateway.as_ref().and_then(|it| self.dropping.get_key_value(it)) {
             return does_not_forward(gateway, why);
         }
+        if self.sight.state.not_forwarded.contains(id) {
+            return Traffic::new(
+                Flow::Unknown,
+                format!("{id} is Up, but its gateway forwards no ping into it"),
+            );
+        }
         if let Some(gateway) = route.paths.iter().find_map(|other| self.takes_answers_in_vain(other)) {
             let evidence = format!("answers may return through {gateway}, which does not forward packets");
             return Traffic::new(Flow::Unknown, evidence);
@@ -314,7 +320,12 @@ impl<'a> Ways<'a> {
     }
 
     /// A third path that the site prefers to that of a detour. A stateful firewall would drop its answers.
-    fn preferred_to_detour<'r>(&self, route: &'r Route, left: &Path, through: &GatewayId) -> Option<&'r PathId> {
+    fn preferred_to_detour<'r>(
+        &self,
+        route: &'r Route,
+        left: &Path,
+        through: &GatewayId,
+    ) -> Option<&'r PathId> {
         let policy = &self.sight.state.policy;
         let is_elsewhere = |id: &&PathId| policy.path(id).and_then(|it| it.gateway.as_ref()) != Some(through);
         let may_work = |id: &PathId| self.sight.paths.get(id).is_some_and(|it| it.verdict != Verdict::Down);

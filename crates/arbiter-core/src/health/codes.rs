@@ -84,8 +84,8 @@ codes! {
     /// probed host is dead, other packets still pass: give the probe several `targets`.
     WayBackBroken = "way-back-broken", Warning, "the way back is broken: the path is Up, and nothing returns to the subnet",
         "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up";
-    /// A [probe of a route](way-back.md#check-the-whole-way) was lost on this path, so routes have left it. Only a failover takes it
-    /// meanwhile ([trials.md](trials.md)).
+    /// A [trial](trials.md) has failed on this path, or its gateway forwards no pings, so routes have left it. Only a failover takes it
+    /// meanwhile.
     PathAvoided = "path-avoided", Warning, "traffic has stopped on a path that is Up, so routes avoid it",
         "check the gateway's firewall and NAT rules, and the site's route back through it. Then test it with `arbiterctl drill ROUTE`";
     /// The gateway holds its [BFD session](bfd.md#what-a-gateway-tells-its-router) down, because its routes use another path, or it is

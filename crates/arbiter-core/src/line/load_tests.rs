@@ -159,3 +159,13 @@ fn a_busy_line_that_drops_a_probe_may_also_end_a_session() {
     line.runs(STEADY, 6);
     assert!(!line.meter.is_congested(line.now));
 }
+
+#[test]
+fn a_few_losses_in_a_row_are_chance_on_a_full_line_also_if_its_loss_has_no_limit() {
+    let mut line = Loaded::new(LineLimits { max_loss_permille: None, ..LineLimits::default() });
+    line.runs(Phase { loses_one_in: 3, ..IDLE }, 10);
+    assert_eq!(line.meter.lost_for_down(), 0);
+
+    assert!(line.runs(Phase { loses_one_in: 3, ..FLOODED }, 10).full);
+    assert!(line.meter.lost_for_down() > 15);
+}

@@ -10,6 +10,7 @@ mod facts;
 mod load;
 mod meter;
 mod pace;
+mod passage;
 mod sequential;
 mod strain;
 
@@ -24,3 +25,4 @@ pub use carried::{Carried, Count};
 pub use facts::{LOSSES_KEPT, Line, Losses, Spell};
 pub use load::Counters;
 pub use meter::Meter;
+pub use passage::{Passage, PassageMeter, Reading};

@@ -1,6 +1,6 @@
 //! Selects the path of a route. The rules are applied in a fixed order.
 
-use super::{Choice, Plan, Situation};
+use super::{Choice, Plan, Situation, trials};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::feature::Feature;
@@ -11,7 +11,6 @@ use crate::policy::{Path, Route};
 use crate::return_path;
 use crate::state::ClusterState;
 use crate::time::HumanMs;
-use crate::verdict::route::SITE_FOLLOWS_MS;
 use crate::verdict::{self, Freshness, Grade, Judgement, Prospect};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,7 +66,7 @@ impl<'a> Chooser<'a> {
                 rank: if followed.is_some_and(|(followed, _)| followed == id) { 0 } else { rank + 1 },
                 blocked: gateway.is_some_and(|gateway| state.is_blocked(gateway)),
                 drained: gateway.is_some_and(|gateway| state.is_drained(gateway)),
-                avoided: state.avoided_until(id, situation.now).is_some(),
+                avoided: state.is_avoided(id, situation.now) || plan.trials.not_forwarded.contains(id),
             })
         };
         let options = route.paths.iter().enumerate().filter_map(option).collect();
@@ -122,12 +121,11 @@ impl<'a> Chooser<'a> {
         choice.unwrap_or(Choice::Stay(why))
     }
 
-    /// The probe of a route must have answers again before its next trial, or it could not decide that.
+    /// A route's traffic must show again before its next trial, or nothing could decide that.
     fn has_just_rolled_back(&self) -> bool {
         let Situation { state, now, .. } = *self.situation;
         let assignment = state.assignments.get(&self.route.id).filter(|_| self.route.address().is_none());
-        assignment
-            .is_some_and(|it| it.cause == Some(Cause::TakenBack) && now.since_ms(it.since) < SITE_FOLLOWS_MS)
+        assignment.is_some_and(|it| trials::recovers(it, now))
     }
 
     /// The moves that nobody waits for. They begin no trial before the last one has ended.
@@ -135,7 +133,7 @@ impl<'a> Chooser<'a> {
         let choice = self.leave_bad_line(here, why).or_else(|| self.fail_back(here, why));
         let trial = self.situation.state.assignments.get(&self.route.id).and_then(|it| it.open_trial());
         let is_decided_soon =
-            trial.is_some_and(|it| it.arrived.is_some() && (it.is_watched() || it.is_rescue()));
+            trial.is_some_and(|it| it.arrived.is_some() && (it.has_evidence() || it.is_rescue()));
         choice.filter(|_| !is_decided_soon)
     }
 
@@ -370,7 +368,8 @@ impl<'a> Chooser<'a> {
     fn waits_in_vain(&self, here: &Candidate<'a>, to: &Candidate<'a>) -> bool {
         let Situation { state, now, .. } = *self.situation;
         let applies = state.has(Feature::Trials) && return_path::has_way_back(&state.policy, self.route);
-        let Some(assignment) = state.assignments.get(&self.route.id).filter(|_| applies && self.failed_over())
+        let Some(assignment) =
+            state.assignments.get(&self.route.id).filter(|_| applies && self.failed_over())
         else {
             return false;
         };
@@ -379,6 +378,7 @@ impl<'a> Chooser<'a> {
             return self.plan.kept_homes.contains(&to.path.id);
         }
         let returned_together = here.judgement.verdict == Verdict::Up
+            && to.judgement.for_ms < self.wait_ms()
             && here.judgement.for_ms.abs_diff(to.judgement.for_ms) <= BACK_MS;
         returned_together && now.since_ms(assignment.since) >= self.wait_ms()
     }
@@ -451,7 +451,9 @@ pub(super) fn common_waits_ms(situation: &Situation<'_>) -> BTreeMap<PathId, u64
 /// The paths on which a route is at home that could have left, and that no operator holds.
 pub(super) fn kept_homes(state: &ClusterState) -> BTreeSet<PathId> {
     let is_free = |route: &&Route| {
-        route.paths.len() > 1 && !state.overrides.pins.contains_key(&route.id) && state.switched(&route.id).is_none()
+        route.paths.len() > 1
+            && !state.overrides.pins.contains_key(&route.id)
+            && state.switched(&route.id).is_none()
     };
     let kept = state.policy.routes.iter().filter(is_free).filter_map(|route| {
         let path = &state.assignments.get(&route.id)?.path;

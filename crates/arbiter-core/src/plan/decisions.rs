@@ -4,10 +4,11 @@ use crate::command::{Action, Cause, Record, SlotEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
 use crate::health::{Alarm, Code};
-use crate::ids::{GatewayId, IntentId, LogIndex, PathId, RouteId};
+use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::policy::{Route, Target};
 use crate::state::ClusterState;
-use crate::verdict::{Judgement, Prospect};
+use crate::verdict::route::SITE_FOLLOWS_MS;
+use crate::verdict::{Caveat, Grade, Judgement, Prospect};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A call that the plan proposes.
@@ -60,12 +61,16 @@ pub enum Choice {
 /// What trials add to a plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Trials {
-    /// The results of moves that are kept.
+    /// The results of moves that are kept, and news of gateways that forward nothing.
     pub results: Vec<Record>,
     /// The routes whose probe is still lost, and was no better on another path.
     pub lost_anyway: BTreeSet<RouteId>,
     /// For each path that has a route with a probe: whether all such probes have had answers within the last seconds.
     pub(super) carries: BTreeMap<PathId, bool>,
+    /// The paths into which their gateway forwards nothing. The log may not have that yet.
+    pub(super) not_forwarded: BTreeSet<PathId>,
+    /// The routes that have arrived, and whose trial may still be rolled back.
+    pub(super) awaited: BTreeSet<RouteId>,
     pub(super) ways_back: BTreeMap<RouteId, Choice>,
     pub(super) rescues: BTreeMap<RouteId, Choice>,
     /// Time alone may lead to a result, or to a move.
@@ -78,8 +83,6 @@ pub struct Plan {
     /// Calls: first those that bring traffic back, and of these the most important first.
     pub actions: Vec<PlannedAction>,
     pub adoptions: Vec<Adoption>,
-    /// Addresses whose move has succeeded, each with the entry of its assignment.
-    pub proved: Vec<(RouteId, LogIndex)>,
     pub trials: Trials,
     /// Intents of older epochs whose settling time is over.
     pub settle: Vec<IntentId>,
@@ -131,6 +134,14 @@ impl Plan {
         let gateway = state.policy.path(id).and_then(|path| path.gateway.as_ref());
         let may_carry = if route.address().is_some() { self.can_take(id) } else { self.may_work(id) };
         route.paths.contains(id) && may_carry && !gateway.is_some_and(|it| state.is_blocked(it))
+    }
+
+    /// Whether a path has been `Up` for a while, on a line that does not lose probes by itself.
+    pub(super) fn is_sound(&self, path: &PathId) -> bool {
+        self.paths.get(path).is_some_and(|it| {
+            let loses = it.grade == Grade::Bad || it.caveat == Some(Caveat::Full);
+            it.verdict == Verdict::Up && it.for_ms >= SITE_FOLLOWS_MS && !loses
+        })
     }
 
     /// Whether the path is `Up` or `Unknown`.

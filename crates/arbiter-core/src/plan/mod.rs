@@ -7,8 +7,10 @@
 
 mod alarms;
 mod choose;
+mod counters;
 mod decisions;
 mod following;
+mod forwarding;
 mod hindrance;
 mod next;
 mod planner;

@@ -213,6 +213,9 @@ impl<'a> Case<'a> {
         if let Some(why) = kept_away(state, self.route, home) {
             return Some(format!("it stays on {on}: {why}"));
         }
+        if state.not_forwarded.contains(home) {
+            return Some(format!("it returns when the gateway of {home} forwards packets again"));
+        }
         if let Some(until) = state.avoided_until(home, now) {
             return Some(format!(
                 "traffic has stopped on {home}, so it tries that again in {}",

@@ -2,6 +2,8 @@
 //!
 //! The other routes of the path go along, unless a probe shows that it carries some traffic. Only then do the site's answers leave it, too.
 //! If the probe is no better there, the probed host may be dead. Then all go back, and the next try waits.
+//!
+//! Without such a probe, the routes leave a gateway that is known to forward nothing.
 
 use super::{Choice, Plan, Situation, Trials};
 use crate::command::Cause;
@@ -13,7 +15,6 @@ use crate::return_path;
 use crate::state::{Assignment, Trial};
 use crate::time::HumanMs;
 use crate::verdict::route::{SITE_FOLLOWS_MS, Said};
-use crate::verdict::{Caveat, Grade};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// After a rescue in vain, the same outage waits so many times `failback_max`: half an hour with the defaults.
@@ -35,6 +36,7 @@ pub(super) fn plan(
     }
     rescuer.begin(trials);
     rescuer.take_others_along(trials);
+    rescuer.leave_dropping_gateways(trials);
 }
 
 struct Rescuer<'a> {
@@ -90,21 +92,13 @@ impl<'a> Rescuer<'a> {
 
         is_there
             && assignment.open_trial().is_none()
-            && self.is_sound(&assignment.path)
+            && self.plan.is_sound(&assignment.path)
             && self.has_lasted(assignment, fact)
     }
 
     /// Whether the probe has been lost on the route's present path for longer than a site needs to follow.
     fn has_lasted(&self, assignment: &Assignment, fact: &ProbeFact) -> bool {
         fact.for_ms.min(self.situation.now.since_ms(assignment.called())) >= SITE_FOLLOWS_MS
-    }
-
-    /// Whether a path has been `Up` for a while, on a line that does not lose probes by itself.
-    fn is_sound(&self, path: &PathId) -> bool {
-        self.plan.paths.get(path).is_some_and(|it| {
-            let loses = it.grade == Grade::Bad || it.caveat == Some(Caveat::Full);
-            it.verdict == Verdict::Up && it.for_ms >= SITE_FOLLOWS_MS && !loses
-        })
     }
 
     /// Whether the probe has been lost since a rescue that has not helped.
@@ -128,7 +122,8 @@ impl<'a> Rescuer<'a> {
     fn other_path(&self, route: &'a Route, here: &PathId) -> Option<&'a PathId> {
         let state = self.situation.state;
         let suits = |id: &&PathId| {
-            *id != here && self.is_sound(id) && self.plan.is_usable(self.situation.state, route, id)
+            let may_forward = !state.not_forwarded.contains(*id);
+            *id != here && may_forward && self.plan.is_sound(id) && self.plan.is_usable(state, route, id)
         };
         route
             .paths
@@ -152,6 +147,28 @@ impl<'a> Rescuer<'a> {
             && (return_path::can_tell(&state.policy, &trial.to).is_err() || was_in_use())
     }
 
+    /// A route with a probe that is lost has its own rescue, and that of the others follows from it.
+    fn leave_dropping_gateways(&self, trials: &mut Trials) {
+        let state = self.situation.state;
+        let has_lost_probe = |path: &PathId| {
+            self.probed().any(|(_, it, (_, fact))| it.path == *path && fact.state == Verdict::Down)
+        };
+
+        for here in state.not_forwarded.intersection(&trials.not_forwarded).filter(|it| !has_lost_probe(it)) {
+            let is_there = |route: &&Route| {
+                state
+                    .assignments
+                    .get(&route.id)
+                    .is_some_and(|it| it.path == *here && it.open_trial().is_none())
+            };
+            for route in state.policy.routes.iter().filter(is_there) {
+                let Some(to) = self.other_path(route, here) else { continue };
+                let why = format!("{here} is Up, but its gateway forwards nothing into it");
+                trials.rescues.entry(route.id.clone()).or_insert_with(|| rescue(to, why));
+            }
+        }
+    }
+
     fn take_others_along(&self, trials: &mut Trials) {
         let Situation { state, now, .. } = *self.situation;
         let carries = |path: &PathId| {
@@ -160,7 +177,8 @@ impl<'a> Rescuer<'a> {
         for (leading, led, _) in self.probed() {
             let trial =
                 led.trial.as_ref().filter(|it| it.is_rescue() && it.is_watched() && it.to == led.path);
-            let Some(trial) = trial.filter(|it| state.avoided_until(&it.from, now).is_some()) else {
+            let Some(trial) = trial.filter(|it| it.is_open() || state.avoided_until(&it.from, now).is_some())
+            else {
                 continue;
             };
             if carries(&trial.from) || self.has_joined_its_answers(leading, led, trial) {

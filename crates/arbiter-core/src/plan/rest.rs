@@ -30,7 +30,7 @@ pub fn is_at_rest(situation: &Situation<'_>, plan: &Plan) -> bool {
                 && view.observed.as_ref() == Some(&assigned.target),
         )
     };
-    let has_work = !(plan.actions.is_empty() && plan.proved.is_empty() && plan.follow.is_empty());
+    let has_work = !(plan.actions.is_empty() && plan.trials.results.is_empty() && plan.follow.is_empty());
     let waits = state.slot.is_some() || state.policy.gateways.iter().any(|it| state.is_drained(&it.id));
     !has_work
         && !waits

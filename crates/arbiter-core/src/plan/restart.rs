@@ -164,7 +164,11 @@ impl Case<'_> {
         if let Some(tried) = self.elsewhere.iter().find(is_tried).filter(|_| !self.force) {
             return Some(Readiness::Waits(format!("route {id}: {} has not come up yet", tried.id)));
         }
-        let trial = state.assignments.get(id).and_then(|it| it.open_trial()).filter(|it| it.is_watched());
+        let trial = state
+            .assignments
+            .get(id)
+            .and_then(|it| it.open_trial())
+            .filter(|it| it.has_evidence() || self.plan.trials.awaited.contains(id));
         if trial.is_some_and(|trial| self.here.iter().any(|path| path.id == trial.from)) && !self.force {
             return Some(Readiness::Waits(format!("route {id}: its move is not verified yet")));
         }

@@ -15,7 +15,7 @@ use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Route, Target};
 use crate::route_table::say_missing;
-use crate::state::{Assignment, Trial};
+use crate::state::Assignment;
 use crate::time::HumanMs;
 use crate::verdict::{Judgement, Prospect};
 
@@ -191,15 +191,10 @@ impl Case<'_, '_> {
         }
     }
 
-    /// An address chooses like a route, but each of its moves is a try.
+    /// An address chooses like a route, but makes no planned move that would probably be in vain.
     fn choose(&mut self, assignment: &Assignment) -> Choice {
         let choice = Chooser::new(self.situation, self.plan, self.route).choose(&assignment.path);
         let Some(together) = Together::of(self.situation, self.route) else { return choice };
-        let is_watched = assignment.open_trial().is_some_and(Trial::is_watched);
-        if together.is_proved(self.plan) && !is_watched {
-            self.plan.proved.push((self.route.id.clone(), assignment.index));
-        }
-        let choice = together.way_back(self.plan).unwrap_or(choice);
         let Choice::Move { to, cause, .. } = &choice else { return choice };
         let Some(alarm) = together.objection(to).filter(|_| cause.is_asked_for()) else { return choice };
         let why = alarm.detail.clone();

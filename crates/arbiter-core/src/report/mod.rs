@@ -15,7 +15,7 @@ use crate::command::Notice;
 use crate::evidence::{Ending, Verdict};
 use crate::follow::Heard;
 use crate::ids::{LogIndex, NodeId, PathId, ProbeId, Term};
-use crate::line::Line;
+use crate::line::{Line, Passage};
 use crate::time::{MonoMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -157,7 +157,7 @@ pub struct Report {
     pub heard: Option<Heard>,
     #[serde(default)]
     pub detour: Detour,
-    /// What the tunnels of the sender's gateway carry. For people.
+    /// What the tunnels of the sender's gateway carry.
     #[serde(default)]
     pub traffic: BTreeMap<PathId, Carries>,
 }
@@ -174,12 +174,15 @@ pub struct Carries {
     /// In the last minute, more than answers to probes came from the far end.
     #[serde(default)]
     pub receives: bool,
+    /// The forwarded packets of the last moment. They decide trials.
+    #[serde(default)]
+    pub passage: Option<Passage>,
     /// The bytes since the start of the sender's process. Only the sender knows them: they are not sent.
     pub received_total: u64,
     pub sent_total: u64,
 }
 
-/// How a gateway sends the packets of its own tunnel through another gateway. For people.
+/// How a gateway sends the packets of its own tunnel through another gateway, and what it finds out over their link.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Detour {
     /// The destinations, and the other gateway; `None` if the packets leave through its own tunnel.
@@ -189,6 +192,10 @@ pub struct Detour {
     /// The detours of other gateways through this one would lose their packets, or get another source address.
     #[serde(default)]
     pub takes_none: bool,
+    /// For each path of the next gateway: whether the sender's pings through that gateway are answered. Without paths that have never
+    /// answered.
+    #[serde(default)]
+    pub forwarded: BTreeMap<PathId, bool>,
 }
 
 impl Report {

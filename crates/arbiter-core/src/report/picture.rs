@@ -330,6 +330,12 @@ impl Picture {
                 heard_for_ms: self.heard_for_ms(report.node, now),
                 ending: report.ending,
                 probes: probes.collect(),
+                passages: report
+                    .traffic
+                    .iter()
+                    .filter_map(|(id, it)| Some((id.clone(), it.passage?)))
+                    .collect(),
+                forwarded: report.detour.forwarded.clone(),
             }
         };
         self.reports().map(|report| (report.node, facts(report))).collect()

@@ -81,6 +81,9 @@ pub struct ClusterState {
     /// The paths on which traffic has stopped although they were `Up`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub distrusted: BTreeMap<PathId, FailedTry>,
+    /// The paths that are `Up`, and into which their gateway does not forward the pings of another one.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub not_forwarded: BTreeSet<PathId>,
     /// The events, newest last.
     #[serde(with = "shared::list")]
     pub history: VecDeque<Arc<Entry>>,

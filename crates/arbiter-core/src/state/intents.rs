@@ -430,6 +430,7 @@ impl ClusterState {
                 Record::Host { node, disk, fact } => self.apply_host(*node, *disk, fact),
                 Record::Notice { node, notice } => Ok(self.apply_notice(at, wall_ms, *node, *notice)),
                 Record::DrillStep(step) => self.apply_drill_step(at, wall_ms, step),
+                Record::Forwarding { path, forwards } => self.apply_forwarding(path, *forwards),
                 Record::Trial { route, began, is_verified } => {
                     self.apply_trial_result(wall_ms, route, *began, *is_verified)
                 }

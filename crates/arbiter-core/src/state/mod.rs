@@ -46,4 +46,4 @@ pub use policy_change::refuse_errors;
 pub use recovery::{RECOVERY_GAP, Recovery};
 pub use remediation::stop_guards;
 pub use restart::RESTART_WAITS_MS;
-pub use trial::Trial;
+pub use trial::{Counted, Trial};

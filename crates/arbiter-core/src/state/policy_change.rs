@@ -60,6 +60,7 @@ impl ClusterState {
         };
         self.proved.retain(|id, _| is_same(id));
         self.distrusted.retain(|id, _| is_same(id));
+        self.not_forwarded.retain(|id| policy.path(id).is_some());
         self.overrides.overruled.retain(|node| policy.node(*node).is_some());
         self.forget_restart();
         Ok(())

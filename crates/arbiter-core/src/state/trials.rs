@@ -2,6 +2,8 @@
 //!
 //! A path on which traffic has stopped is *distrusted*. No planned move goes there until a wait is over, or a person asks for one. A
 //! failover takes it like any other. The paths of an address have their own waits, in `tries`.
+//!
+//! A path into which its gateway forwards nothing is avoided for as long as that lasts, whoever asks.
 
 use super::assignment::WAIT_MAX_MS;
 use super::{Assignment, ClusterState, FailedTry, Trial};
@@ -19,9 +21,10 @@ impl Assignment {
         self.trial.as_ref().filter(|trial| trial.is_open())
     }
 
-    /// The trial that its own probe has just ended, by the move back.
+    /// The trial that its own evidence has just ended, by the move back.
     pub fn failed_trial(&self) -> Option<&Trial> {
-        let has_failed = |trial: &&Trial| trial.is_watched() && trial.result == Some(TrialResult::RolledBack);
+        let has_failed =
+            |trial: &&Trial| trial.has_evidence() && trial.result == Some(TrialResult::RolledBack);
         self.trial.as_ref().filter(has_failed).filter(|_| self.cause == Some(Cause::TakenBack))
     }
 }
@@ -33,16 +36,30 @@ impl ClusterState {
             let assignment = self.assignments.get(&self.policy.address_of(&path.id)?.id)?;
             assignment.tries.failed_on(&path.target)
         };
-        self.distrusted.get(&path.id).or_else(of_address).is_some_and(|failed| !failed.asked_again)
+        let failed = self.distrusted.get(&path.id).or_else(of_address);
+        failed.is_some_and(|failed| !failed.asked_again) || self.not_forwarded.contains(&path.id)
     }
 
-    /// Whether traffic has stopped on one of these paths, and no trial there has ended well since. A drained gateway then sends no packets
-    /// or answers away by itself, also if a person has asked again. They might take that path before its trial has begun.
+    /// Whether traffic has stopped on one of these paths and no trial there has ended well since, or a route's last move was a rollback. A
+    /// drained gateway then sends no packets or answers away by itself, also if a person has asked again. They might take a bad path before
+    /// its trial has begun.
     pub fn distrusts_any(&self, paths: &[PathId]) -> bool {
-        paths.iter().any(|id| self.distrusted.contains_key(id))
+        let waits_for_trial =
+            |it: &Assignment| it.cause == Some(Cause::TakenBack) && paths.contains(&it.path);
+        paths.iter().any(|id| self.distrusted.contains_key(id) || self.not_forwarded.contains(id))
+            || self.assignments.values().any(waits_for_trial)
     }
 
-    /// Until when no planned move goes to this path, if that is later than `now`.
+    /// Whether no planned move goes to this path now.
+    pub fn is_avoided(&self, path: &PathId, now: LogMs) -> bool {
+        self.not_forwarded.contains(path) || self.avoided_until(path, now).is_some()
+    }
+
+    pub fn has_open_trial(&self) -> bool {
+        self.assignments.values().any(|assignment| assignment.open_trial().is_some())
+    }
+
+    /// The end of the wait after a rollback from this path, if that is later than `now`.
     pub fn avoided_until(&self, path: &PathId, now: LogMs) -> Option<LogMs> {
         let failed = self.distrusted.get(path).filter(|failed| !failed.asked_again)?;
         Some(failed.after_wait(self.policy.timing.failback_max_ms)).filter(|until| now < *until)
@@ -65,11 +82,26 @@ impl ClusterState {
             assignment.open_trial().filter(|trial| cause.is_failure() && trial.from == to).cloned();
 
         let trial = match reversed {
-            Some(trial) => Some(self.roll_back(route, trial, cause)),
+            Some(trial) => {
+                // A route that only follows another one back must not take further routes along, in a chain that outlasts the fault.
+                let counted = trial.counted.filter(|_| check::is_silent(self, evidence, &trial.to));
+                Some(self.roll_back(route, Trial { counted, ..trial }, cause))
+            }
             None if cause.is_tried() => {
                 let watched = check::watched(self, evidence, route, cause);
-                let (began, from) = (at.index, from.clone());
-                Some(self.begin(Trial { began, cause, from, to, watched, arrived: None, result: None }))
+                let counted = check::counted(self, evidence, [from, &to]).filter(|_| cause != Cause::Rescue);
+                let (began, began_at, from) = (at.index, self.log_now(), from.clone());
+                Some(self.begin(Trial {
+                    began,
+                    began_at,
+                    cause,
+                    from,
+                    to,
+                    watched,
+                    counted,
+                    arrived: None,
+                    result: None,
+                }))
             }
             None => None,
         };
@@ -83,11 +115,13 @@ impl ClusterState {
         trial
     }
 
-    /// A path that has gone `Down` is not distrusted: its probes show when it is back.
+    /// A path that has gone `Down` is not distrusted: its probes show when it is back. With many routes, one rollback can
+    /// outlast a wait or a person's command. It still counts once.
     fn roll_back(&mut self, route: &RouteId, trial: Trial, cause: Cause) -> Trial {
-        if cause == Cause::TakenBack && !trial.is_rescue() {
+        let is_news = self.distrusted.get(&trial.to).is_none_or(|failed| failed.at < trial.began_at);
+        if cause == Cause::TakenBack && !trial.is_rescue() && is_news {
             self.distrust(&trial.to);
-        } else if cause == Cause::TakenBack && trial.is_watched() {
+        } else if cause == Cause::TakenBack && trial.is_rescue() && trial.is_watched() {
             self.note_vain_rescue(route, &trial);
         }
         Trial { result: Some(TrialResult::RolledBack), ..trial }
@@ -136,6 +170,25 @@ impl ClusterState {
         if is_verified {
             assignment.vain_rescue.take_if(|_| trial.is_rescue());
             self.proved.insert(assignment.path.clone(), wall_ms);
+        }
+        Ok(Applied::Accepted)
+    }
+
+    /// If nothing can tell any more, the path is avoided as after a rollback.
+    pub(super) fn apply_forwarding(
+        &mut self,
+        path: &PathId,
+        forwards: Option<bool>,
+    ) -> Result<Applied, Refusal> {
+        self.policy.path(path).ok_or_else(|| Refusal::Other(format!("{path} is no path of the policy")))?;
+        let was_recorded = self.not_forwarded.remove(path);
+        match forwards {
+            Some(false) => {
+                self.proved.remove(path);
+                self.not_forwarded.insert(path.clone());
+            }
+            None if was_recorded => self.distrust(path),
+            None | Some(true) => {}
         }
         Ok(Applied::Accepted)
     }

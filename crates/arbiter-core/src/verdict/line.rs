@@ -147,7 +147,7 @@ pub(super) fn caveat(policy: &Policy, evidence: &Evidence, path: &Path) -> Optio
 pub struct Trouble {
     /// How long ago it began to lose packets in a row, while it does so and for a moment afterwards.
     pub began_ms: Option<u64>,
-    /// Its line is so long that a session ends before any ping is missed, and so much later than the fault.
+    /// Its line is so long that it may show a fault so much later than another path is `Down`.
     pub shows_after_ms: u64,
 }
 
@@ -171,6 +171,11 @@ pub(super) fn trouble(policy: &Policy, evidence: &Evidence, path: &Path) -> Trou
     let round_trip_ms = measured.agreed().map_or(0, |line| line.round_trip_us / 1_000);
     let is_long = !sessions.is_empty() && round_trip_ms >= LONG_LINE_MS;
     let shows_after_ms = match (is_long, up_ms) {
+        // The pings of two gateways are up to an interval apart. On a long line, that is more than lies between the first losses and `Down`.
+        (false, _) if round_trip_ms >= LONG_LINE_MS => {
+            let pings = policy.probes_of(&subject).filter(|probe| probe.measures().is_some());
+            pings.map(|probe| probe.interval_ms / 2).min().unwrap_or(0)
+        }
         (false, _) => 0,
         (true, Some(_)) => round_trip_ms / 2,
         // Its session is withdrawn, so only its pings can show the fault.

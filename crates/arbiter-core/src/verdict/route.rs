@@ -1,8 +1,9 @@
-//! What the probes of routes say. Only they take a route table, and the way from the site back to a subnet.
+//! What shows whether forwarded packets pass. Only the probes of routes take a route table, and the way from the site back to a subnet.
 
 use super::{Freshness, freshness};
 use crate::evidence::{Evidence, ProbeFact, Verdict};
-use crate::ids::RouteId;
+use crate::ids::{PathId, RouteId};
+use crate::line::Passage;
 use crate::policy::{Policy, Probe, Subject};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -25,6 +26,21 @@ pub fn probed<'a>(policy: &'a Policy, evidence: &'a Evidence) -> BTreeMap<&'a Ro
         }
     }
     best
+}
+
+/// What the counters of a path show, if the node of its gateway is heard.
+pub fn passage(policy: &Policy, evidence: &Evidence, path: &PathId) -> Option<Passage> {
+    let node = policy.gateway(policy.path(path)?.gateway.as_ref()?)?.node;
+    let facts =
+        evidence.nodes.get(&node).filter(|_| freshness(policy, evidence, node) == Freshness::Fresh)?;
+    facts.passages.get(path).copied()
+}
+
+/// Whether the pings of another gateway pass the gateway of this path. `None` if no node that is heard can tell.
+pub fn is_forwarded(policy: &Policy, evidence: &Evidence, path: &PathId) -> Option<bool> {
+    let heard =
+        evidence.nodes.iter().filter(|(node, _)| freshness(policy, evidence, **node) == Freshness::Fresh);
+    heard.filter_map(|(_, facts)| facts.forwarded.get(path).copied()).max()
 }
 
 /// Of two that are lost, the one that had an answer later.

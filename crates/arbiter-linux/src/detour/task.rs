@@ -2,6 +2,7 @@
 
 use super::host::DetourHost;
 use super::kernel::{Kernel, networks};
+use super::pings::{Link, Pings};
 use super::routes::DetourRoutes;
 use arbiter_control::prober::Prober;
 use arbiter_control::{Control, Snapshot};
@@ -9,12 +10,12 @@ use arbiter_core::destination::Destination;
 use arbiter_core::detour::{Detours, Sight, Tunnel, detours, in_words, spared};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
-use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind, ProbeRole, Subject};
+use arbiter_core::policy::{Gateway, Policy};
 use arbiter_core::probe::read_together;
 use arbiter_core::report::Detour;
 use arbiter_core::state::ClusterState;
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -26,23 +27,13 @@ const BUSY_EVERY: Duration = Duration::from_millis(200);
 /// How often to check the link when everything works. A link that fails costs nothing until a tunnel fails too.
 const IDLE_EVERY: Duration = Duration::from_secs(5);
 
-/// The link between the gateways.
-pub struct Link {
-    /// The address of a node's gateway on the link.
-    pub address: Box<dyn Fn(NodeId) -> Option<Ipv4Addr> + Send + Sync>,
-    /// Pings the other gateways over the link. It has no other probes.
-    pub prober: Arc<dyn Prober>,
-}
-
 /// Decides on the detours of this host's gateway, and sets them.
 pub struct DetourTask {
     me: NodeId,
     kernel: Kernel,
     control: Control,
     prober: Arc<dyn Prober>,
-    link: Link,
-    /// The gateways that it pings.
-    others: Vec<Gateway>,
+    pings: Pings,
     reported: Detour,
 }
 
@@ -57,14 +48,14 @@ impl DetourTask {
         prober: Arc<dyn Prober>,
     ) -> Self {
         let kernel = Kernel::new(host, address);
-        Self { me, kernel, control, prober, link, others: Vec::new(), reported: Detour::default() }
+        Self { me, kernel, control, prober, pings: Pings::new(link), reported: Detour::default() }
     }
 
     /// Runs until the control loop ends.
     pub async fn run(mut self, mut states: watch::Receiver<Arc<ClusterState>>) {
-        let (mut own, mut links) = (self.prober.transitions(), self.link.prober.transitions());
+        let (mut own, mut links) = (self.prober.transitions(), self.pings.link().prober.transitions());
         while let Some(snapshot) = self.control.snapshot_in_turn().await {
-            self.ping_others(&snapshot.state.policy);
+            self.pings.follow(self.me, &snapshot.state.policy);
             // A witness has no tunnel.
             let Some(gateway) = snapshot.state.policy.gateway_of_node(self.me) else {
                 drop(timeout(IDLE_EVERY, states.changed()).await);
@@ -101,8 +92,8 @@ impl DetourTask {
         gateway: &Gateway,
         tunnels: &BTreeMap<PathId, Tunnel>,
     ) -> bool {
-        let (policy, links) = (&snapshot.state.policy, self.links());
-        let at = |via| policy.gateways.iter().find(|it| (self.link.address)(it.node) == Some(via));
+        let (policy, links) = (&snapshot.state.policy, self.pings.gateways());
+        let at = |via| policy.gateways.iter().find(|it| (self.pings.link().address)(it.node) == Some(via));
         let present = self.kernel.present.through.iter();
         let present: Detours = present
             .filter_map(|(to, via)| Some((Destination::of_ipv4(*to)?, at(*via)?.id.clone())))
@@ -118,7 +109,7 @@ impl DetourTask {
             }
             let routed = self.kernel.routed_within(&destinations).await;
             routes.spared = networks(&spared(policy, &wanted, &routed)).into_iter().collect();
-            let via = |through: &GatewayId| (self.link.address)(policy.gateway(through)?.node);
+            let via = |through: &GatewayId| (self.pings.link().address)(policy.gateway(through)?.node);
             routes.through = wanted.iter().filter_map(|(to, through)| to.ipv4().zip(via(through))).collect();
         }
         let may_make = self.kernel.makes_none.is_none() && self.kernel.masquerades().is_none();
@@ -131,7 +122,13 @@ impl DetourTask {
             .clone()
             .or_else(|| takes_none.clone())
             .or_else(|| silent(snapshot, &links));
-        self.report(Detour { through: in_words(&wanted), problem, takes_none: takes_none.is_some() });
+        let forwarded = self.pings.forwarded();
+        self.report(Detour {
+            through: in_words(&wanted),
+            problem,
+            takes_none: takes_none.is_some(),
+            forwarded,
+        });
         !wanted.is_empty() || tunnels.values().any(|tunnel| *tunnel != Tunnel::Works)
     }
 
@@ -163,11 +160,6 @@ impl DetourTask {
         own.map(|path| (path.id.clone(), Tunnel::seen_by(self.me, policy, &path.id, &probes))).collect()
     }
 
-    /// Whether the other gateways answer over the link.
-    fn links(&self) -> BTreeMap<GatewayId, Verdict> {
-        self.link.prober.snapshot().into_iter().map(|(id, status)| (GatewayId(id.0), status.state)).collect()
-    }
-
     /// Tells the other nodes, and the log, what has changed.
     fn report(&mut self, detour: Detour) {
         if detour == self.reported {
@@ -175,6 +167,7 @@ impl DetourTask {
         }
         if self.control.report_detour(detour.clone()) {
             match &detour.through {
+                Some(_) if detour.through == self.reported.through => {}
                 Some(through) => tracing::warn!(through, "packets take a detour"),
                 None if self.reported.through.is_some() => tracing::info!("the detour has ended"),
                 None => {}
@@ -185,36 +178,6 @@ impl DetourTask {
             }
             self.reported = detour;
         }
-    }
-
-    /// Sends a ping to each other gateway every second, if this node has a gateway itself: a witness has no link.
-    fn ping_others(&mut self, policy: &Policy) {
-        let has_link = policy.gateway_of_node(self.me).is_some();
-        let others = policy.gateways.iter().filter(|gateway| has_link && gateway.node != self.me);
-        let others: Vec<Gateway> = others.cloned().collect();
-        if others == self.others {
-            return;
-        }
-        let ping = |gateway: &Gateway| {
-            Some(Probe {
-                id: gateway.id.as_str().into(),
-                subject: Subject::Gateway(gateway.id.clone()),
-                observers: vec![self.me],
-                target: (self.link.address)(gateway.node)?.into(),
-                kind: ProbeKind::Icmp { size_bytes: 56, dont_fragment: false },
-                role: ProbeRole::Advisory,
-                other_targets: Vec::new(),
-                interval_ms: 1_000,
-                fall: 2,
-                rise: 1,
-                timeout_min_ms: 100,
-                timeout_max_ms: 500,
-                source: None,
-                interface: None,
-            })
-        };
-        self.link.prober.set_probes(others.iter().filter_map(ping).collect());
-        self.others = others;
     }
 }
 

@@ -4,6 +4,7 @@ use arbiter_control::Snapshot;
 use arbiter_core::address::has_arrived;
 use arbiter_core::command::{DrillMove, DrillStep, Outcome};
 use arbiter_core::evidence::Verdict;
+use arbiter_core::feature::Feature;
 use arbiter_core::flow::Flow;
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
 use arbiter_core::policy::{Policy, Probe, ProbeRole, Route, Subject};
@@ -13,7 +14,7 @@ use arbiter_core::time::{HumanMs, LogMs};
 use arbiter_core::verdict::Prospect;
 use std::collections::BTreeMap;
 
-/// Traffic must flow for so long on the new path, and may be stopped for so long in all. Packets can follow a route later than EC2's answer.
+/// Traffic must flow for so long on the new path, and a loss ends within this time. Packets can follow a route later than EC2's answer.
 pub(super) const LOSS_LASTS_MS: u64 = 3_000;
 
 /// How long to wait for a move to begin, for its traffic, and for a read that shows it. That covers a change of the leader, and reads of
@@ -104,6 +105,9 @@ impl Stopwatch {
             self.free_since = now;
             return (!is_way_back).then(|| format!("{id} was not moved to {to}: {}", held.why));
         }
+        if snapshot.state.not_forwarded.contains(to) && !is_way_back {
+            return Some(format!("{id} was not moved to {to}, into which its gateway forwards nothing"));
+        }
         let path = snapshot.plan.paths.get(to)?;
         if path.prospect <= Prospect::Failing && !is_way_back {
             let reasons: Vec<&str> =
@@ -124,6 +128,14 @@ impl Stopwatch {
             calls.map(|call| call.done_ms?.checked_sub(call.called_ms?)).fold(self.answer_ms, Option::max);
         let flows = without_traffic(snapshot, route, &assignment.path).is_none();
         self.flows_since = flows.then(|| self.flows_since.unwrap_or(now));
+        if !state.has(Feature::Trials) {
+            self.count_stop_without_trials(snapshot, route, assignment);
+        }
+    }
+
+    /// A trial takes a move back when its traffic stops. Only in a cluster with older rules must the drill do that itself.
+    fn count_stop_without_trials(&mut self, snapshot: &Snapshot, route: &Route, assignment: &Assignment) {
+        let (state, now) = (&snapshot.state, snapshot.inputs.now);
         // The interruption by the move of an address is no loss in this sense. The planner ends it after `opens_within`.
         let is_stopped = |it: &Route| snapshot.flows.get(&it.id).is_some_and(|it| it.flow == Flow::Stopped);
         if assignment.tries.unproved_since.is_none()

@@ -386,6 +386,8 @@ impl Script {
         self.accept(Command::RaiseRules { stamp, version: 8, supported_by });
         let records = vec![Record::Trial { route: route(1), began: LogIndex(40), is_verified: true }];
         self.refuse(Command::Records { stamp: self.stamp(), records });
+        let records = vec![Record::Forwarding { path: tunnel(2), forwards: Some(false) }];
+        self.accept(Command::Records { stamp: self.stamp(), records });
 
         let (node, owner) = (NodeId(2), "patches".to_owned());
         self.operator_command(Operation::Back { node, owner: owner.clone(), force: true });

@@ -1,5 +1,6 @@
 //! Reads the results of trials from the status. The leader decides them.
 
+use arbiter_core::feature::Feature;
 use arbiter_core::words::name_list;
 use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply, TrialResult, Verdict};
 
@@ -22,8 +23,15 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
     }
 
     let (id, on) = (&route.id, &here.id);
-    let rolled_back =
-        format!("traffic has not flowed on {}, so the move was rolled back. {id} stays on {on}", failed.id);
+    let rolled_back = match failed.not_forwarded {
+        true => format!(
+            "{} forwards no packets into {}. {id} stays on {on} until that is repaired",
+            failed.gateway, failed.id
+        ),
+        false => {
+            format!("no traffic was seen on {}, so the move was rolled back. {id} stays on {on}", failed.id)
+        }
+    };
     Some(match here.gateway.as_str() {
         "" => rolled_back,
         gateway => format!("{rolled_back}. {gateway} still carries the traffic, and must not be rebooted"),
@@ -33,17 +41,16 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
 /// One line for the moves since the log entry `index` that are verified, and one for those that are not.
 pub(super) fn kept(status: &StatusReply, index: u64) -> impl Iterator<Item = String> {
     let results = [
-        (TrialResult::Verified, "verified by a probe of the route"),
-        (
-            TrialResult::Unverified,
-            "unverified, because no probe of the route could tell whether traffic flows",
-        ),
+        (TrialResult::Verified, "verified, because traffic flows after the move"),
+        (TrialResult::Unverified, "unverified, because no probe or counter could tell whether traffic flows"),
     ];
-    results.into_iter().filter_map(move |(result, words)| {
+    let too_old = (!Feature::Trials.is_in(status.rules_version))
+        .then(|| "moves are unverified until all nodes are upgraded".to_owned());
+    too_old.into_iter().chain(results.into_iter().filter_map(move |(result, words)| {
         let has_it = |route: &&RouteStatus| {
             route.trial.as_ref().is_some_and(|trial| trial.index > index && trial.result() == result)
         };
         let routes: Vec<&str> = status.routes.iter().filter(has_it).map(|route| route.id.as_str()).collect();
         (!routes.is_empty()).then(|| format!("{words}: {}", name_list(routes.into_iter(), NAMED)))
-    })
+    }))
 }

@@ -129,8 +129,8 @@ fn say_trial(trial: &RouteTrial) -> Span {
     let said = |result| format!("its move from {} to {} {result}", trial.from, trial.to);
     match trial.result() {
         TrialResult::Open => Span::plain(said("is not decided yet")),
-        TrialResult::Verified => Span::plain(said("is verified by a probe of the route")),
-        TrialResult::Unverified => Span::plain(said("is unverified: no probe of the route could tell")),
+        TrialResult::Verified => Span::plain(said("is verified: traffic flows")),
+        TrialResult::Unverified => Span::plain(said("is unverified: no probe or counter could tell")),
         TrialResult::RolledBack => Span::new(Style::Warn, said("was rolled back")),
     }
 }

@@ -176,6 +176,7 @@ fn path_status(snapshot: &Snapshot, days: &LineDays, path: &Path) -> v1::PathSta
         line,
         day: days.get(&path.id).copied(),
         distrusted: snapshot.state.is_distrusted(path),
+        not_forwarded: snapshot.state.not_forwarded.contains(&path.id),
     }
 }
 

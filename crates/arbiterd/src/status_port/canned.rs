@@ -93,7 +93,16 @@ pub(super) fn evidence(policy: &Policy, reports: &[(Report, Option<u64>)]) -> Ev
             )
         };
         let probes = report.probes.iter().map(probe).collect();
-        (report.node, NodeFacts { age_ms: *age_ms, heard_for_ms: LONG_MS, ending: report.ending, probes })
+        (
+            report.node,
+            NodeFacts {
+                age_ms: *age_ms,
+                heard_for_ms: LONG_MS,
+                ending: report.ending,
+                probes,
+                ..NodeFacts::default()
+            },
+        )
     };
     Evidence { nodes: reports.iter().map(facts).collect(), ..arbiter_reference::healthy(policy) }
 }

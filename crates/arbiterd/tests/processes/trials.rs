@@ -82,10 +82,32 @@ async fn each_command_fails_if_its_move_is_rolled_back_and_says_when_it_is_verif
         &cluster,
         "pin private-1 tunnel-2 --wait --yes",
         Exit::Ok,
-        "verified by a probe of the route: private-1",
+        "verified, because traffic flows after the move: private-1",
     )
     .await;
     says(&cluster, "pin private-2 tunnel-1 --wait --yes", Exit::Ok, "unverified").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_move_is_rolled_back_although_its_client_is_killed() {
+    let (mut cluster, mut host) = probed([127, 0, 12, 1]).await;
+    let latency = Effect::Latency { before_ms: 0, after_ms: 300 };
+    cluster.ec2.faults().set(Fault::on("ReplaceRoute", latency)).unwrap();
+
+    let before = cluster.mutations().len();
+    let moves = async {
+        while cluster.mutations().len() == before {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::select! {
+        (_, said) = arbiterctl(&cluster, &["may-go", "strongswan-1", "--wait", "--yes"]) => panic!("it has ended: {said}"),
+        () = moves => host.fall_silent().await,
+    }
+
+    let result = |it: &v1::StatusReply| route_of(it, "private-1").trial.as_ref().map(v1::RouteTrial::result);
+    cluster.until_status(ONE, "a rollback", |it| result(it) == Some(TrialResult::RolledBack)).await;
+    cluster.until_on(ONE, "private-1", "tunnel-1").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

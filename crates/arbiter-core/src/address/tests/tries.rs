@@ -25,7 +25,7 @@ fn moves_within(cluster: &mut Cluster, seconds: u64, opens_on: &[u64]) -> Vec<u6
             let on = holder(cluster);
             let lost: Vec<u64> = [1, 2].into_iter().filter(|n| *n != on || !opens_on.contains(n)).collect();
             let evidence = seen(cluster, on, &lost);
-            if !cluster.plan(&evidence).proved.is_empty() {
+            if !proofs(cluster.plan(&evidence)).is_empty() {
                 proves_it(cluster, &evidence);
             }
             cluster.does(&evidence);
@@ -192,7 +192,7 @@ fn a_read_from_before_the_move_does_not_show_that_a_route_has_followed() {
     for (age_ms, proved) in [(2_001, 0), (1_000, 1)] {
         evidence = seen(&cluster, 2, &[1]).points_at(1, 2).points_at(2, 2);
         evidence.routes.get_mut(&route(2)).unwrap().age_ms = age_ms;
-        assert_eq!(cluster.plan(&evidence).proved.len(), proved, "a read that is {age_ms} ms old");
+        assert_eq!(proofs(cluster.plan(&evidence)).len(), proved, "a read that is {age_ms} ms old");
     }
 }
 

@@ -1,9 +1,10 @@
 use super::away;
-use crate::command::Cause;
+use crate::command::{Cause, Outcome};
 use crate::evidence::Evidence;
 use crate::evidence::Verdict::{Down, Unknown, Up};
-use crate::fixture::{Cluster, LONG_MS, route, set, tunnel};
+use crate::fixture::{Cluster, LONG_MS, a_route, policy_with, route, set, tunnel};
 use crate::health::Code;
+use crate::policy::{Probe, ProbeKind};
 use crate::rules::proves;
 
 const HOME: Option<(crate::ids::PathId, Cause)> = None;
@@ -95,4 +96,41 @@ fn an_advisory_probe_prevents_a_failback_and_nothing_else() {
         assert_eq!(cluster.action_for(1, &failed), Some((tunnel(1), Cause::Failover)), "{state}");
     }
     assert_eq!(cluster.action_for(1, &up.says(1, "behind-1", Up, 30_000)), home());
+}
+
+#[test]
+fn a_fault_of_both_paths_does_not_begin_the_wait_anew_if_the_router_is_not_told() {
+    let (mut cluster, healthy) = super::reference();
+    cluster.does(&healthy.clone().tunnel_down(1, 500));
+    let evidence = healthy.points_at(1, 2);
+    let together = |for_ms| evidence.clone().tunnel(1, Up, for_ms).tunnel(2, Up, for_ms + 100);
+    assert_eq!(cluster.after(20_000).action_for(1, &together(1_500)), HOME);
+
+    cluster.after(10_000);
+    assert_eq!(cluster.action_for(1, &together(1_499)), HOME);
+    assert_eq!(cluster.action_for(1, &evidence.clone().tunnel(1, Up, 1_500)), HOME, "it has failed alone");
+    cluster.does(&together(1_500));
+    assert_eq!(cluster.path_of(1), tunnel(1));
+}
+
+#[test]
+fn a_route_does_not_wait_away_from_a_path_on_which_others_have_sat_out_the_fault() {
+    let policy = policy_with(|policy| {
+        policy.routes.push(a_route(3, &[1, 2]));
+        let ping = policy.probes.iter().find(|it| it.measures() == Some(&tunnel(1))).unwrap().clone();
+        policy.probes.push(Probe { id: "session".into(), kind: ProbeKind::Bfd, ..ping });
+    });
+    let (mut cluster, healthy) = (Cluster::formed(&policy), Evidence::healthy(&policy));
+    let cut = healthy.clone().tunnel_down(1, 500);
+    let back = healthy.points_at(1, 2).tunnel(1, Up, 1_500);
+
+    let mut all_left = cluster.clone();
+    all_left.does(&cut);
+    assert_eq!(all_left.after(2_000).action_for(1, &back.clone().points_at(3, 2)), HOME);
+
+    let first = cluster.plan(&cut).actions.remove(0);
+    let id = cluster.grants(&first, &cut).unwrap();
+    cluster.ended(id, Outcome::Done);
+    cluster.after(2_000).does(&back);
+    assert_eq!([1, 3].map(|n| cluster.path_of(n)), [tunnel(1), tunnel(1)]);
 }

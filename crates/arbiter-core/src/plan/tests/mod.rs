@@ -3,6 +3,7 @@
 mod alarms;
 mod bad_choices;
 mod bad_lines;
+mod bad_targets;
 mod choosing;
 mod drift;
 mod failback;
@@ -19,6 +20,7 @@ mod slot;
 mod starts;
 mod takeover;
 mod trials;
+mod unprobed;
 mod world;
 
 use super::Plan;

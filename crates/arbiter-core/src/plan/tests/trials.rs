@@ -1,18 +1,15 @@
-//! Each trigger of a planned move, against a target that forwards nothing.
+//! What a probe of a route decides: trials, the waits after a rollback, and rescues.
 
 use crate::command::{Cause, Command, Notice, Operation, Record, TrialResult};
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{
-    Cluster, LONG_MS, a_route, eni, gateway, line, policy_with, probe, route, set, share_address, tunnel,
-};
-use crate::health::Code;
+use crate::fixture::{Cluster, LONG_MS, a_route, eni, gateway, policy_with, probe, route, set, tunnel};
 use crate::ids::{NodeId, RouteId};
 use crate::plan::{Readiness, is_at_rest};
 use crate::policy::{Path, Policy, Subject};
 use crate::rules::proves;
 
 /// Routes 1 and 3 prefer the first tunnel. Only the first one has a probe.
-fn probed() -> Policy {
+pub(super) fn probed() -> Policy {
     policy_with(|policy| {
         policy.routes.push(a_route(3, &[1, 2]));
         policy.probes.push(probe("whole-way", Subject::Route(route(1)), &[3], "10.10.3.10"));
@@ -20,7 +17,7 @@ fn probed() -> Policy {
 }
 
 /// EC2 shows each route where it is assigned, and the route's probe says this.
-fn seen(cluster: &Cluster, state: Verdict, for_ms: u64) -> Evidence {
+pub(super) fn seen(cluster: &Cluster, state: Verdict, for_ms: u64) -> Evidence {
     let mut evidence = Evidence::healthy(&cluster.state.policy).says(3, "whole-way", state, for_ms);
     for (id, facts) in &mut evidence.routes {
         (facts.target, facts.age_ms) = (Some(cluster.state.assignments[id].target.clone()), 0);
@@ -28,12 +25,12 @@ fn seen(cluster: &Cluster, state: Verdict, for_ms: u64) -> Evidence {
     evidence
 }
 
-fn answered(cluster: &Cluster) -> Evidence {
+pub(super) fn answered(cluster: &Cluster) -> Evidence {
     seen(cluster, Verdict::Up, LONG_MS)
 }
 
 /// Makes the calls and writes the results that the leader would, until no more follow. Returns the causes of the calls.
-fn acts(cluster: &mut Cluster, evidence: impl Fn(&Cluster) -> Evidence) -> Vec<Cause> {
+pub(super) fn acts(cluster: &mut Cluster, evidence: impl Fn(&Cluster) -> Evidence) -> Vec<Cause> {
     let mut causes = Vec::new();
     loop {
         let results = cluster.plan(&evidence(cluster)).trials.results;
@@ -49,15 +46,15 @@ fn acts(cluster: &mut Cluster, evidence: impl Fn(&Cluster) -> Evidence) -> Vec<C
     }
 }
 
-fn lost_for(for_ms: u64) -> impl Fn(&Cluster) -> Evidence {
+pub(super) fn lost_for(for_ms: u64) -> impl Fn(&Cluster) -> Evidence {
     move |cluster| seen(cluster, Verdict::Down, for_ms)
 }
 
-fn result(cluster: &Cluster, n: u64) -> Option<TrialResult> {
+pub(super) fn result(cluster: &Cluster, n: u64) -> Option<TrialResult> {
     cluster.state.assignments[&route(n)].trial.as_ref().expect("it has had a trial").result
 }
 
-fn drain() -> Operation {
+pub(super) fn drain() -> Operation {
     Operation::Drain { gateway: gateway(1), reason: "patches".into() }
 }
 
@@ -67,14 +64,14 @@ fn announce(cluster: &mut Cluster) {
 }
 
 /// What commands name to move the first route: the route itself, or its address.
-fn moved(cluster: &Cluster) -> RouteId {
+pub(super) fn moved(cluster: &Cluster) -> RouteId {
     cluster.state.policy.addresses().next().map_or(route(1), |(address, _)| address.id.clone())
 }
 
-/// Makes the first route leave the first tunnel, and no more.
-type Trigger = fn(&mut Cluster);
+/// Asks for the first route to leave the first tunnel. Only a bad line needs more than the evidence.
+pub(super) type Trigger = fn(&mut Cluster);
 
-const TRIGGERS: [(&str, Trigger); 9] = [
+pub(super) const TRIGGERS: [(&str, Trigger); 9] = [
     ("drain", |it| it.told(drain())),
     ("pin", |it| it.told(Operation::Pin { route: moved(it), path: tunnel(2), reason: String::new() })),
     ("switchover", |it| {
@@ -96,10 +93,7 @@ const TRIGGERS: [(&str, Trigger); 9] = [
     }),
     ("drill", |it| it.told(Operation::Drill { route: moved(it) })),
     ("notice", announce),
-    ("bad line", |it| {
-        let (bad, good) = (line(&[(0, 600), (36, 10)]), line(&[(0, 600)]));
-        it.does(&answered(it).measures(1, 1, bad).measures(2, 2, good));
-    }),
+    ("bad line", |_| ()),
     ("failback", |it| {
         let mut policy = Policy::clone(&it.state.policy);
         policy.routes.iter_mut().for_each(|route| route.paths = vec![tunnel(2), tunnel(1)]);
@@ -110,33 +104,9 @@ const TRIGGERS: [(&str, Trigger); 9] = [
 fn on_trial(trigger: Trigger) -> Cluster {
     let mut cluster = Cluster::formed(&probed());
     trigger(&mut cluster);
-    if cluster.path_of(1) == tunnel(1) {
-        cluster.does(&answered(&cluster));
-    }
+    cluster.does(&answered(&cluster));
     assert_eq!((cluster.path_of(1), result(&cluster, 1)), (tunnel(2), None));
     cluster
-}
-
-#[test]
-fn each_planned_move_is_rolled_back_once_if_the_probe_is_lost_also_by_another_leader() {
-    proves("trial.rolls-back");
-    for ((name, trigger), leader_dies) in TRIGGERS.into_iter().flat_map(|it| [(it, false), (it, true)]) {
-        let mut cluster = on_trial(trigger);
-        if leader_dies {
-            cluster.led_by(2);
-        }
-        cluster.after(1_999);
-        assert!(cluster.plan(&lost_for(1_999)(&cluster)).trials.ways_back.is_empty(), "{name}: too early");
-
-        let causes = acts(cluster.after(1), lost_for(2_000));
-        assert!(causes.contains(&Cause::TakenBack), "{name}: {causes:?}");
-        assert_eq!([1, 3].map(|n| cluster.path_of(n)), [tunnel(1), tunnel(1)], "{name}");
-        assert_eq!(result(&cluster, 1), Some(TrialResult::RolledBack), "{name}");
-        assert_eq!(cluster.state.flaps(&route(1), cluster.state.log_now()), 0, "{name}");
-
-        assert_eq!(acts(cluster.after(60_000), answered), [], "{name}: it is not repeated");
-        assert!(cluster.plan(&answered(&cluster)).alarms(Code::PathAvoided), "{name}");
-    }
 }
 
 #[test]
@@ -267,33 +237,6 @@ fn two_routes_that_have_stopped_do_not_change_places() {
     let mut cluster = Cluster::formed(&policy);
     acts(cluster.after(LONG_MS), |it| lost_for(5_000)(it).says(3, "second", Verdict::Down, 5_000));
     assert_eq!([1, 2, 3].map(|n| cluster.path_of(n)), [2, 2, 2].map(tunnel));
-}
-
-#[test]
-fn each_planned_move_of_an_address_is_rolled_back_if_its_tunnel_opens_and_a_route_has_no_answers() {
-    proves("trial.rolls-back");
-    let mut policy = policy_with(share_address);
-    policy.probes.push(probe("whole-way", Subject::Route(route(1)), &[3], "10.10.3.10"));
-    let opened = |it: &Cluster| lost_for(LONG_MS)(it).tunnel_down(1, 2_000).tunnel(2, Verdict::Up, 2_000);
-
-    // An address has no failback, and its standby has no line to compare.
-    let triggers = TRIGGERS.into_iter().filter(|(name, _)| !["bad line", "failback"].contains(name));
-    for ((name, trigger), leader_dies) in triggers.flat_map(|it| [(it, false), (it, true)]) {
-        let mut cluster = Cluster::formed(&policy);
-        trigger(&mut cluster);
-        acts(&mut cluster, |it| answered(it).tunnel_down(2, LONG_MS));
-        cluster.does(&answered(&cluster).tunnel_down(1, 500));
-        assert_eq!(cluster.path_of(1), tunnel(2), "{name}");
-        if leader_dies {
-            cluster.led_by(2);
-        }
-
-        assert_eq!(cluster.plan(&opened(&cluster)).proved, [], "{name}");
-        cluster.after(2_000);
-        assert_eq!(cluster.does(&opened(&cluster))[0].cause, Cause::TakenBack, "{name}");
-        assert_eq!(cluster.state.assignments[&moved(&cluster)].path, tunnel(1), "{name}");
-        assert!(cluster.state.is_distrusted(&policy.paths[1]), "{name}");
-    }
 }
 
 #[test]

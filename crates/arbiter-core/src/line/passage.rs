@@ -1,0 +1,155 @@
+//! Whether forwarded packets pass a tunnel right now. Its counters show that, less the packets of the gateway's own probes.
+
+use crate::time::MonoMs;
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+
+/// Packets are counted over this time. A trial ends after a silence as long as that of a lost probe.
+const WINDOW_MS: u64 = 2_000;
+
+/// How often the counters are read at rest, and during a trial.
+const READ_EVERY_MS: (u64, u64) = (1_000, 200);
+
+/// After a longer time between two readings, the count begins anew.
+const GAP_MS: u64 = 3_000;
+
+/// So many packets in a window are no traffic: the pings of routers and of other gateways, and probes that are under way.
+const STRAY_PACKETS: u64 = 10;
+
+/// Traffic is steady if each direction has had so many more packets in each window of this time. Less may pause by chance.
+const STEADY_PACKETS: u32 = 20;
+const STEADY_MS: u64 = 5_000;
+
+/// The forwarded packets of one tunnel in the newest window. Zero if they can't be told from probes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Passage {
+    pub sent: u32,
+    pub received: u32,
+    /// Both directions have been busy for some seconds.
+    pub is_steady: bool,
+    /// For how long the gateway has told its router to answer through another tunnel.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub withdrawn_ms: Option<u64>,
+}
+
+/// One look at a tunnel. Each pair has what was sent, and what was received.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Reading {
+    pub packets: [u64; 2],
+    /// Those of the gateway's own probes.
+    pub own: [u64; 2],
+    /// By how many packets `own` may lag.
+    pub slack: u64,
+    pub is_withdrawn: bool,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct PassageMeter {
+    /// The oldest first. Only the first one is older than a window.
+    readings: VecDeque<(MonoMs, Reading)>,
+    steady_since: Option<MonoMs>,
+    withdrawn_since: Option<MonoMs>,
+}
+
+impl PassageMeter {
+    /// The time until the next reading.
+    pub const fn every_ms(has_open_trial: bool) -> u64 {
+        if has_open_trial { READ_EVERY_MS.1 } else { READ_EVERY_MS.0 }
+    }
+
+    /// `None` until the readings cover a window.
+    pub fn read(&mut self, now: MonoMs, reading: Reading) -> Option<Passage> {
+        if self.readings.back().is_some_and(|(at, last)| now.since_ms(*at) > GAP_MS || !reading.follows(last))
+        {
+            *self = Self::default();
+        }
+        self.readings.push_back((now, reading));
+        while self.readings.get(1).is_some_and(|(at, _)| now.since_ms(*at) >= WINDOW_MS) {
+            self.readings.pop_front();
+        }
+        self.withdrawn_since = reading.is_withdrawn.then(|| self.withdrawn_since.unwrap_or(now));
+
+        let (began, first) = self.readings.front().filter(|(at, _)| now.since_ms(*at) >= WINDOW_MS)?;
+        let [sent, received] = [0, 1].map(|way| reading.forwarded_since(first, way, now.since_ms(*began)));
+        let is_busy = sent.min(received) >= STEADY_PACKETS;
+        self.steady_since = is_busy.then(|| self.steady_since.unwrap_or(now));
+
+        Some(Passage {
+            sent,
+            received,
+            is_steady: self.steady_since.is_some_and(|since| now.since_ms(since) >= STEADY_MS),
+            withdrawn_ms: self.withdrawn_since.map(|since| now.since_ms(since)),
+        })
+    }
+}
+
+impl Reading {
+    /// A probe that is started anew counts from zero.
+    fn follows(&self, last: &Self) -> bool {
+        (0..2).all(|way| self.own[way] >= last.own[way] && self.packets[way] >= last.packets[way])
+    }
+
+    fn forwarded_since(&self, first: &Self, way: usize, span_ms: u64) -> u32 {
+        let others = (self.packets[way] - first.packets[way]).saturating_sub(self.own[way] - first.own[way]);
+        let in_window = others.saturating_mul(WINDOW_MS) / span_ms;
+        u32::try_from(in_window.saturating_sub(STRAY_PACKETS + self.slack)).unwrap_or(u32::MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A tunnel with ten pings a second, which is read five times a second.
+    #[derive(Default)]
+    struct Tunnel {
+        meter: PassageMeter,
+        now: MonoMs,
+        reading: Reading,
+    }
+
+    impl Tunnel {
+        fn carries(&mut self, per_second: [u64; 2], for_ms: u64) -> Option<Passage> {
+            let mut passage = None;
+            for _ in 0..for_ms / 200 {
+                self.now = self.now.plus_ms(200);
+                for (way, rate) in per_second.into_iter().enumerate() {
+                    self.reading.own[way] += 2;
+                    self.reading.packets[way] += 2 + rate / 5;
+                }
+                passage = self.meter.read(self.now, self.reading);
+            }
+            passage
+        }
+    }
+
+    #[test]
+    fn probes_and_stray_packets_are_no_traffic() {
+        let mut tunnel = Tunnel::default();
+        assert_eq!(tunnel.carries([5, 5], 2_000), None);
+        assert_eq!(tunnel.carries([5, 5], 10_000), Some(Passage::default()));
+    }
+
+    #[test]
+    fn traffic_is_steady_after_some_seconds_in_both_directions_and_silent_after_a_window() {
+        let mut tunnel = Tunnel::default();
+        assert!(!tunnel.carries([500, 0], 10_000).unwrap().is_steady);
+        assert!(!tunnel.carries([500, 50], 5_000).unwrap().is_steady);
+        assert!(tunnel.carries([500, 50], 1_000).unwrap().is_steady);
+
+        assert!(tunnel.carries([0, 0], 1_800).unwrap().sent > 0);
+        assert_eq!(tunnel.carries([0, 0], 200), Some(Passage::default()));
+    }
+
+    #[test]
+    fn a_gap_or_a_restarted_probe_is_not_taken_for_silence_or_traffic() {
+        let changes: [fn(&mut Tunnel); 2] =
+            [|it| it.now = it.now.plus_ms(60_000), |it| it.reading.own = [0; 2]];
+        for change in changes {
+            let mut tunnel = Tunnel::default();
+            tunnel.carries([50, 50], 10_000);
+            change(&mut tunnel);
+            assert_eq!(tunnel.carries([50, 50], 200), None);
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! What the counters of the tunnels say about a trial. They can't tell routes apart, and traffic may end by itself. So they condemn only the
+//! silence of all tunnels after steady traffic, and answers that stay behind.
+
+use super::Situation;
+use crate::ids::PathId;
+use crate::line::Passage;
+use crate::policy::Route;
+use crate::state::{Counted, Trial};
+use crate::verdict::route::passage;
+
+pub(super) struct Counters<'a> {
+    situation: &'a Situation<'a>,
+    trial: &'a Trial,
+    before: Counted,
+    /// The new path, now.
+    to: Passage,
+}
+
+impl<'a> Counters<'a> {
+    /// `None` if the old tunnel had no traffic, or nothing is known of the new one.
+    pub fn of(situation: &'a Situation<'a>, trial: &'a Trial) -> Option<Self> {
+        let before = trial.counted?;
+        Some(Self {
+            situation,
+            trial,
+            before,
+            to: passage(&situation.state.policy, situation.evidence, &trial.to)?,
+        })
+    }
+
+    fn of_path(&self, path: &PathId) -> Option<Passage> {
+        passage(&self.situation.state.policy, self.situation.evidence, path)
+    }
+
+    /// Why the traffic counts as stopped.
+    pub fn why_stopped(&self, route: &Route) -> Option<String> {
+        let Trial { from, to, .. } = self.trial;
+        let others = || route.paths.iter().filter(|path| *path != to);
+        // The node of a path without routes may be silent: nothing is sent there.
+        let is_unused = |path: &PathId| self.situation.state.assignments.values().all(|it| it.path != *path);
+        let sends_nothing = |path| self.of_path(path).map_or_else(|| is_unused(path), |it| it.sent == 0);
+        let receives_nothing = |path| self.of_path(path).is_some_and(|it| it.received == 0);
+
+        if !self.before.from.is_steady || !others().all(sends_nothing) {
+            None
+        } else if self.to.sent == 0 {
+            Some(format!("{from} had steady traffic, and no packet enters {to}"))
+        } else if self.to.received == 0 && others().all(receives_nothing) {
+            Some(format!("{from} had steady traffic, and no answer returns through {to}"))
+        } else {
+            None
+        }
+    }
+
+    /// For how long the site has been told to leave the old tunnel, if it still answers there and not through the new one. Then the old gateway
+    /// must not go. A move for another reason is better than none.
+    pub fn answers_stay_ms(&self) -> Option<u64> {
+        let from = self.of_path(&self.trial.from).filter(|_| self.trial.cause.is_asked_for())?;
+        let stay = from.sent == 0 && from.received > 0 && self.to.sent > 0 && self.to.received == 0;
+        from.withdrawn_ms.filter(|_| stay)
+    }
+
+    /// Whether the new tunnel has answers, and has gained at least half of what the old one sent.
+    pub fn has_taken_over(&self) -> bool {
+        let Counted { from, to } = self.before;
+        from.is_steady && self.to.received > 0 && self.to.sent >= to.sent.saturating_add(from.sent / 2)
+    }
+}

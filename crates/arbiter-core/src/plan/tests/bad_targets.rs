@@ -1,0 +1,162 @@
+//! Every trigger of a planned move against every kind of bad target, with a route and with an address. Each case is also run with a leader
+//! that dies half-way. No client takes part: a trigger only writes to the log.
+
+use super::trials::{TRIGGERS, Trigger, acts, answered, lost_for, moved, probed};
+use super::unprobed::{BUSY, SILENT, counted, pinged, unprobed};
+use crate::evidence::{Evidence, Verdict};
+use crate::fixture::{Cluster, LONG_MS, line, policy_with, probe, route, share_address, tunnel};
+use crate::line::Passage;
+use crate::policy::{Policy, Subject};
+use crate::rules::proves;
+
+type Sight = fn(&Cluster) -> Evidence;
+
+struct Target {
+    name: &'static str,
+    policy: fn() -> Policy,
+    /// What the nodes see before the move, and after it.
+    before: Sight,
+    after: Sight,
+    /// The move is taken back this long after its arrival.
+    costs_ms: u64,
+    /// The triggers that it does not apply to.
+    without: &'static [&'static str],
+}
+
+/// An address has no failback, and its standby has no line to compare.
+const NOT_FOR_ADDRESSES: &[&str] = &["bad line", "failback"];
+
+const TARGETS: [Target; 9] = [
+    Target {
+        name: "loses the route's probe",
+        policy: probed,
+        before: answered,
+        after: |it| lost_for(2_000)(it),
+        costs_ms: 2_000,
+        without: &[],
+    },
+    Target {
+        name: "lets no packet into its tunnel",
+        policy: unprobed,
+        before: |it| counted(it, [BUSY, SILENT]),
+        after: |it| counted(it, [SILENT, SILENT]),
+        costs_ms: 2_000,
+        without: &[],
+    },
+    Target {
+        name: "gets no answers",
+        policy: unprobed,
+        before: |it| counted(it, [BUSY, SILENT]),
+        after: |it| counted(it, [SILENT, Passage { sent: 500, ..SILENT }]),
+        costs_ms: 2_000,
+        without: &[],
+    },
+    Target {
+        name: "is not announced in the site",
+        policy: unprobed,
+        before: |it| counted(it, [BUSY, SILENT]),
+        after: |it| {
+            let told = Passage { received: 500, withdrawn_ms: Some(5_000), ..SILENT };
+            counted(it, [told, Passage { sent: 500, ..SILENT }])
+        },
+        costs_ms: 0,
+        // The traffic flows, and no gateway is about to go.
+        without: &["bad line", "failback"],
+    },
+    Target {
+        name: "ceases to forward the pings of the other gateway",
+        policy: unprobed,
+        before: |it| pinged(it, true),
+        after: |it| pinged(it, false),
+        costs_ms: 0,
+        without: &[],
+    },
+    Target {
+        name: "falls silent",
+        policy: unprobed,
+        before: |it| counted(it, [BUSY, SILENT]),
+        after: |it| counted(it, [SILENT, SILENT]).silent(2, 3_000),
+        costs_ms: 0,
+        without: &[],
+    },
+    Target {
+        name: "goes Down",
+        policy: unprobed,
+        before: answered,
+        after: |it| answered(it).tunnel_down(2, 500),
+        costs_ms: 0,
+        without: &[],
+    },
+    Target {
+        name: "opens the tunnel of the address, and loses a route's probe",
+        policy: with_address,
+        before: |it| answered(it).tunnel_down(2, LONG_MS),
+        after: |it| lost_for(LONG_MS)(it).tunnel_down(1, 2_000).tunnel(2, Verdict::Up, 2_000),
+        costs_ms: 2_000,
+        without: NOT_FOR_ADDRESSES,
+    },
+    Target {
+        name: "does not open the tunnel of the address",
+        policy: with_address,
+        before: |it| answered(it).tunnel_down(2, LONG_MS),
+        after: |it| lost_for(LONG_MS)(it).tunnel_down(1, 2_000).tunnel_down(2, LONG_MS),
+        costs_ms: 30_000,
+        without: NOT_FOR_ADDRESSES,
+    },
+];
+
+fn with_address() -> Policy {
+    let mut policy = policy_with(share_address);
+    policy.probes.push(probe("whole-way", Subject::Route(route(1)), &[3], "10.10.3.10"));
+    policy
+}
+
+fn place(cluster: &Cluster) -> crate::ids::PathId {
+    cluster.state.assignments[&moved(cluster)].path.clone()
+}
+
+/// A cluster that has just made the move.
+fn tried((name, trigger): (&str, Trigger), target: &Target) -> Cluster {
+    let mut cluster = Cluster::formed(&(target.policy)());
+    trigger(&mut cluster);
+    let mut evidence = (target.before)(&cluster);
+    if name == "bad line" {
+        evidence = evidence.measures(1, 1, line(&[(0, 600), (36, 10)])).measures(2, 2, line(&[(0, 600)]));
+    }
+    cluster.does(&evidence);
+
+    // The routes follow an address when its old tunnel has ended.
+    if moved(&cluster) != route(1) {
+        cluster.does(&answered(&cluster).tunnel_down(1, 500));
+    }
+    cluster
+}
+
+#[test]
+fn each_planned_move_onto_each_bad_target_is_rolled_back_once() {
+    proves("trial.rolls-back");
+    let cases = TARGETS.iter().flat_map(|target| TRIGGERS.map(|trigger| (target, trigger)));
+    let cases = cases.filter(|(target, (name, _))| !target.without.contains(name));
+
+    for ((target, trigger), leader_dies) in cases.flat_map(|case| [(case, false), (case, true)]) {
+        let case = format!("{}, and the target {}; the leader dies: {leader_dies}", trigger.0, target.name);
+        let mut cluster = tried(trigger, target);
+        assert_eq!([place(&cluster), cluster.path_of(1)], [tunnel(2), tunnel(2)], "{case}");
+        if leader_dies {
+            cluster.led_by(2);
+        }
+
+        if target.costs_ms > 0 {
+            let mut early = cluster.clone();
+            acts(early.after(1_999), target.after);
+            assert_eq!(place(&early), tunnel(2), "{case}: too early");
+        }
+        acts(cluster.after(target.costs_ms), target.after);
+        assert_eq!(place(&cluster), tunnel(1), "{case}");
+
+        let stays_down = target.name == "goes Down";
+        acts(cluster.after(20_000), if stays_down { target.after } else { target.before });
+        assert_eq!([place(&cluster), cluster.path_of(1)], [tunnel(1), tunnel(1)], "{case}: it is repeated");
+        assert_eq!(cluster.state.is_distrusted(&cluster.state.policy.paths[1]), !stays_down, "{case}");
+    }
+}

@@ -1,0 +1,127 @@
+//! What decides a trial without a probe of the route: the counters of the tunnels, and the pings of another gateway.
+
+use super::trials::{acts, answered, drain, result};
+use crate::command::{Cause, TrialResult};
+use crate::evidence::{Evidence, Verdict};
+use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, set, tunnel};
+use crate::health::Code;
+use crate::line::Passage;
+use crate::policy::Policy;
+use crate::rules::proves;
+
+pub(super) const SILENT: Passage = Passage { sent: 0, received: 0, is_steady: false, withdrawn_ms: None };
+pub(super) const BUSY: Passage = Passage { sent: 500, received: 500, is_steady: true, ..SILENT };
+
+/// Routes 1 and 3 prefer the first tunnel.
+pub(super) fn unprobed() -> Policy {
+    policy_with(|policy| policy.routes.push(a_route(3, &[1, 2])))
+}
+
+/// The counters of both tunnels show this.
+pub(super) fn counted(cluster: &Cluster, passages: [Passage; 2]) -> Evidence {
+    let mut evidence = answered(cluster);
+    for (n, passage) in (1..).zip(passages) {
+        evidence.node(n).passages.insert(tunnel(n), passage);
+    }
+    evidence
+}
+
+/// The first gateway pings through the second one.
+pub(super) fn pinged(cluster: &Cluster, is_answered: bool) -> Evidence {
+    let mut evidence = counted(cluster, [SILENT; 2]);
+    evidence.node(1).forwarded.insert(tunnel(2), is_answered);
+    evidence
+}
+
+#[test]
+fn the_counters_verify_traffic_that_arrives_and_condemn_none_that_may_have_ended() {
+    proves("trial.newer-evidence");
+    let unsteady = Passage { is_steady: false, ..BUSY };
+    let both = Passage { sent: 1_000, ..BUSY };
+    for (before, after, expected, why) in [
+        ([BUSY, SILENT], [SILENT, BUSY], TrialResult::Verified, "the idle tunnel has taken over"),
+        ([BUSY, BUSY], [SILENT, both], TrialResult::Verified, "the busy one has"),
+        ([BUSY, BUSY], [SILENT, BUSY], TrialResult::Unverified, "it may only have its own traffic"),
+        ([unsteady, SILENT], [SILENT, SILENT], TrialResult::Unverified, "a burst has ended"),
+        ([SILENT, SILENT], [SILENT, SILENT], TrialResult::Unverified, "there was no traffic"),
+        ([BUSY, SILENT], [BUSY, SILENT], TrialResult::Unverified, "it belongs to a route that stays"),
+        (
+            [BUSY, SILENT],
+            [Passage { received: 500, ..SILENT }, Passage { sent: 500, ..SILENT }],
+            TrialResult::Unverified,
+            "the router can't be told, and answers through the old tunnel",
+        ),
+    ] {
+        let mut cluster = Cluster::formed(&unprobed());
+        cluster.told(drain());
+        cluster.does(&counted(&cluster, before));
+        assert_eq!(acts(cluster.after(5_000), |it| counted(it, after)), [], "{why}");
+        assert_eq!(result(&cluster, 1), Some(expected), "{why}");
+    }
+}
+
+#[test]
+fn no_route_goes_to_a_gateway_that_forwards_no_pings_until_it_does() {
+    proves("trial.fails-before-move");
+    let mut cluster = Cluster::formed(&unprobed());
+    assert_eq!(acts(cluster.after(LONG_MS), |it| pinged(it, false)), [Cause::Rescue], "its own route leaves");
+    cluster.told(drain());
+    assert_eq!(acts(cluster.after(LONG_MS), |it| pinged(it, false)), []);
+
+    let evidence = pinged(&cluster, false);
+    assert!(cluster.plan(&evidence).alarms(Code::PathAvoided));
+    assert!(cluster.clone().intends(set(1, Some(eni(1)), 2), Cause::Drain, &evidence).is_err());
+    assert_eq!(cluster.action_for(1, &evidence.tunnel_down(1, 500)), Some((tunnel(2), Cause::Failover)));
+
+    let mut unheard = cluster.clone();
+    assert_eq!(acts(&mut unheard, answered), [], "nothing shows a repair");
+    unheard.told(drain());
+    assert_eq!(acts(&mut unheard, answered), [Cause::Drain; 3]);
+    assert_eq!(acts(&mut cluster, |it| pinged(it, true)), [Cause::Drain; 3]);
+}
+
+#[test]
+fn lost_pings_say_nothing_if_traffic_passes_or_the_tunnel_has_only_just_returned() {
+    let changes: [fn(Evidence) -> Evidence; 3] = [
+        |it| it.tunnel(2, Verdict::Up, 4_999),
+        |it| it.silent(1, 2_000),
+        |mut it| {
+            it.node(2).passages.insert(tunnel(2), BUSY);
+            it
+        },
+    ];
+    for change in changes {
+        let mut cluster = Cluster::formed(&unprobed());
+        assert_eq!(acts(cluster.after(LONG_MS), |it| change(pinged(it, false))), []);
+        assert!(cluster.state.not_forwarded.is_empty());
+    }
+}
+
+#[test]
+fn a_trial_waits_for_the_counters_of_a_node_that_was_away() {
+    let mut cluster = Cluster::formed(&unprobed());
+    cluster.told(drain());
+    cluster.does(&counted(&cluster, [BUSY, SILENT]));
+    assert_eq!((acts(cluster.after(5_000), answered), result(&cluster, 1)), (vec![], None));
+
+    assert_eq!(acts(&mut cluster, |it| counted(it, [SILENT; 2])), [Cause::TakenBack; 2]);
+    cluster.state.distrusted.clear();
+    assert!(cluster.state.distrusts_any(&[tunnel(1), tunnel(2)]), "no detour begins before the next trial");
+}
+
+#[test]
+fn one_rollback_counts_once_also_if_a_person_asks_again_before_its_last_route() {
+    let mut cluster = Cluster::formed(&unprobed());
+    cluster.told(drain());
+    cluster.does(&counted(&cluster, [BUSY, SILENT]));
+
+    let silent = counted(cluster.after(2_000), [SILENT; 2]);
+    for back in cluster.plan(&silent).actions {
+        cluster.grants(&back, &silent).unwrap();
+        cluster.after(100).told(drain());
+    }
+    assert_eq!(
+        ([1, 3].map(|n| cluster.path_of(n)), cluster.state.distrusted[&tunnel(2)].times),
+        ([1, 1].map(tunnel), 1)
+    );
+}
