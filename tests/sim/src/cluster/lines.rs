@@ -242,6 +242,10 @@ impl Lines {
         }
     }
 
+    pub fn limits_answers(&self, site: usize) -> bool {
+        self.inner().states.iter().any(|((_, to), state)| *to == site && state.answers_every_ms > 0)
+    }
+
     /// Ends all loads and limits.
     pub fn heal(&self) {
         self.inner().loads = Default::default();

@@ -76,12 +76,19 @@ pub struct Gateway {
     pub lines: [bool; SITES],
     /// For each site, whether it holds its BFD session down. Then the router has no route through it.
     pub withdrawn: [bool; SITES],
+    /// For each site, whether its router announces the VPC there. Otherwise no answer takes this tunnel.
+    pub is_announced: [bool; SITES],
 }
 
 #[cfg(test)]
 impl Gateway {
-    pub const SOUND: Self =
-        Self { runs: true, forwards: true, lines: [true; SITES], withdrawn: [false; SITES] };
+    pub const SOUND: Self = Self {
+        runs: true,
+        forwards: true,
+        lines: [true; SITES],
+        withdrawn: [false; SITES],
+        is_announced: [true; SITES],
+    };
 }
 
 /// How a site sends its answers.
@@ -213,10 +220,11 @@ impl World {
     pub fn way_back(&self, table: &str, site: usize) -> Option<usize> {
         let Site { return_routes, trusts, .. } = &self.sites[site];
         let order = return_routes.get(table).map_or(&ORDER_FOR_VPC[..self.gateways.len()], Vec::as_slice);
-        let mut offered = order.iter().copied().filter(|gateway| !self.gateways[*gateway].withdrawn[site]);
+        let mut order = order.iter().copied().filter(|gateway| self.gateways[*gateway].is_announced[site]);
+        let mut offered = order.clone().filter(|gateway| !self.gateways[*gateway].withdrawn[site]);
 
         match trusts {
-            Some(trusts) => offered.find(|gateway| trusts[*gateway]).or(order.first().copied()),
+            Some(trusts) => offered.find(|gateway| trusts[*gateway]).or(order.next()),
             None => offered.find(|gateway| self.tunnel_works(*gateway, site)),
         }
     }

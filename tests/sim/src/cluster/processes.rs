@@ -309,6 +309,10 @@ impl Sim {
         if self.link.is_some() {
             tasks.push(tokio::spawn(super::detours::keep(Arc::clone(self), process.clone())));
         }
+        if self.counters.is_some() {
+            let reports = super::counters::report(Arc::clone(self), process.clone());
+            tasks.push(tokio::spawn(async { reports.await.unwrap_or_default() }));
+        }
         if self.policy.addresses().next().is_some() {
             tasks.push(tokio::spawn(shared_tunnel::keep(Arc::clone(self), process)));
         }

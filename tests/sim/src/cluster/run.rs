@@ -1,6 +1,7 @@
 //! Runs one seed: faults, the end of all faults, and the checks of L1 and L2 or the second events.
 
 use super::commit_faults::CommitFaults;
+use super::counters::Counters;
 use super::dice::Dice;
 use super::installation::{self, Given, MANY_ROUTES};
 use super::invariants::{self, l1, l2, t4};
@@ -291,6 +292,7 @@ async fn simulate(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
             l2::calm::examine(sim, shape.calm_h).await;
         }
         tokio::join!(inject_faults(sim, seed, shape), inject_everyday_events(sim, seed, shape));
+        sim.counters.iter().for_each(Counters::heal);
         heal(sim).await;
         let is_well = l1::examine(sim).await;
         if is_well && shape.draws(seed) {
@@ -341,6 +343,10 @@ async fn second_events(sim: &Arc<Sim>, seed: u64, shape: &Shape) {
     }
     for (number, event) in (0..).zip(events) {
         tokio::time::sleep(PROBES_SEE).await;
+        // The end of the last event can still cause a failover. Its wait would count against this one.
+        if !l1::examine(sim).await {
+            return;
+        }
         sim.tape.say(format!("alone: {}", event.name));
         sim.tape.with(|record| (record.second_event, record.alone) = (None, true));
         event.run(Arc::clone(sim), Dice::new(seed, 2_000_000 + number)).await;

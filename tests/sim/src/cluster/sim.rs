@@ -3,6 +3,7 @@
 use super::clock::HostClock;
 use super::cloud::Cloud;
 use super::commit_faults::CommitFaults;
+use super::counters::Counters;
 use super::dice::Dice;
 use super::lines::Lines;
 use super::machines::Wanted;
@@ -76,6 +77,8 @@ pub struct Sim {
     pub commit_faults: CommitFaults,
     /// `None` if the gateways make no detours.
     pub link: Option<LinkSetup>,
+    /// `None` if the tunnels have none.
+    pub counters: Option<Counters>,
     /// `None` unless the run has an everyday network.
     pub lines: Option<Lines>,
     pub seed: u64,
@@ -100,6 +103,7 @@ impl Sim {
             cloud: Cloud::new(seed, &policy, tape.clone()),
             commit_faults: CommitFaults::new(tape.clone()),
             link: super::detours::draw(seed, &policy),
+            counters: Counters::draw(seed, &policy),
             lines,
             wanted: Wanted::new(&policy),
             policy,

@@ -73,6 +73,10 @@ pub struct Record {
     pub readmitted: BTreeSet<NodeId>,
     /// When each gateway began (`true`) and stopped (`false`) to carry traffic to all sites, as far as probes can show.
     pub carries: BTreeMap<NodeId, Vec<(u64, bool)>>,
+    /// For each gateway and site, when another gateway's pings through it could last have shown that it forwards nothing.
+    pub pinged_through_ms: BTreeMap<(NodeId, usize), u64>,
+    /// The sites whose lines have lately lost probes by themselves, or whose routers have ever limited them.
+    pub troubled_sites: BTreeSet<usize>,
     /// Which process stood still, from when, until when.
     pub halts: Vec<(NodeId, u64, u64)>,
     pub proposed: BTreeMap<IntentId, Proposed>,

@@ -50,6 +50,8 @@ struct Inner {
     not_forwarding: BTreeSet<NodeId>,
     /// Gateways whose firewall drops what they forward. All their own probes succeed.
     dropping: BTreeSet<NodeId>,
+    /// Tunnels whose router does not announce the VPC in its site, each with that site.
+    unannounced: BTreeSet<(NodeId, usize)>,
     /// The host that the probe of a route asks.
     route_target_is_dead: bool,
     /// Sites whose probed hosts don't answer, although all other hosts do.
@@ -192,6 +194,10 @@ impl Truth {
         self.look(|inner| set(&mut inner.dropping, node, drops));
     }
 
+    pub fn set_announced(&self, node: NodeId, site: usize, is_announced: bool) {
+        self.look(|inner| set(&mut inner.unannounced, (node, site), !is_announced));
+    }
+
     pub fn set_route_target_dead(&self, is_dead: bool) {
         self.look(|inner| inner.route_target_is_dead = is_dead);
     }
@@ -289,6 +295,7 @@ impl Truth {
         let withdrawn = self.withdrawn(node);
         self.look(|inner| packets::Gateway {
             withdrawn: std::array::from_fn(|site| withdrawn[site] && !inner.without_bfd.contains(&site)),
+            is_announced: std::array::from_fn(|site| !inner.unannounced.contains(&(node, site))),
             runs: !inner.dead_hosts.contains(&node),
             forwards: !inner.not_forwarding.contains(&node) && !inner.dropping.contains(&node),
             lines: std::array::from_fn(|site| inner.is_connected(node, site)),
@@ -341,6 +348,7 @@ impl Truth {
             inner.dead_routers.clear();
             inner.not_forwarding.clear();
             inner.dropping.clear();
+            inner.unannounced.clear();
             inner.route_target_is_dead = false;
             inner.silent_sites.clear();
             inner.without_bfd.clear();

@@ -1,6 +1,7 @@
 //! The guarantees, one in each file. They are checked from outside: by the calls that left the nodes, the log, and the state of the
 //! simulated world. `tests/guarantees` checks what needs only the calls: S1 to S3, and that no two gateways are stopped at once.
 
+pub mod drops;
 pub mod l1;
 pub mod l2;
 pub mod own_repairs;
@@ -38,6 +39,7 @@ pub async fn follow_packets(sim: Arc<Sim>) {
         (shown::Places::default(), t3::Claims::default(), t4::Told::default());
     let mut own_repairs = own_repairs::OwnRepairs::default();
     let mut counter = Counter::new(&sim.policy);
+    let mut drops = drops::Drops::default();
     loop {
         tokio::time::sleep(FOLLOWED_EVERY).await;
         let sight = sight::Sight::of(&sim);
@@ -46,10 +48,12 @@ pub async fn follow_packets(sim: Arc<Sim>) {
         }
         count_for_speakers(&sim, &sight.world);
         counter.look(&sim, &sight.world);
+        sim.counters.iter().for_each(|counters| counters.look(&sim, &sight.world));
+        drops.look(&sim, &sight);
         let losses = places.look(&sim, &sight);
         for (guarantee, broken) in [
-            ("T1", returns.look(&sim, &sight)),
-            ("T2", harm.look(&sim, &sight)),
+            ("T1", returns.look(&sim, &sight, &drops)),
+            ("T2", harm.look(&sim, &sight, &drops)),
             ("T2", own_repairs.look(&sim, &sight)),
             ("T3", claims.look(&sim, &sight, &losses)),
             ("T4", told.look(&sim, &sight, &losses)),

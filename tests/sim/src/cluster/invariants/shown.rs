@@ -108,7 +108,7 @@ fn is_answered_through_the_dead(sight: &Sight, route: &Route, gateway: usize) ->
 }
 
 /// Whether a node that works with the others sends a probe through this route, and has had an answer.
-fn has_probe(sim: &Sim, sight: &Sight, route: &Route) -> bool {
+pub(super) fn has_probe(sim: &Sim, sight: &Sight, route: &Route) -> bool {
     let probed = sight.state.as_ref().and_then(|state| probed_route(&state.policy));
     probed.filter(|(probed, _)| probed.id == route.id).is_some_and(|(_, probe)| {
         let mut observers = sight.majority.iter().flatten().filter(|node| probe.observers.contains(node));

@@ -1,6 +1,7 @@
 //! T1: if one thing that the cluster may do would bring a subnet's traffic back, and a majority can do it, the traffic is back within a
 //! bound. L4 is the same for a path that is `Up`. It is checked all the time, and not only when all faults have ended.
 
+use super::drops::Drops;
 use super::sight::{Sight, Signs};
 use crate::cluster::installation::site_of;
 use crate::cluster::packets::{self, SharedAddress, World};
@@ -56,7 +57,7 @@ pub(super) struct Returns {
 
 impl Returns {
     /// Returns a violation, if one is new.
-    pub fn look(&mut self, sim: &Sim, sight: &Sight) -> Option<String> {
+    pub fn look(&mut self, sim: &Sim, sight: &Sight, drops: &Drops) -> Option<String> {
         let wanted = sim.wanted();
         let routes = wanted.routes.iter().enumerate().filter(|(_, route)| route.is_in_table());
         let lost = |route: &Route| sight.world.round_trip(route.table(), site_of(route)).err();
@@ -64,7 +65,9 @@ impl Returns {
         self.watch_address(sight, lost.iter().all(|(_, route, _)| site_of(route) > 0));
         let (mut before, mut violation) = (std::mem::take(&mut self.stopped), None);
         for (place, route, at) in &lost {
-            let Some(waits) = Case::of(sim, sight, route).and_then(|case| case.chance()) else { continue };
+            let Some(waits) = Case::of(sim, sight, route).and_then(|case| case.chance(drops)) else {
+                continue;
+            };
             let begins = || {
                 let waits_ms = self.waits_ms(sim, waits, sight.now_ms);
                 Stopped { since_ms: sight.now_ms, waits, waits_ms, among: 0, caller: None, reported: false }
@@ -137,7 +140,7 @@ impl<'a> Case<'a> {
     }
 
     /// What the cluster may wait for. `None` if nothing that it can know and do brings the traffic back.
-    fn chance(&self) -> Option<Waits> {
+    fn chance(&self, drops: &Drops) -> Option<Waits> {
         if self.can_tell_the_router() {
             return Some(Waits::default());
         }
@@ -171,6 +174,9 @@ impl<'a> Case<'a> {
         match (signs(here), best) {
             (Signs::Dead, _) | (Signs::Fails, Signs::Works) => Some(Waits::default()),
             (Signs::Fails, Signs::Mute) => Some(Waits { freeze: true, ..Waits::default() }),
+            (Signs::Works, Signs::Works) if drops.is_shown(self.sim, self.sight, self.route, here) => {
+                Some(Waits::default())
+            }
             // A node that does not work with the others may still be heard, and its probes are answered.
             (Signs::Silent, _) if self.sight.own_signs[here][self.site] == Signs::Works => None,
             (Signs::Silent | Signs::Mute, Signs::Works) => {

@@ -3,6 +3,7 @@
 //! If traffic stops, and would still flow with the routes and the address of a moment ago, a call has stopped it. So has a stop of the
 //! gateway that carried it. The exceptions are those of `docs/safety.md`.
 
+use super::drops::Drops;
 use super::sight::{Sight, Signs};
 use crate::cluster::installation::site_of;
 use crate::cluster::packets::{Lost, MOST_GATEWAYS, PUBLIC_TABLE, SITES, World};
@@ -26,7 +27,7 @@ type Last = [[Option<u64>; SITES]; MOST_GATEWAYS];
 #[derive(Default)]
 pub(super) struct Harm {
     before: Option<World>,
-    /// It carried packets, or its probes had answers.
+    /// It carried packets, or its probes had answers and nothing showed more.
     seemed_well: Last,
     /// It did not seem to work, or the nodes did not work together.
     seemed_ill: Last,
@@ -40,8 +41,8 @@ pub(super) struct Harm {
 
 impl Harm {
     /// Returns a violation, if there is one now.
-    pub fn look(&mut self, sim: &Sim, sight: &Sight) -> Option<String> {
-        self.remember(sim, sight);
+    pub fn look(&mut self, sim: &Sim, sight: &Sight, drops: &Drops) -> Option<String> {
+        self.remember(sim, sight, drops);
         let before = self.before.replace(sight.world.clone()).filter(|before| *before != sight.world)?;
         if before.tables.get(PUBLIC_TABLE) != sight.world.tables.get(PUBLIC_TABLE) {
             return Some("the cluster has changed the route that its own tunnels need".to_owned());
@@ -71,7 +72,7 @@ impl Harm {
         found.into_iter().next()
     }
 
-    fn remember(&mut self, sim: &Sim, sight: &Sight) {
+    fn remember(&mut self, sim: &Sim, sight: &Sight, drops: &Drops) {
         let all_work = sight.majority.as_ref().is_some_and(|nodes| nodes.len() == sim.nodes().len());
         for (gateway, site) in
             sight.gateways().flat_map(|gateway| (0..SITES).map(move |site| (gateway, site)))
@@ -81,8 +82,10 @@ impl Harm {
             let trip = sight.world.round_trip_from(gateway, ANY_TABLE, site);
             let carries = matches!(trip, Ok(()) | Err(Lost::Firewall));
             let unseen = matches!(signs, Signs::Dead | Signs::Silent) || !all_work;
+            let looks_well =
+                sight.own_signs[gateway][site] == Signs::Works && !drops.is_shown_by_link(sim, gateway, site);
             for (last, is_so) in [
-                (&mut self.seemed_well, carries || sight.own_signs[gateway][site] == Signs::Works),
+                (&mut self.seemed_well, carries || looks_well),
                 (&mut self.seemed_ill, signs != Signs::Works || unseen || loses),
                 (&mut self.seemed_gone, unseen),
             ] {

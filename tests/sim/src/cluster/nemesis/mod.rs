@@ -212,8 +212,9 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "end-announced" if second::any => second::maintenance::announced,
     "patch-jobs" if second::any => second::maintenance::patch_jobs,
     "drill" if second::any => second::maintenance::drill,
-    "bad-target" if second::has_route_probe => second::trials::bad_target,
-    "drops-in-use" if second::has_route_probe => second::trials::drops_in_use,
+    "bad-target" if second::any => second::trials::bad_target,
+    "drops-in-use" if second::any => second::trials::drops_in_use,
+    "unannounced" if second::has_bfd => second::trials::unannounced,
     "route-target-dead" if second::has_route_probe => second::trials::target_dead,
     ;
     "backup" if second::any => second::everyday::backup,

@@ -539,6 +539,33 @@ pub const PLANTED: &[Planted] = &[
         ),
     ),
     with_second_event(
+        "bad-target",
+        bug(
+            "counters-ignored",
+            "a planned move stays although the counters show that its traffic has stopped",
+            &[Guard(Bug::CountersIgnored)],
+            80,
+        ),
+    ),
+    with_second_event(
+        "bad-target",
+        bug(
+            "silent-target-kept",
+            "a planned move stays although the node that could show its traffic has fallen silent",
+            &[Guard(Bug::SilentTargetKept)],
+            160,
+        ),
+    ),
+    with_second_event(
+        "drops-in-use",
+        bug(
+            "link-ignored",
+            "routes stay on a gateway that forwards no pings of another one",
+            &[Guard(Bug::LinkIgnored)],
+            80,
+        ),
+    ),
+    with_second_event(
         "backup",
         bug(
             "load-ignored",

@@ -14,6 +14,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+/// A drill may fail if its traffic has stopped at so many looks: for a second and a half.
+const STOPPED_LOOKS: u32 = 15;
+
 impl Scene {
     pub(super) fn state(&self) -> Option<Arc<ClusterState>> {
         self.sim.state(self.sim.leader()?)
@@ -231,18 +234,30 @@ pub async fn drill(mut scene: Scene) -> Option<()> {
         Mishap::CallsRefused => sim.cloud.set_outage(Some(refused)),
     }
     let ended = || scene.state().filter(|it| it.running_drill().is_none() && it.drill != before.drill);
-    until(100, 100, || ended().is_some()).await;
+    // Behind firewalls, a route that leaves others behind loses its answers. Each move of an address interrupts.
+    let mut stopped_looks = 0;
+    for _ in (0..100).take_while(|_| ended().is_none()) {
+        stopped_looks += u32::from(!scene.flows(&carried));
+        wait(100).await;
+    }
+    let has_stopped = route.address().is_none() && stopped_looks >= STOPPED_LOOKS;
     match mishap {
         Mishap::OtherLineCut => sim.truth.set_cut(standby, site_of(&carried), false),
         Mishap::CallsRefused => sim.cloud.set_outage(None),
         Mishap::Nothing | Mishap::LeaderCrashes => {}
     }
     scene.expects("L1", until(2_400, 100, || ended().is_some()).await, "it does not end");
-    judge_drill(&scene, route, mishap, [&before, &*ended()?]);
+    judge_drill(&scene, route, mishap, has_stopped, [&before, &*ended()?]);
     Some(())
 }
 
-fn judge_drill(scene: &Scene, route: &Route, mishap: Mishap, [before, after]: [&ClusterState; 2]) {
+fn judge_drill(
+    scene: &Scene,
+    route: &Route,
+    mishap: Mishap,
+    has_stopped: bool,
+    [before, after]: [&ClusterState; 2],
+) {
     let place = |state: &ClusterState| state.assignments.get(&route.id).map(|it| it.path.clone());
     let failure = after.drill.as_ref().and_then(|drill| drill.failure.as_ref());
     // A failback would often hide that the drill itself has not gone back.
@@ -254,7 +269,11 @@ fn judge_drill(scene: &Scene, route: &Route, mishap: Mishap, [before, after]: [&
         has_returned && place(before) == place(after) && before.overrides == after.overrides,
         "it has not put the route back",
     );
-    scene.expects("T3", mishap != Mishap::Nothing || failure.is_none(), "it has failed without a reason");
+    scene.expects(
+        "T3",
+        mishap != Mishap::Nothing || has_stopped || failure.is_none(),
+        "it has failed without a reason",
+    );
     let is_probed =
         route.paths.iter().all(|path| after.policy.probes.iter().any(|it| it.measures() == Some(path)));
     scene.expects(

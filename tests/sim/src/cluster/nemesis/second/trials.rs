@@ -1,10 +1,11 @@
-//! Gateways whose probes are all answered, and that forward nothing. Only the probe of a route can show that.
+//! Gateways whose probes are all answered, and that forward nothing. The probe of a route, the counters, or pings over the link show that.
 
 use super::{Scene, wait};
 use crate::cluster::installation::{probed_route, site_of};
+use crate::cluster::invariants::drops::is_pinged_through;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::policy::GATEWAYS;
-use crate::cluster::sites::gateways_in_order;
+use crate::cluster::sites::{Routers, gateways_in_order, subnets};
 use crate::cluster::truth::number_of;
 use arbiter_core::command::{Action, Cause, Notice, Operation};
 use arbiter_core::ids::{NodeId, PathId};
@@ -25,6 +26,13 @@ const RESCUED_WITHIN_MS: u64 = 8_000;
 /// Less than the wait after a rescue that has not helped.
 const HOST_DEAD_MS: u64 = 35_000;
 
+/// The counters take so many packets a second for traffic, and call it steady after this time.
+const STEADY_PACKETS: u64 = 25;
+const STEADY_AFTER_MS: u64 = 8_000;
+
+/// Answers that stay behind have ended a trial within this time.
+const ANSWERS_STAY_MS: u64 = 9_000;
+
 #[derive(Debug, Clone, Copy)]
 enum Trigger {
     Drain,
@@ -42,6 +50,8 @@ enum Second {
     LeaderCrashes,
     /// That of the gateway which the route leaves.
     NodeHangs,
+    /// That of the gateway to which it goes.
+    TargetHangs,
     /// The command is given again, without a repair.
     Repeated,
 }
@@ -50,6 +60,39 @@ impl Scene {
     /// The route with a probe, while its traffic flows.
     fn probed(&self) -> Option<Route> {
         probed_route(&self.sim.wanted()).map(|(route, _)| route.clone()).filter(|route| self.flows(route))
+    }
+
+    /// Waits until the counters have seen enough traffic. The node of an earlier event may still hang.
+    async fn until_steady(&self) {
+        for node in self.sim.gateways() {
+            self.sim.net.thawed(*node).await;
+        }
+        wait(STEADY_AFTER_MS).await;
+    }
+
+    /// That route, or else any that flows and does not depend on an address.
+    fn probed_or_any(&mut self) -> Option<Route> {
+        let (sim, world) = (self.sim.clone(), self.sim.world());
+        let suits = |route: &Route| {
+            sim.policy.moves_with(route).is_none() && world.round_trip(route.table(), site_of(route)).is_ok()
+        };
+        self.probed().or_else(|| self.route(suits))
+    }
+
+    /// Whether the counters would show it if this trigger stopped the route's traffic. They can't tell routes apart, so all that flows must
+    /// leave with it.
+    fn is_counted(&self, route: &Route, trigger: Trigger) -> bool {
+        let mut beside = subnets(&self.sim.policy, site_of(route)).filter(|other| {
+            other.table() != route.table() && self.gateway_of(other) == self.gateway_of(route)
+        });
+        let leaves_nothing =
+            matches!(trigger, Trigger::Drain | Trigger::MayGo | Trigger::Notice) || beside.next().is_none();
+
+        let is_busy = self.sim.counters.as_ref().is_some_and(|it| it.per_subnet >= STEADY_PACKETS);
+        let world = self.sim.world();
+        let is_symmetric =
+            world.way_back(route.table(), site_of(route)) == world.gateway(route.table(), site_of(route));
+        is_busy && is_symmetric && leaves_nothing && self.sim.gateways().len() == 2
     }
 
     async fn begin(&self, trigger: Trigger, route: &Route, [node, target]: [NodeId; 2]) -> Option<()> {
@@ -165,13 +208,24 @@ impl Scene {
 /// The other gateway forwards nothing, and something asks for a move there. Most times a second event follows.
 pub async fn bad_target(mut scene: Scene) -> Option<()> {
     use Trigger::{Drain, Drill, MayGo, Notice, Pin, Switchover};
-    let (route, sim) = (scene.probed()?, scene.sim.clone());
+    scene.until_steady().await;
+    let (route, sim) = (scene.probed_or_any()?, scene.sim.clone());
     let node = scene.gateway_of(&route)?;
     let (target, trigger) =
         (sim.next_gateway(node), scene.dice.pick(&[Drain, Pin, Switchover, MayGo, Notice, Drill])?);
-    let second =
-        scene.dice.pick(&[Second::Nothing, Second::LeaderCrashes, Second::NodeHangs, Second::Repeated])?;
+    let second = scene.dice.pick(&[
+        Second::Nothing,
+        Second::LeaderCrashes,
+        Second::NodeHangs,
+        Second::TargetHangs,
+        Second::Repeated,
+    ])?;
     let second_after_ms = scene.dice.between(0, 2_500);
+
+    // The node that hangs is the one that pings through the target.
+    let is_pinged =
+        is_pinged_through(&sim, number_of(target)?, site_of(&route)) && !matches!(second, Second::NodeHangs);
+    let has_evidence = scene.probed().is_some() || is_pinged || scene.is_counted(&route, trigger);
 
     let began_ms = sim.tape.now_ms();
     sim.truth.set_dropping(target, true);
@@ -186,6 +240,7 @@ pub async fn bad_target(mut scene: Scene) -> Option<()> {
             Second::Nothing => {}
             Second::LeaderCrashes => allowed_ms += scene.crash_leader(),
             Second::NodeHangs => allowed_ms += scene.hang(&route, node),
+            Second::TargetHangs => allowed_ms += scene.hang(&route, target),
             Second::Repeated => {
                 stopped_ms += scene.stopped_ms(&route, COSTS_MS).await;
                 allowed_ms += scene.begin(trigger, &route, [node, target]).await.map_or(0, |()| allowed_ms);
@@ -198,7 +253,7 @@ pub async fn bad_target(mut scene: Scene) -> Option<()> {
         let tried: BTreeSet<_> =
             moves.iter().filter(|(_, cause)| cause.is_tried()).map(|(to, _)| to).collect();
         allowed_ms *= tried.len().max(1) as u64;
-        if stopped_ms > allowed_ms && scene.is_alone() {
+        if stopped_ms > allowed_ms && has_evidence && scene.is_alone() {
             scene.violates("T2", format!("a {trigger:?} has stopped {} for {stopped_ms} ms", route.id)).await;
         }
     }
@@ -207,13 +262,15 @@ pub async fn bad_target(mut scene: Scene) -> Option<()> {
 }
 
 /// The gateway that the route uses begins to drop what it should forward.
-pub async fn drops_in_use(scene: Scene) -> Option<()> {
-    let route = scene.probed()?;
+pub async fn drops_in_use(mut scene: Scene) -> Option<()> {
+    let route = scene.probed_or_any()?;
     let node = scene.gateway_of(&route)?;
+    let has_evidence =
+        scene.probed().is_some() || is_pinged_through(&scene.sim, number_of(node)?, site_of(&route));
     scene.say(&format!("node {node} drops the packets of {}", route.id));
     scene.sim.truth.set_dropping(node, true);
 
-    if scene.can_be_rescued(&route, node) == Some(true) {
+    if has_evidence && scene.can_be_rescued(&route, node) == Some(true) {
         scene.returns_within(&route, RESCUED_WITHIN_MS + scene.other_costs_ms(&route)).await;
     }
     scene.lasts().await;
@@ -235,4 +292,34 @@ pub async fn target_dead(scene: Scene) -> Option<()> {
     }
     scene.sim.truth.set_route_target_dead(false);
     Some(())
+}
+
+/// The router of the other tunnel does not announce the VPC, and a gateway is drained. Its traffic flows on, because the answers stay. But
+/// it must keep its routes, or an operator would reboot it.
+pub async fn unannounced(mut scene: Scene) -> Option<()> {
+    scene.until_steady().await;
+    let (route, sim) = (scene.probed_or_any()?, scene.sim.clone());
+    let (node, site) = (scene.gateway_of(&route)?, site_of(&route));
+    let target = sim.next_gateway(node);
+
+    // Behind firewalls, the other gateway's subnets would have no traffic at all.
+    let is_told = !sim.lines.as_ref()?.site(site).has_firewalls
+        && sim.lines.as_ref()?.site(site).routers == Routers::SpeakBfd
+        && scene.can_tell_router(node, &route);
+    if !(is_told && scene.is_counted(&route, Trigger::Drain)) {
+        return None;
+    }
+
+    scene.say(&format!("the router of node {target} does not announce the VPC, and node {node} is drained"));
+    sim.truth.set_announced(target, site, false);
+    if scene.begin(Trigger::Drain, &route, [node, target]).await.is_some() {
+        wait(ANSWERS_STAY_MS + scene.other_costs_ms(&route)).await;
+        if scene.is_alone() && scene.gateway_of(&route) != Some(node) {
+            scene
+                .violates("T2", format!("{} has left a gateway that its answers still need", route.id))
+                .await;
+        }
+    }
+    sim.truth.set_announced(target, site, true);
+    scene.end(&route, [node, target]).await
 }

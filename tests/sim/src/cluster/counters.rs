@@ -1,0 +1,148 @@
+//! The packets of the subnets, as the counters of the tunnels show them. The product's own meter reads these.
+
+use super::dice::Dice;
+use super::installation::site_of;
+use super::packets::{MOST_GATEWAYS, SITES, World};
+use super::shared_tunnel::Process;
+use super::sim::Sim;
+use super::sites::subnets;
+use super::truth::number_of;
+use arbiter_core::ids::PathId;
+use arbiter_core::line::{PassageMeter, Reading};
+use arbiter_core::policy::Policy;
+use arbiter_core::report::Carries;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// While faults are injected, all traffic ends by itself for the first of these times in each second one.
+const PAUSE_MS: (u64, u64) = (4_000, 47_000);
+
+/// The packets that a tunnel has each second beside those of the subnets and of its own probes.
+const STRAYS_PER_S: u64 = 3;
+
+/// What a real node allows for the count of a BFD session.
+const SLACK: u64 = 10;
+
+/// For each gateway and site, what is sent and what is received.
+type Packets = [[[u64; 2]; SITES]; MOST_GATEWAYS];
+
+#[derive(Debug, Default)]
+struct Inner {
+    /// In thousandths of a packet.
+    totals: Packets,
+    /// The packets of each second in this world.
+    rates: (World, Packets),
+    looked_ms: u64,
+    is_healed: bool,
+}
+
+#[derive(Debug, Default)]
+pub struct Counters {
+    /// What each subnet sends and receives each second.
+    pub per_subnet: u64,
+    /// A sender without answers falls silent, as TCP does.
+    needs_answers: bool,
+    inner: Mutex<Inner>,
+}
+
+impl Counters {
+    /// `None` if the tunnels have no counters, as in the reference case, which has no receivers.
+    pub fn draw(seed: u64, policy: &Policy) -> Option<Self> {
+        let mut dice = Dice::new(seed, 22);
+        let per_subnet = dice.pick(&[0, 4, 60, 60, 600])?;
+        let counters = Self { per_subnet, needs_answers: dice.chance(700), inner: Mutex::default() };
+        (!policy.receivers.is_empty() && dice.chance(800)).then_some(counters)
+    }
+
+    fn inner(&self) -> MutexGuard<'_, Inner> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The traffic no longer pauses.
+    pub fn heal(&self) {
+        self.inner().is_healed = true;
+    }
+
+    /// Counts the packets since the last look.
+    pub fn look(&self, sim: &Sim, world: &World) {
+        let (mut inner, now_ms) = (self.inner(), sim.tape.now_ms());
+        if inner.rates.0 != *world {
+            inner.rates = (world.clone(), self.rates(&sim.policy, world));
+        }
+
+        let passed_ms = now_ms - std::mem::replace(&mut inner.looked_ms, now_ms);
+        let pauses = !inner.is_healed && now_ms % PAUSE_MS.1 < PAUSE_MS.0;
+        let rates = if pauses { Packets::default() } else { inner.rates.1 };
+        let totals = inner.totals.as_flattened_mut().as_flattened_mut();
+        for (total, rate) in totals.iter_mut().zip(rates.as_flattened().as_flattened()) {
+            *total += (rate + STRAYS_PER_S) * passed_ms;
+        }
+    }
+
+    fn rates(&self, policy: &Policy, world: &World) -> Packets {
+        let mut rates = Packets::default();
+        for (site, route) in (0..SITES).flat_map(|site| subnets(policy, site).map(move |route| (site, route)))
+        {
+            let flows = world.round_trip(route.table(), site).is_ok();
+            let there =
+                world.gateway(route.table(), site).and_then(|gateway| world.tunnel_there(gateway, site).ok());
+            if let Some(there) = there.filter(|_| flows || !self.needs_answers) {
+                rates[there][site][0] += self.per_subnet;
+            }
+            if let Some(back) = world.way_back(route.table(), site).filter(|_| flows) {
+                rates[back][site][1] += self.per_subnet;
+            }
+        }
+        rates
+    }
+}
+
+/// Reports the counters of a gateway until its process ends.
+pub(super) async fn report(sim: Arc<Sim>, process: Process) -> Option<()> {
+    let Process { node, control, clock, mut states, .. } = process;
+    let (counters, gateway) = (sim.counters.as_ref()?, number_of(node)?);
+    let mut meters: [PassageMeter; SITES] = Default::default();
+
+    loop {
+        sim.net.thawed(node).await;
+        let state = Arc::clone(&states.borrow());
+        let (totals, withdrawn) = (counters.inner().totals[gateway], sim.truth.withdrawn(node));
+        let passages: [_; SITES] = std::array::from_fn(|site| {
+            let packets = totals[site].map(|thousandths| thousandths / 1_000);
+            meters[site].read(
+                clock.now(),
+                Reading { packets, own: [0; 2], slack: SLACK, is_withdrawn: withdrawn[site] },
+            )
+        });
+
+        let own = own_paths(&state.policy, gateway).into_iter();
+        control.report_traffic(
+            own.map(|(path, site)| (path, Carries { passage: passages[site], ..Carries::default() }))
+                .collect(),
+        );
+
+        let has_open_trial = state.has_open_trial();
+        let trial_begins =
+            async { states.wait_for(|state| !has_open_trial && state.has_open_trial()).await.map(drop) };
+        if let Ok(changed) =
+            timeout(Duration::from_millis(PassageMeter::every_ms(has_open_trial)), trial_begins).await
+        {
+            changed.ok()?;
+        }
+    }
+}
+
+/// The paths of a gateway, each with its site.
+fn own_paths(policy: &Policy, gateway: usize) -> BTreeMap<PathId, usize> {
+    let own = policy.paths.iter().filter(|path| {
+        let node = path.gateway.as_ref().and_then(|id| policy.gateway(id)).map(|it| it.node);
+        node.and_then(number_of) == Some(gateway)
+    });
+    let with_site = |id: &PathId| {
+        let route = policy.routes.iter().find(|route| route.is_in_table() && route.paths.contains(id))?;
+        Some((id.clone(), site_of(route)))
+    };
+    own.filter_map(|path| with_site(&path.id)).collect()
+}
