@@ -147,6 +147,40 @@ def traffic_is_counted(site: Installation) -> None:
     site.hosts["private-1"].stop("load")
 
 
+def drain_fails_before_it_moves_anything_to_a_gateway_that_drops(site: Installation) -> None:
+    gateway = site.hosts["gateway-2"]
+    gateway.run("nft 'table ip drops { chain forward { type filter hook forward priority 0; policy drop; }; }'")
+    until(15, lambda: site.vpc.targets[2] == 1)
+
+    [first, _] = sorted(it["id"] for it in site.cluster.ask("status")["gateways"])
+    with site.pings(limit_ms=0):
+        try:
+            said = site.cluster.ask("drain", first, "--reason", "patches", "--wait", "--yes")
+        except RuntimeError as error:
+            said = error
+    expect("forwards no packets" in str(said) and site.vpc.targets[1] == 1, f"the drain fails, and says why: {said}")
+
+    site.cluster.ask("undrain", first, "--yes")
+    gateway.run("nft delete table ip drops")
+    site.comes_to_rest()
+
+
+def drill_fails_if_the_second_router_does_not_announce_the_vpc(site: Installation) -> None:
+    site.hosts["router-2"].run("birdc disable site")
+    site.hosts["private-1"].start("load", f"ping -q -i 0.02 {SITE_HOST}")
+    eventually(30, lambda: (site.path("tunnel-1")["sent_per_s"] or 0) > 6_000)
+    drill = site.cluster.ask("drill", "private-1", "--yes")
+    expect(not drill["passed"], f"the drill fails: {drill}")
+    expect("still answers through tunnel-1" in json.dumps(site.cluster.ask("history")), "the history says why")
+
+    site.hosts["router-2"].run("birdc enable site")
+    eventually(90, lambda: kernel_forms.answers_are_home(site.hosts["site"]))
+    drill = site.cluster.ask("drill", "private-1", "--yes")
+    expect(drill["passed"], f"the drill passes after the repair: {drill}")
+    site.hosts["private-1"].stop("load")
+    site.comes_to_rest()
+
+
 def alarm_says_that_nothing_returns(site: Installation) -> None:
     site.hosts["site"].run(f"ip route add blackhole {SIDES[0].private}")
     site.hosts["private-1"].start("load", f"ping -q -i 0.2 {SITE_HOST}")
@@ -248,7 +282,15 @@ FAILOVER = [route_leaves_a_cut_tunnel_and_returns, detour_carries_the_traffic_wh
 FORMS: dict[str, tuple[kernel_forms.Rendered | kernel_forms.Vti, list[Callable[[Installation], None]]]] = {
     "stack": (
         kernel_forms.Rendered(policy_based=False),
-        [*RENDERED, traffic_is_counted, *FAILOVER, path_is_down_while_its_rendered_route_is_lost, alarm_says_that_nothing_returns],
+        [
+            *RENDERED,
+            traffic_is_counted,
+            *FAILOVER,
+            drain_fails_before_it_moves_anything_to_a_gateway_that_drops,
+            drill_fails_if_the_second_router_does_not_announce_the_vpc,
+            path_is_down_while_its_rendered_route_is_lost,
+            alarm_says_that_nothing_returns,
+        ],
     ),
     "policy-based": (kernel_forms.Rendered(policy_based=True), [*RENDERED, *FAILOVER]),
     "vti": (
