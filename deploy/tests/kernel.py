@@ -167,8 +167,8 @@ def drain_fails_before_it_moves_anything_to_a_gateway_that_drops(site: Installat
 
 def drill_fails_if_the_second_router_does_not_announce_the_vpc(site: Installation) -> None:
     site.hosts["router-2"].run("birdc disable site")
-    site.hosts["private-1"].start("load", f"ping -q -i 0.02 {SITE_HOST}")
-    eventually(30, lambda: (site.path("tunnel-1")["sent_per_s"] or 0) > 6_000)
+    site.hosts["private-1"].start("load", f"ping -q -i 0.01 -s 1000 {SITE_HOST}")
+    eventually(30, lambda: (site.path("tunnel-1")["sent_per_s"] or 0) > 40_000)
     drill = site.cluster.ask("drill", "private-1", "--yes")
     expect(not drill["passed"], f"the drill fails: {drill}")
     expect("still answers through tunnel-1" in json.dumps(site.cluster.ask("history")), "the history says why")
