@@ -77,7 +77,16 @@ fn s4(state: &ClusterState, evidence: &Evidence, action: &Action, cause: Cause) 
             leaves.any(|it| it.verdict == Verdict::Unknown && it.for_ms >= 60_000)
                 && there.verdict == Verdict::Up
         }
-        Cause::Failback => rank(to) < rank(from) && there.verdict == Verdict::Up && there.for_ms >= wait_ms,
+        Cause::Failback => {
+            let returned_together = there.for_ms >= 1_500 && here.for_ms.abs_diff(there.for_ms) <= 1_500;
+            rank(to) < rank(from)
+                && there.verdict == Verdict::Up
+                && (there.for_ms >= wait_ms || returned_together)
+        }
+        Cause::TakenBack => {
+            let is_way_back = state.assignments[id].open_trial().is_some_and(|trial| trial.from == *to);
+            is_way_back && here.verdict == Verdict::Unknown && there.verdict == Verdict::Up
+        }
         Cause::Drain => gateway(from).is_some_and(|gateway| state.is_drained(&gateway)),
         Cause::Switchover => overrides.switchovers.get(id) == Some(to),
         Cause::Pin => overrides.pins.get(id) == Some(to),
