@@ -6,6 +6,7 @@ use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, set, tunnel};
 use crate::health::Code;
 use crate::line::Passage;
+use crate::planted::{Bug, plant};
 use crate::policy::Policy;
 use crate::rules::proves;
 
@@ -124,4 +125,15 @@ fn one_rollback_counts_once_also_if_a_person_asks_again_before_its_last_route() 
         ([1, 3].map(|n| cluster.path_of(n)), cluster.state.distrusted[&tunnel(2)].times),
         ([1, 1].map(tunnel), 1)
     );
+}
+
+#[test]
+fn only_the_rule_for_a_silent_target_takes_such_a_move_back() {
+    for (bug, causes) in [(None, vec![Cause::TakenBack; 2]), (Some(Bug::SilentTargetKept), vec![])] {
+        plant(bug);
+        let mut cluster = Cluster::formed(&unprobed());
+        cluster.told(drain());
+        cluster.does(&counted(&cluster, [BUSY, SILENT]));
+        assert_eq!(acts(cluster.after(3_000), |it| counted(it, [SILENT; 2]).silent(2, 3_000)), causes);
+    }
 }

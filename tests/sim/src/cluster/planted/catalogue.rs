@@ -548,15 +548,6 @@ pub const PLANTED: &[Planted] = &[
         ),
     ),
     with_second_event(
-        "bad-target",
-        bug(
-            "silent-target-kept",
-            "a planned move stays although the node that could show its traffic has fallen silent",
-            &[Guard(Bug::SilentTargetKept)],
-            160,
-        ),
-    ),
-    with_second_event(
         "drops-in-use",
         bug(
             "link-ignored",
