@@ -18,8 +18,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Each ping is sent this often. It is doubtful after one round without an answer, and `Down` after this many.
-const PING_EVERY: Duration = Duration::from_secs(1);
+/// The intervals of the pings are multiples of this.
+const TICK_MS: u64 = 100;
+
+/// A ping is doubtful after one round without an answer, and `Down` after this many.
 const FALL: u32 = 3;
 
 /// A round has up to so many packets: a burst follows each loss.
@@ -67,12 +69,12 @@ impl LinkPings {
     pub async fn send(&self, sim: &Sim, node: NodeId) {
         let is_routed_back = Dice::new(sim.seed, 23).chance(ROUTED_BACK);
         let (mut dice, next) = (Dice::new(sim.seed, 4_000_000 + node.0), sim.next_gateway(node));
-        loop {
-            tokio::time::sleep(PING_EVERY).await;
+        for passed_ms in (1..).map(|ticks| ticks * TICK_MS) {
+            tokio::time::sleep(Duration::from_millis(TICK_MS)).await;
             sim.net.thawed(node).await;
             let now_ms = sim.tape.now_ms();
 
-            for ping in self.pings().values_mut() {
+            for ping in self.pings().values_mut().filter(|ping| passed_ms % ping.probe.interval_ms == 0) {
                 let target = ping.probe.target;
                 let is_answered = match ping.probe.subject {
                     Subject::Gateway(_) => node_at(target).is_some_and(|other| reaches(sim, node, other)),
