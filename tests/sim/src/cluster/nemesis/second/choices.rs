@@ -79,7 +79,7 @@ pub async fn never_answered(mut scene: Scene) -> Option<()> {
     Some(())
 }
 
-/// The stop of a dead gateway gets no answer, and the gateway comes back by itself. Then the tunnel of the other one fails.
+/// The stop of a dead gateway gets no answer, and the gateway comes back by itself. Then the tunnels of all others fail.
 pub async fn stop_unanswered(mut scene: Scene) -> Option<()> {
     let (route, sim) = (scene.route(|_| true)?, scene.sim.clone());
     let (node, site) = (scene.gateway_of(&route)?, site_of(&route));
@@ -94,8 +94,9 @@ pub async fn stop_unanswered(mut scene: Scene) -> Option<()> {
     sim.returns_if_running(node);
     wait(2_500).await;
     stopped.then_some(())?;
-    scene.say(&format!("node {node} is back, and the other tunnel is cut"));
-    sim.truth.set_cut(scene.sim.next_gateway(node), site, true);
+    scene.say(&format!("node {node} is back, and the other tunnels are cut"));
+    let others = || sim.gateways().iter().filter(|other| **other != node);
+    others().for_each(|other| sim.truth.set_cut(*other, site, true));
     if is_judged && !sim.truth.host_is_dead(node) {
         // Earlier faults may have frozen it, and then it waits until the path has been `Up` for a while.
         let state = sim.leader().and_then(|it| sim.state(it));
@@ -107,7 +108,7 @@ pub async fn stop_unanswered(mut scene: Scene) -> Option<()> {
             .await;
     }
     scene.lasts().await;
-    sim.truth.set_cut(scene.sim.next_gateway(node), site, false);
+    others().for_each(|other| sim.truth.set_cut(*other, site, false));
     Some(())
 }
 
