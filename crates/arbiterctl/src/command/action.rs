@@ -103,12 +103,15 @@ impl Goal {
         session: &mut Session<'_, '_>,
     ) -> Result<Vec<String>, Failure> {
         let (mut pending, mut still) = ("no node has answered".to_owned(), String::new());
+        let mut moves_from = index;
         loop {
             // During an election there may be no answer. That is no reason to give up early.
             if let Ok(status) = session.status(name).await {
+                // A command that is repeated waits for the trials of the first one.
+                moves_from = trials::first_open(&status).map_or(moves_from, |first| first.min(moves_from));
                 match (self.pending)(&status, index) {
                     None if who(&status.answered).linearizable => {
-                        return Ok(trials::kept(&status, index).chain([self.says]).collect());
+                        return Ok(trials::kept(&status, moves_from).chain([self.says]).collect());
                     }
                     None => pending = "only a stale view shows the result".to_owned(),
                     Some(words) => pending = words,

@@ -25,6 +25,9 @@ const SITE_FOLLOWS: Duration = Duration::from_secs(3);
 /// The time between two questions whether the node may go. The leader makes a plan for each.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
+/// What the last question is given for its answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+
 /// A wait shows what it waits for at most so often. The words contain times, so they change with every answer.
 const TELL_EVERY: Duration = Duration::from_secs(15);
 
@@ -177,7 +180,8 @@ impl Wait<'_> {
             return Err(failure);
         }
         // The last attempt needs time for its answer.
-        if session.left() < 2 * ASK_EVERY {
+        let rest = session.left().saturating_sub(ANSWER_WITHIN).min(ASK_EVERY);
+        if rest.is_zero() {
             let what = format!("gave up after {}: {}", session.timeout(), failure.what);
             return Err(Failure { exit: Exit::Unknown, what, ..failure });
         }
@@ -185,7 +189,7 @@ impl Wait<'_> {
             self.told = Some(Instant::now());
             session.progress(&format!("waiting: {}", failure.what));
         }
-        tokio::time::sleep(ASK_EVERY).await;
+        tokio::time::sleep(rest).await;
         Ok(())
     }
 }

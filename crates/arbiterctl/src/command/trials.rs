@@ -13,6 +13,12 @@ pub(super) fn open(route: &RouteStatus) -> Option<String> {
     Some(format!("the move of {} to {} is on trial", route.id, trial.to))
 }
 
+/// The log entry with which the oldest open trial has begun.
+pub(super) fn first_open(status: &StatusReply) -> Option<u64> {
+    let trials = status.routes.iter().filter_map(|route| route.trial.as_ref());
+    trials.filter(|trial| trial.result() == TrialResult::Open).map(|trial| trial.index).min()
+}
+
 /// A note if the route is on none of the wanted paths, and stays away because traffic has stopped there.
 pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -> bool) -> Option<String> {
     let here = route.paths.iter().find(|path| path.id == route.committed && !is_wanted(path))?;
@@ -48,7 +54,7 @@ pub(super) fn kept(status: &StatusReply, index: u64) -> impl Iterator<Item = Str
         .then(|| "moves are unverified until all nodes are upgraded".to_owned());
     too_old.into_iter().chain(results.into_iter().filter_map(move |(result, words)| {
         let has_it = |route: &&RouteStatus| {
-            route.trial.as_ref().is_some_and(|trial| trial.index > index && trial.result() == result)
+            route.trial.as_ref().is_some_and(|trial| trial.index >= index && trial.result() == result)
         };
         let routes: Vec<&str> = status.routes.iter().filter(has_it).map(|route| route.id.as_str()).collect();
         (!routes.is_empty()).then(|| format!("{words}: {}", name_list(routes.into_iter(), NAMED)))
