@@ -537,11 +537,11 @@ rules! {
     "trial.rolls-back":
         "A planned move after which a probe or the counters show no traffic is taken back, with all routes without a probe that have made the same move."
     "trial.fails-before-move":
-        "No planned move goes to a gateway that has ceased to forward the pings of another one, and its routes leave."
+        "No planned move goes to a gateway that has ceased to forward the pings of another one. Its routes leave if their answers can."
     "trial.avoids-failed-path":
         "No planned move goes to a path on which traffic has stopped until a growing wait is over, or an operator asks for it."
     "trial.rescue":
-        "A route whose probe is lost on a path that is `Up` tries another path. If that does not help, it returns, and the next try waits."
+        "A route or address whose probes are lost on a path that is `Up` tries another path. If that does not help, it returns, and the next try waits."
     "choose.manual-failback":
         "With `failback = false`, only an operator brings a route back to a path that it prefers."
     "leave.notice-drains":

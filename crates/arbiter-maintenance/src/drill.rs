@@ -26,7 +26,8 @@ pub(crate) fn objection(snapshot: &Snapshot, id: &RouteId) -> Option<String> {
     if let Some(why) = stopwatch::without_traffic(snapshot, route, &assignment.path) {
         return Some(format!("the traffic must flow before a drill: {why}"));
     }
-    let next = FailedTry { asked_again: true, ..assignment.tries.failed.clone()? }.next(route.address()?)?;
+    let failed = route.paths.iter().find_map(|path| state.failed_try_of_address(path))?;
+    let next = FailedTry { asked_again: true, ..failed.clone() }.next(route.address()?)?;
     (now < next).then(|| {
         format!("the last move of {id} had to be taken back: try again in {}", HumanMs(next.since_ms(now)))
     })

@@ -50,14 +50,20 @@ fn begins_move(cluster: &mut Cluster, cause: Cause) -> IntentId {
     cluster.grants(&cluster.only_action(&evidence), &evidence).unwrap()
 }
 
+/// What the leader records when the address works where it is: the result of its trial, or the end of another try.
 fn proofs(plan: crate::plan::Plan) -> Vec<Record> {
-    plan.trials.results.into_iter().filter(|record| matches!(record, Record::Proved { .. })).collect()
+    let is_proof = |record: &Record| matches!(record, Record::Proved { .. } | Record::Trial { .. });
+    plan.trials.results.into_iter().filter(is_proof).collect()
 }
 
-/// The leader records that the address works where it is.
 fn proves_it(cluster: &mut Cluster, evidence: &Evidence) {
-    let records = proofs(cluster.plan(evidence));
-    cluster.applies(Command::Records { stamp: cluster.stamp(), records });
+    loop {
+        let records = proofs(cluster.plan(evidence));
+        cluster.applies(Command::Records { stamp: cluster.stamp(), records });
+        if cluster.state.assignments[&route(ADDRESS)].tries.unproved_since.is_none() {
+            return;
+        }
+    }
 }
 
 fn moved(cause: Cause) -> Cluster {

@@ -167,8 +167,7 @@ impl<'a> Case<'a> {
         require(!self.state.is_avoided(&self.to.id, self.now), || {
             format!("traffic has lately stopped on {}", self.to.id)
         })?;
-        let failed =
-            self.assigned.and_then(|it| it.tries.failed_on(&self.to.target)).zip(self.route.address());
+        let failed = self.state.failed_try_of_address(&self.to.id).zip(self.route.address());
         require(
             failed.is_none_or(|(failed, address)| failed.next(address).is_some_and(|at| at <= self.now)),
             || format!("its last move to {} had to be taken back", self.to.id),
@@ -299,10 +298,7 @@ impl<'a> Case<'a> {
         use Cause::{DriftRepair, Initial, PolicyChange, Reissue, WithAddress};
         let fits = match self.is_led() {
             true => matches!(cause, WithAddress | Initial | PolicyChange | DriftRepair | Reissue),
-            false => {
-                self.route.address().is_none()
-                    || !matches!(cause, Cause::Failback | Cause::BadLine | Cause::Rescue)
-            }
+            false => self.route.address().is_none() || !matches!(cause, Cause::Failback | Cause::BadLine),
         };
         require(fits, || format!("{cause} is no cause to move an address, or what moves with one"))
     }

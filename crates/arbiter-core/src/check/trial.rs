@@ -15,10 +15,11 @@ const ENDS_TRIAL_MS: u64 = 2_000;
 const BEGINS_RESCUE_MS: u64 = 5_000;
 
 impl<'a> Observed<'a> {
-    /// What the nodes that are heard say about the probes of a route.
+    /// What the nodes that are heard say about the probes of a route, or of the routes of an address.
     fn of_route(&self, route: &RouteId) -> Vec<&'a ProbeFact> {
-        let subject = Subject::Route(route.clone());
-        let probes = self.policy.probes.iter().filter(|probe| probe.subject == subject);
+        let probed: BTreeSet<&RouteId> = self.policy.probed_with(route).collect();
+        let takes_it = |subject: &Subject| matches!(subject, Subject::Route(id) if probed.contains(id));
+        let probes = self.policy.probes.iter().filter(|probe| takes_it(&probe.subject));
         let sent = probes.flat_map(|probe| probe.observers.iter().map(move |node| (probe, node)));
         sent.filter(|(_, node)| self.hears(**node))
             .filter_map(|(probe, node)| self.evidence.nodes.get(node)?.probes.get(&probe.id))
@@ -30,9 +31,9 @@ impl<'a> Observed<'a> {
         !facts.is_empty() && facts.iter().all(|it| it.state == Verdict::Down && it.for_ms >= at_least_ms)
     }
 
-    /// The counters of a path, if its node is heard. Those of an address don't count: its move interrupts the traffic for long.
+    /// The counters of a path, if its node is heard.
     pub fn passage(&self, id: &PathId) -> Option<Passage> {
-        let path = self.policy.path(id).filter(|_| self.policy.address_of(id).is_none())?;
+        let path = self.policy.path(id)?;
         let node = self.gateway_of(path).map(|gateway| gateway.node).filter(|node| self.hears(*node))?;
         self.evidence.nodes.get(&node)?.passages.get(id).copied()
     }

@@ -38,7 +38,7 @@ impl fmt::Display for Notice {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TrialResult {
-    /// The route's own probe was answered after the move.
+    /// A probe or the counters have shown its traffic after the move.
     Verified,
     /// Nothing could tell. The route stays.
     Unverified,
@@ -57,6 +57,9 @@ pub struct DrillMove {
     pub flows_ms: Option<u64>,
     /// What the route's own probe has lost meanwhile.
     pub lost_probes: Option<u64>,
+    /// The result of its trial, if the move was kept. Since rules version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub is_verified: Option<bool>,
 }
 
 /// The end of one step of a drill.

@@ -115,7 +115,7 @@ codes! {
     /// Nothing can test the path that it has left. `arbiterctl explain` shows the reason. The alarm ends after `flap_decay`.
     AddressMoved = "address-moved", Warning, "an address has moved to the other gateway, because its path failed",
         "check the gateway that had it: the next failover needs that one";
-    /// A drain, pin or switchover had to be taken back, or one of the address's routes could not follow. The traffic flows where it is, so
+    /// Its traffic has not flowed on the other gateway, or one of the address's routes could not follow. The traffic flows where it is, so
     /// don't reboot that gateway. If the tunnel did not open, `arbiterctl doctor` and strongSwan's log on the other gateway show why.
     AddressStays = "address-stays", Warning, "an address stays although an operator has asked for its move",
         "find the cause with `arbiterctl history` and `arbiterctl doctor`, remove it, and repeat the command";

@@ -1,6 +1,6 @@
 //! Selects the path of a route. The rules are applied in a fixed order.
 
-use super::{Choice, Plan, Situation, trials};
+use super::{Choice, Plan, Situation};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::feature::Feature;
@@ -9,7 +9,7 @@ use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Path, Route};
 use crate::return_path;
-use crate::state::ClusterState;
+use crate::state::{Assignment, ClusterState, Placement};
 use crate::time::HumanMs;
 use crate::verdict::{self, Freshness, Grade, Judgement, Prospect};
 use std::cmp::Reverse;
@@ -75,9 +75,8 @@ impl<'a> Chooser<'a> {
 
     /// The path that an operator has requested.
     fn asked(&self) -> Option<(&PathId, Cause)> {
-        let overrides = &self.situation.state.overrides;
-        let switched = self.situation.state.switched(&self.route.id).map(|path| (path, Cause::Switchover));
-        overrides.pins.get(&self.route.id).map(|path| (path, Cause::Pin)).or(switched)
+        let (path, placement) = self.situation.state.requested_paths(&self.route.id).next()?;
+        Some((path, if placement == Placement::Pin { Cause::Pin } else { Cause::Switchover }))
     }
 
     /// The best of the paths that suit: by its prospect, and then by what people want. A gateway that is being restarted, is avoided or is
@@ -125,7 +124,7 @@ impl<'a> Chooser<'a> {
     fn has_just_rolled_back(&self) -> bool {
         let Situation { state, now, .. } = *self.situation;
         let assignment = state.assignments.get(&self.route.id).filter(|_| self.route.address().is_none());
-        assignment.is_some_and(|it| trials::recovers(it, now))
+        assignment.is_some_and(|it| it.recovers(now))
     }
 
     /// The moves that nobody waits for. They begin no trial before the last one has ended.
@@ -304,9 +303,8 @@ impl<'a> Chooser<'a> {
     }
 
     fn drain(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
-        if !here.drained {
-            return None;
-        }
+        let gateway = here.path.gateway.as_ref()?;
+        let request = self.situation.state.request_to_avoid(gateway)?;
         let Some(to) = self.best(Candidate::is_open) else {
             why.push(match self.options.iter().find(|it| it.avoided && it.path.id != here.path.id) {
                 Some(avoided) => {
@@ -316,15 +314,14 @@ impl<'a> Chooser<'a> {
             });
             return None;
         };
-        let mut reasons = vec![format!("the gateway of {} is drained", here.path.id)];
+        let mut reasons = vec![request.say(gateway, self.situation.now)];
         reasons.extend(says(to));
         Some(Choice::Move { to: to.path.id.clone(), cause: Cause::Drain, reasons })
     }
 
     /// An operator's switchover counts even if a pin to another path, which does not work, takes precedence.
     fn is_held(&self, here: &Candidate<'a>) -> bool {
-        let (state, id) = (self.situation.state, &self.route.id);
-        [state.overrides.pins.get(id), state.switched(id)].contains(&Some(&here.path.id))
+        self.situation.state.requested_paths(&self.route.id).any(|(path, _)| *path == here.path.id)
     }
 
     /// Traffic still flows on a bad line. So the route leaves it only for one that is measured to be better, and if nobody wants it here.
@@ -435,9 +432,7 @@ impl<'a> Chooser<'a> {
 pub(super) fn common_waits_ms(situation: &Situation<'_>) -> BTreeMap<PathId, u64> {
     let Situation { state, now, .. } = *situation;
     let mut waits_ms = BTreeMap::new();
-    for route in &state.policy.routes {
-        let is_held = state.overrides.pins.contains_key(&route.id) || state.switched(&route.id).is_some();
-        let Some(assignment) = state.assignments.get(&route.id).filter(|_| !is_held) else { continue };
+    for (route, assignment) in free_routes(state) {
         for path in return_path::preferred_to(route, &assignment.path) {
             let wait_ms = state.policy.timing.failback_wait_ms(state.flaps(&route.id, now));
             let longest_ms = waits_ms.entry(path.clone()).or_insert(0);
@@ -450,16 +445,16 @@ pub(super) fn common_waits_ms(situation: &Situation<'_>) -> BTreeMap<PathId, u64
 
 /// The paths on which a route is at home that could have left, and that no operator holds.
 pub(super) fn kept_homes(state: &ClusterState) -> BTreeSet<PathId> {
-    let is_free = |route: &&Route| {
-        route.paths.len() > 1
-            && !state.overrides.pins.contains_key(&route.id)
-            && state.switched(&route.id).is_none()
-    };
-    let kept = state.policy.routes.iter().filter(is_free).filter_map(|route| {
-        let path = &state.assignments.get(&route.id)?.path;
-        (route.paths.first() == Some(path)).then_some(path)
-    });
-    kept.collect::<BTreeSet<_>>().into_iter().cloned().collect()
+    let at_home = free_routes(state)
+        .filter(|(route, assignment)| route.paths.len() > 1 && route.paths.first() == Some(&assignment.path));
+    let homes: BTreeSet<&PathId> = at_home.map(|(_, assignment)| &assignment.path).collect();
+    homes.into_iter().cloned().collect()
+}
+
+/// The routes for which nobody has requested a path.
+fn free_routes(state: &ClusterState) -> impl Iterator<Item = (&Route, &Assignment)> {
+    let free = state.policy.routes.iter().filter(|route| state.requested_paths(&route.id).next().is_none());
+    free.filter_map(|route| Some((route, state.assignments.get(&route.id)?)))
 }
 
 /// Whether any call may point the route at this path. A path that is `Down`, and a gateway that is being stopped and started, are used only

@@ -5,7 +5,7 @@ use crate::command::Action;
 use crate::evidence::Verdict;
 use crate::ids::PathId;
 use crate::policy::{DriftAction, Path, Policy, Route};
-use crate::state::ClusterState;
+use crate::state::{Avoidance, ClusterState, Request};
 use crate::time::HumanMs;
 use crate::verdict::{self, Prospect};
 
@@ -98,13 +98,9 @@ impl<'a> Case<'a> {
     /// What takes the route off its bad line.
     fn stays_on_bad_line(&self) -> String {
         let (state, on) = (self.situation.state, self.on);
-        let overrides = &state.overrides;
         let until = if let Some(address) = state.policy.address_of(on) {
             format!("an operator moves the address: `arbiterctl switchover {} PATH`", address.id)
-        } else if [&overrides.pins, &overrides.switchovers]
-            .iter()
-            .any(|it| it.get(&self.route.id) == Some(on))
-        {
+        } else if state.requested_paths(&self.route.id).any(|(path, _)| path == on) {
             "the operator who has put it there moves it".to_owned()
         } else if state.preferred_path(self.route).is_some_and(|(path, _)| path.id == *on) {
             "the followed cluster leaves it".to_owned()
@@ -228,7 +224,7 @@ impl<'a> Case<'a> {
             .and(state.policy.path(home))
             .is_some_and(|it| state.has_failed_try(it))
         {
-            return Some(format!("it stays on {on}: its last move to {home} had to be taken back"));
+            return Some(format!("it stays on {on}: the last time, its traffic has not flowed on {home}"));
         }
         let wait_ms = state.policy.timing.failback_wait_ms(state.flaps(&self.route.id, now));
         let (_, for_ms) = self.judged(home);
@@ -272,14 +268,11 @@ pub(super) fn kept_away(state: &ClusterState, route: &Route, home: &PathId) -> O
         ));
     }
     let gateway = state.policy.path(home)?.gateway.as_ref()?;
-    let drained = state.overrides.drains.contains_key(gateway);
-    if drained {
-        return Some(format!("{gateway} is drained. To end that: `arbiterctl undrain {gateway}`"));
-    }
-    if let Some(why) =
-        state.why_leaving(state.policy.gateway(gateway)?.node).filter(|_| state.is_drained(gateway))
-    {
-        return Some(format!("{gateway} is about to go ({why})"));
+    if let Some(request) = state.request_to_avoid(gateway) {
+        return Some(match request.trigger {
+            Avoidance::Drain => format!("{gateway} is drained. To end that: `arbiterctl undrain {gateway}`"),
+            _ => Request { until: None, ..request }.say(gateway, state.log_now()),
+        });
     }
     let stays = route.address().is_some() && !is_pinned;
     stays.then(|| {

@@ -1,4 +1,4 @@
-//! A route whose own probe is lost on a path that is `Up` tries another path, once.
+//! A route whose own probe is lost on a path that is `Up` tries another path, once. So does an address, if all probes of its routes are lost.
 //!
 //! The other routes of the path go along, unless a probe shows that it carries some traffic. Only then do the site's answers leave it, too.
 //! If the probe is no better there, the probed host may be dead. Then all go back, and the next try waits.
@@ -10,11 +10,11 @@ use crate::command::Cause;
 use crate::evidence::{ProbeFact, Verdict};
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::policy::Route;
+use crate::policy::{Policy, Route};
 use crate::return_path;
 use crate::state::{Assignment, Trial};
 use crate::time::HumanMs;
-use crate::verdict::route::{SITE_FOLLOWS_MS, Said};
+use crate::verdict::route::{SITE_FOLLOWS_MS, Said, better};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// After a rescue in vain, the same outage waits so many times `failback_max`: half an hour with the defaults.
@@ -29,7 +29,7 @@ pub(super) fn plan(
     if planted(Bug::NeverRescued) {
         return;
     }
-    let rescuer = Rescuer { situation, plan, probes };
+    let rescuer = Rescuer { situation, plan, probes: by_mover(&situation.state.policy, probes) };
     for (_, assignment, (_, fact)) in rescuer.probed() {
         let carries = fact.state == Verdict::Up || !rescuer.has_lasted(assignment, fact);
         *trials.carries.entry(assignment.path.clone()).or_insert(true) &= carries;
@@ -39,20 +39,32 @@ pub(super) fn plan(
     rescuer.leave_dropping_gateways(trials);
 }
 
+/// An address has the best result of the probes of its routes.
+fn by_mover<'a>(
+    policy: &'a Policy,
+    probes: &BTreeMap<&RouteId, Said<'a>>,
+) -> BTreeMap<&'a RouteId, Said<'a>> {
+    let mut best = BTreeMap::new();
+    for (route, said) in probes.iter().filter_map(|(id, said)| Some((policy.route(id)?, *said))) {
+        let known = best.entry(&policy.moves_with(route).unwrap_or(route).id).or_insert(said);
+        *known = better(*known, said);
+    }
+    best
+}
+
 struct Rescuer<'a> {
     situation: &'a Situation<'a>,
     plan: &'a Plan,
-    probes: &'a BTreeMap<&'a RouteId, Said<'a>>,
+    probes: BTreeMap<&'a RouteId, Said<'a>>,
 }
 
 impl<'a> Rescuer<'a> {
-    /// The routes that have a probe and a choice of their own.
+    /// The routes and addresses that have a probe.
     fn probed(&self) -> impl Iterator<Item = (&'a Route, &'a Assignment, Said<'a>)> {
         let state = self.situation.state;
-        self.probes.iter().filter_map(move |(id, said)| {
-            let route = state.policy.route(id).filter(|route| state.policy.moves_with(route).is_none())?;
-            Some((route, state.assignments.get(id)?, *said))
-        })
+        self.probes
+            .iter()
+            .filter_map(|(id, said)| Some((state.policy.route(id)?, state.assignments.get(id)?, *said)))
     }
 
     /// Of the paths of one route, only one is left at a time. Otherwise two routes would change places, and no answer would move.
@@ -64,7 +76,7 @@ impl<'a> Rescuer<'a> {
             trials.are_waiting = true;
             let is_repeated = self.was_in_vain(assignment, fact);
             if is_repeated {
-                trials.lost_anyway.insert(route.id.clone());
+                trials.lost_anyway.extend(self.situation.state.policy.probed_with(&route.id).cloned());
             }
 
             let here = &assignment.path;
@@ -87,13 +99,18 @@ impl<'a> Rescuer<'a> {
 
     /// Whether nothing but the path explains the loss.
     fn is_stopped(&self, route: &Route, assignment: &Assignment, fact: &ProbeFact) -> bool {
-        let read = self.situation.evidence.routes.get(&route.id);
-        let is_there = read.is_some_and(|read| read.target.as_ref() == Some(&assignment.target));
+        let Situation { state, evidence, .. } = *self.situation;
+        let is_lost_there = |id: &RouteId| {
+            let read = evidence.routes.get(id).and_then(|read| read.target.as_ref());
+            read == Some(&assignment.target)
+                && state.assignments.get(id).is_some_and(|own| self.has_lasted(own, fact))
+        };
 
-        is_there
-            && assignment.open_trial().is_none()
+        assignment.open_trial().is_none()
+            && !assignment.tries.on_trial
             && self.plan.is_sound(&assignment.path)
-            && self.has_lasted(assignment, fact)
+            && is_lost_there(&route.id)
+            && state.policy.probed_with(&route.id).all(is_lost_there)
     }
 
     /// Whether the probe has been lost on the route's present path for longer than a site needs to follow.
@@ -123,7 +140,9 @@ impl<'a> Rescuer<'a> {
         let state = self.situation.state;
         let suits = |id: &&PathId| {
             let may_forward = !state.not_forwarded.contains(*id);
-            *id != here && may_forward && self.plan.is_sound(id) && self.plan.is_usable(state, route, id)
+            // Nothing can test a standby.
+            let is_sound = route.address().is_some() || self.plan.is_sound(id);
+            *id != here && may_forward && is_sound && self.plan.is_usable(state, route, id)
         };
         route
             .paths
@@ -162,11 +181,21 @@ impl<'a> Rescuer<'a> {
                     .is_some_and(|it| it.path == *here && it.open_trial().is_none())
             };
             for route in state.policy.routes.iter().filter(is_there) {
-                let Some(to) = self.other_path(route, here) else { continue };
+                let to = self.other_path(route, here).filter(|to| self.takes_its_answers(route, here, to));
+                let Some(to) = to else { continue };
                 let why = format!("{here} is Up, but its gateway forwards nothing into it");
                 trials.rescues.entry(route.id.clone()).or_insert_with(|| rescue(to, why));
             }
         }
+    }
+
+    /// Whether the site's answers would leave this path, too. If not, the move can't help. And if the gateway drops only the pings, it would
+    /// part the packets from their answers, and no evidence could take that back.
+    fn takes_its_answers(&self, route: &Route, here: &PathId, to: &PathId) -> bool {
+        let policy = &self.situation.state.policy;
+        let is_preferred =
+            return_path::has_way_back(policy, route) && return_path::preferred_to(route, to).contains(here);
+        !is_preferred || return_path::can_tell(policy, here).is_ok()
     }
 
     fn take_others_along(&self, trials: &mut Trials) {

@@ -17,10 +17,10 @@ const LASTING: [Code; 7] = [
 ];
 
 pub fn is_at_rest(situation: &Situation<'_>, plan: &Plan) -> bool {
-    let (state, overrides) = (situation.state, &situation.state.overrides);
+    let state = situation.state;
     let is_where_wanted = |route: &Route| {
         let (assigned, view) = (state.assignments.get(&route.id)?, plan.routes.get(&route.id)?);
-        let asked = overrides.pins.get(&route.id).or_else(|| state.switched(&route.id));
+        let asked = state.requested_paths(&route.id).next().map(|(path, _)| path);
         let returns = state.policy.address_of(&assigned.path).is_none() && !state.policy.manual_failback;
         let stays = (!returns).then_some(&assigned.path);
         let wanted = asked.or(stays).or_else(|| state.home(route))?;

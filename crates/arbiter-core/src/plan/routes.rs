@@ -196,7 +196,7 @@ impl Case<'_, '_> {
         let choice = Chooser::new(self.situation, self.plan, self.route).choose(&assignment.path);
         let Some(together) = Together::of(self.situation, self.route) else { return choice };
         let Choice::Move { to, cause, .. } = &choice else { return choice };
-        let Some(alarm) = together.objection(to).filter(|_| cause.is_asked_for()) else { return choice };
+        let Some(alarm) = together.objection(to, *cause) else { return choice };
         let why = alarm.detail.clone();
         self.plan.alarms.push(alarm);
         // What holds back a planned move must not hold back one that is needed.
@@ -277,14 +277,17 @@ impl Case<'_, '_> {
     fn tell_of_last_move(&mut self, assignment: &Assignment) {
         let Situation { state, now, .. } = *self.situation;
         let is_recent = now.since_ms(assignment.since) < state.policy.timing.flap_decay_ms;
-        let failed = self.route.address().is_some() && assignment.cause.is_some_and(Cause::is_failure);
+        let is_rescued = assignment.cause == Some(Cause::Rescue);
+        let failed =
+            self.route.address().is_some() && (is_rescued || assignment.cause.is_some_and(Cause::is_failure));
         let left = self.route.paths.iter().find(|path| **path != assignment.path);
         let Some(left) =
             left.filter(|_| failed && is_recent && self.plan.why_it_stays(&self.route.id).is_none())
         else {
             return;
         };
-        match Together::of(self.situation, self.route).and_then(|together| together.failed_try(left)) {
+        let together = Together::of(self.situation, self.route).filter(|_| !is_rescued);
+        match together.and_then(|together| together.failed_try(left)) {
             Some(alarm) => self.plan.alarms.push(alarm),
             None => {
                 self.alarm(Code::AddressMoved, format!("{left} failed, and it is on {} now", assignment.path))

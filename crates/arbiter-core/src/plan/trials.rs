@@ -6,8 +6,7 @@
 //!                          └─ nothing can tell ───► unverified
 //! ```
 //!
-//! The route's own probe decides. Without one, the counters of the tunnels do, and the pings of another gateway. A route also goes back with
-//! one that has made the same move. But the probe of another route verifies nothing.
+//! Each kind of evidence has a finding, and the gravest one counts. A route's own probe outranks all that can only guess at its traffic.
 
 use super::counters::Counters;
 use super::with_address::Together;
@@ -38,14 +37,38 @@ const PATIENCE_MS: u64 = 20_000;
 /// The pings of another gateway show a new fault within this time. So do the counters of a node that learns of the move late.
 const FAULT_SHOWS_MS: u64 = 5_000;
 
-/// After a rollback, TCP has resumed and the counters show steady traffic again within this time.
-const STEADY_AGAIN_MS: u64 = 10_000;
-
+/// What one kind of evidence says. The gravest comes last.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Finding {
-    Open,
-    Verified,
     Unverified,
+    Verified,
+    Open,
     Failed(String),
+}
+
+impl Finding {
+    /// For evidence that can only delay the result.
+    const fn open_while(is_awaited: bool) -> Self {
+        if is_awaited { Self::Open } else { Self::Unverified }
+    }
+}
+
+/// The best evidence that a trial has of its own.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Basis {
+    Nothing,
+    Counters,
+    Probe,
+}
+
+impl Basis {
+    fn of(trial: &Trial) -> Self {
+        match trial.counted {
+            _ if trial.is_watched() => Self::Probe,
+            Some(_) => Self::Counters,
+            None => Self::Nothing,
+        }
+    }
 }
 
 pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
@@ -57,17 +80,25 @@ pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
         state.policy.routes.iter().for_each(|route| judge.decide(route, &mut trials));
         rescue::plan(situation, plan, &judge.probes, &mut trials);
     }
-    state.policy.addresses().for_each(|(address, _)| judge.decide_opening(address, &mut trials));
+    state.policy.addresses().for_each(|(address, _)| judge.decide_try(address, &mut trials));
 
     plan.trials = trials;
     plan.alarms.extend(state.policy.paths.iter().filter_map(|path| alarm(situation, &path.id)));
 }
 
-/// Whether a route has been rolled back so lately that its traffic may not show yet.
-pub(super) fn recovers(assignment: &Assignment, now: LogMs) -> bool {
-    let needs_counters = assignment.trial.as_ref().is_some_and(|it| it.counted.is_some() && !it.is_watched());
-    let needed_ms = if needs_counters { STEADY_AGAIN_MS } else { SITE_FOLLOWS_MS };
-    assignment.cause == Some(Cause::TakenBack) && now.since_ms(assignment.since) < needed_ms
+fn way_back(to: &PathId, why: String) -> Choice {
+    Choice::Move { to: to.clone(), cause: Cause::TakenBack, reasons: vec![why] }
+}
+
+/// The site's answers must follow a move that somebody has asked for.
+fn by_answers(trial: &Trial, counters: Option<&Counters<'_>>) -> Finding {
+    let Trial { from, to, .. } = trial;
+    match counters.and_then(Counters::answers_stay_ms) {
+        Some(SITE_FOLLOWS_MS..) => {
+            Finding::Failed(format!("the site still answers through {from}, and not through {to}"))
+        }
+        stay_ms => Finding::open_while(stay_ms.is_some()),
+    }
 }
 
 fn alarm(situation: &Situation<'_>, path: &PathId) -> Option<Alarm> {
@@ -93,7 +124,7 @@ struct Judge<'a> {
     /// The routes that their own evidence has sent back, each with the time of that.
     failed: Vec<(&'a RouteId, LogMs, &'a Trial)>,
     /// One open trial for each old and new path, and each kind of evidence.
-    open: BTreeMap<(&'a PathId, &'a PathId, bool, bool), &'a Trial>,
+    open: BTreeMap<(&'a PathId, &'a PathId, Basis), &'a Trial>,
     /// For each old and new path, how long ago the last route on trial has arrived. EC2 moves five in a second.
     last_arrival_ms: BTreeMap<(&'a PathId, &'a PathId), u64>,
 }
@@ -108,7 +139,7 @@ impl<'a> Judge<'a> {
         for (id, assignment) in &state.assignments {
             judge.failed.extend(assignment.failed_trial().map(|trial| (id, assignment.since, trial)));
             let Some(trial) = assignment.open_trial() else { continue };
-            judge.open.insert((&trial.from, &trial.to, trial.is_watched(), trial.has_evidence()), trial);
+            judge.open.insert((&trial.from, &trial.to, Basis::of(trial)), trial);
 
             let own_ms = state.policy.route(id).and_then(|route| judge.since_arrival_ms(route, assignment));
             let Some(own_ms) = own_ms else { continue };
@@ -120,7 +151,7 @@ impl<'a> Judge<'a> {
 
     fn decide(&self, route: &Route, trials: &mut Trials) {
         let Some(assignment) = self.situation.state.assignments.get(&route.id) else { return };
-        trials.are_waiting |= recovers(assignment, self.situation.now);
+        trials.are_waiting |= assignment.recovers(self.situation.now);
         let Some(trial) = assignment.open_trial() else { return };
         let keep = |is_verified| Record::Trial { route: route.id.clone(), began: trial.began, is_verified };
         let is_overdue = self.since_all_arrived_ms(route, assignment, trial) >= Some(PATIENCE_MS);
@@ -134,9 +165,7 @@ impl<'a> Judge<'a> {
             Finding::Verified => trials.results.push(keep(true)),
             Finding::Unverified => trials.results.push(keep(false)),
             Finding::Failed(why) if self.plan.is_usable(self.situation.state, route, &trial.from) => {
-                let back =
-                    Choice::Move { to: trial.from.clone(), cause: Cause::TakenBack, reasons: vec![why] };
-                trials.ways_back.insert(route.id.clone(), back);
+                trials.ways_back.insert(route.id.clone(), way_back(&trial.from, why));
             }
             Finding::Open | Finding::Failed(_) => {
                 trials.results.extend(is_overdue.then(|| keep(false)));
@@ -144,37 +173,48 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// Each move of an address is also tried for whether its tunnel opens, and its routes follow. So is a failover.
-    fn decide_opening(&self, address: &Route, trials: &mut Trials) {
-        let Some(assignment) = self.situation.state.assignments.get(&address.id) else { return };
+    /// The move of an address that is no trial: a failover, or any in a cluster with older rules. Its tunnel must open all the same.
+    fn decide_try(&self, address: &Route, trials: &mut Trials) {
+        let assignment = self.situation.state.assignments.get(&address.id);
+        let Some(assignment) = assignment.filter(|it| it.open_trial().is_none()) else { return };
         let Some(together) = Together::of(self.situation, address) else { return };
 
-        let awaits_probe = assignment.open_trial().is_some_and(Trial::is_watched);
-        if together.is_proved(self.plan) && !awaits_probe {
+        if assignment.tries.unproved_since.is_some() && together.has_opened(self.plan) {
             trials.results.push(Record::Proved { address: address.id.clone(), index: assignment.index });
         }
-        trials.ways_back.extend(together.way_back(self.plan).map(|back| (address.id.clone(), back)));
+        let back = address.paths.iter().find(|to| **to != assignment.path && self.plan.can_take(to));
+        if let Some((to, why)) = back.zip(together.why_failed(self.plan)) {
+            trials.ways_back.insert(address.id.clone(), way_back(to, why));
+        }
     }
 
     fn finding(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Finding {
-        let Trial { from, to, .. } = trial;
-        if self.situation.state.not_forwarded.contains(to) && !trial.is_rescue() {
-            return Finding::Failed(format!("the gateway of {to} forwards nothing into it"));
-        }
-
         let counters = Counters::of(self.situation, trial);
-        let finding = match trial.is_watched() {
+        let of_traffic = match trial.is_watched() {
             true => self.by_own_probes(route, assignment, trial),
-            false => self.without_probe(route, assignment, trial, counters.as_ref()),
+            false => (self.by_other_routes(route, assignment, trial))
+                .max(self.by_counters(route, assignment, trial, counters.as_ref()))
+                .max(self.by_node_of_target(route, trial, counters.is_some())),
         };
-        match counters.and_then(|counters| counters.answers_stay_ms()) {
-            _ if matches!(finding, Finding::Failed(_)) => finding,
-            Some(SITE_FOLLOWS_MS..) => {
-                Finding::Failed(format!("the site still answers through {from}, and not through {to}"))
-            }
-            Some(_) => Finding::Open,
-            None => finding,
+
+        of_traffic
+            .max(self.by_pings(trial))
+            .max(self.by_opening(route))
+            .max(by_answers(trial, counters.as_ref()))
+    }
+
+    fn by_pings(&self, trial: &Trial) -> Finding {
+        match self.situation.state.not_forwarded.contains(&trial.to) && !trial.is_rescue() {
+            true => Finding::Failed(format!("the gateway of {} forwards nothing into it", trial.to)),
+            false => Finding::Unverified,
         }
+    }
+
+    /// The tunnel of an address must open, and its routes must follow.
+    fn by_opening(&self, route: &Route) -> Finding {
+        let Some(together) = Together::of(self.situation, route) else { return Finding::Unverified };
+        let is_awaited = !together.has_opened(self.plan);
+        together.why_failed(self.plan).map_or(Finding::open_while(is_awaited), Finding::Failed)
     }
 
     /// For how long the route has been where it is assigned. For an address, this counts from when its tunnel came up.
@@ -194,8 +234,11 @@ impl<'a> Judge<'a> {
 
     /// The same for the last of the routes that make this move together.
     fn since_all_arrived_ms(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Option<u64> {
-        self.since_arrival_ms(route, assignment)
-            .and(self.last_arrival_ms.get(&(&trial.from, &trial.to)).copied())
+        let own_ms = self.since_arrival_ms(route, assignment)?;
+        match Together::of(self.situation, route) {
+            Some(together) => together.followed_ms().map(|followed_ms| followed_ms.min(own_ms)),
+            None => self.last_arrival_ms.get(&(&trial.from, &trial.to)).copied(),
+        }
     }
 
     /// When the newest call has taken effect at the latest, if it does so in time.
@@ -249,70 +292,73 @@ impl<'a> Judge<'a> {
         is_stuck.then(|| now.since_ms(assignment.since.plus_ms(state.policy.timing.call_timeout_ms)))
     }
 
-    fn without_probe(
+    /// A route goes back with one that has made the same move, and waits for one that knows more. That verifies nothing.
+    fn by_other_routes(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Finding {
+        // An address has only its own trial: each of its moves interrupts.
+        let policy = &self.situation.state.policy;
+        let is_same = |other: &Trial| route.address().is_none() && other.is_same_move(trial, policy);
+
+        let failed = self.failed.iter().find(|(_, at, other)| *at >= assignment.since && is_same(other));
+        if let Some((id, ..)) = failed {
+            return Finding::Failed(format!("the traffic of {id} has not flowed after the same move"));
+        }
+        Finding::open_while(
+            self.open.values().any(|other| Basis::of(other) > Basis::of(trial) && is_same(other)),
+        )
+    }
+
+    fn by_counters(
         &self,
         route: &Route,
         assignment: &Assignment,
         trial: &Trial,
         counters: Option<&Counters<'_>>,
     ) -> Finding {
-        // An address has only its own try: each of its moves interrupts.
-        let policy = &self.situation.state.policy;
-        let is_same = |other: &Trial| route.address().is_none() && other.is_same_move(trial, policy);
-        if let Some((id, ..)) =
-            self.failed.iter().find(|(_, at, other)| *at >= assignment.since && is_same(other))
-        {
-            return Finding::Failed(format!("the traffic of {id} has not flowed after the same move"));
-        }
-
-        // The counters show all routes together.
-        let arrived_ms = match counters {
-            Some(_) => self.since_all_arrived_ms(route, assignment, trial),
-            None => self.since_arrival_ms(route, assignment),
+        let Some(counters) = counters else {
+            let arrived_ms = self.since_arrival_ms(route, assignment);
+            return Finding::open_while(arrived_ms < Some(self.wait_without_probe_ms(trial)));
         };
+
+        let counted_ms = self.counted_ms(route, assignment, trial);
         let is_probed_there = forwarding::is_answered_on(self.situation, &self.probes, &trial.to);
-        let stopped = counters
-            .filter(|_| arrived_ms >= Some(LOST_MS) && !is_probed_there && !planted(Bug::CountersIgnored));
-        if let Some(why) = stopped.and_then(|counters| counters.why_stopped(route)) {
-            return Finding::Failed(why);
-        }
-
-        let needs_target = !is_probed_there && !trial.is_rescue() && route.address().is_none();
-        if needs_target && let Some(finding) = self.without_word_of_target(trial, counters.is_some()) {
-            return finding;
-        }
-
-        let knows_more = |other: &Trial| other.is_watched() || other.has_evidence() && !trial.has_evidence();
-        let awaits_other = self.open.values().any(|other| knows_more(other) && is_same(other));
-        let has_taken_over = counters.is_some_and(Counters::has_taken_over);
-        let wait_ms = if has_taken_over { SETTLES_MS } else { self.wait_without_probe_ms(trial) };
-        if awaits_other || arrived_ms < Some(wait_ms) {
-            Finding::Open
-        } else if has_taken_over {
-            Finding::Verified
-        } else {
-            Finding::Unverified
+        let may_fail = counted_ms >= Some(LOST_MS) && !is_probed_there && !planted(Bug::CountersIgnored);
+        match counters.why_stopped(route) {
+            Some(why) if may_fail => Finding::Failed(why),
+            _ if counters.has_taken_over() && counted_ms >= Some(SETTLES_MS) => Finding::Verified,
+            _ => Finding::open_while(counted_ms < Some(self.wait_without_probe_ms(trial))),
         }
     }
 
+    /// For how long the counters should have shown the traffic of all routes. The move of an address interrupts it, and TCP then waits for up
+    /// to that time again.
+    fn counted_ms(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Option<u64> {
+        let arrived_ms = self.since_all_arrived_ms(route, assignment, trial)?;
+        let moved_ms = self.situation.now.since_ms(trial.began_at).saturating_sub(arrived_ms);
+        arrived_ms.checked_sub(if route.address().is_some() { moved_ms } else { 0 })
+    }
+
     /// Nothing else can tell while the node of the new path is silent, or has only just returned. The old path is known to have worked.
-    fn without_word_of_target(&self, trial: &Trial, has_counters: bool) -> Option<Finding> {
+    fn by_node_of_target(&self, route: &Route, trial: &Trial, has_counters: bool) -> Finding {
         let Situation { state, evidence, .. } = *self.situation;
         let Trial { from, to, .. } = trial;
-        let is_pinged = is_forwarded(&state.policy, evidence, to);
+        let is_probed_there = forwarding::is_answered_on(self.situation, &self.probes, to);
+        if is_probed_there || trial.is_rescue() || route.address().is_some() {
+            return Finding::Unverified;
+        }
+
         let unknown_ms =
             self.plan.paths.get(to).filter(|it| it.verdict == Verdict::Unknown).map(|it| it.for_ms);
-        let has_traffic = passage(&state.policy, evidence, to).is_some_and(|it| it.sent > 0);
-
         if unknown_ms >= Some(LOST_MS) && self.plan.is_up(from) && !planted(Bug::SilentTargetKept) {
-            return Some(Finding::Failed(format!(
+            return Finding::Failed(format!(
                 "{to} has become Unknown, so nothing can show that traffic flows"
-            )));
+            ));
         }
+
+        let is_pinged = is_forwarded(&state.policy, evidence, to);
+        let has_traffic = passage(&state.policy, evidence, to).is_some_and(|it| it.sent > 0);
         let awaits_counters = trial.counted.is_some() && !has_counters;
         let awaits_pings = is_pinged == Some(false) && !has_traffic;
-        (awaits_counters || awaits_pings || unknown_ms.is_some() && is_pinged.is_some())
-            .then_some(Finding::Open)
+        Finding::open_while(awaits_counters || awaits_pings || unknown_ms.is_some() && is_pinged.is_some())
     }
 
     /// How long anything that could end the trial needs. A route with a probe may make the same move a moment later.

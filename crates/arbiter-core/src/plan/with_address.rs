@@ -4,7 +4,8 @@
 //! because nothing is left to lose. If the old path still works, it waits until EC2 has moved the address. So a refused call interrupts
 //! nothing.
 //!
-//! Each move of the address is a try. It has succeeded when the new path is `Up` and the routes are there. Otherwise it is taken back.
+//! Each move of the address is a try. Its tunnel must open, and the routes must follow. Otherwise it is taken back. For a planned
+//! move, this is a part of its trial.
 
 use super::{Choice, Plan, Situation};
 use crate::command::Cause;
@@ -84,41 +85,47 @@ impl<'a> Together<'a> {
         behind.is_empty() || !here.is_empty() && !self.assignment.tries_a_plan()
     }
 
-    /// Whether it has just been seen to carry traffic for the first time since its move.
-    pub fn is_proved(&self, plan: &Plan) -> bool {
-        self.assignment.tries.unproved_since.is_some()
-            && plan.is_up(&self.assignment.path)
+    /// Whether its path is `Up`, and it is there with its routes.
+    pub fn has_opened(&self, plan: &Plan) -> bool {
+        plan.is_up(&self.assignment.path)
             && self.is_here(self.route, self.assignment)
             && self.enough_routes_are_here()
     }
 
-    /// The way back from a try that has not succeeded, although its path is not `Down`.
-    pub fn way_back(&self, plan: &Plan) -> Option<Choice> {
-        let (Assignment { path, tries, .. }, now) = (self.assignment, self.situation.now);
-        let is_tried = tries.on_trial && plan.may_work(path) && self.is_here(self.route, self.assignment);
-        let to = self.route.paths.iter().find(|to| is_tried && *to != path && plan.can_take(to))?;
-        let within = HumanMs(self.address.opens_within_ms);
-        let is_late = |since| now.since_ms(since) >= within.0;
-        let reason =
-            if self.assignment.tries_a_plan() && !plan.is_up(path) && is_late(self.assignment.called()) {
-                format!("{path} has not come up within {within}")
-            } else {
-                let is_stuck = |(route, it): &(&Route, &Assignment)| {
-                    it.target == self.assignment.target
-                        && !self.is_here(route, it)
-                        && it.failed_calls().last().is_some_and(|first| is_late(first.at))
-                };
-                let (stuck, _) = self.routes().find(is_stuck).filter(|_| !self.enough_routes_are_here())?;
-                format!("{} has not followed within {within}: its calls fail", stuck.id)
-            };
-        Some(Choice::Move { to: to.clone(), cause: Cause::TakenBack, reasons: vec![reason] })
+    /// For how long the last of its routes has been with it.
+    pub fn followed_ms(&self) -> Option<u64> {
+        let here = self.routes().filter(|(route, it)| self.is_here(route, it));
+        let last = here.map(|(_, it)| it.called()).max().unwrap_or(self.assignment.since);
+        self.enough_routes_are_here().then(|| self.situation.now.since_ms(last))
     }
 
-    /// The alarm for a path from which a planned move had to be taken back, until it may be tried again.
+    /// Why a try has not succeeded, although its path is not `Down`.
+    pub fn why_failed(&self, plan: &Plan) -> Option<String> {
+        let (Assignment { path, tries, .. }, now) = (self.assignment, self.situation.now);
+        if !(tries.on_trial && plan.may_work(path) && self.is_here(self.route, self.assignment)) {
+            return None;
+        }
+
+        let within = HumanMs(self.address.opens_within_ms);
+        let is_late = |since| now.since_ms(since) >= within.0;
+        if self.assignment.tries_a_plan() && !plan.is_up(path) && is_late(self.assignment.called()) {
+            return Some(format!("{path} has not come up within {within}"));
+        }
+
+        let is_stuck = |(route, it): &(&Route, &Assignment)| {
+            it.target == self.assignment.target
+                && !self.is_here(route, it)
+                && it.failed_calls().last().is_some_and(|first| is_late(first.at))
+        };
+        let (stuck, _) = self.routes().find(is_stuck).filter(|_| !self.enough_routes_are_here())?;
+        Some(format!("{} has not followed within {within}: its calls fail", stuck.id))
+    }
+
+    /// The alarm for a path on which its traffic has not flowed, until it may be tried again.
     pub fn failed_try(&self, to: &PathId) -> Option<Alarm> {
         let Situation { state, now, .. } = *self.situation;
-        let failed = self.assignment.tries.failed_on(&state.policy.path(to)?.target)?;
-        let tried = format!("its last move to {to} had to be taken back");
+        let failed = state.failed_try_of_address(to)?;
+        let tried = format!("the last time, its traffic has not flowed on {to}");
         let alarm = |detail| Alarm::new(Code::AddressStays, &self.route.id, detail);
         match failed.next(self.address) {
             None => Some(alarm(format!("{tried}; it is tried again when an operator repeats the command"))),
@@ -130,9 +137,10 @@ impl<'a> Together<'a> {
         }
     }
 
-    /// Why a move that an operator has asked for does not begin. It would interrupt traffic that flows, probably in vain.
-    pub fn objection(&self, to: &PathId) -> Option<Alarm> {
-        self.failed_try(to).or_else(|| self.route_left_behind(to))
+    /// Why a trial does not begin. It would interrupt the traffic, probably in vain.
+    pub fn objection(&self, to: &PathId, cause: Cause) -> Option<Alarm> {
+        let failed = self.failed_try(to).filter(|_| cause.is_asked_for());
+        failed.or_else(|| self.route_left_behind(to)).filter(|_| cause.is_tried())
     }
 
     fn route_left_behind(&self, to: &PathId) -> Option<Alarm> {

@@ -3,7 +3,6 @@
 use super::Trial;
 use crate::command::{Cause, Outcome};
 use crate::ids::{Epoch, IntentId, LogIndex, NodeId, PathId, RouteKey};
-use crate::planted::{Bug, planted};
 use crate::policy::{Address, Target};
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -117,6 +116,7 @@ pub struct Tries {
     pub unproved_since: Option<LogMs>,
     /// The last move was a try, and it has not succeeded yet. The next move is its way back.
     pub on_trial: bool,
+    /// A planned move that was no trial, and had to be taken back.
     pub failed: Option<FailedTry>,
 }
 
@@ -140,7 +140,7 @@ impl Tries {
 
     /// The planned move to this target that has failed, if the last one did.
     pub fn failed_on(&self, target: &Target) -> Option<&FailedTry> {
-        self.failed.as_ref().filter(|failed| failed.target == *target && !planted(Bug::FailedTryForgotten))
+        self.failed.as_ref().filter(|failed| failed.target == *target)
     }
 }
 

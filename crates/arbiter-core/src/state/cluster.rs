@@ -78,6 +78,9 @@ pub struct ClusterState {
     /// When a drill, a trial, or the move of an address has last shown that a path carries traffic. For people.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub proved: BTreeMap<PathId, UnixMs>,
+    /// Those of them whose last proof was a verified trial.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub verified: BTreeSet<PathId>,
     /// The paths on which traffic has stopped although they were `Up`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub distrusted: BTreeMap<PathId, FailedTry>,
@@ -181,11 +184,6 @@ impl ClusterState {
         let instance = &self.policy.gateway(gateway)?.instance;
         let asked = self.overrides.restart.as_ref();
         asked.filter(|asked| asked.gateway == *gateway && asked.instance == *instance)
-    }
-
-    /// Whether routes are kept off a gateway, because it is drained, waits for its restart, or is about to go.
-    pub fn is_drained(&self, gateway: &GatewayId) -> bool {
-        self.is_worked_on(gateway) || self.restart_of(gateway).is_some() || self.ends_soon(gateway)
     }
 
     /// The end of the freeze, if the route has moved too often.

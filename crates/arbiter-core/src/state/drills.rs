@@ -78,7 +78,10 @@ impl ClusterState {
         drill.step_began = at.index;
         drill.moves.extend(step.made.clone());
         match drill.left.take().or_else(|| step.failure.clone()) {
-            None => drop(self.proved.insert(path, wall_ms)),
+            None => {
+                let is_verified = step.made.as_ref().is_some_and(|made| made.is_verified == Some(true));
+                self.note_proof(wall_ms, path, is_verified);
+            }
             Some(why) => {
                 self.proved.retain(|proved, _| *proved != path || step.made.is_none());
                 drill.ahead.truncate(usize::from(path != drill.start && !planted(Bug::DrillStaysAway)));

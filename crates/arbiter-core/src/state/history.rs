@@ -199,6 +199,12 @@ pub enum Event {
         route: RouteId,
         failure: Option<String>,
     },
+    /// A trial has ended, and its route stays. Since rules version 8.
+    MoveKept {
+        route: RouteId,
+        path: PathId,
+        is_verified: bool,
+    },
     /// An operator asked for a leadership transfer.
     HandoverAsked {
         by: String,

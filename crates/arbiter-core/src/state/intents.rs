@@ -432,7 +432,7 @@ impl ClusterState {
                 Record::DrillStep(step) => self.apply_drill_step(at, wall_ms, step),
                 Record::Forwarding { path, forwards } => self.apply_forwarding(path, *forwards),
                 Record::Trial { route, began, is_verified } => {
-                    self.apply_trial_result(wall_ms, route, *began, *is_verified)
+                    self.apply_trial_result(at, wall_ms, route, *began, *is_verified)
                 }
             };
             answer = answer.or(applied);

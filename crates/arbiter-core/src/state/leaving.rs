@@ -21,21 +21,17 @@ impl ClusterState {
         asked.or_else(|| self.notices.get(&node).map(Notice::to_string))
     }
 
-    /// Whether somebody is at work on the gateway. Then the cluster neither stops nor starts it by itself.
-    pub fn is_worked_on(&self, gateway: &GatewayId) -> bool {
-        self.overrides.drains.contains_key(gateway) || self.gateway_on_leave() == Some(gateway)
-    }
-
     fn gateway_on_leave(&self) -> Option<&GatewayId> {
         Some(&self.policy.gateway_of_node(self.overrides.leave.as_ref()?.node)?.id)
     }
 
     /// A gateway that waits for its turn in a lifecycle hook takes the routes of the one that goes first.
-    pub(super) fn ends_soon(&self, gateway: &GatewayId) -> bool {
+    pub(super) fn heeded_notice(&self, gateway: &GatewayId) -> Option<Notice> {
         let is_next = |notice: Notice| notice != Notice::AutoScaling || self.gateway_on_leave().is_none();
         let is_its = |node: NodeId| self.policy.gateway_of_node(node).is_some_and(|it| it.id == *gateway);
         let mut heeded = self.notices.iter().filter(|(node, _)| !self.overrides.overruled.contains(node));
-        heeded.any(|(node, notice)| is_its(*node) && is_next(*notice)) && !planted(Bug::NoticeIgnored)
+        let (_, notice) = heeded.find(|(node, notice)| is_its(**node) && is_next(**notice))?;
+        (!planted(Bug::NoticeIgnored)).then_some(*notice)
     }
 
     /// A person outranks AWS. A command that sends routes to a gateway ends the effect of its notice on them.

@@ -25,6 +25,7 @@ mod overrides;
 mod policy_change;
 mod recovery;
 mod remediation;
+mod requests;
 mod restart;
 mod shared;
 #[cfg(test)]
@@ -45,5 +46,6 @@ pub use overrides::{DrainTime, Leave, Overrides, Pause, Restart};
 pub use policy_change::refuse_errors;
 pub use recovery::{RECOVERY_GAP, Recovery};
 pub use remediation::stop_guards;
+pub use requests::{Avoidance, Placement, Request};
 pub use restart::RESTART_WAITS_MS;
 pub use trial::{Counted, Trial};

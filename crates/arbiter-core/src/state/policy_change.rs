@@ -59,6 +59,7 @@ impl ClusterState {
             old.path(id).zip(policy.path(id)).is_some_and(|(old, new)| old.target == new.target)
         };
         self.proved.retain(|id, _| is_same(id));
+        self.verified.retain(is_same);
         self.distrusted.retain(|id, _| is_same(id));
         self.not_forwarded.retain(|id| policy.path(id).is_some());
         self.overrides.overruled.retain(|node| policy.node(*node).is_some());

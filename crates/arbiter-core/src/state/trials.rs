@@ -1,12 +1,12 @@
 //! How trials begin and end, and what is remembered of those that fail. Since rules version 8.
 //!
 //! A path on which traffic has stopped is *distrusted*. No planned move goes there until a wait is over, or a person asks for one. A
-//! failover takes it like any other. The paths of an address have their own waits, in `tries`.
+//! failover takes it like any other. Each move of an address interrupts its traffic, so its paths need both the wait and the person.
 //!
 //! A path into which its gateway forwards nothing is avoided for as long as that lasts, whoever asks.
 
 use super::assignment::WAIT_MAX_MS;
-use super::{Assignment, ClusterState, FailedTry, Trial};
+use super::{Assignment, ClusterState, Event, FailedTry, Trial};
 use crate::check;
 use crate::command::{Applied, Cause, EntryId, Operation, Refusal, TrialResult};
 use crate::evidence::Evidence;
@@ -15,8 +15,19 @@ use crate::ids::{GatewayId, LogIndex, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::Path;
 use crate::time::{LogMs, UnixMs};
+use crate::verdict::route::SITE_FOLLOWS_MS;
+
+/// After a rollback, TCP has resumed and the counters show steady traffic again within this time.
+const STEADY_AGAIN_MS: u64 = 10_000;
 
 impl Assignment {
+    /// Whether it has been rolled back so lately that its traffic may not show yet.
+    pub fn recovers(&self, now: LogMs) -> bool {
+        let needs_counters = self.trial.as_ref().is_some_and(|it| it.counted.is_some() && !it.is_watched());
+        let needed_ms = if needs_counters { STEADY_AGAIN_MS } else { SITE_FOLLOWS_MS };
+        self.cause == Some(Cause::TakenBack) && now.since_ms(self.since) < needed_ms
+    }
+
     pub fn open_trial(&self) -> Option<&Trial> {
         self.trial.as_ref().filter(|trial| trial.is_open())
     }
@@ -32,20 +43,27 @@ impl Assignment {
 impl ClusterState {
     /// Whether traffic has stopped on this path, and nobody has asked for it since.
     pub fn is_distrusted(&self, path: &Path) -> bool {
-        let of_address = || {
-            let assignment = self.assignments.get(&self.policy.address_of(&path.id)?.id)?;
-            assignment.tries.failed_on(&path.target)
-        };
-        let failed = self.distrusted.get(&path.id).or_else(of_address);
+        let failed = self.distrusted.get(&path.id).or_else(|| self.failed_try_of_address(&path.id));
         failed.is_some_and(|failed| !failed.asked_again) || self.not_forwarded.contains(&path.id)
     }
 
-    /// Whether traffic has stopped on one of these paths and no trial there has ended well since, or a route's last move was a rollback. A
+    /// Whether traffic has stopped on this path. For an address, asking again does not change that.
+    pub fn has_failed_try(&self, path: &Path) -> bool {
+        self.is_distrusted(path) || self.failed_try_of_address(&path.id).is_some()
+    }
+
+    /// What is remembered against a path of an address. The rules before version 8 have kept that in its assignment.
+    pub fn failed_try_of_address(&self, id: &PathId) -> Option<&FailedTry> {
+        let tries = &self.assignments.get(&self.policy.address_of(id)?.id)?.tries;
+        let failed = self.distrusted.get(id).or_else(|| tries.failed_on(&self.policy.path(id)?.target));
+        failed.filter(|_| !planted(Bug::FailedTryForgotten))
+    }
+
+    /// Whether traffic has stopped on one of these paths and no trial there has ended well since, or a route waits for its next trial. A
     /// drained gateway then sends no packets or answers away by itself, also if a person has asked again. They might take a bad path before
     /// its trial has begun.
     pub fn distrusts_any(&self, paths: &[PathId]) -> bool {
-        let waits_for_trial =
-            |it: &Assignment| it.cause == Some(Cause::TakenBack) && paths.contains(&it.path);
+        let waits_for_trial = |it: &Assignment| it.recovers(self.log_now()) && paths.contains(&it.path);
         paths.iter().any(|id| self.distrusted.contains_key(id) || self.not_forwarded.contains(id))
             || self.assignments.values().any(waits_for_trial)
     }
@@ -59,10 +77,11 @@ impl ClusterState {
         self.assignments.values().any(|assignment| assignment.open_trial().is_some())
     }
 
-    /// The end of the wait after a rollback from this path, if that is later than `now`.
+    /// The end of the wait after a rollback from this path, if that is later than `now`. That of an address never ends by itself.
     pub fn avoided_until(&self, path: &PathId, now: LogMs) -> Option<LogMs> {
         let failed = self.distrusted.get(path).filter(|failed| !failed.asked_again)?;
-        Some(failed.after_wait(self.policy.timing.failback_max_ms)).filter(|until| now < *until)
+        let until = failed.after_wait(self.policy.timing.failback_max_ms);
+        (now < until && self.policy.address_of(path).is_none()).then_some(until)
     }
 
     /// Called when a route has got another path than `from`.
@@ -115,13 +134,17 @@ impl ClusterState {
         trial
     }
 
-    /// A path that has gone `Down` is not distrusted: its probes show when it is back. With many routes, one rollback can
-    /// outlast a wait or a person's command. It still counts once.
+    /// A path that has gone `Down` is not distrusted: its probes show when it is back. Those of a standby don't. With many routes, one
+    /// rollback can outlast a wait or a person's command. It still counts once.
     fn roll_back(&mut self, route: &RouteId, trial: Trial, cause: Cause) -> Trial {
+        let has_not_opened = cause != Cause::TakenBack && self.policy.address_of(&trial.to).is_some();
+        let has_not_carried = cause == Cause::TakenBack;
         let is_news = self.distrusted.get(&trial.to).is_none_or(|failed| failed.at < trial.began_at);
-        if cause == Cause::TakenBack && !trial.is_rescue() && is_news {
+
+        if is_news && (has_not_opened || has_not_carried && !trial.is_rescue()) {
             self.distrust(&trial.to);
-        } else if cause == Cause::TakenBack && trial.is_rescue() && trial.is_watched() {
+        }
+        if trial.is_rescue() && trial.is_watched() && (has_not_opened || has_not_carried) {
             self.note_vain_rescue(route, &trial);
         }
         Trial { result: Some(TrialResult::RolledBack), ..trial }
@@ -131,7 +154,7 @@ impl ClusterState {
     fn distrust(&mut self, id: &PathId) {
         self.proved.remove(id);
         let now = self.log_now();
-        let is_counted = self.policy.address_of(id).is_some() || self.avoided_until(id, now).is_some();
+        let is_counted = self.avoided_until(id, now).is_some();
         if let Some(path) = self.policy.path(id).filter(|_| !is_counted && !planted(Bug::RollbackForgotten)) {
             let failed = FailedTry::after(self.distrusted.get(id), path.target.clone(), now);
             self.distrusted.insert(id.clone(), failed);
@@ -154,6 +177,7 @@ impl ClusterState {
     /// The route stays where the entry `began` has put it.
     pub(super) fn apply_trial_result(
         &mut self,
+        at: EntryId,
         wall_ms: UnixMs,
         route: &RouteId,
         began: LogIndex,
@@ -167,11 +191,24 @@ impl ClusterState {
 
         // Another route may have failed there meanwhile.
         self.distrusted.retain(|path, failed| *path != assignment.path || failed.at > assignment.since);
+        assignment.vain_rescue.take_if(|_| is_verified && trial.is_rescue());
+
+        let path = assignment.path.clone();
         if is_verified {
-            assignment.vain_rescue.take_if(|_| trial.is_rescue());
-            self.proved.insert(assignment.path.clone(), wall_ms);
+            self.note_proof(wall_ms, path.clone(), true);
         }
+        self.remember(at, wall_ms, Event::MoveKept { route: route.clone(), path, is_verified });
         Ok(Applied::Accepted)
+    }
+
+    /// A move has shown that the path works. Unless it is verified, only the path's own probes have.
+    pub(super) fn note_proof(&mut self, wall_ms: UnixMs, path: PathId, is_verified: bool) {
+        if is_verified {
+            self.verified.insert(path.clone());
+        } else {
+            self.verified.remove(&path);
+        }
+        self.proved.insert(path, wall_ms);
     }
 
     /// If nothing can tell any more, the path is avoided as after a rollback.

@@ -1,14 +1,14 @@
 //! How the moves of an address that did not help are remembered. Since rules version 7.
 //!
 //! No probe can test the standby, so each move of an address is a try, and interrupts the traffic. A try that fails is taken back. The next
-//! one waits longer.
+//! one waits longer. Since version 8, a planned move is a trial, and `trials` remembers it.
 
 use super::assignment::WAIT_MAX_MS;
 use super::{Assignment, ClusterState, FailedTry, Tries};
-use crate::command::{Applied, Cause, Operation, Refusal};
+use crate::command::{Applied, Cause, Operation, Refusal, TrialResult};
 use crate::ids::{GatewayId, LogIndex, NodeId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::policy::{Address, Path, Policy, Route};
+use crate::policy::{Address, Policy, Route};
 use crate::time::{LogMs, UnixMs};
 
 impl Assignment {
@@ -31,7 +31,7 @@ impl Assignment {
     /// The tries of an address that leaves this assignment now.
     pub(super) fn tries_after_move(&self, cause: Cause, now: LogMs) -> Tries {
         let Tries { unproved_since, on_trial, failed } = self.tries.clone();
-        let plan_fails = self.tries_a_plan() && cause.is_failure();
+        let plan_fails = self.tries_a_plan() && cause.is_failure() && self.open_trial().is_none();
         let new = FailedTry::after(self.tries.failed_on(&self.target), self.target.clone(), now);
         Tries {
             unproved_since: unproved_since.or(Some(now)),
@@ -43,13 +43,6 @@ impl Assignment {
 }
 
 impl ClusterState {
-    /// Whether the last planned move to this path had to be taken back. For an address, asking again does not change that.
-    pub fn has_failed_try(&self, path: &Path) -> bool {
-        let assignment =
-            self.policy.address_of(&path.id).and_then(|address| self.assignments.get(&address.id));
-        self.is_distrusted(path) || assignment.is_some_and(|it| it.tries.failed_on(&path.target).is_some())
-    }
-
     /// The address carries traffic where the entry `index` has put it.
     pub(super) fn apply_proved(
         &mut self,
@@ -61,7 +54,12 @@ impl ClusterState {
         let assignment = assignment.ok_or_else(|| Refusal::Other(format!("{address} has moved since")))?;
         let failed = assignment.tries.failed.take().filter(|failed| failed.target != assignment.target);
         assignment.tries = Tries { failed, ..Tries::default() };
-        self.proved.insert(assignment.path.clone(), wall_ms);
+
+        let path = assignment.path.clone();
+        let trial = assignment.trial.as_ref().filter(|trial| trial.to == path);
+        let is_verified = trial.is_some_and(|trial| trial.result == Some(TrialResult::Verified));
+        self.distrusted.remove(&path);
+        self.note_proof(wall_ms, path, is_verified);
         Ok(Applied::Accepted)
     }
 
@@ -84,7 +82,10 @@ impl ClusterState {
                 continue;
             }
             let tries = &mut assignment.tries;
-            tries.failed.iter_mut().for_each(|failed| failed.asked_again = true);
+            let of_trials = self.distrusted.iter_mut().filter(|(path, _)| address.paths.contains(path));
+            for failed in of_trials.map(|(_, failed)| failed).chain(&mut tries.failed) {
+                failed.asked_again = true;
+            }
             tries.unproved_since.take_if(|_| !tries.on_trial);
         }
     }

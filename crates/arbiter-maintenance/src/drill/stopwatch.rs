@@ -2,9 +2,8 @@
 
 use arbiter_control::Snapshot;
 use arbiter_core::address::has_arrived;
-use arbiter_core::command::{DrillMove, DrillStep, Outcome};
+use arbiter_core::command::{DrillMove, DrillStep, Outcome, TrialResult};
 use arbiter_core::evidence::Verdict;
-use arbiter_core::feature::Feature;
 use arbiter_core::flow::Flow;
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
 use arbiter_core::policy::{Policy, Probe, ProbeRole, Route, Subject};
@@ -88,6 +87,7 @@ impl Stopwatch {
             shown_ms: since(self.shown),
             flows_ms: since(self.flows_since).filter(|_| failure.is_none()),
             lost_probes: self.lost(snapshot, route),
+            is_verified: is_verified(snapshot, route, to),
         });
         Some(DrillStep { began: drill.step_began, made, failure })
     }
@@ -120,7 +120,7 @@ impl Stopwatch {
     }
 
     fn measure(&mut self, snapshot: &Snapshot, route: &Route, assignment: &Assignment) {
-        let (state, now) = (&snapshot.state, snapshot.inputs.now);
+        let now = snapshot.inputs.now;
         self.moved = Some(assignment.since);
         let is_its = |id| assignment.own.iter().any(|own| own.id == id && own.at >= assignment.since);
         let calls = snapshot.stages.iter().filter(|call| is_its(call.id));
@@ -128,13 +128,11 @@ impl Stopwatch {
             calls.map(|call| call.done_ms?.checked_sub(call.called_ms?)).fold(self.answer_ms, Option::max);
         let flows = without_traffic(snapshot, route, &assignment.path).is_none();
         self.flows_since = flows.then(|| self.flows_since.unwrap_or(now));
-        if !state.has(Feature::Trials) {
-            self.count_stop_without_trials(snapshot, route, assignment);
-        }
+        self.count_stop(snapshot, route, assignment);
     }
 
-    /// A trial takes a move back when its traffic stops. Only in a cluster with older rules must the drill do that itself.
-    fn count_stop_without_trials(&mut self, snapshot: &Snapshot, route: &Route, assignment: &Assignment) {
+    /// A trial takes a move back when its traffic stops. But not if the probe's sender has died, or after its result, or with older rules.
+    fn count_stop(&mut self, snapshot: &Snapshot, route: &Route, assignment: &Assignment) {
         let (state, now) = (&snapshot.state, snapshot.inputs.now);
         // The interruption by the move of an address is no loss in this sense. The planner ends it after `opens_within`.
         let is_stopped = |it: &Route| snapshot.flows.get(&it.id).is_some_and(|it| it.flow == Flow::Stopped);
@@ -177,7 +175,10 @@ impl Stopwatch {
         let opens_ms = route.address().map_or(0, |address| address.opens_within_ms);
         let calls_ms =
             policy.timing.call_timeout_ms + PER_ROUTE_MS * moved_with(policy, route).count() as u64;
-        let is_over = self.stopped_ms >= LOSS_LASTS_MS || waited_ms >= PATIENCE_MS + opens_ms + calls_ms;
+        // The trial goes first, because it marks the path.
+        let trial_ms = assignment.open_trial().map_or(0, |_| policy.timing.call_timeout_ms);
+        let is_over =
+            self.stopped_ms >= LOSS_LASTS_MS + trial_ms || waited_ms >= PATIENCE_MS + opens_ms + calls_ms;
         is_over.then(|| Err(format!("no traffic was seen on {to} after {}: {why}", HumanMs(waited_ms))))
     }
 
@@ -185,6 +186,16 @@ impl Stopwatch {
     fn lost(&self, snapshot: &Snapshot, route: &Route) -> Option<u64> {
         let before = self.losses.as_ref()?;
         losses(snapshot, route).iter().filter_map(|(probe, lost)| lost.checked_sub(*before.get(probe)?)).max()
+    }
+}
+
+/// The result of the trial that has kept the route on this path.
+fn is_verified(snapshot: &Snapshot, route: &Route, to: &PathId) -> Option<bool> {
+    let trial = snapshot.state.assignments.get(&route.id)?.trial.as_ref().filter(|trial| trial.to == *to)?;
+    match trial.result? {
+        TrialResult::Verified => Some(true),
+        TrialResult::Unverified => Some(false),
+        TrialResult::RolledBack => None,
     }
 }
 

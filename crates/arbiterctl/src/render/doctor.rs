@@ -42,11 +42,12 @@ fn lay_out(reply: &DoctorReply, wide: bool) -> Page {
     page
 }
 
-fn proof(PathProof { path, up, proved_wall_ms }: &PathProof) -> Span {
+fn proof(PathProof { path, up, proved_wall_ms, unverified }: &PathProof) -> Span {
+    let a_move = if *unverified { "an unverified move" } else { "a move" };
     match (up, proved_wall_ms.map(Utc)) {
-        (true, Some(at)) => Span::plain(format!("{path}: now by its probes; by a move at {at}")),
+        (true, Some(at)) => Span::plain(format!("{path}: now by its probes; by {a_move} at {at}")),
         (true, None) => Span::plain(format!("{path}: now by its probes; not by a drill")),
-        (false, Some(at)) => Span::plain(format!("{path}: not now; last by a move at {at}")),
+        (false, Some(at)) => Span::plain(format!("{path}: not now; last by {a_move} at {at}")),
         (false, None) => {
             Span::new(Style::Warn, format!("{path}: not now, and not by a drill (`arbiterctl drill`)"))
         }

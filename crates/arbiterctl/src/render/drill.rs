@@ -11,6 +11,10 @@ impl Readable for DrillReport {
     fn page(&self) -> Page {
         let (mut page, Self { route, start, committed, observed, failure, .. }) = (Page::default(), self);
         let result = match self.passed {
+            true if self.moves.iter().any(|made| made.verified == Some(false)) => Span::new(
+                Style::Warn,
+                "passed, but unverified: no probe or counter could tell whether traffic flows",
+            ),
             true => Span::new(Style::Good, "passed"),
             false => Span::new(Style::Bad, format!("FAILED: {failure}")),
         };

@@ -237,7 +237,7 @@ fn each_field_of_the_state_is_in_the_file_or_the_manual_says_why_not() {
         slot | instances => Err("a requested or running restart"),
         incidents | told | owed => Err("open problems"),
         notices => Err("which node is about to go"),
-        drill | proved | distrusted | not_forwarded => Err("drills"),
+        drill | proved | verified | distrusted | not_forwarded => Err("drills"),
     });
     let of_overrides = places!(Overrides {
         mode => Ok("/mode"),

@@ -47,7 +47,12 @@ fn ill() -> DoctorReply {
             ("tunnel-2", false, Some(1_767_225_600_000)),
             ("branch-2", false, None),
         ]
-        .map(|(path, up, proved_wall_ms)| PathProof { path: path.to_owned(), up, proved_wall_ms })
+        .map(|(path, up, proved_wall_ms)| PathProof {
+            path: path.to_owned(),
+            up,
+            proved_wall_ms,
+            unverified: false,
+        })
         .to_vec(),
         admitted_by_hand: vec!["witness: the policy names no `interface` for this node".to_owned()],
         failed_drill: Some("no traffic was seen on tunnel-2 after 3.4s".to_owned()),

@@ -20,7 +20,7 @@ pub fn moves() -> PreviewReply {
             action: "private-1: tunnel-1 → tunnel-2 (eni-2d75e606)".into(),
             from: "tunnel-1".into(),
             cause: "drain".into(),
-            reasons: vec!["the gateway of tunnel-1 is drained".into(), "tunnel-2 is Up".into()],
+            reasons: vec!["strongswan-1 is drained (patch)".into(), "tunnel-2 is Up".into()],
         }],
         routes: vec![PreviewRoute {
             id: "private-1".into(),

@@ -33,6 +33,7 @@ fn passed(answer_ms: u64, advised_ms: Option<u64>) -> DrillReport {
         shown_ms: Some(2_400),
         flows_ms: Some(1_900),
         lost_probes: Some(0),
+        verified: Some(true),
     };
     let verdict = if advised_ms.is_some() { SettingVerdict::Tight } else { SettingVerdict::Enough }.into();
     DrillReport {
@@ -62,10 +63,14 @@ fn a_drill_ends_with_its_figures_and_a_verdict() {
         observed: "tunnel-2".to_owned(),
         ..passed(150, None)
     };
-    (failed.moves[0].flows_ms, failed.moves[0].lost_probes) = (None, Some(41));
+    (failed.moves[0].flows_ms, failed.moves[0].lost_probes, failed.moves[0].verified) =
+        (None, Some(41), None);
+    let mut unverified = passed(150, None);
+    (unverified.moves[0].lost_probes, unverified.moves[0].verified) = (None, Some(false));
     let replaced = DrillReport { index: 2, ..passed(150, None) };
     for (name, report, code) in [
         ("passed", passed(150, None), 0),
+        ("unverified", unverified, 0),
         ("tight", passed(2_001, Some(4_000)), 3),
         ("failed", failed, 1),
         ("replaced", replaced, 5),

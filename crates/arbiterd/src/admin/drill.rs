@@ -3,19 +3,22 @@
 use arbiter_control::Snapshot;
 use arbiter_core::command::DrillMove;
 use arbiter_core::evidence::Verdict;
+use arbiter_core::feature::Feature;
 use arbiter_maintenance::drill::{Setting, settings};
 use arbiter_proto::v1::{self, SettingVerdict};
 
 pub(super) fn report(snapshot: &Snapshot) -> Option<v1::DrillReport> {
     let state = &snapshot.state;
     let drill = state.drill.as_ref()?;
-    let made = |&DrillMove { ref to, answer_ms, shown_ms, flows_ms, lost_probes }| v1::DrilledMove {
-        to: to.to_string(),
-        answer_ms,
-        shown_ms,
-        flows_ms,
-        lost_probes,
-    };
+    let made =
+        |&DrillMove { ref to, answer_ms, shown_ms, flows_ms, lost_probes, is_verified }| v1::DrilledMove {
+            to: to.to_string(),
+            answer_ms,
+            shown_ms,
+            flows_ms,
+            lost_probes,
+            verified: is_verified,
+        };
     Some(v1::DrillReport {
         route: drill.route.to_string(),
         index: drill.index.0,
@@ -45,10 +48,14 @@ fn setting(setting: Setting) -> v1::DrilledSetting {
 }
 
 pub(super) fn proofs(snapshot: &Snapshot) -> Vec<v1::PathProof> {
+    let state = &snapshot.state;
     let proofs = snapshot.plan.paths.iter().map(|(path, judgement)| v1::PathProof {
         path: path.to_string(),
         up: judgement.verdict == Verdict::Up,
-        proved_wall_ms: snapshot.state.proved.get(path).map(|at| at.0),
+        proved_wall_ms: state.proved.get(path).map(|at| at.0),
+        unverified: state.has(Feature::Trials)
+            && state.proved.contains_key(path)
+            && !state.verified.contains(path),
     });
     proofs.collect()
 }

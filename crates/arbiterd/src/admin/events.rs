@@ -143,6 +143,7 @@ fn parts(policy: &Policy, event: &Event) -> Parts {
         Event::InstanceReplaced { .. }
         | Event::EndAnnounced { .. }
         | Event::LeaveExpired { .. }
+        | Event::MoveKept { .. }
         | Event::DrillEnded { .. } => maintenance(policy, event),
         other => happening(policy, other),
     }
@@ -350,6 +351,13 @@ fn maintenance(policy: &Policy, event: &Event) -> Parts {
             policy.node_name(*node),
             format!("the permission to go has expired: {reason}"),
         ),
+        Event::MoveKept { route, path, is_verified } => {
+            let result = match is_verified {
+                true => "verified: its traffic flows",
+                false => "unverified: no probe or counter could tell whether its traffic flows",
+            };
+            simple("move-kept", route.0.clone(), format!("{route} stays on {path}, {result}"))
+        }
         Event::DrillEnded { route, failure } => {
             let result = failure.as_ref().map_or("passed".to_owned(), |why| format!("failed: {why}"));
             simple("drill-ended", route.0.clone(), format!("the drill has {result}"))

@@ -30,7 +30,7 @@ async fn a_drill_measures_each_move_and_makes_none_to_a_dead_path() {
         "{report:?}"
     );
     let (_, said) = arbiterctl(&cluster, &["doctor"]).await;
-    assert!(said.contains("tunnel-2: now by its probes; by a move at"), "{said}");
+    assert!(said.contains("tunnel-2: now by its probes; by an unverified move at"), "{said}");
 
     cluster.tunnels[1].fall_silent().await;
     cluster.until_on(ONE, "private-2", "tunnel-1").await;

@@ -26,7 +26,7 @@ struct Target {
 /// An address has no failback, and its standby has no line to compare.
 const NOT_FOR_ADDRESSES: &[&str] = &["bad line", "failback"];
 
-const TARGETS: [Target; 9] = [
+const TARGETS: [Target; 10] = [
     Target {
         name: "loses the route's probe",
         policy: probed,
@@ -96,6 +96,14 @@ const TARGETS: [Target; 9] = [
         without: NOT_FOR_ADDRESSES,
     },
     Target {
+        name: "opens the tunnel of the address, and lets no packet into it",
+        policy: || policy_with(share_address),
+        before: |it| counted(it, [BUSY, SILENT]).tunnel_down(2, LONG_MS),
+        after: |it| counted(it, [SILENT, SILENT]).tunnel_down(1, 2_000).tunnel(2, Verdict::Up, 2_000),
+        costs_ms: 2_000,
+        without: NOT_FOR_ADDRESSES,
+    },
+    Target {
         name: "does not open the tunnel of the address",
         policy: with_address,
         before: |it| answered(it).tunnel_down(2, LONG_MS),
@@ -105,13 +113,13 @@ const TARGETS: [Target; 9] = [
     },
 ];
 
-fn with_address() -> Policy {
+pub(super) fn with_address() -> Policy {
     let mut policy = policy_with(share_address);
     policy.probes.push(probe("whole-way", Subject::Route(route(1)), &[3], "10.10.3.10"));
     policy
 }
 
-fn place(cluster: &Cluster) -> crate::ids::PathId {
+pub(super) fn place(cluster: &Cluster) -> crate::ids::PathId {
     cluster.state.assignments[&moved(cluster)].path.clone()
 }
 

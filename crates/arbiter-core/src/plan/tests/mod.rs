@@ -1,5 +1,6 @@
 //! Tests of the planner's rules.
 
+mod address_trials;
 mod alarms;
 mod bad_choices;
 mod bad_lines;

@@ -285,3 +285,14 @@ fn a_route_to_another_site_goes_back_with_the_one_that_has_a_probe() {
     acts(cluster.after(2_000), lost_for(2_000));
     assert_eq!((acts(cluster.after(60_000), answered), cluster.path_of(4)), (vec![], tunnel(5)));
 }
+
+#[test]
+fn a_move_names_the_request_of_the_highest_priority() {
+    let mut cluster = Cluster::formed(&probed());
+    let reason = |cluster: &Cluster| cluster.plan(&answered(cluster)).actions[0].reasons[0].clone();
+    announce(&mut cluster);
+    assert_eq!(reason(&cluster), format!("{} is about to go: {}", gateway(1), Notice::ScheduledEvent));
+
+    cluster.told(Operation::DrainFor { gateway: gateway(1), reason: "patches".into(), for_ms: 60_000 });
+    assert_eq!(reason(&cluster), format!("{} is drained (patches, for up to 1m00s)", gateway(1)));
+}

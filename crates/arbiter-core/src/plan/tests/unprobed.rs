@@ -7,7 +7,7 @@ use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, set, tunnel};
 use crate::health::Code;
 use crate::line::Passage;
 use crate::planted::{Bug, plant};
-use crate::policy::Policy;
+use crate::policy::{Policy, Probe, ProbeKind};
 use crate::rules::proves;
 
 pub(super) const SILENT: Passage = Passage { sent: 0, received: 0, is_steady: false, withdrawn_ms: None };
@@ -64,7 +64,13 @@ fn the_counters_verify_traffic_that_arrives_and_condemn_none_that_may_have_ended
 #[test]
 fn no_route_goes_to_a_gateway_that_forwards_no_pings_until_it_does() {
     proves("trial.fails-before-move");
-    let mut cluster = Cluster::formed(&unprobed());
+    let mut untold = Cluster::formed(&unprobed());
+    assert_eq!(acts(untold.after(LONG_MS), |it| pinged(it, false)), [], "the answers would stay there");
+
+    let mut policy = unprobed();
+    let ping = policy.probes.iter().find(|it| it.measures() == Some(&tunnel(2))).unwrap().clone();
+    policy.probes.push(Probe { id: "session".into(), kind: ProbeKind::Bfd, ..ping });
+    let mut cluster = Cluster::formed(&policy);
     assert_eq!(acts(cluster.after(LONG_MS), |it| pinged(it, false)), [Cause::Rescue], "its own route leaves");
     cluster.told(drain());
     assert_eq!(acts(cluster.after(LONG_MS), |it| pinged(it, false)), []);
@@ -108,6 +114,8 @@ fn a_trial_waits_for_the_counters_of_a_node_that_was_away() {
     assert_eq!(acts(&mut cluster, |it| counted(it, [SILENT; 2])), [Cause::TakenBack; 2]);
     cluster.state.distrusted.clear();
     assert!(cluster.state.distrusts_any(&[tunnel(1), tunnel(2)]), "no detour begins before the next trial");
+    cluster.after(10_000).told(drain());
+    assert!(!cluster.state.distrusts_any(&[tunnel(1), tunnel(2)]), "an old rollback holds nothing back");
 }
 
 #[test]

@@ -1,0 +1,93 @@
+//! The trials of an address: its counters, and its rescue.
+
+use super::bad_targets::{place, with_address};
+use super::trials::{acts, answered, drain, lost_for, moved, seen};
+use super::unprobed::{BUSY, SILENT, counted};
+use crate::command::{Cause, Operation};
+use crate::evidence::{Evidence, Verdict};
+use crate::fixture::{Cluster, LONG_MS, policy_with, probe, route, share_address, tunnel};
+use crate::health::Code;
+use crate::policy::Subject;
+use crate::rules::proves;
+use crate::state::Event;
+
+/// This tunnel has been open for so long, and the other one is closed.
+fn open_on(evidence: Evidence, n: u64, for_ms: u64) -> Evidence {
+    evidence.tunnel(n, Verdict::Up, for_ms).tunnel_down(3 - n, for_ms)
+}
+
+fn closed(evidence: Evidence) -> Evidence {
+    evidence.tunnel_down(1, 500).tunnel_down(2, LONG_MS)
+}
+
+/// The probe of its route is lost, and it has just left the first gateway with its routes.
+fn rescued() -> Cluster {
+    let mut cluster = Cluster::formed(&with_address());
+    cluster.told(Operation::Pin { route: moved(&cluster), path: tunnel(1), reason: String::new() });
+    assert_eq!(acts(cluster.after(LONG_MS), |it| open_on(lost_for(4_999)(it), 1, LONG_MS)), []);
+
+    let made = cluster.does(&open_on(lost_for(5_000)(&cluster), 1, LONG_MS));
+    assert_eq!(made[0].cause, Cause::Rescue);
+    acts(&mut cluster, |it| closed(lost_for(5_000)(it)));
+    assert_eq!([place(&cluster), cluster.path_of(1)], [tunnel(2), tunnel(2)]);
+    cluster
+}
+
+#[test]
+fn the_counters_give_tcp_as_long_to_resume_as_the_move_has_interrupted_it() {
+    proves("trial.newer-evidence");
+    let mut cluster = Cluster::formed(&policy_with(share_address));
+    cluster.told(drain());
+    cluster.does(&open_on(counted(&cluster, [BUSY, SILENT]), 1, LONG_MS));
+    cluster.does(&closed(answered(&cluster)));
+
+    let silent = |for_ms| move |it: &Cluster| open_on(counted(it, [SILENT; 2]), 2, for_ms);
+    assert_eq!(acts(cluster.after(3_000 + 4_999), silent(4_999)), []);
+    let mut resumed = cluster.clone();
+    assert_eq!(acts(cluster.after(1), silent(5_000))[0], Cause::TakenBack);
+
+    assert_eq!(acts(resumed.after(2_000), |it| open_on(counted(it, [SILENT, BUSY]), 2, 6_999)), []);
+    let kept = Event::MoveKept { route: moved(&resumed), path: tunnel(2), is_verified: true };
+    assert_eq!(resumed.state.history.back().unwrap().event, kept);
+}
+
+#[test]
+fn an_address_whose_traffic_stops_tries_its_standby_and_stays_there_in_spite_of_a_pin() {
+    proves("trial.rescue");
+    let mut cluster = rescued();
+    let flows = |it: &Cluster| open_on(answered(it), 2, 3_000);
+    assert_eq!(acts(cluster.after(3_000), flows), []);
+    assert_eq!(acts(cluster.after(LONG_MS), flows), []);
+
+    assert!(cluster.state.verified.contains(&tunnel(2)));
+    assert!(cluster.plan(&flows(&cluster)).alarms(Code::AddressStays));
+}
+
+#[test]
+fn a_dead_probed_host_or_a_broken_standby_costs_an_address_one_trial() {
+    proves("trial.rescue");
+    let host_is_dead: fn(&Cluster) -> Evidence = |it| open_on(lost_for(LONG_MS)(it), 2, 5_000);
+    let stays_closed: fn(&Cluster) -> Evidence = |it| closed(lost_for(LONG_MS)(it));
+
+    for (evidence, after_ms, is_broken) in [(host_is_dead, 5_000, false), (stays_closed, 30_000, true)] {
+        let mut cluster = rescued();
+        acts(cluster.after(after_ms), evidence);
+        assert_eq!(place(&cluster), tunnel(1));
+
+        let is_back = |it: &Cluster| open_on(lost_for(LONG_MS)(it), 1, 60_000);
+        acts(cluster.after(1_000), is_back);
+        assert_eq!(acts(cluster.after(600_000), is_back), []);
+        let distrusted = [0, 1].map(|n| cluster.state.is_distrusted(&cluster.state.policy.paths[n]));
+        assert_eq!(distrusted, [false, is_broken]);
+    }
+}
+
+#[test]
+fn an_address_stays_while_the_probe_of_one_of_its_routes_is_answered() {
+    let mut policy = with_address();
+    policy.probes.push(probe("second", Subject::Route(route(2)), &[3], "10.10.3.10"));
+    let mut cluster = Cluster::formed(&policy);
+
+    let one_is_lost = |it: &Cluster| seen(it, Verdict::Down, LONG_MS).says(3, "second", Verdict::Up, LONG_MS);
+    assert_eq!(acts(cluster.after(LONG_MS), |it| open_on(one_is_lost(it), 1, LONG_MS)), []);
+}

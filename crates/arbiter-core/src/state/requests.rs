@@ -1,0 +1,118 @@
+//! What asks for planned moves. A trigger only records a request: to avoid a gateway, or to prefer a path. The planner makes the moves, and
+//! each is a trial.
+//!
+//! The log stores each trigger in the form of its release. Whoever decides about a move reads them here, in the order of their priority.
+
+use super::{ClusterState, Drill};
+use crate::command::Notice;
+use crate::ids::{GatewayId, PathId, RouteId};
+use crate::time::{HumanMs, LogMs};
+
+/// Why the routes are to leave a gateway. People come before AWS.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Avoidance {
+    Drain,
+    /// Its node has the permission to go.
+    Permission,
+    Restart,
+    Notice(Notice),
+}
+
+/// Why a route is to use a path. A pin comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Placement {
+    Pin,
+    Drill,
+    Switchover,
+}
+
+/// A request to avoid a gateway.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Request<'a> {
+    pub trigger: Avoidance,
+    /// Who may end it. Anybody may end a drain.
+    pub owner: Option<&'a str>,
+    pub reason: &'a str,
+    pub until: Option<LogMs>,
+}
+
+impl Request<'_> {
+    /// For people.
+    pub fn say(&self, gateway: &GatewayId, now: LogMs) -> String {
+        let what = match self.trigger {
+            Avoidance::Drain => "is drained".to_owned(),
+            Avoidance::Permission => "may go".to_owned(),
+            Avoidance::Restart => "waits for its restart".to_owned(),
+            Avoidance::Notice(notice) => format!("is about to go: {notice}"),
+        };
+        let details = [
+            Some(self.reason.to_owned()).filter(|reason| !reason.is_empty()),
+            self.owner.map(|owner| format!("by {owner}")),
+            self.until.map(|until| format!("for up to {}", HumanMs(until.since_ms(now)))),
+        ];
+
+        let details: Vec<String> = details.into_iter().flatten().collect();
+        match details.is_empty() {
+            true => format!("{gateway} {what}"),
+            false => format!("{gateway} {what} ({})", details.join(", ")),
+        }
+    }
+}
+
+impl ClusterState {
+    /// The request of the highest priority that keeps routes off this gateway.
+    pub fn request_to_avoid(&self, gateway: &GatewayId) -> Option<Request<'_>> {
+        self.drain_of(gateway)
+            .or_else(|| self.permission_of(gateway))
+            .or_else(|| self.requested_restart_of(gateway))
+            .or_else(|| self.heeded_notice_of(gateway))
+    }
+
+    /// The paths that are requested for a route. A failover may have taken it off the first.
+    pub fn requested_paths(&self, route: &RouteId) -> impl Iterator<Item = (&PathId, Placement)> {
+        let pin = self.overrides.pins.get(route).map(|path| (path, Placement::Pin));
+        let drill = self.drill_of(route).and_then(Drill::wants).map(|path| (path, Placement::Drill));
+        let switchover = self.overrides.switchovers.get(route).map(|path| (path, Placement::Switchover));
+        pin.into_iter().chain(drill.or(switchover))
+    }
+
+    /// Whether any request keeps routes off a gateway.
+    pub fn is_drained(&self, gateway: &GatewayId) -> bool {
+        self.request_to_avoid(gateway).is_some()
+    }
+
+    /// Whether somebody is at work on the gateway. Then the cluster neither stops nor starts it by itself.
+    pub fn is_worked_on(&self, gateway: &GatewayId) -> bool {
+        self.drain_of(gateway).is_some() || self.permission_of(gateway).is_some()
+    }
+
+    fn drain_of(&self, gateway: &GatewayId) -> Option<Request<'_>> {
+        let reason = self.overrides.drains.get(gateway)?;
+        let until = self.overrides.drain_times.get(gateway).and_then(|time| time.until);
+        Some(Request { trigger: Avoidance::Drain, owner: None, reason, until })
+    }
+
+    fn permission_of(&self, gateway: &GatewayId) -> Option<Request<'_>> {
+        let leave = self.overrides.leave.as_ref()?;
+        (self.policy.gateway_of_node(leave.node)?.id == *gateway).then(|| Request {
+            trigger: Avoidance::Permission,
+            owner: Some(leave.owner.as_ref().unwrap_or(&leave.by)),
+            reason: &leave.reason,
+            until: Some(leave.until),
+        })
+    }
+
+    fn requested_restart_of(&self, gateway: &GatewayId) -> Option<Request<'_>> {
+        self.restart_of(gateway).map(|restart| Request {
+            trigger: Avoidance::Restart,
+            owner: Some(&restart.by),
+            reason: &restart.reason,
+            until: Some(restart.until),
+        })
+    }
+
+    fn heeded_notice_of(&self, gateway: &GatewayId) -> Option<Request<'_>> {
+        let trigger = Avoidance::Notice(self.heeded_notice(gateway)?);
+        Some(Request { trigger, owner: None, reason: "", until: None })
+    }
+}
