@@ -38,6 +38,13 @@ struct Inner {
     is_healed: bool,
 }
 
+impl Inner {
+    fn rates_at(&self, now_ms: u64) -> Packets {
+        let pauses = !self.is_healed && now_ms % PAUSE_MS.1 < PAUSE_MS.0;
+        if pauses { Packets::default() } else { self.rates.1 }
+    }
+}
+
 #[derive(Debug, Default)]
 pub struct Counters {
     /// What each subnet sends and receives each second.
@@ -65,6 +72,11 @@ impl Counters {
         self.inner().is_healed = true;
     }
 
+    /// The packets of each second, at the last look.
+    pub fn rates_at(&self, now_ms: u64) -> Packets {
+        self.inner().rates_at(now_ms)
+    }
+
     /// Counts the packets since the last look.
     pub fn look(&self, sim: &Sim, world: &World) {
         let (mut inner, now_ms) = (self.inner(), sim.tape.now_ms());
@@ -73,8 +85,7 @@ impl Counters {
         }
 
         let passed_ms = now_ms - std::mem::replace(&mut inner.looked_ms, now_ms);
-        let pauses = !inner.is_healed && now_ms % PAUSE_MS.1 < PAUSE_MS.0;
-        let rates = if pauses { Packets::default() } else { inner.rates.1 };
+        let rates = inner.rates_at(now_ms);
         let totals = inner.totals.as_flattened_mut().as_flattened_mut();
         for (total, rate) in totals.iter_mut().zip(rates.as_flattened().as_flattened()) {
             *total += (rate + STRAYS_PER_S) * passed_ms;

@@ -1,5 +1,6 @@
 //! The gateways whose own probes are answered and that forward nothing, as far as the nodes have evidence of it. T1 and T2 excuse the others.
 
+use super::counted::Counted;
 use super::shown::has_probe;
 use super::sight::{Sight, Signs};
 use crate::cluster::installation::site_of;
@@ -23,6 +24,7 @@ pub(super) struct Drops {
     /// For each gateway and site, since when the pings through it have been lost although its tunnel works.
     lost_since_ms: [[Option<u64>; SITES]; MOST_GATEWAYS],
     troubled_until_ms: [u64; SITES],
+    counted: Counted,
     now_ms: u64,
 }
 
@@ -32,6 +34,7 @@ impl Drops {
         (0..SITES).for_each(|site| self.watch_lines(sim, site));
 
         let all_work = sight.majority.as_ref().is_some_and(|nodes| nodes.len() == sim.nodes().len());
+        self.counted.look(sim, sight, all_work);
         for (gateway, site) in
             sight.gateways().flat_map(|gateway| (0..SITES).map(move |site| (gateway, site)))
         {
@@ -70,13 +73,14 @@ impl Drops {
     /// Whether anything shows that this gateway drops the packets of a route. A probe that was lost on both paths lately shows nothing.
     pub fn is_shown(&self, sim: &Sim, sight: &Sight, route: &Route, gateway: usize) -> bool {
         let (site, Some(state)) = (site_of(route), sight.state.as_ref()) else { return false };
-        if sight.world.gateways[gateway].forwards
-            || state.assignments.values().any(|it| it.vain_rescue.is_some())
-        {
+        if sight.world.gateways[gateway].forwards {
             return false;
         }
+
         let is_calm = self.now_ms >= self.troubled_until_ms[site];
-        is_calm && has_probe(sim, sight, route) || self.is_shown_by_link(sim, gateway, site)
+        let is_asked = is_calm && has_probe(sim, sight, route) || self.is_shown_by_link(sim, gateway, site);
+        is_asked && state.assignments.values().all(|it| it.vain_rescue.is_none())
+            || self.counted.condemns(sim, route)
     }
 }
 

@@ -1,6 +1,7 @@
 //! The guarantees, one in each file. They are checked from outside: by the calls that left the nodes, the log, and the state of the
 //! simulated world. `tests/guarantees` checks what needs only the calls: S1 to S3, and that no two gateways are stopped at once.
 
+pub mod counted;
 pub mod drops;
 pub mod l1;
 pub mod l2;

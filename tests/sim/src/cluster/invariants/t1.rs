@@ -148,7 +148,7 @@ impl<'a> Case<'a> {
             return None;
         }
         if let Some(shared) = self.sight.world.shared.filter(|_| self.site == 0) {
-            return self.with_address(shared);
+            return self.with_address(shared, drops);
         }
         let here = self.sight.world.gateway(self.route.table(), self.site);
         let works = |to: &usize| {
@@ -213,7 +213,7 @@ impl<'a> Case<'a> {
             && told.round_trip(self.route.table(), site).is_ok()
     }
 
-    fn with_address(&self, shared: SharedAddress) -> Option<Waits> {
+    fn with_address(&self, shared: SharedAddress, drops: &Drops) -> Option<Waits> {
         let wanted = self.sim.wanted();
         let (address, _) = wanted.addresses().next()?;
         let wrong_key = self.sim.truth.shared(|it| it.wrong_key).flatten();
@@ -237,7 +237,9 @@ impl<'a> Case<'a> {
         let has_signs = |gateway: usize| self.sight.signs[gateway][0] == Signs::Fails;
         match self.sight.signs[holder][0] {
             Signs::Dead => Some(Waits { next_try: false, ..tries }),
-            Signs::Works => works(holder).then_some(tries),
+            Signs::Works => {
+                (works(holder) || drops.is_shown(self.sim, self.sight, self.route, holder)).then_some(tries)
+            }
             Signs::Fails => Some(tries),
             // Without a single answer to anybody, nothing is a reason to move it.
             Signs::Silent | Signs::Mute => {

@@ -213,6 +213,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "patch-jobs" if second::any => second::maintenance::patch_jobs,
     "drill" if second::any => second::maintenance::drill,
     "bad-target" if second::any => second::trials::bad_target,
+    "silent-target" if second::any => second::trials::silent_target,
     "drops-in-use" if second::any => second::trials::drops_in_use,
     "unannounced" if second::has_bfd => second::trials::unannounced,
     "route-target-dead" if second::has_route_probe => second::trials::target_dead,

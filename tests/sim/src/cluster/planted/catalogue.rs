@@ -548,6 +548,15 @@ pub const PLANTED: &[Planted] = &[
         ),
     ),
     with_second_event(
+        "silent-target",
+        bug(
+            "silent-target-kept",
+            "a planned move stays although the node that could show its traffic has fallen silent",
+            &[Guard(Bug::SilentTargetKept)],
+            80,
+        ),
+    ),
+    with_second_event(
         "drops-in-use",
         bug(
             "link-ignored",

@@ -2,8 +2,10 @@
 
 use super::{Scene, wait};
 use crate::cluster::installation::{probed_route, site_of};
+use crate::cluster::invariants::counted::{STEADY_AFTER_MS, STEADY_PACKETS};
 use crate::cluster::invariants::drops::is_pinged_through;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
+use crate::cluster::packets::SharedAddress;
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sites::{Routers, gateways_in_order, subnets};
 use crate::cluster::truth::number_of;
@@ -17,6 +19,9 @@ use tokio::time::Instant;
 /// What a bad target may cost: three seconds, and the two calls.
 const COSTS_MS: u64 = 3_500;
 
+/// The silence of a target's node has ended a trial within this time.
+const SILENCE_SHOWS_MS: u64 = 2_500;
+
 /// The traffic is watched for so long after a trigger. In these runs, a path is tried again after 15 s.
 const WATCHED_MS: u64 = 14_000;
 
@@ -25,10 +30,6 @@ const RESCUED_WITHIN_MS: u64 = 8_000;
 
 /// Less than the wait after a rescue that has not helped.
 const HOST_DEAD_MS: u64 = 35_000;
-
-/// The counters take so many packets a second for traffic, and call it steady after this time.
-const STEADY_PACKETS: u64 = 25;
-const STEADY_AFTER_MS: u64 = 8_000;
 
 /// Answers that stay behind have ended a trial within this time.
 const ANSWERS_STAY_MS: u64 = 9_000;
@@ -70,13 +71,10 @@ impl Scene {
         wait(STEADY_AFTER_MS).await;
     }
 
-    /// That route, or else any that flows and does not depend on an address.
+    /// That route, or else any that flows.
     fn probed_or_any(&mut self) -> Option<Route> {
-        let (sim, world) = (self.sim.clone(), self.sim.world());
-        let suits = |route: &Route| {
-            sim.policy.moves_with(route).is_none() && world.round_trip(route.table(), site_of(route)).is_ok()
-        };
-        self.probed().or_else(|| self.route(suits))
+        let world = self.sim.world();
+        self.probed().or_else(|| self.route(|route| world.round_trip(route.table(), site_of(route)).is_ok()))
     }
 
     /// Whether the counters would show it if this trigger stopped the route's traffic. They can't tell routes apart, so all that flows must
@@ -85,8 +83,9 @@ impl Scene {
         let mut beside = subnets(&self.sim.policy, site_of(route)).filter(|other| {
             other.table() != route.table() && self.gateway_of(other) == self.gateway_of(route)
         });
-        let leaves_nothing =
-            matches!(trigger, Trigger::Drain | Trigger::MayGo | Trigger::Notice) || beside.next().is_none();
+        let leaves_nothing = matches!(trigger, Trigger::Drain | Trigger::MayGo | Trigger::Notice)
+            || self.sim.policy.moves_with(route).is_some()
+            || beside.next().is_none();
 
         let is_busy = self.sim.counters.as_ref().is_some_and(|it| it.per_subnet >= STEADY_PACKETS);
         let world = self.sim.world();
@@ -200,26 +199,30 @@ impl Scene {
         let is_tested =
             route.paths.iter().all(|path| state.policy.probes.iter().any(|it| it.measures() == Some(path)));
         let is_free = state.assignments.values().all(|it| it.vain_rescue.is_none() && it.moves.len() < 2);
-        let is_ordinary = state.policy.moves_with(route).is_none();
-        Some(is_ordinary && is_tested && is_free && vacated.round_trip_from(to, route.table(), site).is_ok())
+        vacated.shared = vacated.shared.map(|_| SharedAddress { holder: Some(to), keys: Some(to) });
+        Some(is_tested && is_free && vacated.round_trip_from(to, route.table(), site).is_ok())
     }
 }
 
 /// The other gateway forwards nothing, and something asks for a move there. Most times a second event follows.
 pub async fn bad_target(mut scene: Scene) -> Option<()> {
+    use Second::{LeaderCrashes, NodeHangs, Nothing, Repeated};
+    let second = scene.dice.pick(&[Nothing, LeaderCrashes, NodeHangs, Repeated])?;
+    move_to_bad_target(scene, second).await
+}
+
+/// The same, and the node of that gateway hangs.
+pub async fn silent_target(scene: Scene) -> Option<()> {
+    move_to_bad_target(scene, Second::TargetHangs).await
+}
+
+async fn move_to_bad_target(mut scene: Scene, second: Second) -> Option<()> {
     use Trigger::{Drain, Drill, MayGo, Notice, Pin, Switchover};
     scene.until_steady().await;
     let (route, sim) = (scene.probed_or_any()?, scene.sim.clone());
     let node = scene.gateway_of(&route)?;
     let (target, trigger) =
         (sim.next_gateway(node), scene.dice.pick(&[Drain, Pin, Switchover, MayGo, Notice, Drill])?);
-    let second = scene.dice.pick(&[
-        Second::Nothing,
-        Second::LeaderCrashes,
-        Second::NodeHangs,
-        Second::TargetHangs,
-        Second::Repeated,
-    ])?;
     let second_after_ms = scene.dice.between(0, 2_500);
 
     // The node that hangs is the one that pings through the target.
@@ -240,7 +243,10 @@ pub async fn bad_target(mut scene: Scene) -> Option<()> {
             Second::Nothing => {}
             Second::LeaderCrashes => allowed_ms += scene.crash_leader(),
             Second::NodeHangs => allowed_ms += scene.hang(&route, node),
-            Second::TargetHangs => allowed_ms += scene.hang(&route, target),
+            Second::TargetHangs => {
+                let longest_ms = if sim.leader() == Some(target) { u64::MAX } else { SILENCE_SHOWS_MS };
+                allowed_ms += scene.hang(&route, target).min(longest_ms);
+            }
             Second::Repeated => {
                 stopped_ms += scene.stopped_ms(&route, COSTS_MS).await;
                 allowed_ms += scene.begin(trigger, &route, [node, target]).await.map_or(0, |()| allowed_ms);
@@ -305,6 +311,7 @@ pub async fn unannounced(mut scene: Scene) -> Option<()> {
     // Behind firewalls, the other gateway's subnets would have no traffic at all.
     let is_told = !sim.lines.as_ref()?.site(site).has_firewalls
         && sim.lines.as_ref()?.site(site).routers == Routers::SpeakBfd
+        && sim.policy.moves_with(&route).is_none()
         && scene.can_tell_router(node, &route);
     if !(is_told && scene.is_counted(&route, Trigger::Drain)) {
         return None;

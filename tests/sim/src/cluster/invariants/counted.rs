@@ -1,0 +1,70 @@
+//! What the counters of the tunnels can show: that all traffic to a site, which was steady, has stopped with a planned move.
+
+use super::sight::{Sight, Signs};
+use crate::cluster::installation::site_of;
+use crate::cluster::packets::{MOST_GATEWAYS, SITES};
+use crate::cluster::sim::Sim;
+use arbiter_core::command::Cause;
+use arbiter_core::policy::Route;
+
+/// The counters take so many packets a second for traffic, and call it steady after this time.
+pub const STEADY_PACKETS: u64 = 25;
+pub const STEADY_AFTER_MS: u64 = 8_000;
+
+/// A move and a silence that begin within this time of each other belong together.
+const TOGETHER_MS: u64 = 1_000;
+
+/// No tunnel of a site has sent anything since a gateway has ceased to.
+#[derive(Debug, Clone, Copy)]
+struct Silence {
+    since_ms: u64,
+    gateway: usize,
+}
+
+#[derive(Default)]
+pub(super) struct Counted {
+    /// For each site and gateway, since when its tunnel has been busy in both directions.
+    busy_since_ms: [[Option<u64>; MOST_GATEWAYS]; SITES],
+    silences: [Option<Silence>; SITES],
+}
+
+impl Counted {
+    /// `all_work`: each node can count and report.
+    pub fn look(&mut self, sim: &Sim, sight: &Sight, all_work: bool) {
+        let Some(counters) = sim.counters.as_ref().filter(|_| all_work) else {
+            return *self = Self::default();
+        };
+
+        let rates = counters.rates_at(sight.now_ms);
+        for (site, busy_since_ms) in self.busy_since_ms.iter_mut().enumerate() {
+            let was_steady = |gateway: &usize| {
+                busy_since_ms[*gateway].is_some_and(|ms| sight.now_ms - ms >= STEADY_AFTER_MS)
+            };
+            let begins =
+                sight.gateways().find(was_steady).map(|gateway| Silence { since_ms: sight.now_ms, gateway });
+
+            // The tunnel that an address has left is closed.
+            let has_address = site == 0 && sight.world.shared.is_some();
+            let can_return = |it: &Silence| has_address || sight.signs[it.gateway][site] == Signs::Works;
+            let is_silent = sight.gateways().all(|gateway| rates[gateway][site][0] == 0);
+            self.silences[site] = self.silences[site].or(begins).filter(|it| is_silent && can_return(it));
+
+            for gateway in sight.gateways() {
+                let is_busy = rates[gateway][site].iter().all(|rate| *rate >= STEADY_PACKETS);
+                busy_since_ms[gateway] = is_busy.then(|| busy_since_ms[gateway].unwrap_or(sight.now_ms));
+            }
+        }
+    }
+
+    /// Whether the last move of this route was planned, and has silenced its site.
+    pub fn condemns(&self, sim: &Sim, route: &Route) -> bool {
+        let wanted = sim.wanted();
+        let id = sim.cloud.changed_by(wanted.moves_with(route).unwrap_or(route));
+        let intent = id.and_then(|id| sim.tape.with(|record| record.accepted.get(&id).cloned()));
+
+        intent.zip(self.silences[site_of(route)]).is_some_and(|(intent, silence)| {
+            let is_planned = intent.cause.is_tried() && intent.cause != Cause::Rescue;
+            is_planned && intent.at_ms.abs_diff(silence.since_ms) <= TOGETHER_MS
+        })
+    }
+}
