@@ -94,6 +94,11 @@ impl Opener {
         .await
     }
 
+    /// The negotiations since this time have not reached the peer, because the gateway did not have the address.
+    pub fn forget_since(&mut self, since: MonoMs) {
+        self.unfinished.retain(|at| *at < since);
+    }
+
     /// The earliest time for the next negotiation.
     pub fn due(&self) -> MonoMs {
         let oldest = self.unfinished.iter().rev().nth(UNFINISHED_MAX - 1);

@@ -101,13 +101,16 @@ impl Kept {
         connection: &Connection,
         now: MonoMs,
     ) -> Result<(), StrongswanError> {
+        if let Order::RenewAfterDoubt(since) = order {
+            self.opener.forget_since(since);
+        }
         if order != Order::Open && self.opener.close(connection).await? {
             tracing::info!(connection = connection.name, "closed the tunnel, because its address has moved");
         }
         if order != Order::Close && self.opener.open(connection, now).await? {
             tracing::info!(
                 connection = connection.name,
-                "opening the tunnel, because this gateway has its address"
+                "opening the tunnel, because its address was sent here"
             );
         }
         Ok(())

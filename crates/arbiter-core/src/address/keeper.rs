@@ -12,6 +12,9 @@ use crate::policy::{Path, Route};
 use crate::state::{Assignment, ClusterState};
 use crate::time::MonoMs;
 
+/// While EC2 answers no call, the tunnel is begun anew at most this often. A slow peer needs so long for its first answer.
+const RENEWS_IN_DOUBT_MS: u64 = 3_000;
+
 /// What strongSwan is told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
@@ -19,6 +22,9 @@ pub enum Order {
     Open,
     /// The address has just come. Keys from before are of no use, because the peer has made others since.
     Renew,
+    /// The same, but the negotiations since this time were for a call without an answer. It had to be repeated, so they have not reached the
+    /// peer, and don't count against its limit.
+    RenewAfterDoubt(MonoMs),
     Close,
 }
 
@@ -41,6 +47,8 @@ pub struct Keeper {
     last: Option<Logged>,
     /// When that changed.
     changed: Option<MonoMs>,
+    /// When the tunnel was last begun for a call without an answer, if it has not worked since.
+    renewed_in_doubt: Option<MonoMs>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +56,8 @@ struct Logged {
     /// The newest call that has ended, and may have moved the address.
     call: Option<IntentId>,
     may_be_here: bool,
+    /// Only a call without an answer may have brought it.
+    is_in_doubt: bool,
 }
 
 impl Keeper {
@@ -75,12 +85,25 @@ impl Keeper {
         let read_here =
             sight.read.filter(counts).map(|read| read.target.as_ref() == Some(&sight.path.target));
         let works = sight.tunnel == Tunnel::Works;
+        self.renewed_in_doubt.take_if(|_| works || !logged.may_be_here);
+
         match (logged.may_be_here, read_here) {
-            (true, _) if is_news && !works && assignment.path == sight.path.id => Some(Order::Renew),
+            (true, _) if is_news && !works && assignment.path == sight.path.id => {
+                Some(self.renew(logged, now))
+            }
             (_, Some(false)) if !works => Some(Order::Close),
             (true, _) | (_, Some(true)) => Some(Order::Open),
             (false, _) => (is_news || sight.tunnel == Tunnel::Fails).then_some(Order::Close),
         }
+    }
+
+    fn renew(&mut self, logged: Logged, now: MonoMs) -> Order {
+        let before = self.renewed_in_doubt;
+        if logged.is_in_doubt && before.is_some_and(|at| now.since_ms(at) < RENEWS_IN_DOUBT_MS) {
+            return Order::Open;
+        }
+        self.renewed_in_doubt = logged.is_in_doubt.then_some(now);
+        before.map_or(Order::Renew, Order::RenewAfterDoubt)
     }
 }
 
@@ -91,15 +114,18 @@ impl Sight<'_> {
         let calls =
             || assignment.own.iter().filter(|own| assignment.cause.is_some() || own.at >= assignment.since);
         let at_first = calls().next().map_or(Some(&assignment.target), |own| own.before.as_ref());
-        let mut logged = Logged { call: None, may_be_here: at_first.is_none_or(|target| target == here) };
+        let may_be_here = at_first.is_none_or(|target| target == here);
+        let mut logged = Logged { call: None, may_be_here, is_in_doubt: false };
         // The outcome of an older epoch's call will never be recorded. To wait until it is settled would cost seconds of traffic.
         let is_over =
             |id: IntentId| id.epoch < self.state.tenure.epoch || !self.state.unsettled.contains_key(&id);
         for own in calls().filter(|own| is_over(own.id)) {
             if own.outcome == Some(Outcome::Done) {
-                logged = Logged { call: Some(own.id), may_be_here: own.after == *here };
+                logged = Logged { call: Some(own.id), may_be_here: own.after == *here, is_in_doubt: false };
             } else if own.may_stray() {
-                logged = Logged { call: Some(own.id), may_be_here: logged.may_be_here || own.after == *here };
+                logged.call = Some(own.id);
+                logged.is_in_doubt |= !logged.may_be_here && own.after == *here;
+                logged.may_be_here |= own.after == *here;
             }
         }
         logged

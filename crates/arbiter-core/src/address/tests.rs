@@ -282,6 +282,28 @@ fn the_tunnel_changes_sides_with_the_outcome_of_the_call() {
 }
 
 #[test]
+fn calls_without_an_answer_use_up_no_negotiations() {
+    let (mut cluster, keepers) = (cluster(), &mut Default::default());
+    let id = begins_move(&mut cluster, Cause::Failover);
+    let call = cluster.state.unsettled[&id].intent.action.clone();
+    orders(keepers, &cluster, Some(1), [Fails, Fails]);
+    cluster.ended(id, no_answer());
+    assert_eq!(orders(keepers, &cluster, Some(1), [Fails, Fails])[1], RENEW);
+
+    let first = MonoMs(cluster.state.log_now().0);
+    for (after_ms, outcome, order) in [
+        (1_000, no_answer(), Order::Open),
+        (2_000, no_answer(), Order::RenewAfterDoubt(first)),
+        (2_000, Outcome::Done, Order::RenewAfterDoubt(first.plus_ms(3_000))),
+    ] {
+        let evidence = seen(cluster.after(after_ms), 1, &[1, 2]);
+        let id = cluster.intends(call.clone(), Cause::Reissue, &evidence).unwrap();
+        cluster.ended(id, outcome);
+        assert_eq!(orders(keepers, &cluster, Some(1), [Fails, Fails])[1], Some(order));
+    }
+}
+
+#[test]
 fn the_new_holder_does_not_wait_for_an_outcome_that_was_lost_with_its_leader() {
     let (mut cluster, keepers) = (cluster(), &mut Default::default());
     let id = begins_move(&mut cluster, Cause::Switchover);

@@ -154,6 +154,21 @@ async fn the_tunnel_opens_soon_after_lost_requests() {
 }
 
 #[tokio::test]
+async fn negotiations_without_the_address_do_not_delay_the_one_with_it() {
+    for is_forgotten in [false, true] {
+        let mut gateway = Gateway::with(Trouble { lost_until_ms: 4_000, ..Trouble::default() });
+        for _ in 0..4 {
+            assert_eq!(gateway.gets_address(1_000).await, None);
+        }
+
+        if is_forgotten {
+            gateway.opener.forget_since(MonoMs(0));
+        }
+        assert_eq!(gateway.gets_address(40_000).await, Some(if is_forgotten { 0 } else { 28_000 }));
+    }
+}
+
+#[tokio::test]
 async fn negotiations_that_never_end_well_do_not_get_the_address_blocked() {
     let mute = Trouble { takes_ms: [1_000_000, 0, 0], ..Trouble::default() };
     let stuck = Trouble { takes_ms: [0, 1_000_000, 0], ..Trouble::default() };
