@@ -5,7 +5,7 @@ use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::flow::Flow;
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
 use arbiter_core::majority::majority_of;
-use arbiter_core::policy::{Path, ProbeKind, Route, Subject};
+use arbiter_core::policy::{Path, Probe, ProbeKind, Route, Subject};
 use arbiter_core::report::Denied;
 use arbiter_core::time::HumanMs;
 use arbiter_core::verdict;
@@ -155,9 +155,14 @@ fn flaw_of_path(snapshot: &Snapshot, id: &PathId) -> Option<String> {
     if judgement.verdict != Verdict::Up || state.is_drained(&gateway.id) {
         return None;
     }
-    // Without its session, the router sends no answers through this path.
+    // Without its session, the router sends no answers through this path. But the gateway holds it down itself while no route is there.
+    let is_withdrawn = |probe: &Probe| {
+        let said = snapshot.report_of(gateway.node).and_then(|(report, _)| report.probes.get(&probe.id));
+        said.is_some_and(|it| it.withdrawn)
+    };
     let (subject, facts) = (Subject::Path(id.clone()), snapshot.evidence.nodes.get(&gateway.node)?);
-    let mut sessions = state.policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Bfd);
+    let mut sessions =
+        state.policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Bfd && !is_withdrawn(probe));
     let down = sessions.find(|probe| {
         facts.probes.get(&probe.id).is_some_and(|it| !it.unproven && it.state != Verdict::Up)
     })?;

@@ -365,3 +365,32 @@ fn stages(policy: &Policy, stages: &Stages) -> v1::MoveStages {
         outcome: stages.outcome.as_ref().map(ToString::to_string).unwrap_or_default(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::status_port::canned;
+    use arbiter_core::evidence::{ProbeFact, Verdict};
+    use arbiter_core::policy::{Probe, ProbeKind};
+    use arbiter_core::report::ReportedProbe;
+    use arbiter_maintenance::readiness::missing;
+    use std::sync::Arc;
+
+    #[test]
+    fn a_session_that_its_gateway_holds_down_is_not_missing_to_a_whole_cluster() {
+        for (withdrawn, count) in [(false, 1), (true, 0)] {
+            let mut snapshot = canned::well();
+            let policy = Arc::make_mut(&mut Arc::make_mut(&mut snapshot.state).policy);
+            let ping = policy.probes.iter().find(|probe| probe.measures().is_some()).unwrap().clone();
+            let (node, session) =
+                (ping.observers[0], Probe { id: "bfd-1".into(), kind: ProbeKind::Bfd, ..ping });
+            policy.probes.push(session.clone());
+
+            let facts = snapshot.evidence.nodes.get_mut(&node).unwrap();
+            facts.probes.insert(session.id.clone(), ProbeFact::new(Verdict::Down, 60_000));
+            let (report, _) = snapshot.reports.iter_mut().find(|(report, _)| report.node == node).unwrap();
+            report.probes.insert(session.id, ReportedProbe { withdrawn, ..ReportedProbe::default() });
+
+            assert_eq!(missing(&snapshot).len(), count, "{:?}", missing(&snapshot));
+        }
+    }
+}

@@ -165,7 +165,7 @@ pub(super) fn snapshot_with(
 }
 
 /// Everything works.
-pub(super) fn well() -> Snapshot {
+pub(crate) fn well() -> Snapshot {
     let policy = policy();
     snapshot_of(state(&policy), reports(&policy))
 }
