@@ -21,6 +21,9 @@ use tonic::{Request, Response, Status};
 /// Time between two requests while a command waits. Neither people nor nodes notice it.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
+/// A node waits 2 s for the leader's word, and then answers by itself. One that needs longer than this has probably stalled.
+const STATUS_WITHIN: Duration = Duration::from_secs(4);
+
 /// `status` shows the operator's name to everyone, so a longer name is cut.
 const NAME_CHARS_MAX: usize = 100;
 
@@ -154,7 +157,18 @@ impl<'a, 't> Session<'a, 't> {
 
     async fn status_of_one(&mut self, name: &str) -> Result<v1::StatusReply, Failure> {
         let request = v1::StatusRequest { asking: self.asking() };
-        self.call(name, Kind::Read, request, async |admin, request| admin.status(request).await).await
+        let send = async |admin: &mut Admin, request| admin.status(request).await;
+
+        // A node that stalls must not get its share of a long wait while others can answer.
+        let count = u32::try_from(self.client.count()).unwrap_or(1);
+        let soon = Instant::now() + STATUS_WITHIN * count;
+        if count > 1 && soon < self.deadline {
+            match self.client.call(Kind::Read, soon, request, send).await {
+                Err(CallError::Unknown(_)) => {}
+                answer => return answer.map_err(|error| error.failure(name, Kind::Read)),
+            }
+        }
+        self.call(name, Kind::Read, request, send).await
     }
 
     /// Asks the leader to commit an operation. It may be sent again with the same `request_id`, and takes effect once.

@@ -146,14 +146,18 @@ fn a_lost_change_ends_with_unknown_even_if_other_nodes_know_no_leader() {
 
 #[test]
 fn a_silent_first_node_leaves_time_for_the_second() {
-    let silent = Fake::start(Play { status: says(Say::Nothing), ..Play::default() });
-    let good = Fake::start(Play { status: says(Say::This(scenes::healthy())), ..Play::default() });
-    let ran = against(&[&silent, &good], &["status", "--timeout", "2s"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    // In microseconds, without the time for connecting.
-    let patience = silent.asked(|asked| asked.patience[0].clone());
-    let us: u64 = patience.trim_end_matches('u').parse().unwrap();
-    assert!(us <= 1_000_000, "half of the time is the second node's: {patience}");
+    // It gets half of the time, but not of a long wait.
+    for (timeout, most_us) in [("2s", 1_000_000), ("1m", 4_000_000)] {
+        let silent = Fake::start(Play { status: says(Say::Nothing), ..Play::default() });
+        let good = Fake::start(Play { status: says(Say::This(scenes::healthy())), ..Play::default() });
+        let ran = against(&[&silent, &good], &["status", "--timeout", timeout]);
+        assert_eq!(ran.code, 0, "{ran:?}");
+
+        // In microseconds, without the time for connecting.
+        let patience = silent.asked(|asked| asked.patience[0].clone());
+        let us: u64 = patience.trim_end_matches('u').parse().unwrap();
+        assert!(us <= most_us, "of {timeout}: {patience}");
+    }
 }
 
 #[test]
