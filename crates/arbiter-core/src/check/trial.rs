@@ -61,7 +61,9 @@ impl<'a> Observed<'a> {
             return true;
         }
         if trial.is_watched() {
-            return trial.watched.iter().any(|route| self.route_is_lost(route, ENDS_TRIAL_MS));
+            let are_unheard = trial.watched.iter().all(|route| self.of_route(route).is_empty());
+            return are_unheard && !trial.is_rescue()
+                || trial.watched.iter().any(|route| self.route_is_lost(route, ENDS_TRIAL_MS));
         }
         if self.policy.path(&trial.to).is_some_and(|to| self.path_is_unknown(to, ENDS_TRIAL_MS)) {
             return true;

@@ -60,9 +60,11 @@ impl<'a> Counters<'a> {
         from.withdrawn_ms.filter(|_| stay)
     }
 
-    /// Whether the new tunnel has answers, and has gained at least half of what the old one sent.
+    /// Whether the new tunnel has answers, and has gained at least half of what the old one sent. Its own traffic may grow by as much as
+    /// a burst.
     pub fn has_taken_over(&self) -> bool {
         let Counted { from, to } = self.before;
-        from.is_steady && self.to.received > 0 && self.to.sent >= to.sent.saturating_add(from.sent / 2)
+        let has_gained = self.to.sent > 0 && self.to.sent >= to.sent.saturating_add(from.sent / 2);
+        (from.is_steady || to.sent == 0) && self.to.received > 0 && has_gained
     }
 }

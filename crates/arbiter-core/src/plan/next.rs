@@ -274,6 +274,11 @@ pub(super) fn kept_away(state: &ClusterState, route: &Route, home: &PathId) -> O
             _ => Request { until: None, ..request }.say(gateway, state.log_now()),
         });
     }
+    if is_pinned && state.failed_try_of_address(home).is_some_and(|failed| !failed.asked_again) {
+        return Some(format!(
+            "the last time, its traffic has not flowed on {home}. After a repair, pin it there again"
+        ));
+    }
     let stays = route.address().is_some() && !is_pinned;
     stays.then(|| {
         format!("an address does not return by itself. To move it home: `arbiterctl switchover {id} {home}`")

@@ -15,14 +15,14 @@ use crate::command::{Cause, Record};
 use crate::evidence::Verdict;
 use crate::feature::Feature;
 use crate::health::{Alarm, Code};
-use crate::ids::{PathId, RouteId};
+use crate::ids::{NodeId, PathId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::policy::Route;
+use crate::policy::{Probe, Route, Subject};
 use crate::probe::ProbeTiming;
 use crate::state::{Assignment, Trial};
 use crate::time::{HumanMs, LogMs};
-use crate::verdict::Prospect;
 use crate::verdict::route::{SITE_FOLLOWS_MS, Said, is_forwarded, passage, probed};
+use crate::verdict::{Freshness, Prospect, freshness};
 use std::collections::BTreeMap;
 
 /// A probe that is lost for this long after a move ends its trial. A stateful firewall drops packets for less, until the answers follow.
@@ -114,7 +114,9 @@ fn alarm(situation: &Situation<'_>, path: &PathId) -> Option<Alarm> {
         ));
     }
     let left = HumanMs(situation.state.avoided_until(path, situation.now)?.since_ms(situation.now));
-    Some(Alarm::new(Code::PathAvoided, path, format!("routes try it again in {left}")))
+    let route = situation.state.policy.routes.iter().find(|route| route.paths.contains(path))?;
+    let alarm = Alarm::new(Code::PathAvoided, path, format!("routes try it again in {left}"));
+    Some(alarm.with_remedy(Code::PathAvoided.remedy().replace("ROUTE", route.id.as_str())))
 }
 
 struct Judge<'a> {
@@ -191,6 +193,9 @@ impl<'a> Judge<'a> {
     fn finding(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Finding {
         let counters = Counters::of(self.situation, trial);
         let of_traffic = match trial.is_watched() {
+            true if self.has_lost_its_probes(trial) => {
+                self.without_its_probes(route, assignment, trial, counters.as_ref())
+            }
             true => self.by_own_probes(route, assignment, trial),
             false => (self.by_other_routes(route, assignment, trial))
                 .max(self.by_counters(route, assignment, trial, counters.as_ref()))
@@ -283,6 +288,42 @@ impl<'a> Judge<'a> {
             all_are_answered &= fact.state == Verdict::Up && on_path_ms >= Some(notices_ms.max(SETTLES_MS));
         }
         if all_are_answered { Finding::Verified } else { Finding::Open }
+    }
+
+    /// Whether all nodes that send the probes of a planned move have fallen silent.
+    fn has_lost_its_probes(&self, trial: &Trial) -> bool {
+        let Situation { state, evidence, .. } = *self.situation;
+        let is_watched =
+            |probe: &&Probe| matches!(&probe.subject, Subject::Route(id) if trial.watched.contains(id));
+        let is_silent = |node: &NodeId| {
+            matches!(freshness(&state.policy, evidence, *node), Freshness::Stale { for_ms: LOST_MS.. })
+        };
+
+        let are_unheard = trial.watched.iter().all(|id| !self.probes.contains_key(id));
+        let mut senders =
+            state.policy.probes.iter().filter(is_watched).flat_map(|it| &it.observers).peekable();
+        are_unheard && !trial.is_rescue() && senders.peek().is_some() && senders.all(is_silent)
+    }
+
+    /// The old path is known to have worked. So the route stays only if the counters speak for the new one.
+    fn without_its_probes(
+        &self,
+        route: &Route,
+        assignment: &Assignment,
+        trial: &Trial,
+        counters: Option<&Counters<'_>>,
+    ) -> Finding {
+        let counted_ms = self.counted_ms(route, assignment, trial);
+        match counters.is_some_and(Counters::has_taken_over) {
+            true if counted_ms >= Some(SETTLES_MS) => Finding::Verified,
+            false if counted_ms >= Some(LOST_MS) && !planted(Bug::SilentTargetKept) => {
+                Finding::Failed(format!(
+                    "the node that sends its probe is silent, so nothing shows that traffic flows through {}",
+                    trial.to
+                ))
+            }
+            _ => Finding::Open,
+        }
     }
 
     /// For how long EC2 should have made a planned move. The answers may have moved all the same, and a drained gateway makes a detour.

@@ -101,6 +101,14 @@ impl ClusterState {
         }
     }
 
+    /// Adds what the trial has found.
+    pub(super) fn explain_failed_drill(&mut self, route: &RouteId, reasons: &[String]) {
+        let drill = self.drill.as_mut().filter(|it| it.route == *route && !it.ahead.is_empty());
+        if let Some((left, reason)) = drill.and_then(|drill| drill.left.as_mut()).zip(reasons.first()) {
+            *left = format!("{left}: {reason}");
+        }
+    }
+
     /// An operator who places or changes the route has the last word.
     pub(super) fn overrule_drill(
         &mut self,

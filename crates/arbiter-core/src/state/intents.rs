@@ -158,6 +158,9 @@ impl ClusterState {
                 if let Some(from) = &from {
                     self.follow_move(at, route, from, intent.cause, evidence);
                 }
+                if intent.cause == Cause::TakenBack && self.has(Feature::Trials) {
+                    self.explain_failed_drill(route, &intent.reasons);
+                }
                 from
             }
             Action::Stop { gateway, instance, .. } => {

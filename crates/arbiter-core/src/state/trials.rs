@@ -192,6 +192,9 @@ impl ClusterState {
         // Another route may have failed there meanwhile.
         self.distrusted.retain(|path, failed| *path != assignment.path || failed.at > assignment.since);
         assignment.vain_rescue.take_if(|_| is_verified && trial.is_rescue());
+        if trial.is_rescue() && self.overrides.switchovers.get(route) == Some(&trial.from) {
+            self.overrides.switchovers.remove(route);
+        }
 
         let path = assignment.path.clone();
         if is_verified {

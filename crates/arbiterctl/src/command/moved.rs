@@ -159,7 +159,7 @@ impl Trips {
         }
         self.0.contains(&route.id).then(|| {
             format!(
-                "the cluster has moved {} back to {}. {} still carries the traffic, and must not be rebooted",
+                "the cluster has moved {} back to {}. {} is still needed, and must not be rebooted",
                 route.id, path.id, path.gateway
             )
         })

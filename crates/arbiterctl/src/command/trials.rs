@@ -35,12 +35,15 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
             failed.gateway, failed.id
         ),
         false => {
-            format!("no traffic was seen on {}, so the move was rolled back. {id} stays on {on}", failed.id)
+            format!(
+                "the move to {} was rolled back, and {id} is committed to {on}. `arbiterctl history {id}` says why",
+                failed.id
+            )
         }
     };
     Some(match here.gateway.as_str() {
         "" => rolled_back,
-        gateway => format!("{rolled_back}. {gateway} still carries the traffic, and must not be rebooted"),
+        gateway => format!("{rolled_back}. {gateway} is still needed, and must not be rebooted"),
     })
 }
 

@@ -177,7 +177,7 @@ fn a_move_fails_when_the_address_comes_back() {
     for command in MOVES {
         let fake = fake(vec![shared_on(1), shared_on(1), opening(), shared_on(1)]);
         let ran = against(&[&fake], command);
-        let warning = "strongswan-1 still carries the traffic, and must not be rebooted";
+        let warning = "strongswan-1 is still needed, and must not be rebooted";
         assert!(ran.code == 1 && ran.err.contains(warning), "{ran:?}");
     }
 }

@@ -64,7 +64,7 @@ async fn a_drill_fails_if_nobody_reports_on_the_routes_own_probe() {
     cluster.kill(WITNESS).await;
     let report = until_ended(&mut cluster).await;
     assert!(
-        !report.passed && report.failure.contains("whole-way") && report.committed == "tunnel-1",
+        !report.passed && report.failure.contains("probe") && report.committed == "tunnel-1",
         "{report:?}"
     );
 }

@@ -208,10 +208,7 @@ async fn a_drain_fails_if_the_standby_opens_no_tunnel() {
     start_with_address(&mut cluster, |text| text).await;
     let drain = ["drain", "strongswan-1", "--reason", "new kernel", "--yes", "--wait"];
     let (exit, said) = arbiterctl(&cluster, &drain).await;
-    assert!(
-        exit == Exit::Failed && said.contains("strongswan-1 still carries the traffic"),
-        "{exit:?}: {said}"
-    );
+    assert!(exit == Exit::Failed && said.contains("strongswan-1 is still needed"), "{exit:?}: {said}");
     // A second try would interrupt the traffic again.
     tokio::time::sleep(Duration::from_secs(5)).await;
     let moves = cluster.mutations().iter().filter(|call| call.action == "AssociateAddress").count();

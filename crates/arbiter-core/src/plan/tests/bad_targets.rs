@@ -26,12 +26,20 @@ struct Target {
 /// An address has no failback, and its standby has no line to compare.
 const NOT_FOR_ADDRESSES: &[&str] = &["bad line", "failback"];
 
-const TARGETS: [Target; 10] = [
+const TARGETS: [Target; 11] = [
     Target {
         name: "loses the route's probe",
         policy: probed,
         before: answered,
         after: |it| lost_for(2_000)(it),
+        costs_ms: 2_000,
+        without: &[],
+    },
+    Target {
+        name: "can't be judged, because the sender of the route's probe falls silent",
+        policy: probed,
+        before: answered,
+        after: |it| answered(it).silent(3, 2_000),
         costs_ms: 2_000,
         without: &[],
     },

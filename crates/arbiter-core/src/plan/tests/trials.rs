@@ -128,7 +128,7 @@ fn only_its_own_answers_from_after_the_move_verify_a_route() {
     acts(cluster.after(2_999), answered);
     assert_eq!([1, 3].map(|n| result(&cluster, n)), [None, None]);
 
-    let mut unheard = cluster.clone();
+    let mut restarted = cluster.clone();
     acts(cluster.after(1), answered);
     acts(&mut cluster, answered);
     assert_eq!(
@@ -137,8 +137,8 @@ fn only_its_own_answers_from_after_the_move_verify_a_route() {
     );
     assert!(cluster.state.proved.contains_key(&tunnel(2)));
 
-    acts(unheard.after(20_000), |it| answered(it).silent(3, 20_000));
-    assert_eq!((unheard.path_of(1), result(&unheard, 1)), (tunnel(2), Some(TrialResult::Unverified)));
+    acts(restarted.after(20_000), |it| seen(it, Verdict::Unknown, 20_000));
+    assert_eq!((restarted.path_of(1), result(&restarted, 1)), (tunnel(2), Some(TrialResult::Unverified)));
 }
 
 #[test]
@@ -199,6 +199,17 @@ fn a_route_whose_traffic_stops_takes_the_others_to_a_path_that_works() {
     assert_eq!(acts(&mut cluster, lost_for(5_000)), [Cause::Rescue; 2]);
     assert_eq!(acts(cluster.after(60_000), answered), [], "no failback");
     assert_eq!((cluster.path_of(3), result(&cluster, 1)), (tunnel(2), Some(TrialResult::Verified)));
+}
+
+#[test]
+fn a_rescue_that_helps_ends_a_switchover() {
+    let mut cluster = on_trial(TRIGGERS[2].1);
+    acts(cluster.after(3_000), answered);
+    assert_eq!(acts(cluster.after(LONG_MS), lost_for(5_000))[0], Cause::Rescue);
+    assert!(cluster.state.overrides.switchovers.contains_key(&route(1)));
+
+    acts(cluster.after(3_000), answered);
+    assert!(cluster.state.overrides.switchovers.is_empty());
 }
 
 #[test]

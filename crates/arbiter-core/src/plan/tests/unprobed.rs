@@ -1,6 +1,6 @@
 //! What decides a trial without a probe of the route: the counters of the tunnels, and the pings of another gateway.
 
-use super::trials::{acts, answered, drain, result};
+use super::trials::{acts, answered, drain, probed, result};
 use crate::command::{Cause, TrialResult};
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, set, tunnel};
@@ -41,6 +41,8 @@ fn the_counters_verify_traffic_that_arrives_and_condemn_none_that_may_have_ended
     let both = Passage { sent: 1_000, ..BUSY };
     for (before, after, expected, why) in [
         ([BUSY, SILENT], [SILENT, BUSY], TrialResult::Verified, "the idle tunnel has taken over"),
+        ([unsteady, SILENT], [SILENT, unsteady], TrialResult::Verified, "it had no traffic of its own"),
+        ([unsteady, BUSY], [SILENT, both], TrialResult::Unverified, "its own traffic may have grown"),
         ([BUSY, BUSY], [SILENT, both], TrialResult::Verified, "the busy one has"),
         ([BUSY, BUSY], [SILENT, BUSY], TrialResult::Unverified, "it may only have its own traffic"),
         ([unsteady, SILENT], [SILENT, SILENT], TrialResult::Unverified, "a burst has ended"),
@@ -59,6 +61,16 @@ fn the_counters_verify_traffic_that_arrives_and_condemn_none_that_may_have_ended
         assert_eq!(acts(cluster.after(5_000), |it| counted(it, after)), [], "{why}");
         assert_eq!(result(&cluster, 1), Some(expected), "{why}");
     }
+}
+
+#[test]
+fn the_counters_stand_in_for_a_probe_whose_sender_falls_silent() {
+    let mut cluster = Cluster::formed(&probed());
+    cluster.told(drain());
+    cluster.does(&counted(&cluster, [BUSY, SILENT]));
+
+    assert_eq!(acts(cluster.after(3_000), |it| counted(it, [SILENT, BUSY]).silent(3, 3_000)), []);
+    assert_eq!(result(&cluster, 1), Some(TrialResult::Verified));
 }
 
 #[test]

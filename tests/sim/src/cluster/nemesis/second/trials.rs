@@ -53,6 +53,8 @@ enum Second {
     NodeHangs,
     /// That of the gateway to which it goes.
     TargetHangs,
+    /// That which sends the probe of the route.
+    SenderHangs,
     /// The command is given again, without a repair.
     Repeated,
 }
@@ -206,8 +208,8 @@ impl Scene {
 
 /// The other gateway forwards nothing, and something asks for a move there. Most times a second event follows.
 pub async fn bad_target(mut scene: Scene) -> Option<()> {
-    use Second::{LeaderCrashes, NodeHangs, Nothing, Repeated};
-    let second = scene.dice.pick(&[Nothing, LeaderCrashes, NodeHangs, Repeated])?;
+    use Second::{LeaderCrashes, NodeHangs, Nothing, Repeated, SenderHangs};
+    let second = scene.dice.pick(&[Nothing, LeaderCrashes, NodeHangs, SenderHangs, Repeated])?;
     move_to_bad_target(scene, second).await
 }
 
@@ -246,6 +248,10 @@ async fn move_to_bad_target(mut scene: Scene, second: Second) -> Option<()> {
             Second::TargetHangs => {
                 let longest_ms = if sim.leader() == Some(target) { u64::MAX } else { SILENCE_SHOWS_MS };
                 allowed_ms += scene.hang(&route, target).min(longest_ms);
+            }
+            Second::SenderHangs => {
+                let sender = probed_route(&sim.policy).and_then(|(_, probe)| probe.observers.first());
+                allowed_ms += sender.map_or(0, |sender| scene.hang(&route, *sender));
             }
             Second::Repeated => {
                 stopped_ms += scene.stopped_ms(&route, COSTS_MS).await;
