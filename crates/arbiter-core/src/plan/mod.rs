@@ -9,6 +9,7 @@ mod alarms;
 mod choose;
 mod counters;
 mod decisions;
+mod findings;
 mod following;
 mod forwarding;
 mod hindrance;
