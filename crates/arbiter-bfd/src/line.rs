@@ -109,10 +109,20 @@ impl Line {
         self.session.set_withdrawn(is_withdrawn, now);
     }
 
+    /// Goes on with a withdrawal from before the start of this process. The node's first decision ends it, or the first packets do.
+    pub fn resume_withdrawal(&mut self, now: MonoMs) {
+        self.withdrawal = Some((MonoMs::default(), Unattended::default()));
+        self.session.set_withdrawn(true, now);
+    }
+
+    pub const fn is_withdrawn(&self) -> bool {
+        self.withdrawal.is_some()
+    }
+
     pub fn run(&mut self, now: MonoMs) {
         if let Some((asked, unattended)) = &mut self.withdrawal
             && now.since_ms(*asked) >= LASTS_MS
-            && unattended.must_end(now, self.interface, self.packets[0])
+            && self.interface.is_some_and(|interface| unattended.must_end(now, interface, self.packets[0]))
         {
             tracing::info!(peer = %self.probe.target, "the node does not repeat its withdrawal, and the tunnel may carry packets");
             self.set_withdrawn(false, now);

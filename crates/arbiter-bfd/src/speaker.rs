@@ -7,7 +7,6 @@ use crate::{MAX_SESSIONS, TELL_EVERY_MS, kept};
 use arbiter_control::clock::Clock;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::ProbeId;
-use arbiter_core::policy::Probe;
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::time::MonoMs;
 use futures::future::select_all;
@@ -41,8 +40,8 @@ struct Speaker {
     node: Option<Wire>,
     told: Told,
     tell_at: MonoMs,
-    /// The probes of all lines, for the disk.
-    kept: watch::Sender<Vec<Probe>>,
+    /// All lines, for the disk.
+    kept: watch::Sender<kept::Sessions>,
 }
 
 /// Speaks BFD until `stop` is ready. Then it tells the peers that this host stops forwarding. With a `folder`, it remembers its sessions there.
@@ -62,7 +61,7 @@ pub async fn speak(
     let listener = wire::listen().map_err(explain)?;
     let (lines, told) = (BTreeMap::new(), Told::new());
     let (kept, to_keep) = watch::channel(folder.as_deref().map(kept::read).unwrap_or_default());
-    let probes = kept.borrow().clone();
+    let kept::Sessions { probes, withdrawn } = kept.borrow().clone();
     let mut speaker = Speaker { clock, ears, lines, node: None, told, tell_at: MonoMs(0), kept };
     speaker.want(
         probes
@@ -70,6 +69,10 @@ pub async fn speak(
             .map(|probe| Wanted { probe, withdrawn: false, undecided: true, line_is_back: false })
             .collect(),
     );
+    let now = speaker.clock.now();
+    for (_, line) in speaker.lines.iter_mut().filter(|(peer, _)| withdrawn.contains(peer)) {
+        line.resume_withdrawal(now);
+    }
     // Until the node names them, nobody is told of them.
     speaker.want(Vec::new());
     let mut keeping: JoinSet<()> = folder.map(|folder| kept::follow(folder, to_keep)).into_iter().collect();
@@ -102,6 +105,9 @@ impl Speaker {
         let over: Vec<_> = self.lines.extract_if(.., |_, line| line.is_over(now)).collect();
         for (peer, _) in over {
             tracing::info!(%peer, "neither the node nor the peer wants the BFD session any more");
+            self.keep();
+        }
+        if self.withdrawn().count() != self.kept.borrow().withdrawn.len() {
             self.keep();
         }
         self.tell(now);
@@ -186,10 +192,15 @@ impl Speaker {
     }
 
     fn keep(&self) {
-        let probes: Vec<Probe> = self.lines.values().map(|line| line.probe.clone()).collect();
-        if *self.kept.borrow() != probes {
-            self.kept.send_replace(probes);
+        let probes = self.lines.values().map(|line| line.probe.clone()).collect();
+        let sessions = kept::Sessions { probes, withdrawn: self.withdrawn().collect() };
+        if *self.kept.borrow() != sessions {
+            self.kept.send_replace(sessions);
         }
+    }
+
+    fn withdrawn(&self) -> impl Iterator<Item = IpAddr> {
+        self.lines.iter().filter(|(_, line)| line.is_withdrawn()).map(|(peer, _)| *peer)
     }
 
     /// A random number, and not zero. Two of a few sessions never have the same.

@@ -18,6 +18,9 @@ use std::net::IpAddr;
 /// The gateway through which the packets for each destination go.
 pub type Detours = BTreeMap<Destination, GatewayId>;
 
+/// The network interface of the link between the gateways.
+pub const LINK: &str = "detour";
+
 /// The most destinations that a report names.
 const NAMED_MAX: usize = 3;
 

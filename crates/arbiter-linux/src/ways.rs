@@ -12,8 +12,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 
-/// The network interface of the link between the gateways.
-pub const LINK: &str = "detour";
+pub use arbiter_core::detour::LINK;
 
 /// A reserved address. No host has a route for it but the default route.
 const FAR_AWAY: Ipv4Addr = Ipv4Addr::new(240, 0, 0, 1);

@@ -4,12 +4,11 @@ use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::install::BEGINNING;
 use crate::tunnels::linux;
 use arbiter_config::{Ipv4Net, LinkConfig};
+use arbiter_core::detour::LINK;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-/// The network interface of the link. `arbiterd` knows it by this name, and the routing tables by these numbers.
-const LINK: &str = "detour";
-/// The table in which `arbiterd` sets its routes.
+/// The table in which `arbiterd` sets its routes. It knows the tables by these numbers.
 const DETOURS: u32 = 7_400;
 /// The table with the routes into the gateway's own tunnels.
 const OWN_TUNNELS: u32 = 7_401;

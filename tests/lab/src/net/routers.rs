@@ -74,7 +74,7 @@ pub(super) fn start(
     {
         return machine.start(Service::Bfd, arbiterd, |command| {
             programs::isolate(command, home);
-            command.arg("bfd");
+            command.arg("bfd").env("STATE_DIRECTORY", home);
         });
     }
     if settings.site == SiteSide::Ospf {

@@ -140,13 +140,12 @@ impl Truth {
         });
     }
 
-    /// A host that dies loses its keys and its withdrawals.
+    /// A host that dies loses its keys. Its disk has its withdrawals.
     pub fn set_host_dead(&self, node: NodeId, dead: bool) {
         self.change(|inner| set(&mut inner.dead_hosts, node, dead));
         self.look(|inner| inner.stopped_alive.remove(&node));
         if dead {
             self.shared(|shared| shared.close(node));
-            self.look(|inner| inner.withdrawn.remove(&node));
         }
     }
 
