@@ -25,6 +25,9 @@ const SETTLES_MS: u64 = 3_000;
 /// The pings of another gateway show a new fault within this time. So do the counters of a node that learns of the move late.
 const FAULT_SHOWS_MS: u64 = 5_000;
 
+/// A route whose trial has ended still counts as part of the same move for this long. A trial lasts at most 20 s.
+const SAME_MOVE_MS: u64 = 30_000;
+
 /// What one kind of evidence says. The gravest comes last.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Finding {
@@ -69,18 +72,35 @@ pub(super) struct Judge<'a> {
     open: BTreeMap<(&'a PathId, &'a PathId, Basis), &'a Trial>,
     /// For each old and new path, how long ago the last route on trial has arrived. EC2 moves five in a second.
     last_arrival_ms: BTreeMap<(&'a PathId, &'a PathId), u64>,
+    /// And how many routes make this move.
+    movers: BTreeMap<(&'a PathId, &'a PathId), usize>,
 }
 
 impl<'a> Judge<'a> {
     pub fn new(situation: &'a Situation<'a>, plan: &'a Plan) -> Self {
         let Situation { state, evidence, .. } = *situation;
-        let (failed, open, last_arrival_ms) = Default::default();
-        let mut judge =
-            Self { situation, plan, probes: probed(&state.policy, evidence), failed, open, last_arrival_ms };
+        let (failed, open, last_arrival_ms, movers) = Default::default();
+        let mut judge = Self {
+            situation,
+            plan,
+            probes: probed(&state.policy, evidence),
+            failed,
+            open,
+            last_arrival_ms,
+            movers,
+        };
 
         for (id, assignment) in &state.assignments {
             judge.failed.extend(assignment.failed_trial().map(|trial| (id, assignment.since, trial)));
-            let Some(trial) = assignment.open_trial() else { continue };
+            let is_recent =
+                |trial: &&Trial| trial.is_open() || situation.now.since_ms(trial.began_at) < SAME_MOVE_MS;
+            let Some(trial) = assignment.trial.as_ref().filter(is_recent) else { continue };
+            *judge.movers.entry((&trial.from, &trial.to)).or_default() +=
+                usize::from(assignment.path == trial.to);
+            if !trial.is_open() {
+                continue;
+            }
+
             judge.open.insert((&trial.from, &trial.to, Basis::of(trial)), trial);
 
             let own_ms = state.policy.route(id).and_then(|route| judge.since_arrival_ms(route, assignment));
@@ -215,7 +235,7 @@ impl<'a> Judge<'a> {
         counters: Option<&Counters<'_>>,
     ) -> Finding {
         let counted_ms = self.counted_ms(route, assignment, trial);
-        match counters.is_some_and(Counters::has_taken_over) {
+        match counters.is_some_and(|counters| self.shows_its_traffic(trial, counters)) {
             true if counted_ms >= Some(SETTLES_MS) => Finding::Verified,
             false if counted_ms >= Some(LOST_MS) && !planted(Bug::SilentTargetKept) => {
                 Finding::Failed(format!(
@@ -266,9 +286,16 @@ impl<'a> Judge<'a> {
         let may_fail = counted_ms >= Some(LOST_MS) && !is_probed_there && !planted(Bug::CountersIgnored);
         match counters.why_stopped(route) {
             Some(why) if may_fail => Finding::Failed(why),
-            _ if counters.has_taken_over() && counted_ms >= Some(SETTLES_MS) => Finding::Verified,
+            _ if self.shows_its_traffic(trial, counters) && counted_ms >= Some(SETTLES_MS) => {
+                Finding::Verified
+            }
             _ => Finding::open_while(counted_ms < Some(self.wait_without_probe_ms(trial))),
         }
+    }
+
+    /// Whether the counters show the traffic of this very route on its new path. Of several routes, one may have lost it.
+    fn shows_its_traffic(&self, trial: &Trial, counters: &Counters<'_>) -> bool {
+        counters.has_taken_over() && self.movers.get(&(&trial.from, &trial.to)) == Some(&1)
     }
 
     /// For how long the counters should have shown the traffic of all routes. The move of an address interrupts it, and TCP then waits for up

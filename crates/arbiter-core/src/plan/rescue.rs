@@ -10,11 +10,12 @@ use crate::command::Cause;
 use crate::evidence::{ProbeFact, Verdict};
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::policy::{Policy, Route};
+use crate::policy::{Policy, Probe, Route};
 use crate::return_path;
 use crate::state::{Assignment, Trial};
 use crate::time::HumanMs;
 use crate::verdict::route::{SITE_FOLLOWS_MS, Said, better};
+use crate::verdict::{Freshness, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// After a rescue in vain, the same outage waits so many times `failback_max`: half an hour with the defaults.
@@ -81,8 +82,10 @@ impl<'a> Rescuer<'a> {
 
             let here = &assignment.path;
             let has_its_turn = route.paths.iter().all(|path| path == here || !left.contains(path));
-            let is_due =
-                has_its_turn && self.is_stopped(route, assignment, fact) && self.may_repeat(assignment, fact);
+            let is_due = has_its_turn
+                && self.is_watched_steadily(probe)
+                && self.is_stopped(route, assignment, fact)
+                && self.may_repeat(assignment, fact);
             // The probed host is probably still dead, and that is no reason to use a gateway on which somebody works.
             let is_worth_it = |to: &&PathId| is_due && !(is_repeated && self.is_drained(to));
             let Some(to) = self.other_path(route, here).filter(is_worth_it) else { continue };
@@ -95,6 +98,16 @@ impl<'a> Rescuer<'a> {
             );
             trials.rescues.insert(route.id.clone(), rescue(to, why));
         }
+    }
+
+    /// A sender that has stood still reports the loss from before that, as if it had lasted.
+    fn is_watched_steadily(&self, probe: &Probe) -> bool {
+        let Situation { state, evidence, .. } = *self.situation;
+        let mut heard = probe
+            .observers
+            .iter()
+            .filter(|node| freshness(&state.policy, evidence, **node) == Freshness::Fresh);
+        heard.any(|node| evidence.nodes.get(node).is_some_and(|facts| facts.heard_for_ms >= SITE_FOLLOWS_MS))
     }
 
     /// Whether nothing but the path explains the loss.

@@ -247,10 +247,11 @@ impl ClusterState {
         };
         let from = self.assignments.insert(route.clone(), assignment).map(|old| old.path);
         let home = self.policy.route(route).and_then(|route| self.home(route)) == Some(path);
+        let stays = cause == Cause::Drain && self.policy.manual_failback && self.has(Feature::Trials);
         // A switchover holds until its path fails. One that leads home is finished. It outlasts what a drill does on other paths.
         let over = match self.drill_of(route) {
             Some(drill) => failed && from.as_ref() == Some(&drill.start),
-            None => failed || cause == Cause::Switchover && home,
+            None => failed || stays || cause == Cause::Switchover && home,
         };
         if over && !ends_rescue {
             self.overrides.switchovers.remove(route);

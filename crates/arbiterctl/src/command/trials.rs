@@ -29,6 +29,7 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
     }
 
     let (id, on) = (&route.id, &here.id);
+    let not_yet = if route.observed == *on { "" } else { ", but EC2 does not show it there yet" };
     let rolled_back = match failed.not_forwarded {
         true => format!(
             "{} forwards no packets into {}. {id} stays on {on} until that is repaired",
@@ -36,7 +37,7 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
         ),
         false => {
             format!(
-                "the move to {} was rolled back, and {id} is committed to {on}. `arbiterctl history {id}` says why",
+                "the move to {} was rolled back, and {id} is committed to {on}{not_yet}. `arbiterctl history {id}` says why",
                 failed.id
             )
         }

@@ -202,6 +202,29 @@ fn a_route_whose_traffic_stops_takes_the_others_to_a_path_that_works() {
 }
 
 #[test]
+fn a_loss_from_before_the_stall_of_its_sender_begins_no_rescue() {
+    let mut cluster = Cluster::formed(&probed());
+    let mut evidence = lost_for(8_000)(cluster.after(LONG_MS));
+    evidence.node(3).heard_for_ms = 4_999;
+    assert_eq!(cluster.action_for(1, &evidence), None);
+}
+
+#[test]
+fn without_failback_a_route_stays_where_a_drain_has_put_it_in_spite_of_a_switchover() {
+    let mut cluster = Cluster::formed(&Policy { manual_failback: true, ..probed() });
+    for operation in [
+        Operation::Switchover { route: route(2), path: tunnel(1), reason: String::new() },
+        drain(),
+        Operation::Undrain { gateway: gateway(1) },
+    ] {
+        cluster.told(operation);
+        acts(&mut cluster, answered);
+        acts(cluster.after(LONG_MS), answered);
+    }
+    assert_eq!([1, 2].map(|n| cluster.path_of(n)), [tunnel(2), tunnel(2)]);
+}
+
+#[test]
 fn a_rescue_that_helps_ends_a_switchover() {
     let mut cluster = on_trial(TRIGGERS[2].1);
     acts(cluster.after(3_000), answered);

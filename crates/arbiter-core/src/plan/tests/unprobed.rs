@@ -1,9 +1,9 @@
 //! What decides a trial without a probe of the route: the counters of the tunnels, and the pings of another gateway.
 
 use super::trials::{acts, answered, drain, probed, result};
-use crate::command::{Cause, TrialResult};
+use crate::command::{Cause, Operation, TrialResult};
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, set, tunnel};
+use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, route, set, tunnel};
 use crate::health::Code;
 use crate::line::Passage;
 use crate::planted::{Bug, plant};
@@ -55,22 +55,28 @@ fn the_counters_verify_traffic_that_arrives_and_condemn_none_that_may_have_ended
             "the router can't be told, and answers through the old tunnel",
         ),
     ] {
-        let mut cluster = Cluster::formed(&unprobed());
-        cluster.told(drain());
-        cluster.does(&counted(&cluster, before));
-        assert_eq!(acts(cluster.after(5_000), |it| counted(it, after)), [], "{why}");
-        assert_eq!(result(&cluster, 1), Some(expected), "{why}");
+        // One of two routes may have lost its traffic.
+        for (policy, expected) in [(policy_with(|_| ()), expected), (unprobed(), TrialResult::Unverified)] {
+            let mut cluster = Cluster::formed(&policy);
+            cluster.told(drain());
+            cluster.does(&counted(&cluster, before));
+            assert_eq!(acts(cluster.after(5_000), |it| counted(it, after)), [], "{why}");
+            assert_eq!(result(&cluster, 1), Some(expected), "{why}");
+        }
     }
 }
 
 #[test]
-fn the_counters_stand_in_for_a_probe_whose_sender_falls_silent() {
-    let mut cluster = Cluster::formed(&probed());
-    cluster.told(drain());
-    cluster.does(&counted(&cluster, [BUSY, SILENT]));
+fn the_counters_stand_in_for_a_silent_probe_only_if_its_route_moves_alone() {
+    let pin = Operation::Pin { route: route(1), path: tunnel(2), reason: String::new() };
+    for (operation, expected) in [(pin, TrialResult::Verified), (drain(), TrialResult::RolledBack)] {
+        let mut cluster = Cluster::formed(&probed());
+        cluster.told(operation);
+        cluster.does(&counted(&cluster, [BUSY, SILENT]));
 
-    assert_eq!(acts(cluster.after(3_000), |it| counted(it, [SILENT, BUSY]).silent(3, 3_000)), []);
-    assert_eq!(result(&cluster, 1), Some(TrialResult::Verified));
+        acts(cluster.after(3_000), |it| counted(it, [SILENT, BUSY]).silent(3, 3_000));
+        assert_eq!(result(&cluster, 1), Some(expected));
+    }
 }
 
 #[test]
