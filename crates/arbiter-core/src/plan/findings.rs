@@ -120,7 +120,7 @@ impl<'a> Judge<'a> {
             true => self.by_own_probes(route, assignment, trial),
             false => (self.by_other_routes(route, assignment, trial))
                 .max(self.by_counters(route, assignment, trial, counters.as_ref()))
-                .max(self.by_node_of_target(route, trial, counters.is_some())),
+                .max(self.by_node_of_target(route, trial)),
         };
 
         of_traffic
@@ -226,7 +226,8 @@ impl<'a> Judge<'a> {
         are_unheard && !trial.is_rescue() && senders.peek().is_some() && senders.all(is_silent)
     }
 
-    /// The old path is known to have worked. So the route stays only if the counters speak for the new one.
+    /// The old path is known to have worked. So the route stays only if the counters speak for the new one. They don't show what its probe
+    /// would have.
     fn without_its_probes(
         &self,
         route: &Route,
@@ -236,7 +237,7 @@ impl<'a> Judge<'a> {
     ) -> Finding {
         let counted_ms = self.counted_ms(route, assignment, trial);
         match counters.is_some_and(|counters| self.shows_its_traffic(trial, counters)) {
-            true if counted_ms >= Some(SETTLES_MS) => Finding::Verified,
+            true if counted_ms >= Some(SETTLES_MS) => Finding::Unverified,
             false if counted_ms >= Some(LOST_MS) && !planted(Bug::SilentTargetKept) => {
                 Finding::Failed(format!(
                     "the node that sends its probe is silent, so nothing shows that traffic flows through {}",
@@ -276,13 +277,16 @@ impl<'a> Judge<'a> {
         trial: &Trial,
         counters: Option<&Counters<'_>>,
     ) -> Finding {
+        let is_probed_there = forwarding::is_answered_on(self.situation, &self.probes, &trial.to);
         let Some(counters) = counters else {
             let arrived_ms = self.since_arrival_ms(route, assignment);
-            return Finding::open_while(arrived_ms < Some(self.wait_without_probe_ms(trial)));
+            let awaits_counters = trial.counted.is_some() && !is_probed_there;
+            return Finding::open_while(
+                awaits_counters || arrived_ms < Some(self.wait_without_probe_ms(trial)),
+            );
         };
 
         let counted_ms = self.counted_ms(route, assignment, trial);
-        let is_probed_there = forwarding::is_answered_on(self.situation, &self.probes, &trial.to);
         let may_fail = counted_ms >= Some(LOST_MS) && !is_probed_there && !planted(Bug::CountersIgnored);
         match counters.why_stopped(route) {
             Some(why) if may_fail => Finding::Failed(why),
@@ -307,7 +311,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Nothing else can tell while the node of the new path is silent, or has only just returned. The old path is known to have worked.
-    fn by_node_of_target(&self, route: &Route, trial: &Trial, has_counters: bool) -> Finding {
+    fn by_node_of_target(&self, route: &Route, trial: &Trial) -> Finding {
         let Situation { state, evidence, .. } = *self.situation;
         let Trial { from, to, .. } = trial;
         let is_probed_there = forwarding::is_answered_on(self.situation, &self.probes, to);
@@ -325,9 +329,8 @@ impl<'a> Judge<'a> {
 
         let is_pinged = is_forwarded(&state.policy, evidence, to);
         let has_traffic = passage(&state.policy, evidence, to).is_some_and(|it| it.sent > 0);
-        let awaits_counters = trial.counted.is_some() && !has_counters;
         let awaits_pings = is_pinged == Some(false) && !has_traffic;
-        Finding::open_while(awaits_counters || awaits_pings || unknown_ms.is_some() && is_pinged.is_some())
+        Finding::open_while(awaits_pings || unknown_ms.is_some() && is_pinged.is_some())
     }
 
     /// How long anything that could end the trial needs. A route with a probe may make the same move a moment later.

@@ -29,7 +29,7 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
     }
 
     let (id, on) = (&route.id, &here.id);
-    let not_yet = if route.observed == *on { "" } else { ", but EC2 does not show it there yet" };
+    let is_back = if route.observed == *on { "is back on" } else { "is on its way back to" };
     let rolled_back = match failed.not_forwarded {
         true => format!(
             "{} forwards no packets into {}. {id} stays on {on} until that is repaired",
@@ -37,7 +37,7 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
         ),
         false => {
             format!(
-                "the move to {} was rolled back, and {id} is committed to {on}{not_yet}. `arbiterctl history {id}` says why",
+                "the move to {} was rolled back, and {id} {is_back} {on}. `arbiterctl history {id}` says why",
                 failed.id
             )
         }

@@ -69,7 +69,7 @@ fn the_counters_verify_traffic_that_arrives_and_condemn_none_that_may_have_ended
 #[test]
 fn the_counters_stand_in_for_a_silent_probe_only_if_its_route_moves_alone() {
     let pin = Operation::Pin { route: route(1), path: tunnel(2), reason: String::new() };
-    for (operation, expected) in [(pin, TrialResult::Verified), (drain(), TrialResult::RolledBack)] {
+    for (operation, expected) in [(pin, TrialResult::Unverified), (drain(), TrialResult::RolledBack)] {
         let mut cluster = Cluster::formed(&probed());
         cluster.told(operation);
         cluster.does(&counted(&cluster, [BUSY, SILENT]));
@@ -123,10 +123,12 @@ fn lost_pings_say_nothing_if_traffic_passes_or_the_tunnel_has_only_just_returned
 }
 
 #[test]
-fn a_trial_waits_for_the_counters_of_a_node_that_was_away() {
+fn a_trial_waits_for_the_counters_of_a_gateway_that_has_just_booted() {
     let mut cluster = Cluster::formed(&unprobed());
     cluster.told(drain());
-    cluster.does(&counted(&cluster, [BUSY, SILENT]));
+    let mut before = counted(&cluster, [BUSY, SILENT]);
+    before.node(2).passages.clear();
+    cluster.does(&before);
     assert_eq!((acts(cluster.after(5_000), answered), result(&cluster, 1)), (vec![], None));
 
     assert_eq!(acts(&mut cluster, |it| counted(it, [SILENT; 2])), [Cause::TakenBack; 2]);
