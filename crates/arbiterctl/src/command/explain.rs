@@ -26,6 +26,8 @@ pub(crate) async fn run(args: &ExplainArgs, session: &mut Session<'_, '_>) -> Re
     let shown = match session.output() {
         Output::Table => {
             keep_outcomes(&mut reply.events);
+            // The last trial has a line of its own.
+            reply.events.retain(|event| event.kind != "move-kept");
             args.events.unwrap_or(EVENTS)
         }
         Output::Wide | Output::Json => args.events.unwrap_or(usize::MAX),

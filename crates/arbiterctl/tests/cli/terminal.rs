@@ -71,7 +71,7 @@ fn the_question_is_below_the_leaders_preview() {
     let fake = accepting(scenes::healthy(), Say::This(dry_run::moves()));
     let (exit, _, err) = answered(&fake, &DRAIN, "y\n");
     let (before, after) = err.split_once(QUESTION).unwrap();
-    assert!(before.contains("private-1: tunnel-1 → tunnel-2 (eni-2d75e606) (drain): the gateway"), "{err}");
+    assert!(before.contains("private-1: tunnel-1 → tunnel-2 (eni-2d75e606) (drain): strongswan-1"), "{err}");
     assert_eq!((exit, after), (Exit::Ok, ""));
     // Two reads and the change. With `--yes`, the preview is read only for its cautions.
     fake.asked(|asked| assert_eq!((asked.status.len(), asked.preview.len(), asked.operate.len()), (1, 1, 1)));
