@@ -74,8 +74,9 @@ fn is_vacated(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> bool {
 fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, may_withdraw: bool) -> Option<String> {
     let world = &sight.world;
     let node = GATEWAYS[gateway];
-    let (has_detour, is_withdrawn) =
-        (world.exit(gateway, site) != gateway, world.gateways[gateway].withdrawn[site]);
+    let has_detour = world.exit(gateway, site) != gateway;
+    // A host that is off has its withdrawal only on its disk.
+    let is_withdrawn = world.gateways[gateway].runs && world.gateways[gateway].withdrawn[site];
     if !has_detour && !is_withdrawn {
         return None;
     }
