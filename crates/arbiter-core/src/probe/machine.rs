@@ -114,7 +114,7 @@ struct Window {
     opened: MonoMs,
     /// Answers take longer than the longest timeout, so each probe counts as lost before its answer comes.
     is_overdue: bool,
-    /// Other packets have arrived since it opened.
+    /// Other packets have arrived since it opened, or during the losses just before it.
     has_arrivals: bool,
     end: MonoMs,
     lost: u32,
@@ -185,6 +185,8 @@ pub struct ProbeMachine {
     first_answered: Option<u64>,
     few_answers_since: Option<MonoMs>,
     may_be_limited: bool,
+    /// When other packets last closed a window with several losses. The next one may be over before the counters show them again.
+    outlived: Option<MonoMs>,
     /// The time of the last event or reading.
     now: MonoMs,
     highest_answered: Option<u64>,
@@ -220,6 +222,7 @@ impl ProbeMachine {
             first_answered: None,
             few_answers_since: None,
             may_be_limited: false,
+            outlived: None,
             now,
             highest_answered: None,
             sample_from_seq: 0,
@@ -252,6 +255,9 @@ impl ProbeMachine {
         };
         window.has_arrivals = true;
         if meter.is_busy(now) && self.last_answer.is_some_and(|at| now.since_ms(at) < ARRIVALS_COUNT_MS) {
+            if window.lost >= FALTERING_LOST {
+                self.outlived = Some(now);
+            }
             self.close_window(now);
         }
     }
@@ -503,7 +509,7 @@ impl ProbeMachine {
             began: lost.sent,
             opened: now,
             is_overdue,
-            has_arrivals: false,
+            has_arrivals: self.outlived.is_some_and(|at| now.since_ms(at) < ARRIVALS_COUNT_MS),
             end,
             lost: 1,
             needed: self.meter.as_ref().map_or(0, Meter::lost_for_down).max(MIN_LOST),

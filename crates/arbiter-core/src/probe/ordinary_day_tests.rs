@@ -297,3 +297,19 @@ fn a_limit_is_found_on_a_line_so_long_that_the_next_answer_comes_before_each_tim
     rig.run_for(5_000, |seq, _| if seq % 2 == 0 { Fate::Answer { rtt_ms: 280 } } else { Fate::Lost });
     assert_eq!(reported(&rig.machine.status(), Up), (Up, Up));
 }
+
+#[test]
+fn a_limit_on_a_busy_line_raises_no_doubt_between_two_readings_of_the_counters() {
+    proves("probe.session-explains-pings");
+    let mut probed = Probed::new();
+    probed.runs(3_000, BACKUP, answer);
+    probed.runs(600, BACKUP, lose);
+
+    probed.rig.run_for(100, lose);
+    assert!(probed.rig.machine.is_doubtful());
+    assert!(probed.rig.machine.status().may_be_limited);
+
+    probed.runs(3_000, BACKUP, answer);
+    probed.runs(200, BACKUP_INTO_A_CUT, lose);
+    assert!(!probed.rig.machine.status().may_be_limited, "a later cut is noticed as soon as ever");
+}
