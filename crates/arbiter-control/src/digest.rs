@@ -13,6 +13,7 @@ pub(crate) struct Digest {
     pub restless: Vec<RouteId>,
     /// The newest call on some route has failed.
     pub has_failed_calls: bool,
+    pub has_open_trial: bool,
     /// At the time of the newest entry, an operator had lately given this node the leadership. That only ends as time passes.
     pub was_chosen: bool,
 }
@@ -26,6 +27,7 @@ impl Digest {
         let restless = state.assignments.iter().filter(|(_, it)| it.moves.len() >= often);
         self.restless = restless.map(|(route, _)| route.clone()).collect();
         self.has_failed_calls = FailedMoves::may_exist(state);
+        self.has_open_trial = state.has_open_trial();
         self.was_chosen = was_chosen(state, me, state.log_now());
     }
 }

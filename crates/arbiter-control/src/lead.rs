@@ -126,7 +126,8 @@ impl Leadership {
         if knows_nobody || observed.leads() && (!observed.is_formed() || self.is_transferring(now)) {
             return;
         }
-        let at_rest = observed.state.is_quiet() && idle && observed.view.joint.is_none();
+        let has_work = !idle || !observed.state.is_quiet() || observed.digest.has_open_trial;
+        let at_rest = !has_work && observed.view.joint.is_none();
         let storing = &observed.view.voters - &observed.view.lagging_voters();
         let tenure = self.tenure.as_ref().filter(|_| observed.digest.has_failed_calls);
         let failed_moves = tenure.map_or_else(FailedMoves::default, |tenure| {

@@ -101,7 +101,9 @@ impl Candidacy {
         let failed = |report: &Report| duties::failed(report, standing.failed_moves);
         let decides = !standing.without_epoch && !is_deaf;
         let ours: Vec<Duty> = (!decides).then_some(Duty::Decide).into_iter().chain(failed(own)).collect();
-        let overdue = self.overdue(&ours, now);
+        let mut overdue = self.overdue(&ours, now);
+        // The announced end is a minute away at least. A handover now would delay the rollback of the moves that it has caused.
+        overdue.retain(|duty| *duty != Duty::Stay || standing.quiet);
         let cannot_decide = overdue.contains(&Duty::Decide);
         let candidate = |voter: &NodeId| {
             let report = heard(*voter);

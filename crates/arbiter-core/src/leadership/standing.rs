@@ -81,7 +81,7 @@ pub struct Standing<'a> {
     pub failed_moves: &'a FailedMoves,
     /// This node leads and a majority answers, but its epoch has not begun, so it can't decide anything.
     pub without_epoch: bool,
-    /// Nothing is unsettled or under way.
+    /// No call is unsettled or under way, and no trial is open.
     pub quiet: bool,
     /// An operator has given it the leadership lately: see [`was_chosen`].
     pub chosen: bool,

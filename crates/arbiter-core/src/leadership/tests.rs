@@ -441,3 +441,13 @@ fn throttling_causes_no_leadership_transfer() {
     cluster.view(3).describe_ok_age_ms = None;
     assert_eq!(cluster.run(60_000, Some(1)), BTreeMap::new());
 }
+
+#[test]
+fn a_leader_whose_end_is_announced_finishes_its_trials_before_it_hands_over() {
+    let mut cluster = Cluster { quiet: false, ..Cluster::new().led_by(3, 50) };
+    cluster.view(3).notice = Some(crate::command::Notice::Spot);
+    assert_eq!(cluster.run(10_000, Some(3)), BTreeMap::new());
+
+    cluster.quiet = true;
+    assert_eq!(cluster.run(100, Some(3))[&3].1, Move::HandOver(NodeId(1)));
+}
