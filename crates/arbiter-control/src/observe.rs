@@ -169,7 +169,8 @@ impl Observed {
     }
 
     fn follow_policy(&mut self, ports: &Ports, now: MonoMs) {
-        self.followed_version = Some(self.state.policy_version);
+        let version = self.state.policy_version;
+        let has_skipped = self.followed_version.replace(version).is_some_and(|old| old.0 + 1 < version.0);
         let policy = Arc::clone(&self.state.policy);
         self.compare_file();
         let mine = |probe: &&Probe| probe.observers.contains(&self.settings.me);
@@ -181,17 +182,18 @@ impl Observed {
         self.picture.set_stale_after(policy.timing.report_stale_after_ms);
         let peers = self.peers();
         self.picture.retain(|node| peers.contains(&node));
-        self.follow_probes(&policy);
+        self.follow_probes(&policy, has_skipped);
     }
 
-    /// Forgets what was known of probes that now check something else.
-    fn follow_probes(&mut self, policy: &Policy) {
+    /// Forgets what was known of probes that now check something else. `has_skipped`: this node has not seen the policy before this
+    /// one. Any probe may have checked something else then, and the other nodes have reported that.
+    fn follow_probes(&mut self, policy: &Policy, has_skipped: bool) {
         let before = std::mem::replace(&mut self.probes, policy.probes.clone());
         let before: BTreeMap<_, _> = before.iter().map(|probe| (&probe.id, probe)).collect();
         let differs = |new: &&Probe| {
             let old = before.get(&new.id);
             old.is_some_and(|old| {
-                (&old.subject, old.target, &old.kind) != (&new.subject, new.target, &new.kind)
+                has_skipped || (&old.subject, old.target, &old.kind) != (&new.subject, new.target, &new.kind)
             })
         };
         let changed = policy.probes.iter().filter(differs).map(|probe| probe.id.clone()).collect();
