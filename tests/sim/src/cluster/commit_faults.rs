@@ -16,14 +16,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::{Instant, Sleep};
+use tokio::time::Instant;
 
 /// A task that does not run while its node is frozen.
 pub struct Freezable {
     node: NodeId,
     net: Net,
     running: Pin<Box<dyn Future<Output = ()> + Send>>,
-    thaw: Option<Pin<Box<Sleep>>>,
+    thaw: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
 impl Freezable {
@@ -36,8 +36,9 @@ impl Future for Freezable {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        while let Some(until) = self.net.frozen_until(self.node) {
-            let thaw = self.thaw.insert(Box::pin(tokio::time::sleep_until(until)));
+        if self.net.frozen_until(self.node).is_some() {
+            let (net, node) = (self.net.clone(), self.node);
+            let thaw = self.thaw.insert(Box::pin(async move { net.thawed(node).await }));
             if thaw.as_mut().poll(context).is_pending() {
                 return Poll::Pending;
             }

@@ -14,7 +14,7 @@ use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 /// One direction of a connection. Messages overtake each other when their delays differ.
@@ -57,6 +57,8 @@ struct Inner {
 pub struct Net {
     inner: Arc<Mutex<Inner>>,
     granted: Notifier,
+    /// The end of a freeze has changed.
+    rescheduled: Arc<Notify>,
     tape: Tape,
 }
 
@@ -70,7 +72,12 @@ impl Net {
             dead_hosts: BTreeSet::new(),
             unadmitted: BTreeSet::new(),
         };
-        Self { inner: Arc::new(Mutex::new(inner)), granted: Notifier::new(), tape }
+        Self {
+            inner: Arc::new(Mutex::new(inner)),
+            granted: Notifier::new(),
+            rescheduled: Arc::default(),
+            tape,
+        }
     }
 
     fn with<T>(&self, f: impl FnOnce(&mut Inner) -> T) -> T {
@@ -131,6 +138,7 @@ impl Net {
         let (from_ms, for_ms) = (self.tape.now_ms(), millis(until - Instant::now()));
         self.tape.with(|record| record.halts.push((node, from_ms, from_ms + for_ms)));
         self.with(|inner| inner.frozen.insert(node, until));
+        self.rescheduled.notify_waiters();
     }
 
     pub fn frozen_until(&self, node: NodeId) -> Option<Instant> {
@@ -140,7 +148,11 @@ impl Net {
     /// Waits until the process of this node runs again.
     pub async fn thawed(&self, node: NodeId) {
         while let Some(until) = self.frozen_until(node) {
-            tokio::time::sleep_until(until).await;
+            tokio::select! {
+                biased;
+                () = tokio::time::sleep_until(until) => {}
+                () = self.rescheduled.notified() => {}
+            }
         }
     }
 

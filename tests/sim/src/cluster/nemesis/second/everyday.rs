@@ -7,7 +7,6 @@ use crate::cluster::lost::LostTraffic;
 use crate::cluster::packets::SITES;
 use crate::cluster::sites::{Routers, gateways_in_order, subnets};
 use crate::cluster::traffic::{BACK, Load, Rate, THERE};
-use arbiter_control::clock::Clock as _;
 use arbiter_core::command::Cause;
 use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::policy::{ProbeKind, Route, Subject};
@@ -26,8 +25,8 @@ const AFTERMATH_MS: u64 = 20_000;
 /// The beginning of an event.
 struct Beginning {
     at_ms: u64,
-    /// By the leader's clock, which dates the problems.
-    wall: Option<UnixMs>,
+    /// The problems that were open, each with its beginning. The clocks that have dated them may be wrong.
+    open: Vec<(String, Option<UnixMs>)>,
     lost: LostTraffic,
 }
 
@@ -37,10 +36,11 @@ impl Scene {
     }
 
     fn beginning(&self) -> Beginning {
-        let clock = self.sim.leader().and_then(|leader| self.sim.clock(leader));
+        let state = self.state();
+        let incidents = state.iter().flat_map(|state| state.incidents.values().map(|open| &open.incident));
         Beginning {
             at_ms: self.sim.tape.now_ms(),
-            wall: clock.map(|clock| clock.wall_ms()),
+            open: incidents.map(|incident| (incident.key.clone(), incident.since_wall_ms)).collect(),
             lost: self.sim.tape.with(|record| record.lost),
         }
     }
@@ -105,7 +105,7 @@ impl Scene {
             let heard = inboxes.heard.values().flatten().filter(|heard| heard.at_ms > beginning.at_ms);
             let messages = heard.map(|heard| &heard.message);
             messages
-                .filter(|message| Some(message.since) >= beginning.wall)
+                .filter(|message| !beginning.open.contains(&(message.key.clone(), Some(message.since))))
                 .find(|message| message.is_critical && message.state == State::Problem)
                 .map(|message| message.title.clone())
         });
