@@ -362,3 +362,15 @@ fn nothing_vouches_for_a_detour_while_the_site_prefers_a_third_tunnel() {
     node.reports = vec![(Report { node: NodeId(1), detour, ..Report::default() }, Some(0))];
     assert_eq!(node.sees(&cut)[0], Unknown);
 }
+
+#[test]
+fn a_route_that_stays_where_a_move_has_failed_flows_only_if_the_counters_show_it() {
+    let (mut node, mut evidence) = Node::new();
+    let failed = crate::state::FailedTry::after(None, eni(2), node.cluster.state.log_now());
+    node.cluster.state.distrusted.insert(tunnel(2), failed);
+
+    for (sent, flow) in [(0, Unknown), (500, Passes)] {
+        evidence.node(2).passages.insert(tunnel(2), crate::line::Passage { sent, ..Default::default() });
+        assert_eq!(node.sees(&evidence), [Passes, flow]);
+    }
+}

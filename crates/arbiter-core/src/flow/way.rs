@@ -136,11 +136,8 @@ impl<'a> Ways<'a> {
         if let Some((gateway, why)) = path.gateway.as_ref().and_then(|it| self.dropping.get_key_value(it)) {
             return does_not_forward(gateway, why);
         }
-        if self.sight.state.not_forwarded.contains(id) {
-            return Traffic::new(
-                Flow::Unknown,
-                format!("{id} is Up, but its gateway forwards no ping into it"),
-            );
+        if let Some(doubt) = self.doubt_about_forwarding(path) {
+            return Traffic::new(Flow::Unknown, format!("{id} is Up, but {doubt}"));
         }
         if let Some(gateway) = route.paths.iter().find_map(|other| self.takes_answers_in_vain(other)) {
             let evidence = format!("answers may return through {gateway}, which does not forward packets");
@@ -177,6 +174,19 @@ impl<'a> Ways<'a> {
             Some(why) => Traffic::new(Flow::Impaired, why),
             None => Traffic::new(Flow::Flows, format!("{id} is Up")),
         }
+    }
+
+    /// What trials and the pings of other gateways have found against the gateway of a path.
+    fn doubt_about_forwarding(&self, path: &Path) -> Option<&'static str> {
+        let Sight { state, evidence, .. } = *self.sight;
+        if state.not_forwarded.contains(&path.id) {
+            return Some("its gateway forwards no ping into it");
+        }
+
+        let has_failed = state.is_distrusted(path) && state.policy.address_of(&path.id).is_none();
+        let is_idle =
+            || verdict::route::passage(&state.policy, evidence, &path.id).is_some_and(|it| it.sent == 0);
+        (has_failed && is_idle()).then_some("traffic has lately stopped on it, and none enters it now")
     }
 
     /// A path that the site prefers for this route, and whose BFD session is not held down although the route has left it.

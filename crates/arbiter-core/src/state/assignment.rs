@@ -146,7 +146,7 @@ impl Tries {
 
 impl FailedTry {
     /// One more failure in a row.
-    pub(super) fn after(before: Option<&Self>, target: Target, now: LogMs) -> Self {
+    pub(crate) fn after(before: Option<&Self>, target: Target, now: LogMs) -> Self {
         let times = before.map_or(0, |before| before.times).saturating_add(1);
         Self { target, times, at: now, asked_again: false }
     }
