@@ -90,8 +90,7 @@ pub fn watched(
 pub fn counted(state: &ClusterState, evidence: &Evidence, [from, to]: [&PathId; 2]) -> Option<Counted> {
     let observed = observed::Observed::new(state, evidence);
     let from = observed.passage(from).filter(|passage| passage.sent > 0)?;
-    // A gateway that has just booted has not counted yet.
-    Some(Counted { from, to: observed.passage(to).unwrap_or_default() })
+    Some(Counted { from, to: observed.passage(to) })
 }
 
 /// Whether the counters of a path speak against it.

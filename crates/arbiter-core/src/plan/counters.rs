@@ -64,7 +64,15 @@ impl<'a> Counters<'a> {
     /// a burst.
     pub fn has_taken_over(&self) -> bool {
         let Counted { from, to } = self.before;
+        let Some(to) = to.or_else(|| self.had_no_routes().then(Passage::default)) else { return false };
+
         let has_gained = self.to.sent > 0 && self.to.sent >= to.sent.saturating_add(from.sent / 2);
         (from.is_steady || to.sent == 0) && self.to.received > 0 && has_gained
+    }
+
+    /// Whether the new path had no traffic of its own, whatever its counters would have shown.
+    fn had_no_routes(&self) -> bool {
+        let mut there = self.situation.state.assignments.values().filter(|it| it.path == self.trial.to);
+        there.all(|it| it.since >= self.trial.began_at)
     }
 }

@@ -32,7 +32,8 @@ pub struct Trial {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counted {
     pub from: Passage,
-    pub to: Passage,
+    /// `None` if its node had not counted yet.
+    pub to: Option<Passage>,
 }
 
 impl Trial {

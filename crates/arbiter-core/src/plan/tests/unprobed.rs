@@ -165,3 +165,19 @@ fn only_the_rule_for_a_silent_target_takes_such_a_move_back() {
         assert_eq!(acts(cluster.after(3_000), |it| counted(it, [SILENT; 2]).silent(2, 3_000)), causes);
     }
 }
+
+#[test]
+fn the_traffic_of_a_target_that_had_not_counted_yet_verifies_nothing_if_it_has_routes() {
+    let alone = policy_with(|policy| policy.routes.retain(|it| it.id == route(1)));
+    for (policy, expected) in [(alone, TrialResult::Verified), (policy_with(|_| ()), TrialResult::Unverified)]
+    {
+        let mut cluster = Cluster::formed(&policy);
+        cluster.after(LONG_MS).told(drain());
+        let mut before = counted(&cluster, [BUSY, SILENT]);
+        before.node(2).passages.clear();
+        cluster.does(&before);
+
+        acts(cluster.after(5_000), |it| counted(it, [SILENT, BUSY]));
+        assert_eq!(result(&cluster, 1), Some(expected));
+    }
+}
