@@ -62,6 +62,16 @@ impl Basis {
     }
 }
 
+/// An open trial, with what several kinds of evidence need.
+struct Case<'a> {
+    route: &'a Route,
+    assignment: &'a Assignment,
+    trial: &'a Trial,
+    counters: Option<Counters<'a>>,
+    /// The probe of some route is answered through the new path.
+    is_probed_there: bool,
+}
+
 pub(super) struct Judge<'a> {
     pub situation: &'a Situation<'a>,
     pub plan: &'a Plan,
@@ -113,20 +123,17 @@ impl<'a> Judge<'a> {
 
     pub fn finding(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Finding {
         let counters = Counters::of(self.situation, trial);
-        let of_traffic = match trial.is_watched() {
-            true if self.has_lost_its_probes(trial) => {
-                self.without_its_probes(route, assignment, trial, counters.as_ref())
-            }
-            true => self.by_own_probes(route, assignment, trial),
-            false => (self.by_other_routes(route, assignment, trial))
-                .max(self.by_counters(route, assignment, trial, counters.as_ref()))
-                .max(self.by_node_of_target(route, trial)),
-        };
+        let is_probed_there = forwarding::is_answered_on(self.situation, &self.probes, &trial.to);
+        let case = Case { route, assignment, trial, counters, is_probed_there };
 
-        of_traffic
-            .max(self.by_pings(trial))
-            .max(self.by_opening(route))
-            .max(by_answers(trial, counters.as_ref()))
+        let of_traffic = match trial.is_watched() {
+            true if self.has_lost_its_probes(trial) => self.without_its_probes(&case),
+            true => self.by_own_probes(&case),
+            false => {
+                self.by_other_routes(&case).max(self.by_counters(&case)).max(self.by_node_of_target(&case))
+            }
+        };
+        of_traffic.max(self.by_pings(trial)).max(self.by_opening(route)).max(by_answers(&case))
     }
 
     fn by_pings(&self, trial: &Trial) -> Finding {
@@ -184,7 +191,8 @@ impl<'a> Judge<'a> {
         has_followed.then(|| since_ms.min(now.since_ms(own.called())))
     }
 
-    fn by_own_probes(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Finding {
+    fn by_own_probes(&self, case: &Case<'_>) -> Finding {
+        let Case { route, assignment, trial, .. } = *case;
         let timing = &self.situation.state.policy.timing;
         let allowed_ms = if trial.is_rescue() { SITE_FOLLOWS_MS } else { LOST_MS };
         // The answers follow a rescue only when the last route has left.
@@ -228,15 +236,10 @@ impl<'a> Judge<'a> {
 
     /// The old path is known to have worked. So the route stays only if the counters speak for the new one. They don't show what its probe
     /// would have.
-    fn without_its_probes(
-        &self,
-        route: &Route,
-        assignment: &Assignment,
-        trial: &Trial,
-        counters: Option<&Counters<'_>>,
-    ) -> Finding {
-        let counted_ms = self.counted_ms(route, assignment, trial);
-        match counters.is_some_and(|counters| self.shows_its_traffic(trial, counters)) {
+    fn without_its_probes(&self, case: &Case<'_>) -> Finding {
+        let trial = case.trial;
+        let counted_ms = self.counted_ms(case);
+        match case.counters.as_ref().is_some_and(|counters| self.shows_its_traffic(trial, counters)) {
             true if counted_ms >= Some(SETTLES_MS) => Finding::Unverified,
             false if counted_ms >= Some(LOST_MS) && !planted(Bug::SilentTargetKept) => {
                 Finding::Failed(format!(
@@ -256,7 +259,8 @@ impl<'a> Judge<'a> {
     }
 
     /// A route goes back with one that has made the same move, and waits for one that knows more. That verifies nothing.
-    fn by_other_routes(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Finding {
+    fn by_other_routes(&self, case: &Case<'_>) -> Finding {
+        let Case { route, assignment, trial, .. } = *case;
         // An address has only its own trial: each of its moves interrupts.
         let policy = &self.situation.state.policy;
         let is_same = |other: &Trial| route.address().is_none() && other.is_same_move(trial, policy);
@@ -270,15 +274,9 @@ impl<'a> Judge<'a> {
         )
     }
 
-    fn by_counters(
-        &self,
-        route: &Route,
-        assignment: &Assignment,
-        trial: &Trial,
-        counters: Option<&Counters<'_>>,
-    ) -> Finding {
-        let is_probed_there = forwarding::is_answered_on(self.situation, &self.probes, &trial.to);
-        let Some(counters) = counters else {
+    fn by_counters(&self, case: &Case<'_>) -> Finding {
+        let Case { route, assignment, trial, is_probed_there, .. } = *case;
+        let Some(counters) = &case.counters else {
             let arrived_ms = self.since_arrival_ms(route, assignment);
             let awaits_counters = trial.counted.is_some() && !is_probed_there;
             return Finding::open_while(
@@ -286,7 +284,7 @@ impl<'a> Judge<'a> {
             );
         };
 
-        let counted_ms = self.counted_ms(route, assignment, trial);
+        let counted_ms = self.counted_ms(case);
         let may_fail = counted_ms >= Some(LOST_MS) && !is_probed_there && !planted(Bug::CountersIgnored);
         match counters.why_stopped(route) {
             Some(why) if may_fail => Finding::Failed(why),
@@ -304,17 +302,18 @@ impl<'a> Judge<'a> {
 
     /// For how long the counters should have shown the traffic of all routes. The move of an address interrupts it, and TCP then waits for up
     /// to that time again.
-    fn counted_ms(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Option<u64> {
+    fn counted_ms(&self, case: &Case<'_>) -> Option<u64> {
+        let Case { route, assignment, trial, .. } = *case;
         let arrived_ms = self.since_all_arrived_ms(route, assignment, trial)?;
         let moved_ms = self.situation.now.since_ms(trial.began_at).saturating_sub(arrived_ms);
         arrived_ms.checked_sub(if route.address().is_some() { moved_ms } else { 0 })
     }
 
     /// Nothing else can tell while the node of the new path is silent, or has only just returned. The old path is known to have worked.
-    fn by_node_of_target(&self, route: &Route, trial: &Trial) -> Finding {
+    fn by_node_of_target(&self, case: &Case<'_>) -> Finding {
+        let Case { route, trial, is_probed_there, .. } = *case;
         let Situation { state, evidence, .. } = *self.situation;
         let Trial { from, to, .. } = trial;
-        let is_probed_there = forwarding::is_answered_on(self.situation, &self.probes, to);
         if is_probed_there || trial.is_rescue() || route.address().is_some() {
             return Finding::Unverified;
         }
@@ -349,9 +348,9 @@ impl<'a> Judge<'a> {
 }
 
 /// The site's answers must follow a move that somebody has asked for.
-fn by_answers(trial: &Trial, counters: Option<&Counters<'_>>) -> Finding {
-    let Trial { from, to, .. } = trial;
-    match counters.and_then(Counters::answers_stay_ms) {
+fn by_answers(case: &Case<'_>) -> Finding {
+    let Trial { from, to, .. } = case.trial;
+    match case.counters.as_ref().and_then(Counters::answers_stay_ms) {
         Some(SITE_FOLLOWS_MS..) => {
             Finding::Failed(format!("the site still answers through {from}, and not through {to}"))
         }

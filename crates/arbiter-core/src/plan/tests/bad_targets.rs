@@ -3,7 +3,7 @@
 
 use super::trials::{TRIGGERS, Trigger, acts, answered, lost_for, moved, probed};
 use super::unprobed::{BUSY, SILENT, counted, pinged, unprobed};
-use crate::evidence::{Evidence, Verdict};
+use crate::evidence::{Ending, Evidence, Verdict};
 use crate::fixture::{Cluster, LONG_MS, line, policy_with, probe, route, share_address, tunnel};
 use crate::line::Passage;
 use crate::policy::{Policy, Subject};
@@ -174,5 +174,23 @@ fn each_planned_move_onto_each_bad_target_is_rolled_back_once() {
         acts(cluster.after(20_000), if stays_down { target.after } else { target.before });
         assert_eq!([place(&cluster), cluster.path_of(1)], [tunnel(1), tunnel(1)], "{case}: it is repeated");
         assert_eq!(cluster.state.is_distrusted(&cluster.state.policy.paths[1]), !stays_down, "{case}");
+    }
+}
+
+/// A host that shuts down can't take anything back. So its route leaves for any target that looks well, and returns when the host has.
+#[test]
+fn a_shutdown_onto_each_bad_target_ends_with_the_return_of_the_host() {
+    let for_routes = TARGETS.iter().filter(|target| target.without != NOT_FOR_ADDRESSES);
+    for (target, leader_dies) in for_routes.flat_map(|target| [(target, false), (target, true)]) {
+        let case = format!("the target {}; the leader dies: {leader_dies}", target.name);
+        let mut cluster = Cluster::formed(&(target.policy)());
+        acts(&mut cluster, |it| (target.before)(it).ends(1, Ending::Host));
+        assert_eq!(place(&cluster), tunnel(2), "{case}");
+        if leader_dies {
+            cluster.led_by(2);
+        }
+
+        acts(cluster.after(LONG_MS), target.after);
+        assert_eq!(place(&cluster), tunnel(1), "{case}");
     }
 }
