@@ -9,7 +9,7 @@ use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Path, Route};
 use crate::return_path;
-use crate::state::{Assignment, ClusterState, Placement};
+use crate::state::{Assignment, ClusterState};
 use crate::time::HumanMs;
 use crate::verdict::{self, Freshness, Grade, Judgement, Prospect};
 use std::cmp::Reverse;
@@ -75,8 +75,7 @@ impl<'a> Chooser<'a> {
 
     /// The path that an operator has requested.
     fn asked(&self) -> Option<(&PathId, Cause)> {
-        let (path, placement) = self.situation.state.requested_paths(&self.route.id).next()?;
-        Some((path, if placement == Placement::Pin { Cause::Pin } else { Cause::Switchover }))
+        self.situation.state.requested_paths(&self.route.id).next()
     }
 
     /// The best of the paths that suit: by its prospect, and then by what people want. A gateway that is being restarted, is avoided or is

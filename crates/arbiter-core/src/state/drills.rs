@@ -1,7 +1,8 @@
 //! The steps of a drill. They are in the log, so the route comes back whatever happens to the client or the leader. Since rules version 7.
 
 use super::{ClusterState, Drill, Event};
-use crate::command::{Applied, Cause, DrillStep, EntryId, Operation, Refusal};
+use crate::command::{Applied, Cause, DrillStep, EntryId, Intent, Operation, Refusal};
+use crate::feature::Feature;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::Policy;
@@ -15,11 +16,6 @@ impl ClusterState {
 
     pub fn drill_of(&self, route: &RouteId) -> Option<&Drill> {
         self.running_drill().filter(|drill| drill.route == *route)
-    }
-
-    /// The path to which a drill or an operator has switched the route.
-    pub fn switched(&self, route: &RouteId) -> Option<&PathId> {
-        self.drill_of(route).and_then(Drill::wants).or_else(|| self.overrides.switchovers.get(route))
     }
 
     pub(super) fn has_no_drill(&self) -> Result<(), Refusal> {
@@ -92,20 +88,18 @@ impl ClusterState {
         Ok(Applied::Accepted)
     }
 
-    /// Called when a route has left `from` because of a failure.
-    pub(super) fn drilled_path_fails(&mut self, route: &RouteId, from: &PathId, cause: Cause) {
-        if let Some(drill) = self.drill.as_mut().filter(|it| it.route == *route && it.wants() == Some(from)) {
-            drill.left = Some(format!(
-                "{from} has not carried the traffic, so {route} had to leave it again ({cause})"
-            ));
-        }
-    }
+    /// Called when a route has left `from`.
+    pub(super) fn note_failure_in_drill(&mut self, route: &RouteId, from: &PathId, intent: &Intent) {
+        let cause = intent.cause;
+        let finding =
+            intent.reasons.first().filter(|_| cause == Cause::TakenBack && self.has(Feature::Trials));
+        let finding = finding.map(|reason| format!(": {reason}")).unwrap_or_default();
 
-    /// Adds what the trial has found.
-    pub(super) fn explain_failed_drill(&mut self, route: &RouteId, reasons: &[String]) {
-        let drill = self.drill.as_mut().filter(|it| it.route == *route && !it.ahead.is_empty());
-        if let Some((left, reason)) = drill.and_then(|drill| drill.left.as_mut()).zip(reasons.first()) {
-            *left = format!("{left}: {reason}");
+        let is_its_path = |drill: &&mut Drill| drill.route == *route && drill.wants() == Some(from);
+        if let Some(drill) = self.drill.as_mut().filter(is_its_path).filter(|_| cause.is_failure()) {
+            drill.left = Some(format!(
+                "{from} has not carried the traffic, so {route} had to leave it again ({cause}){finding}"
+            ));
         }
     }
 

@@ -157,9 +157,7 @@ impl ClusterState {
                 let from = from.filter(|from| from != path);
                 if let Some(from) = &from {
                     self.follow_move(at, route, from, intent.cause, evidence);
-                }
-                if intent.cause == Cause::TakenBack && self.has(Feature::Trials) {
-                    self.explain_failed_drill(route, &intent.reasons);
+                    self.note_failure_in_drill(route, from, intent);
                 }
                 from
             }
@@ -247,17 +245,13 @@ impl ClusterState {
         };
         let from = self.assignments.insert(route.clone(), assignment).map(|old| old.path);
         let home = self.policy.route(route).and_then(|route| self.home(route)) == Some(path);
-        let stays = cause == Cause::Drain && self.policy.manual_failback && self.has(Feature::Trials);
         // A switchover holds until its path fails. One that leads home is finished. It outlasts what a drill does on other paths.
         let over = match self.drill_of(route) {
             Some(drill) => failed && from.as_ref() == Some(&drill.start),
-            None => failed || stays || cause == Cause::Switchover && home,
+            None => failed || cause == Cause::Switchover && home,
         };
         if over && !ends_rescue {
             self.overrides.switchovers.remove(route);
-        }
-        if let Some(from) = from.filter(|_| failed) {
-            self.drilled_path_fails(route, &from, cause);
         }
     }
 

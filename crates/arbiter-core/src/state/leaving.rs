@@ -21,7 +21,7 @@ impl ClusterState {
         asked.or_else(|| self.notices.get(&node).map(Notice::to_string))
     }
 
-    fn gateway_on_leave(&self) -> Option<&GatewayId> {
+    pub(super) fn gateway_on_leave(&self) -> Option<&GatewayId> {
         Some(&self.policy.gateway_of_node(self.overrides.leave.as_ref()?.node)?.id)
     }
 

@@ -46,6 +46,6 @@ pub use overrides::{DrainTime, Leave, Overrides, Pause, Restart};
 pub use policy_change::refuse_errors;
 pub use recovery::{RECOVERY_GAP, Recovery};
 pub use remediation::stop_guards;
-pub use requests::{Avoidance, Placement, Request};
+pub use requests::{Avoidance, Request};
 pub use restart::RESTART_WAITS_MS;
 pub use trial::{Counted, Trial};

@@ -4,7 +4,7 @@
 //! The log stores each trigger in the form of its release. Whoever decides about a move reads them here, in the order of their priority.
 
 use super::{ClusterState, Drill};
-use crate::command::Notice;
+use crate::command::{Cause, Notice};
 use crate::ids::{GatewayId, PathId, RouteId};
 use crate::time::{HumanMs, LogMs};
 
@@ -16,14 +16,6 @@ pub enum Avoidance {
     Permission,
     Restart,
     Notice(Notice),
-}
-
-/// Why a route is to use a path. A pin comes first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Placement {
-    Pin,
-    Drill,
-    Switchover,
 }
 
 /// A request to avoid a gateway.
@@ -68,12 +60,15 @@ impl ClusterState {
             .or_else(|| self.heeded_notice_of(gateway))
     }
 
-    /// The paths that are requested for a route. A failover may have taken it off the first.
-    pub fn requested_paths(&self, route: &RouteId) -> impl Iterator<Item = (&PathId, Placement)> {
-        let pin = self.overrides.pins.get(route).map(|path| (path, Placement::Pin));
-        let drill = self.drill_of(route).and_then(Drill::wants).map(|path| (path, Placement::Drill));
-        let switchover = self.overrides.switchovers.get(route).map(|path| (path, Placement::Switchover));
-        pin.into_iter().chain(drill.or(switchover))
+    /// The paths that are requested for a route, each with the cause of a move there. A pin comes first. A failover may have taken it off the first.
+    pub fn requested_paths(&self, route: &RouteId) -> impl Iterator<Item = (&PathId, Cause)> {
+        let pin = self.overrides.pins.get(route).map(|path| (path, Cause::Pin));
+        pin.into_iter().chain(self.switched(route).map(|path| (path, Cause::Switchover)))
+    }
+
+    /// The path to which a drill or an operator has switched the route.
+    pub fn switched(&self, route: &RouteId) -> Option<&PathId> {
+        self.drill_of(route).and_then(Drill::wants).or_else(|| self.overrides.switchovers.get(route))
     }
 
     /// Whether any request keeps routes off a gateway.
@@ -94,7 +89,7 @@ impl ClusterState {
 
     fn permission_of(&self, gateway: &GatewayId) -> Option<Request<'_>> {
         let leave = self.overrides.leave.as_ref()?;
-        (self.policy.gateway_of_node(leave.node)?.id == *gateway).then(|| Request {
+        (self.gateway_on_leave()? == gateway).then(|| Request {
             trigger: Avoidance::Permission,
             owner: Some(leave.owner.as_ref().unwrap_or(&leave.by)),
             reason: &leave.reason,

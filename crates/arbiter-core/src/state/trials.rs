@@ -192,7 +192,8 @@ impl ClusterState {
         // Another route may have failed there meanwhile.
         self.distrusted.retain(|path, failed| *path != assignment.path || failed.at > assignment.since);
         assignment.vain_rescue.take_if(|_| is_verified && trial.is_rescue());
-        if trial.is_rescue() && self.overrides.switchovers.get(route) == Some(&trial.from) {
+        let stays_away = trial.is_rescue() || trial.cause == Cause::Drain && self.policy.manual_failback;
+        if stays_away && self.overrides.switchovers.get(route) == Some(&trial.from) {
             self.overrides.switchovers.remove(route);
         }
 
