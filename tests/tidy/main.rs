@@ -23,6 +23,7 @@ mod named_files;
 mod names;
 mod repository;
 mod rules;
+mod sentences;
 mod sources;
 mod tokens;
 

@@ -21,7 +21,7 @@ use crate::stages::{Stages, count_failover, evidence_for_ms};
 use crate::tasks::{AnswerTo, EntryKind, Proposed, Tasks};
 use arbiter_core::check;
 use arbiter_core::command::{
-    Action, Applied, Cause, Command, EntryId, Intent, IntentBatch, Outcome, Refusal,
+    Action, Applied, Cause, Command, EntryId, Intent, IntentBatch, NotSentCause, Outcome, Refusal,
 };
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{Epoch, IntentId, LogIndex, ResourceId};
@@ -379,8 +379,8 @@ impl Calls {
     pub fn end_unanswered(&mut self, epoch: Epoch) {
         for (id, call) in &mut self.calls {
             if id.epoch == epoch && call.unsettled_since.is_some() && !call.is_open() {
-                let reason = "its proposal was not answered in time".to_owned();
-                call.stages.outcome = Some(Outcome::NotSent { reason });
+                let reason = "its proposal was not answered in time";
+                call.stages.outcome = Some(Outcome::not_sent(NotSentCause::Late, reason));
                 self.ended += 1;
                 call.progress = Progress::Ended { order: self.ended };
             }
@@ -398,10 +398,11 @@ impl Calls {
             return;
         }
         let stamp = by.stamp();
+        let rules_version = by.state.rules_version;
         proposals.propose(EntryKind::Outcomes, by.tasks, by.now, || {
             let outcome = |(order, call): (u64, &mut Record)| {
                 call.progress = Progress::Recording { order };
-                Some((call.stages.id, call.stages.outcome.clone()?))
+                Some((call.stages.id, call.stages.outcome.clone()?.for_rules(rules_version)))
             };
             Command::Outcomes { stamp, outcomes: ended.into_iter().filter_map(outcome).collect() }
         });

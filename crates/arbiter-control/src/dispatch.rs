@@ -3,7 +3,7 @@
 use crate::planted;
 use crate::ports::Ports;
 use crate::ports::provider::{Call, Mutation, Provider};
-use arbiter_core::command::{Action, Intent, Outcome};
+use arbiter_core::command::{Action, Intent, NotSentCause, Outcome};
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{GatewayId, LogIndex, NodeId};
 use arbiter_core::policy::{AddressId, Policy, Resource, Role};
@@ -61,7 +61,7 @@ impl PreparedCall {
         let now = ports.clock.now();
         let wall_now = ports.clock.wall_ms();
         if let Err(reason) = in_time(at.mono, at.wall, now, wall_now, self.window_ms) {
-            return (None, Outcome::NotSent { reason });
+            return (None, Outcome::not_sent(NotSentCause::Late, reason));
         }
         planted::checked(me).await;
         (Some(now), self.ended_in_time(&*ports.provider).await)

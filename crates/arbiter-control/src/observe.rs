@@ -351,7 +351,7 @@ impl Observed {
     pub fn detours(&self, now: MonoMs) -> Vec<(NodeId, Note)> {
         let gateways = self.policy().gateways.iter().filter(|_| self.state.has(Feature::DetourEvents));
         let detours = gateways.filter_map(|gateway| {
-            let through = self.picture.report(gateway.node)?.detour.through.clone()?;
+            let through = self.picture.report(gateway.node)?.detour.say()?;
             self.hears(gateway.node, now)
                 .then(|| (gateway.node, Note::Detour { gateway: gateway.id.clone(), through }))
         });

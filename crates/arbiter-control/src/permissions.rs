@@ -128,14 +128,14 @@ impl Permissions {
 
 /// The route table of a denied dry run, or the role of an account that refuses. `None` if the denial is about something else.
 fn table_of(alarm: &Alarm) -> Option<String> {
-    let (table, _) = alarm.detail.strip_prefix("on ")?.split_once(": ")?;
-    let table = if alarm.subject == "AssociateAddress" { Address::TABLE } else { table };
-    (alarm.code == Code::NotPermitted).then(|| table.to_owned())
+    let resource = alarm.denied_on.as_deref()?;
+    Some(if alarm.subject == "AssociateAddress" { Address::TABLE } else { resource }.to_owned())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use arbiter_core::command::NotSentCause;
 
     const NOW: MonoMs = MonoMs(1_000);
 
@@ -156,7 +156,7 @@ mod tests {
         }
         permissions.call_ended(&start(), &failed("UnauthorizedOperation"), NOW);
         assert_eq!(permissions.denied, Denied::Restarts);
-        permissions.call_ended(&start(), &Outcome::NotSent { reason: String::new() }, NOW);
+        permissions.call_ended(&start(), &Outcome::not_sent(NotSentCause::Provider, ""), NOW);
         assert_eq!(permissions.denied, Denied::Restarts);
         permissions.call_ended(&start(), &Outcome::Done, NOW);
         assert_eq!(permissions.denied, Denied::Nothing);

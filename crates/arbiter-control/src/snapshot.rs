@@ -362,7 +362,7 @@ fn detours(snapshot: &Snapshot, report: &Report) -> Vec<Alarm> {
     let Some(gateway) = gateway.map(|gateway| &gateway.id) else { return vec![] };
     // A detour lasts until the tunnel works again. When no route points at the gateway any more, it carries nothing.
     let used = policy.routes.iter().any(|route| points_at(snapshot, route, gateway));
-    let through = report.detour.through.as_ref().filter(|_| used);
+    let through = report.detour.say().filter(|_| used);
     let through = through.map(|through| Alarm::new(Code::Detour, gateway, through));
     let problem = report.detour.problem.as_ref().map(|why| Alarm::new(Code::DetourUnready, gateway, why));
     through.into_iter().chain(problem).collect()

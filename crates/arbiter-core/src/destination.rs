@@ -1,10 +1,12 @@
 //! Route destinations: whether two texts mean the same one, and whether one is inside another.
 
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// The destination of a route: an IPv4 or IPv6 network, or a prefix list (`pl-…`).
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
 pub enum Destination {
     /// A network, without host bits, as EC2 stores it.
     Network(Network),
@@ -88,6 +90,20 @@ impl Destination {
             Self::Network(network) => network.prefix_len,
             Self::PrefixList(_) => 0,
         }
+    }
+}
+
+impl From<Destination> for String {
+    fn from(destination: Destination) -> Self {
+        destination.to_string()
+    }
+}
+
+impl TryFrom<String> for Destination {
+    type Error = NotADestination;
+
+    fn try_from(text: String) -> Result<Self, NotADestination> {
+        Self::parse(&text)
     }
 }
 

@@ -10,47 +10,14 @@ use crate::ids::{GatewayId, NodeId, PathId, ProbeId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Policy, ProbeKind, ProbeRole, Route, Subject};
 use crate::probe::ProbeStatus;
+use crate::report::Detours;
 use crate::state::ClusterState;
 use crate::verdict::Judgement;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-/// The gateway through which the packets for each destination go.
-pub type Detours = BTreeMap<Destination, GatewayId>;
-
 /// The network interface of the link between the gateways.
 pub const LINK: &str = "detour";
-
-/// The most destinations that a report names.
-const NAMED_MAX: usize = 3;
-
-/// For reports and alarms, for example `10.10.0.0/16 through strongswan-2`. Nodes of all versions write this form.
-pub fn in_words(detours: &Detours) -> Option<String> {
-    let named = detours.iter().take(NAMED_MAX);
-    let named: Vec<_> =
-        named.map(|(destination, through)| format!("{destination} through {through}")).collect();
-    let more = detours.len().saturating_sub(NAMED_MAX);
-    let more = if more > 0 { format!(", and {more} more") } else { String::new() };
-    (!named.is_empty()).then(|| named.join(", ") + &more)
-}
-
-/// What [`in_words`] says about one route.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Named {
-    Through(GatewayId),
-    /// It may be among those that are only counted.
-    Perhaps,
-    No,
-}
-
-pub(crate) fn named_in(words: &str, route: &Route) -> Named {
-    let own = format!("{} through ", route.key().destination);
-    match words.split(", ").find_map(|one| one.strip_prefix(&own)) {
-        Some(gateway) => Named::Through(gateway.into()),
-        None if words.contains(", and ") => Named::Perhaps,
-        None => Named::No,
-    }
-}
 
 /// What a gateway's own probes say about its tunnel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -205,9 +205,10 @@ pub fn while_observing(cluster: &str, findings: Vec<Finding>) -> Vec<Finding> {
 
 /// `ReplaceRoute on rtb-468f5222`, without the answer of EC2.
 fn permission(alarm: &Alarm) -> String {
-    let what = alarm.detail.split(": ").next().unwrap_or_default();
-    let colon = if what.starts_with("on ") { "" } else { ":" };
-    format!("{}{colon} {what}", alarm.subject)
+    match &alarm.denied_on {
+        Some(resource) => format!("{} on {resource}", alarm.subject),
+        None => format!("{}: {}", alarm.subject, alarm.detail),
+    }
 }
 
 /// The alarms of the control loop that no examination has found. The loop may report the same problem with another text, or with

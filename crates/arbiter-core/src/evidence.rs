@@ -3,7 +3,6 @@
 //! All times here are *ages* at the moment when the evidence was gathered, never clock readings. So they mean the same on every
 //! node and at any later time. The one exception is the date of a [`ScheduledEvent`], which only people read.
 
-use crate::feature::Feature;
 use crate::follow::Heard;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
 use crate::line::{Line, Passage};
@@ -297,27 +296,6 @@ pub struct Evidence {
 }
 
 impl Evidence {
-    /// Without the facts that older versions of the rules don't have. All nodes must decide alike while one of them is older.
-    #[must_use]
-    pub fn for_rules(mut self, rules_version: u32) -> Self {
-        if !Feature::Trials.is_in(rules_version) {
-            self.nodes.values_mut().for_each(|facts| facts.passages.clear());
-        }
-        if !Feature::BadLines.is_in(rules_version) {
-            self.nodes
-                .values_mut()
-                .flat_map(|facts| facts.probes.values_mut())
-                .for_each(|fact| fact.line = None);
-        }
-        if !Feature::UnansweredProbes.is_in(rules_version) {
-            self.behind.clear();
-            for fact in self.nodes.values_mut().flat_map(|facts| facts.probes.values_mut()) {
-                (fact.unproven, fact.not_up_ms) = (false, None);
-            }
-        }
-        self
-    }
-
     /// The part that a decision about these routes and gateways needs.
     ///
     /// The ages of all nodes stay. Probes, instances and routes that concern none of them are left out.

@@ -84,6 +84,8 @@ pub enum Feature {
     OverruledNotices,
     /// A policy may forbid failbacks.
     ManualFailback,
+    /// The outcome of a call that was not sent has its cause. Before, `apply` finds it in the words of the reason.
+    TypedCauses,
 }
 
 impl Feature {
@@ -118,7 +120,11 @@ impl Feature {
             | Self::ForwardingOfGateway
             | Self::BadLines
             | Self::Maintenance => 7,
-            Self::Trials | Self::OwnedPermission | Self::OverruledNotices | Self::ManualFailback => 8,
+            Self::Trials
+            | Self::OwnedPermission
+            | Self::OverruledNotices
+            | Self::ManualFailback
+            | Self::TypedCauses => 8,
         }
     }
 }

@@ -69,12 +69,14 @@ pub struct Alarm {
     pub detail: String,
     /// What to do in this very case. Without it, the code's own remedy counts.
     pub remedy: Option<String>,
+    /// The route table, the address, the instances or the role for which the provider has denied a call.
+    pub denied_on: Option<String>,
 }
 
 impl Alarm {
     /// An alarm.
     pub fn new(code: Code, subject: impl ToString, detail: impl Into<String>) -> Self {
-        Self { code, subject: subject.to_string(), detail: detail.into(), remedy: None }
+        Self { code, subject: subject.to_string(), detail: detail.into(), remedy: None, denied_on: None }
     }
 
     /// The alarm for a gateway whose instance does not have its interface. An instance that is not known may be terminated.
@@ -92,6 +94,12 @@ impl Alarm {
     #[must_use]
     pub fn with_remedy(self, remedy: impl Into<String>) -> Self {
         Self { remedy: Some(remedy.into()), ..self }
+    }
+
+    /// The same alarm, which is about a call that was denied for this resource.
+    #[must_use]
+    pub fn with_denial_on(self, resource: impl Into<String>) -> Self {
+        Self { denied_on: Some(resource.into()), ..self }
     }
 
     /// What to do, with the names of this very case.

@@ -12,6 +12,7 @@ pub mod address;
 pub mod bad_days;
 pub mod check;
 pub mod command;
+pub mod compat;
 pub mod destination;
 pub mod detour;
 pub mod doctor;

@@ -2,7 +2,6 @@
 //!
 //! The tables [`FAULTS`], [`BESIDE_GATEWAYS`] and [`CONSEQUENCES`] are the rules. An alarm that is in none of them is a problem of its own.
 
-use crate::command::is_denial;
 use crate::health::{Alarm, Code, Urgency};
 use crate::ids::{PathId, RouteId};
 use crate::policy::{Policy, Route, Subject};
@@ -168,7 +167,7 @@ pub fn problems(state: &ClusterState, alarms: &[Alarm]) -> Vec<Problem> {
 
 /// A call that was refused for a missing permission is about the permission.
 fn code(alarm: &Alarm) -> Code {
-    let denied = alarm.code == Code::CallFailed && alarm.detail.split(": ").any(is_denial);
+    let denied = alarm.code == Code::CallFailed && alarm.denied_on.is_some();
     if denied { Code::ProviderDenied } else { alarm.code }
 }
 

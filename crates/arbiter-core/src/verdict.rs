@@ -10,7 +10,7 @@
 //! with its own code.
 
 use crate::evidence::{Ending, Evidence, InstanceFacts, InstanceState, NodeFacts, ProbeFact, Verdict};
-use crate::ids::NodeId;
+use crate::ids::{NodeId, PathId, ProbeId};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Subject};
@@ -72,9 +72,36 @@ pub struct Judgement {
     pub for_ms: u64,
     /// What each node reports, and how old the report is, for people.
     pub reasons: Vec<String>,
+    /// The probe that decides against a path, if one does.
+    pub failing: Option<FailingProbe>,
+}
+
+/// A probe that speaks against a path.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FailingProbe {
+    pub id: ProbeId,
+    /// The name of the node that sends it.
+    pub sender: String,
+    pub state: Verdict,
+    pub for_ms: u64,
 }
 
 impl Judgement {
+    /// The verdict on this path and its main cause, as a clause for people.
+    pub fn say(&self, path: &PathId) -> String {
+        let verdict = self.verdict;
+        match (&self.failing, self.reasons.first()) {
+            (Some(FailingProbe { id, sender, state, for_ms }), _) => {
+                format!(
+                    "{path} is {verdict}, because probe {id} of {sender} has been {state} for {}",
+                    HumanMs(*for_ms)
+                )
+            }
+            (None, Some(reason)) => format!("{path} is {verdict}, because {reason}"),
+            (None, None) => format!("{path} is {verdict}"),
+        }
+    }
+
     /// What is wrong with the line of a path, if it is bad.
     pub fn why_bad(&self) -> Option<&String> {
         self.reasons.first().filter(|_| self.grade == Grade::Bad)
@@ -118,6 +145,7 @@ impl Judgement {
             trouble: Trouble { began_ms: None, shows_after_ms: 0 },
             for_ms,
             reasons,
+            failing: None,
         }
     }
 }
@@ -415,7 +443,7 @@ pub(crate) fn dropped_by_kernel(policy: &Policy, evidence: &Evidence, path: &Pat
         evidence.nodes.get(&node).filter(|_| freshness(policy, evidence, node) == Freshness::Fresh)?;
     policy.forwarding_probes_beside(path).find_map(|probe| {
         let fact = facts.probes.get(&probe.id).filter(|fact| fact.state == Verdict::Down)?;
-        let says = combine(&policy.node_name(node), vec![(probe.id.to_string(), fact.state, fact.for_ms)]);
+        let says = combine(&policy.node_name(node), vec![(probe.id.clone(), fact.state, fact.for_ms)]);
         Some(Judgement { prospect: Prospect::Dead, ..says })
     })
 }
@@ -444,34 +472,29 @@ fn required_states(
     evidence: &Evidence,
     path: &Path,
     node: NodeId,
-) -> Vec<(String, Verdict, u64)> {
+) -> Vec<(ProbeId, Verdict, u64)> {
     let subject = Subject::Path(path.id.clone());
     let probes = required_probes(policy, &subject, node, evidence.nodes.get(&node));
-    probes.into_iter().map(|(probe, fact)| (probe.id.to_string(), fact.state, fact.for_ms)).collect()
+    probes.into_iter().map(|(probe, fact)| (probe.id.clone(), fact.state, fact.for_ms)).collect()
 }
 
 /// `Down` if one probe is down, for as long as the longest of them. `Up` if all are up, for as long as the shortest of
 /// them.
-fn combine(name: &str, states: Vec<(String, Verdict, u64)>) -> Judgement {
-    let words = |(probe, state, ms): &(String, Verdict, u64)| {
-        format!("{name}: probe {probe} {state} for {}", HumanMs(*ms))
-    };
-    let reasons: Vec<_> = states.iter().map(words).collect();
-    let down = states.iter().filter(|(_, state, _)| *state == Verdict::Down).map(|(_, _, ms)| *ms).max();
-    if let Some(for_ms) = down {
-        return Judgement::new(Prospect::Failing, for_ms, reasons);
-    }
-    let unknown = states.iter().filter(|(_, state, _)| *state == Verdict::Unknown).map(|(_, _, ms)| *ms);
-    if states.is_empty() {
+fn combine(name: &str, states: Vec<(ProbeId, Verdict, u64)>) -> Judgement {
+    let reasons: Vec<_> = states
+        .iter()
+        .map(|(probe, state, ms)| format!("{name}: probe {probe} {state} for {}", HumanMs(*ms)))
+        .collect();
+    let Some(shortest_ms) = states.iter().map(|(_, _, ms)| *ms).min() else {
         return Judgement::new(Prospect::Unsure, 0, vec![format!("{name} has no required probe of it")]);
-    }
-    unknown.max().map_or_else(
-        || {
-            let for_ms = states.iter().map(|(_, _, ms)| *ms).min().unwrap_or(0);
-            Judgement::new(Prospect::Works, for_ms, reasons.clone())
-        },
-        |for_ms| Judgement::new(Prospect::Unsure, for_ms, reasons.clone()),
-    )
+    };
+
+    let not_up = states.into_iter().filter(|(_, state, _)| *state != Verdict::Up);
+    let Some((id, state, for_ms)) = not_up.max_by_key(|(_, state, ms)| (*state == Verdict::Down, *ms)) else {
+        return Judgement::new(Prospect::Works, shortest_ms, reasons);
+    };
+    let failing = FailingProbe { id, sender: name.to_owned(), state, for_ms };
+    Judgement { failing: Some(failing), ..Judgement::new(Prospect::of(state), for_ms, reasons) }
 }
 
 /// The verdict on a path without a gateway: that of a majority of the observers that the policy names.
@@ -479,6 +502,7 @@ fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
     let majority = majority_of(path.observers.len());
     let mut reasons = Vec::new();
     let (mut up_ms, mut down_ms) = (Vec::new(), Vec::new());
+    let mut failing = Vec::new();
     // The verdict of the majority can't change while no observer changes its report.
     let mut unchanged_ms = u64::MAX;
     for node in &path.observers {
@@ -500,6 +524,7 @@ fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
         let says = heard(evidence, *node, says);
         unchanged_ms = unchanged_ms.min(says.for_ms);
         reasons.extend(says.reasons);
+        failing.extend(says.failing);
         match says.verdict {
             Verdict::Up => up_ms.push(says.for_ms),
             Verdict::Down => down_ms.push(says.for_ms),
@@ -509,10 +534,12 @@ fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
     for (verdict, ages) in [(Verdict::Up, &mut up_ms), (Verdict::Down, &mut down_ms)] {
         ages.sort_unstable_by(|a, b| b.cmp(a));
         if let Some(for_ms) = ages.get(majority - 1).copied() {
-            return Judgement::new(Prospect::of(verdict), for_ms, reasons);
+            let failing = failing.into_iter().find(|probe| probe.state == verdict);
+            return Judgement { failing, ..Judgement::new(Prospect::of(verdict), for_ms, reasons) };
         }
     }
     let unchanged_ms = if path.observers.is_empty() { 0 } else { unchanged_ms };
+    reasons.insert(0, "its observers don't agree, or are not heard".to_owned());
     Judgement::new(Prospect::Unsure, unchanged_ms, reasons)
 }
 

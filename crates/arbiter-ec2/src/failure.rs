@@ -3,7 +3,7 @@
 use crate::clock;
 use crate::rate_limit::Api;
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
-use arbiter_core::command::{Outcome, is_denial, is_throttling};
+use arbiter_core::command::{NotSentCause, Outcome, is_denial, is_throttling};
 use arbiter_https::error_chain;
 use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
@@ -123,7 +123,7 @@ fn is_refusal(status: u16, code: &str) -> bool {
 }
 
 fn not_sent<E: Error + 'static>(err: &SdkError<E, HttpResponse>) -> Outcome {
-    Outcome::NotSent { reason: error_chain(err) }
+    Outcome::not_sent(NotSentCause::Provider, error_chain(err))
 }
 
 /// Whether the connection was never established (refused, no route, no name, no TLS). Then no byte of the request was sent.

@@ -6,7 +6,7 @@ use crate::provider::Ec2;
 use crate::rate_limit::Api;
 use crate::tagging::{SentFlag, TagCall};
 use arbiter_control::provider::{Call, Mutation, ProviderError, ProviderErrorKind};
-use arbiter_core::command::Outcome;
+use arbiter_core::command::{NotSent, NotSentCause, Outcome};
 use arbiter_core::destination::Destination;
 use arbiter_core::policy::{AddressId, Target};
 use arbiter_core::tag::CallTag;
@@ -18,6 +18,10 @@ use aws_smithy_types::retry::RetryConfig;
 use std::error::Error;
 use std::time::Duration;
 
+const fn of_provider(reason: String) -> NotSent {
+    NotSent { cause: NotSentCause::Provider, reason }
+}
+
 impl Ec2 {
     /// Sends one mutation. Neither this code nor the SDK repeats it. Both have a timeout, because the SDK's may not
     /// cover everything, for example a resolver that hangs.
@@ -25,18 +29,19 @@ impl Ec2 {
         let sent_flag = SentFlag::default();
         let work = self.dispatch(call, timeout_ms, &sent_flag);
         match tokio::time::timeout(Duration::from_millis(timeout_ms), work).await {
-            Ok(dispatched) => dispatched.unwrap_or_else(|reason| Outcome::NotSent { reason }),
+            Ok(dispatched) => dispatched.unwrap_or_else(Outcome::NotSent),
             Err(_) if sent_flag.is_set() => {
                 Outcome::NoAnswer { message: format!("no answer within {timeout_ms} ms") }
             }
-            Err(_) => Outcome::NotSent {
-                reason: format!("not ready to send within {timeout_ms} ms: check the AWS credentials"),
-            },
+            Err(_) => Outcome::not_sent(
+                NotSentCause::Provider,
+                format!("not ready to send within {timeout_ms} ms: check the AWS credentials"),
+            ),
         }
     }
 
     /// Sends the request. An error says why nothing was sent.
-    async fn dispatch(&self, call: &Call, timeout_ms: u64, sent_flag: &SentFlag) -> Result<Outcome, String> {
+    async fn dispatch(&self, call: &Call, timeout_ms: u64, sent_flag: &SentFlag) -> Result<Outcome, NotSent> {
         if let Some(assumed) = &self.assumed
             && let Err(ProviderError { kind, code, message, .. }) = assumed.credentials().await
         {
@@ -45,14 +50,14 @@ impl Ec2 {
             return if kind == ProviderErrorKind::Denied {
                 Ok(Outcome::Failed { code, message })
             } else {
-                Err(message)
+                Err(of_provider(message))
             };
         }
         match &call.mutation {
             Mutation::SetRoute { table, destination, target, .. } => {
                 let api = Api::ReplaceRoute;
                 // The call is checked completely before it uses up a token.
-                let request = self.replacement(table, destination, target)?;
+                let request = self.replacement(table, destination, target).map_err(of_provider)?;
                 let (tag, change) = self.admit(api, call, timeout_ms, sent_flag)?;
                 let sent = request.customize().interceptor(tag).config_override(change).send().await;
                 Ok(explain_refused_route(self.outcome(api, sent, sent_flag), table, destination))
@@ -99,8 +104,11 @@ impl Ec2 {
         call: &Call,
         timeout_ms: u64,
         sent_flag: &SentFlag,
-    ) -> Result<(TagCall, Override), String> {
-        self.take(api).map_err(|limited| Outcome::rate_limit_reason(api.name(), limited.wait_ms))?;
+    ) -> Result<(TagCall, Override), NotSent> {
+        self.take(api).map_err(|limited| NotSent {
+            cause: NotSentCause::RateLimited,
+            reason: format!("the EC2 rate limit allows the next {api} in {} ms", limited.wait_ms),
+        })?;
         let tag = CallTag { cluster: call.cluster.clone(), intent: call.intent };
         Ok((TagCall::new(api, &tag, sent_flag.clone()), self.without_retries(timeout_ms)))
     }

@@ -48,20 +48,18 @@ impl Ec2 {
         let Some(assumed) = &self.assumed else { return self.check_resources(part, tries).await };
         let arn = &assumed.role.arn;
         if let Err(failure) = assumed.renew().await {
-            let code = if failure.kind == ProviderErrorKind::Denied {
-                Code::NotPermitted
-            } else {
-                Code::ProviderFailing
-            };
+            let is_denied = failure.kind == ProviderErrorKind::Denied;
+            let code = if is_denied { Code::NotPermitted } else { Code::ProviderFailing };
             let detail = format!("on {arn}: {}: {}", failure.code, failure.message);
-            return vec![
-                Alarm::new(code, &failure.operation, detail)
-                    .with_remedy(failure.remedy().unwrap_or_default()),
-            ];
+
+            let alarm = Alarm::new(code, &failure.operation, detail)
+                .with_remedy(failure.remedy().unwrap_or_default());
+            return vec![Alarm { denied_on: is_denied.then(|| arn.clone()), ..alarm }];
         }
         let of_role = |mut finding: Alarm| {
             if finding.subject.starts_with("Describe") {
                 finding.detail = format!("on {arn}: {}", finding.detail);
+                finding.denied_on = (finding.code == Code::NotPermitted).then(|| arn.clone());
             }
             let remedy = finding.remedy().replace(OWN_ROLE, arn);
             finding.with_remedy(remedy)
@@ -198,7 +196,7 @@ fn is_missing(gateway: &Gateway, seen: &InstanceSeen, findings: &mut Vec<Alarm>)
         // An id that EC2 does not know may be a typing error.
         InstanceState::Absent => {
             let remedy = format!("correct the id, or {}", alarm.remedy());
-            Alarm { code: Code::ProviderLacks, ..alarm }.with_remedy(remedy)
+            Alarm { code: Code::ProviderLacks, denied_on: None, ..alarm }.with_remedy(remedy)
         }
         _ => alarm,
     });

@@ -5,7 +5,7 @@ use crate::{Ec2, Settings, connect};
 use arbiter_control::provider::{
     Call, Mutation, Observation, Provider, ProviderError, ProviderErrorKind, Scope,
 };
-use arbiter_core::command::Outcome;
+use arbiter_core::command::{NotSent, Outcome};
 use arbiter_core::health::Code;
 use arbiter_core::ids::{Epoch, IntentId, LogIndex};
 use arbiter_core::policy::{DriftAction, Policy, Resource, Route};
@@ -148,7 +148,10 @@ async fn a_call_to_an_unknown_host_is_not_sent() {
         mutation: Mutation::Start { instance: "i-1".into() },
     };
     let outcome = node.ec2.mutate(&call, 5_000).await;
-    assert!(matches!(&outcome, Outcome::NotSent { reason } if reason.contains("not known")), "{outcome}");
+    assert!(
+        matches!(&outcome, Outcome::NotSent(NotSent { reason, .. }) if reason.contains("not known")),
+        "{outcome}"
+    );
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::lookup::Shown;
 use arbiter_control::provider::{
     Call, CallKind, Mutation, Observation, Provider, ProviderError, ProviderErrorKind, Scope,
 };
-use arbiter_core::command::Outcome;
+use arbiter_core::command::{NotSentCause, Outcome};
 use arbiter_core::ids::{ClusterId, LogIndex, NodeId, PathId, RouteId};
 use arbiter_core::policy::{Policy, Role, Target};
 use arbiter_core::state::ClusterState;
@@ -123,13 +123,14 @@ impl Provider for Linux {
 
     async fn mutate(&self, call: &Call, timeout_ms: u64) -> Outcome {
         let Mutation::SetRoute { route, target, .. } = &call.mutation else {
-            return Outcome::NotSent {
-                reason: "hosts in a data centre are neither stopped nor started".to_owned(),
-            };
+            return Outcome::not_sent(
+                NotSentCause::Provider,
+                "hosts in a data centre are neither stopped nor started",
+            );
         };
         let state = self.states.borrow().clone();
         let Some(host) = state.policy.route(route).and_then(|route| route.host()) else {
-            return Outcome::NotSent { reason: format!("route {route} belongs to no host") };
+            return Outcome::not_sent(NotSentCause::Provider, format!("route {route} belongs to no host"));
         };
         let asked =
             tokio::time::timeout(Duration::from_millis(timeout_ms), self.carry_out(call, host, route));

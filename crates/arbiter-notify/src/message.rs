@@ -8,7 +8,7 @@ use arbiter_core::flow::Flow;
 use arbiter_core::health::Urgency;
 use arbiter_core::policy::Policy;
 use arbiter_core::problems::TRAFFIC;
-use arbiter_core::time::{HumanMs, UnixMs, Utc};
+use arbiter_core::time::{UnixMs, Utc};
 use serde::{Deserialize, Serialize};
 
 /// The longest text, in bytes. WeCom accepts 2,048.
@@ -159,7 +159,7 @@ impl Message {
             subject: line(&incident.subject),
             title: match lasted_ms {
                 None => format!("[{cluster}] {}: {what}", incident.urgency),
-                Some(ms) => format!("[{cluster}] over after {}: {what}", HumanMs(*ms)),
+                Some(ms) => format!("[{cluster}] {}", line(&incident.all_clear(*ms))),
             },
             detail: unless_over(&incident.detail),
             effect: line(if incident.key == TRAFFIC && lasted_ms.is_none() {

@@ -2,6 +2,7 @@
 
 use crate::v1::{Alarm, Problem};
 use arbiter_core::words::name_list;
+use std::collections::BTreeSet;
 
 /// So many names are listed; the rest is counted.
 const NAMED: usize = 3;
@@ -20,8 +21,7 @@ impl Explained<'_> {
     /// All that have the fault of the cause, such as two tunnels of one gateway. None of them follows from another.
     pub fn subjects(&self) -> String {
         let alike = self.follows.iter().filter(|alarm| alarm.title == self.cause.title);
-        let subjects: Vec<&str> = std::iter::once(&self.cause).chain(alike).map(|it| &*it.subject).collect();
-        name_list(subjects.into_iter(), NAMED)
+        each_once(std::iter::once(&self.cause).chain(alike).map(|alarm| &*alarm.subject).collect())
     }
 
     /// What follows from the cause. Alarms that say the same about several things are one line.
@@ -33,11 +33,16 @@ impl Explained<'_> {
                 None => titles.push((&alarm.title, vec![&alarm.subject])),
             }
         }
-        let line = |(title, subjects): (&str, Vec<&str>)| {
-            format!("{}: {title}", name_list(subjects.into_iter(), NAMED))
-        };
+        let line = |(title, subjects): (&str, Vec<&str>)| format!("{}: {title}", each_once(subjects));
         titles.into_iter().map(line).collect()
     }
+}
+
+/// A list of names. Several alarms may have the same subject.
+fn each_once(mut names: Vec<&str>) -> String {
+    let mut seen = BTreeSet::new();
+    names.retain(|name| seen.insert(*name));
+    name_list(names.into_iter(), NAMED)
 }
 
 /// The problems in a reply. A node of an older version sends none: then each alarm is one.

@@ -2,12 +2,14 @@
 
 use crate::v1;
 use arbiter_core::command::Notice;
+use arbiter_core::compat;
+use arbiter_core::destination::Destination;
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::follow::{FollowedRoute, Heard};
 use arbiter_core::ids::{ClusterId, Epoch, LogIndex, NodeId, PathId, ProbeId, RouteId, Term};
 use arbiter_core::line::{LOSSES_KEPT, Line, Losses, Passage, Spell};
 use arbiter_core::policy::FOLLOWING_ROUTES_MAX;
-use arbiter_core::report::{Carries, Denied, Detour, Echo, LogEnd, Parcel, Report, ReportedProbe};
+use arbiter_core::report::{Carries, Denied, Detour, Detours, Echo, LogEnd, Parcel, Report, ReportedProbe};
 use arbiter_core::time::{MonoMs, UnixMs};
 
 /// The version of the parcels that this program writes.
@@ -106,7 +108,8 @@ fn write_report(report: &Report) -> v1::Report {
         }),
         heard: report.heard.as_ref().map(write_heard),
         not_admitted: report.not_admitted,
-        detour: report.detour.through.clone(),
+        detour: compat::detours::write(&report.detour),
+        detours: write_detours(&report.detour),
         detour_problem: report.detour.problem.clone(),
         takes_no_detours: report.detour.takes_none,
         forwarded: (report.detour.forwarded.iter())
@@ -168,6 +171,29 @@ fn read_traffic(traffic: v1::PathTraffic) -> (PathId, Carries) {
     (PathId(path), Carries { received, sent, unanswered, receives, passage, ..Carries::default() })
 }
 
+/// Only a complete list is written.
+fn write_detours(detour: &Detour) -> Vec<v1::DetourRoute> {
+    let routes = detour.through.iter().filter(|_| detour.unnamed == 0);
+    routes
+        .map(|(to, gateway)| v1::DetourRoute { destination: to.to_string(), through: gateway.0.clone() })
+        .collect()
+}
+
+/// The detours, and how many more there are.
+fn read_detours(report: &v1::Report) -> Result<(Detours, usize), BadParcel> {
+    if report.detours.is_empty() {
+        return Ok(report.detour.as_deref().map(compat::detours::read).unwrap_or_default());
+    }
+
+    let mut detours = Detours::new();
+    for route in &report.detours {
+        let destination = Destination::parse(&route.destination)
+            .map_err(|_| BadParcel::Malformed("a detour has no destination"))?;
+        detours.insert(destination, route.through.as_str().into());
+    }
+    Ok((detours, 0))
+}
+
 fn write_heard(heard: &Heard) -> v1::Heard {
     let route = |(route, followed): (&RouteId, &FollowedRoute)| v1::FollowedRoute {
         route: route.0.clone(),
@@ -204,7 +230,8 @@ const fn read_log_end(end: v1::LogEnd) -> LogEnd {
 }
 
 fn read_report(report: v1::Report) -> Result<Report, BadParcel> {
-    let too_many_probes = report.probes.len().max(report.traffic.len()) > PROBES_LIMIT;
+    let too_many_probes =
+        report.probes.len().max(report.traffic.len()).max(report.detours.len()) > PROBES_LIMIT;
     if too_many_probes || report.echoes.len() > REPORTS_LIMIT {
         return Err(BadParcel::Malformed("a report is too long"));
     }
@@ -213,6 +240,7 @@ fn read_report(report: v1::Report) -> Result<Report, BadParcel> {
         v1::Denied::Restarts => Denied::Restarts,
         v1::Denied::Routes => Denied::Routes,
     };
+    let (through, unnamed) = read_detours(&report)?;
     let echo = |echo: v1::Echo| (NodeId(echo.node), Echo { boot: echo.boot, stamp: MonoMs(echo.stamp_ms) });
     let probe = |probe: v1::ReportedProbe| {
         let read = ReportedProbe {
@@ -253,7 +281,8 @@ fn read_report(report: v1::Report) -> Result<Report, BadParcel> {
         wall_ms: UnixMs(report.wall_ms),
         heard: report.heard.map(read_heard).transpose()?,
         detour: Detour {
-            through: report.detour,
+            through,
+            unnamed,
             problem: report.detour_problem,
             takes_none: report.takes_no_detours,
             forwarded: report.forwarded.into_iter().map(|it| (PathId(it.path), it.answered)).collect(),
@@ -388,7 +417,10 @@ mod tests {
             wall_ms: UnixMs(1_700_000_000_000),
             heard: Some(heard),
             detour: Detour {
-                through: Some("10.10.0.0/16".to_owned()),
+                through: (0..10)
+                    .map(|n| (Destination::parse(&format!("10.{n}.0.0/16")).unwrap(), "g".into()))
+                    .collect(),
+                unnamed: 0,
                 problem: Some("no link".to_owned()),
                 takes_none: true,
                 forwarded: BTreeMap::from([("tunnel-2".into(), true)]),

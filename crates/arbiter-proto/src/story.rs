@@ -33,7 +33,7 @@ pub struct Story {
 impl Story {
     pub fn of(status: &v1::StatusReply) -> Self {
         let seen: Vec<Seen<'_>> = status.routes.iter().map(v1::RouteStatus::seen).collect();
-        let held = !status.held.is_empty();
+        let held = status.blocker.is_some();
         let faults = faults(status);
         let worst = seen.iter().map(|it| it.flow).min();
         let traffic = flow::sentence(&seen);
@@ -49,9 +49,7 @@ impl Story {
             _ => Style::Warn,
         };
         let mut happened: Vec<String> = Vec::new();
-        // The last sentence says what ends it.
-        let (why, end) = status.held.rsplit_once(". ").unwrap_or((&status.held, ""));
-        if held {
+        if let Some(v1::Blocker { why, .. }) = &status.blocker {
             let (first, rest) = why.split_at(why.chars().next().map_or(0, char::len_utf8));
             happened.push(format!("{}{rest}.", first.to_uppercase()));
         }
@@ -64,7 +62,8 @@ impl Story {
         happened.extend(crate::traffic::way_back_unchecked(&status.routes));
         let problems = explained(&status.problems, &status.alarms);
         let first = problems.first().filter(|problem| problem.urgency != "info");
-        let remedy = if end.is_empty() { first.map_or("", |problem| problem.remedy) } else { end }.to_owned();
+        let of_blocker = status.blocker.as_ref().map(|it| it.remedy.as_str()).filter(|it| !it.is_empty());
+        let remedy = of_blocker.or(first.map(|problem| problem.remedy)).unwrap_or_default().to_owned();
         Self { headline: Span::new(style, headline), happened, remedy }
     }
 }

@@ -172,6 +172,7 @@ impl v1::StatusReply {
     /// Adds the fields that no node sends.
     #[must_use]
     pub fn completed(mut self) -> Self {
+        self.add_missing_facts();
         self.traffic = Some(v1::Traffic::of(&self.routes));
         self.voting = Some(v1::Quorum::of(&self));
         self.routes = self.routes.into_iter().map(v1::RouteStatus::completed).collect();

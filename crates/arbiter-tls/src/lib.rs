@@ -39,7 +39,7 @@ pub use hangup::Hangup;
 pub use identity::{Identity, NotAnIdentity, Role, Who, authority_uri};
 pub use incoming::{Incoming, incoming};
 pub use inspect::{Seen, certificate, certificates};
-pub use line::Line;
+pub use line::{Line, RefusedByPeer};
 pub use material::{Files, LoadError, Problem};
 pub use pace::{Pace, Rate};
 pub use peer::Meant;

@@ -135,16 +135,20 @@ impl Connector {
     }
 }
 
+/// Inside the error of a connection whose other side has ended the handshake.
+#[derive(Debug, thiserror::Error)]
+#[error("the other side refuses this certificate ({0:?}): see its log")]
+pub struct RefusedByPeer(rustls::AlertDescription);
+
 /// Replaces an error by a readable reason. For a TLS alert only the log of the other side has the reason.
 fn with_reason(error: io::Error) -> io::Error {
     if let Some(refused) = find_source::<Refused>(&error) {
         return io::Error::new(io::ErrorKind::PermissionDenied, refused.to_string());
     }
     match find_source::<rustls::Error>(&error) {
-        Some(rustls::Error::AlertReceived(alert)) => io::Error::new(
-            io::ErrorKind::PermissionDenied,
-            format!("the other side refuses this certificate ({alert:?}): see its log"),
-        ),
+        Some(rustls::Error::AlertReceived(alert)) => {
+            io::Error::new(io::ErrorKind::PermissionDenied, RefusedByPeer(*alert))
+        }
         Some(rustls::Error::InvalidMessage(_)) => {
             io::Error::new(io::ErrorKind::InvalidData, "the other side does not speak TLS: check its `[tls]`")
         }

@@ -164,7 +164,7 @@ impl<'a, 't> Session<'a, 't> {
         let soon = Instant::now() + STATUS_WITHIN * count;
         if count > 1 && soon < self.deadline {
             match self.client.call(Kind::Read, soon, request, send).await {
-                Err(CallError::Unknown(_)) => {}
+                Err(CallError::Unknown(_) | CallError::Broken(_)) => {}
                 answer => return answer.map_err(|error| error.failure(name, Kind::Read)),
             }
         }

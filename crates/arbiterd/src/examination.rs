@@ -199,7 +199,8 @@ fn from_wire(wire: v1::Alarm) -> Alarm {
         let detail = format!("{}: {} ({})", wire.code, wire.title, wire.detail);
         return Alarm::new(Code::NotExamined, wire.subject, detail).with_remedy(wire.remedy);
     };
-    let alarm = Alarm::new(code, wire.subject, wire.detail);
+    let alarm = Alarm { denied_on: wire.denied_on, ..Alarm::new(code, wire.subject, wire.detail) };
+    let alarm = arbiter_core::compat::denials::completed(alarm);
     if wire.remedy == alarm.remedy() { alarm } else { alarm.with_remedy(wire.remedy) }
 }
 
@@ -216,6 +217,7 @@ mod tests {
             title: "its title".to_owned(),
             subject: "StopInstances".to_owned(),
             detail: "on i-1".to_owned(),
+            denied_on: None,
             remedy: remedy.to_owned(),
         }
     }

@@ -4,7 +4,8 @@ use super::bounds::Setting;
 use super::entry::{Act, Closing, End, Entry, Id, Kind, Order, PlannedAction};
 use super::reference;
 use arbiter_core::command::{
-    Action, Cause, Command, EntryId, Intent, IntentBatch, Mode, Operation, Outcome, SlotEnding, Stamp,
+    Action, Cause, Command, EntryId, Intent, IntentBatch, Mode, NotSentCause, Operation, Outcome, SlotEnding,
+    Stamp,
 };
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{
@@ -126,7 +127,7 @@ fn outcome(end: End) -> Outcome {
     match end {
         End::Done => Outcome::Done,
         End::NoAnswer => Outcome::NoAnswer { message: String::new() },
-        End::NotSent => Outcome::NotSent { reason: String::new() },
+        End::NotSent => Outcome::not_sent(NotSentCause::Provider, ""),
         End::Failed => Outcome::Failed { code: "Timeout".to_owned(), message: String::new() },
     }
 }

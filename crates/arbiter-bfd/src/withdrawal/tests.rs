@@ -1,5 +1,5 @@
 use super::*;
-use arbiter_core::command::Mode;
+use arbiter_core::command::{Mode, NotSentCause};
 use arbiter_core::evidence::NodeFacts;
 use arbiter_core::flow::Traffic;
 use arbiter_core::ids::IntentId;
@@ -167,7 +167,7 @@ fn a_probe_that_needs_the_routers_route_keeps_it() {
 fn the_answers_follow_the_routes_off_a_path_that_works() {
     proves("withdraw.follows-the-routes");
     let on = |tunnels| Case::healthy().routes_on(tunnels);
-    let failed = || Some(Outcome::NotSent { reason: String::new() });
+    let failed = || Some(Outcome::not_sent(NotSentCause::Provider, ""));
     let mut one_active = on([1, 1]);
     Arc::make_mut(&mut one_active.state.policy).routes[1].paths = vec![tunnel(1), tunnel(2)];
 

@@ -1,6 +1,7 @@
 //! Gateways that send packets through another gateway tell all nodes.
 
 use crate::world::{ALL, ONE, WITNESS, World, reference};
+use arbiter_core::destination::Destination;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::Code;
 use arbiter_core::report::Detour;
@@ -19,11 +20,12 @@ async fn every_node_names_a_detour_while_a_route_needs_it_and_a_link_that_fails(
         shown
     };
     let report = |through: Option<&str>, problem: Option<&str>| {
-        let [through, problem] = [through, problem].map(|text| text.map(str::to_owned));
+        let through = through.map(|gateway| (Destination::parse("10.10.0.0/16").unwrap(), gateway.into()));
+        let (through, problem) = (through.into_iter().collect(), problem.map(str::to_owned));
         assert!(world.control(ONE).report_detour(Detour { through, problem, ..Detour::default() }));
     };
     let gateway = || "strongswan-1".to_owned();
-    report(Some("10.10.0.0/16 through strongswan-2"), None);
+    report(Some("strongswan-2"), None);
     world.pass(200).await;
     let expected = vec![(Code::Detour, gateway(), "10.10.0.0/16 through strongswan-2".to_owned())];
     assert_eq!(shown().await, vec![expected; 3]);

@@ -5,11 +5,10 @@
 //! [`crate::check`] draws its own conclusions from it. [`Keeper`] decides on each gateway whether its tunnel is opened or closed.
 
 mod keeper;
-mod rules_6;
 #[cfg(test)]
 mod tests;
 mod verdicts;
 
 pub use keeper::{Keeper, Order, Sight};
-pub(crate) use verdicts::judge;
 pub use verdicts::{SHOWN_LATE_MS, has_arrived, is_waiting};
+pub(crate) use verdicts::{judge, needing_it};

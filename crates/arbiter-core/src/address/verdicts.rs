@@ -56,7 +56,7 @@ pub(crate) fn judge(
 }
 
 /// The probes of a path that can't succeed without the address.
-pub(super) fn needing_it<'a>(policy: &'a Policy, path: &PathId) -> impl Iterator<Item = &'a Probe> {
+pub(crate) fn needing_it<'a>(policy: &'a Policy, path: &PathId) -> impl Iterator<Item = &'a Probe> {
     let subject = Subject::Path(path.clone());
     policy.probes.iter().filter(move |probe| probe.subject == subject && probe.kind != ProbeKind::Forwarding)
 }

@@ -3,7 +3,7 @@
 use crate::health::{Code, Urgency};
 use crate::ids::{LogIndex, RouteId};
 use crate::policy::Receiver;
-use crate::time::UnixMs;
+use crate::time::{HumanMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,6 +51,16 @@ impl Incident {
         };
         let is_wanted = receiver.subjects.is_empty() || receiver.subjects.iter().any(is_about);
         *urgency >= receiver.urgency && is_wanted && !is_about_itself
+    }
+
+    /// The title of its end.
+    pub fn all_clear(&self, lasted_ms: u64) -> String {
+        let lasted = HumanMs(lasted_ms);
+        if self.code == Code::TrafficStopped.name() {
+            format!("over after {lasted}: traffic is no longer stopped")
+        } else {
+            format!("over after {lasted}. The problem was: {}", self.what)
+        }
     }
 
     /// Whether it affects something that the other one does not.

@@ -1,5 +1,6 @@
 //! One change: what it does, which rule led to it, and how its call ended.
 
+use super::not_sent::{NotSent, NotSentCause};
 use crate::ids::{GatewayId, InstanceId, IntentId, PathId, ResourceId, RouteId, RouteKey};
 use crate::planted::{Bug, planted};
 use crate::policy::Target;
@@ -189,9 +190,10 @@ pub enum Outcome {
         message: String,
     },
     /// No answer in time: the call may have taken effect, or may still do so. Never recorded as `Failed`.
-    NoAnswer { message: String },
-    /// The call was not sent, and never will be.
-    NotSent { reason: String },
+    NoAnswer {
+        message: String,
+    },
+    NotSent(NotSent),
 }
 
 /// EC2's error codes for calls above its rate limit. `apply` reads this list and the next one, so they can change only together
@@ -228,27 +230,27 @@ pub fn is_denial(code: &str) -> bool {
 }
 
 impl Outcome {
-    /// The beginning of the reason for a call that the client's own rate limit has held back.
-    const RATE_LIMIT: &str = "the EC2 rate limit allows";
-
-    /// Every reason for a call that was not sent because its commit took too long, or its host stood still, names the proposal.
-    pub fn is_late(&self) -> bool {
-        matches!(self, Self::NotSent { reason } if reason.contains("proposal"))
+    pub fn not_sent(cause: NotSentCause, reason: impl Into<String>) -> Self {
+        Self::NotSent(NotSent { cause, reason: reason.into() })
     }
 
-    /// The reason for a call that is not sent, because the client's own rate limit allows the next one only after this time.
-    pub fn rate_limit_reason(action: &str, wait_ms: u64) -> String {
-        format!("{} the next {action} in {wait_ms} ms", Self::RATE_LIMIT)
+    /// Whether the call was not sent because its commit took too long, or its host stood still.
+    pub const fn is_late(&self) -> bool {
+        matches!(self, Self::NotSent(NotSent { cause: NotSentCause::Late, .. }))
     }
 
     /// Whether a rate limit was in the way, EC2's or the client's. That says nothing about the call or the caller.
     pub fn is_rate_limited(&self) -> bool {
-        self.is_throttled()
-            || matches!(self, Self::NotSent { reason } if reason.starts_with(Self::RATE_LIMIT))
+        self.is_throttled() || matches!(self, Self::NotSent(NotSent { cause: NotSentCause::RateLimited, .. }))
     }
 
     pub fn is_throttled(&self) -> bool {
         matches!(self, Self::Failed { code, .. } if is_throttling(code))
+    }
+
+    /// Whether the provider refused the caller.
+    pub fn is_denied(&self) -> bool {
+        matches!(self, Self::Failed { code, .. } if is_denial(code))
     }
 
     /// Whether the provider refused the change itself, and not the rate or the caller.
@@ -263,7 +265,7 @@ impl fmt::Display for Outcome {
             Self::Done => f.write_str("done"),
             Self::Failed { code, message } => write!(f, "failed: {code}: {message}"),
             Self::NoAnswer { message } => write!(f, "no answer: {message}"),
-            Self::NotSent { reason } => write!(f, "not sent: {reason}"),
+            Self::NotSent(NotSent { reason, .. }) => write!(f, "not sent: {reason}"),
         }
     }
 }

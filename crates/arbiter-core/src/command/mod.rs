@@ -4,11 +4,13 @@ mod answer;
 mod incident;
 mod intent;
 mod maintenance;
+mod not_sent;
 
 pub use answer::{Applied, Refusal};
 pub use incident::{Episode, Incident, IncidentRecord};
 pub use intent::{Action, Cause, Intent, Outcome, is_denial, is_throttling};
 pub use maintenance::{DrillMove, DrillStep, HostFact, Notice, TrialResult};
+pub use not_sent::{NotSent, NotSentCause};
 
 use crate::choice;
 use crate::evidence::Evidence;

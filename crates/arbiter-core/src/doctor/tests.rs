@@ -141,18 +141,16 @@ fn alarms_of_the_control_loop_are_added_unless_they_are_duplicates() {
 #[test]
 fn a_cluster_that_observes_lacks_only_permissions_to_read() {
     let denied = |action: &str, place: &str| {
-        let remedy = format!("allow ec2:{action} {place} to the node's role");
-        alarm(Code::NotPermitted, action, &format!("{place}: UnauthorizedOperation: no")).with_remedy(remedy)
+        let remedy = format!("allow ec2:{action} on {place} to the node's role");
+        alarm(Code::NotPermitted, action, "UnauthorizedOperation: no")
+            .with_remedy(remedy)
+            .with_denial_on(place)
     };
-    let unread = denied("DescribeInstanceStatus", "on *");
+    let unread = denied("DescribeInstanceStatus", "*");
     let address = alarm(Code::NoElasticIp, "strongswan-1", "eni-1");
-    let host = alarm(Code::NotPermitted, "core", "this process lacks CAP_NET_ADMIN: set it");
-    let all = [
-        unread.clone(),
-        denied("ReplaceRoute", "on rtb-1"),
-        denied("ReplaceRoute", "on rtb-2"),
-        address.clone(),
-    ];
+    let host = alarm(Code::NotPermitted, "core", "this process lacks CAP_NET_ADMIN");
+    let all =
+        [unread.clone(), denied("ReplaceRoute", "rtb-1"), denied("ReplaceRoute", "rtb-2"), address.clone()];
     let findings = gather([said("one", &all), said("two", &all), said("core", &[host])], said("one", &[]));
     let shown = while_observing("vpn", findings);
     let lines: Vec<_> = shown.iter().map(|it| (it.alarm.clone(), it.said_by.join("+"))).collect();

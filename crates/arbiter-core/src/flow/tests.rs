@@ -149,17 +149,20 @@ fn a_route_that_stays_on_the_standby_of_an_address_has_no_traffic() {
 fn a_detour_carries_only_its_destinations_and_only_through_a_tunnel_that_works() {
     let (mut node, healthy) = Node::new();
     let cut = healthy.tunnel_down(1, 500);
-    let destination = node.cluster.state.policy.routes[0].destination().to_owned();
-    let mut with = |through: &str, evidence: &Evidence| {
-        let detour = Detour { through: Some(through.to_owned()), ..Detour::default() };
+    let own = node.cluster.state.policy.routes[0].destination().to_owned();
+    let mut with = |destinations: &[String], unnamed, evidence: &Evidence| {
+        let through = destinations.iter().map(|it| (Destination::parse(it).unwrap(), "strongswan-2".into()));
+        let detour = Detour { through: through.collect(), unnamed, ..Detour::default() };
         node.reports = vec![(Report { node: NodeId(1), detour, ..Report::default() }, Some(0))];
         node.sees(evidence)[0]
     };
-    let own = format!("{destination} through strongswan-2");
-    assert_eq!(with(&own, &cut), Impaired);
-    assert_eq!(with(&own, &cut.clone().tunnel_down(2, 500)), Stopped);
-    assert_eq!(with("192.0.2.0/24 through strongswan-2", &cut), Stopped);
-    assert_eq!(with("192.0.2.0/24 through strongswan-2, and 2 more", &cut), Unknown);
+
+    let others: Vec<String> = (0..9).map(|n| format!("10.{n}.0.0/16")).collect();
+    let ten = [&others[..], &[own]].concat();
+    assert_eq!(with(&ten, 0, &cut), Impaired);
+    assert_eq!(with(&ten, 0, &cut.clone().tunnel_down(2, 500)), Stopped);
+    assert_eq!(with(&others, 0, &cut), Stopped);
+    assert_eq!(with(&others, 2, &cut), Unknown, "an earlier release does not name all");
 }
 
 #[test]
@@ -356,7 +359,7 @@ fn nothing_vouches_for_a_detour_while_the_site_prefers_a_third_tunnel() {
     policy.paths.push(crate::policy::Path { id: tunnel(3), gateway: None, ..policy.paths[1].clone() });
     policy.routes[0].paths.insert(1, tunnel(3));
 
-    let through = Some(format!("{} through strongswan-2", policy.routes[0].destination()));
+    let through = [(policy.routes[0].network().unwrap(), "strongswan-2".into())].into();
     let cut = Evidence::healthy(policy).tunnel_down(1, 500);
     let detour = Detour { through, ..Detour::default() };
     node.reports = vec![(Report { node: NodeId(1), detour, ..Report::default() }, Some(0))];

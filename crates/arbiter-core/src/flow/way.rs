@@ -1,7 +1,6 @@
 //! What a packet meets on a path, there and back.
 
 use super::{Flow, Sight, Traffic};
-use crate::detour;
 use crate::evidence::{Ending, ProbeFact, Verdict};
 use crate::ids::{GatewayId, NodeId, PathId, RouteId};
 use crate::line::Line;
@@ -103,10 +102,7 @@ impl<'a> Ways<'a> {
 
     /// A path that is not `Up`.
     fn by_verdict(&self, route: &Route, path: &Path, judged: &Judgement) -> Traffic {
-        let is_sign = |reason: &&String| !reason.contains(" Up for ");
-        let reason =
-            judged.reasons.iter().find(is_sign).map_or(String::new(), |reason| format!(": {reason}"));
-        let evidence = format!("{} is {}{reason}", path.id, judged.verdict);
+        let evidence = judged.say(&path.id);
         // A target that has never answered may answer nobody.
         let had_answers = || {
             let mut said = route.paths.iter().flat_map(|id| self.said(id));
@@ -121,12 +117,23 @@ impl<'a> Ways<'a> {
         let drops = path.gateway.as_ref().and_then(|gateway| Some((gateway, self.dropping.get(gateway)?)));
         match (judged.prospect, drops) {
             (Prospect::Dead | Prospect::Failing | Prospect::Standby, _) => {
-                Traffic::new(Flow::Stopped, evidence)
+                Traffic::new(Flow::Stopped, evidence + &self.no_refuge(route, path))
             }
             (Prospect::Opening, _) if had_answers() || is_closed() => Traffic::new(Flow::Stopped, evidence),
             (_, Some((gateway, why))) => does_not_forward(gateway, why),
             _ if self.report(path).is_none() => Traffic::blind(evidence),
             _ => Traffic::new(Flow::Unknown, evidence),
+        }
+    }
+
+    /// A further sentence, if the route's other paths are `Down`, too. It names the first.
+    fn no_refuge(&self, route: &Route, path: &Path) -> String {
+        let others = route.paths.iter().filter(|id| **id != path.id);
+        let others: Vec<_> = others.filter_map(|id| self.sight.paths.get_key_value(id)).collect();
+
+        match others.first().filter(|_| others.iter().all(|(_, judged)| judged.verdict == Verdict::Down)) {
+            Some((id, judged)) => format!(". No other path works: {}", judged.say(id)),
+            None => String::new(),
         }
     }
 
@@ -305,22 +312,21 @@ impl<'a> Ways<'a> {
     fn over_detour(&self, route: &Route, path: &Path, judged: &Judgement) -> Option<Traffic> {
         let (policy, report, own) = (&self.sight.state.policy, self.report(path)?, path.gateway.as_ref()?);
         let forwards = judged.prospect != Prospect::Dead || report.ending == Ending::Host;
-        let detours =
-            report.detour.through.as_deref().filter(|_| forwards && !self.dropping.contains_key(own))?;
-        let through = match detour::named_in(detours, route) {
-            detour::Named::Through(gateway) => gateway,
-            detour::Named::No => return None,
-            detour::Named::Perhaps => {
-                return Some(Traffic::new(Flow::Unknown, format!("{own} sends {detours}")));
-            }
+        if !forwards || self.dropping.contains_key(own) {
+            return None;
+        }
+        let Some(through) = report.detour.through.get(&route.network()?) else {
+            let detours = report.detour.say().filter(|_| report.detour.unnamed > 0)?;
+            return Some(Traffic::new(Flow::Unknown, format!("{own} sends {detours}")));
         };
-        let is_there = |id: &&PathId| policy.path(id).and_then(|it| it.gateway.as_ref()) == Some(&through);
+
+        let is_there = |id: &&PathId| policy.path(id).and_then(|it| it.gateway.as_ref()) == Some(through);
         let verdicts = route.paths.iter().filter(is_there).filter_map(|id| self.sight.paths.get(id));
         let evidence =
             format!("{} is {}, and {own} sends the packets through {through}", path.id, judged.verdict);
         match verdicts.map(|it| it.verdict).min()? {
-            _ if self.dropping.contains_key(&through) => None,
-            Verdict::Up => Some(match self.preferred_to_detour(route, path, &through) {
+            _ if self.dropping.contains_key(through) => None,
+            Verdict::Up => Some(match self.preferred_to_detour(route, path, through) {
                 Some(other) => Traffic::blind(format!("{evidence}, but answers may return through {other}")),
                 None => Traffic { is_detour: true, ..Traffic::new(Flow::Impaired, evidence) },
             }),

@@ -76,7 +76,7 @@ fn a_missing_permission_is_one_problem_whoever_reports_it() {
     let refused = "pointing it at eni-2: UnauthorizedOperation: You are not authorized";
     let other = "pointing it at eni-2: InvalidNetworkInterfaceID.NotFound: no such interface";
     let mut alarms = vec![
-        Alarm::new(Code::CallFailed, "private-1", refused),
+        Alarm::new(Code::CallFailed, "private-1", refused).with_denial_on("rtb-1"),
         alarm(Code::ProviderDenied, "strongswan-1"),
         alarm(Code::ProviderDenied, "witness"),
         alarm(Code::NotPermitted, "ReplaceRoute"),

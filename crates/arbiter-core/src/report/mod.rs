@@ -12,9 +12,10 @@ mod probes;
 pub use picture::{Change, Picture};
 
 use crate::command::Notice;
+use crate::destination::Destination;
 use crate::evidence::{Ending, Verdict};
 use crate::follow::Heard;
-use crate::ids::{LogIndex, NodeId, PathId, ProbeId, Term};
+use crate::ids::{GatewayId, LogIndex, NodeId, PathId, ProbeId, Term};
 use crate::line::{Line, Passage};
 use crate::time::{MonoMs, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -182,11 +183,19 @@ pub struct Carries {
     pub sent_total: u64,
 }
 
+/// The gateway through which the packets for each destination go.
+pub type Detours = BTreeMap<Destination, GatewayId>;
+
+/// The most destinations in a text.
+const NAMED_MAX: usize = 3;
+
 /// How a gateway sends the packets of its own tunnel through another gateway, and what it finds out over their link.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Detour {
-    /// The destinations, and the other gateway; `None` if the packets leave through its own tunnel.
-    pub through: Option<String>,
+    /// Empty if all packets leave through its own tunnels.
+    pub through: Detours,
+    /// So many more destinations have a detour. Only a node of an earlier release leaves any out.
+    pub unnamed: usize,
     /// Why it could not send them through another gateway. `None` if it could, or if it is not meant to.
     pub problem: Option<String>,
     /// The detours of other gateways through this one would lose their packets, or get another source address.
@@ -196,6 +205,19 @@ pub struct Detour {
     /// answered.
     #[serde(default)]
     pub forwarded: BTreeMap<PathId, bool>,
+}
+
+impl Detour {
+    /// For people, for example `10.10.0.0/16 through strongswan-2`. `None` without a detour.
+    pub fn say(&self) -> Option<String> {
+        let named = self.through.iter().take(NAMED_MAX);
+        let mut parts: Vec<_> =
+            named.map(|(destination, gateway)| format!("{destination} through {gateway}")).collect();
+
+        let more = (self.through.len() - parts.len()).saturating_add(self.unnamed);
+        parts.extend((more > 0).then(|| format!("and {more} more")));
+        (!parts.is_empty()).then(|| parts.join(", "))
+    }
 }
 
 impl Report {

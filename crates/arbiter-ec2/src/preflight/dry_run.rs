@@ -91,7 +91,7 @@ pub(super) fn evaluate(api: Api, subject: &str, tried: &DryRun) -> Option<Alarm>
             match (failure.kind, failure.kind.remedy()) {
                 (ProviderErrorKind::Denied, _) => {
                     let remedy = format!("allow ec2:{api} on {subject} to {OWN_ROLE}");
-                    alarm(Code::NotPermitted, &detail).with_remedy(remedy)
+                    alarm(Code::NotPermitted, &detail).with_remedy(remedy).with_denial_on(subject)
                 }
                 (kind, Some(remedy)) => alarm(kind.code(), &detail).with_remedy(remedy),
                 _ if matches!(api, Api::StopInstances | Api::StartInstances)

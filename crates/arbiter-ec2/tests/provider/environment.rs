@@ -3,7 +3,7 @@
 use crate::calls::*;
 use crate::faulty_server::FaultyServer;
 use arbiter_control::provider::{Provider, Scope};
-use arbiter_core::command::Outcome;
+use arbiter_core::command::{NotSent, Outcome};
 use arbiter_ec2::{Ec2, Settings};
 use arbiter_lab::imds::Imds;
 use std::path::Path;
@@ -54,7 +54,7 @@ async fn print_answer(case: &str) {
             "mutate" => {
                 let call = set_route(1, "rtb-1", ON_PREMISES, interface("eni-1"));
                 match ec2.mutate(&call, 500).await {
-                    Outcome::NotSent { reason } => format!("NotSent {reason}"),
+                    Outcome::NotSent(NotSent { reason, .. }) => format!("NotSent {reason}"),
                     other => other.to_string(),
                 }
             }

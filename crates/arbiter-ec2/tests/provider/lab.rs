@@ -4,7 +4,7 @@ use crate::calls::*;
 use crate::fixture::{Endpoint, Fixture, GatewayIds, IPV6, MANY};
 use crate::{raw, suite};
 use arbiter_control::provider::{CallKind, Provider, ProviderErrorKind, Scope};
-use arbiter_core::command::Outcome;
+use arbiter_core::command::{NotSent, Outcome};
 use arbiter_core::evidence::{InstanceState, SCHEDULED_STOP};
 use arbiter_core::health::Code;
 use arbiter_core::rules::proves;
@@ -319,7 +319,10 @@ async fn a_throttled_mutation_fails_and_the_next_one_is_not_sent_at_once() {
     assert_eq!(ec2.allowance(CallKind::Route, None, 250), 0);
     assert_eq!(ec2.allowance(CallKind::Stop, None, 250), 50, "each action has its own bucket");
     let outcome = mutate(&ec2, call).await;
-    assert!(matches!(&outcome, Outcome::NotSent { reason } if reason.contains("rate limit")), "{outcome}");
+    assert!(
+        matches!(&outcome, Outcome::NotSent(NotSent { reason, .. }) if reason.contains("rate limit")),
+        "{outcome}"
+    );
     assert_eq!(lab.mutations(), 1, "what the pace holds back is not sent");
 }
 

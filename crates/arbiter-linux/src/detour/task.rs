@@ -7,12 +7,12 @@ use super::routes::DetourRoutes;
 use arbiter_control::prober::Prober;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::destination::Destination;
-use arbiter_core::detour::{Detours, Sight, Tunnel, detours, in_words, spared};
+use arbiter_core::detour::{Sight, Tunnel, detours, spared};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
 use arbiter_core::policy::{Gateway, Policy};
 use arbiter_core::probe::read_together;
-use arbiter_core::report::Detour;
+use arbiter_core::report::{Detour, Detours};
 use arbiter_core::state::ClusterState;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -123,13 +123,15 @@ impl DetourTask {
             .or_else(|| takes_none.clone())
             .or_else(|| silent(snapshot, &links));
         let forwarded = self.pings.forwarded();
+        let is_urgent = !wanted.is_empty() || tunnels.values().any(|tunnel| *tunnel != Tunnel::Works);
         self.report(Detour {
-            through: in_words(&wanted),
+            through: wanted,
+            unnamed: 0,
             problem,
             takes_none: takes_none.is_some(),
             forwarded,
         });
-        !wanted.is_empty() || tunnels.values().any(|tunnel| *tunnel != Tunnel::Works)
+        is_urgent
     }
 
     fn sight<'a>(
@@ -166,11 +168,10 @@ impl DetourTask {
             return;
         }
         if self.control.report_detour(detour.clone()) {
-            match &detour.through {
-                Some(_) if detour.through == self.reported.through => {}
+            match detour.say() {
+                _ if detour.through == self.reported.through => {}
                 Some(through) => tracing::warn!(through, "packets take a detour"),
-                None if self.reported.through.is_some() => tracing::info!("the detour has ended"),
-                None => {}
+                None => tracing::info!("the detour has ended"),
             }
             if let Some(problem) = detour.problem.as_ref().filter(|_| detour.problem != self.reported.problem)
             {

@@ -7,7 +7,8 @@ use crate::world::{self, dead, healthy, route, set, start, stop, tunnel};
 use arbiter_core::check;
 use arbiter_core::command::{
     Action, Applied, Cause, Command, DrillMove, DrillStep, HostFact, Incident, IncidentRecord, Intent,
-    IntentBatch, MemberStep, Mode, Note, Notice, Operation, Outcome, Proposal, Record, SlotEnding, Stamp,
+    IntentBatch, MemberStep, Mode, NotSentCause, Note, Notice, Operation, Outcome, Proposal, Record,
+    SlotEnding, Stamp,
 };
 use arbiter_core::evidence::{Evidence, InstanceState};
 use arbiter_core::follow::{FollowedRoute, Preference};
@@ -263,7 +264,7 @@ impl Script {
         let stands = dead(&policy, 1, InstanceState::Stopped);
         for outcome in [
             Outcome::Failed { code: "InternalError".to_owned(), message: "no".to_owned() },
-            Outcome::NotSent { reason: "no connection".to_owned() },
+            Outcome::not_sent(NotSentCause::Provider, "no connection"),
             Outcome::Done,
         ] {
             let (started, _) = self.intents(vec![(start(1), Cause::StartOwed)], &stands)[0];

@@ -21,7 +21,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use std::collections::BTreeMap;
 use topology::Picture;
 
-/// The most problems below the banner. The table of alarms has the first of each.
+/// The most problems below the picture. The table of alarms has the first of each.
 const PROBLEMS_MAX: usize = 10;
 
 /// The most commands to bring back traffic. The table of routes has all.
@@ -47,8 +47,8 @@ pub fn write(data: &PageData) -> String {
                     (banner(status))
                     (view(status, wall))
                     (links(other_pages))
-                    (problems(status))
                     section.picture { h2 { "Now" } (picture::draw(&Picture::of(status))) (nodes(status)) }
+                    (problems(status))
                     section { h2 { "Lines" } (tables::lines(status)) }
                     (timeline::draw(today))
                     section { h2 { "Details" } (tables::cluster(status)) (tables::all(status, events, wall)) }
@@ -140,13 +140,19 @@ fn problems(status: &v1::StatusReply) -> Markup {
 fn problem(problem: &Explained<'_>) -> Markup {
     let Explained { urgency, remedy, cause, .. } = problem;
     let class = colour(urgency_style(urgency));
+    let effects = problem.effects();
     html! {
         li class=[class] {
             b class=[class] { (printable(urgency)) } " " (printable(&problem.subjects())) ": " (printable(&cause.title))
             @if !cause.detail.is_empty() { " " span.faint { "(" (printable(&cause.detail)) ")" } }
-            @for effect in problem.effects() { br; span.faint { (printable(&effect)) } }
             br;
             (prose(remedy))
+            @if !effects.is_empty() {
+                details.faint {
+                    summary { "What follows from it" }
+                    @for effect in &effects { div { (printable(effect)) } }
+                }
+            }
         }
     }
 }

@@ -233,12 +233,14 @@ impl<'a> Sites<'a> {
         Self { gateways, tunnels, tunnel_of }
     }
 
-    /// The alarm names the other gateway in its details.
+    /// Only those that carry packets: they have an alarm.
     fn detours(&self, status: &v1::StatusReply) -> Vec<(usize, usize)> {
         let mut detours = Vec::new();
         for (from, gateway) in self.gateways.iter().enumerate() {
-            let words = detour(status, gateway).into_iter().flat_map(|text| text.split([' ', ',']));
-            let through: BTreeSet<&str> = words.collect();
+            let sender =
+                status.gateways.iter().find(|it| it.id == *gateway && detour(status, gateway).is_some());
+            let through: BTreeSet<&str> =
+                sender.iter().flat_map(|it| &it.detours_through).map(String::as_str).collect();
             let others = self.gateways.iter().enumerate().filter(|(to, _)| *to != from);
             detours.extend(others.filter(|(_, other)| through.contains(**other)).map(|(to, _)| (from, to)));
         }

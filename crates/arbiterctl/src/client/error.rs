@@ -5,7 +5,7 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use arbiter_core::time::Utc;
 use arbiter_proto::v1::AskedNode;
-use arbiter_tls::{Identity, days, wall_seconds};
+use arbiter_tls::{Identity, RefusedByPeer, days, wall_seconds};
 use std::error::Error;
 use tonic::{Code, Status};
 
@@ -15,7 +15,10 @@ pub enum CallError {
     /// No endpoint accepted a connection: the call was not sent.
     #[error("no node could be reached")]
     Unreachable(Vec<AskedNode>),
-    /// The same, and the nodes refuse this side's certificate because of its dates.
+    /// All nodes refuse this side's certificate. Only their logs have the reason.
+    #[error("the nodes refuse this certificate")]
+    CertificateRefused(Vec<AskedNode>),
+    /// No endpoint accepted a connection, and the nodes refuse this side's certificate because of its dates.
     #[error("the nodes refuse this certificate: {}", .1.why)]
     OwnCertificate(Vec<AskedNode>, OwnCertificate),
     /// Every node that answered is older than this program and does not know the call: it was not done.
@@ -27,6 +30,9 @@ pub enum CallError {
     /// At least one node got the call and did not answer: it may have been done, or may still be done.
     #[error("no answer came in time")]
     Unknown(Vec<AskedNode>),
+    /// The same, because each connection broke.
+    #[error("the connection broke before an answer came")]
+    Broken(Vec<AskedNode>),
     #[error("{}", .0.why)]
     Refused(AskedNode, Code),
 }
@@ -71,12 +77,18 @@ impl OwnCertificate {
 pub(super) enum AttemptError {
     /// The call was not sent.
     NotSent(String),
+    /// The node has closed the connection at once, as it does above its limits. The call was not sent.
+    HungUp(String),
+    /// The node refuses this side's certificate. The call was not sent.
+    CertificateRefused(String),
     /// The node does not know the call: the call was not done.
     TooOld(String),
     /// The node answered that there is no leader or no quorum: the call was not done.
     NoQuorum(String),
     /// The call was sent, and its outcome is unknown.
     Lost(String),
+    /// The same, because the connection broke.
+    Broken(String),
     Refused(String, Code),
 }
 
@@ -89,17 +101,30 @@ fn timed_out(status: &Status) -> bool {
     ours || (status.code() == Code::Cancelled && status.message() == words)
 }
 
-/// What a node says about a certificate that it refuses. Only its log has the reason.
-const REFUSES_CERTIFICATE: &str = "refuses this certificate";
-
-const CONNECTION_BROKE: &str = "the connection broke";
-
 impl AttemptError {
+    /// Whether the call may have been done.
+    pub(super) const fn is_lost(&self) -> bool {
+        matches!(self, Self::Lost(_) | Self::Broken(_))
+    }
+
+    fn why(&self) -> &str {
+        match self {
+            Self::NotSent(why)
+            | Self::HungUp(why)
+            | Self::CertificateRefused(why)
+            | Self::TooOld(why)
+            | Self::NoQuorum(why)
+            | Self::Lost(why)
+            | Self::Broken(why)
+            | Self::Refused(why, _) => why,
+        }
+    }
+
     /// Adds a hint for a client without a certificate: a node with TLS closes its connection.
     pub(super) fn with_tls_hint(self, certified: bool) -> Self {
         match self {
-            Self::Lost(why) if !certified && why.starts_with(CONNECTION_BROKE) => {
-                Self::Lost(format!("{why}; if the node uses TLS, give `--ca`, `--certificate` and `--key`"))
+            Self::Broken(why) if !certified => {
+                Self::Broken(format!("{why}; if the node uses TLS, give `--ca`, `--certificate` and `--key`"))
             }
             other => other,
         }
@@ -111,7 +136,7 @@ impl AttemptError {
         match status.code() {
             _ if timed_out(status) => Self::Lost(NO_ANSWER.to_owned()),
             _ if status.source().is_some() => {
-                Self::Lost(format!("{CONNECTION_BROKE}: {}", root_cause(status)))
+                Self::Broken(format!("the connection broke: {}", root_cause(status)))
             }
             Code::Unavailable => Self::NoQuorum(words),
             code @ (Code::NotFound
@@ -132,11 +157,37 @@ impl AttemptError {
 }
 
 impl CallError {
+    /// What follows from the failed attempts, each with its address. `own`: this side's certificate, if it is not valid.
+    pub(super) fn of(attempts: &[(String, AttemptError)], own: Option<OwnCertificate>) -> Self {
+        let places = attempts
+            .iter()
+            .map(|(address, error)| AskedNode { address: address.clone(), why: error.why().to_owned() })
+            .collect();
+        let errors = || attempts.iter().map(|(_, error)| error);
+
+        if errors().all(|error| matches!(error, AttemptError::Broken(_))) {
+            Self::Broken(places)
+        } else if errors().any(AttemptError::is_lost) {
+            // A lost call may have taken effect, whatever the other nodes answered.
+            Self::Unknown(places)
+        } else if errors().any(|error| matches!(error, AttemptError::NoQuorum(_))) {
+            Self::NoQuorum(places)
+        } else if errors().any(|error| matches!(error, AttemptError::TooOld(_))) {
+            Self::TooOld(places)
+        } else if let Some(own) = own {
+            Self::OwnCertificate(places, own)
+        } else if errors().all(|error| matches!(error, AttemptError::CertificateRefused(_))) {
+            Self::CertificateRefused(places)
+        } else {
+            Self::Unreachable(places)
+        }
+    }
+
     /// The failure to print. `call` is the command as it was typed.
     pub fn failure(self, call: &str, kind: Kind) -> Failure {
         match self {
             Self::OwnCertificate(places, own) => own.failure(call, places),
-            Self::Unreachable(places) if places.iter().all(|place| place.why.contains(REFUSES_CERTIFICATE)) => Failure {
+            Self::CertificateRefused(places) => Failure {
                 exit: Exit::Failed,
                 what: format!("`{call}`: the nodes refuse your certificate; nothing was changed"),
                 places,
@@ -169,22 +220,8 @@ impl CallError {
                 let hint = "`arbiterctl status --stale` shows one node's own view, and how many voters it hears";
                 Failure { exit: Exit::NoQuorum, what, places, hints: vec![hint.into()] }
             }
-            Self::Unknown(places) => {
-                let broke = places.iter().all(|place| place.why.starts_with(CONNECTION_BROKE));
-                let none = if broke { "the connection broke before an answer came" } else { "no answer came in time" };
-                let (then, hint) = match kind {
-                    Kind::Read => ("", "try a longer `--timeout`, or ask another node with `--endpoint`"),
-                    Kind::Write => (
-                        "; the change may have happened, or may still happen",
-                        "`arbiterctl status` shows the current state",
-                    ),
-                    Kind::WriteOnce => (
-                        "; the change may have happened, or may still happen",
-                        "`arbiterctl history --limit 5` shows whether it happened; you can safely run the command again",
-                    ),
-                };
-                Failure { exit: Exit::Unknown, what: format!("`{call}`: {none}{then}"), places, hints: vec![hint.into()] }
-            }
+            Self::Unknown(places) => unknown(call, "no answer came in time", kind, places),
+            Self::Broken(places) => unknown(call, "the connection broke before an answer came", kind, places),
             Self::Refused(place, code) => {
                 let failure = Failure::new(Exit::Failed, format!("`{call}`: {}", place.why));
                 let failure = Failure { places: vec![AskedNode { why: "refused the request".into(), ..place }], ..failure };
@@ -198,21 +235,40 @@ impl CallError {
     }
 }
 
-/// Whether the node has closed a new connection at once, as it does above its limits.
-pub(super) fn was_hung_up(error: &(dyn Error + 'static)) -> bool {
-    let mut next = Some(error);
-    while let Some(cause) = next {
-        let kind = cause.downcast_ref().map(std::io::Error::kind);
-        if kind == Some(std::io::ErrorKind::ConnectionAborted) {
-            return true;
+/// The failure of a call that may have been done. `none` says why there is no answer.
+fn unknown(call: &str, none: &str, kind: Kind, places: Vec<AskedNode>) -> Failure {
+    let (then, hint) = match kind {
+        Kind::Read => ("", "try a longer `--timeout`, or ask another node with `--endpoint`"),
+        Kind::Write => (
+            "; the change may have happened, or may still happen",
+            "`arbiterctl status` shows the current state",
+        ),
+        Kind::WriteOnce => (
+            "; the change may have happened, or may still happen",
+            "`arbiterctl history --limit 5` shows whether it happened; you can safely run the command again",
+        ),
+    };
+    Failure { exit: Exit::Unknown, what: format!("`{call}`: {none}{then}"), places, hints: vec![hint.into()] }
+}
+
+/// The error of a connection that was not made.
+pub(super) fn not_connected(error: &(dyn Error + 'static)) -> AttemptError {
+    let why = root_cause(error);
+    let causes = std::iter::successors(Some(error), |cause| (*cause).source());
+
+    for cause in causes.filter_map(|cause| cause.downcast_ref::<std::io::Error>()) {
+        if cause.kind() == std::io::ErrorKind::ConnectionAborted {
+            return AttemptError::HungUp(why);
         }
-        next = cause.source();
+        if cause.get_ref().is_some_and(|inner| inner.is::<RefusedByPeer>()) {
+            return AttemptError::CertificateRefused(why);
+        }
     }
-    false
+    AttemptError::NotSent(why)
 }
 
 /// The innermost error. The outer ones only repeat that something failed.
-pub(super) fn root_cause(error: &(dyn Error + 'static)) -> String {
+fn root_cause(error: &(dyn Error + 'static)) -> String {
     let mut innermost = error;
     while let Some(source) = innermost.source() {
         innermost = source;
@@ -242,15 +298,17 @@ mod tests {
         ];
         for (code, expected) in cases {
             let found = match AttemptError::from_status(&Status::new(code, "words")) {
-                AttemptError::NotSent(_) => "not-sent",
+                AttemptError::NotSent(_) | AttemptError::HungUp(_) | AttemptError::CertificateRefused(_) => {
+                    "not-sent"
+                }
                 AttemptError::TooOld(_) => "too-old",
                 AttemptError::NoQuorum(_) => "no-quorum",
-                AttemptError::Lost(_) => "lost",
+                AttemptError::Lost(_) | AttemptError::Broken(_) => "lost",
                 AttemptError::Refused(..) => "refused",
             };
             assert_eq!(found, expected, "{code:?}");
         }
         let broken = Status::from_error(Box::new(std::io::Error::from(std::io::ErrorKind::ConnectionReset)));
-        assert!(matches!(AttemptError::from_status(&broken), AttemptError::Lost(_)));
+        assert!(matches!(AttemptError::from_status(&broken), AttemptError::Broken(_)));
     }
 }

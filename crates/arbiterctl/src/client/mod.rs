@@ -10,7 +10,7 @@ pub use kind::Kind;
 use arbiter_proto::v1::AskedNode;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_tls::{Credentials, Line, Meant};
-use error::{AttemptError, NO_ANSWER, root_cause, was_hung_up};
+use error::{AttemptError, NO_ANSWER, not_connected};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use tonic::transport::{Channel, Endpoint};
@@ -109,7 +109,7 @@ impl Client {
     {
         let count = self.addresses.len();
         let first = self.first;
-        let (mut places, mut lost, mut no_quorum, mut too_old) = (Vec::new(), false, false, false);
+        let mut attempts = Vec::new();
         for tried in 0..count {
             let index = (first + tried) % count;
             let left = deadline.saturating_duration_since(Instant::now());
@@ -120,40 +120,17 @@ impl Client {
                 Err(error) => error,
             };
             let address = self.addresses[index].clone();
-            let why = match error {
-                AttemptError::Refused(why, code) => {
-                    return Err(CallError::Refused(AskedNode { address, why }, code));
-                }
-                AttemptError::NotSent(why) => why,
-                // Another node may have been upgraded already.
-                AttemptError::TooOld(why) => {
-                    too_old = true;
-                    why
-                }
-                AttemptError::NoQuorum(why) => {
-                    no_quorum = true;
-                    why
-                }
-                AttemptError::Lost(why) => {
-                    lost = true;
-                    why
-                }
-            };
-            places.push(AskedNode { address, why });
-            if lost && kind == Kind::Write {
+            if let AttemptError::Refused(why, code) = error {
+                return Err(CallError::Refused(AskedNode { address, why }, code));
+            }
+
+            let may_be_done = error.is_lost() && kind == Kind::Write;
+            attempts.push((address, error));
+            if may_be_done {
                 break;
             }
         }
-        Err(match (lost, no_quorum) {
-            // A lost call may have taken effect, whatever the other nodes answered.
-            (true, _) => CallError::Unknown(places),
-            (false, true) => CallError::NoQuorum(places),
-            (false, false) if too_old => CallError::TooOld(places),
-            (false, false) if let Some(own) = self.credentials.as_ref().and_then(invalid) => {
-                CallError::OwnCertificate(places, own)
-            }
-            (false, false) => CallError::Unreachable(places),
-        })
+        Err(CallError::of(&attempts, self.credentials.as_ref().and_then(invalid)))
     }
 
     async fn attempt<Q, A, F>(
@@ -205,30 +182,27 @@ async fn connect(
     loop {
         let left = until.saturating_duration_since(Instant::now());
         match connect_once(address, credentials, left.min(CONNECT_TIMEOUT)).await {
-            Err((error, true)) if left <= HUNG_UP_PAUSE => return Err(error),
-            Err((_, true)) => tokio::time::sleep(HUNG_UP_PAUSE).await,
-            Err((error, false)) => return Err(error),
-            Ok(admin) => return Ok(admin),
+            Err(AttemptError::HungUp(_)) if left > HUNG_UP_PAUSE => tokio::time::sleep(HUNG_UP_PAUSE).await,
+            ended => return ended,
         }
     }
 }
 
-/// The error says whether the node has closed the connection at once.
 async fn connect_once(
     address: &str,
     credentials: Option<&Credentials>,
     within: Duration,
-) -> Result<Admin, (AttemptError, bool)> {
+) -> Result<Admin, AttemptError> {
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
-        .map_err(|error| (AttemptError::NotSent(format!("not a valid address: {error}")), false))?
+        .map_err(|error| AttemptError::NotSent(format!("not a valid address: {error}")))?
         // Small requests, and an operator waits for the answer.
         .tcp_nodelay(true);
     let cluster = credentials.map(|own| own.identity().cluster).unwrap_or_default();
     let line = Line::new(endpoint, within, credentials, Meant { cluster, node: None });
     match timeout(within, line.connect()).await {
         Ok(Ok(channel)) => Ok(AdminClient::new(channel).max_decoding_message_size(REPLY_BYTES_MAX)),
-        Ok(Err(error)) => Err((AttemptError::NotSent(root_cause(&error)), was_hung_up(&error))),
-        Err(_) => Err((AttemptError::NotSent(format!("no connection within {}", human(within))), false)),
+        Ok(Err(error)) => Err(not_connected(&error)),
+        Err(_) => Err(AttemptError::NotSent(format!("no connection within {}", human(within)))),
     }
 }
 

@@ -73,5 +73,5 @@ pub(crate) async fn ask(
         subject: args.subject.clone().unwrap_or_default(),
     };
     let send = async |admin: &mut Admin, request| admin.history(request).await;
-    session.call(name, Kind::Read, request, send).await
+    session.call(name, Kind::Read, request, send).await.map(HistoryReply::completed)
 }

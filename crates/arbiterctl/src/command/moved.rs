@@ -113,7 +113,7 @@ fn no_traffic(status: &StatusReply, route: &RouteStatus) -> Option<String> {
     let Some(path) = committed(route).filter(|path| path.id == route.observed) else {
         return Some(format!("EC2 does not show {id} on its committed path"));
     };
-    if status.unsettled.iter().any(|call| call.resource.strip_prefix("route ") == Some(id)) {
+    if status.unsettled.iter().any(|call| call.route.as_ref() == Some(id)) {
         return Some(format!("a call for {id} is unsettled"));
     }
     if let Some(open) = trials::open(route) {

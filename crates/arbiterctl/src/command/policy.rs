@@ -140,13 +140,9 @@ async fn history(args: &PolicyHistoryArgs, session: &mut Session<'_, '_>) -> Res
     Ok(session.exit_of(&view.answered))
 }
 
-/// `gateway replace` makes a version too. Of all operations, only its summary begins with this word.
 fn makes_version(event: &Event) -> bool {
-    match event.kind.as_str() {
-        "policy-applied" | "formed" => true,
-        "operated" => event.summary.starts_with("replace "),
-        _ => false,
-    }
+    matches!(event.kind.as_str(), "policy-applied" | "formed")
+        || event.operation() == v1::OperationKind::ReplaceGateway
 }
 
 /// Reads the active policy.

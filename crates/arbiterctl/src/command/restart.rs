@@ -13,9 +13,6 @@ use arbiter_proto::v1::{self, Event, GatewayStatus, HistoryReply};
 
 const COMMAND: &str = "gateway restart";
 
-/// The summary of the event for a withdrawn request. The cluster writes it.
-const WITHDRAWN: &str = "withdraw the restart";
-
 pub(crate) async fn run(args: &RestartArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let name = format!("{COMMAND} {}", args.gateway);
     let status = session.status(&name).await?;
@@ -148,7 +145,7 @@ fn progress(seen: &HistoryReply) -> Progress {
     let stop = seen.events.iter().find(|event| event.kind == "intended" && event.cause == "operator-restart");
     let Some(stop) = stop else {
         let withdrawn =
-            || seen.events.iter().find(|event| event.kind == "operated" && event.summary == WITHDRAWN);
+            || seen.events.iter().find(|event| event.operation() == v1::OperationKind::CancelRestart);
         let ended = is("restart-expired").or_else(withdrawn);
         return ended.map_or(Progress::UnderWay, |event| Progress::ended(event, NOT_STOPPED));
     };

@@ -98,6 +98,7 @@ fn route(number: u64) -> RouteStatus {
 fn gateway(number: u64) -> GatewayStatus {
     let gateway = gateway_of(number);
     GatewayStatus {
+        detours_through: vec![],
         id: gateway.id.to_string(),
         node: EXAMPLE.node_name(gateway.node),
         zone: gateway.zone.clone(),
@@ -161,6 +162,7 @@ fn probe(probe: &Probe, observer: NodeId) -> ProbeStatus {
 /// An alarm with the texts of `arbiter-core`, as a protocol message.
 pub fn alarm(code: Code, subject: &str, detail: &str) -> Alarm {
     Alarm {
+        denied_on: None,
         code: code.name().into(),
         urgency: code.urgency().name().into(),
         title: code.title().into(),
@@ -238,6 +240,7 @@ pub fn failing_over() -> StatusReply {
     status.probes[0].loss_permille = 30;
     let action = "private-1: tunnel-1 → tunnel-2 (eni-2d75e606)";
     status.unsettled.push(UnsettledIntent {
+        route: None,
         id: "17.4".into(),
         resource: "route private-1".into(),
         action: action.into(),

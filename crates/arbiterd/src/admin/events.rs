@@ -123,7 +123,17 @@ fn event(state: &ClusterState, entry: &Entry) -> v1::Event {
         evidence_json: parts.evidence_json,
         outcome: parts.outcome.to_owned(),
         problem: parts.problem,
+        operation: operation_kind(&entry.event).map(Into::into),
     }
+}
+
+const fn operation_kind(event: &Event) -> Option<v1::OperationKind> {
+    let Event::Operated { operation, .. } = event else { return None };
+    Some(match operation {
+        Operation::ReplaceGateway { .. } => v1::OperationKind::ReplaceGateway,
+        Operation::CancelRestart { .. } => v1::OperationKind::CancelRestart,
+        _ => v1::OperationKind::Other,
+    })
 }
 
 fn parts(policy: &Policy, event: &Event) -> Parts {
@@ -409,7 +419,7 @@ fn happening(policy: &Policy, event: &Event) -> Parts {
             )
         },
         Event::ProblemEnded { incident, effect, lasted_ms, .. } => {
-            let summary = format!("over after {}: {}", HumanMs(*lasted_ms), incident.what);
+            let summary = incident.all_clear(*lasted_ms);
             let (problem, reasons) =
                 (incident.key.clone(), Vec::from_iter(Some(effect.clone()).filter(|it| !it.is_empty())));
             Parts { problem, reasons, ..simple("problem-ended", incident.subject.clone(), summary) }

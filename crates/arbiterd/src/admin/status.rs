@@ -4,6 +4,7 @@ use super::events::action_text;
 use super::{drill, following, next_failure, pauses};
 use arbiter_control::consensus::Role;
 use arbiter_control::{Examined, Snapshot, Stages};
+use arbiter_core::command::Action;
 use arbiter_core::command::TrialResult;
 use arbiter_core::doctor::Finding;
 use arbiter_core::evidence::Verdict;
@@ -31,6 +32,7 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
     let mut routes: Vec<_> = policy.routes.iter().collect();
     routes.sort_by(|a, b| (a.importance, &a.id).cmp(&(b.importance, &b.id)));
     let paths = policy.paths.iter().map(|path| (&path.id, path_status(snapshot, days, path))).collect();
+    let blocker = snapshot.situation().hindrance(Act::Move);
     v1::StatusReply {
         answered: Some(answered),
         cluster: policy.cluster.clone(),
@@ -51,7 +53,8 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
         probes: probes(snapshot),
         alarms: snapshot.alarms.iter().map(alarm).collect(),
         problems: problems(&problems::problems(state, &snapshot.alarms), &snapshot.alarms),
-        held: snapshot.situation().hindrance(Act::Move).map(|held| held.to_string()).unwrap_or_default(),
+        held: blocker.as_ref().map(ToString::to_string).unwrap_or_default(),
+        blocker: blocker.map(|it| v1::Blocker { why: it.why, remedy: it.remedy.to_owned() }),
         unsettled: unsettled(snapshot),
         stages: snapshot.stages.iter().map(|one| stages(policy, one)).collect(),
         remediating: state.slot.as_ref().map(|slot| slot.gateway.0.clone()).unwrap_or_default(),
@@ -207,12 +210,19 @@ fn gateway_status(snapshot: &Snapshot, gateway: &Gateway) -> v1::GatewayStatus {
         state: snapshot.evidence.instances.get(&gateway.id).map(|i| i.state.to_string()).unwrap_or_default(),
         drained: state.overrides.drains.get(&gateway.id).cloned().unwrap_or_default(),
         leaving: state.why_leaving(gateway.node).unwrap_or_default(),
+        detours_through: detours_through(snapshot, gateway),
         drain_left_ms: drain_ends.map(|until| until.since_ms(log_now(snapshot))),
         remediating: state.slot.as_ref().is_some_and(|slot| slot.gateway == gateway.id),
         restart: state.restart_of(&gateway.id).map(|asked| restart_status(snapshot, asked)),
         standby: state.policy.paths.iter().any(|path| over.contains(&path.id) && stands_by(snapshot, path)),
         carries: count(state.assignments.values().filter(|assigned| over.contains(&assigned.path)).count()),
     }
+}
+
+fn detours_through(snapshot: &Snapshot, gateway: &Gateway) -> Vec<String> {
+    let report = snapshot.report_of(gateway.node).filter(|_| snapshot.is_fresh(gateway.node));
+    let others: BTreeSet<_> = report.iter().flat_map(|(report, _)| report.detour.through.values()).collect();
+    others.into_iter().map(ToString::to_string).collect()
 }
 
 fn restart_status(snapshot: &Snapshot, asked: &Restart) -> v1::RestartStatus {
@@ -326,6 +336,7 @@ pub(super) fn alarm(alarm: &Alarm) -> v1::Alarm {
         subject: alarm.subject.clone(),
         detail: alarm.detail.clone(),
         remedy: alarm.remedy().into_owned(),
+        denied_on: alarm.denied_on.clone(),
     }
 }
 
@@ -349,6 +360,10 @@ fn unsettled(snapshot: &Snapshot) -> Vec<v1::UnsettledIntent> {
             resource: call.intent.action.subject(),
             action: action_text(policy, &call.intent.action),
             known_for_ms: log_now(snapshot).since_ms(call.at),
+            route: match &call.intent.action {
+                Action::SetRoute { route, .. } => Some(route.0.clone()),
+                Action::Stop { .. } | Action::Start { .. } => None,
+            },
         };
     snapshot.state.unsettled.iter().map(one).collect()
 }

@@ -150,7 +150,11 @@ impl Situation {
             report.traffic.insert(tunnel.as_str().into(), carries);
         }
         if self == Detour && report.node == NodeId(1) {
-            report.detour.through = Some("10.10.0.0/16 through strongswan-2".to_owned());
+            report.detour.through = [(
+                arbiter_core::destination::Destination::parse("10.10.0.0/16").unwrap(),
+                "strongswan-2".into(),
+            )]
+            .into();
         }
     }
 }

@@ -61,7 +61,14 @@ fn report(node: u64) -> Report {
         not_admitted: true,
         wall_ms: UnixMs(1_769_850_000_000),
         heard: Some(Heard { cluster: "cloud".into(), from: "witness".to_owned(), age_ms: 20, routes }),
-        detour: Detour { through: Some("10.10.0.0/16 through strongswan-2".to_owned()), ..Detour::default() },
+        detour: Detour {
+            through: [(
+                arbiter_core::destination::Destination::parse("10.10.0.0/16").unwrap(),
+                "strongswan-2".into(),
+            )]
+            .into(),
+            ..Detour::default()
+        },
         traffic: BTreeMap::from([(
             "tunnel-1".into(),
             Carries { received: 4_100_000, sent: 830_000, ..Carries::default() },

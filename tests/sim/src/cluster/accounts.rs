@@ -1,7 +1,7 @@
 //! What each account of the simulated EC2 has for itself: a rate limit, and outages.
 
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
-use arbiter_core::command::Outcome;
+use arbiter_core::command::{NotSentCause, Outcome};
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Role;
 use std::time::Duration;
@@ -90,7 +90,7 @@ impl Trouble {
             Self::Unavailable => {
                 Outcome::NoAnswer { message: "EC2 failed (Unavailable, HTTP 503)".to_owned() }
             }
-            Self::NoCredentials => Outcome::NotSent { reason: "STS gives no credentials".to_owned() },
+            Self::NoCredentials => Outcome::not_sent(NotSentCause::Provider, "STS gives no credentials"),
             Self::Silent => std::future::pending().await,
             Self::Refused => {
                 Outcome::Failed { code: "UnauthorizedOperation".to_owned(), message: String::new() }

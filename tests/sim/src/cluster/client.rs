@@ -6,7 +6,7 @@ use super::planted::{Port, port};
 use arbiter_control::provider::{
     Call, CallKind, Mutation, Observation, Provider, ProviderError, ProviderErrorKind, Scope,
 };
-use arbiter_core::command::Outcome;
+use arbiter_core::command::{NotSentCause, Outcome};
 use arbiter_core::ids::{InstanceId, NodeId};
 use arbiter_core::policy::{Policy, Role};
 use arbiter_simulated_ec2::described_call;
@@ -161,7 +161,7 @@ impl Provider for Handle {
 
     async fn mutate(&self, call: &Call, timeout_ms: u64) -> Outcome {
         if is_move(call) && !self.bucket(call.role.as_ref(), Bucket::take) {
-            return Outcome::NotSent { reason: Outcome::rate_limit_reason("ReplaceRoute", 200) };
+            return Outcome::not_sent(NotSentCause::RateLimited, "no token is left");
         }
         let first = self.send(call, timeout_ms);
         if port(Port::TimeoutIsFailure) {

@@ -3,7 +3,7 @@
 use arbiter_control::provider::{
     Call, CallKind, InstanceSeen, Observation, Provider, ProviderError, ProviderErrorKind, Scope,
 };
-use arbiter_core::command::Outcome;
+use arbiter_core::command::{NotSentCause, Outcome};
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::{InstanceId, NodeId};
 use arbiter_core::policy::{Policy, Role, Target};
@@ -254,7 +254,7 @@ impl Provider for Handle {
 
     async fn mutate(&self, call: &Call, timeout_ms: u64) -> Outcome {
         if self.cloud.with(|inner| inner.is_paused()) {
-            return Outcome::NotSent { reason: "the pace allows none".to_owned() };
+            return Outcome::not_sent(NotSentCause::Provider, "the pace allows none");
         }
         let (number, fate) = self.cloud.with(|inner| {
             let (at, by, landed) = (Instant::now(), self.node, Vec::new());

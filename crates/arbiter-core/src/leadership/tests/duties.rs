@@ -1,7 +1,7 @@
 //! A leader that does not get its work done.
 
 use super::*;
-use crate::command::{Cause, Outcome};
+use crate::command::{Cause, NotSentCause, Outcome};
 use crate::evidence::Evidence;
 use crate::fixture::{self, eni, no_answer, set};
 
@@ -124,7 +124,7 @@ fn a_rate_limit_is_no_failure_of_the_leader() {
     let mut log = fixture::Cluster::reference();
     let evidence = Evidence::healthy(&log.state.policy).tunnel_down(1, 500);
     let id = log.intends(set(1, Some(eni(1)), 2), Cause::Failover, &evidence).unwrap();
-    log.ended(id, Outcome::NotSent { reason: Outcome::rate_limit_reason("ReplaceRoute", 200) });
+    log.ended(id, Outcome::not_sent(NotSentCause::RateLimited, "no token is left"));
     log.after(60_000);
     assert_eq!(FailedMoves::of(&log.state, log.state.log_now(), |_, _| false), FailedMoves::default());
 }

@@ -122,11 +122,13 @@ impl Case<'_, '_> {
         };
         let (code, why) = match last {
             Outcome::Failed { code, message } => (Code::CallFailed, format!("{code}: {message}")),
-            Outcome::NotSent { reason } => (Code::CallNotSent, reason.clone()),
+            Outcome::NotSent(not_sent) => (Code::CallNotSent, not_sent.reason.clone()),
             Outcome::Done | Outcome::NoAnswer { .. } => return,
         };
         let code = if last.is_rate_limited() { Code::ProviderThrottled } else { code };
-        let alarm = Alarm::new(code, &self.route.id, format!("pointing it at {}: {why}", path.target));
+        let mut alarm = Alarm::new(code, &self.route.id, format!("pointing it at {}: {why}", path.target));
+        alarm.denied_on = last.is_denied().then(|| self.route.table().to_owned());
+
         // The usual remedy is for a call that was too late.
         let is_unconnected = code == Code::CallNotSent && !last.is_late();
         let remedy = "it is repeated, also by other nodes. Check the leader's credentials, and its connection to the API";

@@ -1,4 +1,4 @@
-use crate::command::{Applied, Cause, Operation, Outcome, Refusal, SlotEnding};
+use crate::command::{Applied, Cause, NotSentCause, Operation, Outcome, Refusal, SlotEnding};
 use crate::evidence::{Evidence, InstanceState};
 use crate::fixture::{
     Cluster, LONG_MS, failed, force_stop, gateway, instance, no_answer, not_sent, policy_with, route, start,
@@ -293,7 +293,7 @@ fn after_a_stop_without_an_answer_the_slot_stays_open_for_a_while() {
     let mut again = cluster.clone();
     again.ended(id, no_answer());
     let newer = again.intends(stop(1), Cause::Remediate, &dead).unwrap();
-    again.ended(newer, Outcome::NotSent { reason: "the window was over".into() });
+    again.ended(newer, Outcome::not_sent(NotSentCause::Provider, "no connection"));
     let started = again.intends(start(1), Cause::StartOwed, &up).unwrap();
     again.ended(started, Outcome::Done);
     again.after(grace_ms - 1);

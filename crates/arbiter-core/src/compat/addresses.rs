@@ -1,6 +1,6 @@
 //! The evidence on addresses in a cluster that still has a node with rules version 6. Its check knows nothing of a standby.
 
-use super::verdicts::{judge, needing_it};
+use crate::address::{judge, needing_it};
 use crate::evidence::{Evidence, Excuse, ProbeFact, Verdict};
 use crate::feature::Feature;
 use crate::state::ClusterState;

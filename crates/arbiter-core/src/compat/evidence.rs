@@ -1,0 +1,27 @@
+//! The evidence in a cluster whose log follows earlier rules.
+
+use crate::evidence::Evidence;
+use crate::feature::Feature;
+
+impl Evidence {
+    /// Without the facts that older versions of the rules don't have. All nodes must decide alike while one of them is older.
+    #[must_use]
+    pub fn for_rules(mut self, rules_version: u32) -> Self {
+        if !Feature::Trials.is_in(rules_version) {
+            self.nodes.values_mut().for_each(|facts| facts.passages.clear());
+        }
+        if !Feature::BadLines.is_in(rules_version) {
+            self.nodes
+                .values_mut()
+                .flat_map(|facts| facts.probes.values_mut())
+                .for_each(|fact| fact.line = None);
+        }
+        if !Feature::UnansweredProbes.is_in(rules_version) {
+            self.behind.clear();
+            for fact in self.nodes.values_mut().flat_map(|facts| facts.probes.values_mut()) {
+                (fact.unproven, fact.not_up_ms) = (false, None);
+            }
+        }
+        self
+    }
+}
