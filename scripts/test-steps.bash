@@ -202,14 +202,21 @@ if said["states"] < least:
 ' "$status" "$model_states_least"
 }
 
-# Whole clusters under virtual time keep every promise, twice in the same way; and bugs that are planted are found. Seed 4 has five
-# nodes, and the planted bugs begin with seed 1.
+# Whole clusters under virtual time keep every promise, twice in the same way; bugs that are planted are found, and no stored
+# failure is back. Seed 4 has five nodes, and the planted bugs begin with seed 1.
 sim_holds() {
     local log=$logs/sim.judged status=0
     "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --seeds 3 --from 2 --twice --json >"$log" || status=$?
     "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --planted no-takeover-wait --planted sends-before-commit \
         --planted held-down --planted no-time-to-open --planted dead-is-no-worse --planted failed-try-forgotten --json \
         >"$log.planted" || status=$?
+    "${limited[@]}" --foreground "$proof_limit_s" "${prove[@]}" --replay --json >"$log.stored" || status=$?
+    judge simulation "$log.stored" '
+import os
+files = len(os.listdir("tests/sim/failures"))
+if said["ok"] is not True or len(said["replayed"]) != files:
+    sys.exit("test: of {} stored failures, one is back or no longer finds its bug: {}".format(files, said["replayed"]))
+' || return 1
     judge simulation "$log" '
 if said["ok"] is not True or said["repeated_alike"] != 3 or said["decisions"] < 100:
     sys.exit(f"test: a promise is broken, two runs differ, or too little happened: " +

@@ -182,7 +182,7 @@ impl Observed {
         self.picture.set_stale_after(policy.timing.report_stale_after_ms);
         let peers = self.peers();
         self.picture.retain(|node| peers.contains(&node));
-        self.follow_probes(&policy, has_skipped);
+        self.follow_probes(&policy, has_skipped && !planted(Bug::SkippedPolicyTrusted));
     }
 
     /// Forgets what was known of probes that now check something else. `has_skipped`: this node has not seen the policy before this

@@ -16,6 +16,8 @@ use std::rc::Rc;
 pub enum Bug {
     /// A new leader settles the intents of older epochs without waiting.
     NoTakeoverWait,
+    /// A node that has skipped a policy keeps what it has heard of the probes meanwhile.
+    SkippedPolicyTrusted,
     /// A new leader settles an older epoch's intent as soon as the route table shows its target, or the previous target.
     ReadBackSettles,
     /// A leader that restarts in the same term continues the old epoch.

@@ -15,6 +15,7 @@ pub use duties::{DENIED_AFTER_MS, FailedMoves, OVERDUE_AFTER_MS, UNFIT_AFTER_MS}
 pub use standing::{RANK_STEP_MS, SETTLED_AFTER_MS, Standing, was_chosen};
 
 use crate::ids::NodeId;
+use crate::planted::{Bug, planted};
 use crate::report::Report;
 use crate::time::MonoMs;
 use duties::Duty;
@@ -103,7 +104,7 @@ impl Candidacy {
         let ours: Vec<Duty> = (!decides).then_some(Duty::Decide).into_iter().chain(failed(own)).collect();
         let mut overdue = self.overdue(&ours, now);
         // The announced end is a minute away at least. A handover now would delay the rollback of the moves that it has caused.
-        overdue.retain(|duty| *duty != Duty::Stay || standing.quiet);
+        overdue.retain(|duty| *duty != Duty::Stay || standing.quiet || planted(Bug::HandsOverInTrial));
         let cannot_decide = overdue.contains(&Duty::Decide);
         let candidate = |voter: &NodeId| {
             let report = heard(*voter);

@@ -180,6 +180,14 @@ pub enum Bug {
     LinkIgnored,
     /// A planned move stays, although the node that could show its traffic has fallen silent.
     SilentTargetKept,
+    /// Traffic that flows is called `unknown`.
+    FlowsUnsaid,
+    /// Traffic that has stopped is called `unknown`.
+    StopsUnsaid,
+    /// Each window of lost probes begins without the knowledge that other packets arrive.
+    ArrivalsForgotten,
+    /// A leader whose end is announced hands over in the middle of a trial.
+    HandsOverInTrial,
 }
 
 thread_local! {

@@ -1,18 +1,23 @@
 //! The program `arbiter-sim`. It is part of the library, so that its code is compiled only once.
 
 use crate::cluster::{
-    Campaign, Found, Hunt, Minimised, NEMESES, Nodes, PLANTED, Plan, Planted, Run, Shape, Summary, hunt,
-    processors,
+    Campaign, ExcusedOutage, Found, Hunt, NEMESES, Nodes, PLANTED, Plan, Planted, Run, Shape, Stored,
+    Summary, hunt, minimised, processors, replay_all,
 };
-use crate::seeds;
 use anyhow::Context;
 use clap::Parser;
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
 use std::io::Write;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// A run takes some two seconds. Usually a few dozen runs are enough.
-const RUNS_TO_MINIMISE: u64 = 150;
+/// So many failed runs of a campaign are stored. Further ones mostly have the same causes, and minimising one takes minutes.
+const STORED_MAX: usize = 10;
+
+/// Without `--from`, the first seed is one of so many. So two campaigns practically never share a seed.
+const SEEDS: u64 = 1 << 44;
 
 /// Simulates whole clusters in virtual time, one for each seed (docs/safety.md).
 #[derive(Debug, Parser)]
@@ -21,7 +26,7 @@ struct Cli {
     /// How many seeds to run
     #[arg(long, default_value_t = 20)]
     seeds: u64,
-    /// The first seed. Default: the seeds that once failed, and then seeds that no run has taken
+    /// The first seed. Default: one that no run has taken
     #[arg(long)]
     from: Option<u64>,
     /// Start no new run after this many minutes
@@ -30,12 +35,12 @@ struct Cli {
     /// Inject only this kind of fault; can be repeated. `list` shows all kinds
     #[arg(long, value_name = "NAME")]
     nemesis: Vec<String>,
-    /// Inject only the faults with these numbers, as a timeline shows them, separated by commas
-    #[arg(long, value_name = "NUMBERS", value_delimiter = ',')]
-    only: Option<Vec<u64>>,
-    /// For the first runs that violate a guarantee, find a smaller set of faults that does so too
+    /// Store each failed run with the fewest faults that still violate its guarantee. With `--planted`, store those that find the bugs
     #[arg(long)]
     minimise: bool,
+    /// Run these stored failures. Default: all
+    #[arg(long, value_name = "FILE", num_args = 0.., conflicts_with_all = ["seeds", "planted", "from"])]
+    replay: Option<Vec<PathBuf>>,
     /// The number of nodes: 3, 5 or 7. Default: every fourth seed has five, every sixteenth seven, others three
     #[arg(long, value_name = "N")]
     nodes: Option<u64>,
@@ -113,47 +118,86 @@ pub fn run() -> anyhow::Result<ExitCode> {
         })?);
     }
     let jobs = args.jobs.unwrap_or_else(processors);
-    let only = args.only.as_ref().map(|numbers| numbers.iter().copied().collect());
+    if let Some(files) = &args.replay {
+        return replay(args, files, jobs);
+    }
     let known =
         |count| Nodes::from_count(count).with_context(|| format!("--nodes must be 3, 5 or 7, not {count}"));
     let nodes = args.nodes.map(known).transpose()?;
-    let shape = Shape { nodes, nemeses, only, ..args.plain_shape() };
+    let shape = Shape { nodes, nemeses, ..args.plain_shape() };
     if !args.planted.is_empty() {
         return look_for(args, &shape, jobs);
     }
-    let (mut seeds, first) = match args.from {
-        Some(first) => (Vec::new(), first),
-        None => (seeds::failed(&seeds::failed_file())?, seeds::untried()),
-    };
-    if args.from.is_none() {
-        let failed = seeds.len();
-        eprintln!("{failed} seeds that once failed, and {} new ones from {first} on", args.seeds);
-    }
-    seeds.extend(first..first.saturating_add(args.seeds));
-    let may_keep = shape == Shape::default();
+    campaign(args, shape, jobs)
+}
+
+fn campaign(args: &Cli, shape: Shape, jobs: usize) -> anyhow::Result<ExitCode> {
+    let first = args.from.unwrap_or_else(|| StdRng::from_entropy().gen_range(0..SEEDS));
     let plan = Plan {
-        seeds,
+        seeds: (first..first.saturating_add(args.seeds)).collect(),
         limit: args.minutes.map(|minutes| Duration::from_secs(60 * minutes)),
         twice: args.twice,
         jobs,
-        minimise: args.minimise.then_some(RUNS_TO_MINIMISE),
         shape,
     };
+
     let began = tokio::time::Instant::now();
-    let summary = Campaign::new(plan).go(|| began.elapsed(), |run| print_run(run, args.timeline))?;
-    if may_keep {
-        let broken: Vec<_> = summary.violations.iter().map(|it| (it.seed, it.invariant)).collect();
-        let file = seeds::failed_file();
-        if seeds::keep(&file, &broken)? > 0 {
-            eprintln!("{} has the seeds that failed now: each later run tries them first", file.display());
-        }
-    }
+    let mut failures = Vec::new();
+    let summary = Campaign::new(plan).go(
+        || began.elapsed(),
+        |run| {
+            print_run(run, args.timeline);
+            failures.extend(Stored::of(run, None).filter(|_| failures.len() < STORED_MAX));
+        },
+    )?;
+    store(args, failures)?;
+
     if args.json {
         print(&serde_json::to_string(&summary)?)?;
     } else {
         print(&summary_text(&summary))?;
     }
     Ok(ExitCode::from(u8::from(!summary.ok)))
+}
+
+fn store(args: &Cli, failures: Vec<Stored>) -> anyhow::Result<()> {
+    for mut failure in failures {
+        if args.minimise {
+            eprintln!(
+                "seed {}: looking for fewer than {} faults",
+                failure.scenario.seed,
+                failure.scenario.faults.len()
+            );
+            failure = minimised(failure)?;
+        }
+        let file = failure.write(&Stored::folder())?;
+        eprintln!(
+            "{} has the failure, with {} faults: `scripts/sim --replay` runs it",
+            file.display(),
+            failure.scenario.faults.len()
+        );
+    }
+    Ok(())
+}
+
+/// Runs stored failures. None may violate a guarantee, and each must still find its planted bug.
+fn replay(args: &Cli, files: &[PathBuf], jobs: usize) -> anyhow::Result<ExitCode> {
+    let files = if files.is_empty() { Stored::files(&Stored::folder())? } else { files.to_vec() };
+    let replayed = replay_all(&files, jobs, |replayed, run| {
+        print_run(run, args.timeline);
+        if replayed.finds_its_bug == Some(false) {
+            eprintln!("{} NO LONGER FINDS its planted bug: store a run that does", replayed.file.display());
+        }
+    })?;
+
+    let passed = replayed.iter().filter(|replayed| replayed.is_ok()).count();
+    let ok = passed > 0 && passed == replayed.len();
+    if args.json {
+        print(&serde_json::json!({ "ok": ok, "replayed": replayed }).to_string())?;
+    } else {
+        print(&format!("{passed} of {} stored failures pass", replayed.len()))?;
+    }
+    Ok(ExitCode::from(u8::from(!ok)))
 }
 
 /// Plants bugs, and looks for seeds that find them.
@@ -171,13 +215,17 @@ fn look_for(args: &Cli, shape: &Shape, jobs: usize) -> anyhow::Result<ExitCode> 
         }
         bugs.extend(named);
     }
-    let minimise = args.minimise.then_some(RUNS_TO_MINIMISE);
-    let result = hunt(&bugs, args.from.unwrap_or(1), shape, jobs, minimise, |found, last| {
+    let mut failures = Vec::new();
+    let result = hunt(&bugs, args.from.unwrap_or(1), shape, jobs, |found, last| {
         if args.timeline {
             print_timeline(last);
         }
         eprintln!("{}", bug_text(found));
+        let bug = bugs.iter().copied().find(|bug| bug.name == found.name);
+        failures.extend(Stored::of(last, bug).filter(|_| args.minimise));
     })?;
+    store(args, failures)?;
+
     if args.json {
         print(&serde_json::to_string(&result)?)?;
     } else {
@@ -190,24 +238,10 @@ fn bug_text(found: &Found) -> String {
     match (found.seed, found.broke, &found.says) {
         (Some(seed), Some(broke), Some(says)) => {
             let (name, tried) = (found.name, found.seeds_tried);
-            let mut text =
-                format!("{name}: found by seed {seed} ({tried} tried): {broke} is violated: {says}");
-            text.extend(found.minimised.as_ref().map(minimised_text));
-            text
+            format!("{name}: found by seed {seed} ({tried} tried): {broke} is violated: {says}")
         }
         _ => format!("{}: NOT FOUND in {} seeds", found.name, found.seeds_tried),
     }
-}
-
-/// The smaller set of faults, in lines of its own.
-fn minimised_text(minimised: &Minimised) -> String {
-    let faults = minimised.troubles.iter().map(|(number, name)| format!("{number} {name}"));
-    let faults = faults.collect::<Vec<_>>().join(", ");
-    let enough = if faults.is_empty() { "none is needed".to_owned() } else { format!("needed: {faults}") };
-    format!(
-        "\n  of its {} faults, {enough} ({} runs to find out)\n  to repeat it: {}",
-        minimised.of, minimised.runs, minimised.repeat
-    )
 }
 
 fn bugs_text(result: &Hunt) -> String {
@@ -253,11 +287,14 @@ fn summary_text(summary: &Summary) -> String {
     let mut lines = vec!["How often each kind of fault had an effect:".to_owned()];
     lines.extend(summary.landed.iter().map(|(kind, count)| format!("  {kind:24} {count}")));
     lines.extend(summary.never_landed.iter().map(|kind| format!("  {kind:24} NEVER, although it should")));
+    lines.push("Stopped traffic that each exemption has excused:".to_owned());
+    lines.extend(summary.excused.iter().map(|ExcusedOutage { guarantee, name, seeds, seconds }| {
+        format!("  {guarantee} {name:21} {seconds:9.1} s in {seeds} seeds")
+    }));
     lines.extend(lost_traffic_text(summary));
     lines.extend(summary.violations.iter().map(|failure| {
-        let smaller = failure.minimised.as_ref().map(minimised_text).unwrap_or_default();
         format!(
-            "seed {}: {} IS VIOLATED: {}\n  to repeat it: {}{smaller}",
+            "seed {}: {} IS VIOLATED: {}\n  to repeat it: {}",
             failure.seed, failure.invariant, failure.says, failure.repeat
         )
     }));

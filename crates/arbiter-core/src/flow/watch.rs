@@ -51,6 +51,9 @@ impl Watch {
                 places.insert(&route.id, target);
             }
             let mut traffic = whole_ways.correct(route, of_route(sight, &ways, route, &place, &places));
+            if planted(if traffic.flow.passes() { Bug::FlowsUnsaid } else { Bug::StopsUnsaid }) {
+                traffic.flow = Flow::Unknown;
+            }
             let since = match before {
                 Some(before) if before.flow == traffic.flow => before.since,
                 Some(_) => (now, traffic.for_ms.min(unseen_ms.unwrap_or(u64::MAX))),

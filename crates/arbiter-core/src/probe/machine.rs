@@ -6,6 +6,7 @@ use super::rtt::RttEstimator;
 use super::timing::{DOUBTFUL_LOST, FALTERING_LOST, MIN_LOST, ProbeTiming};
 use crate::evidence::Verdict;
 use crate::line::{Counters, Meter};
+use crate::planted::{Bug, planted};
 use crate::policy::LineLimits;
 use crate::time::MonoMs;
 use std::collections::VecDeque;
@@ -509,7 +510,8 @@ impl ProbeMachine {
             began: lost.sent,
             opened: now,
             is_overdue,
-            has_arrivals: self.outlived.is_some_and(|at| now.since_ms(at) < ARRIVALS_COUNT_MS),
+            has_arrivals: self.outlived.is_some_and(|at| now.since_ms(at) < ARRIVALS_COUNT_MS)
+                && !planted(Bug::ArrivalsForgotten),
             end,
             lost: 1,
             needed: self.meter.as_ref().map_or(0, Meter::lost_for_down).max(MIN_LOST),

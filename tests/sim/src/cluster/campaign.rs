@@ -1,10 +1,11 @@
 //! Runs many seeds and sums up the results.
 
+use super::excused::{self, Excused, ExcusedOutage};
 use super::lost::LostTraffic;
-use super::minimise::{Minimised, minimised};
 use super::nemesis::{NEMESES, Nemesis};
 use super::policy::Nodes;
-use super::run::{Run, Shape, run};
+use super::run::{Run, run};
+use super::shape::Shape;
 use super::workers;
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -16,9 +17,6 @@ const SEEDS_FOR_ALL: u64 = 40;
 
 /// The same for second events, in runs with a drawn installation.
 const DRAWN_FOR_ALL: usize = 600;
-
-/// How many failed seeds are minimised. Each takes a minute or two.
-const MINIMISED_SEEDS: usize = 3;
 
 /// How many of the seeds are named in which the cluster is worst against static routes. Somebody is to read each of them.
 const WORST_SEEDS: usize = 10;
@@ -32,8 +30,6 @@ pub struct Plan {
     pub twice: bool,
     /// How many runs take place at the same time.
     pub jobs: usize,
-    /// For the first failed seeds: look for fewer faults that violate the same guarantee, with at most this many runs for each seed.
-    pub minimise: Option<u64>,
     pub shape: Shape,
 }
 
@@ -47,8 +43,6 @@ pub struct Failure {
     pub says: String,
     /// The command that repeats the run and shows its timeline.
     pub repeat: String,
-    /// A smaller set of faults that violates the same guarantee, if one was looked for and found.
-    pub minimised: Option<Minimised>,
 }
 
 /// A seed in which the cluster has lost more traffic than static routes.
@@ -90,6 +84,7 @@ pub struct Summary {
     /// In how many seeds the cluster has lost more than static routes, and the worst of them, the worst first.
     pub worse_than_static: u64,
     pub worst: Vec<Worse>,
+    pub excused: Vec<ExcusedOutage>,
 }
 
 /// A campaign that is running.
@@ -97,8 +92,7 @@ pub struct Summary {
 pub struct Campaign {
     plan: Plan,
     summary: Summary,
-    /// The first failed runs.
-    broken: Vec<Run>,
+    excused: Vec<Excused>,
     virtual_ms: u64,
 }
 
@@ -128,16 +122,7 @@ impl Campaign {
             },
         )?;
         let seconds = elapsed().as_secs_f64().max(0.001);
-        if let Some(limit) = plan.minimise {
-            for broken in &self.broken {
-                let minimised = minimised(broken, &plan.shape, limit)?;
-                // The minimised run violates the first of the guarantees that this seed has violated.
-                let mut failures = self.summary.violations.iter_mut();
-                if let Some(first) = failures.find(|failure| failure.seed == broken.seed) {
-                    first.minimised = minimised;
-                }
-            }
-        }
+        self.summary.excused = excused::table(&self.excused);
         let (seeds, summary) = (self.summary.seeds, &mut self.summary);
         summary.virtual_hours = (self.virtual_ms as f64 / 36_000.0).round() / 100.0;
         summary.seeds_per_second = (seeds as f64 / seconds * 100.0).round() / 100.0;
@@ -160,9 +145,7 @@ impl Campaign {
     }
 
     fn add(&mut self, run: &Run, alike: bool) {
-        if !run.violations.is_empty() && self.broken.len() < MINIMISED_SEEDS {
-            self.broken.push(run.clone());
-        }
+        self.excused.push(run.excused.clone());
         self.add_lost_traffic(run);
         let summary = &mut self.summary;
         summary.seeds += 1;
@@ -182,7 +165,6 @@ impl Campaign {
                 invariant: violation.invariant,
                 says: violation.says.clone(),
                 repeat: self.plan.shape.repeat(run.seed),
-                minimised: None,
             });
         }
     }

@@ -100,6 +100,8 @@ pub(super) struct Inner {
     changed_by: BTreeMap<(String, String), IntentId>,
     /// The calls that took effect after their client had given up.
     late: BTreeSet<IntentId>,
+    /// The interfaces that no longer exist. A route to one is a black hole.
+    pub(super) deleted: Vec<Target>,
     /// The route tables that have lost their tags.
     pub(super) untagged: BTreeSet<String>,
 }
@@ -134,6 +136,7 @@ impl Cloud {
             changed_by: BTreeMap::new(),
             late: BTreeSet::new(),
             untagged: BTreeSet::new(),
+            deleted: Vec::new(),
         };
         Self { inner: Arc::new(Mutex::new(inner)), tape, sent: Notifier::new() }
     }
@@ -288,6 +291,11 @@ impl Cloud {
         self.with(|inner| inner.ec2.target(route).cloned())
     }
 
+    /// Whether reads show the route as a black hole.
+    pub fn is_black_hole(&self, route: &Route) -> bool {
+        self.with(|inner| inner.ec2.target(route).is_some_and(|target| inner.deleted.contains(target)))
+    }
+
     /// Somebody else changes the route.
     pub fn set_by_hand(&self, route: &Route, target: Target) {
         let now_ms = self.tape.now_ms();
@@ -372,6 +380,12 @@ impl Cloud {
                 let (mut old, differs) = inner.ec2.observe(policy, inner.call_faults.address_stale_ms);
                 seen.routes.extend(policy.addresses().filter_map(|(it, _)| old.routes.remove_entry(&it.id)));
                 stale |= differs;
+            }
+            for route in policy.routes.iter().filter(|route| route.is_in_table()) {
+                seen.routes.entry(route.id.clone()).and_modify(|seen| {
+                    seen.blackhole =
+                        seen.target.as_ref().is_some_and(|target| inner.deleted.contains(target));
+                });
             }
             (seen, stale)
         })

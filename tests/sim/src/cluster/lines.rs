@@ -162,6 +162,8 @@ struct Inner {
 #[derive(Debug, Clone)]
 pub struct Lines {
     sites: Arc<[Site; SITES]>,
+    /// Those of each site. Each look at the packets gets them.
+    return_routes: [Arc<BTreeMap<String, Vec<usize>>>; SITES],
     gateways: &'static [NodeId],
     inner: Arc<Mutex<Inner>>,
 }
@@ -175,7 +177,8 @@ impl Lines {
                 inner.states.insert((node, number), State { line: site.line, ..State::default() });
             }
         }
-        Self { sites: Arc::new(sites), gateways, inner: Arc::new(Mutex::new(inner)) }
+        let return_routes = sites.each_ref().map(|site| Arc::new(site.return_routes.clone()));
+        Self { sites: Arc::new(sites), return_routes, gateways, inner: Arc::new(Mutex::new(inner)) }
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -208,7 +211,7 @@ impl Lines {
             };
             packets::Site {
                 has_firewalls: site.has_firewalls,
-                return_routes: Arc::clone(&site.return_routes),
+                return_routes: Arc::clone(&self.return_routes[number]),
                 trusts,
             }
         })

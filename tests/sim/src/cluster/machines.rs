@@ -102,6 +102,7 @@ impl Sim {
 
     /// Replaces the gateway's interface. The old one is gone.
     pub fn replace_interface(&self, node: NodeId) {
+        self.delete_interface(node);
         self.wanted.change(node, |gateway, number| gateway.interface = format!("eni-{node}{number:03}"));
         self.tape.say(format!("the gateway of node {node} has another interface"));
     }
@@ -110,6 +111,7 @@ impl Sim {
     /// booted.
     pub fn replace_instance(&self, node: NodeId) {
         let Some(old) = self.gateway(node) else { return };
+        self.delete_interface(node);
         self.wanted.change(node, |gateway, number| {
             gateway.interface = format!("eni-{node}{number:03}");
             gateway.instance = format!("i-{node}{number:03}").as_str().into();
@@ -121,6 +123,11 @@ impl Sim {
             self.tape.say(format!("{} is terminated, {} takes its place", old.instance, new.instance));
         }
         self.host_dies(node);
+    }
+
+    fn delete_interface(&self, node: NodeId) {
+        let interface = self.gateway(node).map(|gateway| Target::Interface(gateway.interface));
+        self.cloud.with(|inner| inner.deleted.extend(interface));
     }
 
     /// The node whose gateway is this instance.

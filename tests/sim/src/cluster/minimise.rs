@@ -1,40 +1,63 @@
 //! Finds the faults that a violation needs, by repeating the run without the others.
 
-use super::run::{Run, Shape, run};
-use serde::Serialize;
+use super::run::replay;
+use super::scenario::{Fault, Scenario};
+use super::stored::Stored;
 use std::io;
 
-/// A run of the same seed that violates the same guarantee with the fewest faults that were found.
-#[derive(Debug, Clone, Serialize)]
-pub struct Minimised {
-    /// The remaining faults, each with its number.
-    pub troubles: Vec<(u64, &'static str)>,
-    /// The number of faults in the original run.
-    pub of: usize,
-    /// How many runs the search took.
-    pub runs: u64,
-    /// The command that repeats the run and shows its timeline.
-    pub repeat: String,
+/// A run takes some two seconds. Usually a few dozen runs are enough.
+const RUNS_MAX: u64 = 150;
+
+/// In a shortened scenario, the first fault begins after this time, and everything heals so long after the last one.
+const FIRST_AT_MS: u64 = 3_000;
+const HEALS_AFTER_MS: u64 = 60_000;
+
+/// The failure with the fewest faults and the shortest time that were found to violate the same guarantee.
+pub fn minimised(mut best: Stored) -> io::Result<Stored> {
+    let whole = best.scenario.clone();
+
+    // This is quick, and enough for most events that take place alone.
+    let alone = whole.faults.iter().filter(|fault| fault.at_ms.is_none()).cloned().collect();
+    adopt(&mut best, Scenario { faults: alone, heals_ms: 0, ..whole })?;
+
+    let start = best.scenario.clone();
+    let all: Vec<u64> = start.faults.iter().map(|fault| fault.number).collect();
+    fewest(&all, RUNS_MAX, |kept| {
+        let faults = start.faults.iter().filter(|fault| kept.contains(&fault.number)).cloned().collect();
+        adopt(&mut best, Scenario { faults, ..start.clone() })
+    })?;
+
+    for shorten in [heal_sooner, begin_sooner] {
+        let shorter = shorten(best.scenario.clone());
+        adopt(&mut best, shorter)?;
+    }
+    Ok(best)
 }
 
-/// Looks for fewer faults with which the seed of this run violates the same guarantee. Makes at most `limit` runs. `None` if the run has
-/// violated none.
-pub fn minimised(broken: &Run, shape: &Shape, limit: u64) -> io::Result<Option<Minimised>> {
-    let Some(invariant) = broken.violations.first().map(|violation| violation.invariant) else {
-        return Ok(None);
-    };
-    let all: Vec<u64> = broken.troubles.iter().map(|(number, _)| *number).collect();
-    let mut best = None;
-    let runs = fewest(&all, limit, |kept| {
-        let shape = Shape { only: Some(kept.iter().copied().collect()), ..shape.clone() };
-        let again = run(broken.seed, &shape)?;
-        let same = again.violations.iter().any(|violation| violation.invariant == invariant);
-        if same {
-            best = Some((again.troubles, shape.repeat(broken.seed)));
-        }
-        Ok(same)
-    })?;
-    Ok(best.map(|(troubles, repeat)| Minimised { troubles, of: all.len(), runs, repeat }))
+/// Takes the scenario if it violates the same guarantee. Returns whether it does.
+fn adopt(best: &mut Stored, scenario: Scenario) -> io::Result<bool> {
+    let run = replay(&scenario, best.planted()?)?;
+    let same = run.violations.iter().find(|violation| violation.invariant == best.broke);
+    if let Some(violation) = same {
+        (best.scenario, best.says) = (scenario, violation.says.clone());
+    }
+    Ok(same.is_some())
+}
+
+fn heal_sooner(scenario: Scenario) -> Scenario {
+    let last_ms = scenario.faults.iter().filter_map(|fault| fault.at_ms).max();
+    Scenario { heals_ms: last_ms.map_or(0, |ms| scenario.heals_ms.min(ms + HEALS_AFTER_MS)), ..scenario }
+}
+
+fn begin_sooner(scenario: Scenario) -> Scenario {
+    let first_ms = scenario.faults.iter().filter_map(|fault| fault.at_ms).min();
+    let sooner_ms = first_ms.map_or(0, |ms| ms.saturating_sub(FIRST_AT_MS));
+
+    let faults = scenario
+        .faults
+        .into_iter()
+        .map(|fault| Fault { at_ms: fault.at_ms.map(|ms| ms - sooner_ms), ..fault });
+    Scenario { faults: faults.collect(), heals_ms: scenario.heals_ms - sooner_ms, ..scenario }
 }
 
 /// Calls `fails` with smaller and smaller parts of `all`: first all, then without large parts, then without single elements. Ends when

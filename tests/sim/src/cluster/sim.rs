@@ -5,6 +5,7 @@ use super::cloud::Cloud;
 use super::commit_faults::CommitFaults;
 use super::counters::Counters;
 use super::dice::Dice;
+use super::exemption::Exemption;
 use super::lines::Lines;
 use super::machines::Wanted;
 use super::members::Members;
@@ -90,6 +91,17 @@ pub struct Sim {
 }
 
 impl Sim {
+    /// Counts an outage that an exemption excuses. `route_ms`: its length, times the number of its routes.
+    pub fn excuse(&self, exemption: Exemption, route_ms: u64) {
+        let routes = self.policy.routes.iter().filter(|route| route.is_in_table()).count().max(1) as u64;
+        self.excuse_all(exemption, route_ms * 1_000 / routes);
+    }
+
+    /// The same for an outage of all routes, in microseconds.
+    pub fn excuse_all(&self, exemption: Exemption, us: u64) {
+        self.tape.with(|record| *record.excused.entry(exemption).or_default() += us);
+    }
+
     /// A healthy world, without processes yet.
     pub fn new(seed: u64, pause: Duration, policy: Policy, lines: Option<Lines>) -> Arc<Self> {
         let tape = Tape::new();

@@ -6,11 +6,11 @@ use super::packets::SITES;
 use super::traffic::Line;
 use super::truth::number_of;
 use arbiter_core::policy::{Policy, ProbeKind, Route, Subject};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// How the routers of a site learn that a tunnel has failed.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Routers {
     SpeakBfd,
     #[default]
@@ -19,7 +19,7 @@ pub enum Routers {
     HaveOneTunnel,
 }
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Site {
     pub line: Line,
     pub routers: Routers,
@@ -27,7 +27,7 @@ pub struct Site {
     pub has_sessions: bool,
     pub has_firewalls: bool,
     /// Empty if the site has one route for the whole VPC.
-    pub return_routes: Arc<BTreeMap<String, Vec<usize>>>,
+    pub return_routes: BTreeMap<String, Vec<usize>>,
 }
 
 /// The routes of the subnets that reach this site. A load names its subnet by the place in this list.
@@ -71,7 +71,7 @@ fn draw_site(policy: &Policy, site: usize, dice: &mut Dice) -> Option<Site> {
         routers,
         has_sessions,
         has_firewalls: dice.chance(500) && can_have_firewalls,
-        return_routes: Arc::new(return_routes.collect()),
+        return_routes: return_routes.collect(),
     })
 }
 

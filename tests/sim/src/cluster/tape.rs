@@ -1,7 +1,9 @@
 //! Records what happens in a run: for the invariants, for the timeline, and to compare two runs of the same seed.
 
 use super::clock::millis;
+use super::excused::Excused;
 use super::lost::LostTraffic;
+use super::scenario::Fault;
 use arbiter_core::command::{Action, Cause, MemberStep, Outcome, SlotEnding};
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{GatewayId, InstanceId, IntentId, NodeId, PathId};
@@ -93,8 +95,8 @@ pub struct Record {
     pub terminated: Vec<(u64, InstanceId)>,
     /// Times in which the role could not start instances and dry runs showed it.
     pub start_denied: Vec<(u64, u64)>,
-    /// The faults that began, each with its number.
-    pub troubles: Vec<(u64, &'static str)>,
+    /// The faults and the events that have begun.
+    pub begun: Vec<Fault>,
     /// How often each kind of fault had an effect.
     pub landed: BTreeMap<&'static str, u64>,
     /// Violations that were found while the run went on.
@@ -104,6 +106,7 @@ pub struct Record {
     /// How long traffic stayed stopped at most although it could return, without the waits that T1 names.
     pub longest_stopped_ms: u64,
     pub lost: LostTraffic,
+    pub excused: Excused,
     /// How many commands operators have sent.
     pub commands: usize,
     /// An operator has asked for a restart by force.

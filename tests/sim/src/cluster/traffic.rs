@@ -21,7 +21,7 @@ const TCP_STARVES_AT: u64 = 100;
 const ACKNOWLEDGED_BY: u64 = 40;
 
 /// Each line to one site is like this, in both directions.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Line {
     pub capacity_kbit: u64,
     /// How long the last packet of a full queue waits. A policer has no queue.

@@ -14,7 +14,7 @@ pub mod shown;
 mod sight;
 pub mod t1;
 mod t2;
-mod t3;
+pub mod t3;
 pub mod t4;
 #[cfg(test)]
 mod tests;
@@ -30,9 +30,6 @@ use arbiter_simulated_ec2::described_intent;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often packets are followed.
-const FOLLOWED_EVERY: Duration = Duration::from_millis(100);
-
 /// Checks T1 to T4 and counts the lost traffic, until the run ends.
 pub async fn follow_packets(sim: Arc<Sim>) {
     let (mut returns, mut harm) = (t1::Returns::default(), t2::Harm::default());
@@ -42,7 +39,7 @@ pub async fn follow_packets(sim: Arc<Sim>) {
     let mut counter = Counter::new(&sim.policy);
     let mut drops = drops::Drops::default();
     loop {
-        tokio::time::sleep(FOLLOWED_EVERY).await;
+        tokio::time::sleep(Duration::from_millis(sight::LOOK_MS)).await;
         let sight = sight::Sight::of(&sim);
         if let Some((route, _)) = probed_route(&sim.policy) {
             sim.truth.set_probed_route_works(sight.world.round_trip(route.table(), site_of(route)).is_ok());

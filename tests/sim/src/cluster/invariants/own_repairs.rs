@@ -1,11 +1,13 @@
 //! T2 for what a gateway does without a vote: a detour, and the withdrawal of a path. Each must end with its reason.
 
 use super::shown::READ_WITHIN_MS;
-use super::sight::{Sight, Signs};
+use super::sight::{LOOK_MS, Sight, Signs};
+use crate::cluster::exemption::Exemption;
 use crate::cluster::packets::{LinkSetup, MOST_GATEWAYS, SITES};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use crate::cluster::sites::{gateways_in_order, subnets};
+use arbiter_core::policy::Route;
 use std::collections::BTreeMap;
 
 /// A node that has stopped keeps both for three seconds, and a report is stale after less than that.
@@ -100,6 +102,17 @@ fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, may_withdraw: bo
     // Losses in a row begin a detour, and only answers in a row end it. Only a session can show that they are a limit of the router.
     let loses = sim.truth.flaw(node, site).loses_permille > 0
         || sim.lines.as_ref().is_some_and(|lines| lines.end(node, site).hides_its_limit());
+    if has_detour && has_no_reason && runs && loses {
+        let is_lost = |route: &&Route| {
+            world.gateway(route.table(), site) == Some(gateway)
+                && world.round_trip(route.table(), site).is_err()
+        };
+        sim.excuse(
+            Exemption::DetourKept,
+            LOOK_MS * subnets(&sim.policy, site).filter(is_lost).count() as u64,
+        );
+    }
+
     let what = match (has_detour, is_withdrawn) {
         (true, _) if has_no_reason && !(runs && loses) => "has sent them on a detour without a reason",
         (true, _) if world.link == LinkSetup::Masquerading => {

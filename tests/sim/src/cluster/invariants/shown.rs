@@ -1,6 +1,7 @@
 //! The routes whose packets are lost, as far as probes and EC2 show the reason. T3 and T4 are about these.
 
-use super::sight::{Sight, Signs};
+use super::sight::{LOOK_MS, Sight, Signs};
+use crate::cluster::exemption::Exemption;
 use crate::cluster::installation::{probed_route, site_of};
 use crate::cluster::packets::{Lost, MOST_GATEWAYS, SITES};
 use crate::cluster::sim::Sim;
@@ -69,31 +70,63 @@ impl Places {
             let Some(known) = sight.state.as_ref().and_then(|it| it.policy.routes.iter().find(is_it)) else {
                 continue;
             };
-            let Some(gateway) = gateway else { continue };
-            // If nobody knows where the route points, all gateways must show it.
-            let all = |is_so: &dyn Fn(usize) -> bool| {
-                sight.gateways().filter(|it| !*is_read || *it == gateway).all(is_so)
+
+            let sign = match gateway {
+                _ if sight.majority.is_none() => Err(Exemption::Stale),
+                Some(gateway) => is_certain(sim, sight, known, gateway, lost, *is_read),
+                None if *is_read => Ok(sim.cloud.is_black_hole(route)),
+                None => Err(Exemption::Unread),
             };
-            // With a detour, the probes of the other gateway say what the packets meet.
-            let exit = |it: usize| {
-                if sight.signs[it][site] == Signs::Dead { it } else { sight.world.exit(it, site) }
-            };
-            let fails = |it: usize| matches!(sight.signs[it][site], Signs::Dead | Signs::Fails);
-            // Only the reports of a gateway tell the majority of its detour.
-            let is_certain = all(&|it| fails(it) && fails(exit(it))) || has_probe(sim, sight, known);
-            let is_doubted = all(&|it| sight.own_signs[exit(it)][site] != Signs::Works)
-                || lost == Lost::WayBack && is_answered_through_the_dead(sight, route, gateway);
-            if is_certain || is_doubted {
-                let is_of_answer = matches!(lost, Lost::WayBack | Lost::Firewall);
-                let failed_ms = self.carried_ms[gateway][site].map(|at_ms| sight.now_ms - at_ms);
-                let is_new_here =
-                    self.moved_ms.get(&place).is_some_and(|at_ms| sight.now_ms - at_ms <= PROBES_DECIDE_MS);
-                let has_new_cause =
-                    is_new_here && failed_ms.is_some_and(|ms| (1..=PROBES_DECIDE_MS).contains(&ms));
-                losses.push(Loss { place, name: known.id.clone(), is_certain, is_of_answer, has_new_cause });
+            match sign {
+                Ok(is_certain) => losses.push(Loss {
+                    place,
+                    name: known.id.clone(),
+                    is_certain,
+                    is_of_answer: matches!(lost, Lost::WayBack | Lost::Firewall),
+                    has_new_cause: gateway.is_some_and(|it| self.has_new_cause(sight, place, it, site)),
+                }),
+                Err(exemption) => sim.excuse(exemption, LOOK_MS),
             }
         }
         losses
+    }
+
+    fn has_new_cause(&self, sight: &Sight, place: usize, gateway: usize, site: usize) -> bool {
+        let failed_ms = self.carried_ms[gateway][site].map(|at_ms| sight.now_ms - at_ms);
+        let is_new_here =
+            self.moved_ms.get(&place).is_some_and(|at_ms| sight.now_ms - at_ms <= PROBES_DECIDE_MS);
+        is_new_here && failed_ms.is_some_and(|ms| (1..=PROBES_DECIDE_MS).contains(&ms))
+    }
+}
+
+/// Whether a majority can be sure of the loss on a route that points at this gateway. The error: the nodes may not even doubt its traffic.
+fn is_certain(
+    sim: &Sim,
+    sight: &Sight,
+    route: &Route,
+    gateway: usize,
+    lost: Lost,
+    is_read: bool,
+) -> Result<bool, Exemption> {
+    let site = site_of(route);
+    // If nobody knows where the route points, all gateways must show it.
+    let suspects = || sight.gateways().filter(|it| !is_read || *it == gateway);
+    // With a detour, the probes of the other gateway say what the packets meet.
+    let exit = |it: usize| if sight.signs[it][site] == Signs::Dead { it } else { sight.world.exit(it, site) };
+    let fails = |it: usize| matches!(sight.signs[it][site], Signs::Dead | Signs::Fails);
+    let is_doubted = |it: usize| sight.own_signs[exit(it)][site] != Signs::Works;
+
+    // Only the reports of a gateway tell the majority of its detour.
+    if suspects().all(|it| fails(it) && fails(exit(it))) || has_probe(sim, sight, route) {
+        Ok(true)
+    } else if suspects().all(is_doubted)
+        || lost == Lost::WayBack && is_answered_through_the_dead(sight, route, gateway)
+    {
+        Ok(false)
+    } else if is_doubted(gateway) {
+        Err(Exemption::Unread)
+    } else {
+        Err(Exemption::Unseen)
     }
 }
 

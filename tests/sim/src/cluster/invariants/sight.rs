@@ -18,6 +18,9 @@ const STORES_WITHIN: Duration = Duration::from_millis(900);
 /// A process must have run for this long before it counts: it starts, joins and hears the others.
 const STARTED_MS: u64 = 3_000;
 
+/// How often packets are followed.
+pub(super) const LOOK_MS: u64 = 100;
+
 /// A connection that loses more than this is no connection, in per mille.
 const LOSES: u64 = 30;
 
@@ -50,7 +53,7 @@ pub(super) struct Sight {
 
 impl Sight {
     pub fn of(sim: &Sim) -> Self {
-        let majority = working_majority(sim);
+        let majority = working_majority(sim, |a, b| sim.net.is_sound(a, b, LOSES));
         let nodes = majority.clone().unwrap_or_else(|| sim.nodes());
         let state = nodes.iter().filter_map(|node| sim.state(*node)).max_by_key(|state| state.applied.index);
         let policy = state.as_ref().map_or(&sim.policy, |state| &state.policy);
@@ -65,6 +68,11 @@ impl Sight {
     pub fn gateways(&self) -> Range<usize> {
         0..self.world.gateways.len()
     }
+}
+
+/// Whether a majority would work if each connection counted that is not cut.
+pub(super) fn has_majority_with_bad_connections(sim: &Sim) -> bool {
+    working_majority(sim, |a, b| !sim.net.is_cut(a, b)).is_some()
 }
 
 fn all_signs(sim: &Sim, policy: &Policy, working: &[NodeId]) -> Vec<[Signs; SITES]> {
@@ -106,7 +114,7 @@ fn signs(sim: &Sim, policy: &Policy, working: &[NodeId], node: NodeId, site: usi
 }
 
 /// The largest set of voters that all work and hear each other, if it is a majority. During a change: of the old and of the new voters.
-fn working_majority(sim: &Sim) -> Option<Vec<NodeId>> {
+fn working_majority(sim: &Sim, is_connected: impl Fn(NodeId, NodeId) -> bool) -> Option<Vec<NodeId>> {
     if sim.commit_faults.is_set() {
         return None;
     }
@@ -118,7 +126,7 @@ fn working_majority(sim: &Sim) -> Option<Vec<NodeId>> {
         working.iter().enumerate().filter(is_in).map(|(_, node)| *node).collect::<Vec<_>>()
     });
     let connected =
-        |set: &Vec<NodeId>| set.iter().all(|a| set.iter().all(|b| a == b || sim.net.is_sound(*a, *b, LOSES)));
+        |set: &Vec<NodeId>| set.iter().all(|a| set.iter().all(|b| a == b || is_connected(*a, *b)));
     let is_majority = |set: &Vec<NodeId>| {
         let mut electorates = view.joint.iter().flatten().chain([&view.voters]);
         electorates.all(|voters| set.iter().filter(|it| voters.contains(it)).count() * 2 > voters.len())

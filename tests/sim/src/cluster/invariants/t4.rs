@@ -2,7 +2,8 @@
 //! hears "critical" within a bound. When all is quiet, its last message is true.
 
 use super::shown::Loss;
-use super::sight::Sight;
+use super::sight::{LOOK_MS, Sight};
+use crate::cluster::exemption::Exemption;
 use crate::cluster::installation::site_of;
 use crate::cluster::receivers::Heard;
 use crate::cluster::sim::Sim;
@@ -43,6 +44,8 @@ pub(super) struct Told {
     stopped: BTreeMap<usize, VecDeque<u64>>,
     duties: BTreeMap<String, Duty>,
     leader: Option<NodeId>,
+    /// The newest recovery.
+    recovered: u64,
     reported: bool,
 }
 
@@ -84,11 +87,13 @@ impl Told {
         let now_ms = sight.now_ms;
         let leader =
             sim.leader().filter(|leader| sight.majority.as_ref().is_some_and(|it| it.contains(leader)));
-        // What a leader has not recorded yet may be lost with it. An outage that goes on counts anew.
         if std::mem::replace(&mut self.leader, leader) != leader || leader.is_none() {
-            self.stopped.clear();
-            self.duties.clear();
+            self.begin_anew(sim, now_ms);
         }
+        for _ in losses.iter().filter(|loss| !loss.is_certain) {
+            sim.excuse(Exemption::Unknown, LOOK_MS);
+        }
+
         let nodes = sight.majority.as_deref()?;
         self.stopped.values_mut().for_each(|looks| looks.retain(|at_ms| now_ms - at_ms < WINDOW_MS));
         for loss in losses.iter().filter(|loss| loss.is_certain) {
@@ -110,12 +115,29 @@ impl Told {
             duty.failing = duty.failing.max((sim.nodes().len() - reaching) as u64);
             if reaching == 0 {
                 duty.since_ms = now_ms;
+                sim.excuse(Exemption::ReceiverAway, LOOK_MS * losses.len() as u64);
             }
             let waited_ms = now_ms - duty.since_ms;
             (waited_ms > BOUND_MS + PER_NODE_MS * duty.failing)
                 .then(|| format!("{name} has not heard of an outage for {waited_ms} ms"))
         });
         late.filter(|_| !std::mem::replace(&mut self.reported, true))
+    }
+
+    /// What a leader has not recorded yet may be lost with it. After ten seconds it has, so its successor inherits the duties. Only a
+    /// recovered cluster may lack the record.
+    fn begin_anew(&mut self, sim: &Sim, now_ms: u64) {
+        for looks in
+            std::mem::take(&mut self.stopped).into_values().filter(|looks| (1..LOOKS).contains(&looks.len()))
+        {
+            sim.excuse(Exemption::LeaderChanged, LOOK_MS * looks.len() as u64);
+        }
+        self.duties.values_mut().for_each(|duty| duty.since_ms = now_ms);
+
+        let recovered = sim.tape.with(|record| record.recovered);
+        if std::mem::replace(&mut self.recovered, recovered) != recovered {
+            self.duties.clear();
+        }
     }
 }
 
@@ -149,7 +171,12 @@ fn untrue(sim: &Sim, receiver: &Receiver) -> Option<String> {
         let is_lost =
             !nodes.contains(&it.from) || wiped_ms.get(&it.from).is_some_and(|at_ms| *at_ms >= it.at_ms);
         let is_alone = it.message.id.contains(&format!("-{}-{}-", it.from, it.message.key));
-        is_lost && is_alone || open.predecessors.iter().any(|id| it.message.id.starts_with(id.as_str()))
+        let is_forgotten =
+            is_lost && is_alone || open.predecessors.iter().any(|id| it.message.id.starts_with(id.as_str()));
+        if is_forgotten {
+            sim.excuse(Exemption::ToldAlone, 0);
+        }
+        is_forgotten
     };
     let last: BTreeMap<&str, &Heard> = heard.iter().map(|it| (it.message.key.as_str(), it)).collect();
     // The end of any other problem may be in a summary.

@@ -592,4 +592,24 @@ pub const PLANTED: &[Planted] = &[
             20,
         ),
     ),
+    bug("flows-unsaid", "traffic that flows is called `unknown`", &[Guard(Bug::FlowsUnsaid)], 3),
+    bug("stops-unsaid", "traffic that has stopped is called `unknown`", &[Guard(Bug::StopsUnsaid)], 10),
+    bug(
+        "arrivals-forgotten",
+        "behind a limit on pings, a busy line looks cut between two readings of its counters",
+        &[Guard(Bug::ArrivalsForgotten)],
+        0,
+    ),
+    bug(
+        "hands-over-in-trial",
+        "a leader whose end is announced hands over in the middle of a trial",
+        &[Guard(Bug::HandsOverInTrial)],
+        0,
+    ),
+    bug(
+        "skipped-policy-trusted",
+        "a node that has skipped a policy takes the answers of another probe for those of a gateway",
+        &[Acting(Act::SkippedPolicyTrusted)],
+        0,
+    ),
 ];

@@ -1,8 +1,9 @@
 //! Looks for each planted bug, seed after seed, until a guarantee is violated. Then runs the same seeds without a bug.
 
-use super::super::minimise::{Minimised, minimised};
 use super::super::nemesis::NEMESES;
-use super::super::run::{Run, Shape, run};
+use super::super::run::{Run, replay, run};
+use super::super::shape::Shape;
+use super::super::stored::Stored;
 use super::super::workers;
 use super::Planted;
 use serde::Serialize;
@@ -21,8 +22,6 @@ pub struct Found {
     pub says: Option<String>,
     /// The command that repeats the run and shows its timeline.
     pub repeat: Option<String>,
-    /// A smaller set of faults that violates the same guarantee, if one was looked for and found.
-    pub minimised: Option<Minimised>,
 }
 
 /// The results for all bugs.
@@ -37,18 +36,16 @@ pub struct Hunt {
     pub clean_violations: Vec<String>,
 }
 
-/// Looks for these bugs, beginning with the seed `from`. With `minimise`, it then looks for fewer faults that show the bug, with at most
-/// this many runs for each. `say` gets each result and its last run.
+/// Looks for these bugs, beginning with the seed `from`. `say` gets each result and its last run.
 pub fn hunt(
     bugs: &[&'static Planted],
     from: u64,
     shape: &Shape,
     jobs: usize,
-    minimise: Option<u64>,
     mut say: impl FnMut(&Found, &Run),
 ) -> std::io::Result<Hunt> {
     let mut planted: Vec<Found> = Vec::new();
-    let each = |number: usize| bugs.get(number).map(|bug| look_for(bug, from, shape, minimise)).transpose();
+    let each = |number: usize| bugs.get(number).map(|bug| look_for(bug, from, shape)).transpose();
     workers::in_order(
         jobs,
         bugs.len(),
@@ -106,23 +103,15 @@ fn clean_runs(bugs: &[&'static Planted], found: &[Found], from: u64, shape: &Sha
 }
 
 /// Returns the result for this bug, and the last run with it.
-fn look_for(
-    bug: &'static Planted,
-    from: u64,
-    shape: &Shape,
-    minimise: Option<u64>,
-) -> std::io::Result<(Found, Run)> {
+fn look_for(bug: &'static Planted, from: u64, shape: &Shape) -> std::io::Result<(Found, Run)> {
     let shape = shape_for(bug, shape);
-    let mut found = Found {
-        name: bug.name,
-        seed: None,
-        seeds_tried: 1,
-        broke: None,
-        says: None,
-        repeat: None,
-        minimised: None,
+    let mut found =
+        Found { name: bug.name, seed: None, seeds_tried: 1, broke: None, says: None, repeat: None };
+    let stored = Stored::folder().join(format!("{}.json", bug.name));
+    let mut done = match bug.within {
+        0 if stored.exists() => replay(&Stored::read(&stored)?.scenario, Some(bug))?,
+        _ => run(from, &shape)?,
     };
-    let mut done = run(from, &shape)?;
     while done.violations.is_empty() && found.seeds_tried < bug.within {
         done = run(from.saturating_add(found.seeds_tried), &shape)?;
         found.seeds_tried += 1;
@@ -132,9 +121,6 @@ fn look_for(
         found.broke = Some(violation.invariant);
         found.says = Some(violation.says.clone());
         found.repeat = Some(shape.repeat(done.seed));
-        if let Some(limit) = minimise {
-            found.minimised = minimised(&done, &shape, limit)?;
-        }
     }
     Ok((found, done))
 }

@@ -1,7 +1,7 @@
 //! Plants known bugs, to test that the invariants find them. The seeds and the faults are the same as in runs without a bug, in which
 //! nothing may be found.
 
-mod catalogue;
+pub(super) mod catalogue;
 mod hunt;
 
 pub use catalogue::PLANTED;
@@ -20,7 +20,7 @@ pub struct Planted {
     pub says: &'static str,
     /// Where it is planted.
     pub switches: &'static [Switch],
-    /// It must be found within this number of seeds.
+    /// It must be found within this number of seeds. With 0, it is too rare for that, and a stored failure finds it.
     pub within: u64,
     /// The only kind of fault in its runs, for bugs that rarely show when faults of all kinds are injected. `None` injects all.
     pub nemesis: Option<&'static str>,

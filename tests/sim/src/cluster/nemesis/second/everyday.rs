@@ -1,6 +1,7 @@
 //! What happens to a network on a day without a failure. Without other faults, the cluster must then be no worse than static routes.
 
 use super::{Scene, wait};
+use crate::cluster::exemption::Exemption;
 use crate::cluster::installation::site_of;
 use crate::cluster::lines::Lines;
 use crate::cluster::lost::LostTraffic;
@@ -45,17 +46,17 @@ impl Scene {
         }
     }
 
-    /// Whether a move of this route costs only a moment: its answers follow it, or need not.
-    fn can_move_freely(&self, route: &Route) -> bool {
-        let Some(lines) = self.lines() else { return true };
+    /// Why a move of this route costs more than a moment. `None` if its answers follow it, or need not.
+    fn why_moves_cost(&self, route: &Route) -> Option<Exemption> {
+        let lines = self.lines()?;
         let site = lines.site(site_of(route));
+        let is_told = site.routers == Routers::SpeakBfd
+            && self.sim.gateways().iter().all(|node| self.can_tell_router(*node, route));
+
         match site.routers {
-            // Each move of an address interrupts, and nothing can test the standby.
-            Routers::HaveOneTunnel => false,
-            Routers::Ping => !site.has_firewalls,
-            Routers::SpeakBfd => {
-                !site.has_firewalls
-                    || self.sim.gateways().iter().all(|node| self.can_tell_router(*node, route))
+            Routers::HaveOneTunnel => Some(Exemption::EverydayAddress),
+            Routers::Ping | Routers::SpeakBfd => {
+                (site.has_firewalls && !is_told).then_some(Exemption::EverydayFirewalls)
             }
         }
     }
@@ -75,16 +76,20 @@ impl Scene {
         })
     }
 
-    /// Without other faults, the cluster must have lost little more than static routes. A policy without failback asks it to stay away.
-    async fn is_no_worse(&self, beginning: &Beginning) {
-        if !self.is_alone() || self.has_stranded_route() || self.sim.policy.manual_failback {
+    /// Without other faults, the cluster must have lost little more than static routes, unless it has an exemption.
+    async fn is_no_worse(&self, beginning: &Beginning, exemption: Option<Exemption>) {
+        if !self.is_alone() {
             return;
         }
+        let stays_away = self.has_stranded_route() || self.sim.policy.manual_failback;
         wait(AFTERMATH_MS).await;
 
         let lost = self.sim.tape.with(|record| record.lost) - beginning.lost;
-        if lost.cluster_us > lost.static_us * ALLOWED_PERCENT / 100 + ALLOWED_US {
-            self.violates("T2", format!("lost: {lost}")).await;
+        let beyond_us = lost.cluster_us.saturating_sub(lost.static_us * ALLOWED_PERCENT / 100 + ALLOWED_US);
+        match exemption.or(stays_away.then_some(Exemption::EverydayAway)) {
+            _ if beyond_us == 0 => {}
+            Some(exemption) => self.sim.excuse_all(exemption, beyond_us),
+            None => self.violates("T2", format!("lost: {lost}")).await,
         }
     }
 
@@ -129,8 +134,9 @@ impl Scene {
         self.say("the load ends");
 
         // A line that drops packets without a queue is left for one try.
-        if self.can_move_freely(route) {
-            self.is_no_worse(&beginning).await;
+        let exemption = self.why_moves_cost(route);
+        self.is_no_worse(&beginning, exemption).await;
+        if exemption.is_none() {
             self.has_paged_nobody(&beginning).await;
         }
         Some(())
@@ -162,9 +168,7 @@ impl Scene {
             self.interrupt(&[node], site_of(&route), silent_ms).await;
             wait(apart_ms).await;
         }
-        if self.can_move_freely(&route) {
-            self.is_no_worse(&beginning).await;
-        }
+        self.is_no_worse(&beginning, self.why_moves_cost(&route)).await;
         Some(())
     }
 }
@@ -193,10 +197,11 @@ pub async fn uplink_blips(mut scene: Scene) -> Option<()> {
         scene.interrupt(scene.sim.gateways(), site_of(&route), silent_ms).await;
         wait(scene.dice.between(2_000, 7_000)).await;
     }
-    if scene.lines()?.site(site_of(&route)).routers != Routers::HaveOneTunnel {
+    let has_address = scene.lines()?.site(site_of(&route)).routers == Routers::HaveOneTunnel;
+    if !has_address {
         scene.has_moved_nothing(&beginning).await;
-        scene.is_no_worse(&beginning).await;
     }
+    scene.is_no_worse(&beginning, has_address.then_some(Exemption::EverydayAddress)).await;
     Some(())
 }
 
@@ -224,7 +229,7 @@ pub async fn pings_limited(mut scene: Scene) -> Option<()> {
     lines.limit_answers(site_of(&route), 0);
     scene.say("the limit ends");
 
-    scene.is_no_worse(&beginning).await;
+    scene.is_no_worse(&beginning, None).await;
     scene.has_paged_nobody(&beginning).await;
     Some(())
 }
