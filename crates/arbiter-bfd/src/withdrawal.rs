@@ -122,8 +122,9 @@ impl<'a> Sight<'a> {
     fn follows_routes(&self, session: &Probe, path: &Path, placement: &Placement<'_>) -> bool {
         let policy = &self.state.policy;
         let successors = return_path::successors(&path.id, placement);
-        // A drained path does not give way to a distrusted one, so this withdraws only one of them.
-        let least = if self.state.is_distrusted(path) { Rank::Drained } else { Rank::Works };
+        // The same doubt keeps a drained path from giving way, so only one of the two is withdrawn.
+        let is_in_doubt = self.state.distrusts_any(std::slice::from_ref(&path.id));
+        let least = if is_in_doubt { Rank::Drained } else { Rank::Works };
         let all_work = successors.iter().all(|id| {
             let Some(other) = policy.path(id) else { return false };
             self.other_rank(other).is_some_and(|(rank, _)| rank >= least) || self.is_only_undecided(other)

@@ -271,6 +271,9 @@ fn after_a_rollback_the_drained_path_takes_the_answers_of_the_distrusted_one() {
     assert_eq!(case.withdraws(), [true, false]);
 
     let target = case.state.policy.paths[1].target.clone();
-    case.state.distrusted.insert(tunnel(2), FailedTry { target, times: 1, at: LogMs(0), asked_again: false });
-    assert_eq!(case.withdraws(), [false, true]);
+    for asked_again in [false, true] {
+        let failed = FailedTry { target: target.clone(), times: 1, at: LogMs(0), asked_again };
+        case.state.distrusted.insert(tunnel(2), failed);
+        assert_eq!(case.withdraws(), [false, true], "asked again: {asked_again}");
+    }
 }

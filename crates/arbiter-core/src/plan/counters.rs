@@ -41,15 +41,22 @@ impl<'a> Counters<'a> {
         let sends_nothing = |path| self.of_path(path).map_or_else(|| is_unused(path), |it| it.sent == 0);
         let receives_nothing = |path| self.of_path(path).is_some_and(|it| it.received == 0);
 
-        if !self.before.from.is_steady || !others().all(sends_nothing) {
+        if !self.expects_traffic() || !others().all(sends_nothing) {
             None
         } else if self.to.sent == 0 {
-            Some(format!("{from} had steady traffic, and no packet enters {to}"))
+            Some(format!("{from} had traffic, and no packet enters {to}"))
         } else if self.to.received == 0 && others().all(receives_nothing) {
-            Some(format!("{from} had steady traffic, and no answer returns through {to}"))
+            Some(format!("{from} had traffic, and no answer returns through {to}"))
         } else {
             None
         }
+    }
+
+    /// Whether silence after the move is the new path's fault. A path that has failed before gets no benefit of the doubt: the rollback may
+    /// be why the traffic is not steady yet.
+    fn expects_traffic(&self) -> bool {
+        let has_failed_before = self.situation.state.distrusted.contains_key(&self.trial.to);
+        self.before.from.is_steady || has_failed_before && self.before.from.received > 0
     }
 
     /// For how long the site has been told to leave the old tunnel, if it still answers there and not through the new one. Then the old gateway

@@ -67,6 +67,19 @@ fn the_counters_verify_traffic_that_arrives_and_condemn_none_that_may_have_ended
 }
 
 #[test]
+fn a_path_that_has_failed_is_condemned_again_without_steady_traffic() {
+    let unsteady = Passage { is_steady: false, ..BUSY };
+    let mut cluster = Cluster::formed(&policy_with(|_| ()));
+    for before in [BUSY, unsteady] {
+        cluster.after(20_000).told(drain());
+        cluster.does(&counted(&cluster, [before, SILENT]));
+
+        assert_eq!(acts(cluster.after(3_000), |it| counted(it, [SILENT; 2])), [Cause::TakenBack]);
+        assert_eq!(result(&cluster, 1), Some(TrialResult::RolledBack));
+    }
+}
+
+#[test]
 fn the_counters_stand_in_for_a_silent_probe_only_if_its_route_moves_alone() {
     let pin = Operation::Pin { route: route(1), path: tunnel(2), reason: String::new() };
     for (operation, expected) in [(pin, TrialResult::Unverified), (drain(), TrialResult::RolledBack)] {
