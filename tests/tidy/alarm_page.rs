@@ -4,7 +4,7 @@
 //! source. The text before the mark is written by hand.
 
 use crate::{generated, repository};
-use arbiter_core::health::{Code, Urgency};
+use arbiter_core::health::{Code, Severity};
 use std::collections::BTreeMap;
 
 const PAGE: &str = "docs/alarms.md";
@@ -28,7 +28,7 @@ fn notes(source: &str) -> BTreeMap<String, String> {
 /// One table for each urgency, the most urgent first.
 fn tables(notes: &BTreeMap<String, String>) -> String {
     let mut text = String::new();
-    for urgency in Urgency::ALL.iter().rev() {
+    for urgency in Severity::ALL.iter().rev() {
         text.push_str(&format!("\n## {urgency:?}\n\n"));
         text.push_str("| code | what it means | what to do | where to look, and what else to know |\n");
         text.push_str("|---|---|---|---|\n");

@@ -9,7 +9,7 @@ const SHOWING: &[&str] = &[
     "crates/arbiter-web/",
     "crates/arbiterd/src/status_port/",
     "crates/arbiter-core/src/problems",
-    "crates/arbiter-core/src/plan/hindrance.rs",
+    "crates/arbiter-core/src/plan/blocker.rs",
 ];
 
 fn findings(codes: &[String], claims: &[Claim]) -> Vec<String> {

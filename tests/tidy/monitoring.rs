@@ -1,7 +1,7 @@
 //! `deploy/monitoring`: its alerts and its dashboard know the alarms and metrics that the program has.
 
 use crate::{generated, repository};
-use arbiter_core::health::{Code, Urgency};
+use arbiter_core::health::{Code, Severity};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -23,7 +23,7 @@ fn read(path: &str) -> String {
 
 /// The alarms that need a person.
 fn urgent() -> impl Iterator<Item = &'static Code> {
-    Code::ALL.iter().filter(|code| code.urgency() > Urgency::Info)
+    Code::ALL.iter().filter(|code| code.urgency() > Severity::Info)
 }
 
 /// A string of YAML.
@@ -52,7 +52,7 @@ fn alerts() -> String {
         // An election or a restart may cause a short one.
         let wait = match code.urgency() {
             _ if *code == Code::TrafficStopped => "10s",
-            Urgency::Critical => "1m",
+            Severity::Critical => "1m",
             _ => "15m",
         };
         let view = if OF_EACH_NODE.contains(code) { "" } else { UNLESS_LED };

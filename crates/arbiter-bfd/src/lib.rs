@@ -26,10 +26,10 @@
 //! So the default of `fall` is 5, and the router needs 6. The router then notices a fault after 230 ms on average, and the gateway after
 //! 280 ms. With `profile = "fast"`, `fall` is 4, and the router notices it after 180 ms.
 
+mod bound_session;
 mod client;
-mod ear;
 mod kept;
-mod line;
+mod listener;
 mod packet;
 mod session;
 mod speaker;

@@ -77,7 +77,7 @@ pub struct Session {
     is_withdrawn: bool,
     /// When the last regular packet was sent. `None`: the next one is due at once.
     sent: Option<MonoMs>,
-    dice: u32,
+    random: u32,
     verdict: Verdict,
     since: MonoMs,
 }
@@ -100,7 +100,7 @@ impl Session {
             is_used: false,
             is_withdrawn: false,
             sent: None,
-            dice: discriminator,
+            random: discriminator,
             verdict: Verdict::Unknown,
             since: now,
         }
@@ -176,7 +176,7 @@ impl Session {
         }
         self.sent = Some(now);
         // Only spreads the packets of several sessions, so any generator does. These are the constants of Numerical Recipes.
-        self.dice = self.dice.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+        self.random = self.random.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
         Some(self.packet())
     }
 
@@ -327,7 +327,7 @@ impl Session {
         let interval_ms = self.agreed.tx_ms.min(self.offered.tx_ms).max(peer_ms);
         // Each interval is shortened by a random part of up to a quarter (section 6.8.7). It is always shortened by more than a fifth, so
         // that five packets are sent in the time of four intervals.
-        let percent = 75 + u64::from(self.dice >> 16) % 4;
+        let percent = 75 + u64::from(self.random >> 16) % 4;
         sent.plus_ms((interval_ms * percent).div_ceil(100))
     }
 }

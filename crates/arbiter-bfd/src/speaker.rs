@@ -1,7 +1,7 @@
 //! The process that has the sessions.
 
-use crate::ear::{Ear, Heard};
-use crate::line::Line;
+use crate::bound_session::BoundSession;
+use crate::listener::{Heard, Listener};
 use crate::wire::{self, Wanted, Wire};
 use crate::{MAX_SESSIONS, TELL_EVERY_MS, kept};
 use arbiter_control::clock::Clock;
@@ -33,9 +33,9 @@ type Told = BTreeMap<ProbeId, (Verdict, bool, Option<String>)>;
 
 struct Speaker {
     clock: Arc<dyn Clock>,
-    ears: Vec<Ear>,
+    listeners: Vec<Listener>,
     /// By the address of the peer, which knows its session by this host's address alone. So a probe can get another name.
-    lines: BTreeMap<IpAddr, Line>,
+    lines: BTreeMap<IpAddr, BoundSession>,
     /// The connection to the node, and what it was told when.
     node: Option<Wire>,
     told: Told,
@@ -57,12 +57,12 @@ pub async fn speak(
         let text = format!("another program on this host speaks BFD, for example FRR's `bfdd`: {error}");
         if error.kind() == io::ErrorKind::AddrInUse { io::Error::new(error.kind(), text) } else { error }
     };
-    let ears = Ear::open_all().map_err(explain)?;
-    let listener = wire::listen().map_err(explain)?;
+    let listeners = Listener::open_all().map_err(explain)?;
+    let for_node = wire::listen().map_err(explain)?;
     let (lines, told) = (BTreeMap::new(), Told::new());
     let (kept, to_keep) = watch::channel(folder.as_deref().map(kept::read).unwrap_or_default());
     let kept::Sessions { probes, withdrawn } = kept.borrow().clone();
-    let mut speaker = Speaker { clock, ears, lines, node: None, told, tell_at: MonoMs(0), kept };
+    let mut speaker = Speaker { clock, listeners, lines, node: None, told, tell_at: MonoMs(0), kept };
     speaker.want(
         probes
             .into_iter()
@@ -83,7 +83,7 @@ pub async fn speak(
             biased;
             () = &mut stop => break,
             Some(Err(died)) = keeping.join_next() => return Err(died.into()),
-            () = speaker.next(&listener) => {}
+            () = speaker.next(&for_node) => {}
             () = tokio::time::sleep(wait) => {}
         }
     }
@@ -118,7 +118,7 @@ impl Speaker {
 
     /// Packets first: one that has arrived before the end of the detection time counts, even if this process is late.
     fn hear(&mut self, now: MonoMs) {
-        for Heard { from, interface, packet } in self.ears.iter().flat_map(Ear::packets) {
+        for Heard { from, interface, packet } in self.listeners.iter().flat_map(Listener::packets) {
             let mut lines = self.lines.values_mut();
             match packet {
                 Ok(packet) => {
@@ -133,14 +133,14 @@ impl Speaker {
     }
 
     /// Waits for a packet, or for the node.
-    async fn next(&mut self, listener: &UnixListener) {
-        let Self { ears, node, .. } = self;
-        let heard = select_all(ears.iter().map(|ear| Box::pin(ear.hears())));
+    async fn next(&mut self, for_node: &UnixListener) {
+        let Self { listeners, node, .. } = self;
+        let heard = select_all(listeners.iter().map(|listener| Box::pin(listener.readable())));
         let asking = async {
             if let Some(wire) = node {
                 return wire.next::<Vec<Wanted>>().await.map(Some);
             }
-            *node = Some(Wire::accept(listener).await?);
+            *node = Some(Wire::accept(for_node).await?);
             Ok(None)
         };
         let asked: io::Result<_> = tokio::select! {
@@ -171,7 +171,7 @@ impl Speaker {
                 }
                 None => {
                     tracing::info!(%peer, "a new BFD session");
-                    Line::new(probe, self.new_discriminator(), now)
+                    BoundSession::new(probe, self.new_discriminator(), now)
                 }
             };
             if !undecided {

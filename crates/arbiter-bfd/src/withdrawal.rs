@@ -20,7 +20,7 @@ use arbiter_core::planted::{Bug, planted};
 use arbiter_core::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject};
 use arbiter_core::return_path::{self, Placement};
 use arbiter_core::state::{Assignment, ClusterState};
-use arbiter_core::verdict::{self, Freshness, Judgement, Prospect};
+use arbiter_core::verdict::{self, Freshness, Judgement, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +58,7 @@ enum Rank {
 
 /// What the node of a gateway knows.
 #[derive(Debug, Clone, Copy)]
-pub struct Sight<'a> {
+pub struct WithdrawalInputs<'a> {
     pub me: NodeId,
     pub state: &'a ClusterState,
     pub evidence: &'a Evidence,
@@ -68,7 +68,7 @@ pub struct Sight<'a> {
     pub flows: &'a Flows,
 }
 
-impl<'a> Sight<'a> {
+impl<'a> WithdrawalInputs<'a> {
     /// Whether this node hears enough to know where the routes are.
     pub fn is_in_touch(&self) -> bool {
         let voters = &self.evidence.voters;
@@ -205,7 +205,7 @@ impl<'a> Sight<'a> {
     /// The answers to a probe of a host behind the router may need the route that is withdrawn. Such a probe would never be `Up` again. So
     /// it is no reason, and it must not be made to fail by a drain.
     fn own_rank(&self, session: &Probe, path: &Path) -> Option<(Rank, u64)> {
-        if self.paths.get(&path.id)?.prospect == Prospect::Dead {
+        if self.paths.get(&path.id)?.viability == Viability::Dead {
             return Some((Rank::Dead, u64::MAX));
         }
         let (of_router, of_hosts): (Vec<_>, Vec<_>) = (self.facts(path, self.me))
@@ -231,9 +231,9 @@ impl<'a> Sight<'a> {
         if !self.hears(node) || !sessions.all(|(_, fact)| fact.state == Verdict::Up) {
             return None;
         }
-        let rank = match self.paths.get(&path.id)?.prospect {
-            Prospect::Works => self.rank_while_up(path)?,
-            Prospect::Failing | Prospect::Unsure if has_session => Rank::Failing,
+        let rank = match self.paths.get(&path.id)?.viability {
+            Viability::Works => self.rank_while_up(path)?,
+            Viability::Failing | Viability::Unsure if has_session => Rank::Failing,
             _ => return None,
         };
         Some((rank, self.evidence.nodes.get(&node)?.age_ms?))
@@ -330,21 +330,21 @@ pub async fn follow(
         every = if has_changed { BUSY_EVERY } else { IDLE_EVERY };
         let Ok(snapshot) = control.snapshot().await else { continue };
         let Snapshot { state, evidence, plan, flows, .. } = &snapshot;
-        let sight = Sight { me, state, evidence, paths: &plan.paths, flows };
-        if !sight.is_in_touch() {
+        let inputs = WithdrawalInputs { me, state, evidence, paths: &plan.paths, flows };
+        if !inputs.is_in_touch() {
             (decided, every) = (None, BUSY_EVERY);
             continue;
         }
 
         let present = decided.take();
         let is_news = present.as_ref().is_none_or(|present| !present.is_empty());
-        let withdrawn = sight.withdrawn(&present.unwrap_or_else(|| held_down(&*prober)));
+        let withdrawn = inputs.withdrawn(&present.unwrap_or_else(|| held_down(&*prober)));
         if is_news || !withdrawn.is_empty() {
             prober.withdraw(withdrawn.clone());
         }
         if has_changed && Orders::of(state) != before {
             every = BEHIND_EVERY;
-        } else if sight.is_busy() {
+        } else if inputs.is_busy() {
             every = BUSY_EVERY;
         }
         decided = Some(withdrawn);

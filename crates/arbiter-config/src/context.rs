@@ -2,7 +2,7 @@
 
 use crate::problem::Found;
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{Problem, Severity};
+use arbiter_core::policy::{Level, Problem};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -14,7 +14,7 @@ const PROBLEMS_MAX: usize = 1_000;
 pub(crate) struct Context {
     pub(crate) found: Vec<Found>,
     /// The number of problems of each severity.
-    kept: BTreeMap<Severity, usize>,
+    kept: BTreeMap<Level, usize>,
     /// Place in the policy (`gateways[0].node`) → position in the file, and the name of the key there.
     places: BTreeMap<String, (Option<Range<usize>>, String)>,
     /// Places in the policy that already have a problem. The validation of the policy would only repeat it.
@@ -35,18 +35,18 @@ impl Context {
     ) {
         let help = Some(help.into()).filter(|help| !help.is_empty());
         let (key, message) = (key.into(), message.into());
-        self.keep(Found { severity: Severity::Error, span, key, message, help });
+        self.keep(Found { level: Level::Error, span, key, message, help });
     }
 
     /// Keeps a problem, unless there are too many of its severity. The last one that is kept says so. A file with
     /// errors is refused, however many of them are kept.
     fn keep(&mut self, mut found: Found) {
-        let kind = found.severity;
+        let kind = found.level;
         let count = self.kept.entry(kind).or_default();
         *count += 1;
         if *count == PROBLEMS_MAX {
             found = Found {
-                severity: kind,
+                level: kind,
                 span: None,
                 key: String::new(),
                 message: format!("there are {PROBLEMS_MAX} or more {kind}s: the rest is not shown"),
@@ -60,7 +60,7 @@ impl Context {
 
     /// Whether no more errors are kept. Then it is not worth the time to look for what was meant.
     pub(crate) fn is_full(&self) -> bool {
-        self.kept.get(&Severity::Error).is_some_and(|count| *count >= PROBLEMS_MAX)
+        self.kept.get(&Level::Error).is_some_and(|count| *count >= PROBLEMS_MAX)
     }
 
     /// Adds an error at a place of the policy, and suppresses further problems there.
@@ -76,7 +76,7 @@ impl Context {
     /// Adds a warning at a place of the policy.
     pub(crate) fn warning_at(&mut self, place: &str, message: String, help: String) {
         let (span, key) = self.places.get(place).cloned().unwrap_or_default();
-        self.keep(Found { severity: Severity::Warning, span, key, message, help: Some(help) });
+        self.keep(Found { level: Level::Warning, span, key, message, help: Some(help) });
     }
 
     /// Suppresses the problems of a place that has only a placeholder.
@@ -134,8 +134,8 @@ impl Context {
         }
         let written = outer(&problem.place).find_map(|place| self.places.get(place)).cloned();
         let (span, key) = written.unwrap_or((None, problem.place));
-        let Problem { severity, message, help, .. } = problem;
-        let found = Found { severity, span, key, message, help };
+        let Problem { level, message, help, .. } = problem;
+        let found = Found { level, span, key, message, help };
         // The same problem can be found in several routes that come from one table of the file.
         if !self.found.contains(&found) {
             self.keep(found);

@@ -6,7 +6,7 @@ use crate::lookalike::trimmed;
 use crate::problem::{ConfigProblem, Refused};
 use crate::sections::{Document, Use};
 use crate::{problem, syntax};
-use arbiter_core::policy::{Policy, Problem, Severity};
+use arbiter_core::policy::{Level, Policy, Problem};
 use std::path::Path;
 
 /// How many parts of TOML a text may have: words, signs, spaces, line ends and comments. The largest possible cluster needs a million.
@@ -135,7 +135,7 @@ fn finish(
         context.error(None, "", message, "shorten the names of paths, routes and probes, or leave some out");
     }
     let refused = refused(path, text, context);
-    if refused.problems.iter().any(|problem| problem.severity == Severity::Error) {
+    if refused.problems.iter().any(|problem| problem.level == Level::Error) {
         return Err(refused);
     }
     Ok(refused.problems)

@@ -1,7 +1,7 @@
 //! The problems of a file, as they are printed: the position, the text of the line, the message and a correction.
 
 use crate::lookalike::{in_value_of_ascii, inside, not_ascii, plain, trimmed, visible};
-use arbiter_core::policy::Severity;
+use arbiter_core::policy::Level;
 use std::fmt;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 /// A problem of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigProblem {
-    pub severity: Severity,
+    pub level: Level,
     /// The path as the caller gave it.
     pub file: String,
     /// `None` if the problem has no line, for example a missing section.
@@ -42,7 +42,7 @@ impl fmt::Display for ConfigProblem {
         if let Some(Position { line, column, .. }) = &self.position {
             write!(f, "{line}:{column}:")?;
         }
-        write!(f, " {}: ", self.severity)?;
+        write!(f, " {}: ", self.level)?;
         if !self.key.is_empty() {
             write!(f, "{}: ", self.key)?;
         }
@@ -78,8 +78,8 @@ impl fmt::Display for Refused {
         for problem in &self.problems {
             writeln!(f, "{problem}\n")?;
         }
-        let count = |severity| self.problems.iter().filter(|problem| problem.severity == severity).count();
-        let (errors, warnings) = (count(Severity::Error), count(Severity::Warning));
+        let count = |level| self.problems.iter().filter(|problem| problem.level == level).count();
+        let (errors, warnings) = (count(Level::Error), count(Level::Warning));
         write!(f, "{errors} {}", if errors == 1 { "error" } else { "errors" })?;
         match warnings {
             0 => Ok(()),
@@ -125,7 +125,7 @@ impl LoadError {
 /// A problem whose line is not known yet.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Found {
-    pub(crate) severity: Severity,
+    pub(crate) level: Level,
     pub(crate) span: Option<Range<usize>>,
     pub(crate) key: String,
     pub(crate) message: String,
@@ -136,7 +136,7 @@ impl Found {
     /// Adds to an error about a string which character in it only looks right. Without this, the message shows a value in which
     /// people see nothing wrong.
     fn name_lookalike(&mut self, text: &str) {
-        let Some(span) = self.span.clone().filter(|_| self.severity == Severity::Error) else { return };
+        let Some(span) = self.span.clone().filter(|_| self.level == Level::Error) else { return };
         let written = text.get(span.clone()).unwrap_or_default();
         let Some(quote) = written.chars().next().filter(|c| matches!(c, '"' | '\'')) else { return };
         let value = written.trim_matches(quote);
@@ -179,7 +179,7 @@ pub(crate) fn locate(path: &Path, text: &str, mut found: Vec<Found>) -> Vec<Conf
     found
         .into_iter()
         .map(|found| ConfigProblem {
-            severity: found.severity,
+            level: found.level,
             file: file.clone(),
             position: found.span.map(|span| lines.position(&span)),
             key: found.key,
@@ -244,13 +244,8 @@ mod tests {
     use proptest::prelude::*;
 
     fn shown(text: &str, span: Range<usize>) -> String {
-        let found = Found {
-            severity: Severity::Error,
-            span: Some(span),
-            key: "k".into(),
-            message: "m".into(),
-            help: None,
-        };
+        let found =
+            Found { level: Level::Error, span: Some(span), key: "k".into(), message: "m".into(), help: None };
         locate(Path::new("f"), text, vec![found])[0].to_string()
     }
 

@@ -52,7 +52,7 @@ fn mistakes(text: &str) -> (Vec<Mistake>, String) {
     let (mut start, mut string) = (0, None);
     for line in text.split_inclusive('\n') {
         let in_string = string.is_some();
-        let mut read = Line { text: line, at: 0, meant: String::new(), first: None, string };
+        let mut read = LineScanner { text: line, at: 0, meant: String::new(), first: None, string };
         read.read_to_end();
         string = read.string;
         let at = |(from, length): (usize, usize)| start + from..start + from + length;
@@ -122,7 +122,7 @@ fn help(meant: &str, lookalike: Lookalike) -> String {
 }
 
 /// Reads a line up to its comment, and finds what stands outside of its strings.
-struct Line<'t> {
+struct LineScanner<'t> {
     text: &'t str,
     /// How far it is read, in bytes.
     at: usize,
@@ -134,7 +134,7 @@ struct Line<'t> {
     string: Option<&'static str>,
 }
 
-impl Line<'_> {
+impl LineScanner<'_> {
     fn read_to_end(&mut self) {
         while let Some(c) = self.text[self.at..].chars().next() {
             let rest = &self.text[self.at..];

@@ -1,13 +1,13 @@
 //! The handle of a running control loop, for requests and messages.
 
-use crate::examinations::Examined;
+use crate::preflight::PreflightResult;
 use crate::snapshot::Snapshot;
 use crate::tasks::{Answer, AskError, Reply};
 use crate::validity::Validity;
 use arbiter_core::command::{Notice, Operation, Record};
 use arbiter_core::evidence::Ending;
 use arbiter_core::ids::{NodeId, PathId};
-use arbiter_core::report::{Carries, Detour, Parcel};
+use arbiter_core::report::{Carries, Detour, ReportBatch};
 use std::collections::BTreeMap;
 use tokio::sync::{mpsc, oneshot};
 
@@ -17,14 +17,14 @@ use tokio::sync::{mpsc, oneshot};
 const MAILBOX: usize = 512;
 
 pub(crate) enum Message {
-    Parcel(Box<Parcel>),
+    ReportBatch(Box<ReportBatch>),
     Operate { request: String, by: String, operation: Operation, reply: Reply<Answer> },
     Record(Record, Reply<Answer>),
     HandOver { to: NodeId, reply: Reply<()> },
     Snapshot(oneshot::Sender<Snapshot>),
     Holds(Validity, oneshot::Sender<bool>),
     Processes(oneshot::Sender<BTreeMap<NodeId, u64>>),
-    Examine(Reply<Examined>),
+    Examine(Reply<PreflightResult>),
     Ending(Ending, oneshot::Sender<()>),
     Notice(Option<Notice>),
     Detour(Detour),
@@ -44,8 +44,8 @@ impl Control {
     }
 
     /// Delivers the reports that another node has sent. Returns false if the mailbox is full and they were dropped.
-    pub fn deliver(&self, parcel: Parcel) -> bool {
-        self.mailbox.try_send(Message::Parcel(Box::new(parcel))).is_ok()
+    pub fn deliver(&self, batch: ReportBatch) -> bool {
+        self.mailbox.try_send(Message::ReportBatch(Box::new(batch))).is_ok()
     }
 
     /// Proposes an operator's command, if this node leads. The request id makes it safe to send the command again.
@@ -90,7 +90,7 @@ impl Control {
     }
 
     /// Examines the whole cluster, if this node leads. Clients that ask during an examination or shortly after it get the same result.
-    pub async fn examine(&self) -> Result<Examined, AskError> {
+    pub async fn examine(&self) -> Result<PreflightResult, AskError> {
         self.ask(Message::Examine).await?
     }
 

@@ -137,7 +137,7 @@ impl Leadership {
         let standing = Standing {
             me: observed.settings.me,
             policy: &observed.state.policy,
-            picture: &observed.picture,
+            report_table: &observed.report_table,
             voters: &observed.view.voters,
             joint: observed.view.joint.as_ref(),
             silence_ms: observed.settings.lease_ms,

@@ -17,12 +17,12 @@ mod control;
 mod counters;
 mod digest;
 mod dispatch;
-mod examinations;
 mod lead;
 mod observe;
 mod permissions;
 pub mod planted;
 mod ports;
+mod preflight;
 mod proposals;
 mod provider_view;
 #[cfg(feature = "raft")]
@@ -35,9 +35,9 @@ mod validity;
 pub use arbiter::{prepare, start};
 pub use control::Control;
 pub use counters::{BOUNDS_MS, Counters, Histogram, Stage};
-pub use examinations::Examined;
 pub use observe::Settings;
 pub use ports::{Ports, clock, consensus, examiner, prober, provider, transport, upstream};
+pub use preflight::PreflightResult;
 #[cfg(feature = "raft")]
 pub use raft::RaftConsensus;
 pub use snapshot::{PlanInputs, Snapshot, alarms_about_nodes};

@@ -17,7 +17,9 @@ use arbiter_core::majority::{is_majority, majority_of};
 use arbiter_core::plan::Lack;
 use arbiter_core::policy::{Policy, Probe};
 use arbiter_core::probe::read_together;
-use arbiter_core::report::{Carries, Change, Denied, Detour, Parcel, Picture, Report, ReportedProbe};
+use arbiter_core::report::{
+    Carries, Change, Denied, Detour, Report, ReportBatch, ReportTable, ReportedProbe,
+};
 use arbiter_core::state::{ClusterState, RULES_VERSION};
 use arbiter_core::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -62,7 +64,7 @@ pub(crate) struct Observed {
     /// The state of Raft at the beginning of this step.
     pub view: View,
     /// The newest reports of all nodes.
-    pub picture: Picture,
+    pub report_table: ReportTable,
     /// When this node sent its last report.
     reported: Option<MonoMs>,
     /// The next report does not wait for the interval.
@@ -95,7 +97,7 @@ impl Observed {
             state: ports.consensus.state().borrow().clone(),
             digest: Digest::default(),
             view: ports.consensus.view(),
-            picture: Picture::new(settings.me, settings.boot, now),
+            report_table: ReportTable::new(settings.me, settings.boot, now),
             reported: None,
             urgent: true,
             provider: ProviderView::default(),
@@ -136,14 +138,15 @@ impl Observed {
     /// Whether the newest report of a node is recent enough to count.
     pub fn hears(&self, node: NodeId, now: MonoMs) -> bool {
         let limit_ms = self.policy().timing.report_stale_after_ms;
-        node == self.settings.me || self.picture.age_ms(node, now).is_some_and(|age_ms| age_ms <= limit_ms)
+        node == self.settings.me
+            || self.report_table.age_ms(node, now).is_some_and(|age_ms| age_ms <= limit_ms)
     }
 
     /// When the next report of another node becomes stale, unless a newer one arrives.
     pub fn next_stale(&self, now: MonoMs) -> Option<MonoMs> {
         let limit_ms = self.policy().timing.report_stale_after_ms;
-        let others = self.picture.reports().filter(|report| report.node != self.settings.me);
-        let ages = others.filter_map(|report| self.picture.age_ms(report.node, now));
+        let others = self.report_table.reports().filter(|report| report.node != self.settings.me);
+        let ages = others.filter_map(|report| self.report_table.age_ms(report.node, now));
         ages.filter(|age_ms| *age_ms <= limit_ms).map(|age_ms| now.plus_ms(limit_ms - age_ms + 1)).min()
     }
 
@@ -179,9 +182,9 @@ impl Observed {
         ports.upstream.subscribe(follow::asked_for(&policy));
         self.provider.follow(&policy);
         self.reads.request(now);
-        self.picture.set_stale_after(policy.timing.report_stale_after_ms);
+        self.report_table.set_stale_after(policy.timing.report_stale_after_ms);
         let peers = self.peers();
-        self.picture.retain(|node| peers.contains(&node));
+        self.report_table.retain(|node| peers.contains(&node));
         self.follow_probes(&policy, has_skipped && !planted(Bug::SkippedPolicyTrusted));
     }
 
@@ -198,7 +201,7 @@ impl Observed {
         };
         let changed = policy.probes.iter().filter(differs).map(|probe| probe.id.clone()).collect();
         let all = policy.probes.iter().map(|probe| probe.id.clone()).collect();
-        self.picture.follow_probes(&all, &changed, self.state.applied.index);
+        self.report_table.follow_probes(&all, &changed, self.state.applied.index);
     }
 
     fn compare_file(&mut self) {
@@ -210,7 +213,7 @@ impl Observed {
     fn check_permissions(&mut self, tasks: &mut Tasks, now: MonoMs) {
         let leader =
             self.view.leader.filter(|leader| *leader != self.settings.me && self.hears(*leader, now));
-        let report = leader.and_then(|leader| self.picture.report(leader));
+        let report = leader.and_then(|leader| self.report_table.report(leader));
         let leader_is_denied = report.is_some_and(|report| report.denied > Denied::Nothing);
         // The leader gives way to a node that does not fail at the same. So this node must find out whether it does.
         let unread = report.map_or(0, |report| report.unread_routes);
@@ -252,7 +255,7 @@ impl Observed {
             true => {
                 // Before the first answer: since its election, or since its start if it goes on leading after a restart.
                 let answered_ms = self.view.quorum_acked_ms.or(self.view.voted_ms);
-                Some((self.settings.me, answered_ms.unwrap_or_else(|| self.picture.listened_ms(now))))
+                Some((self.settings.me, answered_ms.unwrap_or_else(|| self.report_table.listened_ms(now))))
             }
             false => self.view.leader.zip(self.view.leader_heard_ms),
         };
@@ -281,31 +284,31 @@ impl Observed {
             ..Report::default()
         };
         (self.urgent, self.reported) = (false, Some(now));
-        self.picture.compose(own, now);
-        let unanswered = self.picture.reports().filter(|report| report.provider_unreachable);
+        self.report_table.compose(own, now);
+        let unanswered = self.report_table.reports().filter(|report| report.provider_unreachable);
         self.provider.note_unanswered_nodes(unanswered.map(|report| report.node), now);
         for peer in self.peers() {
-            ports.transport.offer(peer, self.picture.parcel_for(peer));
+            ports.transport.offer(peer, self.report_table.batch_for(peer));
         }
     }
 
     /// Accepts the reports of other nodes of this cluster. Reports of unknown nodes would stay in memory for ever.
-    pub fn accept(&mut self, mut parcel: Parcel, now: MonoMs) {
+    pub fn accept(&mut self, mut batch: ReportBatch, now: MonoMs) {
         let peers = self.peers();
-        if !peers.contains(&parcel.own.node) {
+        if !peers.contains(&batch.own.node) {
             return;
         }
-        parcel.relayed.retain(|report| peers.contains(&report.node));
-        let stamps = |picture: &Picture| -> Vec<_> {
-            let by_age = picture.reports().filter(|_| planted(Bug::AgeByArrival));
+        batch.relayed.retain(|report| peers.contains(&report.node));
+        let stamps = |report_table: &ReportTable| -> Vec<_> {
+            let by_age = report_table.reports().filter(|_| planted(Bug::AgeByArrival));
             by_age.map(|report| (report.node, report.boot, report.seq)).collect()
         };
-        let before = stamps(&self.picture);
-        if self.picture.accept(parcel) == Change::Transition {
+        let before = stamps(&self.report_table);
+        if self.report_table.accept(batch) == Change::Transition {
             // This node passes the change on, because it may be the only one that hears both nodes.
             self.report_soon();
         }
-        for stamp in stamps(&self.picture).iter().filter(|stamp| !before.contains(stamp)) {
+        for stamp in stamps(&self.report_table).iter().filter(|stamp| !before.contains(stamp)) {
             arrived(self.settings.me, stamp.0, now);
         }
     }
@@ -313,7 +316,7 @@ impl Observed {
     /// Called when the loop runs this much later than it should. What it knows is older than it seems.
     pub fn stood_still(&mut self, late_ms: u64, now: MonoMs) {
         let ran = self.stalls.ended(late_ms, self.policy().timing.report_stale_after_ms, now);
-        self.picture.stood_still(ran, now);
+        self.report_table.stood_still(ran, now);
         // Answers to this report end the wait for a majority.
         self.report_soon();
     }
@@ -321,7 +324,7 @@ impl Observed {
     /// Whether a majority has sent reports since the start of this process and since its last stall.
     pub fn has_heard_majority(&self) -> bool {
         // This condition stays true: reports only become newer.
-        is_majority([&self.view.voters], |voter| self.picture.reported_since(*voter, self.stalls.woke))
+        is_majority([&self.view.voters], |voter| self.report_table.reported_since(*voter, self.stalls.woke))
     }
 
     /// What keeps the cluster from acting, apart from its state.
@@ -334,7 +337,7 @@ impl Observed {
         }
         // One node that can act is enough: it becomes the leader.
         let all = |lacks: fn(&Report) -> bool| {
-            working.iter().all(|voter| self.picture.report(*voter).is_some_and(lacks))
+            working.iter().all(|voter| self.report_table.report(*voter).is_some_and(lacks))
         };
         if self.policy().linux.is_none() && all(|report| report.provider_unreachable) {
             Lack::Provider
@@ -351,7 +354,7 @@ impl Observed {
     pub fn detours(&self, now: MonoMs) -> Vec<(NodeId, Note)> {
         let gateways = self.policy().gateways.iter().filter(|_| self.state.has(Feature::DetourEvents));
         let detours = gateways.filter_map(|gateway| {
-            let through = self.picture.report(gateway.node)?.detour.say()?;
+            let through = self.report_table.report(gateway.node)?.detour.say()?;
             self.hears(gateway.node, now)
                 .then(|| (gateway.node, Note::Detour { gateway: gateway.id.clone(), through }))
         });
@@ -360,7 +363,7 @@ impl Observed {
 
     /// The evidence for all decisions of this step.
     pub fn evidence(&self, now: MonoMs) -> Evidence {
-        let mut nodes = self.picture.facts(now);
+        let mut nodes = self.report_table.facts(now);
         if planted(Bug::AgeByArrival) {
             for (node, facts) in &mut nodes {
                 let came = arrival(self.settings.me, *node);
@@ -369,13 +372,13 @@ impl Observed {
         }
         let followed = self.policy().follows().then(|| self.state.followed_cluster());
         Evidence {
-            listening_ms: self.picture.listened_ms(now),
+            listening_ms: self.report_table.listened_ms(now),
             voters: self.view.voters.clone(),
             behind: self.view.lagging_voters(),
             nodes,
             instances: self.provider.instance_facts(now),
             routes: self.provider.route_facts(now),
-            followed: followed.and_then(|cluster| self.picture.heard(cluster, now)),
+            followed: followed.and_then(|cluster| self.report_table.heard(cluster, now)),
         }
         .for_rules(self.state.rules_version)
     }

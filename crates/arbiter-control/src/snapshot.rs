@@ -2,14 +2,14 @@
 //! about routes and gateways come with the plan.
 
 use crate::counters::Counters;
-use crate::examinations::Examined;
 use crate::ports::consensus::{Role, View};
 use crate::ports::provider::{CLOCK_WRONG_MS, ProviderError, ProviderErrorKind};
+use crate::preflight::PreflightResult;
 use crate::stages::Stages;
 use crate::validity::Validity;
 use arbiter_core::command::{Command, EntryId, Operation, Proposal, Stamp};
 use arbiter_core::evidence::{Evidence, Verdict};
-use arbiter_core::flow::{self, Flows, Seen, Sight, Watch};
+use arbiter_core::flow::{self, FlowInputs, Flows, Seen, Watch};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{Epoch, GatewayId, IntentId, LogIndex, NodeId, ProbeId, ResourceId, RouteId};
 use arbiter_core::majority::majority_of;
@@ -18,7 +18,7 @@ use arbiter_core::policy::{Path, Policy, ProbeKind, Route, Subject};
 use arbiter_core::report::{Carries, Denied, Report};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::{HumanMs, LogMs, MonoMs, UnixMs};
-use arbiter_core::verdict::Prospect;
+use arbiter_core::verdict::Viability;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -104,7 +104,7 @@ pub struct Snapshot {
     /// Milliseconds since it last acted on a plan, or found that it still holds. `None` if it does not lead or may not act.
     pub plan_age_ms: Option<u64>,
     /// If it leads: the newest examination of the whole cluster. Its findings are among the alarms.
-    pub examined: Option<Examined>,
+    pub examined: Option<PreflightResult>,
     /// The alarms, most urgent first.
     pub alarms: Vec<Alarm>,
 }
@@ -115,7 +115,7 @@ impl Snapshot {
         watch.date(&mut self.plan.paths, now);
         let (state, evidence, paths, reports) =
             (&*self.state, &self.evidence, &self.plan.paths, &*self.reports);
-        self.flows = watch.look(&Sight { state, evidence, paths, reports, leads: self.leads() }, now);
+        self.flows = watch.look(&FlowInputs { state, evidence, paths, reports, leads: self.leads() }, now);
     }
 
     /// Raises the alarm for traffic that has stopped. It comes last, because it takes its advice from the others.
@@ -176,7 +176,7 @@ impl Snapshot {
             self.plan
                 .paths
                 .get(path)
-                .is_some_and(|it| matches!(it.prospect, Prospect::Standby | Prospect::Opening))
+                .is_some_and(|it| matches!(it.viability, Viability::Standby | Viability::Opening))
         };
         let mut probes =
             self.state.policy.probes.iter().filter(|it| it.id == *probe && it.kind != ProbeKind::Forwarding);

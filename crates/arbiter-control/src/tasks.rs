@@ -10,7 +10,7 @@
 use crate::dispatch::{PreparedCall, ProposedAt};
 use crate::ports::Ports;
 use crate::ports::consensus::ProposeError;
-use crate::ports::examiner::Examiner;
+use crate::ports::examiner::PreflightCheck;
 use crate::ports::provider::{Observation, ProviderError, ProviderErrorKind, Scope};
 use arbiter_core::command::{Action, Applied, Command, EntryId, Outcome, Proposal};
 use arbiter_core::health::Alarm;
@@ -272,7 +272,7 @@ impl Tasks {
     }
 }
 
-async fn examine(examiner: &dyn Examiner, node: NodeId, policy: &Policy) -> Found {
+async fn examine(examiner: &dyn PreflightCheck, node: NodeId, policy: &Policy) -> Found {
     let examination = limited(examiner.examine(node, policy)).await;
     examination.unwrap_or_else(|without_result| Err(without_result.message("the examination")))
 }

@@ -23,13 +23,14 @@ pub(crate) struct Inputs {
 impl Inputs {
     /// `ended_tasks`: how many reads, calls and proposals have ended.
     pub fn of(observed: &Observed, ended_tasks: u64, now: MonoMs) -> Self {
-        let picture = &observed.picture;
-        let unheard = picture.reports().map(|report| report.node).filter(|node| !observed.hears(*node, now));
+        let report_table = &observed.report_table;
+        let unheard =
+            report_table.reports().map(|report| report.node).filter(|node| !observed.hears(*node, now));
         Self {
             applied: observed.state.applied.index,
-            changes_of_reports: picture.changes(),
+            changes_of_reports: report_table.changes(),
             ended_tasks,
-            unheard: unheard.map(|node| (node, picture.silent_ms(node, now).is_some())).collect(),
+            unheard: unheard.map(|node| (node, report_table.silent_ms(node, now).is_some())).collect(),
         }
     }
 }

@@ -64,7 +64,7 @@ impl Tunnel {
 
 /// Everything on which a gateway's detours depend.
 #[derive(Debug, Clone, Copy)]
-pub struct Sight<'a> {
+pub struct DetourInputs<'a> {
     pub state: &'a ClusterState,
     pub gateway: &'a Gateway,
     /// The gateway's own address in the VPC, if it is known.
@@ -80,12 +80,12 @@ pub struct Sight<'a> {
 }
 
 /// The detours that a gateway should have. `present`: those that it has.
-pub fn detours(sight: &Sight<'_>, present: &Detours) -> Detours {
+pub fn detours(inputs: &DetourInputs<'_>, present: &Detours) -> Detours {
     let mut detours = Detours::new();
-    for route in &sight.state.policy.routes {
-        let Some(destination) = sight.behind_tunnels(route) else { continue };
+    for route in &inputs.state.policy.routes {
+        let Some(destination) = inputs.behind_tunnels(route) else { continue };
         if !detours.contains_key(&destination)
-            && let Some(through) = sight.detour(route, present.get(&destination))
+            && let Some(through) = inputs.detour(route, present.get(&destination))
         {
             detours.insert(destination, through);
         }
@@ -106,7 +106,7 @@ pub fn spared(policy: &Policy, detours: &Detours, routed: &BTreeSet<Destination>
     listed.chain(routed.iter().cloned()).filter(is_inside).collect()
 }
 
-impl Sight<'_> {
+impl DetourInputs<'_> {
     /// The destinations whose packets may need a detour.
     pub fn destinations(&self) -> BTreeSet<Destination> {
         let carried = |route: &&Route| route.paths.iter().any(|path| self.tunnels.contains_key(path));

@@ -4,7 +4,7 @@
 //! combine them.
 
 use crate::destination::Destination;
-use crate::health::{Alarm, Code, Urgency};
+use crate::health::{Alarm, Code, Severity};
 use crate::ids::NodeId;
 use crate::majority::majority_of;
 use crate::policy::{Gateway, Policy, Probe, Role, Target};
@@ -222,7 +222,7 @@ fn not_covered<'a>(found: impl Iterator<Item = &'a Alarm>, mut seen: Vec<Alarm>)
     words.remove("");
     seen.retain(|alarm| {
         let said = things.contains(&(alarm.code, alarm.subject.as_str())) || words.contains(&*alarm.detail);
-        alarm.code.urgency() > Urgency::Info && !said
+        alarm.code.urgency() > Severity::Info && !said
     });
     seen
 }

@@ -5,7 +5,7 @@
 
 use crate::follow::Heard;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
-use crate::line::{Line, Passage};
+use crate::line::{LineQuality, Passage};
 use crate::policy::{Policy, Subject, Target};
 use crate::route_table::TableRoute;
 use crate::time::{UnixMs, Utc};
@@ -57,7 +57,7 @@ pub struct ProbeFact {
     pub excuse: Option<Excuse>,
     /// What it has measured. Set since rules version 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub line: Option<Line>,
+    pub line: Option<LineQuality>,
     /// How long ago its path began to lose packets in a row. No rule of `apply` reads this, so the log does not have it.
     #[serde(skip)]
     pub trouble_ms: Option<u64>,

@@ -1,10 +1,10 @@
 //! Alarms: what is wrong, how urgent it is, and what to do.
 
 mod codes;
-mod urgency;
+mod severity;
 
 pub use codes::Code;
-pub use urgency::Urgency;
+pub use severity::Severity;
 
 use crate::policy::Gateway;
 use serde::{Deserialize, Serialize};

@@ -93,7 +93,7 @@ impl Candidacy {
     }
 
     fn decide_as_leader(&mut self, standing: &Standing<'_>, now: MonoMs) -> Move {
-        let Some(own) = standing.picture.report(standing.me) else { return Move::Stay };
+        let Some(own) = standing.report_table.report(standing.me) else { return Move::Stay };
         // A leader that mostly stands still handles all reports late. Without this time, nobody would seem to be there.
         let limit_ms = standing.policy.timing.report_stale_after_ms + own.stalled_ms.unwrap_or(0);
         let heard = |voter: NodeId| standing.heard_within(limit_ms, voter, now);
@@ -127,7 +127,7 @@ impl Candidacy {
             return Move::Stay;
         }
         let as_good = |node: &NodeId| {
-            standing.picture.report(*node).is_some_and(|report| failed(report) <= ours)
+            standing.report_table.report(*node).is_some_and(|report| failed(report) <= ours)
                 && !self.given_within(SETTLED_AFTER_MS, *node, now)
         };
         let witness = self.witnesses.ready(standing, now).find(as_good);

@@ -2,7 +2,7 @@
 //!
 //! The tables [`FAULTS`], [`BESIDE_GATEWAYS`] and [`CONSEQUENCES`] are the rules. An alarm that is in none of them is a problem of its own.
 
-use crate::health::{Alarm, Code, Urgency};
+use crate::health::{Alarm, Code, Severity};
 use crate::ids::{PathId, RouteId};
 use crate::policy::{Policy, Route, Subject};
 use crate::state::ClusterState;
@@ -30,7 +30,7 @@ impl Problem {
     }
 
     /// The highest urgency of its alarms.
-    pub fn urgency(&self) -> Urgency {
+    pub fn urgency(&self) -> Severity {
         self.alarms().map(|alarm| alarm.code.urgency()).max().unwrap_or(self.cause.code.urgency())
     }
 

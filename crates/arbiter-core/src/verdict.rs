@@ -26,9 +26,9 @@ const BLIPS_WITHIN_MS: u64 = 3_000;
 /// A path that is `Down` for less may only have had a blip. That is no reason to spend the wait for failback on a full line.
 const BLIP_MS: u64 = 2_000;
 
-/// How likely a path is to carry traffic, the worst first. A route that must leave its path takes any that has a better prospect.
+/// How likely a path is to carry traffic, the worst first. A route that must leave its path takes any that has a better viability.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Prospect {
+pub enum Viability {
     /// `Down`, and no packet can pass: its gateway is `Down`, or does not forward.
     Dead,
     /// `Down` by its probes. Packets may pass all the same, if only the probed host is dead.
@@ -43,7 +43,7 @@ pub enum Prospect {
     Works,
 }
 
-impl Prospect {
+impl Viability {
     const fn of(verdict: Verdict) -> Self {
         match verdict {
             Verdict::Up => Self::Works,
@@ -62,7 +62,7 @@ impl Prospect {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Judgement {
     pub verdict: Verdict,
-    pub prospect: Prospect,
+    pub viability: Viability,
     /// How good the line of a path is. It says something only if the path is `Up`.
     pub grade: Grade,
     /// What speaks against a path that is `Up`, although no route leaves it for that.
@@ -116,13 +116,13 @@ impl Judgement {
         });
         let may_show_soon = failed.for_ms < self.trouble.shows_after_ms;
         (is_together || may_show_soon)
-            && failed.prospect == Prospect::Failing
+            && failed.viability == Viability::Failing
             && !planted(Bug::SharedFaultIgnored)
     }
 
     /// Why the routes of a failed path wait a moment before they come to this one, which is `Up`.
     pub(crate) fn wait_before_leaving(&self, failed: &Self) -> Option<&'static str> {
-        let may_be_a_blip = failed.prospect == Prospect::Failing && failed.for_ms < BLIP_MS;
+        let may_be_a_blip = failed.viability == Viability::Failing && failed.for_ms < BLIP_MS;
         if self.shares_fault_of(failed) {
             Some("it may have the same fault")
         } else {
@@ -131,15 +131,15 @@ impl Judgement {
         }
     }
 
-    pub(crate) const fn new(prospect: Prospect, for_ms: u64, reasons: Vec<String>) -> Self {
-        let verdict = match prospect {
-            Prospect::Dead | Prospect::Failing => Verdict::Down,
-            Prospect::Unsure | Prospect::Opening | Prospect::Standby => Verdict::Unknown,
-            Prospect::Works => Verdict::Up,
+    pub(crate) const fn new(viability: Viability, for_ms: u64, reasons: Vec<String>) -> Self {
+        let verdict = match viability {
+            Viability::Dead | Viability::Failing => Verdict::Down,
+            Viability::Unsure | Viability::Opening | Viability::Standby => Verdict::Unknown,
+            Viability::Works => Verdict::Up,
         };
         Self {
             verdict,
-            prospect,
+            viability,
             grade: Grade::Good,
             caveat: None,
             trouble: Trouble { began_ms: None, shows_after_ms: 0 },
@@ -323,12 +323,16 @@ fn judge_gateway(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Jud
     let ends = own.is_some_and(|facts| facts.ending == Ending::Host);
     if ends && !silent_ms.is_some_and(|ms| poll.came_up_within(ms)) {
         let reason = format!("{name} announced that its host shuts down");
-        return Judgement::new(Prospect::Dead, silent_ms.unwrap_or(0), vec![reason]);
+        return Judgement::new(Viability::Dead, silent_ms.unwrap_or(0), vec![reason]);
     }
     if fresh == Freshness::Fresh {
         let age = HumanMs(own.and_then(|facts| facts.age_ms).unwrap_or(0));
         let heard_ms = own.map_or(0, |facts| facts.heard_for_ms);
-        return Judgement::new(Prospect::Works, heard_ms, vec![format!("{name} itself reports ({age} old)")]);
+        return Judgement::new(
+            Viability::Works,
+            heard_ms,
+            vec![format!("{name} itself reports ({age} old)")],
+        );
     }
     let mut reasons = vec![silent_ms.map_or_else(
         || format!("{name} was not heard yet"),
@@ -336,15 +340,15 @@ fn judge_gateway(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Jud
     )];
     reasons.extend(poll.reasons.iter().cloned());
     if poll.majority_up() {
-        return Judgement::new(Prospect::Works, poll.majority_up_for_ms(), reasons);
+        return Judgement::new(Viability::Works, poll.majority_up_for_ms(), reasons);
     }
     let Some(silent_ms) = silent_ms else {
-        return Judgement::new(Prospect::Unsure, 0, reasons);
+        return Judgement::new(Viability::Unsure, 0, reasons);
     };
     if let Some(down_ms) = poll.majority_down_for_ms() {
         // A probe that never had an answer is not `Down`.
         reasons.push("these probes had answers before".to_owned());
-        return Judgement::new(Prospect::Dead, silent_ms.min(down_ms), reasons);
+        return Judgement::new(Viability::Dead, silent_ms.min(down_ms), reasons);
     }
     if let Some(facts) = fresh_instance(policy, evidence, gateway) {
         let off = matches!(
@@ -353,10 +357,10 @@ fn judge_gateway(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Jud
         );
         if off || is_gone(policy, facts) {
             reasons.push(format!("the provider says {} for {}", facts.state, HumanMs(facts.state_for_ms)));
-            return Judgement::new(Prospect::Dead, silent_ms.min(facts.state_for_ms), reasons);
+            return Judgement::new(Viability::Dead, silent_ms.min(facts.state_for_ms), reasons);
         }
     }
-    Judgement::new(Prospect::Unsure, silent_ms, reasons)
+    Judgement::new(Viability::Unsure, silent_ms, reasons)
 }
 
 /// The voters whose fresh reports say `Down`, for people. If the gateway is not `Down`, their connection to it is at
@@ -396,18 +400,18 @@ fn ungraded_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
     if host.verdict == Verdict::Down {
         let mut reasons = vec![format!("gateway {} is Down", owner.id)];
         reasons.extend(host.reasons);
-        return Judgement::new(Prospect::Dead, host.for_ms, reasons);
+        return Judgement::new(Viability::Dead, host.for_ms, reasons);
     }
     if let Some(facts) = fresh_instance(policy, evidence, owner) {
         if !facts.interface_attached {
             let to = if owner.has_instance() { owner.instance.as_str() } else { "an instance" };
             let reason = instance_end(policy, evidence, owner)
                 .unwrap_or_else(|| format!("interface {} is not attached to {to}", owner.interface));
-            return Judgement::new(Prospect::Dead, 0, vec![reason]);
+            return Judgement::new(Viability::Dead, 0, vec![reason]);
         }
         if facts.source_dest_check {
             let reason = format!("the source/destination check of {} is on", owner.interface);
-            return Judgement::new(Prospect::Dead, 0, vec![reason]);
+            return Judgement::new(Viability::Dead, 0, vec![reason]);
         }
     }
     let name = policy.node_name(owner.node);
@@ -417,10 +421,10 @@ fn ungraded_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
             let mut reasons = vec![format!("{name} is silent for {}", HumanMs(for_ms))];
             reasons.extend(host.reasons.into_iter().skip(1));
             let for_ms = for_ms.max(not_up_for_ms(policy, evidence, path, owner.node));
-            return Judgement::new(Prospect::Unsure, for_ms, reasons);
+            return Judgement::new(Viability::Unsure, for_ms, reasons);
         }
         Freshness::NotYet => {
-            return Judgement::new(Prospect::Unsure, 0, vec![format!("{name} was not heard yet")]);
+            return Judgement::new(Viability::Unsure, 0, vec![format!("{name} was not heard yet")]);
         }
     }
     let states = required_states(policy, evidence, path, owner.node);
@@ -431,7 +435,7 @@ fn ungraded_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
     let subject = Subject::Path(path.id.clone());
     let probes = required_probes(policy, &subject, owner.node, evidence.nodes.get(&owner.node));
     if probes.iter().any(|(probe, fact)| probe.kind == ProbeKind::Forwarding && fact.state == Verdict::Down) {
-        says.prospect = Prospect::Dead;
+        says.viability = Viability::Dead;
     }
     says
 }
@@ -444,7 +448,7 @@ pub(crate) fn dropped_by_kernel(policy: &Policy, evidence: &Evidence, path: &Pat
     policy.forwarding_probes_beside(path).find_map(|probe| {
         let fact = facts.probes.get(&probe.id).filter(|fact| fact.state == Verdict::Down)?;
         let says = combine(&policy.node_name(node), vec![(probe.id.clone(), fact.state, fact.for_ms)]);
-        Some(Judgement { prospect: Prospect::Dead, ..says })
+        Some(Judgement { viability: Viability::Dead, ..says })
     })
 }
 
@@ -486,15 +490,15 @@ fn combine(name: &str, states: Vec<(ProbeId, Verdict, u64)>) -> Judgement {
         .map(|(probe, state, ms)| format!("{name}: probe {probe} {state} for {}", HumanMs(*ms)))
         .collect();
     let Some(shortest_ms) = states.iter().map(|(_, _, ms)| *ms).min() else {
-        return Judgement::new(Prospect::Unsure, 0, vec![format!("{name} has no required probe of it")]);
+        return Judgement::new(Viability::Unsure, 0, vec![format!("{name} has no required probe of it")]);
     };
 
     let not_up = states.into_iter().filter(|(_, state, _)| *state != Verdict::Up);
     let Some((id, state, for_ms)) = not_up.max_by_key(|(_, state, ms)| (*state == Verdict::Down, *ms)) else {
-        return Judgement::new(Prospect::Works, shortest_ms, reasons);
+        return Judgement::new(Viability::Works, shortest_ms, reasons);
     };
     let failing = FailingProbe { id, sender: name.to_owned(), state, for_ms };
-    Judgement { failing: Some(failing), ..Judgement::new(Prospect::of(state), for_ms, reasons) }
+    Judgement { failing: Some(failing), ..Judgement::new(Viability::of(state), for_ms, reasons) }
 }
 
 /// The verdict on a path without a gateway: that of a majority of the observers that the policy names.
@@ -535,12 +539,12 @@ fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
         ages.sort_unstable_by(|a, b| b.cmp(a));
         if let Some(for_ms) = ages.get(majority - 1).copied() {
             let failing = failing.into_iter().find(|probe| probe.state == verdict);
-            return Judgement { failing, ..Judgement::new(Prospect::of(verdict), for_ms, reasons) };
+            return Judgement { failing, ..Judgement::new(Viability::of(verdict), for_ms, reasons) };
         }
     }
     let unchanged_ms = if path.observers.is_empty() { 0 } else { unchanged_ms };
     reasons.insert(0, "its observers don't agree, or are not heard".to_owned());
-    Judgement::new(Prospect::Unsure, unchanged_ms, reasons)
+    Judgement::new(Viability::Unsure, unchanged_ms, reasons)
 }
 
 /// What prevents the return to a path although it is `Up`: an advisory probe, a required one without a single answer, or a bad line.

@@ -19,7 +19,7 @@ use arbiter_core::time::HumanMs;
 pub(crate) fn objection(snapshot: &Snapshot, id: &RouteId) -> Option<String> {
     let (state, now) = (&snapshot.state, snapshot.inputs.now);
     let route = state.policy.route(id).filter(|_| state.running_drill().is_none())?;
-    if let Some(held) = snapshot.situation().hindrance_of(id) {
+    if let Some(held) = snapshot.situation().blocker_of(id) {
         return Some(held.to_string());
     }
     let assignment = state.assignments.get(id)?;

@@ -99,7 +99,7 @@ fn needed_for_traffic(snapshot: &Snapshot, gateway: &GatewayId) -> Option<String
         if assigned.or(traffic).is_none() || !own.iter().any(may_carry) {
             return None;
         }
-        if let Some(held) = snapshot.situation().hindrance_of(&route.id).filter(|_| is_on_it) {
+        if let Some(held) = snapshot.situation().blocker_of(&route.id).filter(|_| is_on_it) {
             return Some(format!("{} can't leave {gateway}: {held}", route.id));
         }
         let why: Vec<&str> =
@@ -147,7 +147,7 @@ fn flaw_of_node(snapshot: &Snapshot, node: NodeId) -> Option<String> {
 
 fn flaw_of_path(snapshot: &Snapshot, id: &PathId) -> Option<String> {
     let (state, judgement) = (&snapshot.state, snapshot.plan.paths.get(id)?);
-    if !judgement.prospect.can_take() {
+    if !judgement.viability.can_take() {
         return Some(format!("{id} is {}", judgement.verdict));
     }
     // A standby has no session, and a drained gateway holds its own down.

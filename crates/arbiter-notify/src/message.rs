@@ -5,7 +5,7 @@ use crate::news::News;
 use crate::plain_text::line;
 use arbiter_control::Snapshot;
 use arbiter_core::flow::Flow;
-use arbiter_core::health::Urgency;
+use arbiter_core::health::Severity;
 use arbiter_core::policy::Policy;
 use arbiter_core::problems::TRAFFIC;
 use arbiter_core::time::{UnixMs, Utc};
@@ -71,8 +71,8 @@ impl Message {
             // What PagerDuty calls it.
             "action" if self.state == State::Over => "resolve",
             "action" => "trigger",
-            "urgency" if self.is_critical => Urgency::Critical.name(),
-            "urgency" => Urgency::Warning.name(),
+            "urgency" if self.is_critical => Severity::Critical.name(),
+            "urgency" => Severity::Warning.name(),
             "code" => &self.code,
             "subject" => &self.subject,
             "cluster" => &self.cluster,
@@ -154,7 +154,7 @@ impl Message {
             id: format!("{cluster_id}-{id}"),
             key: line(&incident.key),
             state: if lasted_ms.is_some() { State::Over } else { State::Problem },
-            is_critical: incident.urgency == Urgency::Critical,
+            is_critical: incident.urgency == Severity::Critical,
             code: line(&incident.code),
             subject: line(&incident.subject),
             title: match lasted_ms {
@@ -212,7 +212,7 @@ mod tests {
     use super::*;
     use crate::news::tests::incident;
 
-    fn told(n: usize, urgency: Urgency, lasted_ms: Option<u64>) -> Message {
+    fn told(n: usize, urgency: Severity, lasted_ms: Option<u64>) -> Message {
         let (policy, incident) =
             (Policy { cluster: "vpn".to_owned(), ..Policy::default() }, incident(n, urgency));
         let news =
@@ -222,7 +222,7 @@ mod tests {
 
     #[test]
     fn a_message_says_what_happened_and_when_what_it_does_and_what_to_do() {
-        let (problem, over) = (told(1, Urgency::Warning, None), told(1, Urgency::Warning, Some(71_000)));
+        let (problem, over) = (told(1, Severity::Warning, None), told(1, Severity::Warning, Some(71_000)));
         assert_eq!(
             problem.text(),
             "[vpn] warning: tunnel-1: a path is Down  \nno answer for 7s\nTraffic flows.\nSince 2026-01-01 00:00:00Z\n\
@@ -240,7 +240,7 @@ mod tests {
     #[test]
     fn a_summary_is_as_urgent_as_its_worst_problem_and_fits_every_chat() {
         let many: Vec<_> = (0..=40)
-            .map(|n| told(n, if n == 40 { Urgency::Critical } else { Urgency::Warning }, None))
+            .map(|n| told(n, if n == 40 { Severity::Critical } else { Severity::Warning }, None))
             .collect();
         let summary = Message::summary(&many.iter().collect::<Vec<_>>()).unwrap();
         let text = summary.text();

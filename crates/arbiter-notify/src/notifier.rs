@@ -8,7 +8,7 @@ use crate::results::Results;
 use arbiter_control::Snapshot;
 use arbiter_core::feature::Feature;
 use arbiter_core::flow::Flow;
-use arbiter_core::health::Urgency;
+use arbiter_core::health::Severity;
 use arbiter_core::time::{MonoMs, UnixMs};
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,6 +87,6 @@ async fn renewed(host: &dyn Host, old: Option<Snapshot>) -> Result<Snapshot, Str
 /// Whether nothing can begin or end by this snapshot. Then its time does not get into any record.
 fn is_uneventful(snapshot: &Snapshot) -> bool {
     snapshot.state.incidents.is_empty()
-        && snapshot.alarms.iter().all(|alarm| alarm.code.urgency() == Urgency::Info)
+        && snapshot.alarms.iter().all(|alarm| alarm.code.urgency() == Severity::Info)
         && snapshot.flows.values().all(|traffic| traffic.flow == Flow::Flows)
 }

@@ -2,7 +2,7 @@
 
 use crate::recurrence::Recurrences;
 use arbiter_core::command::Incident;
-use arbiter_core::health::Urgency;
+use arbiter_core::health::Severity;
 use arbiter_core::problems::{Problem, TRAFFIC};
 use arbiter_core::state::OpenIncident;
 use arbiter_core::time::MonoMs;
@@ -24,7 +24,7 @@ const EVERY_MS: u64 = 20_000;
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
     /// The problems that differ from what is recorded, and since when. Each has its key, its recorded urgency, and whether that holds.
-    differs: BTreeMap<(String, Option<Urgency>, bool), MonoMs>,
+    differs: BTreeMap<(String, Option<Severity>, bool), MonoMs>,
     /// When all records of a burst can be written again.
     free_at: MonoMs,
     recurrences: Recurrences,
@@ -58,18 +58,18 @@ impl Recorder {
         let problems = problems.iter().filter(|problem| problem.key != TRAFFIC);
         let seen: BTreeMap<&str, &Problem> = problems.clone().map(|it| (it.key.as_str(), it)).collect();
         let urgency = |key: &str| seen.get(key).map(|it| it.urgency());
-        let worth_telling = seen.iter().filter(|(_, problem)| problem.urgency() >= Urgency::Warning);
+        let worth_telling = seen.iter().filter(|(_, problem)| problem.urgency() >= Severity::Warning);
         self.recurrences.look(&worth_telling.map(|(key, _)| *key).collect(), now);
 
         let recurrences = &self.recurrences;
         let ends = |known: &Incident| {
             let is_less_urgent = urgency(&known.key) < Some(known.urgency);
-            let only_pauses = recurrences.recurs(&known.key) && urgency(&known.key) < Some(Urgency::Warning);
+            let only_pauses = recurrences.recurs(&known.key) && urgency(&known.key) < Some(Severity::Warning);
             known.key != TRAFFIC && is_less_urgent && !only_pauses && is_over(known)
         };
         let begins_after_ms = |problem: &Problem| match recorded.get(&problem.key).map(|open| &open.incident)
         {
-            _ if problem.urgency() < Urgency::Warning => None,
+            _ if problem.urgency() < Severity::Warning => None,
             Some(known) if known.urgency == problem.urgency() => news_after_ms(problem, known),
             Some(known) => (known.urgency < problem.urgency() || ends(known)).then_some(LASTS_MS),
             None if recurrences.recurs(&problem.key) => Some(0),
@@ -114,7 +114,7 @@ mod tests {
         Problem { key: key.to_owned(), cause: Alarm::new(code, key, ""), follows: vec![] }
     }
 
-    fn recorded(keys: &[&str], urgency: Urgency) -> BTreeMap<String, OpenIncident> {
+    fn recorded(keys: &[&str], urgency: Severity) -> BTreeMap<String, OpenIncident> {
         let open = |key: &&str| {
             let incident = Incident { key: (*key).to_owned(), ..incident(1, urgency) };
             (incident.key.clone(), OpenIncident { incident, began: LogIndex(1), since: LogMs(0) })
@@ -160,7 +160,7 @@ mod tests {
             let due = recorder.due(&open, &problems, |_| true, |_, _| None, MonoMs(second * 1_000));
             if !due.is_empty() {
                 records.push(second);
-                open = recorded(&vec!["a"; due.began.len()], Urgency::Warning);
+                open = recorded(&vec!["a"; due.began.len()], Severity::Warning);
             }
         }
         assert_eq!(records, [35, 165]);
@@ -171,7 +171,7 @@ mod tests {
         let (mut recorder, down) = (Recorder::default(), [problem("a", Code::PathDown)]);
         let mut is_due = |ms, open: &[&str], problems| {
             !recorder
-                .due(&recorded(open, Urgency::Warning), problems, |_| true, |_, _| None, MonoMs(ms))
+                .due(&recorded(open, Severity::Warning), problems, |_| true, |_, _| None, MonoMs(ms))
                 .is_empty()
         };
         assert!(!is_due(0, &[], &down) && is_due(5_000, &[], &down));
@@ -186,14 +186,14 @@ mod tests {
             problem("c", Code::AwayFromHome),
         ];
         let all = ["a", "b", "c"];
-        assert_eq!(in_the_end(&recorded(&all, Urgency::Warning), &now, true), [vec!["a"], vec!["c"]]);
-        assert_eq!(in_the_end(&recorded(&all, Urgency::Critical), &now, true), [vec!["b"], vec!["b", "c"]]);
+        assert_eq!(in_the_end(&recorded(&all, Severity::Warning), &now, true), [vec!["a"], vec!["c"]]);
+        assert_eq!(in_the_end(&recorded(&all, Severity::Critical), &now, true), [vec!["b"], vec!["b", "c"]]);
     }
 
     #[test]
     fn what_is_not_known_to_be_over_stays() {
         for is_known in [false, true] {
-            let [_, ended] = in_the_end(&recorded(&["a"], Urgency::Warning), &[], is_known);
+            let [_, ended] = in_the_end(&recorded(&["a"], Severity::Warning), &[], is_known);
             assert_eq!(ended.len(), usize::from(is_known), "{ended:?}");
         }
     }
@@ -210,7 +210,7 @@ mod tests {
             if !due.is_empty() {
                 records += 1;
                 open =
-                    if due.began.is_empty() { BTreeMap::new() } else { recorded(&["a"], Urgency::Warning) };
+                    if due.began.is_empty() { BTreeMap::new() } else { recorded(&["a"], Severity::Warning) };
             }
         }
         assert!((100..=3_600 / 20 + BURST).contains(&records), "{records}");

@@ -145,9 +145,9 @@ fn open(key: &ClientKey) -> Result<EchoSocket, ProbeError> {
     if let (true, Err(error)) = (key.dont_fragment, fragmentation) {
         return Err(ProbeError::Local(format!("set don't-fragment on an ICMP socket: {error}")));
     }
-    let dice = RandomState::new().hash_one(key.v6).to_le_bytes();
-    let ident = PingIdentifier(u16::from_le_bytes([dice[0], dice[1]]));
-    let start = u16::from_le_bytes([dice[2], dice[3]]);
+    let random = RandomState::new().hash_one(key.v6).to_le_bytes();
+    let ident = PingIdentifier(u16::from_le_bytes([random[0], random[1]]));
+    let start = u16::from_le_bytes([random[2], random[3]]);
     Ok(EchoSocket { client, ident, sequences: Arc::new(Sequences { start, ..Sequences::default() }) })
 }
 

@@ -4,7 +4,7 @@ use crate::{Opener, StrongswanError, connection_preflight};
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
-use arbiter_core::address::{Keeper, Order, Sight};
+use arbiter_core::address::{Keeper, KeeperInputs, Order};
 use arbiter_core::detour::Tunnel;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{NodeId, RouteKey};
@@ -66,8 +66,8 @@ pub async fn keep(
         for (address, path, connection) in of_node(&state.policy, me) {
             let mut kept = before.remove(&address.key()).unwrap_or_default();
             let tunnel = Tunnel::seen_by(me, &state.policy, &path.id, &probes);
-            let sight = Sight { state: &state, address, path, read: reads.get(&address.id), tunnel };
-            kept.follow(&sight, connection, clock.now()).await;
+            let inputs = KeeperInputs { state: &state, address, path, read: reads.get(&address.id), tunnel };
+            kept.follow(&inputs, connection, clock.now()).await;
             tunnels.insert(address.key(), kept);
         }
         let now = clock.now();
@@ -86,8 +86,8 @@ struct Kept {
 }
 
 impl Kept {
-    async fn follow(&mut self, sight: &Sight<'_>, connection: &Connection, now: MonoMs) {
-        let Some(order) = self.keeper.decide(sight, now) else { return };
+    async fn follow(&mut self, inputs: &KeeperInputs<'_>, connection: &Connection, now: MonoMs) {
+        let Some(order) = self.keeper.decide(inputs, now) else { return };
         let error = self.obey(order, connection, now).await.err().map(|error| error.to_string());
         if let Some(error) = error.as_ref().filter(|_| error != self.error) {
             tracing::error!(connection = connection.name, error, "the tunnel can't follow its address");

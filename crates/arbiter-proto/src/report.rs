@@ -7,25 +7,27 @@ use arbiter_core::destination::Destination;
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::follow::{FollowedRoute, Heard};
 use arbiter_core::ids::{ClusterId, Epoch, LogIndex, NodeId, PathId, ProbeId, RouteId, Term};
-use arbiter_core::line::{LOSSES_KEPT, Line, Losses, Passage, Spell};
+use arbiter_core::line::{LOSSES_KEPT, LineQuality, Losses, Passage, Spell};
 use arbiter_core::policy::FOLLOWING_ROUTES_MAX;
-use arbiter_core::report::{Carries, Denied, Detour, Detours, Echo, LogEnd, Parcel, Report, ReportedProbe};
+use arbiter_core::report::{
+    Carries, Denied, Detour, Detours, Echo, LogEnd, Report, ReportBatch, ReportedProbe,
+};
 use arbiter_core::time::{MonoMs, UnixMs};
 
-/// The version of the parcels that this program writes.
-pub const PARCEL_VERSION: u32 = 1;
+/// The version of the batches that this program writes.
+pub const BATCH_VERSION: u32 = 1;
 
-/// The maximum number of reports in a parcel. A policy has at most nine nodes, and a membership change adds a few.
+/// The maximum number of reports in a batch. A policy has at most nine nodes, and a membership change adds a few.
 const REPORTS_LIMIT: usize = 32;
 
 /// The maximum number of probes in a report, which is that of a policy.
 const PROBES_LIMIT: usize = 5_000;
 
-/// Why a parcel is refused.
+/// Why a batch is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum BadParcel {
+pub enum BadBatch {
     #[error(
-        "the reports have version {0}, but this node reads version {PARCEL_VERSION}: upgrade the older node"
+        "the reports have version {0}, but this node reads version {BATCH_VERSION}: upgrade the older node"
     )]
     Version(u32),
     #[error("the reports come from cluster `{theirs}`, but this node belongs to `{ours}`")]
@@ -35,32 +37,32 @@ pub enum BadParcel {
     Malformed(&'static str),
 }
 
-pub fn write_parcel(cluster: &ClusterId, parcel: &Parcel) -> v1::Parcel {
+pub fn write_batch(cluster: &ClusterId, batch: &ReportBatch) -> v1::Parcel {
     v1::Parcel {
-        version: PARCEL_VERSION,
+        version: BATCH_VERSION,
         cluster_id: cluster.0.clone(),
-        own: Some(write_report(&parcel.own)),
-        relayed: parcel.relayed.iter().map(write_report).collect(),
+        own: Some(write_report(&batch.own)),
+        relayed: batch.relayed.iter().map(write_report).collect(),
     }
 }
 
-/// Converts a parcel of this cluster.
+/// Converts a batch of this cluster.
 ///
 /// # Errors
 /// It has another version, comes from another cluster, or is malformed.
-pub fn read_parcel(cluster: &ClusterId, parcel: v1::Parcel) -> Result<Parcel, BadParcel> {
-    if parcel.version != PARCEL_VERSION {
-        return Err(BadParcel::Version(parcel.version));
+pub fn read_batch(cluster: &ClusterId, batch: v1::Parcel) -> Result<ReportBatch, BadBatch> {
+    if batch.version != BATCH_VERSION {
+        return Err(BadBatch::Version(batch.version));
     }
-    if parcel.cluster_id != cluster.0 {
-        return Err(BadParcel::Cluster { theirs: parcel.cluster_id, ours: cluster.0.clone() });
+    if batch.cluster_id != cluster.0 {
+        return Err(BadBatch::Cluster { theirs: batch.cluster_id, ours: cluster.0.clone() });
     }
-    if parcel.relayed.len() > REPORTS_LIMIT {
-        return Err(BadParcel::Malformed("too many relayed reports"));
+    if batch.relayed.len() > REPORTS_LIMIT {
+        return Err(BadBatch::Malformed("too many relayed reports"));
     }
-    let own = parcel.own.ok_or(BadParcel::Malformed("the sender's own report is missing"))?;
-    let relayed = parcel.relayed.into_iter().map(read_report).collect::<Result<_, _>>()?;
-    Ok(Parcel { own: read_report(own)?, relayed })
+    let own = batch.own.ok_or(BadBatch::Malformed("the sender's own report is missing"))?;
+    let relayed = batch.relayed.into_iter().map(read_report).collect::<Result<_, _>>()?;
+    Ok(ReportBatch { own: read_report(own)?, relayed })
 }
 
 fn write_report(report: &Report) -> v1::Report {
@@ -119,8 +121,9 @@ fn write_report(report: &Report) -> v1::Report {
     }
 }
 
-fn write_line(line: &Line) -> v1::MeasuredLine {
-    let Line { loss_permille, round_trip_us, lossy, slow, times_bad, good_for_s, ref losses, .. } = *line;
+fn write_line(line: &LineQuality) -> v1::MeasuredLine {
+    let LineQuality { loss_permille, round_trip_us, lossy, slow, times_bad, good_for_s, ref losses, .. } =
+        *line;
     v1::MeasuredLine {
         loss_permille,
         round_trip_us,
@@ -137,7 +140,7 @@ fn write_line(line: &Line) -> v1::MeasuredLine {
 }
 
 /// Losses beyond the bounds of this version count as unknown. A part of them would make the line look better.
-fn read_line(line: &v1::MeasuredLine) -> Line {
+fn read_line(line: &v1::MeasuredLine) -> LineQuality {
     let v1::MeasuredLine {
         loss_permille, round_trip_us, slow, times_bad, good_for_s, full, few_answers, ..
     } = *line;
@@ -146,7 +149,17 @@ fn read_line(line: &v1::MeasuredLine) -> Line {
         Some(Losses { probes: probes.try_into().ok()?, lost })
     });
     let lossy = line.lossy_for_ms.map(|for_ms| Spell { for_ms, probes: line.lossy_probes });
-    Line { loss_permille, round_trip_us, lossy, slow, times_bad, good_for_s, losses, full, few_answers }
+    LineQuality {
+        loss_permille,
+        round_trip_us,
+        lossy,
+        slow,
+        times_bad,
+        good_for_s,
+        losses,
+        full,
+        few_answers,
+    }
 }
 
 fn write_traffic((path, carries): (&PathId, &Carries)) -> v1::PathTraffic {
@@ -180,7 +193,7 @@ fn write_detours(detour: &Detour) -> Vec<v1::DetourRoute> {
 }
 
 /// The detours, and how many more there are.
-fn read_detours(report: &v1::Report) -> Result<(Detours, usize), BadParcel> {
+fn read_detours(report: &v1::Report) -> Result<(Detours, usize), BadBatch> {
     if report.detours.is_empty() {
         return Ok(report.detour.as_deref().map(compat::detours::read).unwrap_or_default());
     }
@@ -188,7 +201,7 @@ fn read_detours(report: &v1::Report) -> Result<(Detours, usize), BadParcel> {
     let mut detours = Detours::new();
     for route in &report.detours {
         let destination = Destination::parse(&route.destination)
-            .map_err(|_| BadParcel::Malformed("a detour has no destination"))?;
+            .map_err(|_| BadBatch::Malformed("a detour has no destination"))?;
         detours.insert(destination, route.through.as_str().into());
     }
     Ok((detours, 0))
@@ -209,9 +222,9 @@ fn write_heard(heard: &Heard) -> v1::Heard {
     }
 }
 
-fn read_heard(heard: v1::Heard) -> Result<Heard, BadParcel> {
+fn read_heard(heard: v1::Heard) -> Result<Heard, BadBatch> {
     if heard.routes.len() > FOLLOWING_ROUTES_MAX {
-        return Err(BadParcel::Malformed("a report follows too many routes"));
+        return Err(BadBatch::Malformed("a report follows too many routes"));
     }
     let route = |route: v1::FollowedRoute| {
         let (path, epoch, index) = (PathId(route.path), Epoch(route.epoch), LogIndex(route.index));
@@ -229,11 +242,11 @@ const fn read_log_end(end: v1::LogEnd) -> LogEnd {
     LogEnd { term: Term(end.term), leader: NodeId(end.leader), index: LogIndex(end.index) }
 }
 
-fn read_report(report: v1::Report) -> Result<Report, BadParcel> {
+fn read_report(report: v1::Report) -> Result<Report, BadBatch> {
     let too_many_probes =
         report.probes.len().max(report.traffic.len()).max(report.detours.len()) > PROBES_LIMIT;
     if too_many_probes || report.echoes.len() > REPORTS_LIMIT {
-        return Err(BadParcel::Malformed("a report is too long"));
+        return Err(BadBatch::Malformed("a report is too long"));
     }
     let denied = match report.denied() {
         v1::Denied::Nothing => Denied::Nothing,
@@ -357,9 +370,9 @@ mod tests {
     use super::*;
     use std::collections::BTreeMap;
 
-    fn parcel() -> Parcel {
+    fn batch() -> ReportBatch {
         let probe = ReportedProbe {
-            line: Some(Line {
+            line: Some(LineQuality {
                 loss_permille: 360,
                 round_trip_us: 21_000,
                 lossy: Some(Spell { for_ms: 2_000, probes: 70 }),
@@ -427,26 +440,26 @@ mod tests {
             },
             traffic: BTreeMap::from([("tunnel-1".into(), carries)]),
         };
-        Parcel { own: report.clone(), relayed: vec![Report { node: NodeId(3), leader: None, ..report }] }
+        ReportBatch { own: report.clone(), relayed: vec![Report { node: NodeId(3), leader: None, ..report }] }
     }
 
     #[test]
     fn a_parcel_survives_the_wire() {
         let cluster = ClusterId::from("c");
-        assert_eq!(read_parcel(&cluster, write_parcel(&cluster, &parcel())), Ok(parcel()));
+        assert_eq!(read_batch(&cluster, write_batch(&cluster, &batch())), Ok(batch()));
     }
 
     #[test]
     fn reports_of_another_cluster_or_version_are_refused() {
         let cluster = ClusterId::from("c");
-        let foreign = write_parcel(&ClusterId::from("other"), &parcel());
-        assert!(matches!(read_parcel(&cluster, foreign), Err(BadParcel::Cluster { .. })));
-        let newer = v1::Parcel { version: 2, ..write_parcel(&cluster, &parcel()) };
-        assert_eq!(read_parcel(&cluster, newer), Err(BadParcel::Version(2)));
-        let empty = v1::Parcel { own: None, ..write_parcel(&cluster, &parcel()) };
-        assert!(matches!(read_parcel(&cluster, empty), Err(BadParcel::Malformed(_))));
-        let mut long = write_parcel(&cluster, &parcel());
+        let foreign = write_batch(&ClusterId::from("other"), &batch());
+        assert!(matches!(read_batch(&cluster, foreign), Err(BadBatch::Cluster { .. })));
+        let newer = v1::Parcel { version: 2, ..write_batch(&cluster, &batch()) };
+        assert_eq!(read_batch(&cluster, newer), Err(BadBatch::Version(2)));
+        let empty = v1::Parcel { own: None, ..write_batch(&cluster, &batch()) };
+        assert!(matches!(read_batch(&cluster, empty), Err(BadBatch::Malformed(_))));
+        let mut long = write_batch(&cluster, &batch());
         long.relayed = vec![v1::Report::default(); REPORTS_LIMIT + 1];
-        assert!(matches!(read_parcel(&cluster, long), Err(BadParcel::Malformed(_))));
+        assert!(matches!(read_batch(&cluster, long), Err(BadBatch::Malformed(_))));
     }
 }

@@ -6,7 +6,7 @@ use crate::v1;
 use crate::words::{Span, Style, worst_lines_first};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::flow::{self, Flow, Seen};
-use arbiter_core::health::{Code, Urgency};
+use arbiter_core::health::{Code, Severity};
 use arbiter_core::time::HumanMs;
 use std::collections::BTreeSet;
 
@@ -42,7 +42,7 @@ impl Story {
             true if worst.is_some_and(Flow::passes) => format!("{traffic}, but no route can move"),
             true => format!("{traffic}, and no route can move"),
         };
-        let is_critical = status.alarms.iter().any(|alarm| alarm.urgency == Urgency::Critical.name());
+        let is_critical = status.alarms.iter().any(|alarm| alarm.urgency == Severity::Critical.name());
         let style = match worst {
             Some(Flow::Stopped) => Style::Bad,
             Some(Flow::Flows) if !held && faults.is_empty() && !is_critical => Style::Good,

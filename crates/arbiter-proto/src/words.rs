@@ -91,7 +91,7 @@ pub fn verdict(number: i32) -> Span {
 }
 
 /// The style of an alarm, by the name of its urgency.
-pub fn urgency_style(urgency: &str) -> Style {
+pub fn severity_style(urgency: &str) -> Style {
     match urgency {
         "critical" => Style::Bad,
         "warning" => Style::Warn,

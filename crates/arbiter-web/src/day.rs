@@ -12,7 +12,7 @@ use arbiter_core::policy::Path;
 use arbiter_core::report::Carries;
 use arbiter_core::state::Event;
 use arbiter_core::time::UnixMs;
-use arbiter_core::verdict::{Grade, Prospect};
+use arbiter_core::verdict::{Grade, Viability};
 use arbiter_proto::v1::LineFigures;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -245,11 +245,11 @@ fn seen(snapshot: &Snapshot, before: &Rows) -> Rows {
         let row = Row::Path(path.id.clone());
         let was_up = before.get(&row).is_some_and(|(seen, _)| *seen == Seen::Up);
         let judged = snapshot.plan.paths.get(&path.id);
-        let seen = match judged.map(|it| (it.verdict, it.prospect, it.for_ms)) {
+        let seen = match judged.map(|it| (it.verdict, it.viability, it.for_ms)) {
             Some((Verdict::Up, ..)) if judged.is_some_and(|it| it.grade == Grade::Bad) => Seen::Impaired,
             Some((Verdict::Up, _, for_ms)) if !was_up || for_ms >= EVERY_MS / 2 => Seen::Up,
             Some((Verdict::Down, ..)) => Seen::Down,
-            Some((_, Prospect::Standby, _)) => Seen::Nothing,
+            Some((_, Viability::Standby, _)) => Seen::Nothing,
             _ => Seen::Unsure,
         };
         (row, (seen, snapshot.carries(path)))

@@ -6,11 +6,11 @@
 use super::exposition::{Exposition, flag, number};
 use super::health;
 use super::line::{self, LineDays};
-use arbiter_control::{BOUNDS_MS, Counters, Examined, Histogram, Snapshot, Stage};
+use arbiter_control::{BOUNDS_MS, Counters, Histogram, PreflightResult, Snapshot, Stage};
 use arbiter_core::command::Mode;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::flow::Flow;
-use arbiter_core::health::{Code, Urgency};
+use arbiter_core::health::{Code, Severity};
 use arbiter_core::majority::majority_of;
 use arbiter_core::report::{Carries, ReportedProbe};
 use arbiter_core::verdict::Judgement;
@@ -344,8 +344,8 @@ fn examination(text: &mut Exposition, snapshot: &Snapshot) {
         "Leader only: findings of the last examination, by urgency; `arbiterctl doctor` lists them.",
     );
     // The urgency `info` never counts as a finding.
-    for urgency in Urgency::ALL.into_iter().filter(|urgency| *urgency > Urgency::Info) {
-        let of = |examined: &Examined| {
+    for urgency in Severity::ALL.into_iter().filter(|urgency| *urgency > Severity::Info) {
+        let of = |examined: &PreflightResult| {
             examined.findings.iter().filter(|finding| finding.alarm.code.urgency() == urgency).count()
         };
         if let Some(found) = examined.map(of) {

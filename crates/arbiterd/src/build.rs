@@ -18,7 +18,6 @@ use crate::answered_probes::RememberingProber;
 use crate::assignments::AssignmentsService;
 use crate::backend::Backend;
 use crate::event_log;
-use crate::examination::Examination;
 use crate::following::FollowedCluster;
 use crate::joining::log_when_ready;
 use crate::leaving::Leaving;
@@ -29,7 +28,8 @@ use crate::own_alarms::OwnAlarms;
 use crate::peer_addresses::PeerAddresses;
 use crate::policy_file::{self, PolicyFile};
 use crate::port;
-use crate::reports::{PARCEL_BYTES, ReportSender, ReportService, SendErrors};
+use crate::preflight::Preflight;
+use crate::reports::{BATCH_BYTES, ReportSender, ReportService, SendErrors};
 use crate::rights::Authorization;
 use crate::selected_tables::SelectedTables;
 use crate::shutdown::Signals;
@@ -45,7 +45,7 @@ use arbiter_control::upstream::{NoUpstream, Upstream};
 use arbiter_control::{Control, Ports, RaftConsensus};
 use arbiter_core::command::Mode;
 use arbiter_core::doctor;
-use arbiter_core::health::Urgency;
+use arbiter_core::health::Severity;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
@@ -120,7 +120,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let channels = notify::channels(file, Arc::clone(&clock));
     let file = Arc::new(PolicyFile::new(file.to_owned(), local.name.clone(), policy.clone(), seed.mode));
     tasks.keep("reading the file", Arc::clone(&file), PolicyFile::keep_reading);
-    let examination = Examination::new(
+    let examination = Preflight::new(
         &local,
         Arc::clone(&backend),
         peers.clone(),
@@ -224,10 +224,10 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         .max_concurrent_streams(STREAMS_PER_CONNECTION)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .add_service(raft.service())
-        .add_service(ReportDeltasServer::new(reports.clone()).max_decoding_message_size(PARCEL_BYTES))
-        .add_service(ReportsServer::new(reports).max_decoding_message_size(PARCEL_BYTES))
+        .add_service(ReportDeltasServer::new(reports.clone()).max_decoding_message_size(BATCH_BYTES))
+        .add_service(ReportsServer::new(reports).max_decoding_message_size(BATCH_BYTES))
         .add_service(AssignmentsServer::new(assignments))
-        .add_service(NotifyServer::from_arc(notifications).max_decoding_message_size(PARCEL_BYTES))
+        .add_service(NotifyServer::from_arc(notifications).max_decoding_message_size(BATCH_BYTES))
         .add_optional_service(hand)
         .add_service(AdminServer::from_arc(admin).max_decoding_message_size(REQUEST_BYTES))
         .serve_with_incoming_shutdown(trust.incoming(listener, node_ips), tasks.stop().cancelled_owned());
@@ -419,7 +419,7 @@ fn upstream(
 
 /// Logs at the start what would make a failover or a remediation fail later. Until the cluster is formed, `seed` is its mode.
 async fn preflight(
-    examination: Arc<Examination>,
+    examination: Arc<Preflight>,
     policy: Policy,
     seed: Mode,
     states: watch::Receiver<Arc<ClusterState>>,
@@ -430,7 +430,7 @@ async fn preflight(
     for finding in found.iter().filter(|finding| !(only_reads && doctor::is_for_changes(finding))) {
         let (code, subject, remedy) = (finding.code.name(), &finding.subject, finding.remedy());
         let (title, detail) = (finding.code.title(), &finding.detail);
-        if finding.code.urgency() == Urgency::Critical {
+        if finding.code.urgency() == Severity::Critical {
             tracing::error!(code, %subject, remedy = &*remedy, "{title}: {detail}");
         } else {
             tracing::warn!(code, %subject, remedy = &*remedy, "{title}: {detail}");

@@ -9,7 +9,7 @@ use crate::selected_tables;
 use anyhow::Context;
 use arbiter_config::{ConfigProblem, Loaded, parse, parse_new_policy, read};
 use arbiter_core::command::Mode;
-use arbiter_core::policy::{Policy, Route, Selection, Severity};
+use arbiter_core::policy::{Level, Policy, Route, Selection};
 use arbiter_core::time::HumanMs;
 use certificates::Checked;
 use std::collections::BTreeSet;
@@ -71,7 +71,7 @@ fn describe(file: &Path, nodes: &[Loaded], tables: Vec<String>, certificates: Ch
     }
     facts.extend(certificates.says.map(|says| ("tls", says)));
     let of_tls = certificates.warning.map(|(message, help)| ConfigProblem {
-        severity: Severity::Warning,
+        level: Level::Warning,
         file: file.display().to_string(),
         position: None,
         key: "tls".to_owned(),

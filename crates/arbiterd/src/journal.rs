@@ -30,7 +30,7 @@ pub fn is_connected() -> bool {
 pub fn print_error(text: &str) {
     let priority = is_connected().then_some(ERROR);
     // If this can't be written either, the exit code is all that is left.
-    drop(Line { priority }.write_all(format!("{}\n", text.trim_end()).as_bytes()));
+    drop(Record { priority }.write_all(format!("{}\n", text.trim_end()).as_bytes()));
 }
 
 /// Adds an entry with these fields to the journal. Empty ones are left out.
@@ -63,29 +63,29 @@ pub(crate) struct Lines {
 }
 
 /// The lines of one event.
-pub(crate) struct Line {
+pub(crate) struct Record {
     priority: Option<&'static str>,
 }
 
 impl<'a> MakeWriter<'a> for Lines {
-    type Writer = Line;
+    type Writer = Record;
 
-    fn make_writer(&'a self) -> Line {
-        Line { priority: self.with_priority.then_some(INFO) }
+    fn make_writer(&'a self) -> Record {
+        Record { priority: self.with_priority.then_some(INFO) }
     }
 
-    fn make_writer_for(&'a self, event: &Metadata<'_>) -> Line {
+    fn make_writer_for(&'a self, event: &Metadata<'_>) -> Record {
         let priority = match *event.level() {
             Level::ERROR => ERROR,
             Level::WARN => WARNING,
             Level::INFO => INFO,
             Level::DEBUG | Level::TRACE => DEBUG,
         };
-        Line { priority: self.with_priority.then_some(priority) }
+        Record { priority: self.with_priority.then_some(priority) }
     }
 }
 
-impl Write for Line {
+impl Write for Record {
     /// Takes whole lines. Each of them becomes an entry of the journal.
     fn write(&mut self, text: &[u8]) -> Result<usize> {
         match self.priority {

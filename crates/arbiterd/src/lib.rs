@@ -12,7 +12,6 @@ mod check;
 mod discover;
 mod disk_space;
 mod event_log;
-mod examination;
 mod following;
 #[doc(hidden)]
 pub mod foreign;
@@ -31,6 +30,7 @@ mod own_alarms;
 mod peer_addresses;
 mod policy_file;
 mod port;
+mod preflight;
 mod privileges;
 mod recover;
 mod reports;

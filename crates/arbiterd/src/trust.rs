@@ -9,7 +9,8 @@ use arbiter_core::ids::NodeId;
 use arbiter_raft::network::Dial;
 use arbiter_tls::expiry;
 use arbiter_tls::{
-    Bounds, Credentials, Files, Holder, Incoming, Line, Meant, days_left, incoming, keep_fresh, wall_seconds,
+    Bounds, Credentials, Dialer, Files, Holder, Incoming, Meant, days_left, incoming, keep_fresh,
+    wall_seconds,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -69,15 +70,15 @@ impl Trust {
     }
 
     /// The connection to one node of this cluster.
-    pub fn line(&self, endpoint: Endpoint, patience: Duration, node: NodeId) -> Line {
+    pub fn line(&self, endpoint: Endpoint, patience: Duration, node: NodeId) -> Dialer {
         let meant = Meant { cluster: self.cluster.clone(), node: Some(node) };
-        Line::new(endpoint, patience, self.credentials.as_ref(), meant)
+        Dialer::new(endpoint, patience, self.credentials.as_ref(), meant)
     }
 
     /// The connection to any node of another cluster.
-    pub fn line_to_cluster(&self, endpoint: Endpoint, patience: Duration, cluster: &str) -> Line {
+    pub fn line_to_cluster(&self, endpoint: Endpoint, patience: Duration, cluster: &str) -> Dialer {
         let meant = Meant { cluster: cluster.to_owned(), node: None };
-        Line::new(endpoint, patience, self.credentials.as_ref(), meant)
+        Dialer::new(endpoint, patience, self.credentials.as_ref(), meant)
     }
 
     /// Opens connections for Raft.

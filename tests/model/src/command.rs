@@ -4,8 +4,8 @@ use super::bounds::Setting;
 use super::entry::{Act, Closing, End, Entry, Id, Kind, Order, PlannedAction};
 use super::reference;
 use arbiter_core::command::{
-    Action, Cause, Command, EntryId, Intent, IntentBatch, Mode, NotSentCause, Operation, Outcome, SlotEnding,
-    Stamp,
+    Action, Cause, Command, EntryId, Intent, IntentBatch, Mode, NotSentCause, Operation, Outcome,
+    RestartEnding, Stamp,
 };
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{
@@ -79,7 +79,11 @@ pub fn of(setting: Setting, state: &ClusterState, entry: Entry) -> Command {
         Kind::Close { epoch, gateway, why } => Command::CloseSlot {
             stamp: stamp(epoch),
             gateway: state.slot.as_ref().map(|slot| slot.gateway.clone()).unwrap_or_default(),
-            ending: if why == Closing::Unstopped { SlotEnding::NotStopped } else { SlotEnding::Healthy },
+            ending: if why == Closing::Unstopped {
+                RestartEnding::NotStopped
+            } else {
+                RestartEnding::Healthy
+            },
             evidence: Box::new(match why {
                 Closing::Seen => reference::seen_before_it_runs(&state.policy, gateway),
                 Closing::Runs => reference::healthy(&state.policy, 1),

@@ -17,7 +17,7 @@ struct Line {
     /// Whether packets to this end are lost.
     cut: [bool; 2],
     loss_permille: u64,
-    dice: u64,
+    random: u64,
     /// What each end has sent, and when.
     sent: [Vec<(MonoMs, Packet)>; 2],
 }
@@ -31,7 +31,7 @@ impl Line {
             under_way: Default::default(),
             cut: [false; 2],
             loss_permille: 0,
-            dice: 42,
+            random: 42,
             sent: Default::default(),
         }
     }
@@ -50,10 +50,10 @@ impl Line {
 
     fn is_lost(&mut self) -> bool {
         // xorshift64: the low bits of simpler generators repeat too soon.
-        self.dice ^= self.dice << 13;
-        self.dice ^= self.dice >> 7;
-        self.dice ^= self.dice << 17;
-        self.dice % 1_000 < self.loss_permille
+        self.random ^= self.random << 13;
+        self.random ^= self.random >> 7;
+        self.random ^= self.random << 17;
+        self.random % 1_000 < self.loss_permille
     }
 
     fn send(&mut self, from: usize, packet: Packet) {

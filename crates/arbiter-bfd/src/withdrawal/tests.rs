@@ -112,7 +112,9 @@ impl Case {
         let Self { state, evidence, flows } = self;
         let judged = |path: &Path| (path.id.clone(), verdict::path(&state.policy, evidence, path));
         let paths = &state.policy.paths.iter().map(judged).collect();
-        [1, 2].map(|n| !Sight { me: NodeId(n), state, evidence, paths, flows }.withdrawn(present).is_empty())
+        [1, 2].map(|n| {
+            !WithdrawalInputs { me: NodeId(n), state, evidence, paths, flows }.withdrawn(present).is_empty()
+        })
     }
 }
 
@@ -254,14 +256,14 @@ fn a_node_that_is_cut_off_or_has_just_started_decides_nothing() {
         evidence.voters = [1, 2, 3].map(NodeId).into();
         evidence.listening_ms = listening_ms;
         evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(other_age_ms);
-        let sight = Sight {
+        let inputs = WithdrawalInputs {
             me: NodeId(1),
             state: &state,
             evidence: &evidence,
             paths: &BTreeMap::new(),
             flows: &flows,
         };
-        assert_eq!(sight.is_in_touch(), decides, "{listening_ms} ms after its start");
+        assert_eq!(inputs.is_in_touch(), decides, "{listening_ms} ms after its start");
     }
 }
 

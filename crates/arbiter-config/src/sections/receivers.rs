@@ -3,7 +3,7 @@
 use crate::keys::{Holds::*, Key, keys};
 use crate::reader::Table;
 use crate::writer::Page;
-use arbiter_core::health::Urgency;
+use arbiter_core::health::Severity;
 use arbiter_core::policy::{Choice, Policy, Receiver, ReceiverKind};
 
 keys! {
@@ -15,7 +15,7 @@ keys! {
     /// How the receiver gets its messages.
     KIND = Key::word::<ReceiverKind>("kind");
     /// The lowest urgency of which the receiver is told.
-    URGENCY = Key::word::<Urgency>("urgency");
+    URGENCY = Key::word::<Severity>("urgency");
     /// Tell the receiver only of these routes, paths, gateways and nodes.
     SUBJECTS = Key::new("subjects", Texts, "[\"private-1\", \"tunnel-1\"]").or("all");
     /// The URL to which messages are posted. `{secret}` in it stands for the secret.

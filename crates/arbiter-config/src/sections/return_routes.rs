@@ -5,7 +5,7 @@
 use crate::config::{Ipv4Net, ReturnRoute, Returned, TunnelConfig};
 use crate::context::Context;
 use arbiter_core::ids::PathId;
-use arbiter_core::policy::{Policy, Problem, Route, Severity, TableFilter};
+use arbiter_core::policy::{Level, Policy, Problem, Route, TableFilter};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -206,5 +206,5 @@ fn add_the_rest(tunnel: &mut TunnelConfig, rank: usize, has_choice: bool) {
 }
 
 fn warning(place: String, message: String, help: &str) -> Problem {
-    Problem { severity: Severity::Warning, place, message, help: Some(help.to_owned()) }
+    Problem { level: Level::Warning, place, message, help: Some(help.to_owned()) }
 }

@@ -2,7 +2,7 @@
 
 use super::problems::BASE;
 use arbiter_config::{Refused, parse_policy};
-use arbiter_core::policy::Severity;
+use arbiter_core::policy::Level;
 use std::path::Path;
 
 fn refused(text: &str) -> Refused {
@@ -21,10 +21,10 @@ fn a_very_long_line_is_not_repeated_for_each_problem() {
 
 #[test]
 fn a_file_with_too_many_errors_is_refused() {
-    let warnings = refused("").problems.iter().filter(|it| it.severity == Severity::Warning).count();
+    let warnings = refused("").problems.iter().filter(|it| it.level == Level::Warning).count();
     let keys: String = (0..5_000).map(|key| format!("unknown_{key} = 1\n")).collect();
     let refused = refused(&keys);
-    let errors = refused.problems.iter().filter(|it| it.severity == Severity::Error).count();
+    let errors = refused.problems.iter().filter(|it| it.level == Level::Error).count();
     assert!(errors == 1_000 && warnings < 1_000, "{errors} errors");
 }
 
@@ -72,7 +72,7 @@ fn a_policy_that_does_not_fit_into_the_log_is_refused() {
     };
     let more = (0..1_900).map(path).chain((0..1_990).map(route)).chain((0..4_990).map(probe));
     let refused = refused(&(BASE.to_owned() + &more.collect::<String>()));
-    let errors: Vec<_> = refused.problems.iter().filter(|it| it.severity == Severity::Error).collect();
+    let errors: Vec<_> = refused.problems.iter().filter(|it| it.level == Level::Error).collect();
     let [error] = errors.as_slice() else { panic!("{refused}") };
     assert!(error.message.contains("too large for the log of the nodes"), "{error}");
 }

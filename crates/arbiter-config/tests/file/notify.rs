@@ -1,6 +1,6 @@
 //! `[[notify]]`.
 
-use arbiter_core::health::Urgency;
+use arbiter_core::health::Severity;
 use arbiter_core::policy::{Policy, ReceiverKind};
 use std::path::Path;
 
@@ -20,7 +20,7 @@ fn the_receivers_of_the_example_are_valid_and_are_read_back() {
     let policy = read(&format!("{before}{receivers}# {after}")).unwrap_or_else(|refused| panic!("{refused}"));
     let kinds: Vec<_> = policy.receivers.iter().map(|receiver| receiver.kind).collect();
     assert_eq!(kinds, [ReceiverKind::Slack, ReceiverKind::Webhook, ReceiverKind::Sns, ReceiverKind::Command]);
-    assert_eq!(policy.receivers[0].urgency, Urgency::Warning);
+    assert_eq!(policy.receivers[0].urgency, Severity::Warning);
     assert_eq!(read(&arbiter_config::render_policy(&policy)).as_ref(), Ok(&policy));
 }
 

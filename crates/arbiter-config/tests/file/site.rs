@@ -26,7 +26,7 @@ fn said(from: &str, to: &str) -> Vec<String> {
     };
     let words = |problem: arbiter_config::ConfigProblem| {
         let help = problem.help.map(|help| format!(" ({help})")).unwrap_or_default();
-        format!("{}: {}: {}{help}", problem.severity, problem.key, problem.message)
+        format!("{}: {}: {}{help}", problem.level, problem.key, problem.message)
     };
     problems.into_iter().map(words).collect()
 }

@@ -2,8 +2,8 @@
 
 use super::Arbiter;
 use crate::control::Message;
-use crate::examinations::{self, Examined};
 use crate::ports::consensus::ProposeError;
+use crate::preflight::{self, PreflightResult};
 use crate::snapshot::{Snapshot, alarm_for_denied, alarms_about_nodes, clocks_apart_ms};
 use crate::tasks::{
     Answer, AnswerTo, AskError, Found, Proposed, REQUESTS_LIMIT, REQUESTS_ON_SLOW_DISK, Reply, answer,
@@ -22,7 +22,7 @@ impl Arbiter {
     pub(super) fn handle(&mut self, message: Message) {
         let now = self.now();
         match message {
-            Message::Parcel(parcel) => self.observed.accept(*parcel, now),
+            Message::ReportBatch(batch) => self.observed.accept(*batch, now),
             Message::Operate { request, by, operation, reply } => {
                 self.operate(|stamp| Command::Operator { stamp, request, by, operation }, reply, now);
             }
@@ -38,7 +38,7 @@ impl Arbiter {
             Message::Processes(reply) => {
                 answer(
                     reply,
-                    self.observed.picture.reports().map(|report| (report.node, report.boot)).collect(),
+                    self.observed.report_table.reports().map(|report| (report.node, report.boot)).collect(),
                 );
             }
             Message::Examine(reply) if self.observed.leads() => {
@@ -129,12 +129,12 @@ impl Arbiter {
     /// Everything that this node knows and plans, with all alarms.
     fn snapshot(&mut self, now: MonoMs) -> Snapshot {
         let mut snapshot = self.own_snapshot(now);
-        snapshot.alarms.extend(snapshot.examined.iter().flat_map(Examined::alarms));
+        snapshot.alarms.extend(snapshot.examined.iter().flat_map(PreflightResult::alarms));
         let settings = &self.observed.settings;
         let me = self.observed.policy().node_name(settings.me);
         snapshot.alarms.extend(self.leadership.alarm(me, settings.lease_ms, now));
         snapshot.alarms.extend(self.denials(now));
-        snapshot.alarms.extend(self.observed.picture.crashing(now).map(|(node, times)| {
+        snapshot.alarms.extend(self.observed.report_table.crashing(now).map(|(node, times)| {
             let node = self.observed.policy().node_name(node);
             Alarm::new(
                 Code::NodeCrashes,
@@ -154,7 +154,7 @@ impl Arbiter {
         let situation = inputs.situation(&observed.state, &evidence);
         let plan = plan(&situation);
         let validity = Validity::new(self.inputs(now), is_at_rest(&situation, &plan), now);
-        let picture = &observed.picture;
+        let report_table = &observed.report_table;
         let mut snapshot = Snapshot {
             me: observed.settings.me,
             wall_ms: self.tasks.ports.clock.wall_ms(),
@@ -163,7 +163,7 @@ impl Arbiter {
             flows: Flows::new(),
             epoch: tenure.map(|tenure| tenure.epoch),
             state: Arc::clone(&observed.state),
-            reports: picture.reports().map(|r| (r.clone(), picture.age_ms(r.node, now))).collect(),
+            reports: report_table.reports().map(|r| (r.clone(), report_table.age_ms(r.node, now))).collect(),
             describe_ok_age_ms: observed.provider.describe_ok_age_ms(now),
             provider_error: observed.provider.last_error().cloned(),
             provider_failed: observed.provider.failed().to_vec(),
@@ -188,12 +188,12 @@ impl Arbiter {
     /// more.
     fn denials(&self, now: MonoMs) -> impl Iterator<Item = Alarm> + '_ {
         let observed = &self.observed;
-        let heard = observed.picture.reports().filter(move |report| observed.hears(report.node, now));
+        let heard = observed.report_table.reports().filter(move |report| observed.hears(report.node, now));
         let reads_routes = observed.provider.route_error().is_none();
         let unsaid = heard.filter(move |report| report.node != observed.settings.me || reads_routes);
         let wall_ms = self.tasks.ports.clock.wall_ms();
         unsaid.filter_map(move |report| {
-            let age_ms = observed.picture.age_ms(report.node, now).unwrap_or_default();
+            let age_ms = observed.report_table.age_ms(report.node, now).unwrap_or_default();
             alarm_for_denied(observed.policy(), report, clocks_apart_ms(report, age_ms, wall_ms))
         })
     }
@@ -227,9 +227,9 @@ impl Arbiter {
         let observed = &mut self.observed;
         let policy = Arc::clone(&observed.state.policy);
         let mut own: Vec<_> = doctor::judge_zones(&policy, &observed.view.voters).into_iter().collect();
-        for report in observed.picture.reports().filter(|report| observed.hears(report.node, now)) {
+        for report in observed.report_table.reports().filter(|report| observed.hears(report.node, now)) {
             let node = policy.node_name(report.node);
-            own.extend(doctor::judge_probe_rtts(&policy, &node, report, observed.picture.reports()));
+            own.extend(doctor::judge_probe_rtts(&policy, &node, report, observed.report_table.reports()));
         }
         let me = observed.settings.me;
         if let Some((_, of_me)) = found.iter().find(|(node, _)| *node == me)
@@ -241,7 +241,7 @@ impl Arbiter {
         let mut snapshot = self.own_snapshot(now);
         snapshot.add_traffic_alarm();
         let seen = snapshot.alarms;
-        let examined = examinations::gather(&policy, found, policy.node_name(me), own, seen);
+        let examined = preflight::gather(&policy, found, policy.node_name(me), own, seen);
         self.examinations.ended(examined, &self.observed.state, self.leadership.tenure.is_some(), now);
     }
 }

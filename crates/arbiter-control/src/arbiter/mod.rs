@@ -16,12 +16,12 @@ mod answers;
 use crate::calls::Calls;
 use crate::control::{Control, Message};
 use crate::dispatch::ProposedAt;
-use crate::examinations::Examinations;
 use crate::lead::Leadership;
 use crate::observe::{Observed, Settings};
 use crate::planted::{Bug, planted};
 use crate::ports::Ports;
 use crate::ports::consensus::ProposeError;
+use crate::preflight::PreflightSchedule;
 use crate::proposals::{Proposals, Proposer};
 use crate::snapshot::PlanInputs;
 use crate::tasks::{AnswerTo, AskError, EntryKind, Event, Proposed, Tasks, answer};
@@ -51,7 +51,7 @@ struct Arbiter {
     /// That of the last plan that was acted on.
     planned: Validity,
     ended_tasks: u64,
-    examinations: Examinations,
+    examinations: PreflightSchedule,
     traffic: Watch,
     /// The number of operators' commands in progress.
     requests: usize,
@@ -82,7 +82,7 @@ impl Arbiter {
             proposals: Proposals::default(),
             planned: Validity::default(),
             ended_tasks: 0,
-            examinations: Examinations::default(),
+            examinations: PreflightSchedule::default(),
             traffic: Watch::default(),
             requests: 0,
             tasks: Tasks::new(ports, me),
@@ -174,7 +174,7 @@ impl Arbiter {
     fn supporters_of_next_rules(&self) -> Option<Vec<NodeId>> {
         let version = self.observed.state.rules_version + 1;
         let knows = |node: NodeId| {
-            self.observed.picture.report(node).is_some_and(|report| report.rules_supported >= version)
+            self.observed.report_table.report(node).is_some_and(|report| report.rules_supported >= version)
         };
         let all = || self.observed.state.remaining();
         (version <= RULES_VERSION && all().all(knows)).then(|| all().collect())
@@ -225,7 +225,7 @@ impl Arbiter {
         // The log is written in order, so bookkeeping comes after the calls.
         self.calls.propose(made, &evidence, &mut self.observed.provider, &mut by);
         self.proposals.record(&plan, &advised, &evidence, self.observed.detours(now), &mut by);
-        let reported = |node| self.observed.picture.report(node)?.notice;
+        let reported = |node| self.observed.report_table.report(node)?.notice;
         let (stamp, records) = (by.stamp(), notice::news(by.state, &evidence, reported, by.tasks.step_wall));
         if !records.is_empty() {
             self.proposals.propose(EntryKind::Notices, by.tasks, now, || Command::Records { stamp, records });

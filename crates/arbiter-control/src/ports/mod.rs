@@ -5,7 +5,7 @@ pub mod provider;
 
 use clock::Clock;
 use consensus::Consensus;
-use examiner::Examiner;
+use examiner::PreflightCheck;
 use prober::Prober;
 use provider::Provider;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub struct Ports {
     pub prober: Arc<dyn Prober>,
     pub upstream: Arc<dyn Upstream>,
     pub transport: Arc<dyn Transport>,
-    pub examiner: Arc<dyn Examiner>,
+    pub examiner: Arc<dyn PreflightCheck>,
     pub clock: Arc<dyn Clock>,
 }
 
@@ -47,7 +47,7 @@ pub mod examiner {
 
     /// Finds problems that would prevent a failover or the restart of a gateway, before one is needed.
     #[async_trait]
-    pub trait Examiner: Send + Sync + 'static {
+    pub trait PreflightCheck: Send + Sync + 'static {
         /// Returns what a node finds when it examines itself: its permissions, its connection to the provider, and what the provider shows.
         /// This node examines itself, another node is asked to. An examination changes nothing and uses nothing that a failover needs.
         ///
@@ -100,12 +100,12 @@ pub mod prober {
 /// The interface of the control loop to the other nodes. It carries reports only; Raft has its own connections.
 pub mod transport {
     use arbiter_core::ids::NodeId;
-    use arbiter_core::report::Parcel;
+    use arbiter_core::report::ReportBatch;
 
     /// Sends reports to other nodes. It never blocks, and keeps only the newest message for each node.
     pub trait Transport: Send + Sync + 'static {
         /// Gives the newest reports for a node to the transport. They replace those that were not sent yet.
-        fn offer(&self, to: NodeId, parcel: Parcel);
+        fn offer(&self, to: NodeId, batch: ReportBatch);
     }
 }
 

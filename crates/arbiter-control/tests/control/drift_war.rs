@@ -4,7 +4,7 @@ use crate::world::{DESTINATION, ONE, WITNESS, World, reference};
 use arbiter_core::bad_days::bad_day;
 use arbiter_core::command::{Applied, Cause, Operation};
 use arbiter_core::evidence::Verdict;
-use arbiter_core::health::{Alarm, Code, Urgency};
+use arbiter_core::health::{Alarm, Code, Severity};
 use arbiter_core::policy::Policy;
 use arbiter_core::rules::proves;
 use arbiter_core::state::Event;
@@ -49,7 +49,7 @@ async fn after_three_repairs_drift_is_only_reported_until_it_ends() {
     changes_route(&world, "eni-terraform", 6).await;
     assert_eq!((repairs(&world), world.target("private-1").as_str()), (3, "eni-terraform"));
     let war = alarm(&world, Code::DriftWar).await.expect("an alarm says that it is no longer repaired");
-    assert_eq!(war.code.urgency(), Urgency::Critical);
+    assert_eq!(war.code.urgency(), Severity::Critical);
     for word in ["tunnel-1 (eni-1)", "points at eni-terraform", "repaired 3 times"] {
         assert!(war.detail.contains(word), "`{word}` in: {war:?}");
     }

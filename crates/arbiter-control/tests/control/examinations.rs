@@ -1,10 +1,10 @@
 //! The leader examines every node once an hour, and on request, but never during a failover.
 
-use crate::world::{EXAMINATION_MS, Examination, ONE, TWO, WITNESS, World, reference};
+use crate::world::{EXAMINATION_MS, ONE, PreflightAnswer, TWO, WITNESS, World, reference};
 use arbiter_control::AskError;
 use arbiter_core::command::{Mode, Operation};
 use arbiter_core::evidence::Verdict;
-use arbiter_core::health::{Alarm, Code, Urgency};
+use arbiter_core::health::{Alarm, Code, Severity};
 use std::time::Duration;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -39,7 +39,7 @@ fn examined(alarms: &[Alarm]) -> Vec<&Alarm> {
 #[tokio::test(start_paused = true)]
 async fn once_an_hour_the_leader_examines_every_node_and_its_alarms_say_what_was_found() {
     let world = with_rare_reports().await;
-    world.examiners.set(TWO, Examination::Finds(vec![denied()]));
+    world.examiners.set(TWO, PreflightAnswer::Finds(vec![denied()]));
     world.pass(FIRST_MS).await;
     let runs = world.examiners.runs();
     assert_eq!(runs.iter().map(|visit| visit.of).collect::<Vec<_>>(), [ONE, TWO, WITNESS]);
@@ -51,7 +51,7 @@ async fn once_an_hour_the_leader_examines_every_node_and_its_alarms_say_what_was
     assert_eq!(alarms[0].detail, "on i-1: UnauthorizedOperation: no; found by strongswan-2");
     assert_eq!(snapshot.examined.expect("it was made").nodes, ["strongswan-1", "strongswan-2", "witness"]);
     assert_eq!(world.snapshot(ONE).await.examined, None, "a follower leaves it to the leader");
-    world.examiners.set(TWO, Examination::Finds(vec![]));
+    world.examiners.set(TWO, PreflightAnswer::Finds(vec![]));
     world.pass(HOUR_MS).await;
     let runs = world.examiners.runs();
     assert_eq!(runs.len(), 6);
@@ -65,10 +65,10 @@ async fn once_an_hour_the_leader_examines_every_node_and_its_alarms_say_what_was
 async fn the_alarm_for_a_gateway_that_did_not_forward_ends_a_minute_after_the_repair() {
     let world = with_rare_reports().await;
     let drops = Alarm::new(Code::NotForwarding, "strongswan-2", "ip_forward is 0");
-    world.examiners.set(TWO, Examination::Finds(vec![drops]));
+    world.examiners.set(TWO, PreflightAnswer::Finds(vec![drops]));
     world.pass(FIRST_MS).await;
     assert_eq!(examined(&world.snapshot(WITNESS).await.alarms).len(), 1);
-    world.examiners.set(TWO, Examination::Finds(vec![]));
+    world.examiners.set(TWO, PreflightAnswer::Finds(vec![]));
     world.pass(FIRST_MS).await;
     assert_eq!(examined(&world.snapshot(WITNESS).await.alarms), Vec::<&Alarm>::new());
     world.pass(3 * FIRST_MS).await;
@@ -80,13 +80,13 @@ async fn a_cluster_that_observes_needs_no_permission_to_change_anything() {
     let world = with_rare_reports().await;
     world.operate(WITNESS, Operation::SetMode(Mode::Observe)).await.expect("the leader answers");
     for node in [ONE, TWO, WITNESS] {
-        world.examiners.set(node, Examination::Finds(vec![denied()]));
+        world.examiners.set(node, PreflightAnswer::Finds(vec![denied()]));
     }
     // Longer than the time after which a node examines itself again.
     world.pass(FIRST_MS + 400_000).await;
     assert_eq!(world.examiners.runs().len(), 3, "observe mode needs no further examinations");
     let alarms = world.snapshot(WITNESS).await.alarms;
-    assert!(alarms.iter().all(|alarm| alarm.code.urgency() < Urgency::Critical), "{alarms:?}");
+    assert!(alarms.iter().all(|alarm| alarm.code.urgency() < Severity::Critical), "{alarms:?}");
     let found: Vec<_> =
         examined(&alarms).into_iter().map(|alarm| (alarm.code, alarm.detail.as_str())).collect();
     assert_eq!(found, [(Code::MissingToAct, "StopInstances on i-1")]);
@@ -102,7 +102,7 @@ async fn a_cluster_that_observes_needs_no_permission_to_change_anything() {
 async fn a_failover_in_the_middle_of_an_examination_is_as_fast_as_ever() {
     let world = World::settled(reference(), WITNESS).await;
     for node in [ONE, TWO, WITNESS] {
-        world.examiners.set(node, Examination::NeverEnds);
+        world.examiners.set(node, PreflightAnswer::NeverEnds);
     }
     world.pass(60_000).await;
     world.until("the first round", 10_000, |w| !w.examiners.runs().is_empty()).await;
@@ -140,7 +140,7 @@ async fn a_round_that_is_due_waits_until_nothing_is_being_done() {
 #[tokio::test(start_paused = true)]
 async fn requests_at_the_same_time_share_one_examination() {
     let world = World::settled(reference(), WITNESS).await;
-    world.examiners.set(ONE, Examination::Finds(vec![denied()]));
+    world.examiners.set(ONE, PreflightAnswer::Finds(vec![denied()]));
     let (seat, other_seat) = (world.control(WITNESS), world.control(WITNESS));
     let (first, second) = tokio::join!(seat.examine(), other_seat.examine());
     let first = first.expect("the leader examines");
@@ -161,8 +161,8 @@ async fn requests_at_the_same_time_share_one_examination() {
 #[tokio::test(start_paused = true)]
 async fn a_node_that_is_silent_or_fails_is_named_and_does_not_delay_the_examination() {
     let mut world = World::settled(reference(), WITNESS).await;
-    world.examiners.set(WITNESS, Examination::Panics);
-    world.examiners.set(TWO, Examination::Fails("its program is older"));
+    world.examiners.set(WITNESS, PreflightAnswer::Panics);
+    world.examiners.set(TWO, PreflightAnswer::Fails("its program is older"));
     world.host_dies(ONE).await;
     world.pass(2_000).await;
     let examined = world.control(WITNESS).examine().await.expect("the leader examines");
@@ -185,7 +185,7 @@ async fn a_node_that_is_silent_or_fails_is_named_and_does_not_delay_the_examinat
 async fn a_node_with_too_many_findings_says_how_many_are_left_out() {
     let world = World::settled(reference(), WITNESS).await;
     let many = (0..250).map(|n| Alarm::new(Code::Shadowed, format!("private-{n}"), "by 10.10.4.0/24"));
-    world.examiners.set(ONE, Examination::Finds(many.chain([denied()]).collect()));
+    world.examiners.set(ONE, PreflightAnswer::Finds(many.chain([denied()]).collect()));
     let examined = world.control(WITNESS).examine().await.expect("the leader examines");
     assert_eq!(examined.findings[0].alarm.code, Code::NotPermitted, "the most urgent is kept");
     let left_out = examined.findings.iter().find(|it| it.alarm.code == Code::NotExamined).expect("said");
@@ -196,7 +196,7 @@ async fn a_node_with_too_many_findings_says_how_many_are_left_out() {
 #[tokio::test(start_paused = true)]
 async fn a_new_leader_examines_anew_and_the_old_one_forgets() {
     let world = World::settled(reference(), WITNESS).await;
-    world.examiners.set(ONE, Examination::Finds(vec![denied()]));
+    world.examiners.set(ONE, PreflightAnswer::Finds(vec![denied()]));
     world.pass(FIRST_MS).await;
     assert!(world.snapshot(WITNESS).await.examined.is_some());
     world.log.elect(TWO);

@@ -1,7 +1,7 @@
 //! Days on which something works only in part. The cluster does what it can, and its status names the cause while it lasts.
 
 use crate::leadership::may_change_no_route;
-use crate::world::{Examination, ONE, TWO, WITNESS, World, reference};
+use crate::world::{ONE, PreflightAnswer, TWO, WITNESS, World, reference};
 use arbiter_core::command::Operation;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::health::{Alarm, Code};
@@ -85,7 +85,7 @@ async fn a_node_that_has_its_permission_again_keeps_the_leadership_that_it_is_gi
     assert_eq!(shown(&world, Code::ProviderDenied).await.len(), 1);
 
     world.cloud.reset_fates();
-    world.examiners.set(WITNESS, Examination::Finds(Vec::new()));
+    world.examiners.set(WITNESS, PreflightAnswer::Finds(Vec::new()));
     world.control(world.log.leader().unwrap()).hand_over(WITNESS).await.unwrap();
     world.pass(1_000).await;
     assert_eq!(shown(&world, Code::ProviderDenied).await, []);

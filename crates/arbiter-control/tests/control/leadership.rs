@@ -1,6 +1,6 @@
 //! Elections and leadership transfers that the control loop requests.
 
-use crate::world::{ALL, CallFate, Examination, ONE, TWO, WITNESS, World, reference};
+use crate::world::{ALL, CallFate, ONE, PreflightAnswer, TWO, WITNESS, World, reference};
 use arbiter_control::AskError;
 use arbiter_control::provider::{Mutation, ProviderErrorKind};
 use arbiter_core::evidence::{Ending, Verdict};
@@ -152,7 +152,7 @@ async fn throttling_or_a_denial_for_all_nodes_causes_no_transfer_and_no_extra_re
 /// These nodes may not change routes. Their examinations find it, and EC2 refuses their calls.
 pub fn may_change_no_route(world: &World, nodes: &'static [NodeId]) {
     let missing = Alarm::new(Code::NotPermitted, "ReplaceRoute", "told to");
-    nodes.iter().for_each(|node| world.examiners.set(*node, Examination::Finds(vec![missing.clone()])));
+    nodes.iter().for_each(|node| world.examiners.set(*node, PreflightAnswer::Finds(vec![missing.clone()])));
     world.cloud.decide(|node, call| {
         let denied = nodes.contains(&node) && matches!(call.mutation, Mutation::SetRoute { .. });
         denied.then_some(CallFate::Denied)
@@ -182,7 +182,7 @@ async fn a_leader_that_may_not_change_routes_transfers_the_leadership() {
     assert_eq!(world.log.handovers().len(), 1, "without the permission: {}", world.dump());
     // The witness gets the permission.
     world.cloud.reset_fates();
-    world.examiners.set(WITNESS, Examination::Finds(Vec::new()));
+    world.examiners.set(WITNESS, PreflightAnswer::Finds(Vec::new()));
     world.until("it leads again", 700_000, |w| w.log.leader() == Some(WITNESS)).await;
     assert!(!named(&world.snapshot(ONE).await));
     world.check_safety();
@@ -208,7 +208,7 @@ async fn a_leader_without_credentials_or_without_permission_to_restart_gateways_
 
     let mut world = World::settled(reference(), WITNESS).await;
     let missing = Alarm::new(Code::NotPermitted, "StartInstances", "told to");
-    world.examiners.set(WITNESS, Examination::Finds(vec![missing]));
+    world.examiners.set(WITNESS, PreflightAnswer::Finds(vec![missing]));
     world.cloud.refuse_restarts(Some("StartInstances: UnauthorizedOperation"));
     world.host_dies(ONE).await;
     world.until("it hands over", 20_000, |w| !w.log.handovers().is_empty()).await;
@@ -298,7 +298,7 @@ async fn a_full_mailbox_drops_reports_refuses_requests_and_recovers() {
     let world = World::settled(reference(), WITNESS).await;
     let control = world.control(WITNESS);
     // No task runs between these calls, so the mailbox fills up.
-    let taken = (0..2_000).filter(|_| control.deliver(arbiter_core::report::Parcel::default())).count();
+    let taken = (0..2_000).filter(|_| control.deliver(arbiter_core::report::ReportBatch::default())).count();
     assert!((256..2_000).contains(&taken), "{taken}");
     assert!(matches!(control.snapshot().await, Err(AskError::Unavailable(_))));
     world.pass(50).await;

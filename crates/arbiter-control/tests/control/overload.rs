@@ -4,7 +4,7 @@ use crate::world::{ONE, TWO, WITNESS, World, reference};
 use arbiter_control::provider::Mutation;
 use arbiter_core::bad_days::bad_day;
 use arbiter_core::evidence::Verdict;
-use arbiter_core::health::{Alarm, Code, Urgency};
+use arbiter_core::health::{Alarm, Code, Severity};
 use arbiter_core::rules::proves;
 use tokio::time::Instant;
 
@@ -51,7 +51,7 @@ async fn routes_do_not_move_back_and_forth_between_overloaded_tunnels() {
         let alarms = alarms_of(&world, "private-1").await;
         if let Some(frozen) = alarms.iter().find(|alarm| alarm.code == Code::Frozen) {
             frozen_for_ms += LOOK_EVERY_MS;
-            assert_eq!(frozen.code.urgency(), Urgency::Critical);
+            assert_eq!(frozen.code.urgency(), Severity::Critical);
             assert!(frozen.detail.contains("it thaws in"), "{frozen:?}");
             let better = |alarm: &Alarm| alarm.code == Code::NoBetterPath;
             assert!(!alarms.iter().any(better), "there is a better one, it may not be taken: {alarms:?}");
@@ -98,7 +98,7 @@ async fn both_tunnels_down_move_nothing_and_the_first_that_is_back_is_taken_at_o
         for route in ["private-1", "private-2"] {
             let alarms = alarms_of(&world, route).await;
             let stays = alarms.iter().find(|alarm| alarm.code == Code::NoBetterPath).expect(route);
-            assert_eq!(stays.code.urgency(), Urgency::Critical);
+            assert_eq!(stays.code.urgency(), Severity::Critical);
         }
         assert_eq!(world.instance_calls(), Vec::<String>::new(), "both gateways are well");
         world.tunnel(first, Verdict::Up);

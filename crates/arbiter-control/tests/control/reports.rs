@@ -126,8 +126,8 @@ async fn reports_of_unknown_nodes_are_ignored() {
     let stranger = arbiter_core::report::Report { node: arbiter_core::ids::NodeId(99), ..Default::default() };
     let known = arbiter_core::report::Report { node: ONE, boot: 7, seq: 0, ..Default::default() };
     for own in [stranger.clone(), known] {
-        let parcel = arbiter_core::report::Parcel { own, relayed: vec![stranger.clone()] };
-        assert!(world.control(WITNESS).deliver(parcel));
+        let batch = arbiter_core::report::ReportBatch { own, relayed: vec![stranger.clone()] };
+        assert!(world.control(WITNESS).deliver(batch));
     }
     let snapshot = world.snapshot(WITNESS).await;
     assert!(snapshot.reports.iter().all(|(report, _)| report.node.0 != 99));

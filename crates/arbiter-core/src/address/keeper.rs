@@ -30,7 +30,7 @@ pub enum Order {
 
 /// What a gateway knows.
 #[derive(Debug, Clone, Copy)]
-pub struct Sight<'a> {
+pub struct KeeperInputs<'a> {
     pub state: &'a ClusterState,
     pub address: &'a Route,
     /// The gateway's own path.
@@ -62,11 +62,11 @@ struct Logged {
 
 impl Keeper {
     /// `None` leaves the tunnel as it is.
-    pub fn decide(&mut self, sight: &Sight<'_>, now: MonoMs) -> Option<Order> {
-        let state = sight.state;
+    pub fn decide(&mut self, inputs: &KeeperInputs<'_>, now: MonoMs) -> Option<Order> {
+        let state = inputs.state;
         let assignment =
-            state.assignments.get(&sight.address.id).filter(|_| state.overrides.mode == Mode::Act)?;
-        let logged = sight.logged(assignment);
+            state.assignments.get(&inputs.address.id).filter(|_| state.overrides.mode == Mode::Act)?;
+        let logged = inputs.logged(assignment);
         let call = assignment.own.iter().find(|own| Some(own.id) == logged.call);
         let last = self.last.replace(logged);
         let is_news = last.is_some_and(|last| last != logged);
@@ -83,17 +83,17 @@ impl Keeper {
                 && self.changed.is_none_or(|at| now.since_ms(at) > read.age_ms + lag_ms)
         };
         let read_here =
-            sight.read.filter(counts).map(|read| read.target.as_ref() == Some(&sight.path.target));
-        let works = sight.tunnel == Tunnel::Works;
+            inputs.read.filter(counts).map(|read| read.target.as_ref() == Some(&inputs.path.target));
+        let works = inputs.tunnel == Tunnel::Works;
         self.renewed_in_doubt.take_if(|_| works || !logged.may_be_here);
 
         match (logged.may_be_here, read_here) {
-            (true, _) if is_news && !works && assignment.path == sight.path.id => {
+            (true, _) if is_news && !works && assignment.path == inputs.path.id => {
                 Some(self.renew(logged, now))
             }
             (_, Some(false)) if !works => Some(Order::Close),
             (true, _) | (_, Some(true)) => Some(Order::Open),
-            (false, _) => (is_news || sight.tunnel == Tunnel::Fails).then_some(Order::Close),
+            (false, _) => (is_news || inputs.tunnel == Tunnel::Fails).then_some(Order::Close),
         }
     }
 
@@ -107,7 +107,7 @@ impl Keeper {
     }
 }
 
-impl Sight<'_> {
+impl KeeperInputs<'_> {
     fn logged(&self, assignment: &Assignment) -> Logged {
         let here = &self.path.target;
         // Calls from before an adoption say nothing any more.

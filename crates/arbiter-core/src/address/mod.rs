@@ -9,6 +9,6 @@ mod keeper;
 mod tests;
 mod verdicts;
 
-pub use keeper::{Keeper, Order, Sight};
+pub use keeper::{Keeper, KeeperInputs, Order};
 pub use verdicts::{SHOWN_LATE_MS, has_arrived, is_waiting};
 pub(crate) use verdicts::{judge, needing_it};

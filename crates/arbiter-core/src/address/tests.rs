@@ -1,12 +1,12 @@
 mod tries;
 
-use super::{Keeper, Order, SHOWN_LATE_MS, Sight};
+use super::{Keeper, KeeperInputs, Order, SHOWN_LATE_MS};
 use crate::command::{Action, Cause, Command, Mode, Operation, Outcome, Record};
 use crate::detour::Tunnel::{self, Fails, Unclear, Works};
 use crate::evidence::Verdict::{Down, Unknown};
 use crate::evidence::{Evidence, ProbeFact};
 use crate::fixture::{
-    ADDRESS, Cluster, LONG_MS, dice, eni, failed, gateway, no_answer, policy_with, probe, route, set,
+    ADDRESS, Cluster, LONG_MS, eni, failed, gateway, no_answer, policy_with, probe, random, route, set,
     share_address, tunnel,
 };
 use crate::health::Code;
@@ -218,18 +218,18 @@ proptest::proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_check_accepts_every_planned_move(mut dice in dice()) {
+    fn the_check_accepts_every_planned_move(mut random in random()) {
         let mut cluster = cluster();
-        cluster.state.rules_version = dice.pick(&[6, 7, 7]);
+        cluster.state.rules_version = random.pick(&[6, 7, 7]);
         for _ in 0..20 {
-            cluster.after(dice.pick(&[100, 5_000, 40_000]));
-            let (gateway, reason) = (gateway(dice.pick(&[1, 2])), "patches".to_owned());
-            match dice.pick(&[0, 0, 0, 1, 2, 2]) {
+            cluster.after(random.pick(&[100, 5_000, 40_000]));
+            let (gateway, reason) = (gateway(random.pick(&[1, 2])), "patches".to_owned());
+            match random.pick(&[0, 0, 0, 1, 2, 2]) {
                 1 => cluster.told(Operation::Drain { gateway, reason }),
                 2 => cluster.told(Operation::Undrain { gateway }),
                 _ => {}
             }
-            let evidence = dice.evidence(&cluster.state.policy);
+            let evidence = random.evidence(&cluster.state.policy);
             if !proofs(cluster.plan(&evidence)).is_empty() {
                 proves_it(&mut cluster, &evidence);
             }
@@ -239,7 +239,7 @@ proptest::proptest! {
                 proptest::prop_assert!(granted.is_ok(), "{granted:?}: {planned:#?}");
                 // After an earlier action of the same plan, this one may be outdated.
                 if let Ok(id) = cluster.grants(&planned, &evidence) {
-                    cluster.ended(id, dice.outcome());
+                    cluster.ended(id, random.outcome());
                 }
             }
         }
@@ -256,8 +256,8 @@ fn orders(
     let (state, read) = (&cluster.state, read.map(|on| seen(cluster, on, &[])));
     let (address, read) = (&state.policy.routes[0], read.as_ref().map(|it| &it.routes[&route(ADDRESS)]));
     [0, 1].map(|i| {
-        let sight = Sight { state, address, path: &state.policy.paths[i], read, tunnel: tunnels[i] };
-        keepers[i].decide(&sight, MonoMs(state.log_now().0))
+        let inputs = KeeperInputs { state, address, path: &state.policy.paths[i], read, tunnel: tunnels[i] };
+        keepers[i].decide(&inputs, MonoMs(state.log_now().0))
     })
 }
 

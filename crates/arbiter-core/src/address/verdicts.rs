@@ -8,7 +8,7 @@ use crate::planted::{Bug, planted};
 use crate::policy::{Address, Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
 use crate::state::{Assignment, ClusterState};
 use crate::time::{HumanMs, LogMs};
-use crate::verdict::{self, Freshness, Judgement, Prospect};
+use crate::verdict::{self, Freshness, Judgement, Viability};
 use std::collections::BTreeMap;
 
 /// For this long after a move, `DescribeAddresses` may show the address where it was. AWS names no limit, and 15 s are no exception.
@@ -98,21 +98,21 @@ impl<'a> Side<'a> {
     }
 
     /// Replaces the verdict, unless the path works or is dead. Those two don't depend on where the address is believed to be.
-    fn becomes(&mut self, prospect: Prospect, for_ms: u64, reason: &str) {
-        if !matches!(self.says.prospect, Prospect::Works | Prospect::Dead) {
-            self.says = Judgement::new(prospect, for_ms, vec![format!("{} {reason}", self.gateway.id)]);
+    fn becomes(&mut self, viability: Viability, for_ms: u64, reason: &str) {
+        if !matches!(self.says.viability, Viability::Works | Viability::Dead) {
+            self.says = Judgement::new(viability, for_ms, vec![format!("{} {reason}", self.gateway.id)]);
         }
     }
 
     fn stands_by(&mut self, for_ms: u64) {
         if let Some(heard_ms) = self.heard_ms.filter(|_| !planted(Bug::StandbyIsDown)) {
             let reason = "stands by, untested: only the gateway with the address can test its path";
-            self.becomes(Prospect::Standby, for_ms.min(heard_ms), reason);
+            self.becomes(Viability::Standby, for_ms.min(heard_ms), reason);
             // Its other probes were lost long before, and say nothing.
-            if let Some((probe, fact)) = self.drops.filter(|_| self.says.prospect == Prospect::Dead) {
+            if let Some((probe, fact)) = self.drops.filter(|_| self.says.viability == Viability::Dead) {
                 let reason =
                     format!("{}: probe {} Down for {}", self.gateway.id, probe.id, HumanMs(fact.for_ms));
-                self.says = Judgement::new(Prospect::Dead, fact.for_ms, vec![reason]);
+                self.says = Judgement::new(Viability::Dead, fact.for_ms, vec![reason]);
             }
         }
     }
@@ -120,7 +120,7 @@ impl<'a> Side<'a> {
     /// The path is `Down`. If its probes say so themselves, their words stay.
     fn fails(&mut self, reason: &str) {
         if self.says.verdict != Verdict::Down {
-            self.becomes(Prospect::Failing, 0, reason);
+            self.becomes(Viability::Failing, 0, reason);
         }
     }
 }
@@ -153,7 +153,7 @@ impl Held<'_> {
         }
         // The target may answer nobody. Then both paths stay `Unknown`, and no time is a reason to interrupt the tunnel.
         let is_mute = holder.facts.iter().chain(&other.facts).all(|(_, fact)| fact.unproven);
-        if holder.says.prospect == Prospect::Dead {
+        if holder.says.viability == Viability::Dead {
             other.stands_by(held_ms);
         } else if arrived && self.called_ms() < self.rests_for_ms(holder) {
             other.fails("had no answers either when it last had the address");
@@ -169,7 +169,7 @@ impl Held<'_> {
         holder.says.for_ms = holder.says.for_ms.min(held_ms);
         if holder.heard_ms.is_some() && (!arrived || opens) {
             let for_ms = if arrived { 0 } else { held_ms };
-            holder.becomes(Prospect::Opening, for_ms, "gets the address, and its probes have no answer yet");
+            holder.becomes(Viability::Opening, for_ms, "gets the address, and its probes have no answer yet");
         } else if holder.heard_ms.is_some() && self.is_refuted(holder, other) {
             holder.fails("gets no answer from a target that has answered the other gateway");
         }

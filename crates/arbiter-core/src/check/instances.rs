@@ -2,13 +2,13 @@
 
 use super::observed::{Observed, require};
 use super::restart;
-use crate::command::{Cause, SlotEnding};
+use crate::command::{Cause, RestartEnding};
 use crate::evidence::{Evidence, FAILED_STARTS, InstanceFacts, InstanceState, SCHEDULED_STOP};
 use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, NodeId};
 use crate::planted::{Bug, planted};
 use crate::policy::Gateway;
-use crate::state::{ClusterState, Slot, StopEnd};
+use crate::state::{ClusterState, RestartLock, StopEnd};
 use crate::time::LogMs;
 
 pub(super) struct Stop<'a> {
@@ -192,8 +192,8 @@ pub(super) fn no_person_stopped(
 
 pub(super) fn check_close(
     state: &ClusterState,
-    slot: &Slot,
-    ending: SlotEnding,
+    slot: &RestartLock,
+    ending: RestartEnding,
     evidence: &Evidence,
 ) -> Result<(), String> {
     let observed = Observed::new(state, evidence);
@@ -205,7 +205,7 @@ pub(super) fn check_close(
     let facts = gateway.and_then(|gateway| observed.provider(gateway));
     let limits = &state.policy.remediation;
     let acked = slot.start_acked.ok_or("no start was acknowledged since its last stop");
-    if ending != SlotEnding::Gone
+    if ending != RestartEnding::Gone
         && !planted(Bug::NoAnswerGraceIgnored)
         && let Some(ended) = slot.unanswered
     {
@@ -215,20 +215,20 @@ pub(super) fn check_close(
         })?;
     }
     match ending {
-        SlotEnding::NotStopped => {
+        RestartEnding::NotStopped => {
             let missed = slot.stop_end.is_some_and(|(end, _)| end == StopEnd::DidNotHappen);
             let missed = missed || planted(Bug::MissedStopAssumed);
             require(state.has(Feature::StopOutcomes) && missed && slot.start.is_none(), || {
                 "it may have been stopped".to_owned()
             })
         }
-        SlotEnding::Gone => {
+        RestartEnding::Gone => {
             let gone = facts.is_some_and(|facts| observed.is_gone(facts));
             let waited_ms = state.log_now().since_ms(slot.stop.1);
             let forsaken = gateway.is_none() && slot.start.is_some() && waited_ms >= limits.start_owed_for_ms;
             require(gone || forsaken, || "the provider does not say that it is gone".to_owned())
         }
-        SlotEnding::Healthy => {
+        RestartEnding::Healthy => {
             let by_others = runs_without_our_start(state, slot, facts);
             if !by_others && !planted(Bug::SlotClosedUnstarted) {
                 acked?;
@@ -237,7 +237,7 @@ pub(super) fn check_close(
             let seen = observed.gateway_is_up(gateway) || planted(Bug::SlotClosedUnseen);
             require(seen, || format!("{} is not seen up", gateway.id))
         }
-        SlotEnding::Failed => {
+        RestartEnding::Failed => {
             let acked = acked?;
             let waited_ms = state.log_now().since_ms(acked);
             let grace_ms = limits.boot_grace_ms;
@@ -258,7 +258,7 @@ pub(super) fn check_close(
 
 /// Whether the instance runs although no start of the cluster was acknowledged: its stop had no effect, or somebody
 /// else started it. While a stop may still take effect, a running instance proves nothing.
-fn runs_without_our_start(state: &ClusterState, slot: &Slot, facts: Option<&InstanceFacts>) -> bool {
+fn runs_without_our_start(state: &ClusterState, slot: &RestartLock, facts: Option<&InstanceFacts>) -> bool {
     let grace_ms = state.policy.remediation.force_stop_after_ms;
     let over = |(_, ended): (StopEnd, LogMs)| state.log_now().since_ms(ended) >= grace_ms;
     state.has(Feature::StopOutcomes)

@@ -3,12 +3,12 @@
 use super::observed::Observed;
 use crate::evidence::Verdict;
 use crate::ids::NodeId;
-use crate::line::Line;
+use crate::line::LineQuality;
 use crate::planted::{Bug, planted};
 use crate::policy::Path;
 
 /// A line, and the interval of the probe that has measured it.
-type Measured<'a> = (&'a Line, u64);
+type Measured<'a> = (&'a LineQuality, u64);
 
 impl<'a> Observed<'a> {
     /// Whether this holds for what most observers of the path have measured.
@@ -50,7 +50,7 @@ impl<'a> Observed<'a> {
 }
 
 /// Pearson's test of lost and answered probes on two lines: for all that is known of the good line, and for the time of the bad spell.
-fn loses_more(bad: &Line, good: &Line, interval_ms: u64) -> bool {
+fn loses_more(bad: &LineQuality, good: &LineQuality, interval_ms: u64) -> bool {
     let Some(spell) = bad.lossy else { return false };
     let (a, b) = lost_and_answered(bad, spell.probes);
     [(u64::MAX, 36), (spell.for_ms / interval_ms.max(1), 10)].into_iter().all(|(probes, chi_squared)| {
@@ -61,7 +61,7 @@ fn loses_more(bad: &Line, good: &Line, interval_ms: u64) -> bool {
 }
 
 /// Among the newest probes. Both have 16 bits, so no product above overflows.
-fn lost_and_answered(line: &Line, newest: u64) -> (i128, i128) {
+fn lost_and_answered(line: &LineQuality, newest: u64) -> (i128, i128) {
     let Some(losses) = &line.losses else { return (0, 0) };
     let probes = u16::try_from(newest).unwrap_or(u16::MAX).min(losses.probes);
     let lost = losses.lost.iter().filter(|after| **after < probes).take(probes.into()).count() as i128;

@@ -18,12 +18,12 @@ pub(crate) mod ask;
 #[cfg(test)]
 mod tests;
 
-use crate::command::{Action, Cause, Intent, SlotEnding};
+use crate::command::{Action, Cause, Intent, RestartEnding};
 use crate::evidence::Evidence;
 use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, PathId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::state::{ClusterState, Counted, Slot};
+use crate::state::{ClusterState, Counted, RestartLock};
 use crate::time::LogMs;
 use observed::require;
 use std::collections::BTreeSet;
@@ -101,8 +101,8 @@ pub fn is_silent(state: &ClusterState, evidence: &Evidence, path: &PathId) -> bo
 /// Whether the evidence supports closing the slot.
 pub fn close_slot(
     state: &ClusterState,
-    slot: &Slot,
-    ending: SlotEnding,
+    slot: &RestartLock,
+    ending: RestartEnding,
     evidence: &Evidence,
 ) -> Result<(), String> {
     instances::check_close(state, slot, ending, evidence)

@@ -1,6 +1,6 @@
 //! What the leader records about problems. No decision reads it.
 
-use crate::health::{Code, Urgency};
+use crate::health::{Code, Severity};
 use crate::ids::{LogIndex, RouteId};
 use crate::policy::Receiver;
 use crate::time::{HumanMs, UnixMs};
@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Incident {
     /// It is the same as long as the fault lasts.
     pub key: String,
-    pub urgency: Urgency,
+    pub urgency: Severity,
     /// The code of the alarm that says the cause. It is a text, because the nodes of a later version know more codes.
     pub code: String,
     /// The route, path, gateway, node or other thing that the alarm is about.

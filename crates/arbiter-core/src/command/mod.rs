@@ -126,7 +126,7 @@ pub enum Command {
         preferences: Vec<(RouteId, Preference)>,
     },
     /// Closes the remediation slot.
-    CloseSlot { stamp: Stamp, gateway: GatewayId, ending: SlotEnding, evidence: Box<Evidence> },
+    CloseSlot { stamp: Stamp, gateway: GatewayId, ending: RestartEnding, evidence: Box<Evidence> },
     /// Records a planned change while the cluster observes, or drift that is only reported.
     Note { stamp: Stamp, note: Note },
     /// Bookkeeping in one entry, so that a slow disk stores it with one write. Since rules version 7.
@@ -310,7 +310,7 @@ pub struct IntentBatch {
 /// How a remediation ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum SlotEnding {
+pub enum RestartEnding {
     /// Probes see the gateway up.
     Healthy,
     /// No attempts are left, and the provider reports the instance as running.

@@ -5,7 +5,7 @@ use crate::evidence::{Evidence, Excuse, ProbeFact, Verdict};
 use crate::feature::Feature;
 use crate::state::ClusterState;
 use crate::time::LogMs;
-use crate::verdict::{self, Prospect};
+use crate::verdict::{self, Viability};
 use std::borrow::Cow;
 
 impl Evidence {
@@ -20,11 +20,11 @@ impl Evidence {
         let mut paths = of_addresses().map(|it| (it.id.clone(), verdict::path(policy, self, it))).collect();
         judge(state, self, now, &mut paths);
         for (path, says) in &paths {
-            let (state, excuse) = match says.prospect {
-                Prospect::Standby => (Verdict::Up, Some(Excuse::Standby)),
-                Prospect::Opening => (Verdict::Unknown, Some(Excuse::Opening)),
-                Prospect::Failing => (Verdict::Down, None),
-                Prospect::Dead | Prospect::Unsure | Prospect::Works => continue,
+            let (state, excuse) = match says.viability {
+                Viability::Standby => (Verdict::Up, Some(Excuse::Standby)),
+                Viability::Opening => (Verdict::Unknown, Some(Excuse::Opening)),
+                Viability::Failing => (Verdict::Down, None),
+                Viability::Dead | Viability::Unsure | Viability::Works => continue,
             };
             let sent =
                 needing_it(policy, path).flat_map(|it| it.observers.iter().map(move |node| (it, node)));

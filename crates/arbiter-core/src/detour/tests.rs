@@ -40,7 +40,7 @@ impl Case {
     /// The detours, as destinations and gateways.
     fn detours(&self) -> Vec<(String, String)> {
         let state = &self.cluster.state;
-        let sight = Sight {
+        let inputs = DetourInputs {
             state,
             gateway: state.policy.gateway(&gateway(1)).expect("the reference case has it"),
             address: Some([172, 16, 1, 157].into()),
@@ -49,7 +49,7 @@ impl Case {
             paths: &self.cluster.plan(&self.evidence).paths,
             links: &BTreeMap::from([(gateway(2), self.link)]),
         };
-        let detours = detours(&sight, &self.present);
+        let detours = detours(&inputs, &self.present);
         detours.iter().map(|(to, through)| (to.to_string(), through.to_string())).collect()
     }
 }

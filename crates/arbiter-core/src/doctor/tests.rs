@@ -83,7 +83,7 @@ fn a_round_trip_may_take_the_longest_timeout_or_pass_a_full_line() {
     );
 
     for probe in other.probes.values_mut() {
-        probe.line = Some(crate::line::Line { full: true, ..Default::default() });
+        probe.line = Some(crate::line::LineQuality { full: true, ..Default::default() });
     }
     assert_eq!(judged(900_000, &other), []);
 }
@@ -164,7 +164,7 @@ fn a_cluster_that_observes_lacks_only_permissions_to_read() {
             (missing("ReplaceRoute on rtb-1; ReplaceRoute on rtb-2"), "one+two".to_owned()),
         ]
     );
-    assert_eq!(Code::MissingToAct.urgency(), Urgency::Info);
+    assert_eq!(Code::MissingToAct.urgency(), Severity::Info);
 }
 
 #[test]

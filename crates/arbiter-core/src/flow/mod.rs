@@ -18,5 +18,5 @@ mod whole_way;
 pub use say::{
     Seen, alarm, asymmetric_routing, evidence, instead, sentence, stopped_alarm, ways_back_broken,
 };
-pub use traffic::{Flow, Flows, Sight, Traffic, WayBack};
+pub use traffic::{Flow, FlowInputs, Flows, Traffic, WayBack};
 pub use watch::Watch;

@@ -1,6 +1,6 @@
 //! Where a route points now. A read can be older than the cluster's own call, and a call without an answer may have taken effect.
 
-use super::{Flow, Sight, Traffic};
+use super::{Flow, FlowInputs, Traffic};
 use crate::command::Outcome;
 use crate::evidence::{READ_STALENESS_MS, RouteFacts, Verdict};
 use crate::ids::IntentId;
@@ -55,9 +55,9 @@ pub(super) struct Place<'a> {
 }
 
 impl<'a> Place<'a> {
-    pub fn of(sight: &Sight<'a>, route: &Route, calls: &Calls, now: MonoMs) -> Self {
-        let (state, facts) = (sight.state, sight.evidence.routes.get(&route.id));
-        if let Some(target) = answered_at(sight, route) {
+    pub fn of(inputs: &FlowInputs<'a>, route: &Route, calls: &Calls, now: MonoMs) -> Self {
+        let (state, facts) = (inputs.state, inputs.evidence.routes.get(&route.id));
+        if let Some(target) = answered_at(inputs, route) {
             return Self { target: Some(Some(target)), read: None, doubts: Vec::new(), outdated_ms: None };
         }
         // The target of a call, unless the read is so much newer that it must show the effect.
@@ -73,7 +73,7 @@ impl<'a> Place<'a> {
         let is_in_doubt = unread(calls.stray, state.policy.timing.takeover_wait_ms()).is_some();
         let doubts = strays(is_in_doubt.then(|| state.assignments.get(&route.id)).flatten());
         let read = facts.filter(|facts| called.is_none() || called == facts.target.as_ref());
-        let age_ms = facts.map_or(sight.evidence.listening_ms, |facts| facts.age_ms);
+        let age_ms = facts.map_or(inputs.evidence.listening_ms, |facts| facts.age_ms);
         Self {
             target: called.map(Some).or_else(|| read.map(|read| read.target.as_ref())),
             read,
@@ -95,12 +95,12 @@ impl<'a> Place<'a> {
 }
 
 /// Only the gateway with an address gets answers through its tunnel. They say more than a read, which can be a minute late.
-fn answered_at<'a>(sight: &Sight<'a>, route: &Route) -> Option<&'a Target> {
-    let policy = &sight.state.policy;
+fn answered_at<'a>(inputs: &FlowInputs<'a>, route: &Route) -> Option<&'a Target> {
+    let policy = &inputs.state.policy;
     route.address().filter(|_| policy.moves_with(route).is_none())?;
     let mut answered = route.paths.iter().filter(|id| {
         let subject = Subject::Path((*id).clone());
-        sight.paths.get(id).is_some_and(|it| it.verdict == Verdict::Up)
+        inputs.paths.get(id).is_some_and(|it| it.verdict == Verdict::Up)
             && policy.probes_of(&subject).any(super::way::decides_by_packets)
     });
     let only = answered.next().filter(|_| answered.next().is_none())?;

@@ -1,4 +1,4 @@
-use super::{Flow, Flows, Seen, Sight, Watch, WayBack, alarm, instead, ways_back_broken};
+use super::{Flow, FlowInputs, Flows, Seen, Watch, WayBack, alarm, instead, ways_back_broken};
 use crate::command::Outcome;
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
@@ -39,7 +39,7 @@ impl Node {
         self.now = self.now.plus_ms(1_000);
         let (state, paths) = (&self.cluster.state, &self.cluster.plan(evidence).paths);
         self.watch
-            .look(&Sight { state, evidence, paths, reports: &self.reports, leads: self.leads }, self.now)
+            .look(&FlowInputs { state, evidence, paths, reports: &self.reports, leads: self.leads }, self.now)
     }
 
     fn sees(&mut self, evidence: &Evidence) -> [Flow; 2] {

@@ -85,7 +85,7 @@ pub enum WayBack {
 
 /// Everything that a node knows about traffic at one moment.
 #[derive(Debug, Clone, Copy)]
-pub struct Sight<'a> {
+pub struct FlowInputs<'a> {
     pub state: &'a ClusterState,
     pub evidence: &'a Evidence,
     /// The verdicts on all paths.

@@ -3,7 +3,7 @@
 use super::place::{Calls, Place};
 use super::way::Ways;
 use super::whole_way::WholeWays;
-use super::{Flow, Flows, Sight, Traffic};
+use super::{Flow, FlowInputs, Flows, Traffic};
 use crate::evidence::Verdict;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
@@ -34,23 +34,23 @@ struct Watched {
 }
 
 impl Watch {
-    pub fn look(&mut self, sight: &Sight<'_>, now: MonoMs) -> Flows {
+    pub fn look(&mut self, inputs: &FlowInputs<'_>, now: MonoMs) -> Flows {
         let unseen_ms = self.looked.replace(now).map(|looked| now.since_ms(looked));
-        let policy = &sight.state.policy;
-        let (mut before, ways) = (self.take_routes(policy), Ways::new(sight));
-        let (mut places, whole_ways) = (BTreeMap::new(), WholeWays::new(sight));
+        let policy = &inputs.state.policy;
+        let (mut before, ways) = (self.take_routes(policy), Ways::new(inputs));
+        let (mut places, whole_ways) = (BTreeMap::new(), WholeWays::new(inputs));
         let mut flows = Flows::new();
         // Addresses come first, so their places are known when their routes need them.
         let others = policy.routes.iter().filter(|route| route.address().is_none());
         for route in policy.addresses().map(|(route, _)| route).chain(others) {
             let before = before.remove(&route.id);
             let known = before.as_ref().map(|it| &it.calls);
-            let calls = Calls::of(sight.state.assignments.get(&route.id), known, now);
-            let place = Place::of(sight, route, &calls, now);
+            let calls = Calls::of(inputs.state.assignments.get(&route.id), known, now);
+            let place = Place::of(inputs, route, &calls, now);
             if let (Some(_), Some(Some(target))) = (route.address(), place.target) {
                 places.insert(&route.id, target);
             }
-            let mut traffic = whole_ways.correct(route, of_route(sight, &ways, route, &place, &places));
+            let mut traffic = whole_ways.correct(route, of_route(inputs, &ways, route, &place, &places));
             if planted(if traffic.flow.passes() { Bug::FlowsUnsaid } else { Bug::StopsUnsaid }) {
                 traffic.flow = Flow::Unknown;
             }
@@ -90,14 +90,14 @@ impl Watch {
 
 /// `addresses`: the interface that has each address, as far as this is known.
 fn of_route(
-    sight: &Sight<'_>,
+    inputs: &FlowInputs<'_>,
     ways: &Ways<'_>,
     route: &Route,
     place: &Place<'_>,
     addresses: &BTreeMap<&RouteId, &Target>,
 ) -> Traffic {
-    let policy = &sight.state.policy;
-    let committed = sight.state.assignments.get(&route.id).map(|assignment| &assignment.target);
+    let policy = &inputs.state.policy;
+    let committed = inputs.state.assignments.get(&route.id).map(|assignment| &assignment.target);
     let to = |target: &Target| match policy.path_by_target(route, target) {
         Some(path) => ways.of(route, path, addresses),
         None if *target != Target::nowhere() => {
@@ -130,7 +130,7 @@ fn of_route(
     if let Some(doubt) = place.doubts.iter().find(|doubt| !to(doubt).flow.passes()) {
         return instead(Traffic::blind(format!("a call without an answer may have pointed it at {doubt}")));
     }
-    if let Some(age_ms) = place.outdated_ms.filter(|_| !sight.leads) {
+    if let Some(age_ms) = place.outdated_ms.filter(|_| !inputs.leads) {
         return instead(Traffic::blind(format!("this node has not read it for {}", HumanMs(age_ms))));
     }
     match place.read.and_then(|read| read.shadowed_by.as_ref()).filter(|_| traffic.flow == Flow::Flows) {

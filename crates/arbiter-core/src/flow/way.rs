@@ -1,13 +1,13 @@
 //! What a packet meets on a path, there and back.
 
-use super::{Flow, Sight, Traffic};
+use super::{Flow, FlowInputs, Traffic};
 use crate::evidence::{Ending, ProbeFact, Verdict};
 use crate::ids::{GatewayId, NodeId, PathId, RouteId};
-use crate::line::Line;
+use crate::line::LineQuality;
 use crate::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
 use crate::report::{Carries, Report};
 use crate::return_path;
-use crate::verdict::{self, Caveat, Freshness, Judgement, Prospect};
+use crate::verdict::{self, Caveat, Freshness, Judgement, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A router that pings its gateway, as the rendered Cisco files do, leaves a dead tunnel within this time.
@@ -18,7 +18,7 @@ pub(super) fn decides_by_packets(probe: &Probe) -> bool {
 }
 
 pub(super) struct Ways<'a> {
-    sight: &'a Sight<'a>,
+    inputs: &'a FlowInputs<'a>,
     /// What the nodes that are heard say about each path.
     said: BTreeMap<&'a PathId, Vec<(&'a Probe, &'a ProbeFact)>>,
     /// The gateways that don't forward packets, each with what shows it.
@@ -30,10 +30,10 @@ pub(super) struct Ways<'a> {
 }
 
 impl<'a> Ways<'a> {
-    pub fn new(sight: &'a Sight<'a>) -> Self {
-        let (policy, evidence) = (&*sight.state.policy, sight.evidence);
+    pub fn new(inputs: &'a FlowInputs<'a>) -> Self {
+        let (policy, evidence) = (&*inputs.state.policy, inputs.evidence);
         let (said, dropping, last_dropping, last_bad) = Default::default();
-        let mut ways = Self { sight, said, dropping, last_dropping, last_bad };
+        let mut ways = Self { inputs, said, dropping, last_dropping, last_bad };
         for probe in &policy.probes {
             let Subject::Path(path) = &probe.subject else { continue };
             for node in &probe.observers {
@@ -42,7 +42,8 @@ impl<'a> Ways<'a> {
                 let drops = probe.kind == ProbeKind::Forwarding && fact.state == Verdict::Down;
                 if !ways.is_heard(*node) {
                     ways.last_dropping.extend(drops.then_some((path, *node)));
-                    let is_bad = fact.state == Verdict::Up && fact.line.as_ref().is_some_and(Line::is_bad);
+                    let is_bad =
+                        fact.state == Verdict::Up && fact.line.as_ref().is_some_and(LineQuality::is_bad);
                     ways.last_bad.extend(is_bad.then_some((path, *node)));
                     continue;
                 }
@@ -64,20 +65,20 @@ impl<'a> Ways<'a> {
     /// `addresses`: the interface that has each address, as far as this is known.
     pub fn of(&self, route: &Route, path: &Path, addresses: &BTreeMap<&RouteId, &Target>) -> Traffic {
         let id = &path.id;
-        let Some(judged) = self.sight.paths.get(id) else {
+        let Some(judged) = self.inputs.paths.get(id) else {
             return Traffic::blind(format!("{id} has no verdict"));
         };
-        let address = self.sight.state.policy.address_of(id).filter(|address| address.id != route.id);
+        let address = self.inputs.state.policy.address_of(id).filter(|address| address.id != route.id);
         let lacks =
             address.filter(|address| addresses.get(&address.id).is_some_and(|it| **it != path.target));
         let is_answered =
             judged.verdict == Verdict::Up && self.said(id).any(|(it, _)| decides_by_packets(it));
-        let traffic = match (judged.prospect, lacks) {
+        let traffic = match (judged.viability, lacks) {
             (_, Some(address)) if !is_answered => {
                 let evidence = format!("{id} carries nothing without the address {}", address.id);
                 return Traffic { path: Some(id.clone()), ..Traffic::new(Flow::Stopped, evidence) };
             }
-            (Prospect::Works, _) => self.beside_the_verdict(route, path),
+            (Viability::Works, _) => self.beside_the_verdict(route, path),
             _ => {
                 self.over_detour(route, path, judged).unwrap_or_else(|| self.by_verdict(route, path, judged))
             }
@@ -90,13 +91,13 @@ impl<'a> Ways<'a> {
     }
 
     fn is_heard(&self, node: NodeId) -> bool {
-        verdict::freshness(&self.sight.state.policy, self.sight.evidence, node) == Freshness::Fresh
+        verdict::freshness(&self.inputs.state.policy, self.inputs.evidence, node) == Freshness::Fresh
     }
 
     /// The report of the path's gateway, if it is fresh.
     fn report(&self, path: &Path) -> Option<&'a Report> {
-        let node = self.sight.state.policy.gateway(path.gateway.as_ref()?)?.node;
-        let mut reports = self.sight.reports.iter().map(|(report, _)| report);
+        let node = self.inputs.state.policy.gateway(path.gateway.as_ref()?)?.node;
+        let mut reports = self.inputs.reports.iter().map(|(report, _)| report);
         reports.find(|report| report.node == node).filter(|_| self.is_heard(node))
     }
 
@@ -115,11 +116,11 @@ impl<'a> Ways<'a> {
             })
         };
         let drops = path.gateway.as_ref().and_then(|gateway| Some((gateway, self.dropping.get(gateway)?)));
-        match (judged.prospect, drops) {
-            (Prospect::Dead | Prospect::Failing | Prospect::Standby, _) => {
+        match (judged.viability, drops) {
+            (Viability::Dead | Viability::Failing | Viability::Standby, _) => {
                 Traffic::new(Flow::Stopped, evidence + &self.no_refuge(route, path))
             }
-            (Prospect::Opening, _) if had_answers() || is_closed() => Traffic::new(Flow::Stopped, evidence),
+            (Viability::Opening, _) if had_answers() || is_closed() => Traffic::new(Flow::Stopped, evidence),
             (_, Some((gateway, why))) => does_not_forward(gateway, why),
             _ if self.report(path).is_none() => Traffic::blind(evidence),
             _ => Traffic::new(Flow::Unknown, evidence),
@@ -129,7 +130,7 @@ impl<'a> Ways<'a> {
     /// A further sentence, if the route's other paths are `Down`, too. It names the first.
     fn no_refuge(&self, route: &Route, path: &Path) -> String {
         let others = route.paths.iter().filter(|id| **id != path.id);
-        let others: Vec<_> = others.filter_map(|id| self.sight.paths.get_key_value(id)).collect();
+        let others: Vec<_> = others.filter_map(|id| self.inputs.paths.get_key_value(id)).collect();
 
         match others.first().filter(|_| others.iter().all(|(_, judged)| judged.verdict == Verdict::Down)) {
             Some((id, judged)) => format!(". No other path works: {}", judged.say(id)),
@@ -175,7 +176,7 @@ impl<'a> Ways<'a> {
             return self.unanswered(route, id);
         }
 
-        let is_full = self.sight.paths.get(id).is_some_and(|judged| judged.caveat == Some(Caveat::Full));
+        let is_full = self.inputs.paths.get(id).is_some_and(|judged| judged.caveat == Some(Caveat::Full));
         let full = is_full.then(|| Caveat::Full.say(id));
         match full.or_else(|| self.bad_line(route, id)).or_else(|| self.other_way_back(route, id)) {
             Some(why) => Traffic::new(Flow::Impaired, why),
@@ -185,7 +186,7 @@ impl<'a> Ways<'a> {
 
     /// What trials and the pings of other gateways have found against the gateway of a path.
     fn doubt_about_forwarding(&self, path: &Path) -> Option<&'static str> {
-        let Sight { state, evidence, .. } = *self.sight;
+        let FlowInputs { state, evidence, .. } = *self.inputs;
         if state.not_forwarded.contains(&path.id) {
             return Some("its gateway forwards no ping into it");
         }
@@ -198,7 +199,7 @@ impl<'a> Ways<'a> {
 
     /// A path that the site prefers for this route, and whose BFD session is not held down although the route has left it.
     fn other_way_back(&self, route: &Route, used: &PathId) -> Option<String> {
-        let policy = &self.sight.state.policy;
+        let policy = &self.inputs.state.policy;
         let preferred = return_path::preferred_to(route, used);
         let taken =
             preferred.iter().find(|id| return_path::has_way_back(policy, route) && self.has_session(id))?;
@@ -209,12 +210,12 @@ impl<'a> Ways<'a> {
     fn has_session(&self, id: &PathId) -> bool {
         let subject = Subject::Path(id.clone());
         let mut sessions =
-            self.sight.state.policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Bfd);
-        let may_work = self.sight.paths.get(id).is_some_and(|judged| judged.verdict != Verdict::Down);
+            self.inputs.state.policy.probes_of(&subject).filter(|probe| probe.kind == ProbeKind::Bfd);
+        let may_work = self.inputs.paths.get(id).is_some_and(|judged| judged.verdict != Verdict::Down);
 
         may_work
             && sessions.any(|session| {
-                self.sight.reports.iter().any(|(report, _)| {
+                self.inputs.reports.iter().any(|(report, _)| {
                     let said = report.probes.get(&session.id);
                     said.is_some_and(|said| {
                         said.state == Verdict::Up || said.withdrawn && !self.is_heard(report.node)
@@ -224,7 +225,7 @@ impl<'a> Ways<'a> {
     }
 
     fn carries(&self, id: &PathId) -> Option<&'a Carries> {
-        self.report(self.sight.state.policy.path(id)?)?.traffic.get(id)
+        self.report(self.inputs.state.policy.path(id)?)?.traffic.get(id)
     }
 
     /// A path through which packets leave, and none return. If another tunnel to the site receives some, the answers may come there.
@@ -245,7 +246,7 @@ impl<'a> Ways<'a> {
 
     /// The bad line that the packets take, or that their answers may take because the site's router is not told of it.
     fn bad_line(&self, route: &Route, used: &PathId) -> Option<String> {
-        let why_bad = |id: &PathId| self.sight.paths.get(id)?.why_bad();
+        let why_bad = |id: &PathId| self.inputs.paths.get(id)?.why_bad();
         why_bad(used).cloned().or_else(|| {
             let why = route.paths.iter().find_map(|id| {
                 let last_said = self
@@ -258,14 +259,14 @@ impl<'a> Ways<'a> {
     }
 
     fn is_withdrawn(&self, id: &PathId) -> bool {
-        let report = self.sight.state.policy.path(id).and_then(|path| self.report(path));
+        let report = self.inputs.state.policy.path(id).and_then(|path| self.report(path));
         self.said(id)
             .any(|(probe, _)| report.and_then(|it| it.probes.get(&probe.id)).is_some_and(|it| it.withdrawn))
     }
 
     /// The gateway of a path whose tunnel may work, although the gateway does not forward. The site's router can't see that, unless it is told.
     fn takes_answers_in_vain(&self, id: &PathId) -> Option<&'a GatewayId> {
-        let policy = &self.sight.state.policy;
+        let policy = &self.inputs.state.policy;
         if self.dropping.is_empty() || policy.address_of(id).is_some() {
             return None;
         }
@@ -285,7 +286,7 @@ impl<'a> Ways<'a> {
         if said.is_empty() {
             return None;
         }
-        let (policy, judged) = (&self.sight.state.policy, self.sight.paths.get(id)?);
+        let (policy, judged) = (&self.inputs.state.policy, self.inputs.paths.get(id)?);
         let gateway = policy.gateway(policy.path(id)?.gateway.as_ref()?)?;
         let counts = said.contains(&(id, gateway.node))
             && judged.verdict == Verdict::Unknown
@@ -301,7 +302,7 @@ impl<'a> Ways<'a> {
         if route.paths.iter().flat_map(sessions).any(|(_, fact)| fact.state == Verdict::Up) {
             return None;
         }
-        let is_down = |id: &&PathId| self.sight.paths.get(*id).is_some_and(|it| it.verdict == Verdict::Down);
+        let is_down = |id: &&PathId| self.inputs.paths.get(*id).is_some_and(|it| it.verdict == Verdict::Down);
         let dead = route.paths.iter().find(is_down)?;
         Some(format!(
             "no BFD session with the site is up, so answers may return through {dead}, which is Down"
@@ -310,8 +311,8 @@ impl<'a> Ways<'a> {
 
     /// `None` if the gateway does not send the packets of this route through another one.
     fn over_detour(&self, route: &Route, path: &Path, judged: &Judgement) -> Option<Traffic> {
-        let (policy, report, own) = (&self.sight.state.policy, self.report(path)?, path.gateway.as_ref()?);
-        let forwards = judged.prospect != Prospect::Dead || report.ending == Ending::Host;
+        let (policy, report, own) = (&self.inputs.state.policy, self.report(path)?, path.gateway.as_ref()?);
+        let forwards = judged.viability != Viability::Dead || report.ending == Ending::Host;
         if !forwards || self.dropping.contains_key(own) {
             return None;
         }
@@ -321,7 +322,7 @@ impl<'a> Ways<'a> {
         };
 
         let is_there = |id: &&PathId| policy.path(id).and_then(|it| it.gateway.as_ref()) == Some(through);
-        let verdicts = route.paths.iter().filter(is_there).filter_map(|id| self.sight.paths.get(id));
+        let verdicts = route.paths.iter().filter(is_there).filter_map(|id| self.inputs.paths.get(id));
         let evidence =
             format!("{} is {}, and {own} sends the packets through {through}", path.id, judged.verdict);
         match verdicts.map(|it| it.verdict).min()? {
@@ -342,9 +343,9 @@ impl<'a> Ways<'a> {
         left: &Path,
         through: &GatewayId,
     ) -> Option<&'r PathId> {
-        let policy = &self.sight.state.policy;
+        let policy = &self.inputs.state.policy;
         let is_elsewhere = |id: &&PathId| policy.path(id).and_then(|it| it.gateway.as_ref()) != Some(through);
-        let may_work = |id: &PathId| self.sight.paths.get(id).is_some_and(|it| it.verdict != Verdict::Down);
+        let may_work = |id: &PathId| self.inputs.paths.get(id).is_some_and(|it| it.verdict != Verdict::Down);
         let mut preferred = route.paths.iter().take_while(is_elsewhere);
         preferred.find(|id| **id != left.id && may_work(id) && !self.is_withdrawn(id))
     }

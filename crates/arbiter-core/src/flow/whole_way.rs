@@ -1,6 +1,6 @@
 //! How the probes of routes correct what places and paths show.
 
-use super::{Flow, Sight, Traffic, WayBack};
+use super::{Flow, FlowInputs, Traffic, WayBack};
 use crate::evidence::Verdict;
 use crate::ids::RouteId;
 use crate::planted::{Bug, planted};
@@ -17,9 +17,9 @@ pub(super) struct WholeWays<'a> {
 }
 
 impl<'a> WholeWays<'a> {
-    pub fn new(sight: &Sight<'a>) -> Self {
-        let policy = &*sight.state.policy;
-        let mut of_routes = probed(policy, sight.evidence);
+    pub fn new(inputs: &FlowInputs<'a>) -> Self {
+        let policy = &*inputs.state.policy;
+        let mut of_routes = probed(policy, inputs.evidence);
         of_routes.retain(|_, _| !planted(Bug::WayBackIgnored));
 
         let mut of_destinations = BTreeMap::new();

@@ -1,6 +1,6 @@
 //! The list of all alarm codes.
 
-use super::Urgency;
+use super::Severity;
 use serde::{Deserialize, Serialize};
 
 /// Each code has a name, an urgency, a title (what is wrong) and a remedy (what to do).
@@ -31,8 +31,8 @@ macro_rules! codes {
             }
 
             /// How urgent it is.
-            pub const fn urgency(self) -> Urgency {
-                match self { $(Self::$variant => Urgency::$urgency,)* }
+            pub const fn urgency(self) -> Severity {
+                match self { $(Self::$variant => Severity::$urgency,)* }
             }
 
             /// What to do.

@@ -6,7 +6,7 @@ use crate::ids::NodeId;
 use crate::majority::is_majority;
 use crate::planted::{Bug, planted};
 use crate::policy::Policy;
-use crate::report::{Denied, LogEnd, Picture, Report};
+use crate::report::{Denied, LogEnd, Report, ReportTable};
 use crate::state::{ClusterState, Event};
 use crate::time::{LogMs, MonoMs};
 use crate::verdict;
@@ -60,7 +60,7 @@ pub struct Standing<'a> {
     pub me: NodeId,
     pub policy: &'a Policy,
     /// The reports of all nodes.
-    pub picture: &'a Picture,
+    pub report_table: &'a ReportTable,
     pub voters: &'a BTreeSet<NodeId>,
     /// The old and the new voters, while a change of them is in progress.
     pub joint: Option<&'a [BTreeSet<NodeId>; 2]>,
@@ -106,8 +106,8 @@ impl Standing<'_> {
 
     /// The node's report, if it is at most this old. A node whose disk is not admitted can't vote, and knows nothing about the leader.
     pub(super) fn heard_within(&self, limit_ms: u64, node: NodeId, now: MonoMs) -> Option<&Report> {
-        let age_ms = self.picture.age_ms(node, now)?;
-        self.picture.report(node).filter(|report| age_ms <= limit_ms && !report.not_admitted)
+        let age_ms = self.report_table.age_ms(node, now)?;
+        self.report_table.report(node).filter(|report| age_ms <= limit_ms && !report.not_admitted)
     }
 
     /// Whether the voters that pass the test are a majority. During a change, they must be one of both the old and the new voters.
@@ -133,7 +133,7 @@ impl Standing<'_> {
             return self.silence_ms;
         }
         let soon_ms = self.vote_lease_ms.saturating_add(AGE_ERROR_MS).min(self.silence_ms);
-        let heard = self.picture.report(self.me).and_then(|own| own.leader);
+        let heard = self.report_table.report(self.me).and_then(|own| own.leader);
         match heard {
             Some((leader, heard_ms)) if heard_ms > self.vote_lease_ms && self.is_down(leader, now) => soon_ms,
             _ => self.silence_ms,
@@ -144,9 +144,9 @@ impl Standing<'_> {
     fn is_down(&self, node: NodeId, now: MonoMs) -> bool {
         let Some(gateway) = self.policy.gateway_of_node(node) else { return false };
         let evidence = Evidence {
-            listening_ms: self.picture.listened_ms(now),
+            listening_ms: self.report_table.listened_ms(now),
             voters: self.voters.clone(),
-            nodes: self.picture.facts(now),
+            nodes: self.report_table.facts(now),
             ..Evidence::default()
         };
         verdict::gateway(self.policy, &evidence, gateway).verdict == Verdict::Down
@@ -161,7 +161,7 @@ impl Standing<'_> {
         let limit_ms = self.silence_limit_ms(now);
         let says_silent = |node: NodeId| {
             let Some(report) = self.fresh(node, now) else { return false };
-            let age_ms = self.picture.age_ms(node, now).unwrap_or(0);
+            let age_ms = self.report_table.age_ms(node, now).unwrap_or(0);
             match report.leader {
                 None => true,
                 Some((leader, _)) if leader == node => false,

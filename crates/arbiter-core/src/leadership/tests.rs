@@ -9,7 +9,7 @@ use super::*;
 use crate::evidence::{Ending, Verdict};
 use crate::ids::{GatewayId, LogIndex, Term};
 use crate::policy::{Gateway, NodePolicy, Policy};
-use crate::report::{Denied, LogEnd, Picture, ReportedProbe};
+use crate::report::{Denied, LogEnd, ReportTable, ReportedProbe};
 use crate::rules::proves;
 use std::collections::BTreeSet;
 
@@ -25,7 +25,7 @@ struct Cluster {
     cut: BTreeSet<NodeId>,
     storing: BTreeSet<NodeId>,
     failed_moves: FailedMoves,
-    pictures: BTreeMap<NodeId, Picture>,
+    pictures: BTreeMap<NodeId, ReportTable>,
     candidacies: BTreeMap<NodeId, Candidacy>,
     /// The leader has no calls in progress.
     quiet: bool,
@@ -69,7 +69,7 @@ impl Cluster {
             cut: BTreeSet::new(),
             storing: BTreeSet::new(),
             failed_moves: FailedMoves::default(),
-            pictures: ids.map(|id| (id, Picture::new(id, id.0, MonoMs(0)))).into(),
+            pictures: ids.map(|id| (id, ReportTable::new(id, id.0, MonoMs(0)))).into(),
             candidacies: ids.map(|id| (id, Candidacy::default())).into(),
             quiet: true,
             chosen: false,
@@ -109,7 +109,7 @@ impl Cluster {
                 let standing = Standing {
                     me: NodeId(id),
                     policy: &self.policy,
-                    picture: &self.pictures[&NodeId(id)],
+                    report_table: &self.pictures[&NodeId(id)],
                     voters: &self.voters,
                     joint: self.joint.as_ref(),
                     silence_ms: SILENCE_MS,
@@ -135,14 +135,14 @@ impl Cluster {
     }
 
     fn exchange(&mut self) {
-        for (id, picture) in &mut self.pictures {
-            picture.compose(self.views[id].clone(), self.now);
+        for (id, report_table) in &mut self.pictures {
+            report_table.compose(self.views[id].clone(), self.now);
         }
         for from in [1, 2, 3].map(NodeId) {
             for to in [1, 2, 3].map(NodeId) {
                 if from != to && !self.cut.contains(&from) && !self.cut.contains(&to) {
-                    let parcel = self.pictures[&from].parcel_for(to);
-                    self.pictures.get_mut(&to).expect("known").accept(parcel);
+                    let batch = self.pictures[&from].batch_for(to);
+                    self.pictures.get_mut(&to).expect("known").accept(batch);
                 }
             }
         }

@@ -60,12 +60,12 @@ fn follows(standing: &Standing<'_>, node: NodeId, now: MonoMs) -> bool {
 /// A process that has announced its end has not failed, and neither has one that starts. So an upgrade does not count
 /// as a failure.
 fn fails(standing: &Standing<'_>, node: NodeId, now: MonoMs) -> bool {
-    let picture = standing.picture;
-    let Some(report) = picture.report(node).filter(|report| report.ending == Ending::None) else {
+    let report_table = standing.report_table;
+    let Some(report) = report_table.report(node).filter(|report| report.ending == Ending::None) else {
         return false;
     };
-    let silent = picture.has_answered(node)
-        && picture.silent_ms(node, now).is_some_and(|silent_ms| silent_ms > standing.silence_ms);
+    let silent = report_table.has_answered(node)
+        && report_table.silent_ms(node, now).is_some_and(|silent_ms| silent_ms > standing.silence_ms);
     let useless = report.provider_unreachable || report.denied >= Denied::Routes || report.is_slow();
     let deposed = standing.leads && report.leader.is_some_and(|(leader, _)| leader == node);
     silent || useless || deposed || report.handing_over_to.is_some()

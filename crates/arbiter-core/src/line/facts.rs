@@ -7,7 +7,7 @@ pub const LOSSES_KEPT: usize = 128;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Line {
+pub struct LineQuality {
     /// The loss there and back among the newest 256 probes, in thousandths. If the line has turned lossy or full within these, since then.
     /// A late answer is no loss.
     pub loss_permille: u32,
@@ -34,7 +34,7 @@ pub struct Line {
     pub few_answers: bool,
 }
 
-impl Line {
+impl LineQuality {
     pub const fn is_bad(&self) -> bool {
         self.lossy.is_some() || self.slow
     }

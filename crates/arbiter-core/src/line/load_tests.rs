@@ -1,6 +1,6 @@
 //! Lines that carry traffic.
 
-use super::{Counters, Line, Meter};
+use super::{Counters, LineQuality, Meter};
 use crate::policy::LineLimits;
 use crate::rules::proves;
 use crate::time::MonoMs;
@@ -38,7 +38,7 @@ impl Loaded {
     }
 
     /// Sends probes as often as the meter wants.
-    fn runs(&mut self, phase: Phase, seconds: u64) -> Line {
+    fn runs(&mut self, phase: Phase, seconds: u64) -> LineQuality {
         let until = self.now.plus_ms(seconds * 1_000);
         while self.now < until {
             let gap_ms = if self.meter.wants_more_probes() { 20 } else { 100 };

@@ -1,6 +1,6 @@
 //! Measures a line by the answers to one probe. A probe is lost if a later one is answered first, so no timeout has a part in this.
 
-use super::facts::{LOSSES_KEPT, Line, Losses, Spell};
+use super::facts::{LOSSES_KEPT, LineQuality, Losses, Spell};
 use super::load::Counters;
 use super::pace::{Blame, Pace};
 use super::sequential::SequentialTest;
@@ -182,7 +182,7 @@ impl Meter {
     fn test_loss(&mut self, blame: Blame) {
         let Some(test) = &mut self.loss else { return };
         match blame {
-            Blame::Line(lost) => (0..lost).for_each(|_| test.note(true)),
+            Blame::LineQuality(lost) => (0..lost).for_each(|_| test.note(true)),
             Blame::NewLimit => test.drop_suspicion(),
         }
         test.note(false);
@@ -301,13 +301,13 @@ impl Meter {
     }
 
     /// As of the last answer. `None` before the first one.
-    pub fn line(&self) -> Option<Line> {
+    pub fn line(&self) -> Option<LineQuality> {
         let round_trip_us = self.round_trip_us?;
         let last_digit = 10_u64.pow(round_trip_us.max(10).ilog10() - 1);
         let since = |count: u64| u16::try_from(self.counted - count).unwrap_or(PROBES_KEPT);
         let spell =
             Spell { for_ms: self.answered.since_ms(self.clear.0), probes: self.counted - self.clear.1 };
-        Some(Line {
+        Some(LineQuality {
             loss_permille: self.loss_permille(),
             round_trip_us: round_trip_us.saturating_add(last_digit / 2) / last_digit * last_digit,
             lossy: self.is_lossy().then_some(spell),

@@ -1,6 +1,6 @@
 //! How good a line is that works: its loss and its round trip.
 //!
-//! A [`Meter`] gets the answers to one probe, and tests them against the limits of the path. Its result is a [`Line`], which goes into
+//! A [`Meter`] gets the answers to one probe, and tests them against the limits of the path. Its result is a [`LineQuality`], which goes into
 //! reports and evidence. [`crate::verdict::line`] compares the lines of two paths.
 //!
 //! The meter also gets the [`Counters`] of the tunnel. Loss and delay that the line's own load explains make it full, and not bad.
@@ -22,7 +22,7 @@ mod pace_tests;
 mod tests;
 
 pub use carried::{Carried, Count};
-pub use facts::{LOSSES_KEPT, Line, Losses, Spell};
+pub use facts::{LOSSES_KEPT, LineQuality, Losses, Spell};
 pub use load::Counters;
 pub use meter::Meter;
 pub use passage::{Passage, PassageMeter, Reading};

@@ -54,7 +54,7 @@ impl Row {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Blame {
     /// So many count against the line now.
-    Line(u64),
+    LineQuality(u64),
     /// A limit has just been found. It has also caused the losses that were counted lately.
     NewLimit,
 }
@@ -74,7 +74,7 @@ pub(super) struct Pace {
 impl Pace {
     /// Takes the answer to a probe that was sent at this time, after so many lost ones.
     pub fn answered(&mut self, sent: MonoMs, lost: u64) -> Blame {
-        let Some(before) = self.sent.replace(sent) else { return Blame::Line(lost) };
+        let Some(before) = self.sent.replace(sent) else { return Blame::LineQuality(lost) };
         let apart_ms = sent.since_ms(before);
 
         self.clean = if lost > 0 { 1 } else { self.clean.saturating_add(1) };
@@ -82,7 +82,7 @@ impl Pace {
             .take_if(|period_ms| self.clean >= CLEAN_ANSWERS || apart_ms < percent(*period_ms, TOO_CLOSE));
         if lost > 0 && self.period_ms.is_some_and(|period_ms| apart_ms < percent(period_ms, EXPLAINED)) {
             self.explained = Some(sent);
-            return Blame::Line(0);
+            return Blame::LineQuality(0);
         }
 
         let before = self.row.take();
@@ -93,11 +93,11 @@ impl Pace {
             }
             Some(row) => {
                 self.row = Some(row);
-                Blame::Line(0)
+                Blame::LineQuality(0)
             }
             None => {
                 self.row = (lost > 0).then(|| Row::begin(apart_ms));
-                Blame::Line(lost + before.map_or(0, |row| row.withheld))
+                Blame::LineQuality(lost + before.map_or(0, |row| row.withheld))
             }
         }
     }

@@ -1,6 +1,6 @@
 //! Routers that limit their answers, and lines that really lose packets.
 
-use super::{Line, Meter};
+use super::{LineQuality, Meter};
 use crate::policy::LineLimits;
 use crate::rules::proves;
 use crate::time::MonoMs;
@@ -21,7 +21,7 @@ impl Probed {
     }
 
     /// Sends probes as the machine does: faster after a loss, and while the meter wants that.
-    fn runs(&mut self, for_ms: u64, mut answers: impl FnMut(MonoMs) -> bool) -> Line {
+    fn runs(&mut self, for_ms: u64, mut answers: impl FnMut(MonoMs) -> bool) -> LineQuality {
         let (until, mut was_answered) = (self.sent.plus_ms(for_ms), true);
         while self.sent < until {
             self.sent =

@@ -1,4 +1,4 @@
-use super::{LOSSES_KEPT, Line, Meter};
+use super::{LOSSES_KEPT, LineQuality, Meter};
 use crate::policy::LineLimits;
 use crate::rules::proves;
 use crate::time::MonoMs;
@@ -12,7 +12,7 @@ impl Probed {
     }
 
     /// `answer_ms` gives the round trip of each probe that is not lost.
-    fn sends(&mut self, count: u64, answer_ms: impl Fn(u64) -> Option<u64>) -> Line {
+    fn sends(&mut self, count: u64, answer_ms: impl Fn(u64) -> Option<u64>) -> LineQuality {
         for seq in self.1..self.1 + count {
             if let Some(ms) = answer_ms(seq) {
                 self.0.answered(MonoMs(seq * 100 + ms), seq, ms * 1_000);

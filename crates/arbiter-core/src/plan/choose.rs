@@ -11,7 +11,7 @@ use crate::policy::{Path, Route};
 use crate::return_path;
 use crate::state::{Assignment, ClusterState};
 use crate::time::HumanMs;
-use crate::verdict::{self, Freshness, Grade, Judgement, Prospect};
+use crate::verdict::{self, Freshness, Grade, Judgement, Viability};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +34,7 @@ struct Candidate<'a> {
 impl Candidate<'_> {
     /// Whether a route may come here although nothing forces it to.
     fn is_open(&self) -> bool {
-        self.judgement.prospect.can_take() && !self.blocked && !self.drained && !self.avoided
+        self.judgement.viability.can_take() && !self.blocked && !self.drained && !self.avoided
     }
 
     /// Whether a route has nothing to gain by leaving it.
@@ -78,16 +78,24 @@ impl<'a> Chooser<'a> {
         self.situation.state.requested_paths(&self.route.id).next()
     }
 
-    /// The best of the paths that suit: by its prospect, and then by what people want. A gateway that is being restarted, is avoided or is
+    /// The best of the paths that suit: by its viability, and then by what people want. A gateway that is being restarted, is avoided or is
     /// drained comes after all others that are as good.
     fn best(&self, mut suits: impl FnMut(&Candidate<'a>) -> bool) -> Option<&Candidate<'a>> {
         let asked = self.asked().map(|(path, _)| path);
         let allowed =
             self.options.iter().filter(|it| may_use(self.situation, self.plan, self.route, it.path).is_ok());
         allowed.filter(|it| suits(it)).min_by_key(|it| {
-            let Judgement { prospect, grade, caveat, .. } = it.judgement;
+            let Judgement { viability, grade, caveat, .. } = it.judgement;
             let line = (Reverse(grade), caveat);
-            (Reverse(prospect), it.blocked, it.avoided, it.drained, Some(&it.path.id) != asked, line, it.rank)
+            (
+                Reverse(viability),
+                it.blocked,
+                it.avoided,
+                it.drained,
+                Some(&it.path.id) != asked,
+                line,
+                it.rank,
+            )
         })
     }
 
@@ -144,7 +152,7 @@ impl<'a> Chooser<'a> {
         self.leave(self.option(path)?, &mut Vec::new())
     }
 
-    /// A route leaves a path for any with a better prospect: a `Down` one at once, an `Unknown` one after `unknown_grace`. No wait, drain or
+    /// A route leaves a path for any with a better viability: a `Down` one at once, an `Unknown` one after `unknown_grace`. No wait, drain or
     /// earlier failure delays this: the second failover must be as fast as the first. Only a path that may have the same fault, or is full, is
     /// no refuge for a moment.
     fn leave(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
@@ -154,12 +162,12 @@ impl<'a> Chooser<'a> {
             return None;
         }
         let mut undecided = Vec::new();
-        let to = self.best(|it| match it.judgement.prospect {
-            prospect if prospect <= here.judgement.prospect || prospect == Prospect::Opening => false,
+        let to = self.best(|it| match it.judgement.viability {
+            viability if viability <= here.judgement.viability || viability == Viability::Opening => false,
             _ if self.is_known_to_be_worse(it, here) => false,
-            Prospect::Failing => state.has(Feature::LeavesDeadGateway) && !planted(Bug::DeadIsNoWorse),
-            Prospect::Unsure if self.could_not_open(it, here) => false,
-            Prospect::Unsure => {
+            Viability::Failing => state.has(Feature::LeavesDeadGateway) && !planted(Bug::DeadIsNoWorse),
+            Viability::Unsure if self.could_not_open(it, here) => false,
+            Viability::Unsure => {
                 let because = verdict::undecided(&state.policy, evidence, it.path);
                 undecided.extend(because.iter().map(|because| format!("not {} yet: {because}", it.path.id)));
                 because.is_none()
@@ -182,7 +190,7 @@ impl<'a> Chooser<'a> {
             None => {}
             Some(to) if !is_down && here.judgement.for_ms < grace_ms => {
                 let (since, grace) = (HumanMs(here.judgement.for_ms), HumanMs(grace_ms));
-                let (to, held) = (&to.path.id, self.situation.hindrance_of(&self.route.id).is_some());
+                let (to, held) = (&to.path.id, self.situation.blocker_of(&self.route.id).is_some());
                 let moves = if held { "would move" } else { "moves" };
                 why.push(format!(
                     "{id} has been Unknown for {since}; the route {moves} to {to} after {grace}"
@@ -212,7 +220,7 @@ impl<'a> Chooser<'a> {
         let gateway = to.path.gateway.as_ref().and_then(|id| state.policy.gateway(id));
         let is_silent = gateway
             .is_some_and(|it| verdict::freshness(&state.policy, evidence, it.node) != Freshness::Fresh);
-        self.route.address().is_some() && is_silent && here.judgement.prospect != Prospect::Dead
+        self.route.address().is_some() && is_silent && here.judgement.viability != Viability::Dead
     }
 
     /// What the other paths are, if none is a refuge.

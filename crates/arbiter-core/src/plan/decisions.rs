@@ -1,6 +1,6 @@
 //! The output of the planner: the [`Plan`] and its parts.
 
-use crate::command::{Action, Cause, Record, SlotEnding};
+use crate::command::{Action, Cause, Record, RestartEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
 use crate::health::{Alarm, Code};
@@ -8,7 +8,7 @@ use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::policy::{Route, Target};
 use crate::state::ClusterState;
 use crate::verdict::route::SITE_FOLLOWS_MS;
-use crate::verdict::{Caveat, Grade, Judgement, Prospect};
+use crate::verdict::{Caveat, Grade, Judgement, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A call that the plan proposes.
@@ -89,7 +89,7 @@ pub struct Plan {
     /// Assignments of the followed cluster that are not in the state yet.
     pub follow: Vec<(RouteId, Preference)>,
     /// The slot to close, and how it ended.
-    pub close: Option<(GatewayId, SlotEnding)>,
+    pub close: Option<(GatewayId, RestartEnding)>,
     /// The status of the restart that an operator has requested.
     pub restart: Option<Readiness>,
     /// Routes that do not point where they are assigned, with the observed target.
@@ -119,13 +119,13 @@ impl Plan {
         self.path_verdict(path) == Some(Verdict::Up)
     }
 
-    pub(super) fn prospect(&self, path: &PathId) -> Prospect {
-        self.paths.get(path).map_or(Prospect::Dead, |judgement| judgement.prospect)
+    pub(super) fn viability(&self, path: &PathId) -> Viability {
+        self.paths.get(path).map_or(Viability::Dead, |judgement| judgement.viability)
     }
 
     /// Whether the path is `Up`, or stands by.
     pub fn can_take(&self, path: &PathId) -> bool {
-        self.prospect(path).can_take()
+        self.viability(path).can_take()
     }
 
     /// Whether a route may come to this path by a rescue, or on its way back. Its gateway may be drained. Its node may be silent, unless it

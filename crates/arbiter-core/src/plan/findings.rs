@@ -13,7 +13,7 @@ use crate::probe::ProbeTiming;
 use crate::state::{Assignment, Trial};
 use crate::time::LogMs;
 use crate::verdict::route::{SITE_FOLLOWS_MS, Said, is_forwarded, passage, probed};
-use crate::verdict::{Freshness, Prospect, freshness};
+use crate::verdict::{Freshness, Viability, freshness};
 use std::collections::BTreeMap;
 
 /// A probe that is lost for this long after a move ends its trial. A stateful firewall drops packets for less, until the answers follow.
@@ -158,9 +158,9 @@ impl<'a> Judge<'a> {
         let since_ms = now.since_ms(acknowledged.or_else(shown)?);
 
         let path = self.plan.paths.get(&assignment.path)?;
-        match path.prospect {
-            Prospect::Works => Some(since_ms.min(path.for_ms)),
-            Prospect::Unsure if state.policy.address_of(&assignment.path).is_none() => Some(since_ms),
+        match path.viability {
+            Viability::Works => Some(since_ms.min(path.for_ms)),
+            Viability::Unsure if state.policy.address_of(&assignment.path).is_none() => Some(since_ms),
             _ => None,
         }
     }

@@ -6,13 +6,13 @@
 //! Start reading at `planner`. Its input is in `situation`, and its output is in `decisions`.
 
 mod alarms;
+mod blocker;
 mod choose;
 mod counters;
 mod decisions;
 mod findings;
 mod following;
 mod forwarding;
-mod hindrance;
 mod next;
 mod planner;
 mod preview;
@@ -30,8 +30,8 @@ mod with_address;
 #[cfg(test)]
 mod tests;
 
+pub use blocker::{Act, Blocker};
 pub use decisions::{Adoption, Choice, Plan, PlannedAction, Readiness, RouteView, Trials};
-pub use hindrance::{Act, Hindrance};
 pub use next::{by_hand, next};
 pub use planner::plan;
 pub use preview::{Preview, Step, completed, objection, preview};

@@ -7,7 +7,7 @@ use crate::ids::PathId;
 use crate::policy::{DriftAction, Path, Policy, Route};
 use crate::state::{Avoidance, ClusterState, Request};
 use crate::time::HumanMs;
-use crate::verdict::{self, Prospect};
+use crate::verdict::{self, Viability};
 
 /// EC2 takes this many calls at once, and then five a second.
 const AT_ONCE: usize = 50;
@@ -15,8 +15,8 @@ const AT_ONCE: usize = 50;
 /// What happens to a route next, and when; `None` if it is where it belongs.
 pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<String> {
     let Some(case) = Case::of(situation, plan, route) else {
-        let hindrance = situation.hindrance_of(&route.id).filter(|_| route.address().is_some())?;
-        return Some(format!("no gateway gets it now: {hindrance}"));
+        let blocker = situation.blocker_of(&route.id).filter(|_| route.address().is_some())?;
+        return Some(format!("no gateway gets it now: {blocker}"));
     };
     if route.address().is_some()
         && case.is_up(case.on)
@@ -27,8 +27,8 @@ pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<Str
     if case.is_well() {
         return None;
     }
-    if let Some(hindrance) = situation.hindrance_of(&route.id) {
-        return Some(format!("it does not move now: {hindrance}"));
+    if let Some(blocker) = situation.blocker_of(&route.id) {
+        return Some(format!("it does not move now: {blocker}"));
     }
     case.moves()
         .or_else(|| case.is_elsewhere())
@@ -43,7 +43,7 @@ pub fn by_hand<'a>(situation: &Situation<'a>, plan: &Plan, route: &Route) -> Opt
     let policy: &'a Policy = &situation.state.policy;
     let case = Case::of(situation, plan, route)?;
     let to = plan.routes.get(&policy.moves_with(route).unwrap_or(route).id)?.desired.as_ref()?;
-    let held = situation.hindrance_of(&route.id).is_some() && situation.state.overrides.pause.is_none();
+    let held = situation.blocker_of(&route.id).is_some() && situation.state.overrides.pause.is_none();
     let flows = case.observed().is_some_and(|path| case.is_up(&path.id));
     // Kernel routes are set on their hosts.
     (held && !flows && plan.can_take(to) && policy.linux.is_none()).then(|| policy.path(to)).flatten()
@@ -166,9 +166,9 @@ impl<'a> Case<'a> {
             return None;
         }
         let assignment = state.assignments.get(&route.id)?;
-        let wait_ms = match (self.plan.prospect(on), self.plan.prospect(&other.id)) {
-            (Prospect::Opening, Prospect::Standby | Prospect::Works) => address.opens_within_ms,
-            (Prospect::Failing, Prospect::Failing) => assignment.rests_for_ms(address),
+        let wait_ms = match (self.plan.viability(on), self.plan.viability(&other.id)) {
+            (Viability::Opening, Viability::Standby | Viability::Works) => address.opens_within_ms,
+            (Viability::Failing, Viability::Failing) => assignment.rests_for_ms(address),
             _ => return None,
         };
         let within_ms = wait_ms.checked_sub(now.since_ms(assignment.called()))?;

@@ -1,7 +1,7 @@
 //! The steps of planning, in their order.
 
 use super::alarms::standing_alarms;
-use super::{Plan, Situation, choose, following, hindrance, remediate, routes, trials};
+use super::{Plan, Situation, blocker, choose, following, remediate, routes, trials};
 use crate::address;
 use crate::command::{Action, Cause};
 use crate::feature::Feature;
@@ -22,7 +22,7 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     for path in &policy.paths {
         let own = verdict::path(policy, situation.evidence, path);
         let of_kernel = verdict::dropped_by_kernel(policy, situation.evidence, path)
-            .filter(|it| it.prospect < own.prospect && situation.state.has(Feature::ForwardingOfGateway));
+            .filter(|it| it.viability < own.viability && situation.state.has(Feature::ForwardingOfGateway));
         plan.paths.insert(path.id.clone(), of_kernel.unwrap_or(own));
     }
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
@@ -38,7 +38,7 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     remediate::plan(situation, &mut plan);
     following::alarms(situation, &mut plan);
     standing_alarms(situation, policy, &mut plan);
-    hindrance::correct_remedies(situation, &mut plan.alarms);
+    blocker::correct_remedies(situation, &mut plan.alarms);
     order_actions(policy, &mut plan);
     plan.alarms.sort_by(|a, b| (b.code.urgency(), a).cmp(&(a.code.urgency(), b)));
     plan

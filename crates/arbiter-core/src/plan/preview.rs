@@ -3,7 +3,7 @@
 //! The guards of `apply` and the planner are the real ones. Time-dependent steps, such as a failback that waits or a gateway that
 //! boots, are not simulated. The reasons of the routes say what they would wait for.
 
-use super::{Act, Hindrance, Plan, PlannedAction, Readiness, RouteView, Situation, plan};
+use super::{Act, Blocker, Plan, PlannedAction, Readiness, RouteView, Situation, plan};
 use crate::check;
 use crate::command::{
     Action, Applied, Cause, Command, EntryId, Intent, IntentBatch, Operation, Outcome, Proposal, Refusal,
@@ -36,7 +36,7 @@ pub struct Preview {
     /// A gateway that would still be started.
     pub start_to_come: Option<GatewayId>,
     /// What keeps routes from moving now, and still would.
-    pub held: Option<Hindrance>,
+    pub held: Option<Blocker>,
     /// The routes whose answers would no longer take the way of their packets.
     pub asymmetric: Vec<Asymmetry>,
 }
@@ -95,8 +95,8 @@ pub fn preview(situation: &Situation<'_>, at: EntryId, proposal: &Proposal) -> P
         state = situation.state.clone();
     }
     let (quiet, start_to_come) = (state.is_quiet(), state.start_to_come().cloned());
-    let still = Situation { state: &state, ..*situation }.hindrance(Act::Move);
-    let held = still.filter(|_| situation.hindrance(Act::Move).is_some());
+    let still = Situation { state: &state, ..*situation }.blocker(Act::Move);
+    let held = still.filter(|_| situation.blocker(Act::Move).is_some());
     let before = Simulation::of(situation, at, situation.state.clone());
     let after = Simulation::of(situation, at, state);
     let without = |steps: &[Step], others: &[Step]| -> Vec<Step> {
@@ -186,7 +186,7 @@ impl Sketch {
     /// Carries out the planned actions that nothing prevents and `apply` accepts.
     fn carry_out(&mut self, situation: &Situation<'_>, actions: &[PlannedAction]) -> Vec<Step> {
         let now = Situation { state: &self.state, ..*situation };
-        let possible = |planned: &&PlannedAction| now.hindrance_of_call(&planned.action).is_none();
+        let possible = |planned: &&PlannedAction| now.blocker_of_call(&planned.action).is_none();
         let possible: Vec<PlannedAction> = actions.iter().filter(possible).cloned().collect();
         possible.chunks(BATCH_LIMIT).flat_map(|batch| self.carry_out_batch(situation, batch)).collect()
     }

@@ -4,14 +4,14 @@ use super::situation::busy;
 use super::starts::{self, shown_since_start, start};
 use super::stops::{costs_majority, no_other_gateway, still_boots, stop, unfit};
 use super::{Act, Plan, Situation, restart};
-use crate::command::{Cause, Mode, SlotEnding};
+use crate::command::{Cause, Mode, RestartEnding};
 use crate::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, Verdict};
 use crate::feature::Feature;
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, NodeId, ResourceId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::Gateway;
-use crate::state::{ClusterState, Slot, StopEnd, stop_guards};
+use crate::state::{ClusterState, RestartLock, StopEnd, stop_guards};
 use crate::time::{HumanMs, LogMs};
 use crate::verdict;
 
@@ -65,7 +65,7 @@ fn begin(situation: &Situation<'_>, gateway: &Gateway, facts: &InstanceFacts, pl
     };
     let limits = &situation.state.policy.remediation;
     let after_ms = if facts.impaired { limits.remediate_after_ms / 2 } else { limits.remediate_after_ms };
-    if let Some(why) = hindrance(situation, gateway, facts, plan) {
+    if let Some(why) = blocker(situation, gateway, facts, plan) {
         let alarm = Alarm::new(Code::RemediationHeld, &gateway.id, why);
         let has_ended = verdict::instance_end(&situation.state.policy, situation.evidence, gateway).is_some();
         plan.alarms.push(if has_ended {
@@ -77,7 +77,7 @@ fn begin(situation: &Situation<'_>, gateway: &Gateway, facts: &InstanceFacts, pl
     }
     // Reports from before the instance became this gateway's are about another instance.
     let for_ms = judgement.for_ms.min(installed_for_ms(situation, gateway));
-    let prevented = situation.hindrance(Act::Restart).map(|hindrance| hindrance.why);
+    let prevented = situation.blocker(Act::Restart).map(|blocker| blocker.why);
     if let Some(why) = &prevented {
         plan.alarms.push(Alarm::new(Code::RemediationHeld, &gateway.id, why));
     }
@@ -106,7 +106,7 @@ fn installed_for_ms(situation: &Situation<'_>, gateway: &Gateway) -> u64 {
 }
 
 /// Why a gateway that is `Down` can't be stopped. The time that it has been `Down` is checked elsewhere.
-fn hindrance(
+fn blocker(
     situation: &Situation<'_>,
     gateway: &Gateway,
     facts: &InstanceFacts,
@@ -165,7 +165,7 @@ fn only_a_start_closes(state: &ClusterState) -> bool {
 }
 
 /// Continues an open slot, also one that an earlier leader has opened.
-fn carry_on(situation: &Situation<'_>, slot: &Slot, plan: &mut Plan) {
+fn carry_on(situation: &Situation<'_>, slot: &RestartLock, plan: &mut Plan) {
     let state = situation.state;
     let opened = HumanMs(situation.now.since_ms(slot.opened));
     plan.alarms.push(Alarm::new(Code::Remediating, &slot.gateway, format!("for {opened}: {}", stage(slot))));
@@ -191,12 +191,12 @@ fn carry_on(situation: &Situation<'_>, slot: &Slot, plan: &mut Plan) {
     let Some((end, ended)) = slot.stop_end else { return };
     if end == StopEnd::DidNotHappen && slot.start.is_none() && !only_a_start_closes(state) {
         if unanswered_grace_ms(situation, slot) == 0 {
-            plan.close = Some((slot.gateway.clone(), SlotEnding::NotStopped));
+            plan.close = Some((slot.gateway.clone(), RestartEnding::NotStopped));
         }
         return;
     }
     if facts.is_some_and(|facts| verdict::is_gone(&state.policy, facts)) {
-        plan.close = Some((slot.gateway.clone(), SlotEnding::Gone));
+        plan.close = Some((slot.gateway.clone(), RestartEnding::Gone));
         return;
     }
     match (current, slot.start_acked) {
@@ -207,15 +207,15 @@ fn carry_on(situation: &Situation<'_>, slot: &Slot, plan: &mut Plan) {
 }
 
 /// Raises an alarm when EC2 has reported `stopping` for too long. The forced stop may not help.
-fn warn_of_hanging(situation: &Situation<'_>, slot: &Slot, hangs_ms: u64, plan: &mut Plan) {
+fn warn_of_hanging(situation: &Situation<'_>, slot: &RestartLock, hangs_ms: u64, plan: &mut Plan) {
     let limit_ms = situation.state.policy.remediation.force_stop_after_ms;
     if hangs_ms < limit_ms {
         return;
     }
     let hangs = HumanMs(hangs_ms);
-    let why = match situation.hindrance(Act::Restart) {
-        Some(hindrance) => {
-            format!("its stop hangs for {hangs}, and is not repeated by force: {}", hindrance.why)
+    let why = match situation.blocker(Act::Restart) {
+        Some(blocker) => {
+            format!("its stop hangs for {hangs}, and is not repeated by force: {}", blocker.why)
         }
         None => format!(
             "its stop hangs for {hangs}, and is repeated by force every {}, without waiting for its operating system. If that \
@@ -227,24 +227,24 @@ fn warn_of_hanging(situation: &Situation<'_>, slot: &Slot, hangs_ms: u64, plan: 
 }
 
 /// The policy no longer has the instance, so its state is not read. The cluster has stopped it, so it is started all the same.
-fn finish_dropped(situation: &Situation<'_>, slot: &Slot, gateway: &Gateway, plan: &mut Plan) {
+fn finish_dropped(situation: &Situation<'_>, slot: &RestartLock, gateway: &Gateway, plan: &mut Plan) {
     let limits = &situation.state.policy.remediation;
     let waited_ms = situation.now.since_ms(slot.stop.1);
     let did_not_happen = slot.stop_end.is_some_and(|(end, _)| end == StopEnd::DidNotHappen);
     if slot.start_acked.is_some() {
         if unanswered_grace_ms(situation, slot) == 0 {
-            plan.close = Some((slot.gateway.clone(), SlotEnding::Healthy));
+            plan.close = Some((slot.gateway.clone(), RestartEnding::Healthy));
         }
     } else if slot.start.is_some() && waited_ms >= limits.start_owed_for_ms {
         // It can't be started. Most likely it was terminated when it left the policy.
-        plan.close = Some((slot.gateway.clone(), SlotEnding::Gone));
+        plan.close = Some((slot.gateway.clone(), RestartEnding::Gone));
     } else if did_not_happen || waited_ms >= limits.force_stop_after_ms {
         start(situation, gateway, vec!["it is no longer in the policy".to_owned()], plan);
     }
 }
 
 /// How much longer the slot stays open, because a stop without an answer may still take effect.
-fn unanswered_grace_ms(situation: &Situation<'_>, slot: &Slot) -> u64 {
+fn unanswered_grace_ms(situation: &Situation<'_>, slot: &RestartLock) -> u64 {
     let grace_ms = situation.state.policy.remediation.force_stop_after_ms;
     slot.unanswered.map_or(0, |ended| grace_ms.saturating_sub(situation.now.since_ms(ended)))
 }
@@ -253,22 +253,22 @@ fn unanswered_grace_ms(situation: &Situation<'_>, slot: &Slot) -> u64 {
 /// moment. So if EC2 shows the instance, a read from after that moment must show that it runs.
 fn closes_as_healthy(
     situation: &Situation<'_>,
-    slot: &Slot,
+    slot: &RestartLock,
     facts: Option<&InstanceFacts>,
-) -> Option<(GatewayId, SlotEnding)> {
+) -> Option<(GatewayId, RestartEnding)> {
     let shown_after_ms =
         situation.state.policy.remediation.force_stop_after_ms.saturating_add(READ_STALENESS_MS);
     let is_sure = slot.unanswered.zip(facts).is_none_or(|(ended, facts)| {
         facts.state == InstanceState::Running
             && situation.now.since_ms(ended) >= shown_after_ms.saturating_add(facts.age_ms)
     });
-    is_sure.then(|| (slot.gateway.clone(), SlotEnding::Healthy))
+    is_sure.then(|| (slot.gateway.clone(), RestartEnding::Healthy))
 }
 
 /// The instance was stopped and not started yet: decides what to do next, by its state and the outcome of the stop.
 fn await_stop(
     situation: &Situation<'_>,
-    slot: &Slot,
+    slot: &RestartLock,
     gateway: &Gateway,
     (end, ended): (StopEnd, LogMs),
     facts: Option<&InstanceFacts>,
@@ -315,7 +315,7 @@ fn reads_fail(situation: &Situation<'_>) -> bool {
 }
 
 /// Repeats a stop that hangs by force, unless the gateway can be seen, or an operator has paused the cluster or drained it.
-fn force(situation: &Situation<'_>, slot: &Slot, gateway: &Gateway, plan: &mut Plan) {
+fn force(situation: &Situation<'_>, slot: &RestartLock, gateway: &Gateway, plan: &mut Plan) {
     let state = situation.state;
     let waited = HumanMs(situation.now.since_ms(slot.stop.1));
     let forbidden = !state.policy.remediation.enabled || !gateway.remediate;
@@ -329,7 +329,13 @@ fn force(situation: &Situation<'_>, slot: &Slot, gateway: &Gateway, plan: &mut P
 }
 
 /// The instance was started. The slot closes when the gateway is healthy, or as failed when no attempts are left.
-fn await_health(situation: &Situation<'_>, slot: &Slot, gateway: &Gateway, acked: LogMs, plan: &mut Plan) {
+fn await_health(
+    situation: &Situation<'_>,
+    slot: &RestartLock,
+    gateway: &Gateway,
+    acked: LogMs,
+    plan: &mut Plan,
+) {
     let state = situation.state;
     if unanswered_grace_ms(situation, slot) > 0 {
         return;
@@ -366,12 +372,12 @@ fn await_health(situation: &Situation<'_>, slot: &Slot, gateway: &Gateway, acked
     if situation.now.since_ms(acked) < limits.boot_grace_ms || facts.state != InstanceState::Running {
         return;
     }
-    let why = hindrance(situation, gateway, facts, plan);
+    let why = blocker(situation, gateway, facts, plan);
     let held = |why: &str| Alarm::new(Code::RemediationHeld, &gateway.id, why);
     if state.gives_up(slot, situation.now) || unfit(facts).is_some() {
         let why = why.unwrap_or_default();
         plan.alarms.push(held(&format!("restarts did not help, and there is no further attempt: {why}")));
-        plan.close = Some((slot.gateway.clone(), SlotEnding::Failed));
+        plan.close = Some((slot.gateway.clone(), RestartEnding::Failed));
     } else if let Some(why) = why {
         plan.alarms.push(held(&why));
     } else if judgement.verdict == Verdict::Down && judgement.for_ms >= limits.remediate_after_ms {
@@ -379,7 +385,7 @@ fn await_health(situation: &Situation<'_>, slot: &Slot, gateway: &Gateway, acked
     }
 }
 
-fn stage(slot: &Slot) -> &'static str {
+fn stage(slot: &RestartLock) -> &'static str {
     match (slot.stop_end, slot.start, slot.start_acked) {
         (None, ..) => "the stop is under way",
         (Some((StopEnd::Unanswered, _)), None, _) => "the stop got no answer, and may still happen",

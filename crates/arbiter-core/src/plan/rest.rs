@@ -37,7 +37,7 @@ pub fn is_at_rest(situation: &Situation<'_>, plan: &Plan) -> bool {
         && !plan.trials.are_waiting
         && situation.in_flight.is_empty()
         && plan.alarms.iter().all(|alarm| LASTING.contains(&alarm.code))
-        && plan.paths.values().all(|path| path.prospect.can_take())
+        && plan.paths.values().all(|path| path.viability.can_take())
         && !address::is_waiting(state)
         && state.policy.routes.iter().all(|route| is_where_wanted(route) == Some(true))
 }

@@ -12,7 +12,7 @@ use crate::ids::PathId;
 use crate::policy::{Gateway, Path, Route};
 use crate::state::{Restart, stop_guards};
 use crate::time::HumanMs;
-use crate::verdict::{self, Prospect};
+use crate::verdict::{self, Viability};
 
 pub(super) fn plan(
     situation: &Situation<'_>,
@@ -21,12 +21,12 @@ pub(super) fn plan(
     asked: &Restart,
     plan: &mut Plan,
 ) {
-    let readiness =
-        match (readiness(situation, gateway, facts, asked, plan), situation.hindrance(Act::Restart)) {
-            // It may name a step that the cluster can't take now.
-            (Readiness::Waits(_), Some(hindrance)) => Readiness::Waits(hindrance.why),
-            (readiness, _) => readiness,
-        };
+    let readiness = match (readiness(situation, gateway, facts, asked, plan), situation.blocker(Act::Restart))
+    {
+        // It may name a step that the cluster can't take now.
+        (Readiness::Waits(_), Some(blocker)) => Readiness::Waits(blocker.why),
+        (readiness, _) => readiness,
+    };
     if let Readiness::Waits(why) | Readiness::Blocked(why) = &readiness {
         waits(situation, asked, why, plan);
     } else if !busy(situation, gateway) {
@@ -77,10 +77,10 @@ fn readiness(
     if facts.state != InstanceState::Running {
         return Readiness::Blocked(format!("EC2 reports its instance as {}", facts.state_and_reason()));
     }
-    let hindrance = unfit(facts)
+    let blocker = unfit(facts)
         .or_else(|| no_other_gateway(situation, gateway))
         .or_else(|| costs_majority(situation, gateway));
-    if let Some(why) = hindrance {
+    if let Some(why) = blocker {
         return Readiness::Blocked(why);
     }
     if let Some(why) = still_boots(state, facts) {
@@ -159,7 +159,7 @@ impl Case<'_> {
         // An address has moved away. Its gateway must stay until the other one has shown that it works.
         let is_tried = |it: &&&Path| {
             assigned == Some(&it.id)
-                && matches!(self.plan.prospect(&it.id), Prospect::Opening | Prospect::Standby)
+                && matches!(self.plan.viability(&it.id), Viability::Opening | Viability::Standby)
         };
         if let Some(tried) = self.elsewhere.iter().find(is_tried).filter(|_| !self.force) {
             return Some(Readiness::Waits(format!("route {id}: {} has not come up yet", tried.id)));

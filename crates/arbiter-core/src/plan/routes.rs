@@ -17,7 +17,7 @@ use crate::policy::{DriftAction, Path, Route, Target};
 use crate::route_table::say_missing;
 use crate::state::Assignment;
 use crate::time::HumanMs;
-use crate::verdict::{Judgement, Prospect};
+use crate::verdict::{Judgement, Viability};
 
 /// This many counted failovers raise an alarm. One is a failure, and two may have the same cause.
 const FLAPS_FOR_ALARM: u32 = 3;
@@ -239,8 +239,9 @@ impl Case<'_, '_> {
     fn leaves_while_frozen(&self, assignment: &Assignment, to: &PathId, cause: Cause) -> bool {
         let state = self.situation.state;
         let after_ms = state.policy.timing.frozen_leaves_after_ms();
-        let is_steady = |it: &Judgement| it.prospect.can_take() && it.for_ms >= after_ms;
-        let must_leave = assignment.tries.on_trial || self.plan.prospect(&assignment.path) == Prospect::Dead;
+        let is_steady = |it: &Judgement| it.viability.can_take() && it.for_ms >= after_ms;
+        let must_leave =
+            assignment.tries.on_trial || self.plan.viability(&assignment.path) == Viability::Dead;
         let fails = matches!(cause, Cause::Failover | Cause::UnknownGrace);
         let leaves = state.has(Feature::FrozenLeavesDown) && fails && !planted(Bug::FrozenOnDeadPath);
         leaves
@@ -319,8 +320,8 @@ impl Case<'_, '_> {
     }
 
     fn say_it_is_held(&mut self) {
-        let Some(hindrance) = self.situation.hindrance_of(&self.route.id) else { return };
-        let said = format!("it does not move now: {}", hindrance.why);
+        let Some(blocker) = self.situation.blocker_of(&self.route.id) else { return };
+        let said = format!("it does not move now: {}", blocker.why);
         if self.plan.routes.get(&self.route.id).is_some_and(|view| !view.why.contains(&said)) {
             self.why([said]);
         }

@@ -102,9 +102,9 @@ pub(super) fn warn(situation: &Situation<'_>, gateway: &Gateway, plan: &mut Plan
         _ => return,
     };
     let tries = record.start_tries.max(1);
-    let next = match situation.hindrance(Act::Start) {
+    let next = match situation.blocker(Act::Start) {
         None => format!("the next one after {}", HumanMs(start_wait_ms(record.start_tries))),
-        Some(hindrance) => format!("and there is none now: {}", hindrance.why),
+        Some(blocker) => format!("and there is none now: {}", blocker.why),
     };
     let detail = format!("instance {}: {why}; attempt {tries}, {next}", gateway.instance);
     plan.alarms.push(Alarm::new(Code::StartFails, &gateway.id, detail));

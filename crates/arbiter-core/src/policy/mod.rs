@@ -36,4 +36,4 @@ pub use selection::{Selection, TableFilter};
 pub use site::{FOLLOWING_ROUTES_MAX, Linux, kernel_table};
 pub use timing::{Remediation, Timing};
 pub use topology::{Gateway, LineLimits, NodePolicy, Path, Target};
-pub use validate::{PING_BYTES_MAX, Problem, Severity, nearest, region_of_topic, suggestion};
+pub use validate::{Level, PING_BYTES_MAX, Problem, nearest, region_of_topic, suggestion};

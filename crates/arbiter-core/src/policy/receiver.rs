@@ -2,7 +2,7 @@
 
 use super::Choice;
 use crate::choice;
-use crate::health::Urgency;
+use crate::health::Severity;
 use serde::{Deserialize, Serialize};
 
 /// A receiver of notifications. The policy names its secrets, and does not contain them.
@@ -11,7 +11,7 @@ pub struct Receiver {
     pub name: String,
     pub kind: ReceiverKind,
     /// The lowest urgency of which it is told.
-    pub urgency: Urgency,
+    pub urgency: Severity,
     /// If there are some, it is told only of these routes, paths, gateways and nodes.
     #[serde(default)]
     pub subjects: Vec<String>,
@@ -67,7 +67,7 @@ impl ReceiverKind {
 }
 
 /// The lowest urgency of which a receiver is told. What is only for information is not recorded.
-impl Choice for Urgency {
+impl Choice for Severity {
     const ALL: &'static [(Self, &'static str, &'static str)] = &[
         (Self::Warning, "warning", "Also of problems with which traffic still flows."),
         (Self::Critical, "critical", "Only if traffic is interrupted, or may soon be."),

@@ -46,7 +46,7 @@ pub use sessions::read_together;
 pub use timing::{BURST_FACTOR, MIN_LOST, ProbeTiming};
 
 use crate::evidence::Verdict;
-use crate::line::Line;
+use crate::line::LineQuality;
 use crate::time::MonoMs;
 use serde::{Deserialize, Serialize};
 
@@ -83,7 +83,7 @@ pub struct ProbeStatus {
     pub withdrawn: bool,
     /// What it has measured, if it is a probe that measures a path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub line: Option<Line>,
+    pub line: Option<LineQuality>,
     /// The packets that it has sent and received.
     #[serde(default)]
     pub packets: [u64; 2],

@@ -1,6 +1,6 @@
 //! Probes on lines that work, and don't look so: full ones, and those whose router limits its answers.
 
-use super::rig::{Dice, Fate, Rig};
+use super::rig::{Fate, Random, Rig};
 use super::{ProbeStatus, ProbeTiming, read_together};
 use crate::evidence::Verdict::{self, Down, Unknown, Up};
 use crate::fixture::{policy, probe, tunnel};
@@ -92,15 +92,12 @@ fn a_backup_that_delays_and_drops_probes_is_no_reason_for_doubt() {
     proves("probe.late-is-alive");
     for seed in 0..20 {
         let mut probed = Probed::new();
-        let mut dice = Dice(seed);
+        let mut random = Random(seed);
         let delayed = queue(probed.rig.now, 4, 1_000);
         for _ in 0..3_000 {
-            let status =
-                probed.runs(
-                    STEP_MS,
-                    BACKUP,
-                    |seq, now| if dice.permille(300) { Fate::Lost } else { delayed(seq, now) },
-                );
+            let status = probed.runs(STEP_MS, BACKUP, |seq, now| {
+                if random.permille(300) { Fate::Lost } else { delayed(seq, now) }
+            });
             assert_eq!((status.state, status.doubtful), (Up, false), "seed {seed}");
         }
 

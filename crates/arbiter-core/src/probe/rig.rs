@@ -139,9 +139,9 @@ impl Rig {
 }
 
 /// A small random generator (SplitMix64). With the same seed, a run can be repeated.
-pub(super) struct Dice(pub(super) u64);
+pub(super) struct Random(pub(super) u64);
 
-impl Dice {
+impl Random {
     fn next(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.0;

@@ -1,6 +1,6 @@
 //! One test for each rule about probes.
 
-use super::rig::{Dice, Fate, Rig};
+use super::rig::{Fate, Random, Rig};
 use super::{BURST_FACTOR, Event, MIN_LOST, ProbeTiming};
 use crate::evidence::Verdict;
 use crate::rules::proves;
@@ -122,12 +122,12 @@ fn hours_of_independent_loss_never_make_it_down() {
     proves("probe.loss-cannot-fake-down");
     // 1 % each way is 19.9 ‰ of round trips; 3 % each way is 59 ‰.
     for (loss_permille, rtt_ms, hours) in [(20, 2, 10), (20, 80, 10), (59, 2, 2)] {
-        let mut dice = Dice(loss_permille + rtt_ms);
+        let mut random = Random(loss_permille + rtt_ms);
         let mut rig = Rig::up(defaults(), rtt_ms);
         let mut lost = 0_u32;
         for _ in 0..hours * 60 {
             rig.run_for(60_000, |_, _| {
-                if dice.permille(loss_permille) {
+                if random.permille(loss_permille) {
                     lost += 1;
                     return Fate::Lost;
                 }

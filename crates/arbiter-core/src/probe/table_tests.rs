@@ -20,7 +20,7 @@ enum Happens {
     /// The timer fires although nothing is due.
     EarlyTimer,
     /// The time for the next probe comes. In a steady phase, the waiting probe has been answered.
-    Slot,
+    RestartLock,
     /// The waiting probe times out.
     Timeout,
     /// Nothing is answered for a whole window.
@@ -46,8 +46,8 @@ enum Happens {
 }
 
 use Happens::{
-    Answer, EarlyTimer, LateAnswer, Nonsense, NotSent, NothingSent, OldAnswer, Refused, RiseInARow, Slot,
-    Stall, Timeout, WholeWindowLost,
+    Answer, EarlyTimer, LateAnswer, Nonsense, NotSent, NothingSent, OldAnswer, Refused, RestartLock,
+    RiseInARow, Stall, Timeout, WholeWindowLost,
 };
 use Phase::{DownSteady, UnknownBurst, UnknownSteady, UpBurst, UpSteady};
 
@@ -97,7 +97,7 @@ fn happen(rig: &mut Rig, happens: Happens) -> bool {
             rig.now = rig.now.plus_ms(1);
             rig.feed(Event::Timer, lose);
         }
-        Slot => {
+        RestartLock => {
             if !in_burst {
                 rig.feed(Event::Answered { seq: waiting, rtt_us: 1 }, lose);
             }
@@ -144,7 +144,7 @@ fn happen(rig: &mut Rig, happens: Happens) -> bool {
 /// Phase and event, then the verdict, whether a window is open, and whether a probe is sent at that moment.
 const TABLE: &[(Phase, Happens, Verdict, bool, bool)] = &[
     (UnknownSteady, EarlyTimer, Unknown, false, false),
-    (UnknownSteady, Slot, Unknown, false, true),
+    (UnknownSteady, RestartLock, Unknown, false, true),
     (UnknownSteady, Timeout, Unknown, true, true),
     (UnknownSteady, WholeWindowLost, Down, false, false),
     (UnknownSteady, Answer, Unknown, false, false),
@@ -157,7 +157,7 @@ const TABLE: &[(Phase, Happens, Verdict, bool, bool)] = &[
     (UnknownSteady, Stall, Unknown, false, false),
     (UnknownSteady, Nonsense, Unknown, false, false),
     (UnknownBurst, EarlyTimer, Unknown, true, false),
-    (UnknownBurst, Slot, Unknown, true, true),
+    (UnknownBurst, RestartLock, Unknown, true, true),
     (UnknownBurst, Timeout, Unknown, true, false),
     (UnknownBurst, WholeWindowLost, Down, false, false),
     (UnknownBurst, Answer, Unknown, false, false),
@@ -170,7 +170,7 @@ const TABLE: &[(Phase, Happens, Verdict, bool, bool)] = &[
     (UnknownBurst, Stall, Unknown, false, false),
     (UnknownBurst, Nonsense, Unknown, true, false),
     (UpSteady, EarlyTimer, Up, false, false),
-    (UpSteady, Slot, Up, false, true),
+    (UpSteady, RestartLock, Up, false, true),
     (UpSteady, Timeout, Up, true, true),
     (UpSteady, WholeWindowLost, Down, false, false),
     (UpSteady, Answer, Up, false, false),
@@ -183,7 +183,7 @@ const TABLE: &[(Phase, Happens, Verdict, bool, bool)] = &[
     (UpSteady, Stall, Up, false, false),
     (UpSteady, Nonsense, Up, false, false),
     (UpBurst, EarlyTimer, Up, true, false),
-    (UpBurst, Slot, Up, true, true),
+    (UpBurst, RestartLock, Up, true, true),
     (UpBurst, Timeout, Up, true, false),
     (UpBurst, WholeWindowLost, Down, false, false),
     (UpBurst, Answer, Up, false, false),
@@ -196,7 +196,7 @@ const TABLE: &[(Phase, Happens, Verdict, bool, bool)] = &[
     (UpBurst, Stall, Up, false, false),
     (UpBurst, Nonsense, Up, true, false),
     (DownSteady, EarlyTimer, Down, false, false),
-    (DownSteady, Slot, Down, false, true),
+    (DownSteady, RestartLock, Down, false, true),
     (DownSteady, Timeout, Down, false, false),
     (DownSteady, WholeWindowLost, Down, false, true),
     (DownSteady, Answer, Down, false, false),

@@ -2,7 +2,7 @@ use super::{Problem, problems};
 use crate::command::Operation;
 use crate::evidence::Evidence;
 use crate::fixture::{Cluster, route, tunnel};
-use crate::health::{Alarm, Code, Urgency};
+use crate::health::{Alarm, Code, Severity};
 use std::collections::BTreeSet;
 
 fn alarm(code: Code, subject: &str) -> Alarm {
@@ -65,8 +65,8 @@ fn two_faults_are_two_problems_and_the_route_without_a_way_out_comes_first() {
     cluster.after(5_000);
     let both = found(&cluster, &healthy.points_at(1, 2).tunnel_down(1, 5_000).tunnel_down(2, 1_000));
     let seen: Vec<_> = both.iter().map(|it| (it.urgency(), &*it.key, &*it.cause.subject)).collect();
-    let second = (Urgency::Critical, "gateway strongswan-2", "tunnel-2");
-    assert_eq!(seen, [second, (Urgency::Warning, "gateway strongswan-1", "tunnel-1")]);
+    let second = (Severity::Critical, "gateway strongswan-2", "tunnel-2");
+    assert_eq!(seen, [second, (Severity::Warning, "gateway strongswan-1", "tunnel-1")]);
     assert_eq!(both[0].remedy(), Code::NoBetterPath.remedy(), "the most urgent remedy comes first");
 }
 

@@ -6,17 +6,17 @@
 
 mod crashes;
 mod halts;
-mod picture;
 mod probes;
+mod report_table;
 
-pub use picture::{Change, Picture};
+pub use report_table::{Change, ReportTable};
 
 use crate::command::Notice;
 use crate::destination::Destination;
 use crate::evidence::{Ending, Verdict};
 use crate::follow::Heard;
 use crate::ids::{GatewayId, LogIndex, NodeId, PathId, ProbeId, Term};
-use crate::line::{Line, Passage};
+use crate::line::{LineQuality, Passage};
 use crate::time::{MonoMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -43,7 +43,7 @@ pub struct ReportedProbe {
     pub withdrawn: bool,
     /// What it has measured, if it is a probe that measures a path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub line: Option<Line>,
+    pub line: Option<LineQuality>,
     /// How long ago its path began to lose packets in a row, while it does so and for a moment afterwards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble_ms: Option<u64>,
@@ -51,7 +51,7 @@ pub struct ReportedProbe {
 
 impl ReportedProbe {
     pub fn finds_line_bad(&self) -> bool {
-        self.line.as_ref().is_some_and(Line::is_bad)
+        self.line.as_ref().is_some_and(LineQuality::is_bad)
     }
 
     pub fn finds_line_full(&self) -> bool {
@@ -229,7 +229,7 @@ impl Report {
 
 /// The message between two nodes: the sender's own report, and its newest report of every other node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Parcel {
+pub struct ReportBatch {
     pub own: Report,
     /// The newest reports of all other nodes, without that of the receiver.
     pub relayed: Vec<Report>,

@@ -1,8 +1,8 @@
 //! What the replicated state contains, and the questions that it answers.
 
 use super::{
-    Assignment, Drill, Entry, Event, FailedTry, Host, InstanceRecord, Overrides, Restart, Retired, Slot,
-    history, shared,
+    Assignment, Drill, Entry, Event, FailedTry, Host, InstanceRecord, Overrides, Restart, RestartLock,
+    Retired, history, shared,
 };
 use crate::command::{Cause, EntryId, Incident, Intent, Mode, Notice, Refusal};
 use crate::feature::Feature;
@@ -55,7 +55,7 @@ pub struct ClusterState {
     /// Intents without `Outcome` or `Settle`.
     pub unsettled: BTreeMap<IntentId, Unsettled>,
     /// The remediation in progress.
-    pub slot: Option<Slot>,
+    pub slot: Option<RestartLock>,
     /// The stops and starts of each instance.
     pub instances: BTreeMap<InstanceId, InstanceRecord>,
     /// The ids of operators' requests that were applied, newest last. A request that is sent twice is applied once.

@@ -2,7 +2,7 @@
 
 use super::START_SERIES_MS;
 use crate::command::{
-    Action, Cause, Incident, MemberStep, Mode, Notice, Operation, Outcome, Refusal, SlotEnding,
+    Action, Cause, Incident, MemberStep, Mode, Notice, Operation, Outcome, Refusal, RestartEnding,
 };
 use crate::evidence::Evidence;
 use crate::feature::Feature;
@@ -128,7 +128,7 @@ pub enum Event {
     /// A remediation ended.
     SlotClosed {
         gateway: GatewayId,
-        ending: SlotEnding,
+        ending: RestartEnding,
     },
     /// The cluster observes, and would have made this change otherwise.
     Advised {

@@ -15,7 +15,7 @@ pub const START_SERIES_MS: u64 = 600_000;
 
 /// The one remediation that may be in progress in the whole cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Slot {
+pub struct RestartLock {
     pub gateway: GatewayId,
     /// The gateway's instance when the slot opened.
     pub instance: InstanceId,

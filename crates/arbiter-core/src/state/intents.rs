@@ -7,7 +7,7 @@ use super::remediation::{start_guards, stop_guards};
 use super::{Assignment, ClusterState, Event, OWN_INTENTS_REMEMBERED_MS, OwnIntent, Trial, Tries, Unsettled};
 use crate::check;
 use crate::command::{
-    Action, Applied, Cause, EntryId, Intent, IntentBatch, Mode, Note, Outcome, Record, Refusal, SlotEnding,
+    Action, Applied, Cause, EntryId, Intent, IntentBatch, Mode, Note, Outcome, Record, Refusal, RestartEnding,
 };
 use crate::evidence::Evidence;
 use crate::feature::Feature;
@@ -398,7 +398,7 @@ impl ClusterState {
         at: EntryId,
         wall_ms: UnixMs,
         gateway: &GatewayId,
-        ending: SlotEnding,
+        ending: RestartEnding,
         evidence: &Evidence,
     ) -> Answer {
         let slot = self.slot.as_ref().filter(|slot| slot.gateway == *gateway);
@@ -406,7 +406,7 @@ impl ClusterState {
             return Err(Refusal::Unknown { kind: "open slot of".to_owned(), name: gateway.to_string() });
         };
         check::close_slot(self, slot, ending, evidence).map_err(Refusal::Unsupported)?;
-        if ending == SlotEnding::NotStopped {
+        if ending == RestartEnding::NotStopped {
             self.close_unstopped()
         } else {
             self.close_slot(ending)

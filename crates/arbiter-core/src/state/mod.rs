@@ -40,7 +40,7 @@ pub use cluster::{ClusterState, Member, Membership, OpenIncident, Tenure, Unsett
 pub use drill::Drill;
 pub use history::{Entry, Event, HISTORY_LIMIT, complete_since};
 pub use incidents::OPEN_INCIDENTS_MAX;
-pub use instances::{Host, InstanceRecord, MissedStop, START_SERIES_MS, Slot, StopEnd};
+pub use instances::{Host, InstanceRecord, MissedStop, RestartLock, START_SERIES_MS, StopEnd};
 pub use intents::BATCH_LIMIT;
 pub use overrides::{DrainTime, Leave, Overrides, Pause, Restart};
 pub use policy_change::refuse_errors;

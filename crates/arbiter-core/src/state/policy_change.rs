@@ -4,11 +4,11 @@
 //! instance. So a policy can rename a route or gateway, drop it, and add it again while calls are under way. Names are only for people.
 
 use super::{ClusterState, Retired, Trial};
-use crate::command::{Action, Refusal, SlotEnding};
+use crate::command::{Action, Refusal, RestartEnding};
 use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, PathId, PolicyVersion, ResourceId, RouteId, RouteKey};
 use crate::planted::{Bug, planted};
-use crate::policy::{Gateway, Path, Policy, Problem, Route, Severity, Target};
+use crate::policy::{Gateway, Level, Path, Policy, Problem, Route, Target};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -125,7 +125,7 @@ impl ClusterState {
         }
         self.refuse_errors(&policy)?;
         if !same && self.slot.as_ref().is_some_and(|slot| slot.gateway == *id) {
-            self.close_slot(SlotEnding::Gone);
+            self.close_slot(RestartEnding::Gone);
         }
         let old = std::mem::replace(&mut self.policy, Arc::new(policy));
         self.policy_version.0 = self.policy_version.0.saturating_add(1);
@@ -278,7 +278,7 @@ pub fn refuse_errors(policy: &Policy) -> Result<(), Refusal> {
 fn refuse(problems: &[Problem]) -> Result<(), Refusal> {
     let errors: Vec<_> = problems
         .iter()
-        .filter(|problem| problem.severity == Severity::Error)
+        .filter(|problem| problem.level == Level::Error)
         .map(|problem| format!("{}: {}", problem.place, problem.message))
         .collect();
     if errors.is_empty() { Ok(()) } else { Err(Refusal::InvalidPolicy(errors)) }

@@ -1,8 +1,8 @@
 //! The guards that limit stops and starts, and how each call changes their record.
 
-use super::{ClusterState, MissedStop, START_SERIES_MS, Slot, StopEnd};
+use super::{ClusterState, MissedStop, RestartLock, START_SERIES_MS, StopEnd};
 use crate::check;
-use crate::command::{Action, Cause, Outcome, Refusal, SlotEnding};
+use crate::command::{Action, Cause, Outcome, Refusal, RestartEnding};
 use crate::evidence::Evidence;
 use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, IntentId};
@@ -13,8 +13,8 @@ use crate::time::{HumanMs, LogMs};
 const STOPS_REMEMBERED: usize = 100;
 
 /// The slot, if it prevents stops of other gateways.
-pub(super) fn blocking_slot(state: &ClusterState) -> Option<&Slot> {
-    let stands = |slot: &&Slot| match slot.stop_end {
+pub(super) fn blocking_slot(state: &ClusterState) -> Option<&RestartLock> {
+    let stands = |slot: &&RestartLock| match slot.stop_end {
         None if planted(Bug::UnsettledStopIgnored) => false,
         _ => !planted(Bug::SlotIgnored),
     };
@@ -156,7 +156,7 @@ impl ClusterState {
     }
 
     /// Whether an open slot gets no further stop, because no attempts are left or the gateway may no longer be stopped.
-    pub fn gives_up(&self, slot: &Slot, now: LogMs) -> bool {
+    pub fn gives_up(&self, slot: &RestartLock, now: LogMs) -> bool {
         let limits = &self.policy.remediation;
         let allowed =
             limits.enabled && self.policy.gateway(&slot.gateway).is_some_and(|gateway| gateway.remediate);
@@ -191,7 +191,7 @@ impl ClusterState {
             }
             record.stops.push_back(now);
         }
-        let slot = self.slot.get_or_insert_with(|| Slot {
+        let slot = self.slot.get_or_insert_with(|| RestartLock {
             gateway: gateway.clone(),
             instance: instance.clone(),
             opened: now,
@@ -307,12 +307,12 @@ impl ClusterState {
         }
     }
 
-    pub(super) fn close_slot(&mut self, ending: SlotEnding) {
+    pub(super) fn close_slot(&mut self, ending: RestartEnding) {
         let now = self.log_now();
         if let Some(slot) = self.slot.take() {
             let record = self.instances.entry(slot.instance).or_default();
             record.closed = Some(now);
-            if ending == SlotEnding::Healthy && Feature::CountedStarts.is_in(self.rules_version) {
+            if ending == RestartEnding::Healthy && Feature::CountedStarts.is_in(self.rules_version) {
                 record.end_series();
             }
         }

@@ -3,7 +3,7 @@
 use super::fresh::{Freshness, freshness};
 use crate::evidence::{Evidence, ProbeFact, Verdict};
 use crate::ids::{NodeId, PathId};
-use crate::line::{Line, Losses};
+use crate::line::{LineQuality, Losses};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
 use crate::policy::{Path, Policy, Probe, ProbeKind, Subject};
@@ -51,7 +51,7 @@ pub enum Caveat {
 }
 
 impl Caveat {
-    fn of(probe: &Probe, line: &Line) -> Option<Self> {
+    fn of(probe: &Probe, line: &LineQuality) -> Option<Self> {
         if line.few_answers {
             Some(Self::FewAnswers)
         } else if line.full {
@@ -101,7 +101,7 @@ impl<'a> Measured<'a> {
         })
     }
 
-    fn by(self, node: NodeId) -> impl Iterator<Item = (&'a Probe, &'a Line)> {
+    fn by(self, node: NodeId) -> impl Iterator<Item = (&'a Probe, &'a LineQuality)> {
         self.facts(node).filter_map(|(probe, fact)| Some((probe, fact.line.as_ref()?)))
     }
 
@@ -109,7 +109,7 @@ impl<'a> Measured<'a> {
         self.observers().iter().filter(|node| agrees(**node)).count() >= majority_of(self.observers().len())
     }
 
-    fn grade(self, line: &Line) -> Grade {
+    fn grade(self, line: &LineQuality) -> Grade {
         if line.is_bad() && !planted(Bug::BadLineIgnored) {
             Grade::Bad
         } else if line.good_for_s.saturating_mul(1_000) < self.policy.timing.probation_ms(line.times_bad) {
@@ -120,9 +120,10 @@ impl<'a> Measured<'a> {
     }
 
     /// Each observer has its worst line. Of these, the one that a majority finds no better.
-    fn agreed(self) -> Option<&'a Line> {
-        let rank =
-            |line: &&Line| (self.grade(line), std::cmp::Reverse((line.loss_permille, line.round_trip_us)));
+    fn agreed(self) -> Option<&'a LineQuality> {
+        let rank = |line: &&LineQuality| {
+            (self.grade(line), std::cmp::Reverse((line.loss_permille, line.round_trip_us)))
+        };
         let worst = |node: &NodeId| self.by(*node).map(|(_, line)| line).min_by_key(rank);
         let mut lines: Vec<_> = self.observers().iter().filter_map(worst).collect();
         lines.sort_by_key(rank);
@@ -131,7 +132,7 @@ impl<'a> Measured<'a> {
 }
 
 /// The loss and the round trip of a path. `None` if no probe that is `Up` measures them.
-pub fn measured<'a>(policy: &'a Policy, evidence: &'a Evidence, path: &'a Path) -> Option<&'a Line> {
+pub fn measured<'a>(policy: &'a Policy, evidence: &'a Evidence, path: &'a Path) -> Option<&'a LineQuality> {
     Measured { policy, evidence, path }.agreed()
 }
 
@@ -216,13 +217,13 @@ pub fn flaw(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<(Grade,
 /// Whether the line of `other` is neither bad nor full, and is clearly better in what makes the line of `bad` bad.
 pub fn is_clearly_better(policy: &Policy, evidence: &Evidence, other: &Path, bad: &Path) -> bool {
     let [other, bad] = [other, bad].map(|path| Measured { policy, evidence, path });
-    let is_beaten = |line: &Line| {
+    let is_beaten = |line: &LineQuality| {
         other.most(|node| other.by(node).map(|(probe, own)| beats(probe, own, line)).min() == Some(true))
     };
     bad.most(|node| bad.by(node).any(|(_, line)| is_beaten(line))) || planted(Bug::AnyLineIsBetter)
 }
 
-fn beats(probe: &Probe, line: &Line, bad: &Line) -> bool {
+fn beats(probe: &Probe, line: &LineQuality, bad: &LineQuality) -> bool {
     let loses_less = || {
         let (spell, own) = (bad.lossy?, line.losses.as_ref()?);
         let worse = Tally::of_newest(bad.losses.as_ref()?, spell.probes);

@@ -4,7 +4,7 @@ use super::{gateway as judge_gateway, path as judge_path};
 use crate::check::ask;
 use crate::evidence::Verdict::{Down, Unknown, Up};
 use crate::evidence::{Ending, Evidence, InstanceState, Verdict};
-use crate::fixture::{LONG_MS, dice, gateway, policy, policy_with_direct_connect, tunnel};
+use crate::fixture::{LONG_MS, gateway, policy, policy_with_direct_connect, random, tunnel};
 use crate::rules::proves;
 use proptest::prelude::*;
 
@@ -190,10 +190,10 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_check_reads_any_evidence_as_the_verdicts_do(mut dice in dice()) {
+    fn the_check_reads_any_evidence_as_the_verdicts_do(mut random in random()) {
         proves("intent.evidence-carries");
         for policy in [policy(), policy_with_direct_connect()] {
-            let evidence = dice.evidence(&policy);
+            let evidence = random.evidence(&policy);
             for gateway in &policy.gateways {
                 let says = judge_gateway(&policy, &evidence, gateway);
                 prop_assert_eq!(ask::gateway(&policy, &evidence, gateway), says.verdict);

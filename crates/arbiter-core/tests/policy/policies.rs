@@ -34,7 +34,7 @@ pub fn reference() -> Policy {
 
 /// The numbers from which a random valid policy is made.
 #[derive(Debug, Clone)]
-pub struct Dice {
+pub struct Random {
     nodes: usize,
     gateways: usize,
     direct: bool,
@@ -42,7 +42,7 @@ pub struct Dice {
     numbers: Vec<u32>,
 }
 
-impl Dice {
+impl Random {
     /// The next number below `bound`; the numbers repeat when they run out.
     fn next(&mut self, bound: u32) -> u32 {
         self.numbers.rotate_left(1);
@@ -63,7 +63,7 @@ impl Dice {
 pub fn valid() -> impl Strategy<Value = Policy> {
     (3usize..=9, any::<bool>(), 0usize..6, proptest::collection::vec(any::<u32>(), 40..80))
         .prop_flat_map(|(nodes, direct, tables, numbers)| {
-            (1..=nodes).prop_map(move |gateways| Dice {
+            (1..=nodes).prop_map(move |gateways| Random {
                 nodes,
                 gateways,
                 direct,
@@ -71,18 +71,18 @@ pub fn valid() -> impl Strategy<Value = Policy> {
                 numbers: numbers.clone(),
             })
         })
-        .prop_map(from_dice)
+        .prop_map(from_random)
 }
 
-fn from_dice(mut dice: Dice) -> Policy {
-    let dice = &mut dice;
-    let ids: Vec<NodeId> = (1..).map(NodeId).take(dice.nodes).collect();
+fn from_random(mut random: Random) -> Policy {
+    let random = &mut random;
+    let ids: Vec<NodeId> = (1..).map(NodeId).take(random.nodes).collect();
     let mut policy = Policy { cluster: "any \"line\" of text".into(), ..Policy::default() };
     for id in &ids {
-        let zone = format!("zone-{}", dice.next(3));
+        let zone = format!("zone-{}", random.next(3));
         policy.nodes.push(NodePolicy { id: *id, name: format!("node-{id}"), zone });
     }
-    for (id, node) in ids.iter().take(dice.gateways).zip(policy.nodes.clone()) {
+    for (id, node) in ids.iter().take(random.gateways).zip(policy.nodes.clone()) {
         let name = GatewayId(format!("gateway-{id}"));
         let interface = format!("eni-{:08x}", id.0);
         policy.gateways.push(Gateway {
@@ -91,7 +91,7 @@ fn from_dice(mut dice: Dice) -> Policy {
             zone: node.zone,
             instance: InstanceId(format!("i-{:017x}", id.0)),
             interface: interface.clone(),
-            remediate: dice.flag(),
+            remediate: random.flag(),
             role: None,
         });
         let path = PathId(format!("tunnel-{id}"));
@@ -104,14 +104,14 @@ fn from_dice(mut dice: Dice) -> Policy {
             follows: None,
             limits: Default::default(),
         });
-        policy.probes.push(any_probe(dice, format!("inner-{id}"), Subject::Path(path), vec![*id]));
+        policy.probes.push(any_probe(random, format!("inner-{id}"), Subject::Path(path), vec![*id]));
         let others = ids.iter().copied().filter(|other| other != id).collect();
-        policy.probes.push(any_probe(dice, format!("outer-{id}"), Subject::Gateway(name), others));
+        policy.probes.push(any_probe(random, format!("outer-{id}"), Subject::Gateway(name), others));
     }
-    if dice.direct {
+    if random.direct {
         let id = PathId::from("direct-connect");
         let targets = ["vgw-1", "igw-1", "tgw-1", "eni-1", "nat-1", "pcx-1", "vpce-1"];
-        let target = Target::of_id(targets[dice.next(7) as usize]);
+        let target = Target::of_id(targets[random.next(7) as usize]);
         policy.paths.push(Path {
             id: id.clone(),
             gateway: None,
@@ -120,25 +120,25 @@ fn from_dice(mut dice: Dice) -> Policy {
             follows: None,
             limits: Default::default(),
         });
-        policy.probes.push(any_probe(dice, "direct".into(), Subject::Path(id), ids));
+        policy.probes.push(any_probe(random, "direct".into(), Subject::Path(id), ids));
     }
-    for probe in 0..dice.next(3) {
+    for probe in 0..random.next(3) {
         let mut advisory =
-            any_probe(dice, format!("behind-{probe}"), Subject::Path("tunnel-1".into()), vec![NodeId(1)]);
+            any_probe(random, format!("behind-{probe}"), Subject::Path("tunnel-1".into()), vec![NodeId(1)]);
         advisory.role = ProbeRole::Advisory;
-        if dice.flag() {
+        if random.flag() {
             advisory = Probe { kind: ProbeKind::Forwarding, source: None, interface: None, ..advisory };
         }
         policy.probes.push(advisory);
     }
-    for table in 0..dice.tables {
-        policy.routes.push(any_route(dice, table, &policy.paths));
+    for table in 0..random.tables {
+        policy.routes.push(any_route(random, table, &policy.paths));
     }
-    (policy.timing, policy.remediation) = (any_timing(dice), any_remediation(dice));
+    (policy.timing, policy.remediation) = (any_timing(random), any_remediation(random));
     policy
 }
 
-fn any_route(dice: &mut Dice, table: usize, paths: &[Path]) -> Route {
+fn any_route(random: &mut Random, table: usize, paths: &[Path]) -> Route {
     let mut paths: Vec<PathId> = paths.iter().map(|path| path.id.clone()).collect();
     let first = table % paths.len().max(1);
     paths.rotate_left(first);
@@ -149,30 +149,32 @@ fn any_route(dice: &mut Dice, table: usize, paths: &[Path]) -> Route {
             if table.is_multiple_of(2) { "10.10.0.0/16" } else { "2001:db8::/32" },
         ),
         paths,
-        drift: if dice.flag() { DriftAction::Repair } else { DriftAction::Report },
-        importance: dice.next(u32::MAX),
+        drift: if random.flag() { DriftAction::Repair } else { DriftAction::Report },
+        importance: random.next(u32::MAX),
         ..Route::default()
     }
 }
 
-fn any_probe(dice: &mut Dice, id: String, subject: Subject, observers: Vec<NodeId>) -> Probe {
-    let interval_ms = dice.between(20, 60_000);
-    let fall = dice.between(2, 100) as u32;
-    let timeout_max_ms = dice.between(1, 60_000);
-    let v6 = dice.flag();
+fn any_probe(random: &mut Random, id: String, subject: Subject, observers: Vec<NodeId>) -> Probe {
+    let interval_ms = random.between(20, 60_000);
+    let fall = random.between(2, 100) as u32;
+    let timeout_max_ms = random.between(1, 60_000);
+    let v6 = random.flag();
     let address = |last: u32| match v6 {
         true => IpAddr::V6(Ipv6Addr::from_bits((0x2001_0db8 << 96) | u128::from(last + 1))),
         false => IpAddr::from([10, 10, (last >> 8) as u8, last as u8]),
     };
-    let kind = match dice.flag() {
-        true => ProbeKind::Icmp { size_bytes: dice.between(0, 65_507) as u16, dont_fragment: dice.flag() },
-        false => ProbeKind::Tcp { port: dice.between(1, 65_535) as u16 },
+    let kind = match random.flag() {
+        true => {
+            ProbeKind::Icmp { size_bytes: random.between(0, 65_507) as u16, dont_fragment: random.flag() }
+        }
+        false => ProbeKind::Tcp { port: random.between(1, 65_535) as u16 },
     };
-    let asks_charon = matches!(subject, Subject::Path(_)) && dice.flag();
+    let asks_charon = matches!(subject, Subject::Path(_)) && random.flag();
     let kind = match asks_charon {
         true => ProbeKind::Ipsec {
-            child: format!("net-{}", dice.next(9)),
-            socket: format!("/run/{}.vici", dice.next(9)),
+            child: format!("net-{}", random.next(9)),
+            socket: format!("/run/{}.vici", random.next(9)),
         },
         false => kind,
     };
@@ -181,45 +183,45 @@ fn any_probe(dice: &mut Dice, id: String, subject: Subject, observers: Vec<NodeI
         id: ProbeId(id),
         subject,
         observers,
-        target: address(dice.next(60_000)),
+        target: address(random.next(60_000)),
         kind,
         role: ProbeRole::Required,
         interval_ms,
         fall,
-        rise: dice.between(1, 100) as u32,
-        timeout_min_ms: dice.between(1, timeout_max_ms),
+        rise: random.between(1, 100) as u32,
+        timeout_min_ms: random.between(1, timeout_max_ms),
         timeout_max_ms,
-        source: (!asks_charon && dice.flag()).then(|| address(1)),
-        interface: (!asks_charon && dice.flag()).then(|| "eth0".to_owned()),
+        source: (!asks_charon && random.flag()).then(|| address(1)),
+        interface: (!asks_charon && random.flag()).then(|| "eth0".to_owned()),
     }
 }
 
-fn any_timing(dice: &mut Dice) -> Timing {
-    let report_interval_ms = dice.between(20, 60_000);
-    let failback_after_ms = dice.between(1, 86_400_000);
+fn any_timing(random: &mut Random) -> Timing {
+    let report_interval_ms = random.between(20, 60_000);
+    let failback_after_ms = random.between(1, 86_400_000);
     Timing {
         report_interval_ms,
-        report_stale_after_ms: dice.between(2 * report_interval_ms, 600_000),
-        unknown_grace_ms: dice.between(1, 86_400_000),
+        report_stale_after_ms: random.between(2 * report_interval_ms, 600_000),
+        unknown_grace_ms: random.between(1, 86_400_000),
         failback_after_ms,
-        failback_max_ms: dice.between(failback_after_ms, 86_400_000),
-        flap_decay_ms: dice.between(1, 604_800_000),
-        freeze_window_ms: dice.between(1, 86_400_000),
-        freeze_moves: dice.between(2, 1_000) as u32,
-        freeze_for_ms: dice.between(1, 86_400_000),
-        reconcile_interval_ms: dice.between(100, 3_600_000),
-        drift_grace_ms: dice.between(1, 86_400_000),
-        drift_window_ms: dice.between(1, 604_800_000),
-        drift_repairs: dice.between(1, 1_000) as u32,
-        dispatch_window_ms: dice.between(10, 10_000),
-        call_timeout_ms: dice.between(100, 30_000),
-        stall_allowance_ms: dice.between(1, 10_000),
-        clock_rate_error_ppm: dice.between(1, 100_000),
+        failback_max_ms: random.between(failback_after_ms, 86_400_000),
+        flap_decay_ms: random.between(1, 604_800_000),
+        freeze_window_ms: random.between(1, 86_400_000),
+        freeze_moves: random.between(2, 1_000) as u32,
+        freeze_for_ms: random.between(1, 86_400_000),
+        reconcile_interval_ms: random.between(100, 3_600_000),
+        drift_grace_ms: random.between(1, 86_400_000),
+        drift_window_ms: random.between(1, 604_800_000),
+        drift_repairs: random.between(1, 1_000) as u32,
+        dispatch_window_ms: random.between(10, 10_000),
+        call_timeout_ms: random.between(100, 30_000),
+        stall_allowance_ms: random.between(1, 10_000),
+        clock_rate_error_ppm: random.between(1, 100_000),
     }
 }
 
-fn any_remediation(dice: &mut Dice) -> Remediation {
-    let mut duration = || dice.between(1, 604_800_000);
+fn any_remediation(random: &mut Random) -> Remediation {
+    let mut duration = || random.between(1, 604_800_000);
     Remediation {
         remediate_after_ms: duration(),
         cooldown_ms: duration(),
@@ -228,7 +230,7 @@ fn any_remediation(dice: &mut Dice) -> Remediation {
         force_stop_after_ms: duration(),
         start_owed_for_ms: duration(),
         gone_after_ms: duration(),
-        attempts: dice.between(1, 100) as u32,
-        enabled: dice.flag(),
+        attempts: random.between(1, 100) as u32,
+        enabled: random.flag(),
     }
 }

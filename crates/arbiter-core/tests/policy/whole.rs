@@ -2,7 +2,7 @@
 
 use crate::policies::{reference, valid};
 use crate::{after, problems};
-use arbiter_core::policy::{Policy, Severity};
+use arbiter_core::policy::{Level, Policy};
 use arbiter_core::rules::proves;
 use proptest::prelude::*;
 
@@ -110,7 +110,7 @@ proptest! {
             for probe in &mut policy.probes {
                 (probe.interval_ms, probe.fall) = (u64::MAX, u32::MAX);
             }
-            let errors = policy.problems().into_iter().filter(|problem| problem.severity == Severity::Error);
+            let errors = policy.problems().into_iter().filter(|problem| problem.level == Level::Error);
             prop_assert!(errors.count() > 0);
         }
     }

@@ -5,7 +5,7 @@ use crate::fixture::{Endpoint, Fixture, GatewayIds, IPV6, VPC};
 use arbiter_control::provider::{InstanceSeen, Observation, Provider, Scope};
 use arbiter_core::command::Outcome;
 use arbiter_core::evidence::InstanceState;
-use arbiter_core::health::{Code, Urgency};
+use arbiter_core::health::{Code, Severity};
 use arbiter_core::policy::{Policy, Target};
 use arbiter_ec2::Ec2;
 
@@ -163,7 +163,7 @@ async fn one_missing_id_does_not_fail_the_read(ec2: &Ec2, world: &Fixture) {
     assert_eq!(problems[1].0, "InvalidRouteTableID.NotFound");
     assert!(problems[1].1.contains("rtb-0badbadb"), "{problems:?}");
     let findings = ec2.preflight(&policy).await;
-    let critical = findings.iter().filter(|finding| finding.code.urgency() == Urgency::Critical);
+    let critical = findings.iter().filter(|finding| finding.code.urgency() == Severity::Critical);
     let codes: Vec<_> = critical.map(|finding| finding.code).collect();
     assert_eq!(codes, [Code::ProviderLacks; 3], "{findings:?}");
 }

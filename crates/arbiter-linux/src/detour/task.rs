@@ -7,7 +7,7 @@ use super::routes::DetourRoutes;
 use arbiter_control::prober::Prober;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::destination::Destination;
-use arbiter_core::detour::{Sight, Tunnel, detours, spared};
+use arbiter_core::detour::{DetourInputs, Tunnel, detours, spared};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
 use arbiter_core::policy::{Gateway, Policy};
@@ -81,8 +81,8 @@ impl DetourTask {
     /// Reads what the kernel has, and whether it is prepared.
     async fn look(&mut self, snapshot: &Snapshot, gateway: &Gateway, tunnels: &BTreeMap<PathId, Tunnel>) {
         let links = BTreeMap::new();
-        let sight = self.sight(snapshot, gateway, tunnels, &links);
-        self.kernel.look(&networks(&sight.destinations()), &networks(&sight.reached())).await;
+        let inputs = self.inputs(snapshot, gateway, tunnels, &links);
+        self.kernel.look(&networks(&inputs.destinations()), &networks(&inputs.reached())).await;
     }
 
     /// Sets the detours that the gateway should have now. Returns whether something is wrong, or a detour exists.
@@ -100,7 +100,7 @@ impl DetourTask {
             .collect();
         let mut taking = links.clone();
         taking.extend(taking_none(snapshot).map(|gateway| (gateway.clone(), Verdict::Down)));
-        let mut wanted = detours(&self.sight(snapshot, gateway, tunnels, &taking), &present);
+        let mut wanted = detours(&self.inputs(snapshot, gateway, tunnels, &taking), &present);
         wanted.retain(|to, _| to.ipv4().is_some_and(|it| !self.kernel.left_out.contains(&it)));
         let (destinations, mut routes) = (networks(wanted.keys()), DetourRoutes::default());
         if !wanted.is_empty() && self.kernel.makes_none.is_none() && self.kernel.masquerades().is_none() {
@@ -134,15 +134,15 @@ impl DetourTask {
         is_urgent
     }
 
-    fn sight<'a>(
+    fn inputs<'a>(
         &self,
         snapshot: &'a Snapshot,
         gateway: &'a Gateway,
         tunnels: &'a BTreeMap<PathId, Tunnel>,
         links: &'a BTreeMap<GatewayId, Verdict>,
-    ) -> Sight<'a> {
+    ) -> DetourInputs<'a> {
         let own = snapshot.plan.gateways.get(&gateway.id);
-        Sight {
+        DetourInputs {
             state: &snapshot.state,
             gateway,
             address: self.kernel.address,

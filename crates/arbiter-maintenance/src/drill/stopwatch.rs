@@ -10,7 +10,7 @@ use arbiter_core::policy::{Policy, Probe, ProbeRole, Route, Subject};
 use arbiter_core::probe::ProbeTiming;
 use arbiter_core::state::{Assignment, Drill};
 use arbiter_core::time::{HumanMs, LogMs};
-use arbiter_core::verdict::Prospect;
+use arbiter_core::verdict::Viability;
 use std::collections::BTreeMap;
 
 /// Traffic must flow for so long on the new path, and a loss ends within this time. Packets can follow a route later than EC2's answer.
@@ -101,7 +101,7 @@ impl Stopwatch {
         is_way_back: bool,
     ) -> Option<String> {
         let (id, now) = (&route.id, snapshot.inputs.now);
-        if let Some(held) = snapshot.situation().hindrance_of(id) {
+        if let Some(held) = snapshot.situation().blocker_of(id) {
             self.free_since = now;
             return (!is_way_back).then(|| format!("{id} was not moved to {to}: {}", held.why));
         }
@@ -109,7 +109,7 @@ impl Stopwatch {
             return Some(format!("{id} was not moved to {to}, into which its gateway forwards nothing"));
         }
         let path = snapshot.plan.paths.get(to)?;
-        if path.prospect <= Prospect::Failing && !is_way_back {
+        if path.viability <= Viability::Failing && !is_way_back {
             let reasons: Vec<&str> =
                 path.reasons.iter().map(String::as_str).chain(probe_error(snapshot, to)).collect();
             return Some(format!("{id} was not moved to {to}, which is Down: {}", reasons.join("; ")));

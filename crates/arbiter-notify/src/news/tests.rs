@@ -1,7 +1,7 @@
 use super::*;
 use arbiter_core::command::{Applied, Command, EntryId, IncidentRecord, Operation, Proposal, Stamp};
 use arbiter_core::health::Code;
-use arbiter_core::health::Urgency::{self, Critical, Warning};
+use arbiter_core::health::Severity::{self, Critical, Warning};
 use arbiter_core::ids::{ClusterId, Epoch, PolicyVersion, Term};
 use arbiter_core::policy::{Policy, ReceiverKind};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ fn chat() -> Receiver {
     arbiter_reference::receiver("chat", ReceiverKind::Slack)
 }
 
-pub(crate) fn incident(n: usize, urgency: Urgency) -> Incident {
+pub(crate) fn incident(n: usize, urgency: Severity) -> Incident {
     Incident {
         key: format!("gateway strongswan-{n}"),
         urgency,

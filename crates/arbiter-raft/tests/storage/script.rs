@@ -8,11 +8,11 @@ use arbiter_core::check;
 use arbiter_core::command::{
     Action, Applied, Cause, Command, DrillMove, DrillStep, HostFact, Incident, IncidentRecord, Intent,
     IntentBatch, MemberStep, Mode, NotSentCause, Note, Notice, Operation, Outcome, Proposal, Record,
-    SlotEnding, Stamp,
+    RestartEnding, Stamp,
 };
 use arbiter_core::evidence::{Evidence, InstanceState};
 use arbiter_core::follow::{FollowedRoute, Preference};
-use arbiter_core::health::Urgency;
+use arbiter_core::health::Severity;
 use arbiter_core::ids::{ClusterId, Epoch, Incarnation, IntentId, LogIndex, NodeId, PolicyVersion};
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
@@ -272,7 +272,9 @@ impl Script {
             self.command(Command::Outcomes { stamp: self.stamp(), outcomes });
             self.wait_ms(60_000);
         }
-        for ending in [SlotEnding::NotStopped, SlotEnding::Failed, SlotEnding::Gone, SlotEnding::Healthy] {
+        for ending in
+            [RestartEnding::NotStopped, RestartEnding::Failed, RestartEnding::Gone, RestartEnding::Healthy]
+        {
             let (gateway, evidence) = (world::gateway(1), Box::new(healthy(&policy)));
             self.command(Command::CloseSlot { stamp: self.stamp(), gateway, ending, evidence });
         }
@@ -302,7 +304,7 @@ impl Script {
         }
         let incident = |key: &str| Incident {
             key: key.to_owned(),
-            urgency: Urgency::Warning,
+            urgency: Severity::Warning,
             code: "path-down".to_owned(),
             subject: "tunnel-1".to_owned(),
             affects: vec!["private-1".to_owned()],

@@ -1,7 +1,7 @@
 //! Lists the enum variants that a log can contain, and those that a given log contains.
 
 use arbiter_core::command::{
-    Action, Cause, Command, MemberStep, Mode, Note, Operation, Outcome, Record, SlotEnding,
+    Action, Cause, Command, MemberStep, Mode, Note, Operation, Outcome, Record, RestartEnding,
 };
 use arbiter_raft::types::Entry;
 use openraft::EntryPayload;
@@ -22,7 +22,7 @@ pub fn all() -> BTreeSet<Variant> {
         ("action", variants_of::<Action>()),
         ("cause", variants_of::<Cause>()),
         ("outcome", variants_of::<Outcome>()),
-        ("ending", variants_of::<SlotEnding>()),
+        ("ending", variants_of::<RestartEnding>()),
         ("note", variants_of::<Note>()),
         ("record", variants_of::<Record>()),
     ];

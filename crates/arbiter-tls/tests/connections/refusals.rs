@@ -2,7 +2,7 @@
 
 use crate::world::{Log, World, ask, ask_for, ask_of, ask_on, open_node, serve, serve_near, write};
 use arbiter_pki::{Authority, Validity};
-use arbiter_tls::{Bounds, Credentials, Holder, Line, Meant};
+use arbiter_tls::{Bounds, Credentials, Dialer, Holder, Meant};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use std::net::{IpAddr, SocketAddr};
@@ -207,7 +207,7 @@ async fn hanging_up_ends_a_connection_with_its_pending_requests() {
         let open = async || {
             let endpoint = Endpoint::from_shared(format!("http://{server}")).unwrap();
             let meant = Meant { cluster: "vpn".to_owned(), node: None };
-            Line::new(endpoint, crate::world::PATIENCE, own.as_ref(), meant).connect().await.unwrap()
+            Dialer::new(endpoint, crate::world::PATIENCE, own.as_ref(), meant).connect().await.unwrap()
         };
         let (one, other) = (open().await, open().await);
         ask_on(one.clone()).await.unwrap();

@@ -3,7 +3,7 @@
 use crate::world::{Log, PATIENCE, World, ask, ask_on, open_node, serve, write};
 use arbiter_core::ids::NodeId;
 use arbiter_pki::{Authority, Validity};
-use arbiter_tls::{Bounds, Credentials, Line, Meant, certificate, keep_fresh, wall_seconds};
+use arbiter_tls::{Bounds, Credentials, Dialer, Meant, certificate, keep_fresh, wall_seconds};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tonic::transport::{Channel, Endpoint};
@@ -99,7 +99,7 @@ async fn an_authority_that_was_removed_from_the_file_is_no_longer_trusted() {
 async fn open_line(to: SocketAddr, own: &Credentials) -> Channel {
     let endpoint = Endpoint::from_shared(format!("http://{to}")).unwrap();
     let meant = Meant { cluster: "vpn".to_owned(), node: Some(NodeId(1)) };
-    let channel = Line::new(endpoint, PATIENCE, Some(own), meant).connect().await.unwrap();
+    let channel = Dialer::new(endpoint, PATIENCE, Some(own), meant).connect().await.unwrap();
     ask_on(channel.clone()).await.unwrap();
     channel
 }
@@ -143,7 +143,7 @@ async fn a_connection_ends_when_the_certificate_of_the_server_expires() {
     assert!(wall_seconds() >= ends, "not before its end");
     until_over(open.clone()).await;
     assert!(ask_on(open.clone()).await.is_err(), "and there is no other");
-    // With a new certificate the same `Line` connects again.
+    // With a new certificate the same `Dialer` connects again.
     let new = world.files("arbiter://vpn/node/1", Validity::days(9));
     std::fs::copy(&new.certificate, &files.certificate).unwrap();
     std::fs::copy(&new.key, &files.key).unwrap();

@@ -2,7 +2,7 @@
 
 use arbiter_core::ids::NodeId;
 use arbiter_pki::{Authority, Folder, Validity};
-use arbiter_tls::{Bounds, Caller, Credentials, Files, Holder, Identity, Line, Meant, incoming};
+use arbiter_tls::{Bounds, Caller, Credentials, Dialer, Files, Holder, Identity, Meant, incoming};
 use std::convert::Infallible;
 use std::io::Write;
 use std::net::{IpAddr, SocketAddr};
@@ -147,7 +147,7 @@ pub async fn ask_of(
 ) -> Result<String, String> {
     let endpoint = Endpoint::from_shared(format!("http://{to}")).unwrap();
     let meant = Meant { cluster: cluster.to_owned(), node: node.map(NodeId) };
-    let line = Line::new(endpoint, PATIENCE, credentials, meant);
+    let line = Dialer::new(endpoint, PATIENCE, credentials, meant);
     let channel =
         tokio::time::timeout(PATIENCE, line.connect()).await.expect("in time").map_err(|it| words(&it))?;
     tokio::time::timeout(PATIENCE, ask_on(channel)).await.expect("in time")

@@ -15,7 +15,7 @@ use arbiter_proto::problems::{Explained, explained};
 use arbiter_proto::story::Story;
 use arbiter_proto::traffic::headline;
 use arbiter_proto::v1;
-use arbiter_proto::words::{Style, printable, urgency_style};
+use arbiter_proto::words::{Style, printable, severity_style};
 use html::{and_more, colour, prose, styled};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use std::collections::BTreeMap;
@@ -139,7 +139,7 @@ fn problems(status: &v1::StatusReply) -> Markup {
 
 fn problem(problem: &Explained<'_>) -> Markup {
     let Explained { urgency, remedy, cause, .. } = problem;
-    let class = colour(urgency_style(urgency));
+    let class = colour(severity_style(urgency));
     let effects = problem.effects();
     html! {
         li class=[class] {

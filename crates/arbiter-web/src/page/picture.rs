@@ -1,7 +1,7 @@
 //! The picture of the network, as SVG in the page: subnets → gateways → tunnels → routers. It shows what carries traffic, and what is down.
 
 use super::html::Screen;
-use super::topology::{LabelledBox, Line, Link, Picture};
+use super::topology::{LabelledBox, Link, Picture, Stroke};
 use arbiter_proto::words::printable;
 use maud::{Markup, html};
 use std::borrow::Cow;
@@ -138,13 +138,13 @@ impl<'a> Drawing<'a> {
     }
 
     /// A line from the column to the next one. A broken one has a cross, so that it is also seen without colours.
-    fn line(&self, column: usize, (from, to): (i32, i32), line: Line) -> Markup {
+    fn line(&self, column: usize, (from, to): (i32, i32), line: Stroke) -> Markup {
         let (x, width) = self.layout.columns[column];
         let (left, right) = (x + width, self.layout.columns[column + 1].0);
         let middle = (left + right) / 2;
         html! {
             path class=(line.class()) d=(format!("M{left} {from}C{middle} {from} {middle} {to} {right} {to}")) {}
-            @if line == Line::Broken {
+            @if line == Stroke::Broken {
                 path.cross d=(format!("M{} {}l10 10m0 -10l-10 10", middle - 5, (from + to) / 2 - 5)) {}
             }
         }

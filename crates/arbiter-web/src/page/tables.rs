@@ -149,7 +149,7 @@ fn under_way(status: &v1::StatusReply) -> Markup {
 fn alarms(status: &v1::StatusReply) -> Markup {
     let row = |alarm: &v1::Alarm| {
         [
-            Span::new(words::urgency_style(&alarm.urgency), &alarm.urgency),
+            Span::new(words::severity_style(&alarm.urgency), &alarm.urgency),
             Span::plain(&alarm.code),
             Span::plain(&alarm.subject),
             Span::plain(&alarm.title),

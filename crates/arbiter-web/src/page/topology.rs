@@ -26,7 +26,7 @@ const NAMED: usize = 20;
 
 /// How a line is drawn. A box has the same style as the line that leaves it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Line {
+pub(super) enum Stroke {
     /// It carries traffic.
     Flows,
     /// It works, but carries nothing.
@@ -39,7 +39,7 @@ pub(super) enum Line {
     Broken,
 }
 
-impl Line {
+impl Stroke {
     pub const fn class(self) -> &'static str {
         match self {
             Self::Flows => "flows",
@@ -66,7 +66,7 @@ impl Line {
 pub(super) struct LabelledBox {
     pub name: String,
     pub notes: Vec<String>,
-    pub line: Line,
+    pub line: Stroke,
 }
 
 impl LabelledBox {
@@ -79,7 +79,7 @@ impl LabelledBox {
 pub(super) struct Link {
     pub from: usize,
     pub to: usize,
-    pub line: Line,
+    pub line: Stroke,
 }
 
 pub(super) struct Picture {
@@ -91,7 +91,7 @@ pub(super) struct Picture {
     pub links: Vec<Link>,
     /// The gateway of each tunnel, and the line to it.
     pub tunnel_gateways: Vec<usize>,
-    pub tunnel_lines: Vec<Line>,
+    pub tunnel_lines: Vec<Stroke>,
     /// From which gateway to which one packets take a detour.
     pub detours: Vec<(usize, usize)>,
 }
@@ -99,14 +99,14 @@ pub(super) struct Picture {
 impl Picture {
     pub fn of(status: &v1::StatusReply) -> Self {
         let sites = Sites::of(status);
-        let mut groups: BTreeMap<(usize, Line, usize), Vec<&v1::RouteStatus>> = BTreeMap::new();
+        let mut groups: BTreeMap<(usize, Stroke, usize), Vec<&v1::RouteStatus>> = BTreeMap::new();
         let mut nowhere = Vec::new();
         for (number, route) in status.routes.iter().enumerate() {
             let used = if route.observed.is_empty() { &route.committed } else { &route.observed };
             let alone = if status.routes.len() > ROUTES_MAX { 0 } else { number };
             match sites.tunnel_of.get(used.as_str()) {
                 Some(tunnel) => {
-                    groups.entry((*tunnel, Line::of(route.seen()), alone)).or_default().push(route);
+                    groups.entry((*tunnel, Stroke::of(route.seen()), alone)).or_default().push(route);
                 }
                 None => nowhere.push(route),
             }
@@ -122,7 +122,7 @@ impl Picture {
         }
         let detours = sites.detours(status);
         let relays: BTreeSet<usize> = detours.iter().map(|(_, to)| *to).collect();
-        let tunnel_lines: Vec<Line> = sites
+        let tunnel_lines: Vec<Stroke> = sites
             .tunnels
             .iter()
             .zip(&carries)
@@ -131,7 +131,7 @@ impl Picture {
         let carries_for = |place: usize| {
             let mut own =
                 sites.tunnels.iter().zip(&tunnel_lines).filter(|(tunnel, _)| tunnel.gateway == place);
-            own.any(|(_, line)| matches!(line, Line::Flows | Line::Impaired))
+            own.any(|(_, line)| matches!(line, Stroke::Flows | Stroke::Impaired))
         };
         let gateways = sites.gateways.iter().enumerate();
         let gateways = gateways.map(|(place, name)| gateway(status, name, carries_for(place))).collect();
@@ -143,7 +143,7 @@ impl Picture {
         let links = links.collect();
         let mut subnets: Vec<LabelledBox> =
             groups.iter().map(|((_, line, _), routes)| subnet(routes, *line)).collect();
-        if let Some(worst) = nowhere.iter().map(|route| Line::of(route.seen())).max() {
+        if let Some(worst) = nowhere.iter().map(|route| Stroke::of(route.seen())).max() {
             subnets.push(subnet(&nowhere, worst));
         }
         Self {
@@ -257,15 +257,15 @@ impl Tunnel<'_> {
         self.paths.iter().filter(|path| path.grade() == v1::LineGrade::Bad).count()
     }
 
-    fn line(&self, carries: bool) -> Line {
+    fn line(&self, carries: bool) -> Stroke {
         let up = self.paths.iter().any(|path| read_verdict(path.verdict) == Verdict::Up);
         match (up, carries) {
-            (true, true) if self.bad() > 0 => Line::Impaired,
-            (true, false) if self.bad() > 0 => Line::Unseen,
-            (true, true) => Line::Flows,
-            (true, false) => Line::Idle,
-            _ if self.down() > 0 => Line::Broken,
-            _ => Line::Unseen,
+            (true, true) if self.bad() > 0 => Stroke::Impaired,
+            (true, false) if self.bad() > 0 => Stroke::Unseen,
+            (true, true) => Stroke::Flows,
+            (true, false) => Stroke::Idle,
+            _ if self.down() > 0 => Stroke::Broken,
+            _ => Stroke::Unseen,
         }
     }
 
@@ -301,7 +301,7 @@ impl Tunnel<'_> {
     }
 
     /// The address that a probe of the tunnel checks: that is its far end.
-    fn router(&self, status: &v1::StatusReply, line: Line) -> LabelledBox {
+    fn router(&self, status: &v1::StatusReply, line: Stroke) -> LabelledBox {
         let target = |path: &&v1::PathStatus| {
             let subject = format!("path {}", path.id);
             let of_path = |probe: &&v1::ProbeStatus| probe.subject == subject && probe.role == "required";
@@ -315,7 +315,7 @@ impl Tunnel<'_> {
     }
 }
 
-fn subnet(routes: &[&v1::RouteStatus], line: Line) -> LabelledBox {
+fn subnet(routes: &[&v1::RouteStatus], line: Stroke) -> LabelledBox {
     let destinations: BTreeSet<&str> = routes
         .iter()
         .filter(|it| it.table != Address::TABLE)
@@ -332,27 +332,27 @@ fn subnet(routes: &[&v1::RouteStatus], line: Line) -> LabelledBox {
         _ => (counted(routes.len(), "route"), vec![to, names]),
     };
     notes.extend(match line {
-        Line::Broken => Some("no traffic".to_owned()),
-        Line::Unseen => Some("traffic unknown".to_owned()),
-        Line::Detour => Some("over a detour".to_owned()),
-        Line::Impaired => Some("impaired".to_owned()),
-        Line::Flows | Line::Idle => None,
+        Stroke::Broken => Some("no traffic".to_owned()),
+        Stroke::Unseen => Some("traffic unknown".to_owned()),
+        Stroke::Detour => Some("over a detour".to_owned()),
+        Stroke::Impaired => Some("impaired".to_owned()),
+        Stroke::Flows | Stroke::Idle => None,
     });
     LabelledBox { name, notes, line }
 }
 
 fn gateway(status: &v1::StatusReply, name: &str, carries: bool) -> LabelledBox {
-    let works = if carries { Line::Flows } else { Line::Idle };
+    let works = if carries { Stroke::Flows } else { Stroke::Idle };
     let Some(gateway) = status.gateways.iter().find(|gateway| gateway.id == name) else {
         return LabelledBox { name: name.to_owned(), notes: vec![], line: works };
     };
     let since = HumanMs(gateway.for_ms);
     let (note, line) = match read_verdict(gateway.verdict) {
-        _ if gateway.remediating => ("being restarted".to_owned(), Line::Broken),
-        Verdict::Down => (format!("down for {since}"), Line::Broken),
-        Verdict::Unknown => (format!("unknown for {since}"), Line::Unseen),
-        Verdict::Up if !gateway.leaving.is_empty() => ("about to go".to_owned(), Line::Unseen),
-        Verdict::Up if !gateway.drained.is_empty() => ("drained".to_owned(), Line::Unseen),
+        _ if gateway.remediating => ("being restarted".to_owned(), Stroke::Broken),
+        Verdict::Down => (format!("down for {since}"), Stroke::Broken),
+        Verdict::Unknown => (format!("unknown for {since}"), Stroke::Unseen),
+        Verdict::Up if !gateway.leaving.is_empty() => ("about to go".to_owned(), Stroke::Unseen),
+        Verdict::Up if !gateway.drained.is_empty() => ("drained".to_owned(), Stroke::Unseen),
         Verdict::Up => ("up".to_owned(), works),
     };
     let subject = format!("gateway {name}");

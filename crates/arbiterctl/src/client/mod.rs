@@ -9,7 +9,7 @@ pub use kind::Kind;
 
 use arbiter_proto::v1::AskedNode;
 use arbiter_proto::v1::admin_client::AdminClient;
-use arbiter_tls::{Credentials, Line, Meant};
+use arbiter_tls::{Credentials, Dialer, Meant};
 use error::{AttemptError, NO_ANSWER, not_connected};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -198,7 +198,7 @@ async fn connect_once(
         // Small requests, and an operator waits for the answer.
         .tcp_nodelay(true);
     let cluster = credentials.map(|own| own.identity().cluster).unwrap_or_default();
-    let line = Line::new(endpoint, within, credentials, Meant { cluster, node: None });
+    let line = Dialer::new(endpoint, within, credentials, Meant { cluster, node: None });
     match timeout(within, line.connect()).await {
         Ok(Ok(channel)) => Ok(AdminClient::new(channel).max_decoding_message_size(REPLY_BYTES_MAX)),
         Ok(Err(error)) => Err(not_connected(&error)),

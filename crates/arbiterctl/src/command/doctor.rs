@@ -4,7 +4,7 @@ use crate::client::{Admin, Kind};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
-use arbiter_core::health::Urgency;
+use arbiter_core::health::Severity;
 use arbiter_proto::v1;
 
 pub(crate) async fn run(session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
@@ -12,7 +12,7 @@ pub(crate) async fn run(session: &mut Session<'_, '_>) -> Result<Exit, Failure> 
     let send = async |admin: &mut Admin, request| admin.doctor(request).await;
     let reply: v1::DoctorReply = session.call("doctor", Kind::Read, request, send).await?;
     // What is only for information is no problem.
-    let is_problem = |alarm: &v1::Alarm| alarm.urgency != Urgency::Info.name();
+    let is_problem = |alarm: &v1::Alarm| alarm.urgency != Severity::Info.name();
     let healthy = !reply.findings.iter().filter_map(|finding| finding.alarm.as_ref()).any(is_problem);
     session.show(&reply)?;
     Ok(match session.exit_of(&reply.answered) {

@@ -5,7 +5,7 @@ use crate::cli::WatchArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
-use arbiter_core::health::Urgency;
+use arbiter_core::health::Severity;
 use arbiter_proto::v1::{Quorum, StatusReply, Traffic, TrafficState};
 
 pub(crate) async fn run(args: WatchArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
@@ -25,6 +25,6 @@ pub(super) fn exit_of(status: &StatusReply, session: &Session<'_, '_>) -> Exit {
 
 /// Whether no traffic is known to be interrupted, and no alarm is critical.
 fn is_healthy(status: &StatusReply) -> bool {
-    let critical = status.alarms.iter().any(|alarm| alarm.urgency == Urgency::Critical.name());
+    let critical = status.alarms.iter().any(|alarm| alarm.urgency == Severity::Critical.name());
     Traffic::of(&status.routes).state() != TrafficState::Wrong && !critical
 }

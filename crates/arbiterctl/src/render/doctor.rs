@@ -4,7 +4,7 @@ use super::page::{Page, Span, Style};
 use super::{Readable, view_footer};
 use arbiter_core::time::{HumanMs, Utc};
 use arbiter_proto::v1::{DoctorReply, Finding, PathProof};
-use arbiter_proto::words::urgency_style;
+use arbiter_proto::words::severity_style;
 
 /// The urgencies by which findings are counted, most urgent first. Each has a singular and a plural.
 const URGENCIES: [[&str; 2]; 3] = [["critical", "critical"], ["warning", "warnings"], ["info", "info"]];
@@ -58,14 +58,14 @@ fn count(reply: &DoctorReply) -> Span {
     if reply.findings.is_empty() {
         return Span::new(Style::Good, "none");
     }
-    let of = |urgency: &str| reply.findings.iter().filter(|it| urgency_of(it) == urgency).count();
+    let of = |urgency: &str| reply.findings.iter().filter(|it| severity_of(it) == urgency).count();
     let counts = URGENCIES.map(|[one, more]| (of(one), one, more));
     let found: Vec<_> = counts.into_iter().filter(|(count, ..)| *count > 0).collect();
     let word = |(count, one, more): &(usize, &str, &str)| {
         format!("{count} {}", if *count == 1 { one } else { more })
     };
     let worst = found.first().map_or("", |(_, one, _)| one);
-    Span::new(urgency_style(worst), found.iter().map(word).collect::<Vec<_>>().join(", "))
+    Span::new(severity_style(worst), found.iter().map(word).collect::<Vec<_>>().join(", "))
 }
 
 fn examined(reply: &DoctorReply) -> Span {
@@ -79,14 +79,14 @@ fn examined(reply: &DoctorReply) -> Span {
     Span::plain(format!("{}; {ago}", reply.nodes.join(", ")))
 }
 
-fn urgency_of(finding: &Finding) -> &str {
+fn severity_of(finding: &Finding) -> &str {
     finding.alarm.as_ref().map_or("", |alarm| &alarm.urgency)
 }
 
 fn lines(page: &mut Page, finding: &Finding, says_who: bool) {
     let alarm = finding.alarm.clone().unwrap_or_default();
     page.line([
-        Span::new(urgency_style(&alarm.urgency), format!("{:<8}", alarm.urgency)),
+        Span::new(severity_style(&alarm.urgency), format!("{:<8}", alarm.urgency)),
         Span::plain(format!("  {}  {}: {}", alarm.code, alarm.subject, alarm.title)),
     ]);
     let detail = (!alarm.detail.is_empty()).then(|| ("found", alarm.detail.clone()));

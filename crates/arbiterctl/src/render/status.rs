@@ -12,7 +12,7 @@ use arbiter_proto::problems::{Explained, explained};
 use arbiter_proto::story::Story;
 use arbiter_proto::traffic::summary;
 use arbiter_proto::v1::{Alarm, FollowingStatus, Hearing, Quorum, RouteStatus, StatusReply};
-use arbiter_proto::words::{self, duration, or_dash, right, urgency_style};
+use arbiter_proto::words::{self, duration, or_dash, right, severity_style};
 
 /// So many commands are shown; the rest is counted.
 const COMMANDS: usize = 3;
@@ -187,7 +187,7 @@ pub(super) fn problems(page: &mut Page, problems: &[Explained<'_>]) {
         let (Alarm { code, title, detail, .. }, subject) = (problem.cause, problem.subjects());
         let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
         let cause = Span::plain(format!("{subject}: {title}{detail} [{code}]"));
-        page.styled_field(urgency_style(problem.urgency), &problem.urgency.to_uppercase(), [cause]);
+        page.styled_field(severity_style(problem.urgency), &problem.urgency.to_uppercase(), [cause]);
         let mut label = "  effect";
         for effect in problem.effects() {
             page.field(label, [Span::plain(effect)]);
@@ -216,7 +216,7 @@ pub(super) fn alarm_line(page: &mut Page, alarm: &Alarm) {
     let Alarm { code, urgency, title, subject, detail, .. } = alarm;
     let detail = if detail.is_empty() { String::new() } else { format!(" ({detail})") };
     page.line([
-        Span::new(urgency_style(urgency), format!("  {urgency:<8}")),
+        Span::new(severity_style(urgency), format!("  {urgency:<8}")),
         Span::plain(format!("  {code}  {subject}: {title}{detail}")),
     ]);
 }

@@ -3,7 +3,7 @@
 
 use super::{AdminService, drill, forwarded, status, unavailable};
 use crate::admin::forward;
-use arbiter_control::{AskError, Examined};
+use arbiter_control::{AskError, PreflightResult};
 use arbiter_core::doctor::{self, Finding};
 use arbiter_core::report::Report;
 use arbiter_core::state::ClusterState;
@@ -43,7 +43,7 @@ impl AdminService {
     }
 
     /// Examines only this node. Unless the leader asks, the result also has the alarms of its control loop.
-    async fn examine_myself(&self, own: bool) -> Result<Examined, Status> {
+    async fn examine_myself(&self, own: bool) -> Result<PreflightResult, Status> {
         let snapshot = self.control.snapshot().await.map_err(unavailable)?;
         let policy = &snapshot.state.policy;
         let mut found = self.examination.of_this_node(policy).await;
@@ -58,7 +58,7 @@ impl AdminService {
             seen = snapshot.alarms;
         }
         let findings = doctor::gather([(self.me.clone(), found)], (self.me.clone(), seen));
-        Ok(Examined { age_ms: 0, nodes: vec![self.me.clone()], findings })
+        Ok(PreflightResult { age_ms: 0, nodes: vec![self.me.clone()], findings })
     }
 }
 
@@ -67,7 +67,7 @@ fn admitted_by_hand(state: &ClusterState) -> Vec<String> {
     on_ec2.filter_map(|node| Some(format!("{}: {}", node.name, state.replaceable(node.id).err()?))).collect()
 }
 
-const fn not_leader() -> Result<Examined, AskError> {
+const fn not_leader() -> Result<PreflightResult, AskError> {
     Err(AskError::NotLeader { leader: None })
 }
 

@@ -1,6 +1,6 @@
 //! Converts the history to gRPC events: a summary for operators, and fields for programs.
 
-use arbiter_core::command::{Action, Cause, MemberStep, Mode, Operation, Outcome, SlotEnding};
+use arbiter_core::command::{Action, Cause, MemberStep, Mode, Operation, Outcome, RestartEnding};
 use arbiter_core::ids::Epoch;
 use arbiter_core::policy::Policy;
 use arbiter_core::state::{ClusterState, Entry, Event};
@@ -393,10 +393,10 @@ fn happening(policy: &Policy, event: &Event) -> Parts {
         }
         Event::SlotClosed { gateway, ending } => {
             let (outcome, how) = match ending {
-                SlotEnding::Healthy => ("healthy", "it is healthy again"),
-                SlotEnding::Failed => ("failed", "it is still down, and no attempts are left"),
-                SlotEnding::Gone => ("gone", "its instance is gone"),
-                SlotEnding::NotStopped => ("not-stopped", "it was not stopped"),
+                RestartEnding::Healthy => ("healthy", "it is healthy again"),
+                RestartEnding::Failed => ("failed", "it is still down, and no attempts are left"),
+                RestartEnding::Gone => ("gone", "its instance is gone"),
+                RestartEnding::NotStopped => ("not-stopped", "it was not stopped"),
             };
             let summary = format!("the remediation of {gateway} ends: {how}");
             Parts { outcome, ..simple("remediation-ended", gateway.0.clone(), summary) }

@@ -21,9 +21,9 @@ use crate::admin::forward::Peers;
 use crate::admin::long_work::LongWork;
 use crate::admin::operation::NAME_LIMIT;
 pub(crate) use crate::admin::operation::read as read_operation;
-use crate::examination::Examination;
 use crate::notify::Notifications;
 use crate::own_alarms::OwnAlarms;
+use crate::preflight::Preflight;
 use crate::rights::{author, author_name, from_person};
 use arbiter_config::LocalConfig;
 use arbiter_control::{AskError, Control, Snapshot};
@@ -55,7 +55,7 @@ pub(crate) struct AdminService {
     raft: RaftNode,
     peers: Peers,
     own_alarms: OwnAlarms,
-    examination: Arc<Examination>,
+    examination: Arc<Preflight>,
     notifications: Arc<Notifications>,
     diary: Diary,
     /// Reads the policies that operators apply.
@@ -67,7 +67,7 @@ impl AdminService {
     /// It uses the same parts of the node as notifications do.
     pub fn new(
         local: &LocalConfig,
-        examination: Arc<Examination>,
+        examination: Arc<Preflight>,
         notifications: Arc<Notifications>,
         diary: Diary,
     ) -> Self {

@@ -4,7 +4,7 @@ use arbiter_control::Snapshot;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::Act;
-use arbiter_core::verdict::Prospect;
+use arbiter_core::verdict::Viability;
 use arbiter_core::words::name_list;
 use std::collections::BTreeMap;
 
@@ -13,13 +13,13 @@ const NAMED: usize = 3;
 
 /// The text for operators.
 pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> String {
-    if let Some(hindrance) = snapshot.situation().hindrance(Act::Move) {
-        return format!("there is no failover now: {}", hindrance.why);
+    if let Some(blocker) = snapshot.situation().blocker(Act::Move) {
+        return format!("there is no failover now: {}", blocker.why);
     }
     let works = |path: &PathId| snapshot.plan.can_take(path);
     let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
     let mut sentences = last_paths(routes, works);
-    let standing_by = snapshot.plan.paths.iter().filter(|(_, it)| it.prospect == Prospect::Standby);
+    let standing_by = snapshot.plan.paths.iter().filter(|(_, it)| it.viability == Viability::Standby);
     sentences.extend(
         standing_by.take(NAMED).map(|(path, _)| format!("a failover would go to {path}, which is untested")),
     );

@@ -4,7 +4,7 @@ use arbiter_config::Refused;
 use arbiter_core::command::{Mode, Operation};
 use arbiter_core::feature::{Feature, too_new};
 use arbiter_core::ids::{GatewayId, InstanceId, NodeId, PathId, PolicyVersion, RouteId};
-use arbiter_core::policy::Severity;
+use arbiter_core::policy::Level;
 use arbiter_core::state::ClusterState;
 use arbiter_core::words::name_list;
 use arbiter_maintenance::replacement::with_successors;
@@ -194,7 +194,7 @@ fn error_message(refused: &Refused) -> String {
     if whole.len() <= MESSAGE_LIMIT {
         return whole;
     }
-    let errors = refused.problems.iter().filter(|problem| problem.severity == Severity::Error);
+    let errors = refused.problems.iter().filter(|problem| problem.level == Level::Error);
     let (mut message, mut shown, mut count) = (String::new(), 0, 0);
     for problem in errors {
         count += 1;

@@ -3,12 +3,12 @@
 use super::events::action_text;
 use super::{drill, following, next_failure, pauses};
 use arbiter_control::consensus::Role;
-use arbiter_control::{Examined, Snapshot, Stages};
+use arbiter_control::{PreflightResult, Snapshot, Stages};
 use arbiter_core::command::Action;
 use arbiter_core::command::TrialResult;
 use arbiter_core::doctor::Finding;
 use arbiter_core::evidence::Verdict;
-use arbiter_core::health::{Alarm, Urgency};
+use arbiter_core::health::{Alarm, Severity};
 use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Act, Readiness, RouteView};
@@ -16,7 +16,7 @@ use arbiter_core::policy::{Choice, Gateway, Path, Policy, ProbeKind, Route};
 use arbiter_core::problems::{self, Problem};
 use arbiter_core::state::{Membership, Restart, Trial};
 use arbiter_core::time::LogMs;
-use arbiter_core::verdict::Prospect;
+use arbiter_core::verdict::Viability;
 use arbiter_ec2::move_command;
 use arbiter_maintenance::readiness;
 use arbiter_proto::report::{ending, verdict};
@@ -32,7 +32,7 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
     let mut routes: Vec<_> = policy.routes.iter().collect();
     routes.sort_by(|a, b| (a.importance, &a.id).cmp(&(b.importance, &b.id)));
     let paths = policy.paths.iter().map(|path| (&path.id, path_status(snapshot, days, path))).collect();
-    let blocker = snapshot.situation().hindrance(Act::Move);
+    let blocker = snapshot.situation().blocker(Act::Move);
     v1::StatusReply {
         answered: Some(answered),
         cluster: policy.cluster.clone(),
@@ -68,8 +68,8 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
 }
 
 /// What is only for information does not count as a finding.
-fn examination(examined: &Examined) -> v1::Examination {
-    let is_problem = |finding: &&Finding| finding.alarm.code.urgency() > Urgency::Info;
+fn examination(examined: &PreflightResult) -> v1::Examination {
+    let is_problem = |finding: &&Finding| finding.alarm.code.urgency() > Severity::Info;
     v1::Examination {
         age_ms: examined.age_ms,
         nodes: examined.nodes.clone(),
@@ -184,7 +184,7 @@ fn path_status(snapshot: &Snapshot, days: &LineDays, path: &Path) -> v1::PathSta
 }
 
 fn stands_by(snapshot: &Snapshot, path: &Path) -> bool {
-    snapshot.plan.paths.get(&path.id).is_some_and(|it| it.prospect == Prospect::Standby)
+    snapshot.plan.paths.get(&path.id).is_some_and(|it| it.viability == Viability::Standby)
 }
 
 fn gateway_status(snapshot: &Snapshot, gateway: &Gateway) -> v1::GatewayStatus {

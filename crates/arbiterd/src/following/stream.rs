@@ -10,7 +10,7 @@ use arbiter_core::policy::FOLLOWING_ROUTES_MAX;
 use arbiter_core::time::MonoMs;
 use arbiter_proto::v1;
 use arbiter_proto::v1::assignments_client::AssignmentsClient;
-use arbiter_tls::Line;
+use arbiter_tls::Dialer;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +38,7 @@ pub(super) struct Subscriber {
     /// The name of the cluster to follow.
     pub cluster: String,
     pub address: String,
-    pub line: Line,
+    pub line: Dialer,
     pub received: Arc<Received>,
 }
 

@@ -4,6 +4,6 @@ mod receiver;
 mod send_errors;
 mod sender;
 
-pub(crate) use receiver::{PARCEL_BYTES, ReportService};
+pub(crate) use receiver::{BATCH_BYTES, ReportService};
 pub(crate) use send_errors::SendErrors;
 pub(crate) use sender::ReportSender;

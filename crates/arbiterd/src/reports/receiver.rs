@@ -3,7 +3,7 @@
 use arbiter_control::Control;
 use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_proto::delta::{self, DeltaReader};
-use arbiter_proto::report::read_parcel;
+use arbiter_proto::report::read_batch;
 use arbiter_proto::v1;
 use arbiter_proto::v1::report_deltas_server::ReportDeltas;
 use arbiter_proto::v1::reports_server::Reports;
@@ -16,22 +16,22 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
-/// The largest parcel in bytes: nine reports with five thousand probes each have about as much.
-pub(crate) const PARCEL_BYTES: usize = 4 * 1024 * 1024;
+/// The largest batch in bytes: nine reports with five thousand probes each have about as much.
+pub(crate) const BATCH_BYTES: usize = 4 * 1024 * 1024;
 
 /// The first delta after this time gets a receipt. A sender that hears nothing for a second sends a ping, which takes more packets.
 const RECEIPT_AFTER: Duration = Duration::from_millis(850);
 
-/// Receives parcels and passes them to the control loop.
+/// Receives batches and passes them to the control loop.
 #[derive(Clone)]
 pub(crate) struct ReportService {
     control: Control,
     raft: RaftNode,
-    /// The last error that was logged. The sender tries again with the same parcel, so one log line is enough.
+    /// The last error that was logged. The sender tries again with the same batch, so one log line is enough.
     refused: Arc<Mutex<String>>,
 }
 
-/// What the parcels of one stream must match.
+/// What the batches of one stream must match.
 struct Origin {
     cluster: ClusterId,
     certified: Option<NodeId>,
@@ -65,9 +65,9 @@ impl ReportService {
         Ok(Origin { cluster: cluster.ok_or_else(|| self.not_joined())?, certified })
     }
 
-    fn accept(&self, origin: &Origin, parcel: v1::Parcel) -> Result<(), Status> {
+    fn accept(&self, origin: &Origin, batch: v1::Parcel) -> Result<(), Status> {
         // A node must not send reports in the name of another node.
-        let sender = NodeId(parcel.own.as_ref().map_or(0, |own| own.node));
+        let sender = NodeId(batch.own.as_ref().map_or(0, |own| own.node));
         if let Some(certified) = origin.certified.filter(|certified| *certified != sender) {
             let error =
                 format!("the report is from node {sender}, the certificate belongs to node {certified}");
@@ -77,8 +77,8 @@ impl ReportService {
         if self.raft.state().borrow().was_removed(sender) {
             return Err(self.refuse(format!("node {sender} was removed from the cluster")));
         }
-        let parcel = read_parcel(&origin.cluster, parcel).map_err(|error| self.refuse(error.to_string()))?;
-        if !self.control.deliver(parcel) {
+        let batch = read_batch(&origin.cluster, batch).map_err(|error| self.refuse(error.to_string()))?;
+        if !self.control.deliver(batch) {
             tracing::debug!("the control loop is busy: dropped a parcel, the next one replaces it");
         }
         Ok(())
@@ -92,9 +92,9 @@ impl Reports for ReportService {
         request: Request<Streaming<v1::Parcel>>,
     ) -> Result<Response<v1::ExchangeReply>, Status> {
         let origin = self.origin(&request)?;
-        let mut parcels = request.into_inner();
-        while let Some(parcel) = parcels.message().await? {
-            self.accept(&origin, parcel)?;
+        let mut batches = request.into_inner();
+        while let Some(batch) = batches.message().await? {
+            self.accept(&origin, batch)?;
         }
         Ok(delta::offer(Response::new(v1::ExchangeReply {})))
     }
@@ -109,12 +109,12 @@ impl ReportDeltas for ReportService {
         request: Request<Streaming<v1::Delta>>,
     ) -> Result<Response<Self::ExchangeStream>, Status> {
         let parts =
-            (self.clone(), self.origin(&request)?, request.into_inner(), DeltaReader::new(PARCEL_BYTES));
+            (self.clone(), self.origin(&request)?, request.into_inner(), DeltaReader::new(BATCH_BYTES));
         let receipts = try_unfold(parts, |(this, origin, mut deltas, mut reader)| async move {
             let began = Instant::now();
             while let Some(delta) = deltas.message().await? {
                 this.accept(&origin, reader.read(delta)?)?;
-                // One packet can stand for hundreds of long parcels. They must not keep the thread from other tasks.
+                // One packet can stand for hundreds of long batches. They must not keep the thread from other tasks.
                 tokio::task::coop::consume_budget().await;
                 if began.elapsed() >= RECEIPT_AFTER {
                     return Ok(Some((v1::Receipt {}, (this, origin, deltas, reader))));

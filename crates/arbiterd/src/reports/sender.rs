@@ -1,7 +1,7 @@
-//! Sends reports to the peers. One task per peer keeps a stream open and writes the newest parcel into it. A parcel that
+//! Sends reports to the peers. One task per peer keeps a stream open and writes the newest batch into it. A batch that
 //! could not be sent is replaced by the next one, never queued.
 //!
-//! Each connection begins with whole parcels, which every version reads. Deltas follow if the peer offers them.
+//! Each connection begins with whole batches, which every version reads. Deltas follow if the peer offers them.
 
 use crate::causes::innermost;
 use crate::peer_addresses::PeerAddresses;
@@ -11,14 +11,14 @@ use crate::tasks::Tasks;
 use crate::trust::Trust;
 use arbiter_control::transport::Transport;
 use arbiter_core::ids::{ClusterId, NodeId};
-use arbiter_core::report::Parcel;
+use arbiter_core::report::ReportBatch;
 use arbiter_core::state::ClusterState;
 use arbiter_proto::delta::{self, DeltaWriter};
-use arbiter_proto::report::write_parcel;
+use arbiter_proto::report::write_batch;
 use arbiter_proto::v1;
 use arbiter_proto::v1::report_deltas_client::ReportDeltasClient;
 use arbiter_proto::v1::reports_client::ReportsClient;
-use arbiter_tls::Line;
+use arbiter_tls::Dialer;
 use futures::{Stream, StreamExt};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -30,7 +30,7 @@ use tokio_stream::wrappers::WatchStream;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-/// The lifetime of a stream of whole parcels, and of one of deltas after its last receipt. This detects a stream that hangs on a connection
+/// The lifetime of a stream of whole batches, and of one of deltas after its last receipt. This detects a stream that hangs on a connection
 /// that seems alive: the server was still starting, or a proxy has lost the stream.
 const STREAM_LIFE: Duration = Duration::from_secs(5);
 
@@ -47,8 +47,8 @@ const RETRY_REFUSED_AFTER: Duration = Duration::from_secs(5);
 /// A failure after this long is logged as a new one.
 const GOOD_AFTER: Duration = Duration::from_secs(3);
 
-/// The address of a peer, and the newest parcel for the task that sends to it.
-type Peer = (String, watch::Sender<Option<Parcel>>);
+/// The address of a peer, and the newest batch for the task that sends to it.
+type Peer = (String, watch::Sender<Option<ReportBatch>>);
 
 /// Sends reports to all peers.
 pub(crate) struct ReportSender {
@@ -62,7 +62,7 @@ pub(crate) struct ReportSender {
 }
 
 impl ReportSender {
-    /// Starts a task for each peer in this node's file. The tasks for other members start with their first parcel.
+    /// Starts a task for each peer in this node's file. The tasks for other members start with their first batch.
     pub fn start(
         addresses: &PeerAddresses,
         state: &watch::Receiver<Arc<ClusterState>>,
@@ -94,7 +94,7 @@ impl ReportSender {
         &self,
         peer: NodeId,
         address: &str,
-    ) -> Result<watch::Sender<Option<Parcel>>, tonic::transport::Error> {
+    ) -> Result<watch::Sender<Option<ReportBatch>>, tonic::transport::Error> {
         let line = self.trust.line(endpoint(address)?, CONNECT_TIMEOUT, peer);
         let (sender, newest) = watch::channel(None);
         let parts = (line, newest, self.state.clone(), self.send_errors.clone());
@@ -106,7 +106,7 @@ impl ReportSender {
 }
 
 impl Transport for ReportSender {
-    fn offer(&self, to: NodeId, parcel: Parcel) {
+    fn offer(&self, to: NodeId, batch: ReportBatch) {
         let mut peers = self.peers();
         // Removed members, and those with a new address, lose their task.
         peers.retain(|peer, (address, _)| self.addresses.address(*peer).as_ref() == Some(address));
@@ -119,7 +119,7 @@ impl Transport for ReportSender {
             }
         }
         match peers.get(&to) {
-            Some((_, peer)) => drop(peer.send_replace(Some(parcel))),
+            Some((_, peer)) => drop(peer.send_replace(Some(batch))),
             None => tracing::debug!(to = to.0, "the peer's address is unknown"),
         }
     }
@@ -127,8 +127,8 @@ impl Transport for ReportSender {
 
 async fn keep_sending(
     peer: NodeId,
-    line: Line,
-    mut newest: watch::Receiver<Option<Parcel>>,
+    line: Dialer,
+    mut newest: watch::Receiver<Option<ReportBatch>>,
     state: watch::Receiver<Arc<ClusterState>>,
     send_errors: SendErrors,
 ) {
@@ -158,11 +158,11 @@ async fn keep_sending(
     }
 }
 
-/// Sends until an error occurs, and returns it. Calls `reached` whenever the peer confirms that it accepts the parcels.
+/// Sends until an error occurs, and returns it. Calls `reached` whenever the peer confirms that it accepts the batches.
 async fn send_until_broken(
-    line: &Line,
+    line: &Dialer,
     cluster: ClusterId,
-    newest: watch::Receiver<Option<Parcel>>,
+    newest: watch::Receiver<Option<ReportBatch>>,
     reached: impl Fn(),
 ) -> Status {
     let channel = match tokio::time::timeout(LOOK_UP_AND_CONNECT_TIMEOUT, line.connect()).await {
@@ -174,8 +174,8 @@ async fn send_until_broken(
     };
     let mut client = ReportsClient::new(channel.clone());
     loop {
-        let parcels = parcels(cluster.clone(), newest.clone()).take_until(tokio::time::sleep(STREAM_LIFE));
-        match tokio::time::timeout(STREAM_LIFE + STREAM_END, client.exchange(parcels)).await {
+        let batches = batches(cluster.clone(), newest.clone()).take_until(tokio::time::sleep(STREAM_LIFE));
+        match tokio::time::timeout(STREAM_LIFE + STREAM_END, client.exchange(batches)).await {
             // Either the node ends, or only this stream does: then the next one uses the same connection.
             Ok(Ok(_)) if newest.has_changed().is_err() => return Status::ok("this node ends"),
             Ok(Ok(reply)) => {
@@ -195,13 +195,13 @@ async fn send_until_broken(
 async fn send_deltas(
     channel: Channel,
     cluster: ClusterId,
-    mut newest: watch::Receiver<Option<Parcel>>,
+    mut newest: watch::Receiver<Option<ReportBatch>>,
     reached: impl Fn(),
 ) -> Result<Infallible, Status> {
     let (mut client, mut writer) = (ReportDeltasClient::new(channel), DeltaWriter::default());
     // The stream must end with this function. Otherwise it would go on, and keep its connection open.
     let (_running, ended) = oneshot::channel::<()>();
-    let deltas = parcels(cluster, newest.clone()).map(move |parcel| writer.write(&parcel)).take_until(ended);
+    let deltas = batches(cluster, newest.clone()).map(move |batch| writer.write(&batch)).take_until(ended);
     let mut receipts = in_time(&mut newest, client.exchange(deltas)).await?.into_inner();
     while in_time(&mut newest, receipts.message()).await?.is_some() {
         reached();
@@ -211,12 +211,12 @@ async fn send_deltas(
 
 /// Waits for an answer on a stream of deltas, until it is overdue.
 async fn in_time<T>(
-    newest: &mut watch::Receiver<Option<Parcel>>,
+    newest: &mut watch::Receiver<Option<ReportBatch>>,
     answer: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, Status> {
     let overdue = async {
         tokio::time::sleep(STREAM_LIFE).await;
-        // Only a parcel gets a receipt, and `report_interval` can be a minute. If no more come, the stream ends anyway.
+        // Only a batch gets a receipt, and `report_interval` can be a minute. If no more come, the stream ends anyway.
         newest.mark_unchanged();
         let _ = newest.changed().await;
         tokio::time::sleep(STREAM_END).await;
@@ -228,10 +228,13 @@ async fn in_time<T>(
     }
 }
 
-/// The newest parcel, and each later one.
-fn parcels(cluster: ClusterId, newest: watch::Receiver<Option<Parcel>>) -> impl Stream<Item = v1::Parcel> {
+/// The newest batch, and each later one.
+fn batches(
+    cluster: ClusterId,
+    newest: watch::Receiver<Option<ReportBatch>>,
+) -> impl Stream<Item = v1::Parcel> {
     WatchStream::new(newest)
-        .filter_map(move |parcel| std::future::ready(parcel.map(|parcel| write_parcel(&cluster, &parcel))))
+        .filter_map(move |batch| std::future::ready(batch.map(|batch| write_batch(&cluster, &batch))))
 }
 
 fn not_accepted() -> Status {

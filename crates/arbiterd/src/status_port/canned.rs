@@ -1,14 +1,14 @@
 //! Canned snapshots of the reference case, as the witness sees it: healthy, with a failure, and before the cluster is formed.
 
 use arbiter_control::consensus::{Peer, Role, View};
-use arbiter_control::{Counters, Examined, PlanInputs, Snapshot, Stage, Stages, Validity};
+use arbiter_control::{Counters, PlanInputs, PreflightResult, Snapshot, Stage, Stages, Validity};
 use arbiter_core::command::{Action, Applied, Cause, Command, EntryId, Mode, Outcome, Proposal, Stamp};
 use arbiter_core::doctor::Finding;
 use arbiter_core::evidence::{Evidence, NodeFacts, ProbeFact, Verdict};
 use arbiter_core::flow::{Flows, Watch};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{ClusterId, Epoch, Incarnation, IntentId, LogIndex, NodeId, PathId, RouteId, Term};
-use arbiter_core::line::Line;
+use arbiter_core::line::LineQuality;
 use arbiter_core::plan::{Lack, plan};
 use arbiter_core::policy::{Policy, Route};
 use arbiter_core::report::{LogEnd, Report, ReportedProbe};
@@ -67,7 +67,7 @@ pub(super) fn reports(policy: &Policy) -> Vec<(Report, Option<u64>)> {
             last_rtt_us: Some(round_us),
             loss_permille: 0,
             answered_age_ms: Some(40),
-            line: Some(Line { round_trip_us: 1_200, ..Line::default() }),
+            line: Some(LineQuality { round_trip_us: 1_200, ..LineQuality::default() }),
             ..ReportedProbe::default()
         };
         let own = policy.probes.iter().filter(|probe| probe.observers.contains(&node));
@@ -199,7 +199,7 @@ pub(crate) fn trouble() -> Snapshot {
     }
     let alarm = Alarm::new(Code::NoElasticIp, "strongswan-2", "interface eni-2d75e606");
     let said_by = vec!["strongswan-2".to_owned(), "witness".to_owned()];
-    snapshot.examined = Some(Examined {
+    snapshot.examined = Some(PreflightResult {
         age_ms: 754_000,
         nodes: said_by.clone(),
         findings: vec![Finding { alarm: alarm.clone(), said_by }],
@@ -225,7 +225,7 @@ pub(crate) fn trouble() -> Snapshot {
 }
 
 /// Everything is `Up`, and this is the line of tunnel 1.
-pub(super) fn with_line(line: Option<&Line>) -> Snapshot {
+pub(super) fn with_line(line: Option<&LineQuality>) -> Snapshot {
     let policy = policy();
     let mut reports = reports(&policy);
     for probe in reports.iter_mut().filter_map(|(report, _)| report.probes.get_mut(&"tunnel-1".into())) {

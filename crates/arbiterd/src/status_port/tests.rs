@@ -8,7 +8,7 @@ use arbiter_core::doctor::Finding;
 use arbiter_core::follow::{FollowedRoute, Preference};
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{Epoch, LogIndex, NodeId};
-use arbiter_core::line::{Line, Spell};
+use arbiter_core::line::{LineQuality, Spell};
 use arbiter_core::report::{Report, ReportedProbe};
 use arbiter_proto::story::Story;
 use arbiter_proto::v1;
@@ -342,7 +342,13 @@ fn only_an_acknowledged_leader_with_an_epoch_is_the_leader() {
 #[test]
 fn a_bad_line_looks_well_nowhere() {
     let lossy = Some(Spell::default());
-    let line = Line { loss_permille: 360, round_trip_us: 12_000, lossy, times_bad: 1, ..Line::default() };
+    let line = LineQuality {
+        loss_permille: 360,
+        round_trip_us: 12_000,
+        lossy,
+        times_bad: 1,
+        ..LineQuality::default()
+    };
     let snapshot = canned::with_line(Some(&line));
     let today = canned::diary(&snapshot).today(&snapshot);
     let shown = page::write(&PageData { today, ..data(&snapshot) }) + &metrics_of(&snapshot);
@@ -359,7 +365,7 @@ fn a_bad_line_looks_well_nowhere() {
     ] {
         assert!(shown.contains(expected), "{expected}");
     }
-    assert!(page_of(&canned::with_line(Some(&Line { lossy: None, ..line }))).contains("on probation"));
+    assert!(page_of(&canned::with_line(Some(&LineQuality { lossy: None, ..line }))).contains("on probation"));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use arbiter_core::ids::NodeId;
 use arbiter_lab::flood::{Flood, Open};
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
-use arbiter_tls::{Credentials, Line, Meant};
+use arbiter_tls::{Credentials, Dialer, Meant};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ fn open(credentials: Credentials) -> Arc<Open> {
             let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(io::Error::other)?;
             let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(WITNESS.number().into())) };
             let endpoint = endpoint.initial_stream_window_size(window);
-            let line = Line::new(endpoint, Duration::from_secs(5), Some(&credentials), meant);
+            let line = Dialer::new(endpoint, Duration::from_secs(5), Some(&credentials), meant);
             line.connect().await.map_err(io::Error::other)
         })
     })

@@ -96,7 +96,7 @@ async fn without_a_majority_nothing_is_promised_and_a_command_brings_traffic_bac
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_route_stays_as_announced_until_its_hindrance_ends_and_then_moves() {
+async fn a_route_stays_as_announced_until_its_blocker_ends_and_then_moves() {
     let mut cluster = Cluster::start(&plan()).await;
     let less = IamPolicy::of_nodes().unwrap().without("ec2:ReplaceRoute");
     let observe = |observe| Operation::SetMode(v1::SetMode { observe });

@@ -6,7 +6,7 @@ use arbiter_pki::{Authority, Validity};
 use arbiter_proto::v1;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::operate_request::Operation;
-use arbiter_tls::{Credentials, Holder, Line, Meant};
+use arbiter_tls::{Credentials, Dialer, Holder, Meant};
 use std::time::Duration;
 use tonic::body::Body;
 use tonic::codegen::{Service, http};
@@ -19,7 +19,7 @@ const EMPTY: [u8; 5] = [0; 5];
 fn channel(cluster: &Cluster, credentials: Option<&Credentials>) -> Channel {
     let address = format!("http://{}", cluster.addresses.nodes[WITNESS.index()]);
     let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(WITNESS.number().into())) };
-    Line::new(Endpoint::from_shared(address).unwrap(), Duration::from_secs(10), credentials, meant)
+    Dialer::new(Endpoint::from_shared(address).unwrap(), Duration::from_secs(10), credentials, meant)
         .connect_lazy()
 }
 
@@ -166,7 +166,7 @@ async fn the_certificate_of_a_removed_node_has_no_rights() {
     let address = format!("http://{}", cluster.addresses.nodes[ONE.index()]);
     let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(1)) };
     let endpoint = Endpoint::from_shared(address).unwrap();
-    let line = Line::new(endpoint, Duration::from_secs(10), Some(&witness), meant);
+    let line = Dialer::new(endpoint, Duration::from_secs(10), Some(&witness), meant);
     let mut stolen = AdminClient::new(line.connect().await.unwrap());
     // A node may forward the request of an administrator, whom it has checked.
     let forged = || v1::OperateRequest {

@@ -5,7 +5,7 @@ use arbiter_core::ids::NodeId;
 use arbiter_pki::{Authority, Validity};
 use arbiter_proto::v1;
 use arbiter_proto::v1::admin_client::AdminClient;
-use arbiter_tls::{Credentials, Identity, Line, Meant};
+use arbiter_tls::{Credentials, Dialer, Identity, Meant};
 use std::path::Path;
 use tonic::transport::{Channel, Endpoint};
 
@@ -14,7 +14,7 @@ fn client(cluster: &Cluster, who: &Credentials) -> AdminClient<Channel> {
     let address = cluster.addresses.nodes[WITNESS.index()];
     let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(WITNESS.number().into())) };
     let endpoint = Endpoint::from_shared(format!("http://{address}")).unwrap();
-    AdminClient::new(Line::new(endpoint, PATIENCE, Some(who), meant).connect_lazy())
+    AdminClient::new(Dialer::new(endpoint, PATIENCE, Some(who), meant).connect_lazy())
 }
 
 async fn asks(client: &mut AdminClient<Channel>) -> Option<v1::StatusReply> {

@@ -97,8 +97,8 @@ async fn a_message_over_the_limit_is_refused_with_its_size_and_affects_nothing_e
         too_long("a policy", answer, 9 * MIB + policy.len(), 8 * MIB + 16 * 1024);
         let entries = v1::PeerRequest { payload: vec![b'x'; 9 * MIB], ..v1::PeerRequest::default() };
         too_long("entries", peer.append_entries(entries).await.map(drop), 9 * MIB, 8 * MIB);
-        let parcel = v1::Parcel { cluster_id: "x".repeat(5 * MIB), ..v1::Parcel::default() };
-        let answer = reports.exchange(futures::stream::iter([parcel])).await.map(drop);
+        let batch = v1::Parcel { cluster_id: "x".repeat(5 * MIB), ..v1::Parcel::default() };
+        let answer = reports.exchange(futures::stream::iter([batch])).await.map(drop);
         too_long("a report", answer, 5 * MIB, 4 * MIB);
     }
     let error = peer.vote(v1::PeerRequest::default()).await.unwrap_err();

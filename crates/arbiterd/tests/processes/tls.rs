@@ -10,7 +10,7 @@ use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::raft_peer_client::RaftPeerClient;
 use arbiter_proto::v1::report_deltas_client::ReportDeltasClient;
 use arbiter_proto::v1::reports_client::ReportsClient;
-use arbiter_tls::{Credentials, Line, Meant};
+use arbiter_tls::{Credentials, Dialer, Meant};
 use std::time::Duration;
 use tonic::Status;
 use tonic::transport::{Channel, Endpoint};
@@ -23,7 +23,7 @@ fn plan() -> Plan {
 fn channel(cluster: &Cluster, to: crate::cluster::Member, credentials: Option<&Credentials>) -> Channel {
     let address = format!("http://{}", cluster.addresses.nodes[to.index()]);
     let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(to.number().into())) };
-    Line::new(Endpoint::from_shared(address).unwrap(), Duration::from_secs(10), credentials, meant)
+    Dialer::new(Endpoint::from_shared(address).unwrap(), Duration::from_secs(10), credentials, meant)
         .connect_lazy()
 }
 
@@ -99,11 +99,11 @@ async fn a_node_refuses_wrong_certificates_and_logs_the_reason() {
     cluster.until_logged(WITNESS, "its certificate is node 2's").await;
     let mut reports = ReportsClient::new(channel(&cluster, WITNESS, Some(&two)));
     let own = v1::Report { node: 1, ..v1::Report::default() };
-    let parcel = v1::Parcel { version: 1, own: Some(own), ..v1::Parcel::default() };
-    let deltas = futures::stream::iter([DeltaWriter::default().write(&parcel)]);
+    let batch = v1::Parcel { version: 1, own: Some(own), ..v1::Parcel::default() };
+    let deltas = futures::stream::iter([DeltaWriter::default().write(&batch)]);
     let receipts = ReportDeltasClient::new(channel(&cluster, WITNESS, Some(&two))).exchange(deltas).await;
     let as_delta = receipts.unwrap().into_inner().message().await.unwrap_err();
-    let error = reports.exchange(futures::stream::iter([parcel])).await.unwrap_err();
+    let error = reports.exchange(futures::stream::iter([batch])).await.unwrap_err();
     assert_eq!(as_delta.message(), error.message());
     assert!(
         error.message().contains("the report is from node 1, the certificate belongs to node 2"),

@@ -2,7 +2,7 @@
 
 use super::results::Results;
 use super::targets::{self, LINE_FULL, Miss, UNTOUCHED_MS, worst_connections, worst_loss_ms};
-use arbiter_lab::net::{Column, Connections, Measured, Row, Urgency};
+use arbiter_lab::net::{Column, Connections, Measured, Row, Severity};
 use clap::ValueEnum;
 use serde::Serialize;
 
@@ -91,12 +91,12 @@ pub(super) fn cell(measured: &Measured) -> String {
         parts.push(counted(measured.moves, "move"));
     }
     if !measured.pages.is_empty() {
-        let is_critical = measured.pages.iter().any(|page| page.urgency == Urgency::Critical);
+        let is_critical = measured.pages.iter().any(|page| page.urgency == Severity::Critical);
         parts.push(counted(measured.pages.len(), "page") + if is_critical { " (critical)" } else { "" });
     }
     if matches!(measured.row, Row::Backup | Row::Flood | Row::LimitedPings | Row::FarSite) {
         let shown =
-            measured.alarms.iter().filter(|alarm| alarm.urgency > Urgency::Info || alarm.code == LINE_FULL);
+            measured.alarms.iter().filter(|alarm| alarm.urgency > Severity::Info || alarm.code == LINE_FULL);
         parts.extend(shown.map(|alarm| format!("`{}`", alarm.code)));
     }
     parts.join("; ")

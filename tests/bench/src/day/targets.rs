@@ -1,6 +1,6 @@
 //! What Route Arbiter must reach in each row.
 
-use arbiter_lab::net::{Connections, Measured, Row, Urgency};
+use arbiter_lab::net::{Connections, Measured, Row, Severity};
 use serde::Serialize;
 
 /// Traffic that loses no more than this in a whole row counts as untouched: a busy machine delays some packets also with static routes.
@@ -91,7 +91,7 @@ pub(super) fn misses(measured: &Measured) -> Vec<Miss> {
     let short_cut = (Miss::Loss, private_1.longest_silence_ms <= CUT_MAX_MS);
     let no_page = (Miss::Page, pages.is_empty());
     let nothing_critical =
-        (Miss::CriticalAlarm, alarms.iter().chain(pages).all(|notice| notice.urgency != Urgency::Critical));
+        (Miss::CriticalAlarm, alarms.iter().chain(pages).all(|notice| notice.urgency != Severity::Critical));
 
     let parts = match row {
         Row::Firewalls => vec![
@@ -117,7 +117,7 @@ pub(super) fn misses(measured: &Measured) -> Vec<Miss> {
             vec![
                 no_loss,
                 nothing_critical,
-                (Miss::NotSaid, alarms.iter().any(|alarm| alarm.urgency == Urgency::Warning)),
+                (Miss::NotSaid, alarms.iter().any(|alarm| alarm.urgency == Severity::Warning)),
             ]
         }
         Row::FarSite => vec![no_loss, no_page],
@@ -145,11 +145,11 @@ mod tests {
             return_changes: 0,
             away_at_end: 0,
             pages: Vec::new(),
-            alarms: [notice(Urgency::Warning)].into(),
+            alarms: [notice(Severity::Warning)].into(),
         }
     }
 
-    fn notice(urgency: Urgency) -> Notice {
+    fn notice(urgency: Severity) -> Notice {
         Notice { code: LINE_FULL.to_owned(), urgency }
     }
 
@@ -169,12 +169,12 @@ mod tests {
             (Row::SharedUplink, Miss::Loss, |result| result.private_2.lost_ms = 3_511),
             (Row::FlappingLine, Miss::Loss, |result| result.private_1.lost_later_ms = 200),
             (Row::Backup, Miss::OtherSubnet, |result| result.private_2.late_ms = 200),
-            (Row::Backup, Miss::Page, |result| result.pages.push(notice(Urgency::Warning))),
+            (Row::Backup, Miss::Page, |result| result.pages.push(notice(Severity::Warning))),
             (Row::Flood, Miss::Moves, |result| result.moves = 3),
             (Row::Flood, Miss::NotSaid, |result| result.alarms.clear()),
-            (Row::LimitedPings, Miss::CriticalAlarm, |result| result.pages.push(notice(Urgency::Critical))),
+            (Row::LimitedPings, Miss::CriticalAlarm, |result| result.pages.push(notice(Severity::Critical))),
             (Row::LimitedPings, Miss::NotSaid, |result| result.alarms.clear()),
-            (Row::FarSite, Miss::Page, |result| result.pages.push(notice(Urgency::Warning))),
+            (Row::FarSite, Miss::Page, |result| result.pages.push(notice(Severity::Warning))),
             (Row::IdleCut, Miss::Loss, |result| result.private_1.longest_silence_ms = 301),
             (Row::FullCut, Miss::Loss, |result| result.private_1.longest_silence_ms = 301),
             (Row::FullCut, Miss::NoOutage, |result| result.private_1.longest_silence_ms = 40),

@@ -1,6 +1,6 @@
 //! Changes fields of protobuf messages. A byte that is inserted anywhere would only make the lengths wrong.
 
-use super::{Dice, change_text};
+use super::{Random, change_text};
 
 /// How deep nested messages are changed.
 const DEPTH: usize = 8;
@@ -20,38 +20,38 @@ enum Value<'a> {
 }
 
 /// Changes one field somewhere in a message. Returns other bytes unchanged.
-pub(super) fn change_message(bytes: &[u8], dice: &mut Dice, words: &[&str]) -> Vec<u8> {
-    change_within(bytes, dice, words, DEPTH).unwrap_or_else(|| bytes.to_vec())
+pub(super) fn change_message(bytes: &[u8], random: &mut Random, words: &[&str]) -> Vec<u8> {
+    change_within(bytes, random, words, DEPTH).unwrap_or_else(|| bytes.to_vec())
 }
 
-fn change_within(bytes: &[u8], dice: &mut Dice, words: &[&str], depth: usize) -> Option<Vec<u8>> {
+fn change_within(bytes: &[u8], random: &mut Random, words: &[&str], depth: usize) -> Option<Vec<u8>> {
     let fields = fields(bytes)?;
-    let chosen = dice.below(fields.len());
+    let chosen = random.below(fields.len());
     let mut changed = Vec::with_capacity(bytes.len());
     for (at, field) in fields.iter().enumerate() {
         if at != chosen {
             write(&mut changed, field.key, &field.value);
             continue;
         }
-        match (&field.value, dice.below(8)) {
+        match (&field.value, random.below(8)) {
             (_, 0) => {}
             (value, 1) => {
-                let times = 1 << dice.below(12);
+                let times = 1 << random.below(12);
                 let room = super::INPUT_BYTES_MAX / bytes.len().max(1);
                 (0..times.min(room)).for_each(|_| write(&mut changed, field.key, value));
             }
             // The same value in another field, which may have another type or not exist.
-            (value, 2) => write(&mut changed, field.key ^ (8 << dice.below(6)), value),
+            (value, 2) => write(&mut changed, field.key ^ (8 << random.below(6)), value),
             (Value::Number(_), _) => {
-                let number = NUMBERS[dice.below(NUMBERS.len())];
+                let number = NUMBERS[random.below(NUMBERS.len())];
                 write(&mut changed, field.key, &Value::Number(number));
             }
             (Value::Fixed(value), _) => write(&mut changed, field.key, &Value::Fixed(value)),
             (Value::Bytes(value), _) => {
-                let inner = if depth > 0 { change_within(value, dice, words, depth - 1) } else { None };
+                let inner = if depth > 0 { change_within(value, random, words, depth - 1) } else { None };
                 let value = inner.unwrap_or_else(|| {
                     let mut value = value.to_vec();
-                    change_text(&mut value, dice, &[], words);
+                    change_text(&mut value, random, &[], words);
                     value
                 });
                 write(&mut changed, field.key, &Value::Bytes(&value));
@@ -131,7 +131,7 @@ mod tests {
         assert_eq!(fields(message).map(|fields| fields.len()), Some(3));
         let mut changed = std::collections::BTreeSet::new();
         for round in 0..2_000 {
-            let bytes = change_message(message, &mut Dice::new(1, round), &["word"]);
+            let bytes = change_message(message, &mut Random::new(1, round), &["word"]);
             assert!(bytes.is_empty() || fields(&bytes).is_some(), "{bytes:?}");
             changed.insert(bytes);
         }

@@ -44,14 +44,14 @@ const BYTES: &[u8] = b"\0\x01\x1b\n\r\t \"'\\{}[]<>&;:=,.-#%0\x7f\x80\xc3\xff";
 
 /// Pseudo-random numbers that are the same in every run (SplitMix64).
 #[derive(Debug, Clone)]
-pub struct Dice(u64);
+pub struct Random(u64);
 
-impl Dice {
+impl Random {
     /// Each pair of seed and round has its own sequence.
     pub fn new(seed: u64, round: u64) -> Self {
-        let mut dice = Self(seed ^ round.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-        dice.next();
-        dice
+        let mut random = Self(seed ^ round.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+        random.next();
+        random
     }
 
     fn next(&mut self) -> u64 {
@@ -86,77 +86,77 @@ pub fn input(seed: u64, round: u64, seeds: &[Vec<u8>], shape: Shape, words: &[&s
     if let Some(seed) = as_it_is {
         return seed.clone();
     }
-    let mut dice = Dice::new(seed, round);
+    let mut random = Random::new(seed, round);
     let mut bytes = match seeds.len() {
         0 => Vec::new(),
-        count => seeds[dice.below(count)].clone(),
+        count => seeds[random.below(count)].clone(),
     };
     // Half of the inputs have only one change, and are probably read to the end.
-    let changes = if dice.below(2) == 0 { 1 } else { 1 + dice.below(CHANGES_MAX) };
+    let changes = if random.below(2) == 0 { 1 } else { 1 + random.below(CHANGES_MAX) };
     for _ in 0..changes {
         match shape {
-            Shape::Message(prefix) if prefix <= bytes.len() && dice.below(8) > 0 => {
-                let changed = message::change_message(&bytes[prefix..], &mut dice, words);
+            Shape::Message(prefix) if prefix <= bytes.len() && random.below(8) > 0 => {
+                let changed = message::change_message(&bytes[prefix..], &mut random, words);
                 bytes.splice(prefix.., changed);
             }
-            _ => change_text(&mut bytes, &mut dice, seeds, words),
+            _ => change_text(&mut bytes, &mut random, seeds, words),
         }
     }
     bytes.truncate(INPUT_BYTES_MAX);
     bytes
 }
 
-fn change_text(bytes: &mut Vec<u8>, dice: &mut Dice, seeds: &[Vec<u8>], words: &[&str]) {
+fn change_text(bytes: &mut Vec<u8>, random: &mut Random, seeds: &[Vec<u8>], words: &[&str]) {
     let len = bytes.len();
-    let at = dice.below(len + 1);
-    match dice.below(18) {
+    let at = random.below(len + 1);
+    match random.below(18) {
         0 => {
             if let Some(byte) = bytes.get_mut(at) {
-                *byte ^= 1 << dice.below(8);
+                *byte ^= 1 << random.below(8);
             }
         }
         1 => {
             if let Some(byte) = bytes.get_mut(at) {
-                *byte = BYTES[dice.below(BYTES.len())];
+                *byte = BYTES[random.below(BYTES.len())];
             }
         }
-        2 => insert(bytes, at, &[BYTES[dice.below(BYTES.len())]]),
-        3 => drop(bytes.drain(dice.range(len))),
+        2 => insert(bytes, at, &[BYTES[random.below(BYTES.len())]]),
+        3 => drop(bytes.drain(random.range(len))),
         4 => bytes.truncate(at),
         5 => {
-            let piece = bytes[dice.range(len)].to_vec();
+            let piece = bytes[random.range(len)].to_vec();
             insert(bytes, at, &piece);
         }
         // Many repetitions, for deep nesting and long lists.
         6 => {
-            let piece = bytes[dice.range(len)].to_vec();
-            let times = 1 << dice.below(14);
+            let piece = bytes[random.range(len)].to_vec();
+            let times = 1 << random.below(14);
             let room = INPUT_BYTES_MAX.saturating_sub(len) / piece.len().max(1);
             insert(bytes, at, &piece.repeat(times.min(room)));
         }
-        7 | 8 | 13 | 14 => swap_number(bytes, at, dice),
-        15 | 16 => swap_quoted(bytes, at, dice, words),
-        9 if !words.is_empty() => insert(bytes, at, dice.pick(words).as_bytes()),
+        7 | 8 | 13 | 14 => swap_number(bytes, at, random),
+        15 | 16 => swap_quoted(bytes, at, random, words),
+        9 if !words.is_empty() => insert(bytes, at, random.pick(words).as_bytes()),
         10 if !words.is_empty() => {
-            let range = dice.range(len);
-            bytes.splice(range, dice.pick(words).bytes());
+            let range = random.range(len);
+            bytes.splice(range, random.pick(words).bytes());
         }
         11 if !seeds.is_empty() => {
-            let other = &seeds[dice.below(seeds.len())];
-            let piece = other[dice.range(other.len())].to_vec();
+            let other = &seeds[random.below(seeds.len())];
+            let piece = other[random.range(other.len())].to_vec();
             insert(bytes, at, &piece);
         }
         // Copies a line, or the text between two quotation marks, to another place.
         12 => {
-            let edge = if dice.below(2) == 0 { b'\n' } else { b'"' };
+            let edge = if random.below(2) == 0 { b'\n' } else { b'"' };
             let edges: Vec<usize> = (0..len).filter(|at| bytes[*at] == edge).collect();
             if edges.len() > 1 {
-                let first = dice.below(edges.len() - 1);
+                let first = random.below(edges.len() - 1);
                 let piece = bytes[edges[first]..edges[first + 1]].to_vec();
-                insert(bytes, edges[dice.below(edges.len())], &piece);
+                insert(bytes, edges[random.below(edges.len())], &piece);
             }
         }
-        _ => bytes.extend((0..dice.below(16)).map(|_| dice.next().to_le_bytes()[0])),
+        _ => bytes.extend((0..random.below(16)).map(|_| random.next().to_le_bytes()[0])),
     }
 }
 
@@ -166,23 +166,23 @@ fn insert(bytes: &mut Vec<u8>, at: usize, piece: &[u8]) {
 }
 
 /// Replaces the next number in the text.
-fn swap_number(bytes: &mut Vec<u8>, from: usize, dice: &mut Dice) {
+fn swap_number(bytes: &mut Vec<u8>, from: usize, random: &mut Random) {
     let digit = |byte: &u8| byte.is_ascii_digit();
     let Some(start) = bytes[from..].iter().position(digit).map(|at| from + at) else { return };
     let length = bytes[start..].iter().take_while(|byte| digit(byte)).count();
-    bytes.splice(start..start + length, dice.pick(NUMBERS).bytes());
+    bytes.splice(start..start + length, random.pick(NUMBERS).bytes());
 }
 
 /// Replaces the text between the next quotation marks: by nothing, by a word, or by other such text of the input.
-fn swap_quoted(bytes: &mut Vec<u8>, from: usize, dice: &mut Dice, words: &[&str]) {
+fn swap_quoted(bytes: &mut Vec<u8>, from: usize, random: &mut Random, words: &[&str]) {
     let marks: Vec<usize> = (0..bytes.len()).filter(|at| bytes[*at] == b'"').collect();
     let after = marks.partition_point(|at| *at < from);
     let (Some(start), Some(end)) = (marks.get(after), marks.get(after + 1)) else { return };
-    let piece = match dice.below(3) {
+    let piece = match random.below(3) {
         0 => Vec::new(),
-        1 if !words.is_empty() => dice.pick(words).as_bytes().to_vec(),
+        1 if !words.is_empty() => random.pick(words).as_bytes().to_vec(),
         _ => {
-            let other = dice.below(marks.len() - 1);
+            let other = random.below(marks.len() - 1);
             bytes[marks[other] + 1..marks[other + 1]].to_vec()
         }
     };

@@ -2,10 +2,10 @@
 
 use crate::{Decoded, says_why};
 use arbiter_core::ids::{ClusterId, NodeId};
-use arbiter_core::report::{Picture, Report};
+use arbiter_core::report::{Report, ReportTable};
 use arbiter_core::time::MonoMs;
 use arbiter_proto::delta::{DeltaReader, DeltaWriter};
-use arbiter_proto::report::{read_parcel, write_parcel};
+use arbiter_proto::report::{read_batch, write_batch};
 use arbiter_proto::v1;
 use prost::Message;
 
@@ -33,27 +33,27 @@ pub fn parcel(bytes: &[u8]) -> Decoded {
         Err(error) => return says_why(error),
     };
     let cluster = ClusterId(wire.cluster_id.clone());
-    let parcel = match read_parcel(&cluster, wire) {
+    let parcel = match read_batch(&cluster, wire) {
         Ok(parcel) => parcel,
         Err(error) => return says_why(error),
     };
-    let written = write_parcel(&cluster, &parcel).encode_to_vec();
+    let written = write_batch(&cluster, &parcel).encode_to_vec();
     let again = v1::Parcel::decode(written.as_slice()).map_err(|error| error.to_string());
-    let again = again.and_then(|wire| read_parcel(&cluster, wire).map_err(|error| error.to_string()));
+    let again = again.and_then(|wire| read_batch(&cluster, wire).map_err(|error| error.to_string()));
     assert_eq!(again.as_ref(), Ok(&parcel), "the reports change when they are written and read again");
 
     // The receiver must be able to compute the age of any report.
-    let mut picture = Picture::new(NodeId(1), 5, MonoMs(1_000));
-    picture.compose(Report::default(), MonoMs(2_000));
+    let mut report_table = ReportTable::new(NodeId(1), 5, MonoMs(1_000));
+    report_table.compose(Report::default(), MonoMs(2_000));
     let nodes: Vec<NodeId> =
         std::iter::once(&parcel.own).chain(&parcel.relayed).map(|report| report.node).collect();
-    picture.accept(parcel.clone());
-    picture.accept(parcel);
+    report_table.accept(parcel.clone());
+    report_table.accept(parcel);
     for now in [MonoMs(2_000), MonoMs(60_000), MonoMs(u64::MAX)] {
-        let facts = picture.facts(now);
+        let facts = report_table.facts(now);
         assert!(nodes.iter().all(|node| facts.contains_key(node)), "a report was lost");
-        let _ = picture.heard(None, now);
+        let _ = report_table.heard(None, now);
     }
-    let _ = picture.parcel_for(NodeId(2));
+    let _ = report_table.batch_for(NodeId(2));
     Decoded::Accepted
 }

@@ -6,10 +6,10 @@ use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::follow::{FollowedRoute, Heard};
 use arbiter_core::health::Code;
 use arbiter_core::ids::{ClusterId, Epoch, LogIndex, NodeId, Term};
-use arbiter_core::line::{Line, Losses, Spell};
-use arbiter_core::report::{Carries, Denied, Detour, Echo, LogEnd, Parcel, Report, ReportedProbe};
+use arbiter_core::line::{LineQuality, Losses, Spell};
+use arbiter_core::report::{Carries, Denied, Detour, Echo, LogEnd, Report, ReportBatch, ReportedProbe};
 use arbiter_core::time::{MonoMs, UnixMs};
-use arbiter_proto::report::write_parcel;
+use arbiter_proto::report::write_batch;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use prost::Message;
@@ -17,10 +17,10 @@ use std::collections::BTreeMap;
 
 fn report(node: u64) -> Report {
     let probe = |state| ReportedProbe {
-        line: Some(Line {
+        line: Some(LineQuality {
             lossy: Some(Spell { for_ms: 2_000, probes: 70 }),
             losses: Some(Losses { probes: 300, lost: vec![7, 2] }),
-            ..Line::default()
+            ..LineQuality::default()
         }),
         state,
         for_ms: 77,
@@ -108,8 +108,8 @@ fn bfd_packets() -> Vec<u8> {
 
 pub fn samples() -> Vec<Sample> {
     let cluster = ClusterId::from("5f3c");
-    let parcel = Parcel { own: report(2), relayed: vec![report(3)] };
-    let lonely = Parcel { own: Report { node: NodeId(2), ..Report::default() }, relayed: vec![] };
+    let parcel = ReportBatch { own: report(2), relayed: vec![report(3)] };
+    let lonely = ReportBatch { own: Report { node: NodeId(2), ..Report::default() }, relayed: vec![] };
     let finding = v1::DoctorReply {
         answered: scenes::linearizable(),
         findings: vec![v1::Finding {
@@ -149,8 +149,8 @@ pub fn samples() -> Vec<Sample> {
         }],
     };
     vec![
-        ("parcel", "whole", write_parcel(&cluster, &parcel).encode_to_vec()),
-        ("parcel", "lonely", write_parcel(&cluster, &lonely).encode_to_vec()),
+        ("parcel", "whole", write_batch(&cluster, &parcel).encode_to_vec()),
+        ("parcel", "lonely", write_batch(&cluster, &lonely).encode_to_vec()),
         ("operation", "switchover", operate(Operation::Switchover(switchover)).encode_to_vec()),
         ("operation", "pause", operate(Operation::Pause(pause)).encode_to_vec()),
         (

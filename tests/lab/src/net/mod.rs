@@ -55,5 +55,5 @@ mod vpc;
 mod wall_clock;
 
 pub use cli::NetArgs;
-pub use day::{Column, Connections, Measured, Notice, OfSubnet, Row, Urgency};
+pub use day::{Column, Connections, Measured, Notice, OfSubnet, Row, Severity};
 pub use rest::CostAtRest;

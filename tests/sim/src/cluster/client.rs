@@ -71,14 +71,14 @@ impl Handle {
     }
 
     fn unreachable(&self, operation: &str) -> ProviderError {
-        self.cloud.tape.landed("ec2-cut");
+        self.cloud.trace.landed("ec2-cut");
         let (operation, code) = (operation.to_owned(), "Timeout".to_owned());
         let message = format!("node {} does not reach EC2", self.node);
         ProviderError { kind: ProviderErrorKind::Unreachable, operation, code, message }
     }
 
     async fn refused(&self, operation: &str) -> Outcome {
-        self.cloud.tape.landed("ec2-refused");
+        self.cloud.trace.landed("ec2-refused");
         tokio::time::sleep(Duration::from_millis(20)).await;
         let message = format!("not authorized to perform: ec2:{operation}");
         Outcome::Failed { code: "UnauthorizedOperation".to_owned(), message }
@@ -96,9 +96,9 @@ impl Handle {
                     return;
                 }
             }
-            me.cloud.tape.landed("ec2-kept-bytes");
-            let arrived_ms = me.cloud.tape.now_ms();
-            me.cloud.tape.with(|record| {
+            me.cloud.trace.landed("ec2-kept-bytes");
+            let arrived_ms = me.cloud.trace.now_ms();
+            me.cloud.trace.with(|record| {
                 // Nobody but the client has caused an effect of bytes that EC2 gets so late.
                 if let Some(called) = record.calls.get_mut(number)
                     && arrived_ms > called.answers_for_until_ms
@@ -129,12 +129,12 @@ impl Provider for Handle {
             tokio::time::sleep(Duration::from_millis(policy.timing.call_timeout_ms)).await;
             return Err(self.unreachable("DescribeRouteTables"));
         }
-        let wait_ms = self.cloud.with(|inner| inner.dice.between(30, 90));
+        let wait_ms = self.cloud.with(|inner| inner.random.between(30, 90));
         tokio::time::sleep(Duration::from_millis(wait_ms)).await;
         let (mut seen, stale) = self.cloud.shows(policy);
         let refused = self.cloud.with(|inner| inner.refused_reads);
         if refused != RefusedReads::default() {
-            self.cloud.tape.landed("ec2-reads-refused");
+            self.cloud.trace.landed("ec2-reads-refused");
         }
         if refused.routes {
             seen.routes.clear();
@@ -154,7 +154,7 @@ impl Provider for Handle {
             return Err(unavailable("DescribeRouteTables"));
         }
         if stale {
-            self.cloud.tape.landed("ec2-stale");
+            self.cloud.trace.landed("ec2-stale");
         }
         self.without_outage(policy, seen).await
     }
@@ -207,24 +207,24 @@ impl Handle {
     async fn send(&self, call: &Call, timeout_ms: u64) -> Outcome {
         let (cloud, role) = (&self.cloud, call.role.as_ref());
         if let Some(trouble) = self.trouble(role) {
-            cloud.tape.say(format!("node {} can't call {}: {trouble:?}", self.node, call.intent));
+            cloud.trace.say(format!("node {} can't call {}: {trouble:?}", self.node, call.intent));
             return trouble.of_call().await;
         }
         let call_faults = cloud.with(|inner| inner.call_faults);
-        let sent_ms = cloud.tape.now_ms();
-        cloud.tape.say(format!("node {} calls {}: {:?}", self.node, call.intent, call.mutation));
-        let number = cloud.tape.with(|record| {
+        let sent_ms = cloud.trace.now_ms();
+        cloud.trace.say(format!("node {} calls {}: {:?}", self.node, call.intent, call.mutation));
+        let number = cloud.trace.with(|record| {
             record.calls.push(described_call(self.node, self.boot, call, sent_ms, timeout_ms));
             record.calls.len() - 1
         });
         cloud.sent.notify(self.node);
-        let chance = |permille| cloud.with(|inner| inner.dice.chance(permille));
+        let chance = |permille| cloud.with(|inner| inner.random.chance(permille));
         if self.is_cut() {
             self.leave_to_kernel(number, call, timeout_ms);
             return std::future::pending().await;
         }
         if chance(call_faults.request_lost) {
-            cloud.tape.landed("ec2-request-lost");
+            cloud.trace.landed("ec2-request-lost");
             return std::future::pending().await;
         }
         // The calls of an earlier leader count at EC2, and not in this client.
@@ -234,7 +234,7 @@ impl Handle {
             self.bucket(role, Bucket::empty);
         }
         if chance(call_faults.throttled) || too_many {
-            cloud.tape.landed("ec2-throttle");
+            cloud.trace.landed("ec2-throttle");
             tokio::time::sleep(Duration::from_millis(20)).await;
             let code = "RequestLimitExceeded".to_owned();
             return Outcome::Failed { code, message: "Request limit exceeded.".to_owned() };
@@ -257,15 +257,15 @@ impl Handle {
     async fn carried_out(&self, number: usize, call: &Call, timeout_ms: u64) -> Outcome {
         let cloud = &self.cloud;
         let call_faults = cloud.with(|inner| inner.call_faults);
-        let chance = |permille| cloud.with(|inner| inner.dice.chance(permille));
-        let between = |low, high| cloud.with(|inner| inner.dice.between(low, high));
+        let chance = |permille| cloud.with(|inner| inner.random.chance(permille));
+        let between = |low, high| cloud.with(|inner| inner.random.between(low, high));
         if chance(call_faults.late) {
-            cloud.tape.landed("ec2-late");
+            cloud.trace.landed("ec2-late");
             cloud.lands(number, call, timeout_ms + between(200, 8_000));
             return std::future::pending().await;
         }
         if chance(call_faults.last_moment) {
-            cloud.tape.landed("ec2-last-moment");
+            cloud.trace.landed("ec2-last-moment");
             cloud.lands(number, call, timeout_ms - between(2, 20));
             return std::future::pending().await;
         }
@@ -274,14 +274,14 @@ impl Handle {
         let lands_ms = between(1, takes_ms - 1);
         cloud.lands(number, call, lands_ms);
         if slow {
-            cloud.tape.landed("ec2-slow");
+            cloud.trace.landed("ec2-slow");
         }
         if chance(call_faults.reply_lost) {
-            cloud.tape.landed("ec2-reply-lost");
+            cloud.trace.landed("ec2-reply-lost");
             return std::future::pending().await;
         }
         if chance(call_faults.doubled) {
-            cloud.tape.landed("ec2-doubled");
+            cloud.trace.landed("ec2-doubled");
             cloud.lands(number, call, between(lands_ms, takes_ms - 1));
         }
         tokio::time::sleep(Duration::from_millis(takes_ms)).await;

@@ -2,10 +2,10 @@
 //! `client.rs`.
 
 use super::accounts::{Bucket, Outage};
-use super::dice::Dice;
 use super::notify::{Notifier, Subscription};
 use super::packets::PUBLIC_TABLE;
-use super::tape::Tape;
+use super::random::Random;
+use super::trace::Trace;
 use arbiter_control::provider::{Call, InstanceSeen, Mutation, Observation};
 use arbiter_core::evidence::{InstanceState, ScheduledEvent};
 use arbiter_core::ids::{InstanceId, IntentId, NodeId};
@@ -77,7 +77,7 @@ pub(super) struct Fleet {
 }
 
 pub(super) struct Inner {
-    pub(super) dice: Dice,
+    pub(super) random: Random,
     pub(super) call_faults: CallFaults,
     pub(super) denied: Denied,
     /// The node whose role may not change routes.
@@ -110,17 +110,17 @@ pub(super) struct Inner {
 #[derive(Clone)]
 pub struct Cloud {
     inner: Arc<Mutex<Inner>>,
-    pub(super) tape: Tape,
+    pub(super) trace: Trace,
     pub(super) sent: Notifier,
 }
 
 impl Cloud {
     /// All routes are on their home path, and all instances run.
-    pub fn new(seed: u64, policy: &Policy, tape: Tape) -> Self {
+    pub fn new(seed: u64, policy: &Policy, trace: Trace) -> Self {
         let mut ec2 = Ec2::new(policy);
         ec2.set_target(PUBLIC_TABLE, "0.0.0.0/0", Target::of_id("igw-1"));
         let inner = Inner {
-            dice: Dice::new(seed, 2),
+            random: Random::new(seed, 2),
             call_faults: CallFaults::default(),
             denied: Denied::default(),
             routes_denied_to: None,
@@ -138,7 +138,7 @@ impl Cloud {
             untagged: BTreeSet::new(),
             deleted: Vec::new(),
         };
-        Self { inner: Arc::new(Mutex::new(inner)), tape, sent: Notifier::new() }
+        Self { inner: Arc::new(Mutex::new(inner)), trace, sent: Notifier::new() }
     }
 
     pub(super) fn with<T>(&self, f: impl FnOnce(&mut Inner) -> T) -> T {
@@ -198,7 +198,7 @@ impl Cloud {
             });
         }
         if let Some(boots) = self.with(|inner| inner.ec2.starts(id)) {
-            self.tape.say(format!("an operator starts {id}"));
+            self.trace.say(format!("an operator starts {id}"));
             self.later(boots);
         }
     }
@@ -213,7 +213,7 @@ impl Cloud {
             free
         });
         if takes {
-            self.tape.say(format!("the nodes' role is denied: {denied:?}"));
+            self.trace.say(format!("the nodes' role is denied: {denied:?}"));
         }
         takes
     }
@@ -298,8 +298,8 @@ impl Cloud {
 
     /// Somebody else changes the route.
     pub fn set_by_hand(&self, route: &Route, target: Target) {
-        let now_ms = self.tape.now_ms();
-        self.tape.with(|record| record.edited_ms = Some(now_ms));
+        let now_ms = self.trace.now_ms();
+        self.trace.with(|record| record.edited_ms = Some(now_ms));
         self.with(|inner| {
             inner.unread_edits.insert(key(route), target.clone());
             inner.changed_by.remove(&key(route));
@@ -361,13 +361,13 @@ impl Cloud {
     /// After its last check, a process may stand still before it sends the request, for at most the allowed stall.
     pub async fn halt_after_check(&self, node: NodeId, allowed_ms: u64) {
         let halt_ms = self.with(|inner| match inner.call_faults.write_stalls {
-            always if always >= 1_000 => inner.dice.between(allowed_ms * 9 / 10, allowed_ms),
-            permille if inner.dice.chance(permille) => inner.dice.between(1, allowed_ms),
+            always if always >= 1_000 => inner.random.between(allowed_ms * 9 / 10, allowed_ms),
+            permille if inner.random.chance(permille) => inner.random.between(1, allowed_ms),
             _ => 0,
         });
         if halt_ms > 0 {
-            self.tape.landed("ec2-write-stall");
-            self.tape.say(format!("node {node} stands still for {halt_ms} ms after its last check"));
+            self.trace.landed("ec2-write-stall");
+            self.trace.say(format!("node {node} stands still for {halt_ms} ms after its last check"));
             tokio::time::sleep(Duration::from_millis(halt_ms)).await;
         }
     }
@@ -392,8 +392,8 @@ impl Cloud {
     }
 
     fn takes_effect(&self, number: usize, call: &Call) {
-        let at_ms = self.tape.now_ms();
-        let is_late = self.tape.with(|record| {
+        let at_ms = self.trace.now_ms();
+        let is_late = self.trace.with(|record| {
             record.calls.get_mut(number).is_some_and(|called| {
                 called.landed_ms.push(at_ms);
                 at_ms > called.answers_for_until_ms
@@ -408,7 +408,7 @@ impl Cloud {
             inner.changed_by.extend(changed.map(|key| (key, call.intent)));
             inner.late.extend(is_late.then_some(call.intent));
         });
-        self.tape.say(format!("EC2 carries out {}: {:?}", call.intent, call.mutation));
+        self.trace.say(format!("EC2 carries out {}: {:?}", call.intent, call.mutation));
         let is_stop = matches!(call.mutation, Mutation::Stop { .. });
         if is_stop && self.with(|inner| inner.denied.for_good) {
             return;
@@ -416,11 +416,11 @@ impl Cloud {
         if let Mutation::Stop { instance, force: false, .. } = &call.mutation
             && self.with(|inner| inner.ec2.hanging.contains(instance))
         {
-            self.tape.landed("ec2-stop-hangs");
+            self.trace.landed("ec2-stop-hangs");
         }
         let Some(mut next) = self.with(|inner| inner.ec2.carry_out(&call.mutation)) else { return };
         if !is_stop && self.with(|inner| inner.start_fails(&next.instance)) {
-            self.tape.landed("ec2-start-fails");
+            self.trace.landed("ec2-start-fails");
             next.to = InstanceState::Stopped;
         }
         self.later(next);
@@ -431,8 +431,8 @@ impl Cloud {
         tokio::spawn(async move {
             tokio::time::sleep(after).await;
             if cloud.with(|inner| inner.ec2.moves(&instance, from, to)) && to == InstanceState::Running {
-                let now_ms = cloud.tape.now_ms();
-                cloud.tape.with(|record| record.booted.push((now_ms, instance.clone())));
+                let now_ms = cloud.trace.now_ms();
+                cloud.trace.with(|record| record.booted.push((now_ms, instance.clone())));
                 cloud.with(|inner| inner.booted.push(instance));
             }
         });

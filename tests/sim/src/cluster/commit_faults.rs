@@ -3,7 +3,7 @@
 use super::net::Net;
 use super::notify::{Notifier, Subscription};
 use super::planted::{Port, port};
-use super::tape::{Proposed, Tape};
+use super::trace::{Proposed, Trace};
 use arbiter_control::RaftConsensus;
 use arbiter_control::consensus::{Consensus, ProposeError, View};
 use arbiter_core::command::{Action, Applied, Command, EntryId, Operation, Proposal};
@@ -70,17 +70,17 @@ pub struct CommitFaults {
     crash: Notifier,
     accepted: Notifier,
     stopping: Notifier,
-    tape: Tape,
+    trace: Trace,
 }
 
 impl CommitFaults {
-    pub fn new(tape: Tape) -> Self {
+    pub fn new(trace: Trace) -> Self {
         Self {
             fault: Arc::default(),
             crash: Notifier::new(),
             accepted: Notifier::new(),
             stopping: Notifier::new(),
-            tape,
+            trace,
         }
     }
 
@@ -134,9 +134,9 @@ impl FaultyConsensus {
     /// Records the time of the proposal, because limits on stops and cooldowns count from it.
     fn record_proposal(&self, command: &Command) {
         let state = self.real.state().borrow().clone();
-        let at_ms = self.faults.tape.now_ms();
+        let at_ms = self.faults.trace.now_ms();
         let is_new = |instance: &&InstanceId| state.policy.gateway_of_instance(instance).is_none();
-        self.faults.tape.with(|record| match command {
+        self.faults.trace.with(|record| match command {
             Command::Intents(batch) => {
                 for intent in &batch.intents {
                     let policy = Arc::clone(&state.policy);
@@ -206,14 +206,14 @@ impl FaultyConsensus {
         }
         match fault {
             Some(CommitFault::AfterCommit(ms)) => {
-                self.faults.tape.landed("pause-before-dispatch");
+                self.faults.trace.landed("pause-before-dispatch");
                 self.faults
-                    .tape
+                    .trace
                     .say(format!("node {} stands still for {ms} ms before it dispatches", self.node));
                 self.net.freeze(self.node, Instant::now() + Duration::from_millis(ms));
             }
             Some(CommitFault::CrashAfterCommit) => {
-                self.faults.tape.landed("crash-before-dispatch");
+                self.faults.trace.landed("crash-before-dispatch");
                 self.faults.crash.notify(self.node);
                 // The process is killed, so nothing gets the answer.
                 return std::future::pending().await;
@@ -221,7 +221,7 @@ impl FaultyConsensus {
             Some(CommitFault::LateAnswer(ms)) => tokio::time::sleep(Duration::from_millis(ms)).await,
             Some(lost @ (CommitFault::AnswerLost | CommitFault::EpochAnswerLost)) => {
                 if lost == CommitFault::EpochAnswerLost {
-                    self.faults.tape.landed("epoch-answer-lost");
+                    self.faults.trace.landed("epoch-answer-lost");
                 }
                 tokio::time::sleep(Duration::from_millis(timeout_ms)).await;
                 return Err(ProposeError::Unknown(timeout_ms));
@@ -270,7 +270,7 @@ impl Consensus for FaultyConsensus {
     }
 
     fn campaign(&self) {
-        self.faults.tape.say(format!("node {} calls an election", self.node));
+        self.faults.trace.say(format!("node {} calls an election", self.node));
         self.real.campaign();
     }
 

@@ -1,8 +1,8 @@
 //! The packets of the subnets, as the counters of the tunnels show them. The product's own meter reads these.
 
-use super::dice::Dice;
 use super::installation::site_of;
 use super::packets::{MOST_GATEWAYS, SITES, World};
+use super::random::Random;
 use super::shared_tunnel::Process;
 use super::sim::Sim;
 use super::sites::subnets;
@@ -57,10 +57,10 @@ pub struct Counters {
 impl Counters {
     /// `None` if the tunnels have no counters, as in the reference case, which has no receivers.
     pub fn draw(seed: u64, policy: &Policy) -> Option<Self> {
-        let mut dice = Dice::new(seed, 22);
-        let per_subnet = dice.pick(&[0, 4, 60, 60, 600])?;
-        let counters = Self { per_subnet, needs_answers: dice.chance(700), inner: Mutex::default() };
-        (!policy.receivers.is_empty() && dice.chance(800)).then_some(counters)
+        let mut random = Random::new(seed, 22);
+        let per_subnet = random.pick(&[0, 4, 60, 60, 600])?;
+        let counters = Self { per_subnet, needs_answers: random.chance(700), inner: Mutex::default() };
+        (!policy.receivers.is_empty() && random.chance(800)).then_some(counters)
     }
 
     fn inner(&self) -> MutexGuard<'_, Inner> {
@@ -79,7 +79,7 @@ impl Counters {
 
     /// Counts the packets since the last look.
     pub fn look(&self, sim: &Sim, world: &World) {
-        let (mut inner, now_ms) = (self.inner(), sim.tape.now_ms());
+        let (mut inner, now_ms) = (self.inner(), sim.trace.now_ms());
         if inner.rates.0 != *world {
             inner.rates = (world.clone(), self.rates(&sim.policy, world));
         }

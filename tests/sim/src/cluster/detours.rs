@@ -1,9 +1,9 @@
 //! The detours of a gateway. The product's own task sets them. The kernel and the guard are simulated.
 
-use super::dice::Dice;
 use super::link_pings::LinkPings;
 use super::packets::{Entry, Hop, LinkSetup, SITES, host};
 use super::policy::{GATEWAYS, gateway_address, node_at};
+use super::random::Random;
 use super::shared_tunnel::Process;
 use super::sim::Sim;
 use super::truth::number_of;
@@ -17,10 +17,10 @@ use std::sync::Arc;
 
 /// How the gateways of this run are prepared for detours. `None` if they make none, as in the reference case, which has no receivers.
 pub(super) fn draw(seed: u64, policy: &Policy) -> Option<LinkSetup> {
-    let mut dice = Dice::new(seed, 14);
-    (!policy.receivers.is_empty() && dice.chance(500)).then(|| match dice.between(0, 9) {
+    let mut random = Random::new(seed, 14);
+    (!policy.receivers.is_empty() && random.chance(500)).then(|| match random.between(0, 9) {
         0 => LinkSetup::Masquerading,
-        1 => LinkSetup::EndsAt(usize::from(dice.chance(500))),
+        1 => LinkSetup::EndsAt(usize::from(random.chance(500))),
         _ => LinkSetup::Sound,
     })
 }
@@ -95,7 +95,7 @@ impl DetourHost for Kernel {
         self.routes = self.present_detours().await?;
         // Only the difference reaches a kernel.
         if wanted != present {
-            self.sim.tape.say(format!("the detours of node {}: {:?}", self.node, wanted.through));
+            self.sim.trace.say(format!("the detours of node {}: {:?}", self.node, wanted.through));
             self.routes.clone_from(wanted);
             self.tell_the_world();
         }

@@ -32,10 +32,10 @@ impl Sim {
 
     /// Terminates the node's instance, and launches another one on its interface. The caller decides which disk that has.
     pub fn relaunch(&self, node: NodeId, boots_in: Duration, stale_for_ms: u64) {
-        let (old, before, now_ms) = (self.instance_of(node), self.listing(), self.tape.now_ms());
+        let (old, before, now_ms) = (self.instance_of(node), self.listing(), self.trace.now_ms());
         let new = InstanceId(format!("i-{node}e{now_ms}"));
-        self.tape.say(format!("{old} is terminated, and {new} gets the interface of node {node}"));
-        self.tape.with(|record| record.terminated.push((now_ms, old.clone())));
+        self.trace.say(format!("{old} is terminated, and {new} gets the interface of node {node}"));
+        self.trace.with(|record| record.terminated.push((now_ms, old.clone())));
         self.cloud.with(|inner| inner.fleet.past.push((now_ms + stale_for_ms, before)));
         self.cloud.relaunch(&old, &new, boots_in);
         if self.gateway(node).is_some() {
@@ -57,14 +57,14 @@ pub struct Reader {
 impl Reader {
     /// Each answer is old or new for itself, so an old one can follow a new one.
     async fn read(&self, role: Option<&Role>) -> Result<Listing, ProviderError> {
-        let (present, now_ms) = (self.sim.listing(), self.sim.tape.now_ms());
+        let (present, now_ms) = (self.sim.listing(), self.sim.trace.now_ms());
         let answer = self.sim.cloud.with(|inner| {
             let fails = inner.unreachable_from.contains(&self.me)
                 || inner.refused_reads.instances
                 || inner.refused_reads.zone_of.is_some()
                 || inner.outage.as_ref().is_some_and(|outage| outage.of(self.me, role).is_some());
             let old =
-                inner.fleet.past.iter().find(|(until_ms, _)| now_ms < *until_ms && inner.dice.chance(500));
+                inner.fleet.past.iter().find(|(until_ms, _)| now_ms < *until_ms && inner.random.chance(500));
             (!fails).then(|| old.map_or(present, |(_, listing)| listing.clone()))
         });
         let takes_ms = if answer.is_some() { 60 } else { self.sim.policy.timing.call_timeout_ms };

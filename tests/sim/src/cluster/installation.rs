@@ -1,8 +1,8 @@
 //! Draws the installation of a run: its sites, routes, accounts, tags, probes and receivers.
 
-use super::dice::Dice;
 use super::packets::{self, SITES, host};
 use super::policy::{Nodes, add_third_gateway, reference, with_address};
+use super::random::Random;
 use super::receivers;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::policy::{
@@ -71,64 +71,64 @@ pub struct Given {
 }
 
 pub fn draw(seed: u64, given: Given) -> Policy {
-    let mut dice = Dice::new(seed, 12);
-    let shares = dice.chance(350) || given.address;
+    let mut random = Random::new(seed, 12);
+    let shares = random.chance(350) || given.address;
     let mut policy = if shares { with_address(given.nodes) } else { reference(given.nodes) };
     // A run takes as much longer as it has more routes. So few runs have many.
-    let count = match dice.between(0, 99) {
-        0 => dice.between(41, 300),
-        1..=5 => dice.between(9, 40),
-        _ => dice.between(2, 8),
+    let count = match random.between(0, 99) {
+        0 => random.between(41, 300),
+        1..=5 => random.between(9, 40),
+        _ => random.between(2, 8),
     };
     let count = given.routes.unwrap_or(count);
-    let sites = dice.between(1, count.min(SITES as u64)) as usize;
+    let sites = random.between(1, count.min(SITES as u64)) as usize;
     policy.paths.clear();
     policy.probes.retain(|probe| matches!(probe.subject, Subject::Gateway(_)));
     policy.routes.retain(|route| route.address().is_some());
 
-    let mut everyday = Dice::new(seed, 18);
+    let mut everyday = Random::new(seed, 18);
     if given.everyday && !shares && everyday.chance(350) {
         add_third_gateway(&mut policy, given.nodes);
     }
     for site in 0..sites {
         let is_like_the_stack = given.everyday && everyday.chance(600);
-        add_paths(&mut policy, site, shares && site == 0, is_like_the_stack, &mut dice);
+        add_paths(&mut policy, site, shares && site == 0, is_like_the_stack, &mut random);
     }
-    add_routes(&mut policy, sites, count, &mut dice);
-    if dice.chance(300) && sites > usize::from(shares) {
+    add_routes(&mut policy, sites, count, &mut random);
+    if random.chance(300) && sites > usize::from(shares) {
         policy = select_by_tags(policy, sites - 1);
     }
-    policy.probes.extend(draw_probe_of_route(&policy, &mut Dice::new(seed, 13)));
-    if Dice::new(seed, 15).chance(200) {
+    policy.probes.extend(draw_probe_of_route(&policy, &mut Random::new(seed, 13)));
+    if Random::new(seed, 15).chance(200) {
         policy.probes.iter_mut().for_each(add_retired_target);
     }
-    let limits = draw_limits(&mut Dice::new(seed, 16));
+    let limits = draw_limits(&mut Random::new(seed, 16));
     policy.paths.iter_mut().for_each(|path| path.limits = limits);
-    policy.replacements = draw_replacements(&policy, &mut Dice::new(seed, 17));
-    policy.manual_failback = Dice::new(seed, 29).chance(60);
-    Policy { receivers: receivers::draw(&policy, &mut dice), ..policy }
+    policy.replacements = draw_replacements(&policy, &mut Random::new(seed, 17));
+    policy.manual_failback = Random::new(seed, 29).chance(60);
+    Policy { receivers: receivers::draw(&policy, &mut random), ..policy }
 }
 
 /// The first witness sends it.
-fn draw_probe_of_route(policy: &Policy, dice: &mut Dice) -> Option<Probe> {
+fn draw_probe_of_route(policy: &Policy, random: &mut Random) -> Option<Probe> {
     let listed: Vec<_> =
         policy.routes.iter().filter(|route| route.is_in_table() && route.selected_by.is_none()).collect();
-    let route = dice.pick(&listed).filter(|_| dice.chance(300))?;
+    let route = random.pick(&listed).filter(|_| random.chance(300))?;
     let witness = policy.nodes.iter().find(|node| policy.is_witness(node.id))?;
 
     let target = host(site_of(route), 100).to_string();
     Some(probe("whole-way", Subject::Route(route.id.clone()), &[witness.id.0], &target))
 }
 
-fn draw_replacements(policy: &Policy, dice: &mut Dice) -> Replacements {
-    let admit = dice.chance(900);
-    let named = policy.nodes.iter().filter(|node| policy.is_witness(node.id) && dice.chance(800));
+fn draw_replacements(policy: &Policy, random: &mut Random) -> Replacements {
+    let admit = random.chance(900);
+    let named = policy.nodes.iter().filter(|node| policy.is_witness(node.id) && random.chance(800));
     Replacements { admit, interfaces: named.map(|node| (node.id, format!("eni-f{}", node.id))).collect() }
 }
 
-fn draw_limits(dice: &mut Dice) -> LineLimits {
-    let max_loss_permille = dice.pick(&[None, Some(20), Some(60), Some(60), Some(60)]).flatten();
-    LineLimits { max_loss_permille, max_round_trip_ms: dice.chance(500).then_some(50) }
+fn draw_limits(random: &mut Random) -> LineLimits {
+    let max_loss_permille = random.pick(&[None, Some(20), Some(60), Some(60), Some(60)]).flatten();
+    LineLimits { max_loss_permille, max_round_trip_ms: random.chance(500).then_some(50) }
 }
 
 /// Any target is enough, so one that never answers must change nothing.
@@ -168,10 +168,10 @@ fn path(site: usize, number: u64) -> PathId {
 }
 
 /// Adds the tunnels of a site. They have the same kinds of probes. Those of the stack are BFD, a ping of the router, and the forwarding.
-fn add_paths(policy: &mut Policy, site: usize, shared: bool, is_like_the_stack: bool, dice: &mut Dice) {
+fn add_paths(policy: &mut Policy, site: usize, shared: bool, is_like_the_stack: bool, random: &mut Random) {
     let ping = ProbeKind::Icmp { size_bytes: 56, dont_fragment: false };
     let ipsec = ProbeKind::Ipsec { child: "tunnel".to_owned(), socket: "/run/charon.vici".to_owned() };
-    let kinds = match dice.between(0, 19) {
+    let kinds = match random.between(0, 19) {
         _ if is_like_the_stack => vec![ProbeKind::Bfd, ping, ProbeKind::Forwarding],
         0 => vec![ipsec],
         1 => vec![ProbeKind::Forwarding],
@@ -181,8 +181,8 @@ fn add_paths(policy: &mut Policy, site: usize, shared: bool, is_like_the_stack: 
         10..=13 => vec![ping, ProbeKind::Forwarding],
         _ => vec![ping],
     };
-    let one_host = shared || !is_like_the_stack && dice.chance(500);
-    let last_advises = !is_like_the_stack && kinds.len() > 1 && dice.chance(200);
+    let one_host = shared || !is_like_the_stack && random.chance(500);
+    let last_advises = !is_like_the_stack && kinds.len() > 1 && random.chance(200);
     for number in 1..=policy.gateways.len() as u64 {
         let id = path(site, number);
         for (place, kind) in kinds.iter().enumerate() {
@@ -211,20 +211,20 @@ fn add_paths(policy: &mut Policy, site: usize, shared: bool, is_like_the_stack: 
 }
 
 /// Every table has a route to the first site, and some have routes to the others.
-fn add_routes(policy: &mut Policy, sites: usize, count: u64, dice: &mut Dice) {
+fn add_routes(policy: &mut Policy, sites: usize, count: u64, random: &mut Random) {
     let shares = policy.addresses().next().is_some();
-    let destinations = DESTINATIONS.map(|all| dice.pick(all).unwrap_or_default());
-    let (foreign, reported) = (dice.pick(&[0, 0, 500, 1_000]), dice.pick(&[0, 0, 500, 1_000]));
-    let one_home = dice.chance(400);
+    let destinations = DESTINATIONS.map(|all| random.pick(all).unwrap_or_default());
+    let (foreign, reported) = (random.pick(&[0, 0, 500, 1_000]), random.pick(&[0, 0, 500, 1_000]));
+    let one_home = random.chance(400);
     let gateways = policy.gateways.len() as u64;
     let of_first_site =
-        count - dice.between(sites as u64 - 1, (count / 2).min(3) * (sites as u64 - 1)).min(count - 1);
-    let accounts: Vec<bool> = (0..count).map(|_| dice.chance(foreign.unwrap_or(0))).collect();
+        count - random.between(sites as u64 - 1, (count / 2).min(3) * (sites as u64 - 1)).min(count - 1);
+    let accounts: Vec<bool> = (0..count).map(|_| random.chance(foreign.unwrap_or(0))).collect();
     for number in 0..count {
         let further = number.checked_sub(of_first_site).map(|it| (it, sites as u64 - 1));
         let (table, site) = further.map_or((number, 0), |(it, of)| (it / of, 1 + (it % of) as usize));
         let home = if one_home || shares && site == 0 { 0 } else { table % gateways };
-        let reports = dice.chance(reported.unwrap_or(0));
+        let reports = random.chance(reported.unwrap_or(0));
         let like = a_route(table + 1, &[]);
         policy.routes.push(Route {
             id: RouteId(format!("private-{site}-{table}")),

@@ -1,8 +1,8 @@
 //! The lines of an everyday network over time: their queues and counters, and what the sites' routers believe of them.
 
-use super::dice::Dice;
 use super::packets::{self, SITES};
 use super::policy::gateways_of;
+use super::random::Random;
 use super::sites::{Routers, Site};
 use super::traffic::{ALL, BACK, Demand, Line, Load, THERE, either};
 use super::truth::Truth;
@@ -66,24 +66,25 @@ struct Condition {
 }
 
 impl State {
-    fn step(&mut self, site: &Site, condition: Condition, dice: &mut Dice) {
+    fn step(&mut self, site: &Site, condition: Condition, random: &mut Random) {
         for direction in [THERE, BACK] {
-            self.queued_ms[direction] = if condition.works { self.next_queue_ms(direction, dice) } else { 0 };
+            self.queued_ms[direction] =
+                if condition.works { self.next_queue_ms(direction, random) } else { 0 };
         }
         self.count_load(condition);
         self.answers_in_ms = self.answers_in_ms.saturating_sub(STEP_MS);
 
         if site.has_sessions {
-            self.speak_bfd(condition, dice);
+            self.speak_bfd(condition, random);
         } else {
             self.ping_gateway(condition);
         }
     }
 
-    fn next_queue_ms(&self, direction: usize, dice: &mut Dice) -> u64 {
+    fn next_queue_ms(&self, direction: usize, random: &mut Random) -> u64 {
         let demand = self.demands[direction];
         let queued_ms = self.queued_ms[direction];
-        if demand.is_elastic && queued_ms == self.line.queue_ms && dice.chance(BACKS_OFF) {
+        if demand.is_elastic && queued_ms == self.line.queue_ms && random.chance(BACKS_OFF) {
             return queued_ms * 3 / 4;
         }
 
@@ -108,7 +109,7 @@ impl State {
         }
     }
 
-    fn speak_bfd(&mut self, condition: Condition, dice: &mut Dice) {
+    fn speak_bfd(&mut self, condition: Condition, random: &mut Random) {
         if condition.is_held_down {
             // The other end waits all the time, so one packet brings it up again.
             self.has_session = false;
@@ -118,7 +119,7 @@ impl State {
 
         for direction in [THERE, BACK] {
             let loses = either(condition.loses * 3 / 5, self.drops(direction));
-            let arrives = condition.works && (loses == 0 || !dice.chance(loses));
+            let arrives = condition.works && (loses == 0 || !random.chance(loses));
             self.missed_by_bfd[direction] =
                 if arrives { 0 } else { self.missed_by_bfd[direction].saturating_add(1) };
             if self.has_session && (arrives || direction == THERE) {
@@ -135,7 +136,7 @@ impl State {
             self.next_handshake_ms -= STEP_MS;
         } else {
             self.has_session = self.missed_by_bfd == [0, 0];
-            self.next_handshake_ms = dice.between(BFD_RETRY_MS.0, BFD_RETRY_MS.1);
+            self.next_handshake_ms = random.between(BFD_RETRY_MS.0, BFD_RETRY_MS.1);
         }
     }
 
@@ -270,7 +271,7 @@ impl Lines {
 }
 
 /// Lets time pass on all lines, until the run ends. BFD has a process of its own, so it goes on while a node does not run.
-pub async fn run(lines: Lines, truth: Truth, mut dice: Dice) {
+pub async fn run(lines: Lines, truth: Truth, mut random: Random) {
     loop {
         for (&(node, site), state) in &mut lines.inner().states {
             let condition = Condition {
@@ -278,7 +279,7 @@ pub async fn run(lines: Lines, truth: Truth, mut dice: Dice) {
                 loses: truth.flaw(node, site).loses_permille,
                 is_held_down: truth.withdrawn(node)[site] || !truth.speaks_bfd(site),
             };
-            state.step(&lines.sites[site], condition, &mut dice);
+            state.step(&lines.sites[site], condition, &mut random);
         }
         tokio::time::sleep(Duration::from_millis(STEP_MS)).await;
     }
@@ -319,16 +320,16 @@ impl End {
     }
 
     /// Sends a ping that only the load and the router's limit can still keep from being answered. Returns its round trip.
-    pub fn ping(&self, is_for_router: bool, dice: &mut Dice) -> Option<u64> {
+    pub fn ping(&self, is_for_router: bool, random: &mut Random) -> Option<u64> {
         self.with(|state| {
             state.bytes[THERE] += PING_BYTES;
-            if dice.chance(state.drops(THERE)) || is_for_router && state.answers_in_ms > 0 {
+            if random.chance(state.drops(THERE)) || is_for_router && state.answers_in_ms > 0 {
                 return None;
             }
             if is_for_router {
                 state.answers_in_ms = state.answers_every_ms;
             }
-            if dice.chance(state.drops(BACK)) {
+            if random.chance(state.drops(BACK)) {
                 return None;
             }
 

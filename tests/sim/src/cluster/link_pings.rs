@@ -1,9 +1,9 @@
 //! The pings that a gateway sends over the link: to the other gateways, and through the next one to its routers.
 
-use super::dice::Dice;
 use super::installation::is_router;
 use super::packets::{LinkSetup, site_of};
 use super::policy::node_at;
+use super::random::Random;
 use super::sim::Sim;
 use super::truth::number_of;
 use arbiter_control::prober::{Counted, Prober};
@@ -67,12 +67,12 @@ impl LinkPings {
     }
 
     pub async fn send(&self, sim: &Sim, node: NodeId) {
-        let is_routed_back = Dice::new(sim.seed, 23).chance(ROUTED_BACK);
-        let (mut dice, next) = (Dice::new(sim.seed, 4_000_000 + node.0), sim.next_gateway(node));
+        let is_routed_back = Random::new(sim.seed, 23).chance(ROUTED_BACK);
+        let (mut random, next) = (Random::new(sim.seed, 4_000_000 + node.0), sim.next_gateway(node));
         for passed_ms in (1..).map(|ticks| ticks * TICK_MS) {
             tokio::time::sleep(Duration::from_millis(TICK_MS)).await;
             sim.net.thawed(node).await;
-            let now_ms = sim.tape.now_ms();
+            let now_ms = sim.trace.now_ms();
 
             for ping in self.pings().values_mut().filter(|ping| passed_ms % ping.probe.interval_ms == 0) {
                 let target = ping.probe.target;
@@ -81,7 +81,7 @@ impl LinkPings {
                     _ => {
                         is_routed_back
                             && reaches(sim, node, next)
-                            && passes(sim, next, &ping.probe, &mut dice)
+                            && passes(sim, next, &ping.probe, &mut random)
                     }
                 };
                 if ping.note(MonoMs(now_ms), is_answered) {
@@ -90,7 +90,7 @@ impl LinkPings {
 
                 let can_tell = ping.status.last_answer.is_some() && reaches(sim, node, next);
                 if let Some(site) = site_at(target).filter(|_| can_tell) {
-                    sim.tape.with(|record| record.pinged_through_ms.insert((next, site), now_ms));
+                    sim.trace.with(|record| record.pinged_through_ms.insert((next, site), now_ms));
                 }
             }
         }
@@ -107,15 +107,15 @@ fn reaches(sim: &Sim, node: NodeId, other: NodeId) -> bool {
 }
 
 /// Whether a ping that has reached this gateway is answered. It takes the line, and a router counts it against its limit.
-fn passes(sim: &Sim, gateway: NodeId, probe: &Probe, dice: &mut Dice) -> bool {
+fn passes(sim: &Sim, gateway: NodeId, probe: &Probe, random: &mut Random) -> bool {
     let Some(site) = site_at(probe.target) else { return false };
     let enters = sim.truth.gateway_for_packets(gateway).forwards
         && sim.link != number_of(gateway).map(LinkSetup::EndsAt);
     let loses_permille = sim.truth.flaw(gateway, site).loses_permille;
     let is_answered = |_| {
         let end = sim.lines.as_ref().map(|lines| lines.end(gateway, site));
-        !dice.chance(loses_permille)
-            && end.is_none_or(|end| end.ping(is_router(probe.target), dice).is_some())
+        !random.chance(loses_permille)
+            && end.is_none_or(|end| end.ping(is_router(probe.target), random).is_some())
     };
     enters && sim.truth.succeeds(gateway, probe) && (0..BURST).any(is_answered)
 }

@@ -223,8 +223,8 @@ impl Counter {
     }
 
     pub fn look(&mut self, sim: &Sim, world: &World) {
-        let lost = self.pass_to(sim.tape.now_ms());
-        sim.tape.with(|record| record.lost += lost);
+        let lost = self.pass_to(sim.trace.now_ms());
+        sim.trace.with(|record| record.lost += lost);
 
         let moment = Moment::of(sim, world);
         if moment == self.last {
@@ -240,7 +240,7 @@ impl Counter {
         if shares != self.shares {
             let [cluster, fixed, best] =
                 [shares.cluster, shares.fixed, shares.best].map(|share| share / self.routes());
-            sim.tape.remark(format!(
+            sim.trace.remark(format!(
                 "lost, in per mille: {cluster} with the cluster, {fixed} with static routes, {best} at best"
             ));
         }

@@ -104,7 +104,7 @@ impl Sim {
     pub fn replace_interface(&self, node: NodeId) {
         self.delete_interface(node);
         self.wanted.change(node, |gateway, number| gateway.interface = format!("eni-{node}{number:03}"));
-        self.tape.say(format!("the gateway of node {node} has another interface"));
+        self.trace.say(format!("the gateway of node {node} has another interface"));
     }
 
     /// Terminates the gateway's instance. Another one takes its place, with the same disk. The node runs again when the new host has
@@ -116,11 +116,11 @@ impl Sim {
             gateway.interface = format!("eni-{node}{number:03}");
             gateway.instance = format!("i-{node}{number:03}").as_str().into();
         });
-        let now_ms = self.tape.now_ms();
-        self.tape.with(|record| record.terminated.push((now_ms, old.instance.clone())));
+        let now_ms = self.trace.now_ms();
+        self.trace.with(|record| record.terminated.push((now_ms, old.instance.clone())));
         if let Some(new) = self.gateway(node) {
             self.cloud.replace(&old.instance, &new.instance);
-            self.tape.say(format!("{} is terminated, {} takes its place", old.instance, new.instance));
+            self.trace.say(format!("{} is terminated, {} takes its place", old.instance, new.instance));
         }
         self.host_dies(node);
     }
@@ -180,10 +180,8 @@ mod tests {
     fn policies_with_other_names_are_valid_and_mean_the_same() {
         let policy = reference(Nodes::Three);
         for renamed in [rename_all(&policy, swapped), rename_all(&policy, |name| format!("{name}-b"))] {
-            let errors = renamed
-                .problems()
-                .into_iter()
-                .filter(|it| it.severity == arbiter_core::policy::Severity::Error);
+            let errors =
+                renamed.problems().into_iter().filter(|it| it.level == arbiter_core::policy::Level::Error);
             assert_eq!(errors.count(), 0);
             for route in &policy.routes {
                 let same = renamed.route_by_key(&route.key()).expect("it has a name");

@@ -1,9 +1,9 @@
 //! Adds and removes members, by the same steps as `arbiterctl member`.
 
-use super::dice::Dice;
 use super::policy::GATEWAYS;
+use super::random::Random;
 use super::sim::Sim;
-use super::tape::Acknowledged;
+use super::trace::Acknowledged;
 use arbiter_core::command::EntryId;
 use arbiter_core::ids::NodeId;
 use arbiter_raft::MemberError;
@@ -95,19 +95,19 @@ impl Sim {
             Some(node)
         })?;
         self.new_host(node);
-        self.tape.say(format!("node {node} is a new machine"));
+        self.trace.say(format!("node {node} is a new machine"));
         Some(node)
     }
 
     /// Chooses a member to remove: a voter that is neither a gateway nor the leader, if enough voters remain.
-    pub fn choose_leaving(&self, dice: &mut Dice) -> Option<NodeId> {
+    pub fn choose_leaving(&self, random: &mut Random) -> Option<NodeId> {
         let leader = self.leader()?;
         let voters = self.raft(leader)?.view().borrow().voters.clone();
         let staying: Vec<NodeId> =
             self.members.staying().into_iter().filter(|node| voters.contains(node)).collect();
         (staying.len() > FEWEST).then_some(())?;
         let may = |node: &NodeId| *node != leader && !self.gateways().contains(node);
-        let leaving = dice.pick(&staying.into_iter().filter(may).collect::<Vec<_>>())?;
+        let leaving = random.pick(&staying.into_iter().filter(may).collect::<Vec<_>>())?;
         self.members.with(|inner| {
             inner.nodes.iter_mut().filter(|it| it.node == leaving).for_each(|it| it.leaves = true);
         });
@@ -141,12 +141,12 @@ impl Sim {
     pub async fn settle_members(&self) {
         for node in self.members.leaving() {
             if !self.remove_member(node).await {
-                self.tape.violation("L1", format!("nothing is broken, and node {node} can't be removed"));
+                self.trace.violation("L1", format!("nothing is broken, and node {node} can't be removed"));
             }
         }
         for node in self.members.staying() {
             if !self.add_member(node).await {
-                self.tape.violation("L1", format!("nothing is broken, and node {node} can't be let in"));
+                self.trace.violation("L1", format!("nothing is broken, and node {node} can't be let in"));
             }
         }
     }
@@ -176,7 +176,7 @@ impl Sim {
             self.members.with(|inner| inner.nodes.retain(|it| it.node != node));
             // A removed node may do anything with its disk.
             self.net.admitted(node);
-            self.tape.say(format!("node {node} was removed"));
+            self.trace.say(format!("node {node} was removed"));
             return true;
         }
         if leader == node {
@@ -194,10 +194,10 @@ impl Sim {
         match answer {
             Ok(entry) => {
                 let told = Acknowledged { index: entry.index.0, what: format!("{step} node {node}") };
-                self.tape.say(format!("`{}` is done, by entry {}", told.what, told.index));
-                self.tape.with(|record| record.acknowledged.push(told));
+                self.trace.say(format!("`{}` is done, by entry {}", told.what, told.index));
+                self.trace.with(|record| record.acknowledged.push(told));
             }
-            Err(error) => self.tape.say(format!("`{step} node {node}` is not done: {error}")),
+            Err(error) => self.trace.say(format!("`{step} node {node}` is not done: {error}")),
         }
     }
 }

@@ -5,7 +5,7 @@
 //! choices follow from the seed, so a seed always gives the same run (D1).
 //!
 //! ```text
-//!   nemeses ──► net ──► openraft ──► control loop ──► cloud ──► tape ──► invariants
+//!   nemeses ──► net ──► openraft ──► control loop ──► cloud ──► trace ──► invariants
 //!          └──► disks     ▲             ▲    ▲                   ▲
 //!          └──► truth ────┼── probes ───┘    └── operators       │
 //!          └──► clocks ───┴──────────────────────────────────────┘
@@ -19,7 +19,6 @@ mod cloud;
 mod commit_faults;
 mod counters;
 mod detours;
-mod dice;
 mod excused;
 mod exemption;
 mod fleet;
@@ -42,6 +41,7 @@ mod planted;
 mod policy;
 mod prober;
 mod processes;
+mod random;
 mod receivers;
 mod recovery;
 mod run;
@@ -53,7 +53,7 @@ mod sites;
 mod standstill;
 mod stored;
 mod tags;
-mod tape;
+mod trace;
 mod traffic;
 mod truth;
 mod workers;

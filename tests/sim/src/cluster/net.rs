@@ -1,14 +1,14 @@
 //! The simulated network. Each direction between two nodes can be slow, lossy or cut, and can reorder messages.
 
 use super::clock::millis;
-use super::dice::Dice;
 use super::notify::{Notifier, Subscription};
 use super::planted::{Port, port};
-use super::tape::Tape;
+use super::random::Random;
+use super::trace::Trace;
 use arbiter_control::Control;
 use arbiter_control::transport::Transport;
 use arbiter_core::ids::NodeId;
-use arbiter_core::report::Parcel;
+use arbiter_core::report::ReportBatch;
 use arbiter_raft::network::{Answer, Call, PeerService, Wire, WireError};
 use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ use tokio::time::Instant;
 
 /// One direction of a connection. Messages overtake each other when their delays differ.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Line {
+pub struct Connection {
     /// The fault that cuts it.
     pub cut: Option<&'static str>,
     /// A firewall drops the connections that begin in this direction. Answers and pings pass.
@@ -43,8 +43,8 @@ struct Process {
 }
 
 struct Inner {
-    dice: Dice,
-    lines: BTreeMap<(NodeId, NodeId), Line>,
+    random: Random,
+    lines: BTreeMap<(NodeId, NodeId), Connection>,
     processes: BTreeMap<NodeId, Process>,
     frozen: BTreeMap<NodeId, Instant>,
     dead_hosts: BTreeSet<NodeId>,
@@ -59,13 +59,13 @@ pub struct Net {
     granted: Notifier,
     /// The end of a freeze has changed.
     rescheduled: Arc<Notify>,
-    tape: Tape,
+    trace: Trace,
 }
 
 impl Net {
-    pub fn new(seed: u64, tape: Tape) -> Self {
+    pub fn new(seed: u64, trace: Trace) -> Self {
         let inner = Inner {
-            dice: Dice::new(seed, 1),
+            random: Random::new(seed, 1),
             lines: BTreeMap::new(),
             processes: BTreeMap::new(),
             frozen: BTreeMap::new(),
@@ -76,7 +76,7 @@ impl Net {
             inner: Arc::new(Mutex::new(inner)),
             granted: Notifier::new(),
             rescheduled: Arc::default(),
-            tape,
+            trace,
         }
     }
 
@@ -84,7 +84,7 @@ impl Net {
         f(&mut self.inner.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    pub fn line(&self, from: NodeId, to: NodeId, change: impl FnOnce(&mut Line)) {
+    pub fn line(&self, from: NodeId, to: NodeId, change: impl FnOnce(&mut Connection)) {
         self.with(|inner| change(inner.lines.entry((from, to)).or_default()));
     }
 
@@ -135,8 +135,8 @@ impl Net {
 
     /// The process of this node stands still until then.
     pub fn freeze(&self, node: NodeId, until: Instant) {
-        let (from_ms, for_ms) = (self.tape.now_ms(), millis(until - Instant::now()));
-        self.tape.with(|record| record.halts.push((node, from_ms, from_ms + for_ms)));
+        let (from_ms, for_ms) = (self.trace.now_ms(), millis(until - Instant::now()));
+        self.trace.with(|record| record.halts.push((node, from_ms, from_ms + for_ms)));
         self.with(|inner| inner.frozen.insert(node, until));
         self.rescheduled.notify_waiters();
     }
@@ -173,7 +173,7 @@ impl Net {
 
     /// Whether messages of all sizes arrive soon, in both directions.
     pub fn is_sound(&self, a: NodeId, b: NodeId, loses: u64) -> bool {
-        let is_sound = |line: Line| {
+        let is_sound = |line: Connection| {
             line.cut.is_none()
                 && !line.no_connections
                 && line.lost <= loses
@@ -188,20 +188,20 @@ impl Net {
         let (fate, delay_ms) = self.with(|inner| {
             let fate = inner.passes(from, to);
             let line = inner.lines.get(&(from, to)).copied().unwrap_or_default();
-            let slow_ms = if line.slow_ms > 0 { inner.dice.between(0, line.slow_ms) } else { 0 };
+            let slow_ms = if line.slow_ms > 0 { inner.random.between(0, line.slow_ms) } else { 0 };
             let late_ms = if kind == "report" { line.late_ms } else { 0 };
-            (fate, inner.dice.between(1, 4) + slow_ms + late_ms)
+            (fate, inner.random.between(1, 4) + slow_ms + late_ms)
         });
-        self.tape.mix((from, to, kind, fate.is_ok(), delay_ms));
+        self.trace.mix((from, to, kind, fate.is_ok(), delay_ms));
         match fate {
             Ok(()) => {
                 if delay_ms > 4 {
-                    self.tape.landed(if delay_ms >= 8_000 { "late-reports" } else { "slow-line" });
+                    self.trace.landed(if delay_ms >= 8_000 { "late-reports" } else { "slow-line" });
                 }
                 Some(Duration::from_millis(delay_ms))
             }
             Err(fault) => {
-                self.tape.landed(fault);
+                self.trace.landed(fault);
                 None
             }
         }
@@ -214,10 +214,10 @@ impl Net {
     fn comes_twice(&self, from: NodeId, to: NodeId) -> bool {
         let twice = self.with(|inner| {
             let permille = inner.lines.get(&(from, to)).map_or(0, |line| line.twice);
-            permille > 0 && inner.dice.chance(permille)
+            permille > 0 && inner.random.chance(permille)
         });
         if twice {
-            self.tape.landed("duplicates");
+            self.trace.landed("duplicates");
         }
         twice
     }
@@ -244,7 +244,7 @@ impl Inner {
         let line = self.lines.get(&(from, to)).copied().unwrap_or_default();
         match line.cut {
             Some(fault) => Err(fault),
-            None if line.lost > 0 && self.dice.chance(line.lost) => Err("loss"),
+            None if line.lost > 0 && self.random.chance(line.lost) => Err("loss"),
             None => Ok(()),
         }
     }
@@ -301,7 +301,7 @@ impl Wire for SimWire {
             }
             let name = kind(&call);
             if bytes(&call) > PACKET_BYTES && net.with(|inner| inner.loses_large(me, to)) {
-                net.tape.landed("large-lost");
+                net.trace.landed("large-lost");
                 return;
             }
             let Some(delay) = net.fate(me, to, name) else { return };
@@ -323,7 +323,7 @@ impl Wire for SimWire {
             let was_unadmitted = net.with(|inner| inner.unadmitted.contains(&to));
             let answer = service.answer(call).await;
             if name == "vote" {
-                super::invariants::s7::votes(&net.tape, to, answer.as_ref());
+                super::invariants::s7::votes(&net.trace, to, answer.as_ref());
                 if let Ok(Answer::Peer(reply)) = &answer
                     && super::invariants::s7::grants(&reply.payload)
                 {
@@ -331,8 +331,8 @@ impl Wire for SimWire {
                 }
             }
             let unadmitted = was_unadmitted && net.with(|inner| inner.unadmitted.contains(&to));
-            if unadmitted && !net.tape.with(|record| record.readmitted.contains(&to)) {
-                super::invariants::s7::check(&net.tape, to, name, answer.as_ref());
+            if unadmitted && !net.trace.with(|record| record.readmitted.contains(&to)) {
+                super::invariants::s7::check(&net.trace, to, name, answer.as_ref());
             }
             net.thawed(to).await;
             let Some(delay) = net.fate(to, me, name) else { return };
@@ -358,9 +358,9 @@ pub struct SimTransport {
 }
 
 impl Transport for SimTransport {
-    fn offer(&self, to: NodeId, mut parcel: Parcel) {
+    fn offer(&self, to: NodeId, mut batch: ReportBatch) {
         if port(Port::RelayDropped) {
-            parcel.relayed.clear();
+            batch.relayed.clear();
         }
         let (me, boot, net) = (self.me, self.boot, self.net.clone());
         if !net.runs(me, boot) || !net.connects(me, to) {
@@ -372,7 +372,7 @@ impl Transport for SimTransport {
             tokio::time::sleep(delay).await;
             net.thawed(to).await;
             for _ in 0..=u8::from(again) {
-                net.control(to).map(|control| control.deliver(parcel.clone()));
+                net.control(to).map(|control| control.deliver(batch.clone()));
             }
         });
     }

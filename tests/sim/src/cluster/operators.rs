@@ -18,17 +18,17 @@ impl Sim {
     pub async fn ask(&self, operation: Operation) -> Option<Answer> {
         let leader = self.leader()?;
         let control = self.net.control(leader)?;
-        let number = self.tape.with(|record| record.lines.len());
+        let number = self.trace.with(|record| record.lines.len());
         let what = match &operation {
             Operation::ApplyPolicy { version, .. } => format!("policy {version}"),
             other => format!("{other:?}"),
         };
         let request = format!("request-{number}");
-        self.tape.say(format!("an operator asks node {leader}: {what}"));
+        self.trace.say(format!("an operator asks node {leader}: {what}"));
         if arbiter_maintenance::is_judged(&operation) {
             let snapshot = tokio::time::timeout(PATIENCE, control.snapshot()).await.ok()?.ok()?;
             if let Some(refusal) = arbiter_maintenance::objection(&snapshot, &operation) {
-                self.tape.say(format!("node {leader} objects: {refusal}"));
+                self.trace.say(format!("node {leader} objects: {refusal}"));
                 return Some(Answer {
                     entry: None,
                     applied: Applied::Refused(refusal),
@@ -41,16 +41,16 @@ impl Sim {
         if operation == Operation::Resume {
             self.end_quiet();
         }
-        self.tape.with(|record| {
+        self.trace.with(|record| {
             record.commands += 1;
             record.forced_restart |= matches!(operation, Operation::RestartGateway { force: true, .. });
         });
         let asked = control.operate(request, "somebody".to_owned(), operation);
         let answer = tokio::time::timeout(PATIENCE, asked).await.ok()?.ok()?;
-        self.tape.say(format!("the answer to {what} is {:?}, quiet: {}", answer.applied, answer.quiet));
+        self.trace.say(format!("the answer to {what} is {:?}, quiet: {}", answer.applied, answer.quiet));
         if let (Applied::Accepted, Some(entry)) = (&answer.applied, answer.entry) {
-            let told = super::tape::Acknowledged { index: entry.index.0, what };
-            self.tape.with(|record| record.acknowledged.push(told));
+            let told = super::trace::Acknowledged { index: entry.index.0, what };
+            self.trace.with(|record| record.acknowledged.push(told));
         }
         Some(answer)
     }
@@ -105,14 +105,14 @@ impl Sim {
     /// Pauses the cluster, and repeats the command until the pause is reported quiet. Returns whether it was.
     pub async fn pause_until_quiet(&self) -> bool {
         for _ in 0..TRIES {
-            let resumed = self.tape.with(|record| record.resumes);
+            let resumed = self.trace.with(|record| record.resumes);
             let pause = Operation::Pause { reason: "work on the tables".to_owned(), for_ms: None };
             if let Some(answer) = self.ask(pause).await
                 && answer.applied == Applied::Accepted
                 && answer.quiet
             {
-                let now_ms = self.tape.now_ms();
-                self.tape.with(|record| {
+                let now_ms = self.trace.now_ms();
+                self.trace.with(|record| {
                     // If somebody has asked for the end of the pause before this answer came, calls may be permitted again.
                     if record.resumes == resumed {
                         record.open_quiet = record.open_quiet.or(Some(now_ms));
@@ -131,8 +131,8 @@ impl Sim {
 
     /// Ends the quiet time. Calls may take effect again.
     pub fn end_quiet(&self) {
-        let until_ms = self.tape.now_ms();
-        self.tape.with(|record| {
+        let until_ms = self.trace.now_ms();
+        self.trace.with(|record| {
             record.resumes += 1;
             if let Some(from_ms) = record.open_quiet.take() {
                 record.quiet.push(arbiter_guarantees::Quiet { from_ms, until_ms });
@@ -147,7 +147,7 @@ impl Sim {
             if let Some(raft) = raft
                 && raft.replace_disk(node, "somebody").await.is_ok()
             {
-                self.tape.say(format!("node {node} may come back with another disk"));
+                self.trace.say(format!("node {node} may come back with another disk"));
                 self.net.admitted(node);
                 return true;
             }

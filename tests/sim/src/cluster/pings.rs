@@ -1,9 +1,9 @@
 //! A probe that takes a line of an everyday network. The product's own machine sends it, and gets each answer when the line lets it arrive.
 
-use super::dice::Dice;
 use super::installation::is_router;
 use super::lines::End;
 use super::packets;
+use super::random::Random;
 use super::truth::Truth;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::PathId;
@@ -75,7 +75,7 @@ impl Pings {
 
     /// Gives the machine what has happened since the last look, each event at its own time. So a probe needs no timers, which would slow
     /// the run down. After a stall, the machine gets all of it late. Returns whether the control loop must be woken.
-    pub fn run_until(&mut self, now: MonoMs, dice: &mut Dice) -> bool {
+    pub fn run_until(&mut self, now: MonoMs, random: &mut Random) -> bool {
         let before = self.machine.news();
         let looked = std::mem::replace(&mut self.looked, now);
         let earliest = if now.since_ms(looked) > STALL_MS { now } else { looked };
@@ -89,7 +89,7 @@ impl Pings {
                 }
             }
             if let Some(transmission) = self.machine.handle(at, event).send {
-                self.send(at, transmission, dice);
+                self.send(at, transmission, random);
             }
         }
 
@@ -115,13 +115,13 @@ impl Pings {
         }
     }
 
-    fn send(&mut self, now: MonoMs, transmission: Transmission, dice: &mut Dice) {
+    fn send(&mut self, now: MonoMs, transmission: Transmission, random: &mut Random) {
         let flaw = self.truth.flaw(self.line.node, self.line.site);
-        if !self.truth.succeeds(self.line.node, &self.probe) || dice.chance(flaw.loses_permille) {
+        if !self.truth.succeeds(self.line.node, &self.probe) || random.chance(flaw.loses_permille) {
             return self.line.ping_in_vain();
         }
         let is_for_router = matches!(self.probe.kind, ProbeKind::Icmp { .. }) && is_router(self.probe.target);
-        let Some(takes_ms) = self.line.ping(is_for_router, dice) else { return };
+        let Some(takes_ms) = self.line.ping(is_for_router, random) else { return };
 
         // No packet overtakes another one in a queue.
         let alone = now.plus_ms(takes_ms + flaw.delays_ms);

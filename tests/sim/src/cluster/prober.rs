@@ -2,10 +2,10 @@
 //!
 //! Most are imitated, because that is fast. In an everyday network, the product's own machine sends those that take a line (`pings.rs`).
 
-use super::dice::Dice;
 use super::lines::Lines;
 use super::net::Net;
 use super::pings::Pings;
+use super::random::Random;
 use super::truth::{Flaw, Truth};
 use super::{packets, policy};
 use arbiter_control::clock::Clock;
@@ -101,7 +101,7 @@ impl SimProber {
         truth: Truth,
         lines: Option<Lines>,
         clock: Arc<dyn Clock>,
-        dice: Dice,
+        random: Random,
     ) -> Arc<Self> {
         let prober = Arc::new(Self {
             me,
@@ -114,7 +114,7 @@ impl SimProber {
             any_target: Mutex::default(),
             transitions: watch::Sender::new(0),
         });
-        tokio::spawn(run(Arc::downgrade(&prober), dice));
+        tokio::spawn(run(Arc::downgrade(&prober), random));
         prober
     }
 
@@ -169,11 +169,11 @@ impl SimProber {
         others
     }
 
-    fn look(&self, dice: &mut Dice) {
+    fn look(&self, random: &mut Random) {
         let now = self.clock.now();
         let mut changed = false;
         for pings in self.pings().values_mut() {
-            changed |= pings.run_until(now, dice);
+            changed |= pings.run_until(now, random);
         }
 
         for state in self.states.lock().unwrap_or_else(PoisonError::into_inner).values_mut() {
@@ -200,8 +200,8 @@ impl SimProber {
             }
 
             let flaw = self.flaw(&state.probe);
-            let answered =
-                self.answers(&state.probe) && (flaw.loses_permille == 0 || !dice.chance(flaw.loses_permille));
+            let answered = self.answers(&state.probe)
+                && (flaw.loses_permille == 0 || !random.chance(flaw.loses_permille));
             changed |= answered && state.measure(now, ROUND_TRIP_MS + flaw.delays_ms);
             state.sent += 1;
             let fall = state.meter.as_ref().filter(|_| !answered).map_or(0, Meter::lost_for_down).max(FALL);
@@ -237,12 +237,12 @@ fn session_to(probe: &Probe) -> Option<usize> {
     packets::site_of(router).filter(|_| probe.kind == ProbeKind::Bfd)
 }
 
-async fn run(prober: Weak<SimProber>, mut dice: Dice) {
+async fn run(prober: Weak<SimProber>, mut random: Random) {
     loop {
         tokio::time::sleep(Duration::from_millis(EVERY_MS)).await;
         let Some(prober) = prober.upgrade() else { return };
         if prober.net.frozen_until(prober.me).is_none() {
-            prober.look(&mut dice);
+            prober.look(&mut random);
         }
     }
 }

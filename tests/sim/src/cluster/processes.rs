@@ -2,18 +2,18 @@
 
 use super::clock::HostClock;
 use super::commit_faults::{FaultyConsensus, Freezable};
-use super::dice::Dice;
 use super::fleet::Reader;
 use super::members::address;
 use super::net::{SimTransport, SimWire};
 use super::prober::SimProber;
+use super::random::Random;
 use super::receivers::SimHost;
 use super::shared_tunnel;
 use super::sim::{Host, Process, Sim};
 use super::tags;
-use super::tape::Tape;
+use super::trace::Trace;
 use arbiter_control::clock::Clock;
-use arbiter_control::examiner::Examiner;
+use arbiter_control::examiner::PreflightCheck;
 use arbiter_control::prober::Prober;
 use arbiter_control::upstream::NoUpstream;
 use arbiter_control::{Ports, RaftConsensus, prepare};
@@ -38,10 +38,10 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 const RESTART_AFTER: Duration = Duration::from_millis(1_000);
 
 /// Finds nothing. Examinations change nothing that the invariants check.
-struct NoExaminer;
+struct NoPreflightCheck;
 
 #[async_trait]
-impl Examiner for NoExaminer {
+impl PreflightCheck for NoPreflightCheck {
     async fn examine(&self, _: NodeId, _: &Policy) -> Result<Vec<Alarm>, String> {
         Ok(Vec::new())
     }
@@ -66,7 +66,7 @@ impl Sim {
             let state = self.cloud.instance(&gateway.instance);
             let runs = state == InstanceState::Running;
             if !runs && !self.truth.host_is_dead(node) {
-                self.tape.say(format!("host {node} goes down: its instance is {state}"));
+                self.trace.say(format!("host {node} goes down: its instance is {state}"));
                 self.host_dies(node);
                 self.truth.note_stopped_alive(node);
             }
@@ -83,7 +83,7 @@ impl Sim {
                     .or_else(|| process.control_loop.is_finished().then(|| "its loop ended".to_owned()))
             };
             if let Some(Some(why)) = self.with(node, ended) {
-                self.tape.say(format!("the process of node {node} ends: {why}"));
+                self.trace.say(format!("the process of node {node} ends: {why}"));
                 self.crash(node, usize::MAX, RESTART_AFTER);
             }
             if self
@@ -92,7 +92,7 @@ impl Sim {
             {
                 self.with(node, |host| host.disk_lost = false);
             }
-            let now_ms = self.tape.now_ms();
+            let now_ms = self.trace.now_ms();
             let due = |host: &mut Host| {
                 host.process.is_none() && !host.starting && !host.held_back && now_ms >= host.not_before_ms
             };
@@ -111,7 +111,7 @@ impl Sim {
 
     pub fn host_returns(&self, node: NodeId) {
         if self.truth.host_is_dead(node) {
-            self.tape.say(format!("host {node} is up again"));
+            self.trace.say(format!("host {node} is up again"));
         }
         self.truth.set_host_dead(node, false);
         self.net.set_host_dead(node, false);
@@ -127,7 +127,7 @@ impl Sim {
 
     /// Kills a process. Of the writes that were not synced, only the first `survivors` are on the disk.
     pub fn crash(&self, node: NodeId, survivors: usize, down_for: Duration) {
-        let not_before_ms = self.tape.now_ms() + u64::try_from(down_for.as_millis()).unwrap_or(u64::MAX);
+        let not_before_ms = self.trace.now_ms() + u64::try_from(down_for.as_millis()).unwrap_or(u64::MAX);
         self.net.forget(node);
         let fate = self.with(node, |host| {
             let unsynced = host.disk.unsynced();
@@ -142,13 +142,13 @@ impl Sim {
         });
         let (kept, lost) = fate.unwrap_or_default();
         if lost > 0 {
-            self.tape.landed("unsynced-lost");
+            self.trace.landed("unsynced-lost");
         }
         if kept > 0 && lost > 0 {
-            self.tape.landed("torn-tail");
+            self.trace.landed("torn-tail");
         }
-        self.tape.runs(node, false);
-        self.tape.say(format!("the process of node {node} is gone"));
+        self.trace.runs(node, false);
+        self.trace.say(format!("the process of node {node} is gone"));
     }
 
     /// The disk is lost. The next process finds an empty one.
@@ -157,10 +157,10 @@ impl Sim {
         self.with(node, |host| (host.disk, host.disk_lost) = (MemStore::new(), true));
         self.net.unadmitted(node);
         self.truth.forget_answers(node);
-        let now_ms = self.tape.now_ms();
+        let now_ms = self.trace.now_ms();
         self.receivers.with(|it| (it.kept.remove(&node), it.wiped_ms.insert(node, now_ms)));
-        self.tape.with(|record| record.readmitted.remove(&node));
-        self.tape.say(format!("the disk of node {node} is empty"));
+        self.trace.with(|record| record.readmitted.remove(&node));
+        self.trace.say(format!("the disk of node {node} is empty"));
     }
 
     /// Cuts the power of this node at a certain moment of its next such write. Returns the disk, which is gone after any crash.
@@ -176,8 +176,8 @@ impl Sim {
         let sim = Arc::downgrade(self);
         disk.crash_at(point, move || {
             if let Some(sim) = sim.upgrade() {
-                sim.tape.landed(name);
-                sim.tape.say(format!("the power of node {node} is cut: {name}"));
+                sim.trace.landed(name);
+                sim.trace.say(format!("the power of node {node} is cut: {name}"));
                 sim.crash(node, survivors, down_for);
             }
         });
@@ -191,38 +191,38 @@ impl Sim {
         }) else {
             return;
         };
-        let dice = Mutex::new(Dice::new(self.seed, 1_000 * node.0 + boot));
+        let random = Mutex::new(Random::new(self.seed, 1_000 * node.0 + boot));
         let opened = disk.clone();
         let wall = Arc::clone(&clock);
         let environment = Environment {
             store: Arc::new(disk),
             wire: Arc::new(SimWire { me: node, boot, net: self.net.clone() }),
-            draw: Arc::new(move || dice.lock().unwrap_or_else(PoisonError::into_inner).bits()),
+            draw: Arc::new(move || random.lock().unwrap_or_else(PoisonError::into_inner).bits()),
             wall_ms: Arc::new(move || wall.wall_ms()),
         };
         let settings = self.settings(node);
         let raft = match RaftNode::open_in(settings, environment).await {
             Ok(raft) if opened.is_gone() => {
-                self.tape.say(format!("the power of node {node} was cut while it started"));
+                self.trace.say(format!("the power of node {node} was cut while it started"));
                 tokio::spawn(async move { raft.shutdown().await });
                 self.with(node, |host| host.starting = false);
                 return;
             }
             Ok(raft) => raft,
             Err(_) if opened.is_gone() => {
-                self.tape.say(format!("the power of node {node} was cut while it started"));
+                self.trace.say(format!("the power of node {node} was cut while it started"));
                 self.with(node, |host| host.starting = false);
                 return;
             }
             // A full disk also keeps the node from starting. The supervisor frees space before the next start.
             Err(error) if format!("{error:?}").contains("the disk is full") => {
-                self.tape.say(format!("node {node} can't start: {error}"));
+                self.trace.say(format!("node {node} can't start: {error}"));
                 self.with(node, |host| host.starting = false);
                 self.crash(node, usize::MAX, RESTART_AFTER);
                 return;
             }
             Err(error) => {
-                self.tape
+                self.trace
                     .violation("S6", format!("node {node} can't open its disk after a crash: {error:?}"));
                 return;
             }
@@ -242,7 +242,7 @@ impl Sim {
             self.truth.clone(),
             self.lines.clone(),
             Arc::clone(&clock) as _,
-            Dice::new(self.seed ^ self.tape.now_ms(), 3_000_000 + node.0),
+            Random::new(self.seed ^ self.trace.now_ms(), 3_000_000 + node.0),
         );
         let provider = self.cloud.handle(node, boot);
         let ports = Ports {
@@ -251,7 +251,7 @@ impl Sim {
             prober: Arc::clone(&prober),
             upstream: Arc::new(NoUpstream::new()),
             transport: Arc::new(SimTransport { me: node, boot, net: self.net.clone() }),
-            examiner: Arc::new(NoExaminer),
+            examiner: Arc::new(NoPreflightCheck),
             clock: Arc::clone(&clock) as _,
         };
         let file = watch::channel(Arc::clone(&self.policy)).1;
@@ -265,7 +265,7 @@ impl Sim {
         let replacements =
             replacement::Task { control: control.clone(), raft: raft.clone(), instances, file, obstacles };
         let mut beside = vec![
-            tokio::spawn(watch(node, raft.clone(), self.tape.clone())),
+            tokio::spawn(watch(node, raft.clone(), self.trace.clone())),
             tokio::spawn(Freezable::new(node, self.net.clone(), replacements.run())),
             tokio::spawn(Freezable::new(
                 node,
@@ -294,9 +294,9 @@ impl Sim {
             }));
         }
         self.net.register(node, boot, raft.peer_service(), control);
-        self.tape.runs(node, true);
-        self.tape.say(format!("node {node} starts, for the {boot}. time"));
-        let process = Process { started_ms: self.tape.now_ms(), raft, control_loop, beside };
+        self.trace.runs(node, true);
+        self.trace.say(format!("node {node} starts, for the {boot}. time"));
+        let process = Process { started_ms: self.trace.now_ms(), raft, control_loop, beside };
         self.with(node, |host| (host.process, host.starting) = (Some(process), false));
     }
 
@@ -324,7 +324,7 @@ impl Sim {
             |id: NodeId| MemberSettings { id, name: self.policy.node_name(id), address: address(id) };
         // The configuration file of a node that was added later names the first members and itself. After a recovery it names the current
         // members, without nodes that have left: their disks still belong to the old cluster.
-        let recovered = self.tape.with(|record| record.recovered > 0);
+        let recovered = self.trace.with(|record| record.recovered > 0);
         let mut names: BTreeSet<NodeId> = match recovered {
             true => self.nodes().into_iter().collect(),
             false => self.policy.nodes.iter().map(|node| node.id).collect(),
@@ -346,15 +346,15 @@ impl Sim {
 }
 
 /// Records what a node applies, entry by entry.
-async fn watch(node: NodeId, raft: RaftNode, tape: Tape) {
+async fn watch(node: NodeId, raft: RaftNode, trace: Trace) {
     let mut states = raft.state();
     let mut upto = 0;
     loop {
         let state = states.borrow_and_update().clone();
         let newer: Vec<_> =
             state.history.iter().rev().take_while(|entry| entry.index.0 > upto).cloned().collect();
-        tape.applied(node, &newer.into_iter().rev().collect::<Vec<_>>());
-        super::invariants::s6::compare(&tape, node, &state, upto);
+        trace.applied(node, &newer.into_iter().rev().collect::<Vec<_>>());
+        super::invariants::s6::compare(&trace, node, &state, upto);
         upto = state.applied.index.0;
         if states.changed().await.is_err() {
             return;

@@ -1,13 +1,13 @@
 //! The receivers of notifications, and the node as the real notifier needs it.
 
 use super::clock::HostClock;
-use super::dice::Dice;
+use super::random::Random;
 use super::sim::Sim;
 use arbiter_control::clock::Clock;
 use arbiter_control::consensus::Consensus;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::{Applied, Episode, Proposal};
-use arbiter_core::health::Urgency;
+use arbiter_core::health::Severity;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Policy, Receiver, ReceiverKind};
 use arbiter_core::time::MonoMs;
@@ -26,15 +26,15 @@ const PROPOSE_TIMEOUT_MS: u64 = 3_000;
 const ON_THE_WAY: Duration = Duration::from_secs(1);
 
 /// A pager, mostly a chat, and sometimes a program that asks for one route only.
-pub fn draw(policy: &Policy, dice: &mut Dice) -> Vec<Receiver> {
-    let urgency = if dice.chance(500) { Urgency::Critical } else { Urgency::Warning };
+pub fn draw(policy: &Policy, random: &mut Random) -> Vec<Receiver> {
+    let urgency = if random.chance(500) { Severity::Critical } else { Severity::Warning };
     let url = Some("https://example.org/alerts".to_owned());
     let pager = Receiver { urgency, url: url.clone(), ..receiver("pager", ReceiverKind::Webhook) };
     let chat = Receiver { secret: Some("chat".to_owned()), ..receiver("chat", ReceiverKind::Slack) };
     let routes: Vec<_> = policy.routes.iter().filter(|route| route.is_in_table()).collect();
-    let subjects = Vec::from_iter(dice.pick(&routes).map(|route| route.id.to_string()));
+    let subjects = Vec::from_iter(random.pick(&routes).map(|route| route.id.to_string()));
     let team = Receiver { subjects, url, ..receiver("team", ReceiverKind::Webhook) };
-    [Some(pager), dice.chance(700).then_some(chat), dice.chance(400).then_some(team)]
+    [Some(pager), random.chance(700).then_some(chat), random.chance(400).then_some(team)]
         .into_iter()
         .flatten()
         .collect()
@@ -139,11 +139,11 @@ impl SimHost {
         // TCP and TLS come first, and the request is written only if the process runs then.
         sleep(Duration::from_millis(20 + 60 * self.me.0)).await;
         sim.net.thawed(self.me).await;
-        let (now_ms, asker) = (sim.tape.now_ms(), (name.to_owned(), from.me, from.boot));
+        let (now_ms, asker) = (sim.trace.now_ms(), (name.to_owned(), from.me, from.boot));
         if sim.receivers.with(|it| it.asked.get(&asker).is_some_and(|until_ms| now_ms + 100 < *until_ms))
-            && sim.tape.with(|record| record.alone)
+            && sim.trace.with(|record| record.alone)
         {
-            sim.tape.violation("T4", format!("node {} does not wait as long as {name} has asked", from.me));
+            sim.trace.violation("T4", format!("node {} does not wait as long as {name} has asked", from.me));
         }
         if let Some(wait_ms) = trouble.busy_until_ms.checked_sub(now_ms).filter(|ms| *ms > 0) {
             sim.receivers.with(|it| it.asked.insert(asker, trouble.busy_until_ms));
@@ -156,7 +156,7 @@ impl SimHost {
         if trouble.refuses_warnings && !message.is_critical {
             return Err(Failure { why: "status 400".to_owned(), is_refusal: true, retry_after_ms: None });
         }
-        sim.tape.say(format!(
+        sim.trace.say(format!(
             "{name} hears from node {}: {} ({}) {}",
             from.me, message.title, message.key, message.effect
         ));

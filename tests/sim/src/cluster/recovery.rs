@@ -1,7 +1,7 @@
 //! Turns the disk of one surviving node into a new cluster, as `arbiterd recover` does.
 
-use super::dice::Dice;
 use super::members::address;
+use super::random::Random;
 use super::sim::Sim;
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use arbiter_core::time::UnixMs;
@@ -15,7 +15,7 @@ impl Sim {
     /// All other nodes lose their disks, and the survivor continues alone. The others start one after the other, when they are admitted: a
     /// majority of empty disks that does not reach the survivor would form another cluster. Returns false, and no disk is lost, if the
     /// survivor's disk holds no cluster.
-    pub fn recover_alone(&self, survivor: NodeId, dice: &mut Dice) -> bool {
+    pub fn recover_alone(&self, survivor: NodeId, random: &mut Random) -> bool {
         self.crash(survivor, usize::MAX, STARTED_AFTER);
         let Some(disk) = self.disk(survivor) else { return false };
         let Ok(found) = Survivor::examine(&disk, survivor, &self.policy.cluster) else { return false };
@@ -26,19 +26,19 @@ impl Sim {
         let decision = Decision {
             by: "somebody".to_owned(),
             wall_ms: UnixMs(0),
-            cluster_id: ClusterId(format!("recovered-{:016x}", dice.bits())),
-            incarnation: Incarnation(dice.bits()),
+            cluster_id: ClusterId(format!("recovered-{:016x}", random.bits())),
+            incarnation: Incarnation(random.bits()),
             address: address(survivor),
         };
         match found.recover(&disk, &decision) {
             Ok(state) => {
                 let index = state.applied.index.0;
-                self.tape.say(format!("node {survivor} goes on alone, from entry {index}"));
-                self.tape.with(|record| record.recovered = index);
+                self.trace.say(format!("node {survivor} goes on alone, from entry {index}"));
+                self.trace.with(|record| record.recovered = index);
                 true
             }
             Err(error) => {
-                self.tape.violation("S6", format!("node {survivor} can't be recovered: {error}"));
+                self.trace.violation("S6", format!("node {survivor} can't be recovered: {error}"));
                 false
             }
         }

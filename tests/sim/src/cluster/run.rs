@@ -2,7 +2,6 @@
 
 use super::commit_faults::CommitFaults;
 use super::counters::Counters;
-use super::dice::Dice;
 use super::excused::Excused;
 use super::installation;
 use super::invariants::{self, l1, l2, t3, t4};
@@ -12,6 +11,7 @@ use super::nemesis::{NEMESES, Nemesis, Running};
 use super::panics;
 use super::planted::{self, Planted};
 use super::policy::GATEWAYS;
+use super::random::Random;
 use super::scenario::{Fault, Scenario};
 use super::shape::Shape;
 use super::shared_tunnel;
@@ -102,10 +102,10 @@ fn play(scenario: &Scenario, bug: Option<&'static Planted>, at_once: usize) -> s
     let run = standstill::block_on(builder, async {
         let lines = scenario.sites.clone().map(|sites| Lines::new(sites, &scenario.policy));
         let sim = Sim::new(seed, Duration::from_secs(scenario.pause_s), scenario.policy.clone(), lines);
-        sim.tape.say(installation::describe(&sim.policy));
+        sim.trace.say(installation::describe(&sim.policy));
         if let Some(lines) = sim.lines.clone() {
-            sim.tape.say(lines.describe());
-            tokio::spawn(lines::run(lines, sim.truth.clone(), Dice::new(seed, 20)));
+            sim.trace.say(lines.describe());
+            tokio::spawn(lines::run(lines, sim.truth.clone(), Random::new(seed, 20)));
         }
         if let Some(holder) = sim.holder() {
             sim.truth.share_address(holder);
@@ -120,14 +120,14 @@ fn play(scenario: &Scenario, bug: Option<&'static Planted>, at_once: usize) -> s
             () = until_broken(&sim), if bug.is_some() => {}
             ended = tokio::time::timeout(limit, simulate(&sim, scenario, &faults, at_once)) => {
                 if ended.is_err() {
-                    sim.tape.violation("L1", format!("the run is not over after {} s", limit.as_secs()));
+                    sim.trace.violation("L1", format!("the run is not over after {} s", limit.as_secs()));
                 }
                 invariants::check(&sim);
             }
         }
         // A planted bug must be found by the guarantee that it breaks.
         if let Some(panic) = panics::take().filter(|_| bug.is_none()) {
-            sim.tape.violation("panic", panic);
+            sim.trace.violation("panic", panic);
         }
         result(&sim, scenario)
     });
@@ -149,7 +149,7 @@ async fn until_broken(sim: &Sim) {
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
         invariants::check(sim);
-        if sim.tape.with(|record| !record.violations.is_empty()) {
+        if sim.trace.with(|record| !record.violations.is_empty()) {
             return;
         }
     }
@@ -170,9 +170,9 @@ fn halts_after_check(sim: Option<&Arc<Sim>>) {
 }
 
 fn result(sim: &Sim, scenario: &Scenario) -> Run {
-    let digest = sim.tape.digest();
-    let virtual_ms = sim.tape.now_ms();
-    sim.tape.with(|record| Run {
+    let digest = sim.trace.digest();
+    let virtual_ms = sim.trace.now_ms();
+    sim.trace.with(|record| Run {
         seed: scenario.seed,
         nodes: sim.policy.nodes.len(),
         virtual_ms,
@@ -207,7 +207,7 @@ async fn simulate(sim: &Arc<Sim>, scenario: &Scenario, faults: &[(&Fault, Nemesi
             t3::flowing_is_said(sim).await;
             t4::last_words_are_true(sim).await;
         } else if is_well {
-            let gateway = Dice::new(scenario.seed, 6).pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
+            let gateway = Random::new(scenario.seed, 6).pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
             l2::examine(sim, gateway).await;
             l1::examine(sim).await;
             t3::flowing_is_said(sim).await;
@@ -240,8 +240,8 @@ async fn second_events(sim: &Arc<Sim>, faults: &[(&Fault, Nemesis)]) {
         if !l1::examine(sim).await {
             return;
         }
-        sim.tape.say(format!("alone: {}", event.name));
-        sim.tape.with(|record| (record.second_event, record.alone) = (None, true));
+        sim.trace.say(format!("alone: {}", event.name));
+        sim.trace.with(|record| (record.second_event, record.alone) = (None, true));
         begin(sim, fault, *event).await;
         if !l1::examine(sim).await {
             return;
@@ -264,7 +264,7 @@ async fn inject(sim: &Arc<Sim>, faults: &[(&Fault, Nemesis)], heals_ms: u64, at_
             continue;
         }
 
-        sim.tape.say(format!("trouble {}: {}", fault.number, fault.name));
+        sim.trace.say(format!("trouble {}: {}", fault.number, fault.name));
         let tasks = if nemesis.is_everyday { &mut everyday } else { &mut running };
         tasks.spawn(begin(sim, fault, *nemesis));
     }
@@ -279,13 +279,13 @@ async fn inject(sim: &Arc<Sim>, faults: &[(&Fault, Nemesis)], heals_ms: u64, at_
 
 /// Records a fault, and returns the task that injects it.
 fn begin(sim: &Arc<Sim>, fault: &Fault, nemesis: Nemesis) -> Running {
-    sim.tape.with(|record| record.begun.push(fault.clone()));
-    nemesis.run(Arc::clone(sim), Dice::new(sim.seed, 1_000_000 + fault.number))
+    sim.trace.with(|record| record.begun.push(fault.clone()));
+    nemesis.run(Arc::clone(sim), Random::new(sim.seed, 1_000_000 + fault.number))
 }
 
 /// Ends all faults. Operators cancel their pauses, pins and drains.
 async fn heal(sim: &Sim) {
-    sim.tape.say("everything heals".to_owned());
+    sim.trace.say("everything heals".to_owned());
     sim.net.heal();
     sim.cloud.heal();
     sim.truth.heal();
@@ -312,7 +312,7 @@ async fn heal(sim: &Sim) {
         for gateway in &sim.wanted().gateways {
             // A recovered cluster does not know of a stop that it has not made and that hangs.
             let hangs = sim.cloud.instance(&gateway.instance) == InstanceState::Stopping;
-            if nobody_can || hangs && sim.tape.with(|record| record.recovered > 0) {
+            if nobody_can || hangs && sim.trace.with(|record| record.recovered > 0) {
                 sim.cloud.start_by_hand(&gateway.instance).await;
             }
         }

@@ -1,10 +1,10 @@
 //! The settings of a run, and the scenario that a seed draws with them.
 
-use super::dice::Dice;
 use super::installation::{self, Given, MANY_ROUTES};
 use super::nemesis::{NEMESES, Nemesis};
 use super::planted::Planted;
 use super::policy::{Nodes, has_address, reference, with_address};
+use super::random::Random;
 use super::scenario::{Fault, Scenario};
 use super::sites;
 use arbiter_core::policy::Policy;
@@ -157,13 +157,13 @@ impl Shape {
     }
 
     fn draw_faults(&self, seed: u64, kinds: &[Nemesis], trouble_ms: u64) -> Vec<Fault> {
-        let mut dice = Dice::new(seed, 4);
+        let mut random = Random::new(seed, 4);
         let mut faults = Vec::new();
         let mut at_ms = 0;
 
         while at_ms < trouble_ms {
-            at_ms += dice.between(300, 1_000 * self.pause_s);
-            let Some(kind) = dice.pick(kinds) else { break };
+            at_ms += random.between(300, 1_000 * self.pause_s);
+            let Some(kind) = random.pick(kinds) else { break };
             faults.push(Fault {
                 name: kind.name.to_owned(),
                 number: faults.len() as u64 + 1,
@@ -176,12 +176,12 @@ impl Shape {
 
 /// They have their own times, so that they meet all other faults, and take the place of none.
 fn draw_everyday_events(seed: u64, kinds: &[Nemesis], trouble_ms: u64) -> Vec<Fault> {
-    let mut dice = Dice::new(seed, 21);
+    let mut random = Random::new(seed, 21);
     let mut events = Vec::new();
     let mut at_ms = 0;
 
-    while let Some(kind) = dice.pick(kinds) {
-        at_ms += dice.between(EVERYDAY_APART_MS.0, EVERYDAY_APART_MS.1);
+    while let Some(kind) = random.pick(kinds) {
+        at_ms += random.between(EVERYDAY_APART_MS.0, EVERYDAY_APART_MS.1);
         if at_ms >= trouble_ms {
             break;
         }
@@ -192,10 +192,10 @@ fn draw_everyday_events(seed: u64, kinds: &[Nemesis], trouble_ms: u64) -> Vec<Fa
 }
 
 fn draw_alone(seed: u64, mut others: Vec<Nemesis>, mut everyday: Vec<Nemesis>) -> Vec<Fault> {
-    let mut dice = Dice::new(seed, 13);
+    let mut random = Random::new(seed, 13);
     others.retain(|nemesis| nemesis.fits.is_some());
-    dice.shuffle(&mut others);
-    dice.shuffle(&mut everyday);
+    random.shuffle(&mut others);
+    random.shuffle(&mut everyday);
 
     let kinds = others.into_iter().take(SECOND_EVENTS).chain(everyday.into_iter().take(SECOND_EVENTS));
     (ALONE_NUMBERS..)

@@ -4,7 +4,7 @@ use super::sim::Sim;
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::Prober;
-use arbiter_core::address::{Keeper, Order, Sight};
+use arbiter_core::address::{Keeper, KeeperInputs, Order};
 use arbiter_core::command::Outcome;
 use arbiter_core::detour::Tunnel;
 use arbiter_core::ids::NodeId;
@@ -83,9 +83,9 @@ pub(super) async fn keep(sim: Arc<Sim>, mut process: Process) {
                 .find(|it| it.gateway.as_ref() == gateway)
         {
             let tunnel = Tunnel::seen_by(node, policy, &path.id, &process.prober.snapshot());
-            let sight = Sight { state: &state, address, path, read: reads.get(&address.id), tunnel };
-            if let Some(order) = keeper.decide(&sight, process.clock.now()) {
-                check_closing(&sim, node, order, &sight);
+            let inputs = KeeperInputs { state: &state, address, path, read: reads.get(&address.id), tunnel };
+            if let Some(order) = keeper.decide(&inputs, process.clock.now()) {
+                check_closing(&sim, node, order, &inputs);
                 obey(&sim, node, order);
             }
         }
@@ -107,15 +107,15 @@ fn obey(sim: &Sim, node: NodeId, order: Order) {
 }
 
 /// T2: a gateway does not close its tunnel if it has the address, and knows of the call that has brought it.
-fn check_closing(sim: &Sim, node: NodeId, order: Order, sight: &Sight<'_>) {
-    let newest = sight.state.assignments.get(&sight.address.id).and_then(|it| it.own.back());
-    let brought = newest.filter(|own| own.after == sight.path.target && own.outcome == Some(Outcome::Done));
+fn check_closing(sim: &Sim, node: NodeId, order: Order, inputs: &KeeperInputs<'_>) {
+    let newest = inputs.state.assignments.get(&inputs.address.id).and_then(|it| it.own.back());
+    let brought = newest.filter(|own| own.after == inputs.path.target && own.outcome == Some(Outcome::Done));
     let is_open = sim.truth.shared(|it| it.open.contains(&node) || it.negotiating.contains(&node));
     if order == Order::Close
         && is_open == Some(true)
         && sim.holder() == Some(node)
-        && brought.is_some_and(|own| sim.cloud.changed_by(sight.address) == Some(own.id))
+        && brought.is_some_and(|own| sim.cloud.changed_by(inputs.address) == Some(own.id))
     {
-        sim.tape.violation("T2", format!("node {node} has the address, and closes its tunnel"));
+        sim.trace.violation("T2", format!("node {node} has the address, and closes its tunnel"));
     }
 }

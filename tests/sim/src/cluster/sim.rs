@@ -4,15 +4,15 @@ use super::clock::HostClock;
 use super::cloud::Cloud;
 use super::commit_faults::CommitFaults;
 use super::counters::Counters;
-use super::dice::Dice;
 use super::exemption::Exemption;
 use super::lines::Lines;
 use super::machines::Wanted;
 use super::members::Members;
 use super::net::Net;
 use super::packets::LinkSetup;
+use super::random::Random;
 use super::receivers::Receivers;
-use super::tape::Tape;
+use super::trace::Trace;
 use super::truth::Truth;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
@@ -51,8 +51,8 @@ pub struct Host {
 
 impl Host {
     /// A host with an empty disk. Hosts booted at different times, and the rates of their clocks differ by up to 0.5 per mille.
-    fn new(id: NodeId, tape: &Tape, dice: &mut Dice) -> Self {
-        let clock = Arc::new(HostClock::new(tape.began(), 1_000_000 * id.0, dice.between(0, 500)));
+    fn new(id: NodeId, trace: &Trace, random: &mut Random) -> Self {
+        let clock = Arc::new(HostClock::new(trace.began(), 1_000_000 * id.0, random.between(0, 500)));
         Self {
             clock,
             disk: MemStore::new(),
@@ -71,7 +71,7 @@ pub struct Sim {
     /// The policy at the beginning of the run. Its times stay, but instances and interfaces may be replaced.
     pub policy: Arc<Policy>,
     pub(super) wanted: Wanted,
-    pub tape: Tape,
+    pub trace: Trace,
     pub net: Net,
     pub truth: Truth,
     pub cloud: Cloud,
@@ -99,21 +99,21 @@ impl Sim {
 
     /// The same for an outage of all routes, in microseconds.
     pub fn excuse_all(&self, exemption: Exemption, us: u64) {
-        self.tape.with(|record| *record.excused.entry(exemption).or_default() += us);
+        self.trace.with(|record| *record.excused.entry(exemption).or_default() += us);
     }
 
     /// A healthy world, without processes yet.
     pub fn new(seed: u64, pause: Duration, policy: Policy, lines: Option<Lines>) -> Arc<Self> {
-        let tape = Tape::new();
-        let mut dice = Dice::new(seed, 3);
+        let trace = Trace::new();
+        let mut random = Random::new(seed, 3);
         let policy = Arc::new(policy);
         let nodes: Vec<NodeId> = policy.nodes.iter().map(|node| node.id).collect();
-        let hosts = nodes.iter().map(|id| (*id, Host::new(*id, &tape, &mut dice))).collect();
+        let hosts = nodes.iter().map(|id| (*id, Host::new(*id, &trace, &mut random))).collect();
         Arc::new(Self {
-            net: Net::new(seed, tape.clone()),
-            truth: Truth::new(tape.clone()),
-            cloud: Cloud::new(seed, &policy, tape.clone()),
-            commit_faults: CommitFaults::new(tape.clone()),
+            net: Net::new(seed, trace.clone()),
+            truth: Truth::new(trace.clone()),
+            cloud: Cloud::new(seed, &policy, trace.clone()),
+            commit_faults: CommitFaults::new(trace.clone()),
             link: super::detours::draw(seed, &policy),
             counters: Counters::draw(seed, &policy),
             lines,
@@ -124,13 +124,13 @@ impl Sim {
             seed,
             pause,
             hosts: Mutex::new(hosts),
-            tape,
+            trace,
         })
     }
 
     /// Adds a host with an empty disk. The supervisor starts its process.
     pub fn new_host(&self, id: NodeId) {
-        let host = Host::new(id, &self.tape, &mut Dice::new(self.seed, 500_000 + id.0));
+        let host = Host::new(id, &self.trace, &mut Random::new(self.seed, 500_000 + id.0));
         self.hosts.lock().unwrap_or_else(PoisonError::into_inner).insert(id, host);
     }
 

@@ -1,8 +1,8 @@
 //! Draws the sites of an everyday network: their lines, their routers and their firewalls.
 
-use super::dice::Dice;
 use super::installation::site_of;
 use super::packets::SITES;
+use super::random::Random;
 use super::traffic::Line;
 use super::truth::number_of;
 use arbiter_core::policy::{Policy, ProbeKind, Route, Subject};
@@ -42,12 +42,12 @@ pub fn gateways_in_order(policy: &Policy, route: &Route) -> Vec<usize> {
 }
 
 pub fn draw(seed: u64, policy: &Policy) -> [Site; SITES] {
-    let mut dice = Dice::new(seed, 19);
-    std::array::from_fn(|site| draw_site(policy, site, &mut dice).unwrap_or_default())
+    let mut random = Random::new(seed, 19);
+    std::array::from_fn(|site| draw_site(policy, site, &mut random).unwrap_or_default())
 }
 
 /// `None` if no route leads to this site.
-fn draw_site(policy: &Policy, site: usize, dice: &mut Dice) -> Option<Site> {
+fn draw_site(policy: &Policy, site: usize, random: &mut Random) -> Option<Site> {
     let first = subnets(policy, site).next()?;
     let path = policy.path(first.paths.first()?)?;
     let has_sessions =
@@ -59,7 +59,7 @@ fn draw_site(policy: &Policy, site: usize, dice: &mut Dice) -> Option<Site> {
     };
 
     // Behind firewalls, one route for the whole VPC never works for a subnet with another home, with or without the cluster.
-    let has_one_route = dice.chance(250);
+    let has_one_route = random.chance(250);
     let have_one_home = subnets(policy, site).all(|route| route.paths == first.paths);
     let can_have_firewalls = routers != Routers::HaveOneTunnel && (have_one_home || !has_one_route);
     let return_routes = subnets(policy, site)
@@ -67,23 +67,23 @@ fn draw_site(policy: &Policy, site: usize, dice: &mut Dice) -> Option<Site> {
         .map(|route| (route.table().to_owned(), gateways_in_order(policy, route)));
 
     Some(Site {
-        line: draw_line(path.limits.max_round_trip_ms.is_some(), dice)?,
+        line: draw_line(path.limits.max_round_trip_ms.is_some(), random)?,
         routers,
         has_sessions,
-        has_firewalls: dice.chance(500) && can_have_firewalls,
+        has_firewalls: random.chance(500) && can_have_firewalls,
         return_routes: return_routes.collect(),
     })
 }
 
 /// Nobody sets a limit for the round trip that the line never keeps.
-fn draw_line(has_limit: bool, dice: &mut Dice) -> Option<Line> {
-    let capacity_kbit = dice.pick(&[2_000, 5_000, 5_000, 50_000, 500_000])?;
+fn draw_line(has_limit: bool, random: &mut Random) -> Option<Line> {
+    let capacity_kbit = random.pick(&[2_000, 5_000, 5_000, 50_000, 500_000])?;
     let round_trips_ms: &[u64] = if has_limit { &[20] } else { &[5, 30, 30, 90, 280] };
 
     Some(Line {
         capacity_kbit,
-        queue_ms: dice.pick(&[0, 30, 150, 400, 1_000, 2_000])?,
-        round_trip_ms: dice.pick(round_trips_ms)?,
-        steady_kbit: capacity_kbit * dice.pick(&[0, 2, 10, 40])? / 100,
+        queue_ms: random.pick(&[0, 30, 150, 400, 1_000, 2_000])?,
+        round_trip_ms: random.pick(round_trips_ms)?,
+        steady_kbit: capacity_kbit * random.pick(&[0, 2, 10, 40])? / 100,
     })
 }

@@ -64,6 +64,6 @@ pub(super) async fn follow(sim: Arc<Sim>, node: NodeId, raft: RaftNode, control:
         let version = PolicyVersion(state.policy_version.0 + 1);
         let operation = Operation::ApplyPolicy { version, policy: Box::new(policy) };
         let answer = control.operate(format!("tables-{version}"), "arbiterd".to_owned(), operation).await;
-        sim.tape.say(format!("node {node} follows the tags: {:?}", answer.map(|it| it.applied)));
+        sim.trace.say(format!("node {node} follows the tags: {:?}", answer.map(|it| it.applied)));
     }
 }

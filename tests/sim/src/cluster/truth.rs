@@ -3,7 +3,7 @@
 use super::installation::{NOBODY, RETIRED};
 use super::packets::{self, Entry, SITES, SharedAddress, site_of};
 use super::policy::GATEWAYS;
-use super::tape::Tape;
+use super::trace::Trace;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Probe, ProbeKind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -76,7 +76,7 @@ const LASTS_MS: u64 = 3_000;
 
 /// The world around the cluster. A tunnel and its router are named by the node of their gateway. Clones share it.
 #[derive(Debug, Clone)]
-pub struct Truth(Arc<Mutex<Inner>>, Tape);
+pub struct Truth(Arc<Mutex<Inner>>, Trace);
 
 fn set<T: Ord>(all: &mut BTreeSet<T>, one: T, is_in: bool) {
     if is_in {
@@ -117,8 +117,8 @@ impl Inner {
 }
 
 impl Truth {
-    pub fn new(tape: Tape) -> Self {
-        Self(Arc::default(), tape)
+    pub fn new(trace: Trace) -> Self {
+        Self(Arc::default(), trace)
     }
 
     fn look<T>(&self, f: impl FnOnce(&mut Inner) -> T) -> T {

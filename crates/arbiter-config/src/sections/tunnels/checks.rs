@@ -2,7 +2,7 @@
 
 use crate::config::{Ipv4Net, TunnelConfig, TunnelName};
 use arbiter_core::ids::GatewayId;
-use arbiter_core::policy::{Policy, Problem, Route, Severity, suggestion};
+use arbiter_core::policy::{Level, Policy, Problem, Route, suggestion};
 use std::net::{IpAddr, Ipv4Addr};
 
 /// A tunnel with its place, for example `tunnels[0]`.
@@ -40,12 +40,12 @@ struct Found(Vec<Problem>);
 
 impl Found {
     fn error(&mut self, place: &str, field: &str, message: String, help: String) {
-        self.add(Severity::Error, place, field, message, help);
+        self.add(Level::Error, place, field, message, help);
     }
 
-    fn add(&mut self, severity: Severity, place: &str, field: &str, message: String, help: String) {
+    fn add(&mut self, level: Level, place: &str, field: &str, message: String, help: String) {
         let (place, help) = (format!("{place}.{field}"), Some(help));
-        self.0.push(Problem { severity, place, message, help });
+        self.0.push(Problem { level, place, message, help });
     }
 }
 
@@ -183,7 +183,7 @@ fn routes(found: &mut Found, place: &str, tunnel: &TunnelConfig, policy: &Policy
                 route.id
             );
             let help = "add it, if it is an IPv4 network: a tunnel carries nothing else".to_owned();
-            found.add(Severity::Warning, place, "peer_networks", message, help);
+            found.add(Level::Warning, place, "peer_networks", message, help);
         }
     }
 }
@@ -209,7 +209,7 @@ fn way_back(found: &mut Found, place: &str, earlier: &TunnelConfig, tunnel: &Tun
             route.id
         );
         let help = "list the same networks for both tunnels".to_owned();
-        found.add(Severity::Warning, place, "networks", message, help);
+        found.add(Level::Warning, place, "networks", message, help);
     }
 }
 

@@ -14,7 +14,7 @@ mod words;
 
 use arbiter_config::{load, parse, parse_policy};
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::Severity;
+use arbiter_core::policy::Level;
 use proptest::prelude::*;
 use std::path::Path;
 
@@ -148,7 +148,7 @@ proptest! {
         let at = clip(&text, at);
         text.insert_str(at, &format!("{noise}{piece}"));
         if let Err(refused) = parse(Path::new("f"), &text, "witness") {
-            prop_assert!(refused.problems.iter().any(|problem| problem.severity == Severity::Error));
+            prop_assert!(refused.problems.iter().any(|problem| problem.level == Level::Error));
             for position in refused.problems.iter().filter_map(|problem| problem.position.as_ref()) {
                 prop_assert!(position.line <= text.lines().count().max(1) + 1);
             }

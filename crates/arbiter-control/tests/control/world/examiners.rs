@@ -1,6 +1,6 @@
 //! Simulated examinations of nodes: their results, their duration, and a record of them.
 
-use arbiter_control::examiner::Examiner;
+use arbiter_control::examiner::PreflightCheck;
 use arbiter_core::health::Alarm;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
@@ -15,7 +15,7 @@ pub const EXAMINATION_MS: u64 = 1_000;
 
 /// The result of a node's examination.
 #[derive(Debug, Clone)]
-pub enum Examination {
+pub enum PreflightAnswer {
     Finds(Vec<Alarm>),
     Fails(&'static str),
     NeverEnds,
@@ -23,7 +23,7 @@ pub enum Examination {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub struct ExaminationRun {
+pub struct PreflightRun {
     pub at: Instant,
     pub by: NodeId,
     pub of: NodeId,
@@ -31,50 +31,50 @@ pub struct ExaminationRun {
 
 #[derive(Default)]
 struct Inner {
-    scripts: BTreeMap<NodeId, Examination>,
-    runs: Vec<ExaminationRun>,
+    scripts: BTreeMap<NodeId, PreflightAnswer>,
+    runs: Vec<PreflightRun>,
 }
 
 #[derive(Clone, Default)]
-pub struct Examiners(Arc<Mutex<Inner>>);
+pub struct PreflightChecks(Arc<Mutex<Inner>>);
 
-impl Examiners {
+impl PreflightChecks {
     fn with<T>(&self, f: impl FnOnce(&mut Inner) -> T) -> T {
         f(&mut self.0.lock().expect("no test panics while holding it"))
     }
 
     /// Sets the result from now on. Without this, a node finds nothing.
-    pub fn set(&self, node: NodeId, examination: Examination) {
+    pub fn set(&self, node: NodeId, examination: PreflightAnswer) {
         self.with(|inner| inner.scripts.insert(node, examination));
     }
 
-    pub fn runs(&self) -> Vec<ExaminationRun> {
+    pub fn runs(&self) -> Vec<PreflightRun> {
         self.with(|inner| inner.runs.clone())
     }
 
-    pub fn handle(&self, node: NodeId) -> Arc<dyn Examiner> {
+    pub fn handle(&self, node: NodeId) -> Arc<dyn PreflightCheck> {
         Arc::new(Handle { by: node, examiners: self.clone() })
     }
 }
 
 struct Handle {
     by: NodeId,
-    examiners: Examiners,
+    examiners: PreflightChecks,
 }
 
 #[async_trait]
-impl Examiner for Handle {
+impl PreflightCheck for Handle {
     async fn examine(&self, node: NodeId, _: &Policy) -> Result<Vec<Alarm>, String> {
         let script = self.examiners.with(|inner| {
-            inner.runs.push(ExaminationRun { at: Instant::now(), by: self.by, of: node });
+            inner.runs.push(PreflightRun { at: Instant::now(), by: self.by, of: node });
             inner.scripts.get(&node).cloned()
         });
         tokio::time::sleep(Duration::from_millis(EXAMINATION_MS)).await;
-        match script.unwrap_or(Examination::Finds(Vec::new())) {
-            Examination::Finds(alarms) => Ok(alarms),
-            Examination::Fails(why) => Err(why.to_owned()),
-            Examination::NeverEnds => std::future::pending().await,
-            Examination::Panics => panic!("told to"),
+        match script.unwrap_or(PreflightAnswer::Finds(Vec::new())) {
+            PreflightAnswer::Finds(alarms) => Ok(alarms),
+            PreflightAnswer::Fails(why) => Err(why.to_owned()),
+            PreflightAnswer::NeverEnds => std::future::pending().await,
+            PreflightAnswer::Panics => panic!("told to"),
         }
     }
 }

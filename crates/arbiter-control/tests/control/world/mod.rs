@@ -16,7 +16,7 @@ mod upstream;
 
 pub use clock::WorldClock;
 pub use consensus::{Committed, Fate, Log};
-pub use examiners::{EXAMINATION_MS, Examination, Examiners};
+pub use examiners::{EXAMINATION_MS, PreflightAnswer, PreflightChecks};
 pub use network::Network;
 pub use policy::{DESTINATION, reference, route};
 pub use prober::WorldProber;
@@ -58,7 +58,7 @@ pub struct World {
     pub log: Log,
     pub cloud: Cloud,
     pub network: Network,
-    pub examiners: Examiners,
+    pub examiners: PreflightChecks,
     pub clocks: BTreeMap<NodeId, Arc<WorldClock>>,
     pub probers: BTreeMap<NodeId, Arc<WorldProber>>,
     pub upstreams: BTreeMap<NodeId, Arc<WorldUpstream>>,
@@ -102,7 +102,7 @@ impl World {
             log: Log::new(ALL),
             cloud: Cloud::new(&policy),
             network: Network::default(),
-            examiners: Examiners::default(),
+            examiners: PreflightChecks::default(),
             probers: ALL.iter().map(|id| (*id, prober(id))).collect(),
             upstreams: ALL.iter().map(|id| (*id, Arc::default())).collect(),
             clocks,

@@ -3,7 +3,7 @@
 use arbiter_control::Control;
 use arbiter_control::transport::Transport;
 use arbiter_core::ids::NodeId;
-use arbiter_core::report::Parcel;
+use arbiter_core::report::ReportBatch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -66,7 +66,7 @@ struct Handle {
 }
 
 impl Transport for Handle {
-    fn offer(&self, to: NodeId, parcel: Parcel) {
+    fn offer(&self, to: NodeId, batch: ReportBatch) {
         let (from, network) = (self.node, self.network.clone());
         network.with(|inner| inner.sent.push((Instant::now(), from, to)));
         tokio::spawn(async move {
@@ -74,7 +74,7 @@ impl Transport for Handle {
             let control = network.with(|inner| {
                 if inner.cut.contains(&(from, to)) { None } else { inner.controls.get(&to).cloned() }
             });
-            control.map(|control| control.deliver(parcel));
+            control.map(|control| control.deliver(batch));
         });
     }
 }

@@ -1,6 +1,6 @@
 //! The reference policy: two gateways, a witness, two private subnets. Some waits are shortened.
 
-use arbiter_core::policy::{Policy, Remediation, Route, Severity, Subject, Timing};
+use arbiter_core::policy::{Level, Policy, Remediation, Route, Subject, Timing};
 use arbiter_reference::{a_route, probe, without_probes};
 
 pub const DESTINATION: &str = "10.10.0.0/16";
@@ -29,7 +29,7 @@ pub fn reference() -> Policy {
         ..without_probes()
     };
     let errors: Vec<_> =
-        policy.problems().into_iter().filter(|problem| problem.severity == Severity::Error).collect();
+        policy.problems().into_iter().filter(|problem| problem.level == Level::Error).collect();
     assert!(errors.is_empty(), "{errors:?}");
     policy
 }

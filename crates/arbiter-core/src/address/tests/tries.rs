@@ -3,12 +3,12 @@
 use super::*;
 use crate::command::{Command, HostFact, Notice, Record};
 use crate::fixture::instance;
-use crate::flow::{Flow, Sight, Watch};
+use crate::flow::{Flow, KeeperInputs, Watch};
 use crate::ids::{Incarnation, NodeId, PathId};
 use crate::plan::{Lack, Readiness};
 use crate::policy::{DriftAction, ProbeKind, Subject};
 use crate::time::MonoMs;
-use crate::verdict::Prospect;
+use crate::verdict::Viability;
 
 /// The gateway on which the address is assigned.
 fn holder(cluster: &Cluster) -> u64 {
@@ -253,9 +253,9 @@ fn the_traffic_of_a_try_is_stopped_while_strongswan_has_no_tunnel() {
     }
     let evidence = &seen(cluster.after(2_000), 2, &[1, 2]);
     let (state, paths) = (&cluster.state, &cluster.plan(evidence).paths);
-    assert_eq!(paths[&tunnel(2)].prospect, Prospect::Opening);
+    assert_eq!(paths[&tunnel(2)].viability, Viability::Opening);
     let flows =
-        Watch::default().look(&Sight { state, evidence, paths, reports: &[], leads: true }, MonoMs(0));
+        Watch::default().look(&FlowInputs { state, evidence, paths, reports: &[], leads: true }, MonoMs(0));
     assert_eq!(flows[&route(ADDRESS)].flow, Flow::Stopped);
 }
 

@@ -86,7 +86,7 @@ fn a_witness_that_was_upgraded_leads_again_at_once_and_one_that_failed_does_not(
         cluster.hear(1, 0);
         // A new run of its process, which has not reached the provider yet.
         cluster.cut.clear();
-        cluster.pictures.insert(NodeId(3), Picture::new(NodeId(3), 33, cluster.now));
+        cluster.pictures.insert(NodeId(3), ReportTable::new(NodeId(3), 33, cluster.now));
         (cluster.view(3).ending, cluster.view(3).describe_ok_age_ms) = (Ending::None, None);
         assert_eq!(cluster.run(1_000, Some(1)), BTreeMap::new());
         cluster.view(3).describe_ok_age_ms = Some(0);

@@ -17,7 +17,7 @@ use crate::planted::{Bug, planted};
 use crate::policy::{DriftAction, Path, Route, Target, Timing};
 use crate::state::{Assignment, ClusterState, OWN_INTENTS_REMEMBERED_MS, OwnIntent};
 use crate::time::{HumanMs, LogMs};
-use crate::verdict::{self, Prospect};
+use crate::verdict::{self, Viability};
 
 /// The wait before a failed call is repeated. It doubles each time, up to `reconcile_interval`.
 const REISSUE_WAIT_MS: u64 = 250;
@@ -95,16 +95,16 @@ impl Case<'_, '_> {
         let found = self.found_on().filter(|found| found.id != path.id);
         let now = match found {
             // What depends on an address carries nothing away from it.
-            _ if state.policy.address_of(&path.id).is_some() => Prospect::Dead,
-            Some(found) => self.plan.prospect(&found.id),
-            None => Prospect::Unsure,
+            _ if state.policy.address_of(&path.id).is_some() => Viability::Dead,
+            Some(found) => self.plan.viability(&found.id),
+            None => Viability::Unsure,
         };
-        match self.plan.prospect(&path.id) {
-            Prospect::Dead => false,
-            Prospect::Failing => now == Prospect::Dead && state.has(Feature::LeavesDeadGateway),
+        match self.plan.viability(&path.id) {
+            Viability::Dead => false,
+            Viability::Failing => now == Viability::Dead && state.has(Feature::LeavesDeadGateway),
             // Of two paths about which nothing is known, the route does not go to one whose gateway may be dead, or whose
             // probes have only just begun.
-            Prospect::Unsure if now == Prospect::Unsure && found.is_some() => {
+            Viability::Unsure if now == Viability::Unsure && found.is_some() => {
                 let gateway = path.gateway.as_ref().and_then(|id| self.plan.gateways.get(id));
                 gateway.is_none_or(|it| it.verdict == Verdict::Up)
                     && verdict::undecided(&state.policy, self.situation.evidence, path).is_none()
@@ -143,7 +143,7 @@ impl Case<'_, '_> {
         let wait_ms = reissue_wait_ms(state, assignment);
         let may_repeat = state.has(Feature::RepeatsUnread) && !planted(Bug::RepeatsWaitForReads);
         // The last read may be older than several calls. On whichever of its paths the route is, a living gateway is no worse.
-        let is_dead = |id: &PathId| self.plan.prospect(id) == Prospect::Dead;
+        let is_dead = |id: &PathId| self.plan.viability(id) == Viability::Dead;
         let is_last_alive = state.has(Feature::LeavesDeadGateway)
             && last.before.as_ref().is_some_and(|it| state.policy.path_by_target(self.route, it).is_some())
             && self.route.paths.iter().all(|id| is_dead(id) != (*id == path.id));
@@ -223,9 +223,9 @@ impl Case<'_, '_> {
         let works = |found: &Path| self.plan.is_up(&found.id) && state.policy.address_of(&found.id).is_none();
         let up = self.found_on().is_some_and(works);
         if up && !ours && facts.target_for_ms < timing.drift_grace_ms {
-            let stays = match self.situation.hindrance_of(&self.route.id) {
+            let stays = match self.situation.blocker_of(&self.route.id) {
                 None => format!("so it stays there for {}", HumanMs(timing.drift_grace_ms)),
-                Some(hindrance) => format!("and it stays there: {}", hindrance.why),
+                Some(blocker) => format!("and it stays there: {}", blocker.why),
             };
             self.alarm(Code::Drift, format!("{detail}; that path works, {stays}"));
             return;

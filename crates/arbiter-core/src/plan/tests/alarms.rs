@@ -5,7 +5,7 @@ use crate::command::Operation;
 use crate::evidence::Verdict::Down;
 use crate::evidence::{Evidence, InstanceState};
 use crate::fixture::{Cluster, eni, gateway, policy, route, tunnel};
-use crate::health::{Alarm, Code, Urgency};
+use crate::health::{Alarm, Code, Severity};
 use crate::plan::Plan;
 use crate::policy::Linux;
 use std::sync::Arc;
@@ -112,7 +112,7 @@ fn a_pause_that_keeps_a_route_on_a_dead_path_is_critical() {
     let plan = cluster.plan(&healthy.clone().tunnel_down(1, 500));
     let held = [("private-1", "it would move to tunnel-2 (failover); paused: new routers")];
     assert_eq!(raised(&plan, Code::HeldByPause), held);
-    assert_eq!(Code::HeldByPause.urgency(), Urgency::Critical);
+    assert_eq!(Code::HeldByPause.urgency(), Severity::Critical);
     let nowhere = healthy.tunnel_down(1, 500).tunnel_down(2, 500);
     assert!(!cluster.plan(&nowhere).alarms(Code::HeldByPause), "the pause keeps it from nothing");
 }

@@ -6,21 +6,21 @@ use crate::fixture::{
     tunnel,
 };
 use crate::health::Code;
-use crate::line::Line;
+use crate::line::LineQuality;
 use crate::plan::next;
 use crate::policy::{Probe, ProbeKind, Subject};
 use crate::rules::proves;
 use crate::state::Assignment;
 
-fn good() -> Line {
+fn good() -> LineQuality {
     line(&[(0, 600)])
 }
 
-fn lossy() -> Line {
+fn lossy() -> LineQuality {
     line(&[(0, 600), (36, 10)])
 }
 
-fn with(cluster: &Cluster, first: Line, second: Line) -> Evidence {
+fn with(cluster: &Cluster, first: LineQuality, second: LineQuality) -> Evidence {
     Evidence::healthy(&cluster.state.policy).measures(1, 1, first).measures(2, 2, second)
 }
 
@@ -37,7 +37,7 @@ fn moves(cluster: &Cluster, evidence: &Evidence, to: u64, cause: Cause) -> bool 
 fn a_route_leaves_a_bad_line_only_for_one_that_is_clearly_better() {
     proves("choose.leaves-bad-line");
     let (cluster, _) = reference();
-    let takes = |ms: u64, slow| Line { round_trip_us: ms * 1_000, slow, ..good() };
+    let takes = |ms: u64, slow| LineQuality { round_trip_us: ms * 1_000, slow, ..good() };
     for (what, first, second, leaves) in [
         ("lossy", lossy(), good(), true),
         ("the other is at its limit", lossy(), line(&[(6, 600)]), true),
@@ -47,7 +47,7 @@ fn a_route_leaves_a_bad_line_only_for_one_that_is_clearly_better() {
         ("the other is hardly better", line(&[(12, 600)]), line(&[(8, 600)]), false),
         ("the other is turning bad, too", lossy(), line(&[(0, 600), (20, 10)]), false),
         ("the other has only just started", lossy(), line(&[(0, 2)]), false),
-        ("the other has not reported its losses", lossy(), Line { losses: None, ..good() }, false),
+        ("the other has not reported its losses", lossy(), LineQuality { losses: None, ..good() }, false),
         ("slow", takes(90, true), takes(60, false), true),
         ("the other is nearly as slow", takes(90, true), takes(61, false), false),
         ("the other is faster, but lossy", takes(90, true), lossy(), false),
@@ -90,8 +90,9 @@ fn the_way_home_takes_longer_each_time_but_no_failover_waits() {
     let away = |home| with(&cluster, home, good()).points_at(1, 2);
     assert!(!moves(&cluster, &away(lossy()), 1, Cause::Failback));
     for (times_bad, needed_s) in [(1, 120), (2, 240), (3, 480), (99, 3_600)] {
-        let returns =
-            |good_for_s| moves(&cluster, &away(Line { times_bad, good_for_s, ..good() }), 1, Cause::Failback);
+        let returns = |good_for_s| {
+            moves(&cluster, &away(LineQuality { times_bad, good_for_s, ..good() }), 1, Cause::Failback)
+        };
         assert_eq!([needed_s - 1, needed_s].map(returns), [false, true], "{times_bad}");
     }
     assert!(moves(&cluster, &away(lossy()).tunnel_down(2, 0), 1, Cause::Failover));
@@ -132,7 +133,7 @@ fn a_session_that_a_lossy_line_has_ended_causes_no_failover() {
 fn no_healthy_route_is_piled_onto_a_full_line() {
     proves("choose.spares-full-line");
     let (mut cluster, _) = reference();
-    let full = || Line { full: true, ..good() };
+    let full = || LineQuality { full: true, ..good() };
     assert_eq!(cluster.action_for(1, &with(&cluster, lossy(), full())), None);
 
     let blip = with(&cluster, good(), full()).tunnel_down(1, 1_999);
@@ -149,12 +150,12 @@ fn no_healthy_route_is_piled_onto_a_full_line() {
         let evidence = with(&cluster, home, here).points_at(1, 2);
         cluster.plan(&evidence).routes[&routes[0].id].desired == Some(tunnel(1))
     };
-    let few_answers = || Line { few_answers: true, ..good() };
+    let few_answers = || LineQuality { few_answers: true, ..good() };
     assert!(cluster.plan(&with(&cluster, few_answers(), good())).alarms(Code::PingsLimited));
     assert!(returns(good(), good()));
     assert!(!returns(full(), good()));
     assert!(!returns(few_answers(), good()));
-    assert!(!returns(Line { round_trip_us: 800_000, ..good() }, good()));
+    assert!(!returns(LineQuality { round_trip_us: 800_000, ..good() }, good()));
     assert!(returns(full(), full()));
     assert!(returns(full(), lossy()));
     assert!(returns(few_answers(), few_answers()));
@@ -201,7 +202,7 @@ fn on_a_long_line_a_failover_waits_for_the_other_session() {
         (280, 400, 20, false),
         (280, 1_900, 1_500, true),
     ] {
-        let other = Line { round_trip_us: round_trip_ms * 1_000, ..good() };
+        let other = LineQuality { round_trip_us: round_trip_ms * 1_000, ..good() };
         let evidence = with(&cluster, good(), other).tunnel_down(1, down_ms).says(
             2,
             "bfd-2",

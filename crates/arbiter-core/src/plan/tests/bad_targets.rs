@@ -9,14 +9,14 @@ use crate::line::Passage;
 use crate::policy::{Policy, Subject};
 use crate::rules::proves;
 
-type Sight = fn(&Cluster) -> Evidence;
+type Observe = fn(&Cluster) -> Evidence;
 
 struct Target {
     name: &'static str,
     policy: fn() -> Policy,
     /// What the nodes see before the move, and after it.
-    before: Sight,
-    after: Sight,
+    before: Observe,
+    after: Observe,
     /// The move is taken back this long after its arrival.
     costs_ms: u64,
     /// The triggers that it does not apply to.

@@ -127,6 +127,6 @@ fn a_gateway_that_is_not_restarted_says_why_in_its_remedy() {
     assert!(down(&cluster).starts_with("it is not restarted now"), "{}", down(&cluster));
     cluster.lack = Lack::Restarts;
     let evidence = healthy.clone();
-    assert!(cluster.situation(&evidence).hindrance(Act::Start).is_some());
-    assert!(cluster.situation(&evidence).hindrance(Act::Move).is_none());
+    assert!(cluster.situation(&evidence).blocker(Act::Start).is_some());
+    assert!(cluster.situation(&evidence).blocker(Act::Move).is_none());
 }

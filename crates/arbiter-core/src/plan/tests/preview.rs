@@ -3,7 +3,7 @@
 use super::{away, reference};
 use crate::command::{Action, Applied, Cause, Command, Mode, Operation, Outcome, Proposal, Refusal};
 use crate::evidence::Evidence;
-use crate::fixture::{Cluster, LONG_MS, dice, gateway, policy_with, route, tunnel};
+use crate::fixture::{Cluster, LONG_MS, gateway, policy_with, random, route, tunnel};
 use crate::ids::PolicyVersion;
 use crate::plan::{PlannedAction, Preview, Situation, Step, preview};
 use crate::policy::Policy;
@@ -200,14 +200,14 @@ proptest! {
 
     /// The first call of the dry run is the one that is planned afterwards, and what the dry run refuses is refused.
     #[test]
-    fn a_dry_run_shows_what_the_command_then_does(mut dice in dice()) {
+    fn a_dry_run_shows_what_the_command_then_does(mut random in random()) {
         proves("preview.same-guards");
         let mut cluster = Cluster::reference();
-        for _ in 0..dice.below(8) {
-            dice.turn(&mut cluster);
+        for _ in 0..random.below(8) {
+            random.turn(&mut cluster);
         }
-        let evidence = dice.evidence(&cluster.state.policy.clone());
-        let operation = dice.operation();
+        let evidence = random.evidence(&cluster.state.policy.clone());
+        let operation = random.operation();
         let seen = asks(&cluster, &evidence, operation.clone());
         let without = comes(cluster.clone(), evidence.clone());
         let answer = cluster.asked(operation);

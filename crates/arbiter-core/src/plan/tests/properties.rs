@@ -3,7 +3,7 @@
 use crate::command::{Action, Applied, Cause, Mode, Operation};
 use crate::evidence::{Evidence, InstanceState, Verdict};
 use crate::fixture::{
-    Cluster, Dice, dice, eni, follow, force_stop, policy, policy_with_direct_connect, route, set, stop,
+    Cluster, Random, eni, follow, force_stop, policy, policy_with_direct_connect, random, route, set, stop,
     tunnel,
 };
 use crate::ids::{GatewayId, PathId};
@@ -12,26 +12,26 @@ use crate::state::ClusterState;
 use crate::verdict::{self, Judgement};
 use proptest::prelude::*;
 
-fn cluster(dice: &mut Dice) -> Cluster {
-    let mut policy = if dice.once_in(3) { policy_with_direct_connect() } else { policy() };
-    if dice.once_in(3) {
+fn cluster(random: &mut Random) -> Cluster {
+    let mut policy = if random.once_in(3) { policy_with_direct_connect() } else { policy() };
+    if random.once_in(3) {
         follow(&mut policy);
     }
-    let mut cluster = if dice.once_in(3) { Cluster::new(&policy) } else { Cluster::formed(&policy) };
+    let mut cluster = if random.once_in(3) { Cluster::new(&policy) } else { Cluster::formed(&policy) };
     // The first plan of a cluster is a special case.
-    let turns = if dice.once_in(4) { 0 } else { dice.below(16) };
+    let turns = if random.once_in(4) { 0 } else { random.below(16) };
     for _ in 0..turns {
-        dice.turn(&mut cluster);
+        random.turn(&mut cluster);
     }
-    dice.hears(&mut cluster);
-    if dice.once_in(2) {
-        let operation = dice.operation();
+    random.hears(&mut cluster);
+    if random.once_in(2) {
+        let operation = random.operation();
         cluster.asked(operation);
     }
-    if dice.once_in(4) {
-        let gateway = crate::fixture::gateway(dice.pick(&[1, 2]));
+    if random.once_in(4) {
+        let gateway = crate::fixture::gateway(random.pick(&[1, 2]));
         let reason = "it hangs".to_owned();
-        cluster.asked(Operation::RestartGateway { gateway, reason, force: dice.once_in(2) });
+        cluster.asked(Operation::RestartGateway { gateway, reason, force: random.once_in(2) });
     }
     cluster
 }
@@ -138,14 +138,14 @@ fn s5(state: &ClusterState, evidence: &Evidence, action: &Action, cause: Cause) 
 }
 
 /// A random intent, which no planner has proposed.
-fn wild(dice: &mut Dice, evidence: &Evidence) -> (Action, Cause) {
-    let n = dice.pick(&[1, 2]);
-    let to = dice.pick(&[1, 2]);
+fn wild(random: &mut Random, evidence: &Evidence) -> (Action, Cause) {
+    let n = random.pick(&[1, 2]);
+    let to = random.pick(&[1, 2]);
     let before = evidence.routes.get(&route(n)).and_then(|facts| facts.target.clone());
-    match dice.below(6) {
-        0 => (stop(n), dice.pick(&[Cause::Remediate, Cause::OperatorRestart])),
+    match random.below(6) {
+        0 => (stop(n), random.pick(&[Cause::Remediate, Cause::OperatorRestart])),
         1 => (force_stop(n), Cause::ForceStop),
-        2 => (stop(n), dice.cause()),
+        2 => (stop(n), random.cause()),
         3 => (
             Action::SetRoute {
                 route: route(n),
@@ -154,9 +154,9 @@ fn wild(dice: &mut Dice, evidence: &Evidence) -> (Action, Cause) {
                 after: eni(3 - to),
                 key: Some(crate::fixture::key(n)),
             },
-            dice.cause(),
+            random.cause(),
         ),
-        _ => (set(n, before, to), dice.cause()),
+        _ => (set(n, before, to), random.cause()),
     }
 }
 
@@ -170,21 +170,21 @@ fn the_situations_reach_every_cause() {
     let mut accepted = std::collections::BTreeMap::new();
     let mut closed = 0;
     for _ in 0..4_000 {
-        let mut dice = dice().new_tree(&mut runner).unwrap().current();
-        let cluster = cluster(&mut dice);
-        let evidence = dice.evidence(&cluster.state.policy);
+        let mut random = random().new_tree(&mut runner).unwrap().current();
+        let cluster = cluster(&mut random);
+        let evidence = random.evidence(&cluster.state.policy);
         let plan = cluster.plan(&evidence);
         closed += u32::from(plan.close.is_some());
         for planned in plan.actions {
             *counts.entry(planned.cause).or_insert(0) += 1;
         }
         for _ in 0..4 {
-            let (action, cause) = wild(&mut dice, &evidence);
+            let (action, cause) = wild(&mut random, &evidence);
             if cluster.clone().intends(action, cause, &evidence).is_ok() {
                 *accepted.entry(cause).or_insert(0) += 1;
             }
         }
-        let mut causes = Dice::CAUSES.into_iter().filter(|cause| *cause != Cause::PolicyChange);
+        let mut causes = Random::CAUSES.into_iter().filter(|cause| *cause != Cause::PolicyChange);
         let all_planned = causes.all(|cause| counts.get(&cause).is_some_and(|n| *n >= 3));
         if all_planned && closed >= 5 && accepted.len() >= 9 {
             return;
@@ -197,11 +197,11 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_check_accepts_every_planned_action(mut dice in dice()) {
+    fn the_check_accepts_every_planned_action(mut random in random()) {
         proves("intent.evidence-carries");
-        let cluster = cluster(&mut dice);
+        let cluster = cluster(&mut random);
         prop_assume!(cluster.state.overrides.mode == Mode::Act);
-        let evidence = dice.evidence(&cluster.state.policy);
+        let evidence = random.evidence(&cluster.state.policy);
         let plan = cluster.plan(&evidence);
         for planned in &plan.actions {
             let granted = cluster.clone().grants(planned, &evidence);
@@ -219,13 +219,13 @@ proptest! {
     }
 
     #[test]
-    fn accepted_intents_violate_no_guarantee(mut dice in dice()) {
+    fn accepted_intents_violate_no_guarantee(mut random in random()) {
         proves("choose.leaves-only-when-down");
         proves("intent.evidence-carries");
-        let cluster = cluster(&mut dice);
+        let cluster = cluster(&mut random);
         for _ in 0..12 {
-            let evidence = dice.evidence(&cluster.state.policy);
-            let (action, cause) = wild(&mut dice, &evidence);
+            let evidence = random.evidence(&cluster.state.policy);
+            let (action, cause) = wild(&mut random, &evidence);
             if cluster.clone().intends(action.clone(), cause, &evidence).is_ok() {
                 let by_rules = s4(&cluster.state, &evidence, &action, cause)
                     .and_then(|()| s5(&cluster.state, &evidence, &action, cause));
@@ -238,11 +238,11 @@ proptest! {
     }
 
     #[test]
-    fn an_action_on_weaker_evidence_to_another_path_or_by_another_rule_is_refused(mut dice in dice()) {
+    fn an_action_on_weaker_evidence_to_another_path_or_by_another_rule_is_refused(mut random in random()) {
         proves("intent.evidence-carries");
-        let cluster = cluster(&mut dice);
+        let cluster = cluster(&mut random);
         prop_assume!(cluster.state.overrides.mode == Mode::Act);
-        let evidence = dice.evidence(&cluster.state.policy);
+        let evidence = random.evidence(&cluster.state.policy);
         let healthy = Evidence::healthy(&cluster.state.policy);
         for planned in cluster.plan(&evidence).actions {
             let mut weaker = healthy.clone();

@@ -1,7 +1,7 @@
 //! Restarts that operators request: what they wait for, and what prevents them.
 
 use super::reference;
-use crate::command::{Action, Applied, Cause, Operation, Outcome, Refusal, SlotEnding};
+use crate::command::{Action, Applied, Cause, Operation, Outcome, Refusal, RestartEnding};
 use crate::evidence::Evidence;
 use crate::evidence::InstanceState::{Pending, Running, Stopped, Stopping};
 use crate::evidence::Verdict::Unknown;
@@ -83,8 +83,8 @@ fn a_healthy_gateway_is_emptied_stopped_started_and_gets_its_route_back() {
     assert!(cluster.plan(&boots).close.is_none());
     // The gateway is up again. The slot closes, and only then the route returns, by the usual rule.
     assert_eq!(cluster.action_for(1, &moved), None);
-    assert_eq!(cluster.plan(&moved).close, Some((gateway(1), SlotEnding::Healthy)));
-    assert_eq!(cluster.closes(1, SlotEnding::Healthy, &moved), Applied::Accepted);
+    assert_eq!(cluster.plan(&moved).close, Some((gateway(1), RestartEnding::Healthy)));
+    assert_eq!(cluster.closes(1, RestartEnding::Healthy, &moved), Applied::Accepted);
     assert_eq!(cluster.action_for(1, &moved), Some((tunnel(1), Cause::Failback)));
 }
 
@@ -137,7 +137,7 @@ fn only_a_requested_restart_stops_a_healthy_gateway() {
     let mut begun = cluster.clone();
     begun.does(&evidence);
     assert_eq!(
-        begun.closes(1, SlotEnding::Healthy, &evidence),
+        begun.closes(1, RestartEnding::Healthy, &evidence),
         Applied::Refused(Refusal::Unsupported("no start was acknowledged since its last stop".into(),))
     );
     assert!(refusal(&begun, stop(1)).contains("nobody asked"));
@@ -256,7 +256,7 @@ fn a_requested_restart_obeys_zone_slot_budget_and_cooldown() {
     assert!(why.to_string().contains("strongswan-1 is being stopped and started"), "{why}");
     let down = evidence.clone().instance(1, Stopped, 9);
     again.does(&down);
-    assert_eq!(again.closes(1, SlotEnding::Healthy, &evidence), Applied::Accepted);
+    assert_eq!(again.closes(1, RestartEnding::Healthy, &evidence), Applied::Accepted);
     again.told(restart(1, false));
     hindered(&again, &evidence, "to boot");
     again.after(again.state.policy.remediation.boot_grace_ms);
@@ -284,7 +284,7 @@ fn one_that_an_operator_drained_is_restarted_if_that_is_asked_for() {
     assert_eq!(cluster.only_action(&moved).action, stop(1));
     cluster.does(&moved);
     cluster.does(&moved.clone().dead(1, 9_000).instance(1, Stopped, 9));
-    assert_eq!(cluster.closes(1, SlotEnding::Healthy, &moved), Applied::Accepted);
+    assert_eq!(cluster.closes(1, RestartEnding::Healthy, &moved), Applied::Accepted);
     // The gateway is still drained, so its route returns only when the operator ends the drain.
     assert_eq!(cluster.action_for(1, &moved), None);
 }
@@ -368,8 +368,8 @@ fn a_failed_stop_ends_the_requested_restart() {
     let (mut cluster, evidence) = left();
     let id = cluster.intends(stop(1), Cause::OperatorRestart, &evidence).unwrap();
     cluster.ended(id, Outcome::Failed { code: "UnauthorizedOperation".into(), message: "no".into() });
-    assert_eq!(cluster.plan(&evidence).close, Some((gateway(1), SlotEnding::NotStopped)));
-    assert!(matches!(cluster.closes(1, SlotEnding::NotStopped, &evidence), Applied::Accepted));
+    assert_eq!(cluster.plan(&evidence).close, Some((gateway(1), RestartEnding::NotStopped)));
+    assert!(matches!(cluster.closes(1, RestartEnding::NotStopped, &evidence), Applied::Accepted));
     assert!(!cluster.state.is_drained(&gateway(1)) && !cluster.state.is_blocked(&gateway(1)));
 }
 

@@ -1,7 +1,7 @@
 //! What the planner does while the slot is open: stop, wait, start, wait until the gateway is healthy.
 
 use super::reference;
-use crate::command::{Applied, Cause, Operation, Outcome, SlotEnding};
+use crate::command::{Applied, Cause, Operation, Outcome, RestartEnding};
 use crate::evidence::Evidence;
 use crate::evidence::InstanceState::{Pending, Running, Stopped, Stopping};
 use crate::fixture::{Cluster, LONG_MS, failed, force_stop, gateway, no_answer, not_sent, start, stop};
@@ -39,8 +39,8 @@ fn stop_wait_for_stopped_start_healthy() {
     nothing(&cluster, &dead.clone().instance(1, Pending, 5_000));
     nothing(&cluster, &dead.clone().instance(1, Running, 5_000));
     let up = dead.silent(1, 0);
-    assert_eq!(cluster.plan(&up).close, Some((gateway(1), SlotEnding::Healthy)));
-    assert_eq!(cluster.closes(1, SlotEnding::Healthy, &up), Applied::Accepted);
+    assert_eq!(cluster.plan(&up).close, Some((gateway(1), RestartEnding::Healthy)));
+    assert_eq!(cluster.closes(1, RestartEnding::Healthy, &up), Applied::Accepted);
     // Its route returns by the usual rules.
     assert!(cluster.action_for(1, &up.heard_for(1, 100)).is_none());
     cluster.after(60_000);
@@ -145,8 +145,8 @@ fn a_stop_that_did_not_happen_closes_its_slot_and_is_tried_again_later() {
     for (outcome, wait_ms) in [(failed(), cooldown_ms), (not_sent(), 10_000)] {
         let (mut cluster, dead) = stopped_with(outcome);
         assert_eq!(cluster.plan(&dead).actions, [], "nothing was stopped, so nothing is started");
-        assert_eq!(cluster.plan(&dead).close, Some((gateway(1), SlotEnding::NotStopped)));
-        assert_eq!(cluster.closes(1, SlotEnding::NotStopped, &dead), Applied::Accepted);
+        assert_eq!(cluster.plan(&dead).close, Some((gateway(1), RestartEnding::NotStopped)));
+        assert_eq!(cluster.closes(1, RestartEnding::NotStopped, &dead), Applied::Accepted);
         assert!(!cluster.state.is_blocked(&gateway(1)), "routes may use it again");
         assert!(!cluster.state.start_is_owed(&crate::fixture::instance(1), cluster.state.log_now()));
         cluster.after(wait_ms - 1);
@@ -211,23 +211,26 @@ fn after_the_last_attempt_the_slot_closes_as_failed() {
     for attempt in 1..=limits.attempts {
         cluster.does(&dead.clone().instance(1, Stopped, 9));
         assert!(
-            matches!(cluster.closes(1, SlotEnding::Failed, &dead), Applied::Refused(_)),
+            matches!(cluster.closes(1, RestartEnding::Failed, &dead), Applied::Refused(_)),
             "no time to boot"
         );
         cluster.after(limits.boot_grace_ms);
         if attempt < limits.attempts {
-            assert!(matches!(cluster.closes(1, SlotEnding::Failed, &dead), Applied::Refused(_)), "{attempt}");
+            assert!(
+                matches!(cluster.closes(1, RestartEnding::Failed, &dead), Applied::Refused(_)),
+                "{attempt}"
+            );
             assert_eq!(cluster.only_action(&dead).action, stop(1));
             cluster.does(&dead);
         }
     }
     let plan = cluster.plan(&dead);
     assert!(plan.actions.is_empty());
-    assert_eq!(plan.close, Some((gateway(1), SlotEnding::Failed)));
+    assert_eq!(plan.close, Some((gateway(1), RestartEnding::Failed)));
     assert!(plan.alarms(Code::RemediationHeld));
     let off = dead.clone().instance(1, Stopped, 9);
-    assert!(matches!(cluster.closes(1, SlotEnding::Failed, &off), Applied::Refused(_)), "it does not run");
-    assert_eq!(cluster.closes(1, SlotEnding::Failed, &dead), Applied::Accepted);
+    assert!(matches!(cluster.closes(1, RestartEnding::Failed, &off), Applied::Refused(_)), "it does not run");
+    assert_eq!(cluster.closes(1, RestartEnding::Failed, &dead), Applied::Accepted);
     let plan = cluster.plan(&dead);
     assert!(plan.actions.is_empty() && plan.alarms(Code::RemediationHeld));
 }
@@ -244,8 +247,8 @@ fn a_slot_whose_gateway_may_not_be_stopped_any_more_closes_after_its_boot_grace(
             _ => dead.host(1).restart_refused = Some("StopInstances: OperationNotPermitted".into()),
         }
         cluster.after(cluster.state.policy.remediation.boot_grace_ms);
-        assert_eq!(cluster.plan(&dead).close, Some((gateway(1), SlotEnding::Failed)));
-        assert_eq!(cluster.closes(1, SlotEnding::Failed, &dead), Applied::Accepted);
+        assert_eq!(cluster.plan(&dead).close, Some((gateway(1), RestartEnding::Failed)));
+        assert_eq!(cluster.closes(1, RestartEnding::Failed, &dead), Applied::Accepted);
     }
 }
 
@@ -273,9 +276,9 @@ fn the_next_leader_carries_on_from_the_log() {
     cluster.settles(vec![id]);
     cluster
         .after(cluster.state.policy.remediation.force_stop_after_ms + 2 * crate::evidence::READ_STALENESS_MS);
-    assert_eq!(cluster.plan(&dead.clone().silent(1, 0)).close, Some((gateway(1), SlotEnding::Healthy)));
+    assert_eq!(cluster.plan(&dead.clone().silent(1, 0)).close, Some((gateway(1), RestartEnding::Healthy)));
     cluster.does(&dead);
-    assert_eq!(cluster.plan(&dead.silent(1, 0)).close, Some((gateway(1), SlotEnding::Healthy)));
+    assert_eq!(cluster.plan(&dead.silent(1, 0)).close, Some((gateway(1), RestartEnding::Healthy)));
 }
 
 #[test]

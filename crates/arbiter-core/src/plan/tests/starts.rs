@@ -1,7 +1,7 @@
 //! Instances that EC2 does not start, and instances that AWS has stopped.
 
 use super::reference;
-use crate::command::{Cause, Mode, Operation, Outcome, Refusal, SlotEnding};
+use crate::command::{Cause, Mode, Operation, Outcome, Refusal, RestartEnding};
 use crate::evidence::{Evidence, InstanceState, SCHEDULED_STOP, ScheduledEvent};
 use crate::fixture::{Cluster, LONG_MS, failed, gateway, instance, policy_with, start, stop};
 use crate::health::{Alarm, Code};
@@ -51,8 +51,8 @@ fn an_instance_that_stops_again_after_each_start_is_started_at_growing_intervals
     assert_eq!(waits, [0, 5, 10, 20, 40, 60, 60], "seconds");
 
     let up = dead.clone().silent(1, 0);
-    assert_eq!(cluster.plan(&up).close, Some((gateway(1), SlotEnding::Healthy)));
-    cluster.closes(1, SlotEnding::Healthy, &up);
+    assert_eq!(cluster.plan(&up).close, Some((gateway(1), RestartEnding::Healthy)));
+    cluster.closes(1, RestartEnding::Healthy, &up);
     assert_eq!(cluster.state.instances[&instance(1)].start_tries, 0, "the next start does not wait");
     assert_eq!(said(&cluster, &up, Code::StartFails), None);
 }

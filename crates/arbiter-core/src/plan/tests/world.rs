@@ -7,7 +7,7 @@ use crate::command::{Action, Cause, Mode, Operation, Outcome};
 use crate::evidence::InstanceState::{Pending, Running, Stopped, Stopping};
 use crate::evidence::Verdict::{Down, Up};
 use crate::evidence::{Evidence, InstanceState};
-use crate::fixture::{Cluster, Dice, dice, eni, no_answer, not_sent, policy, route, tunnel};
+use crate::fixture::{Cluster, Random, eni, no_answer, not_sent, policy, random, route, tunnel};
 use crate::ids::IntentId;
 use crate::policy::Target;
 use crate::rules::proves;
@@ -149,11 +149,11 @@ impl World {
         }
     }
 
-    fn something_happens(&mut self, dice: &mut Dice) {
+    fn something_happens(&mut self, random: &mut Random) {
         let now = self.now;
-        let n = dice.below(2);
+        let n = random.below(2);
         let host = &mut self.hosts[n];
-        match dice.below(6) {
+        match random.below(6) {
             0 => host.lives.becomes(false, now),
             1 | 2 => host.tunnel.becomes(!host.tunnel.is, now),
             3 if host.instance.is == Running => {
@@ -161,7 +161,7 @@ impl World {
                 host.heard_at = now;
             }
             4 => {
-                let target = dice.pick(&[eni(1), eni(2), eni(7)]);
+                let target = random.pick(&[eni(1), eni(2), eni(7)]);
                 self.routes[n].becomes(target, now);
             }
             _ => {}
@@ -181,8 +181,8 @@ impl World {
     }
 
     /// Makes a call. Its answer and its effect are random.
-    fn call(&mut self, action: &Action, id: IntentId, dice: &mut Dice) -> Option<Outcome> {
-        let fate = if self.breaks { dice.below(8) } else { 7 };
+    fn call(&mut self, action: &Action, id: IntentId, random: &mut Random) -> Option<Outcome> {
+        let fate = if self.breaks { random.below(8) } else { 7 };
         let number = self.calls.len();
         if fate != 1 {
             self.calls.push(described(action, id, self.now));
@@ -232,20 +232,20 @@ fn described(action: &Action, id: IntentId, now: u64) -> Call {
     }
 }
 
-fn new_leader(cluster: &mut Cluster, dice: &mut Dice) {
-    cluster.led_by(dice.pick(&[1, 2, 3]));
+fn new_leader(cluster: &mut Cluster, random: &mut Random) {
+    cluster.led_by(random.pick(&[1, 2, 3]));
     let doubts: BTreeMap<IntentId, u64> = cluster.state.unsettled.keys().map(|id| (*id, 0)).collect();
     cluster.known_for_ms = doubts;
 }
 
-fn step(world: &mut World, cluster: &mut Cluster, dice: &mut Dice, ms: u64) {
+fn step(world: &mut World, cluster: &mut Cluster, random: &mut Random, ms: u64) {
     world.passes(ms);
     cluster.after(ms);
-    if world.breaks && dice.once_in(4) {
-        world.something_happens(dice);
+    if world.breaks && random.once_in(4) {
+        world.something_happens(random);
     }
-    if world.breaks && dice.once_in(25) {
-        let operation = dice.operation();
+    if world.breaks && random.once_in(25) {
+        let operation = random.operation();
         cluster.asked(operation);
     }
     let evidence = world.evidence();
@@ -261,16 +261,16 @@ fn step(world: &mut World, cluster: &mut Cluster, dice: &mut Dice, ms: u64) {
         plan.actions.iter().filter(|planned| !observing || matches!(planned.action, Action::Start { .. }))
     {
         let Ok(id) = cluster.grants(planned, &evidence) else { continue };
-        match world.call(&planned.action, id, dice) {
+        match world.call(&planned.action, id, random) {
             Some(outcome) => cluster.ended(id, outcome),
             None => {
-                new_leader(cluster, dice);
+                new_leader(cluster, random);
                 break;
             }
         }
     }
-    if world.breaks && dice.once_in(12) {
-        new_leader(cluster, dice);
+    if world.breaks && random.once_in(12) {
+        new_leader(cluster, random);
     }
 }
 
@@ -333,11 +333,11 @@ fn the_simulation_includes_every_kind_of_outcome() {
     let mut runner = TestRunner::deterministic();
     let mut seen: BTreeMap<&str, u32> = BTreeMap::new();
     for _ in 0..15 {
-        let mut dice = dice().new_tree(&mut runner).unwrap().current();
+        let mut random = random().new_tree(&mut runner).unwrap().current();
         let (mut world, mut cluster) = (World::new(), Cluster::reference());
         for _ in 0..250 {
-            let ms = dice.pick(&STEPS_MS);
-            step(&mut world, &mut cluster, &mut dice, ms);
+            let ms = random.pick(&STEPS_MS);
+            step(&mut world, &mut cluster, &mut random, ms);
         }
         for entry in &cluster.state.history {
             let kind = match &entry.event {
@@ -366,21 +366,21 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn after_any_faults_all_routes_return_home(mut dice in dice()) {
+    fn after_any_faults_all_routes_return_home(mut random in random()) {
         proves("choose.failback-after");
         proves("slot.next-leader-carries-on");
         proves("takeover.otherwise-settle-and-read");
         let mut world = World::new();
         let mut cluster = Cluster::reference();
         for _ in 0..250 {
-            let ms = dice.pick(&STEPS_MS);
-            step(&mut world, &mut cluster, &mut dice, ms);
+            let ms = random.pick(&STEPS_MS);
+            step(&mut world, &mut cluster, &mut random, ms);
             holds(&world, &cluster)?;
         }
         world.heals();
         operators_leave(&mut cluster);
         for _ in 0..1_000 {
-            step(&mut world, &mut cluster, &mut dice, 6_000);
+            step(&mut world, &mut cluster, &mut random, 6_000);
             holds(&world, &cluster)?;
         }
         at_rest(&world, &cluster)?;

@@ -47,13 +47,13 @@ fn may_go_around(probe: &Probe) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::Severity;
+    use super::super::Level;
     use crate::fixture::policy_with;
     use crate::policy::{Policy, ProbeRole};
 
     fn warned(change: impl FnOnce(&mut Policy)) -> bool {
         let problems = policy_with(change).problems();
-        problems.iter().any(|it| it.severity == Severity::Warning && it.message.contains("other paths reach"))
+        problems.iter().any(|it| it.level == Level::Warning && it.message.contains("other paths reach"))
     }
 
     #[test]

@@ -7,14 +7,14 @@ use std::fmt;
 pub(super) const SUGGESTIONS_MAX: usize = 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Severity {
+pub enum Level {
     /// The policy is refused.
     Error,
     /// The policy is accepted.
     Warning,
 }
 
-impl fmt::Display for Severity {
+impl fmt::Display for Level {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::Error => "error",
@@ -26,7 +26,7 @@ impl fmt::Display for Severity {
 /// A problem of a policy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    pub severity: Severity,
+    pub level: Level,
     /// For example `gateways[0].zone`.
     pub place: String,
     /// What is wrong.
@@ -37,7 +37,7 @@ pub struct Problem {
 
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}: {}", self.severity, self.place, self.message)?;
+        write!(f, "{}: {}: {}", self.level, self.place, self.message)?;
         self.help.as_ref().map_or(Ok(()), |help| write!(f, " ({help})"))
     }
 }
@@ -60,7 +60,7 @@ impl Findings {
         message: impl Into<String>,
         help: impl Into<String>,
     ) {
-        self.push(Severity::Error, place, message, help);
+        self.push(Level::Error, place, message, help);
     }
 
     pub(super) fn warning(
@@ -69,7 +69,7 @@ impl Findings {
         message: impl Into<String>,
         help: impl Into<String>,
     ) {
-        self.push(Severity::Warning, place, message, help);
+        self.push(Level::Warning, place, message, help);
     }
 
     pub(super) fn error_if_new(
@@ -78,17 +78,17 @@ impl Findings {
         message: impl Into<String>,
         help: impl Into<String>,
     ) {
-        self.push(if self.is_new { Severity::Error } else { Severity::Warning }, place, message, help);
+        self.push(if self.is_new { Level::Error } else { Level::Warning }, place, message, help);
     }
 
     fn push(
         &mut self,
-        severity: Severity,
+        level: Level,
         place: impl Into<String>,
         message: impl Into<String>,
         help: impl Into<String>,
     ) {
         let help = Some(help.into()).filter(|help| !help.is_empty());
-        self.problems.push(Problem { severity, place: place.into(), message: message.into(), help });
+        self.problems.push(Problem { level, place: place.into(), message: message.into(), help });
     }
 }

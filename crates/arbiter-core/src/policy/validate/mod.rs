@@ -28,7 +28,7 @@ mod selections;
 mod site;
 mod topology;
 
-pub use findings::{Problem, Severity};
+pub use findings::{Level, Problem};
 pub use nearest::{nearest, suggestion};
 pub use probes::PING_BYTES_MAX;
 pub use receivers::region_of_topic;
@@ -89,7 +89,7 @@ impl Policy {
     /// The problems because of which the policy is refused.
     pub fn errors(&self) -> Vec<Problem> {
         let mut problems = self.problems();
-        problems.retain(|problem| problem.severity == Severity::Error);
+        problems.retain(|problem| problem.level == Level::Error);
         problems
     }
 }

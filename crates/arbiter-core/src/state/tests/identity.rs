@@ -1,7 +1,7 @@
 //! Remembered state belongs to a table, destination or instance, and not to a name.
 
 use super::failing_over;
-use crate::command::{Action, Applied, Cause, Operation, Outcome, Refusal, SlotEnding};
+use crate::command::{Action, Applied, Cause, Operation, Outcome, Refusal, RestartEnding};
 use crate::evidence::{Evidence, InstanceState};
 use crate::fixture::{
     Cluster, a_route, eni, failed, gateway, instance, key, policy, policy_with, policy_with_direct_connect,
@@ -333,9 +333,12 @@ fn a_refused_stop_frees_the_slot_for_the_next_gateway() {
     cluster.does(&dead);
     let dead = dead.points_at(1, 2);
     let id = cluster.intends(stop(1), Cause::Remediate, &dead).unwrap();
-    assert!(matches!(cluster.closes(1, SlotEnding::NotStopped, &dead), Applied::Refused(_)), "not known yet");
+    assert!(
+        matches!(cluster.closes(1, RestartEnding::NotStopped, &dead), Applied::Refused(_)),
+        "not known yet"
+    );
     cluster.ended(id, failed());
-    assert_eq!(cluster.closes(1, SlotEnding::NotStopped, &dead), Applied::Accepted);
+    assert_eq!(cluster.closes(1, RestartEnding::NotStopped, &dead), Applied::Accepted);
     assert_eq!(cluster.state.slot, None);
     assert_eq!(cluster.state.instances[&instance(1)].last_stop, None::<LogMs>);
 }

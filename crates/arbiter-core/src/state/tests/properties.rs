@@ -1,11 +1,13 @@
 //! `apply` never fails and is deterministic, and a snapshot at any point changes nothing.
 
 use crate::command::{
-    Action, Applied, Command, EntryId, Intent, IntentBatch, Mode, Note, Operation, Proposal, SlotEnding,
+    Action, Applied, Command, EntryId, Intent, IntentBatch, Mode, Note, Operation, Proposal, RestartEnding,
     Stamp,
 };
 use crate::evidence::Evidence;
-use crate::fixture::{Cluster, Dice, dice, eni, gateway, instance, policy, route, set, start, stop, tunnel};
+use crate::fixture::{
+    Cluster, Random, eni, gateway, instance, policy, random, route, set, start, stop, tunnel,
+};
 use crate::ids::{Epoch, Incarnation, IntentId, LogIndex, NodeId, PolicyVersion, ResourceId, Term};
 use crate::rules::proves;
 use crate::state::{ClusterState, HISTORY_LIMIT};
@@ -13,46 +15,48 @@ use crate::time::UnixMs;
 use proptest::prelude::*;
 
 /// Any command, of any epoch and any sender.
-fn any_command(dice: &mut Dice, state: &ClusterState) -> Command {
+fn any_command(random: &mut Random, state: &ClusterState) -> Command {
     let current = state.tenure.epoch.0;
-    let epoch = Epoch(dice.pick(&[current, current, current, current.saturating_sub(1), 0, 77]));
+    let epoch = Epoch(random.pick(&[current, current, current, current.saturating_sub(1), 0, 77]));
     let elapsed_ms =
-        dice.pick(&[0, state.tenure.elapsed_ms + 1_000, state.tenure.elapsed_ms + 60_000, u64::MAX / 4]);
+        random.pick(&[0, state.tenure.elapsed_ms + 1_000, state.tenure.elapsed_ms + 60_000, u64::MAX / 4]);
     let elapsed_ms =
-        if dice.once_in(50) { elapsed_ms } else { elapsed_ms.min(state.tenure.elapsed_ms + 60_000) };
+        if random.once_in(50) { elapsed_ms } else { elapsed_ms.min(state.tenure.elapsed_ms + 60_000) };
     let stamp = Stamp { epoch, elapsed_ms };
-    let some_intent = |dice: &mut Dice| {
+    let some_intent = |random: &mut Random| {
         let known: Vec<_> = state.unsettled.keys().copied().collect();
-        let wild =
-            IntentId { epoch: Epoch(dice.pick(&[current, 0, 3])), number: dice.pick(&[0, 1, 9, u64::MAX]) };
-        if known.is_empty() || dice.once_in(5) { wild } else { dice.pick(&known) }
+        let wild = IntentId {
+            epoch: Epoch(random.pick(&[current, 0, 3])),
+            number: random.pick(&[0, 1, 9, u64::MAX]),
+        };
+        if known.is_empty() || random.once_in(5) { wild } else { random.pick(&known) }
     };
-    match dice.below(16) {
-        0 => Command::BeginEpoch { node: NodeId(dice.pick(&[1, 2, 3])) },
-        1..=5 => intents(dice, state, stamp),
-        6 | 7 => Command::Outcomes { stamp, outcomes: vec![(some_intent(dice), dice.outcome())] },
-        8 => Command::Settle { stamp, intents: vec![some_intent(dice), some_intent(dice)] },
+    match random.below(16) {
+        0 => Command::BeginEpoch { node: NodeId(random.pick(&[1, 2, 3])) },
+        1..=5 => intents(random, state, stamp),
+        6 | 7 => Command::Outcomes { stamp, outcomes: vec![(some_intent(random), random.outcome())] },
+        8 => Command::Settle { stamp, intents: vec![some_intent(random), some_intent(random)] },
         9 => {
-            let (route, path) = (route(dice.pick(&[1, 2, 5])), tunnel(dice.pick(&[1, 2, 9])));
+            let (route, path) = (route(random.pick(&[1, 2, 5])), tunnel(random.pick(&[1, 2, 9])));
             Command::Adopt { stamp, route, path, reason: "seen".into() }
         }
         10 => {
-            let ending = dice.pick(&[SlotEnding::Healthy, SlotEnding::Failed, SlotEnding::Gone]);
-            let evidence = Box::new(dice.evidence(&state.policy));
-            Command::CloseSlot { stamp, gateway: gateway(dice.pick(&[1, 2, 5])), ending, evidence }
+            let ending = random.pick(&[RestartEnding::Healthy, RestartEnding::Failed, RestartEnding::Gone]);
+            let evidence = Box::new(random.evidence(&state.policy));
+            Command::CloseSlot { stamp, gateway: gateway(random.pick(&[1, 2, 5])), ending, evidence }
         }
         11 => Command::Note { stamp, note: Note::Drift { route: route(1), seen: Some(eni(7)) } },
-        12 => match dice.below(5) {
+        12 => match random.below(5) {
             0 => Command::RaiseRules {
                 stamp,
-                version: dice.pick(&[0, 2, u32::MAX]),
+                version: random.pick(&[0, 2, u32::MAX]),
                 supported_by: vec![NodeId(1)],
             },
             1 => Command::Admit {
-                node: NodeId(dice.pick(&[1, 9])),
-                incarnation: Incarnation(dice.pick(&[1, 101])),
+                node: NodeId(random.pick(&[1, 9])),
+                incarnation: Incarnation(random.pick(&[1, 101])),
             },
-            3 => Command::HandOver { to: NodeId(dice.pick(&[1, 9])), by: "ops".into() },
+            3 => Command::HandOver { to: NodeId(random.pick(&[1, 9])), by: "ops".into() },
             2 => Command::Readmit { node: NodeId(1), incarnation: None, by: "ops".into() },
             _ => Command::Form {
                 cluster_id: "c-2".into(),
@@ -62,51 +66,51 @@ fn any_command(dice: &mut Dice, state: &ClusterState) -> Command {
             },
         },
         _ => {
-            let request = format!("{}", dice.below(500));
-            Command::Operator { stamp, request, by: "ops".into(), operation: any_operation(dice, state) }
+            let request = format!("{}", random.below(500));
+            Command::Operator { stamp, request, by: "ops".into(), operation: any_operation(random, state) }
         }
     }
 }
 
-fn any_operation(dice: &mut Dice, state: &ClusterState) -> Operation {
-    match dice.below(6) {
+fn any_operation(random: &mut Random, state: &ClusterState) -> Operation {
+    match random.below(6) {
         0 => {
-            let version = PolicyVersion(state.policy_version.0 + dice.pick(&[1, 1, 0, 2]));
+            let version = PolicyVersion(state.policy_version.0 + random.pick(&[1, 1, 0, 2]));
             let mut policy = policy();
-            if dice.once_in(2) {
+            if random.once_in(2) {
                 policy.routes.truncate(1);
             }
-            if dice.once_in(3) {
-                policy.gateways[0].instance = instance(dice.pick(&[1, 7]));
+            if random.once_in(3) {
+                policy.gateways[0].instance = instance(random.pick(&[1, 7]));
             }
             Operation::ApplyPolicy { version, policy: Box::new(policy) }
         }
         1 => Operation::ReplaceGateway {
-            gateway: gateway(dice.pick(&[1, 2, 5])),
-            instance: instance(dice.pick(&[1, 7, 8])),
-            interface: eni(dice.pick(&[1, 7, 8])).to_string(),
+            gateway: gateway(random.pick(&[1, 2, 5])),
+            instance: instance(random.pick(&[1, 7, 8])),
+            interface: eni(random.pick(&[1, 7, 8])).to_string(),
         },
-        _ => dice.operation(),
+        _ => random.operation(),
     }
 }
 
-fn intents(dice: &mut Dice, state: &ClusterState, stamp: Stamp) -> Command {
-    let evidence = if dice.once_in(4) { Evidence::default() } else { dice.evidence(&state.policy) };
+fn intents(random: &mut Random, state: &ClusterState, stamp: Stamp) -> Command {
+    let evidence = if random.once_in(4) { Evidence::default() } else { random.evidence(&state.policy) };
     let mut intents = Vec::new();
-    for turn in 0..dice.below(4) {
-        let n = dice.pick(&[1, 2, 5]);
+    for turn in 0..random.below(4) {
+        let n = random.pick(&[1, 2, 5]);
         let before = evidence.routes.get(&route(n)).and_then(|facts| facts.target.clone());
-        let action = match dice.below(5) {
+        let action = match random.below(5) {
             0 => stop(n),
             1 => start(n),
-            _ => set(n, before, dice.pick(&[1, 2])),
+            _ => set(n, before, random.pick(&[1, 2])),
         };
         let number = state.tenure.last_intent.saturating_add(1 + u64::try_from(turn).unwrap());
-        let number = if dice.once_in(8) { dice.pick(&[0, 1, 7]) } else { number };
+        let number = if random.once_in(8) { random.pick(&[0, 1, 7]) } else { number };
         let id = IntentId { epoch: stamp.epoch, number };
-        intents.push(Intent { id, action, cause: dice.cause(), reasons: vec!["because".into()] });
+        intents.push(Intent { id, action, cause: random.cause(), reasons: vec!["because".into()] });
     }
-    let policy_version = PolicyVersion(state.policy_version.0 + u64::from(dice.once_in(10)));
+    let policy_version = PolicyVersion(state.policy_version.0 + u64::from(random.once_in(10)));
     Command::Intents(Box::new(IntentBatch { stamp, policy_version, evidence, intents }))
 }
 
@@ -141,7 +145,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 80, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn all_replicas_compute_the_same_state_also_from_a_snapshot(mut dice in dice()) {
+    fn all_replicas_compute_the_same_state_also_from_a_snapshot(mut random in random()) {
         proves("ending.unsettled-survive-snapshots");
         proves("logtime.sums-advances");
         let mut one = Cluster::formed(&policy()).state;
@@ -150,13 +154,13 @@ proptest! {
         let mut log_time = one.log_now();
         for _ in 0..120 {
             at.index.0 += 1;
-            if dice.once_in(12) {
-                at = EntryId { term: Term(at.term.0 + 1), node: NodeId(dice.pick(&[1, 2, 3])), ..at };
+            if random.once_in(12) {
+                at = EntryId { term: Term(at.term.0 + 1), node: NodeId(random.pick(&[1, 2, 3])), ..at };
             }
-            let command = any_command(&mut dice, &one);
+            let command = any_command(&mut random, &one);
             let proposal = Proposal { wall_ms: UnixMs(at.index.0), command };
             let answer = one.apply(at, &proposal);
-            if dice.once_in(5) {
+            if random.once_in(5) {
                 let text = serde_json::to_string(&other).expect("a state can be written");
                 other = serde_json::from_str(&text).expect("and read");
             }
@@ -171,13 +175,13 @@ proptest! {
     }
 
     #[test]
-    fn a_refused_command_changes_only_the_history(mut dice in dice()) {
+    fn a_refused_command_changes_only_the_history(mut random in random()) {
         proves("intent.current-epoch");
         let mut state = Cluster::formed(&policy()).state;
         let mut at = state.applied;
         for _ in 0..40 {
             at.index.0 += 1;
-            let command = any_command(&mut dice, &state);
+            let command = any_command(&mut random, &state);
             let mut before = state.clone();
             let answer = state.apply(at, &Proposal { wall_ms: UnixMs(0), command });
             if matches!(answer, Applied::Refused(_)) {

@@ -1,4 +1,4 @@
-use crate::command::{Applied, Cause, NotSentCause, Operation, Outcome, Refusal, SlotEnding};
+use crate::command::{Applied, Cause, NotSentCause, Operation, Outcome, Refusal, RestartEnding};
 use crate::evidence::{Evidence, InstanceState};
 use crate::fixture::{
     Cluster, LONG_MS, failed, force_stop, gateway, instance, no_answer, not_sent, policy_with, route, start,
@@ -111,25 +111,25 @@ fn the_slot_closes_by_an_acknowledged_start_and_health() {
     let (mut cluster, dead, id) = stopping();
     let up = dead.clone().silent(1, 0);
     let refused = |applied: Applied| matches!(applied, Applied::Refused(_));
-    assert!(refused(cluster.closes(1, SlotEnding::Healthy, &up)), "its stop is unsettled");
+    assert!(refused(cluster.closes(1, RestartEnding::Healthy, &up)), "its stop is unsettled");
     cluster.ended(id, Outcome::Done);
-    assert!(refused(cluster.closes(1, SlotEnding::Healthy, &up)), "it was not started");
+    assert!(refused(cluster.closes(1, RestartEnding::Healthy, &up)), "it was not started");
     let stopped = dead.clone().instance(1, InstanceState::Stopped, 1);
     for outcome in [failed(), not_sent(), no_answer()] {
         let mut cluster = cluster.clone();
         let id = cluster.intends(start(1), Cause::StartOwed, &stopped).unwrap();
-        assert!(refused(cluster.closes(1, SlotEnding::Healthy, &up)), "its start is unsettled");
+        assert!(refused(cluster.closes(1, RestartEnding::Healthy, &up)), "its start is unsettled");
         cluster.ended(id, outcome);
-        assert!(refused(cluster.closes(1, SlotEnding::Healthy, &up)), "its start was not acknowledged");
+        assert!(refused(cluster.closes(1, RestartEnding::Healthy, &up)), "its start was not acknowledged");
     }
     let id = cluster.intends(start(1), Cause::StartOwed, &stopped).unwrap();
     cluster.ended(id, Outcome::Done);
     // EC2 reports the instance as running, which does not mean that it is healthy.
-    assert!(refused(cluster.closes(1, SlotEnding::Healthy, &dead)));
+    assert!(refused(cluster.closes(1, RestartEnding::Healthy, &dead)));
     assert_eq!(cluster.plan(&dead).close, None);
-    assert_eq!(cluster.plan(&up).close, Some((gateway(1), SlotEnding::Healthy)));
-    assert!(refused(cluster.closes(2, SlotEnding::Healthy, &up)), "another gateway's");
-    assert_eq!(cluster.closes(1, SlotEnding::Healthy, &up), Applied::Accepted);
+    assert_eq!(cluster.plan(&up).close, Some((gateway(1), RestartEnding::Healthy)));
+    assert!(refused(cluster.closes(2, RestartEnding::Healthy, &up)), "another gateway's");
+    assert_eq!(cluster.closes(1, RestartEnding::Healthy, &up), Applied::Accepted);
     assert_eq!(cluster.state.slot, None);
 }
 
@@ -141,7 +141,7 @@ fn an_old_start_does_not_close_the_slot_of_a_newer_stop() {
     let again = cluster.intends(stop(1), Cause::Remediate, &dead).expect("the second attempt");
     cluster.ended(again, Outcome::Done);
     let up = dead.silent(1, 0);
-    assert!(matches!(cluster.closes(1, SlotEnding::Healthy, &up), Applied::Refused(_)));
+    assert!(matches!(cluster.closes(1, RestartEnding::Healthy, &up), Applied::Refused(_)));
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn an_unsent_second_stop_does_not_change_the_number_of_attempts() {
     cluster.after(cluster.state.policy.remediation.boot_grace_ms);
     let again = cluster.intends(stop(1), Cause::Remediate, &dead).expect("the second attempt");
     cluster.ended(again, not_sent());
-    assert_eq!(cluster.closes(1, SlotEnding::NotStopped, &dead), Applied::Accepted);
+    assert_eq!(cluster.closes(1, RestartEnding::NotStopped, &dead), Applied::Accepted);
     let now = &cluster.state.instances[&instance(1)];
     assert_eq!(now.stops, first.stops);
     assert_eq!(now.last_stop, first.last_stop, "a start is owed for as long as it was");
@@ -169,7 +169,7 @@ fn a_refused_stop_by_force_leaves_the_slot_of_the_stop_that_hangs() {
     let forced = cluster.intends(force_stop(1), Cause::ForceStop, &hangs).expect("it hangs");
     cluster.ended(forced, failed());
     assert_eq!(cluster.plan(&hangs).close, None);
-    assert!(matches!(cluster.closes(1, SlotEnding::NotStopped, &hangs), Applied::Refused(_)));
+    assert!(matches!(cluster.closes(1, RestartEnding::NotStopped, &hangs), Applied::Refused(_)));
     let stopped = dead.instance(1, InstanceState::Stopped, 1_000);
     assert_eq!(cluster.only_action(&stopped).action, start(1));
 }
@@ -219,7 +219,7 @@ fn a_start_ignores_pause_mode_budget_and_cooldown() {
 fn only_an_instance_that_the_cluster_stopped_is_started() {
     proves("slot.start-owed");
     let (mut cluster, dead) = started();
-    cluster.closes(1, SlotEnding::Healthy, &dead.clone().silent(1, 0));
+    cluster.closes(1, RestartEnding::Healthy, &dead.clone().silent(1, 0));
     let found = dead.clone().instance(1, InstanceState::Stopped, 20_000);
     cluster.after(30_000);
     assert_eq!(cluster.only_action(&found).action, start(1), "found stopped within an hour of our stop");
@@ -278,7 +278,7 @@ fn after_a_stop_without_an_answer_the_slot_stays_open_for_a_while() {
         cluster.ended(id, Outcome::Done);
         cluster.after(grace_ms - 1);
         assert_eq!(cluster.plan(&up).close, None);
-        assert!(matches!(cluster.closes(1, SlotEnding::Healthy, &up), Applied::Refused(_)));
+        assert!(matches!(cluster.closes(1, RestartEnding::Healthy, &up), Applied::Refused(_)));
         cluster.after(1);
         assert_eq!(
             cluster.plan(&up).close,
@@ -286,8 +286,8 @@ fn after_a_stop_without_an_answer_the_slot_stays_open_for_a_while() {
             "no read shows yet what a stop of the last moment has done"
         );
         cluster.after(SHOWN_MS);
-        assert_eq!(cluster.plan(&up).close, Some((gateway(1), SlotEnding::Healthy)));
-        assert_eq!(cluster.closes(1, SlotEnding::Healthy, &up), Applied::Accepted);
+        assert_eq!(cluster.plan(&up).close, Some((gateway(1), RestartEnding::Healthy)));
+        assert_eq!(cluster.closes(1, RestartEnding::Healthy, &up), Applied::Accepted);
     }
     // A newer stop that did not happen does not shorten the wait for the one that may still take effect.
     let mut again = cluster.clone();
@@ -298,9 +298,9 @@ fn after_a_stop_without_an_answer_the_slot_stays_open_for_a_while() {
     again.ended(started, Outcome::Done);
     again.after(grace_ms - 1);
     assert_eq!(again.plan(&up).close, None);
-    assert!(matches!(again.closes(1, SlotEnding::Healthy, &up), Applied::Refused(_)));
+    assert!(matches!(again.closes(1, RestartEnding::Healthy, &up), Applied::Refused(_)));
     again.after(1);
-    assert_eq!(again.closes(1, SlotEnding::Healthy, &up), Applied::Accepted);
+    assert_eq!(again.closes(1, RestartEnding::Healthy, &up), Applied::Accepted);
     // It was never started, so it is started after the wait, although it runs.
     let mut cluster = cluster;
     cluster.ended(id, no_answer());
@@ -320,13 +320,13 @@ fn a_gateway_that_runs_and_is_seen_needs_no_start_of_ours() {
         cluster.ended(id, outcome);
         cluster.after(grace_ms - 1);
         assert_eq!(cluster.plan(&up).close, None, "a stop may still land");
-        assert!(matches!(cluster.closes(1, SlotEnding::Healthy, &up), Applied::Refused(_)));
+        assert!(matches!(cluster.closes(1, RestartEnding::Healthy, &up), Applied::Refused(_)));
         cluster.after(1 + SHOWN_MS);
         let stopped = up.clone().instance(1, InstanceState::Stopped, 1);
-        assert!(matches!(cluster.closes(1, SlotEnding::Healthy, &stopped), Applied::Refused(_)));
-        assert!(matches!(cluster.closes(1, SlotEnding::Healthy, &dead), Applied::Refused(_)));
-        assert_eq!(cluster.plan(&up).close, Some((gateway(1), SlotEnding::Healthy)));
-        assert_eq!(cluster.closes(1, SlotEnding::Healthy, &up), Applied::Accepted);
+        assert!(matches!(cluster.closes(1, RestartEnding::Healthy, &stopped), Applied::Refused(_)));
+        assert!(matches!(cluster.closes(1, RestartEnding::Healthy, &dead), Applied::Refused(_)));
+        assert_eq!(cluster.plan(&up).close, Some((gateway(1), RestartEnding::Healthy)));
+        assert_eq!(cluster.closes(1, RestartEnding::Healthy, &up), Applied::Accepted);
         assert!(!cluster.state.is_blocked(&gateway(1)));
     }
 }
@@ -353,11 +353,11 @@ fn replacing_a_gateway_waits_for_what_is_unsettled_and_closes_its_slot() {
     // The same holds if the instance is gone.
     let (mut cluster, dead, id) = stopping();
     let gone = dead.clone().instance(1, InstanceState::Terminated, 1);
-    assert!(matches!(cluster.closes(1, SlotEnding::Gone, &gone), Applied::Refused(_)), "unsettled");
+    assert!(matches!(cluster.closes(1, RestartEnding::Gone, &gone), Applied::Refused(_)), "unsettled");
     cluster.ended(id, Outcome::Done);
-    assert!(matches!(cluster.closes(1, SlotEnding::Gone, &dead), Applied::Refused(_)), "it is there");
-    assert_eq!(cluster.plan(&gone).close, Some((gateway(1), SlotEnding::Gone)));
-    assert_eq!(cluster.closes(1, SlotEnding::Gone, &gone), Applied::Accepted);
+    assert!(matches!(cluster.closes(1, RestartEnding::Gone, &dead), Applied::Refused(_)), "it is there");
+    assert_eq!(cluster.plan(&gone).close, Some((gateway(1), RestartEnding::Gone)));
+    assert_eq!(cluster.closes(1, RestartEnding::Gone, &gone), Applied::Accepted);
 }
 
 #[test]
@@ -369,7 +369,7 @@ fn cooldown_budget_and_boot_grace_are_guards_of_apply() {
     cluster.after(limits.boot_grace_ms - 1);
     says(cluster.intends(stop(1), Cause::Remediate, &dead), "1ms left to boot");
     // The slot closes, and now the cooldown prevents the next stop.
-    assert_eq!(cluster.closes(1, SlotEnding::Healthy, &dead.clone().silent(1, 0)), Applied::Accepted);
+    assert_eq!(cluster.closes(1, RestartEnding::Healthy, &dead.clone().silent(1, 0)), Applied::Accepted);
     cluster.after(limits.cooldown_ms - 1);
     says(cluster.intends(stop(1), Cause::Remediate, &dead), "cooldown: 1ms left");
     cluster.after(1);
@@ -405,8 +405,8 @@ fn a_gateway_that_a_policy_drops_keeps_its_slot_until_it_ends() {
     let mut forsaken = cluster.clone();
     assert_eq!(cluster.only_action(&evidence).action, start(1));
     cluster.does(&evidence);
-    assert_eq!(cluster.plan(&evidence).close, Some((gateway(1), SlotEnding::Healthy)));
-    assert_eq!(cluster.closes(1, SlotEnding::Healthy, &evidence), Applied::Accepted);
+    assert_eq!(cluster.plan(&evidence).close, Some((gateway(1), RestartEnding::Healthy)));
+    assert_eq!(cluster.closes(1, RestartEnding::Healthy, &evidence), Applied::Accepted);
     // The policy has dropped it, and it was terminated, so every start fails. The slot still closes after an hour.
     let mut starts = 0;
     for _ in 0..LONG_MS / 1_000 {
@@ -418,8 +418,8 @@ fn a_gateway_that_a_policy_drops_keeps_its_slot_until_it_ends() {
         }
     }
     assert!((20..100).contains(&starts), "{starts} starts in an hour");
-    assert_eq!(forsaken.plan(&evidence).close, Some((gateway(1), SlotEnding::Gone)));
-    assert_eq!(forsaken.closes(1, SlotEnding::Gone, &evidence), Applied::Accepted);
+    assert_eq!(forsaken.plan(&evidence).close, Some((gateway(1), RestartEnding::Gone)));
+    assert_eq!(forsaken.closes(1, RestartEnding::Gone, &evidence), Applied::Accepted);
     assert_eq!(dead.voters.len(), 3);
     assert!(forsaken.state.assignments.contains_key(&route(1)));
 }

@@ -9,18 +9,18 @@ use futures::stream::BoxStream;
 use tonic::transport::{Server, server::TcpIncoming};
 use tonic::{Request, Response, Streaming};
 
-/// It ends each stream of whole parcels after the first one, and confirms no delta.
+/// It ends each stream of whole batches after the first one, and confirms no delta.
 #[derive(Clone, Default)]
 struct FakePeer {
     offers: bool,
-    /// The form and the number of each parcel.
+    /// The form and the number of each batch.
     received: Arc<Mutex<Vec<(&'static str, u64)>>>,
 }
 
 impl FakePeer {
-    fn note(&self, form: &'static str, parcel: v1::Parcel) -> usize {
+    fn note(&self, form: &'static str, batch: v1::Parcel) -> usize {
         let mut received = self.received.lock().unwrap();
-        received.push((form, parcel.own.unwrap().seq));
+        received.push((form, batch.own.unwrap().seq));
         received.len()
     }
 }
@@ -66,8 +66,10 @@ async fn send_to_peer(offers: bool) -> (Code, Vec<(&'static str, u64)>) {
     let (sender, newest) = watch::channel(None);
     tokio::spawn(async move {
         for seq in 1..=u64::MAX {
-            sender
-                .send_replace(Some(Parcel { own: Report { seq, ..Report::default() }, relayed: Vec::new() }));
+            sender.send_replace(Some(ReportBatch {
+                own: Report { seq, ..Report::default() },
+                relayed: Vec::new(),
+            }));
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     });

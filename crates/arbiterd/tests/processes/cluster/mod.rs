@@ -30,7 +30,7 @@ use arbiter_lab::iam::{IamPolicy, Roles};
 pub use arbiter_lab::process::Process;
 use arbiter_lab::programs;
 use arbiter_proto::v1::admin_client::AdminClient;
-use arbiter_tls::{Line, Meant};
+use arbiter_tls::{Dialer, Meant};
 use rustix::process::{Pid, Signal};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -144,7 +144,7 @@ impl Cluster {
         let client = |member: Member| {
             let peer = Peer::from_shared(format!("http://{}", addresses.nodes[member.index()])).unwrap();
             let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(member.number().into())) };
-            let line = Line::new(peer.timeout(ANSWER_WITHIN), PATIENCE, admin.as_ref(), meant);
+            let line = Dialer::new(peer.timeout(ANSWER_WITHIN), PATIENCE, admin.as_ref(), meant);
             (member, AdminClient::new(line.connect_lazy()))
         };
         let clients = ALL.into_iter().map(client).collect();
@@ -183,7 +183,15 @@ impl Cluster {
 
     /// The same with another file.
     pub fn command_with(&self, member: Member, file: &Path) -> Command {
-        let mut command = arbiterd(self.folder());
+        self.as_node(arbiterd(self.folder()), member, file)
+    }
+
+    /// The same with another build of `arbiterd`.
+    pub fn command_of(&self, program: &Path, member: Member) -> Command {
+        self.as_node(process::isolated(program, self.folder()), member, &self.folder().join("cluster.toml"))
+    }
+
+    fn as_node(&self, mut command: Command, member: Member, file: &Path) -> Command {
         programs::use_endpoint(&mut command, &self.ec2.url(), member.access_key());
         programs::run_as(&mut command, member.name(), file);
         command

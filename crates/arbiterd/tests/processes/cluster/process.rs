@@ -8,7 +8,12 @@ use tokio::process::Command;
 
 /// `arbiterd` with an environment of its own.
 pub fn arbiterd(folder: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_arbiterd"));
+    isolated(Path::new(env!("CARGO_BIN_EXE_arbiterd")), folder)
+}
+
+/// The same for any build of it.
+pub(super) fn isolated(program: &Path, folder: &Path) -> Command {
+    let mut command = Command::new(program);
     isolate(&mut command, folder);
     // A test can put its own `systemctl` there.
     command.env("PATH", folder.join("bin")).stdin(Stdio::null()).kill_on_drop(true);

@@ -68,12 +68,12 @@ pub struct Connections {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Notice {
     pub code: String,
-    pub urgency: Urgency,
+    pub urgency: Severity,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Urgency {
+pub enum Severity {
     Info,
     Warning,
     Critical,
@@ -82,9 +82,9 @@ pub enum Urgency {
 impl Notice {
     pub(super) fn new(code: &str, urgency: &str) -> Self {
         let urgency = match urgency {
-            "info" => Urgency::Info,
-            "warning" => Urgency::Warning,
-            _ => Urgency::Critical,
+            "info" => Severity::Info,
+            "warning" => Severity::Warning,
+            _ => Severity::Critical,
         };
         Self { code: code.to_owned(), urgency }
     }

@@ -10,7 +10,7 @@ mod run;
 mod setup;
 mod timeline;
 
-pub use measured::{Column, Connections, Measured, Notice, OfSubnet, Urgency};
+pub use measured::{Column, Connections, Measured, Notice, OfSubnet, Severity};
 pub use row::Row;
 pub(super) use run::measure;
 pub(super) use timeline::LOOK_EVERY;

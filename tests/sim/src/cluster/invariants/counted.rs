@@ -60,7 +60,7 @@ impl Counted {
     pub fn condemns(&self, sim: &Sim, route: &Route) -> bool {
         let wanted = sim.wanted();
         let id = sim.cloud.changed_by(wanted.moves_with(route).unwrap_or(route));
-        let intent = id.and_then(|id| sim.tape.with(|record| record.accepted.get(&id).cloned()));
+        let intent = id.and_then(|id| sim.trace.with(|record| record.accepted.get(&id).cloned()));
 
         intent.zip(self.silences[site_of(route)]).is_some_and(|(intent, silence)| {
             let is_planned = intent.cause.is_tried() && intent.cause != Cause::Rescue;

@@ -57,7 +57,7 @@ impl Drops {
         }
 
         let is_troubled = self.now_ms < *until_ms;
-        sim.tape.with(|record| match is_troubled {
+        sim.trace.with(|record| match is_troubled {
             true => record.troubled_sites.insert(site),
             false => record.troubled_sites.remove(&site),
         });
@@ -86,8 +86,8 @@ impl Drops {
 
 /// Whether another gateway has had answers through this one, still reaches it, and nothing else would explain a loss.
 pub fn is_pinged_through(sim: &Sim, gateway: usize, site: usize) -> bool {
-    let now_ms = sim.tape.now_ms();
-    sim.tape.with(|record| {
+    let now_ms = sim.trace.now_ms();
+    sim.trace.with(|record| {
         let pinged_ms = record.pinged_through_ms.get(&(GATEWAYS[gateway], site));
         pinged_ms.is_some_and(|ms| now_ms - ms <= PINGED_EVERY_MS) && !record.troubled_sites.contains(&site)
     })

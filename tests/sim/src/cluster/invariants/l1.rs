@@ -4,7 +4,7 @@ use crate::cluster::sim::Sim;
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::{InstanceId, NodeId};
 use arbiter_core::policy::{DriftAction, Policy, Probe, ProbeKind, ProbeRole, Route, Subject};
-use arbiter_core::state::Slot;
+use arbiter_core::state::RestartLock;
 use std::time::Duration;
 
 /// The longest sum of waits with the times of these runs: a remediation with its cooldown, the window of its attempts, a freeze, a
@@ -15,21 +15,21 @@ const EVERY: Duration = Duration::from_millis(100);
 
 /// Waits until the cluster is healthy. Returns whether it is.
 pub(crate) async fn examine(sim: &Sim) -> bool {
-    let from_ms = sim.tape.now_ms();
+    let from_ms = sim.trace.now_ms();
     let mut what = String::new();
-    while sim.tape.now_ms() < from_ms + BOUND_MS {
+    while sim.trace.now_ms() < from_ms + BOUND_MS {
         undo_reported_drift(sim);
         match problem(sim) {
             None => {
-                sim.tape.say(format!("all is well, {} ms after the healing", sim.tape.now_ms() - from_ms));
+                sim.trace.say(format!("all is well, {} ms after the healing", sim.trace.now_ms() - from_ms));
                 return true;
             }
             Some(problem) => what = problem,
         }
         tokio::time::sleep(EVERY).await;
     }
-    sim.nodes().into_iter().for_each(|node| sim.tape.say(sim.describe(node)));
-    sim.tape.violation("L1", format!("{} s after the last fault healed: {what}", BOUND_MS / 1_000));
+    sim.nodes().into_iter().for_each(|node| sim.trace.say(sim.describe(node)));
+    sim.trace.violation("L1", format!("{} s after the last fault healed: {what}", BOUND_MS / 1_000));
     false
 }
 
@@ -37,7 +37,7 @@ pub(crate) async fn examine(sim: &Sim) -> bool {
 fn undo_reported_drift(sim: &Sim) {
     let Some(state) = sim.leader().and_then(|leader| sim.state(leader)) else { return };
     // To a recovered cluster, the moves of the lost nodes are changes by others.
-    let (wanted, is_recovered) = (sim.wanted(), sim.tape.with(|record| record.recovered > 0));
+    let (wanted, is_recovered) = (sim.wanted(), sim.trace.with(|record| record.recovered > 0));
     let left_out =
         wanted.routes.iter().filter(|it| it.selected_by.is_some() && state.policy.route(&it.id).is_none());
     for route in state.policy.routes.iter().filter(|route| route.drift == DriftAction::Report).chain(left_out)
@@ -84,7 +84,8 @@ pub fn problem(sim: &Sim) -> Option<String> {
         let wanted = sim.wanted();
         let is_gateway =
             |instance: &InstanceId| wanted.gateways.iter().any(|gateway| gateway.instance == *instance);
-        let given_up_late = |slot: &&Slot| sim.cloud.starts_nothing_any_more() && !is_gateway(&slot.instance);
+        let given_up_late =
+            |slot: &&RestartLock| sim.cloud.starts_nothing_any_more() && !is_gateway(&slot.instance);
         if let Some(slot) = state.slot.as_ref().filter(|slot| !given_up_late(slot)) {
             return Some(format!("the slot of {} is open", slot.gateway));
         }

@@ -54,7 +54,7 @@ impl Loss {
             Self::Host => "host",
             Self::Observer => "process, with its tunnel,",
         };
-        sim.tape.say(format!("the {what} of node {gateway} goes down"));
+        sim.trace.say(format!("the {what} of node {gateway} goes down"));
         match self {
             Self::Tunnel => sim.truth.set_tunnel_down(gateway, true),
             Self::Host => sim.host_dies(gateway),
@@ -127,7 +127,7 @@ async fn check_dead_leader(sim: &Sim, gateway: NodeId) {
         }
         if tries == FAST_TRIES {
             let what = format!("a leader that dies with its gateway costs more than {FAST_MS} ms each time");
-            sim.tape.violation("L2", what);
+            sim.trace.violation("L2", what);
         }
     }
 }
@@ -144,9 +144,9 @@ async fn routes_return(sim: &Sim) -> bool {
 
 /// Waits at most this long until the condition is true. Returns whether it is.
 async fn wait_until(sim: &Sim, most_ms: u64, has_come: impl Fn() -> bool) -> bool {
-    let until_ms = sim.tape.now_ms() + most_ms;
+    let until_ms = sim.trace.now_ms() + most_ms;
     while !has_come() {
-        if sim.tape.now_ms() > until_ms {
+        if sim.trace.now_ms() > until_ms {
             return false;
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -174,8 +174,8 @@ async fn make_leader(sim: &Sim, gateway: NodeId) -> bool {
     if let Some(control) = sim.leader().and_then(|leader| sim.net.control(leader)) {
         drop(tokio::time::timeout(HANDOVER, control.hand_over(gateway)).await);
     }
-    let until_ms = sim.tape.now_ms() + EPOCH_BEGINS_MS;
-    while sim.tape.now_ms() < until_ms {
+    let until_ms = sim.trace.now_ms() + EPOCH_BEGINS_MS;
+    while sim.trace.now_ms() < until_ms {
         let of = |node| sim.state(node).map(|state| (state.tenure.node, state.applied.index));
         let led = of(gateway).filter(|(leader, _)| *leader == gateway);
         if led.is_some() && sim.nodes().into_iter().all(|node| of(node) == led) {
@@ -191,21 +191,21 @@ pub(crate) async fn explain(sim: &Sim) {
     let Some(control) = sim.leader().and_then(|leader| sim.net.control(leader)) else { return };
     let Ok(snapshot) = control.snapshot().await else { return };
     let under_way = &snapshot.inputs.in_flight;
-    sim.tape.say(format!("the leader planned {:?} ms ago; under way: {under_way:?}", snapshot.plan_age_ms));
+    sim.trace.say(format!("the leader planned {:?} ms ago; under way: {under_way:?}", snapshot.plan_age_ms));
     for (route, view) in snapshot.plan.routes.iter().take(EXPLAINED) {
-        sim.tape.say(format!(
+        sim.trace.say(format!(
             "{route} is seen on {:?}, and is to be on {:?}: {:?}",
             view.observed, view.desired, view.why
         ));
     }
     for (path, judgement) in &snapshot.plan.paths {
-        sim.tape.say(format!("{path} is {}: {:?}", judgement.verdict, judgement.reasons));
+        sim.trace.say(format!("{path} is {}: {:?}", judgement.verdict, judgement.reasons));
     }
 }
 
 /// Lets something fail and waits until no route points at this gateway. Returns how long that took, in milliseconds.
 async fn check_failover(sim: &Sim, gateway: NodeId, loss: Loss, bound_ms: u64, when: &str) -> u64 {
-    let from_ms = sim.tape.now_ms();
+    let from_ms = sim.trace.now_ms();
     let Some(owner) = sim.gateway(gateway) else { return 0 };
     loss.begins(sim, gateway);
     let on_it = || {
@@ -214,12 +214,12 @@ async fn check_failover(sim: &Sim, gateway: NodeId, loss: Loss, bound_ms: u64, w
     };
     if !wait_until(sim, bound_ms, || on_it() == 0).await {
         let left = format!("{} routes are on a failed path after {bound_ms} ms, {when}", on_it());
-        sim.nodes().into_iter().for_each(|node| sim.tape.say(sim.describe(node)));
+        sim.nodes().into_iter().for_each(|node| sim.trace.say(sim.describe(node)));
         explain(sim).await;
-        sim.tape.violation("L2", left);
+        sim.trace.violation("L2", left);
     }
-    let took_ms = sim.tape.now_ms() - from_ms;
-    sim.tape.say(format!("no route is on it after {took_ms} ms, {when}"));
+    let took_ms = sim.trace.now_ms() - from_ms;
+    sim.trace.say(format!("no route is on it after {took_ms} ms, {when}"));
     loss.ends(sim, gateway);
     took_ms
 }

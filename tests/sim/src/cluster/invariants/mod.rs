@@ -22,7 +22,7 @@ mod tests;
 use super::installation::{probed_route, site_of};
 use super::lost::Counter;
 use super::sim::Sim;
-use super::tape::{Accepted, Proposed, Record};
+use super::trace::{Accepted, Proposed, Record};
 use crate::cluster::packets::{SITES, World};
 use arbiter_core::ids::IntentId;
 use arbiter_guarantees::{Intents, calls_in_quiet_pauses, calls_without_intent, older_calls};
@@ -57,9 +57,9 @@ pub async fn follow_packets(sim: Arc<Sim>) {
             ("T4", told.look(&sim, &sight, &losses)),
         ] {
             let Some(says) = broken else { continue };
-            sim.nodes().into_iter().for_each(|node| sim.tape.say(sim.describe(node)));
+            sim.nodes().into_iter().for_each(|node| sim.trace.say(sim.describe(node)));
             l2::explain(&sim).await;
-            sim.tape.violation(guarantee, says);
+            sim.trace.violation(guarantee, says);
         }
     }
 }
@@ -102,8 +102,8 @@ pub fn check(sim: &Sim) {
         found
     };
     // The checks use rules of the core, which must not have the planted bug.
-    let found = super::planted::without_bug(|| sim.tape.with(check));
+    let found = super::planted::without_bug(|| sim.trace.with(check));
     for violation in found {
-        sim.tape.violation(violation.invariant, violation.says);
+        sim.trace.violation(violation.invariant, violation.says);
     }
 }

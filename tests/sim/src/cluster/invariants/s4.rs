@@ -2,7 +2,7 @@
 //! is not `Down`. This is checked by the recorded evidence, and the evidence by the simulated world. Names have the meaning of the policy
 //! that the intent names.
 
-use crate::cluster::tape::Record;
+use crate::cluster::trace::Record;
 use arbiter_core::command::{Action, Cause};
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::ids::{IntentId, PathId};

@@ -1,7 +1,7 @@
 //! S5: the cluster never stops two gateways at the same time. It stops no gateway that a majority can see (unless an operator asks for it),
 //! that has just replaced another one, or that could not be started again. L1 checks that no gateway stays stopped.
 
-use crate::cluster::tape::{Accepted, Record};
+use crate::cluster::trace::{Accepted, Record};
 use arbiter_core::command::{Action, Cause};
 use arbiter_core::ids::{InstanceId, IntentId, NodeId};
 use arbiter_core::policy::Policy;

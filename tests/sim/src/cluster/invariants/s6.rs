@@ -1,6 +1,6 @@
 //! S6: acknowledged commands survive, and all nodes have the same history.
 
-use crate::cluster::tape::{Record, Tape, comparable};
+use crate::cluster::trace::{Record, Trace, comparable};
 use arbiter_core::ids::NodeId;
 use arbiter_core::state::{ClusterState, Event, complete_since};
 use arbiter_guarantees::Violation;
@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 /// Compares the entries after `upto` that a node has applied with the record of the first node that applied them. Entries that had an
 /// effect on only one of the two count too.
-pub fn compare(tape: &Tape, node: NodeId, state: &ClusterState, upto: u64) {
-    let upto = upto.max(tape.with(|record| record.recovered));
+pub fn compare(trace: &Trace, node: NodeId, state: &ClusterState, upto: u64) {
+    let upto = upto.max(trace.with(|record| record.recovered));
     // Older events may have been dropped from the history, also some of this entry.
     let oldest = complete_since(&state.history).0;
     let mut mine: BTreeMap<u64, Vec<Event>> = BTreeMap::new();
@@ -19,7 +19,7 @@ pub fn compare(tape: &Tape, node: NodeId, state: &ClusterState, upto: u64) {
             mine.entry(entry.index.0).or_default().insert(0, event);
         }
     }
-    tape.with(|record| {
+    trace.with(|record| {
         for index in record.history.keys().rev().take_while(|index| **index > upto.max(oldest)) {
             if *index <= state.applied.index.0 {
                 mine.entry(*index).or_default();
@@ -27,12 +27,12 @@ pub fn compare(tape: &Tape, node: NodeId, state: &ClusterState, upto: u64) {
         }
     });
     for (index, events) in mine {
-        let other = tape.with(|record| {
+        let other = trace.with(|record| {
             let (first, recorded) = record.history.get(&index)?;
             (*first != node && differ(recorded, &events)).then(|| format!("node {first}: {recorded:?}"))
         });
         if let Some(other) = other {
-            tape.violation("S6", format!("entry {index} did on node {node}: {events:?}; on {other}"));
+            trace.violation("S6", format!("entry {index} did on node {node}: {events:?}; on {other}"));
         }
     }
 }

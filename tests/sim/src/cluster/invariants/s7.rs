@@ -1,19 +1,19 @@
 //! S7: a node that lost its disk does not vote until it is admitted again. No node takes back a vote.
 
-use crate::cluster::tape::{Record, Tape};
+use crate::cluster::trace::{Record, Trace};
 use arbiter_core::ids::NodeId;
 use arbiter_core::state::Event;
 use arbiter_guarantees::Violation;
 use arbiter_raft::network::{Answer, WireError};
 
 /// Checks the answers of a node that is not admitted.
-pub fn check(tape: &Tape, node: NodeId, asked: &str, answer: Result<&Answer, &WireError>) {
-    tape.landed("unadmitted-asked");
+pub fn check(trace: &Trace, node: NodeId, asked: &str, answer: Result<&Answer, &WireError>) {
+    trace.landed("unadmitted-asked");
     if let Ok(Answer::Peer(reply)) = answer
         && asked == "vote"
         && grants(&reply.payload)
     {
-        tape.violation("S7", format!("node {node} lost its disk, and grants a vote unadmitted"));
+        trace.violation("S7", format!("node {node} lost its disk, and grants a vote unadmitted"));
     }
 }
 
@@ -32,15 +32,15 @@ pub fn replacements(record: &Record) -> Vec<Violation> {
 }
 
 /// Checks each granted vote: no disk grants a lower vote than before. openraft orders votes by term, and within a term by candidate.
-pub fn votes(tape: &Tape, node: NodeId, answer: Result<&Answer, &WireError>) {
+pub fn votes(trace: &Trace, node: NodeId, answer: Result<&Answer, &WireError>) {
     let Ok(Answer::Peer(reply)) = answer else { return };
     let incarnation = reply.header.as_ref().map_or(0, |header| header.incarnation);
     let Some(vote) = granted(&reply.payload) else { return };
-    tape.say(format!("node {node} grants its vote to {vote:?} (term, candidate)"));
-    let before = tape.with(|record| record.votes.insert((node, incarnation), vote));
+    trace.say(format!("node {node} grants its vote to {vote:?} (term, candidate)"));
+    let before = trace.with(|record| record.votes.insert((node, incarnation), vote));
     if let Some(before) = before.filter(|before| *before > vote) {
         let says = format!("node {node} grants {vote:?} (term, candidate) after it has granted {before:?}");
-        tape.violation("S7", says);
+        trace.violation("S7", says);
     }
 }
 

@@ -61,7 +61,7 @@ impl Sight {
         let signs = all_signs(sim, policy, working);
         let all_work = sim.gateways().iter().all(|node| working.contains(node));
         let own_signs = if all_work { signs.clone() } else { all_signs(sim, policy, sim.gateways()) };
-        Self { now_ms: sim.tape.now_ms(), world: sim.world(), majority, state, signs, own_signs }
+        Self { now_ms: sim.trace.now_ms(), world: sim.world(), majority, state, signs, own_signs }
     }
 
     /// The numbers of all gateways.
@@ -140,19 +140,19 @@ fn working_majority(sim: &Sim, is_connected: impl Fn(NodeId, NodeId) -> bool) ->
 
 /// Whether the node's process runs, gets its processor time, and stores entries in time.
 fn works(sim: &Sim, node: NodeId) -> bool {
-    let now_ms = sim.tape.now_ms();
+    let now_ms = sim.trace.now_ms();
     let runs = sim.with(node, |host| {
         let started = host.process.as_ref().map(|process| process.started_ms);
         started.is_some_and(|at_ms| now_ms >= at_ms + STARTED_MS)
             && !host.disk_lost
             && host.disk.sync_latency() <= STORES_WITHIN
     });
-    let halts = |record: &mut crate::cluster::tape::Record| {
+    let halts = |record: &mut crate::cluster::trace::Record| {
         let lately = record.halts.iter().rev().take(64);
         lately.into_iter().any(|(halted, _, until_ms)| *halted == node && until_ms + 1_000 > now_ms)
     };
     runs == Some(true)
         && !sim.truth.host_is_dead(node)
-        && !sim.tape.with(halts)
+        && !sim.trace.with(halts)
         && !sim.net.waiting_for_admission().contains(&node)
 }

@@ -93,7 +93,7 @@ impl Returns {
             let stopped_ms = sight.now_ms - stopped.since_ms;
             let allowed_ms = stopped.waits_ms.values().sum::<u64>() + PER_ROUTE_MS * stopped.among;
             let beyond_ms = stopped_ms.saturating_sub(allowed_ms);
-            sim.tape.with(|record| record.longest_stopped_ms = record.longest_stopped_ms.max(beyond_ms));
+            sim.trace.with(|record| record.longest_stopped_ms = record.longest_stopped_ms.max(beyond_ms));
             if beyond_ms > BOUND_MS && !std::mem::replace(&mut stopped.reported, true) {
                 let id = &route.id;
                 let signs: Vec<_> = sight.signs.iter().map(|of_gateway| of_gateway[site_of(route)]).collect();
@@ -308,7 +308,7 @@ impl<'a> Case<'a> {
         }
 
         let moved = self.sim.cloud.changed_by(address);
-        let cause = self.sim.tape.with(|record| record.accepted.get(&moved?).map(|it| it.cause));
+        let cause = self.sim.trace.with(|record| record.accepted.get(&moved?).map(|it| it.cause));
         let was_planned = matches!(cause, Some(Cause::Drain | Cause::Pin | Cause::Switchover));
         let tries: Waits =
             if was_planned { &[Exemption::Opening] } else { &[Exemption::Opening, Exemption::NextTry] };

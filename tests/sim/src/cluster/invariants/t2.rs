@@ -10,7 +10,7 @@ use crate::cluster::installation::site_of;
 use crate::cluster::packets::{Lost, MOST_GATEWAYS, PUBLIC_TABLE, SITES, World};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
-use crate::cluster::tape::Accepted;
+use crate::cluster::trace::Accepted;
 use arbiter_core::command::{Action, Cause};
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::ids::IntentId;
@@ -165,11 +165,11 @@ impl Harm {
     /// The address has left a tunnel that worked. That always interrupts. But tries in vain are limited.
     fn of_address(&mut self, sim: &Sim, route: &Route, address: &Address, from: usize) -> Option<Blame> {
         let (id, intent, lately) = blamed(sim, sim.cloud.changed_by(route)?)?;
-        let now_ms = sim.tape.now_ms();
+        let now_ms = sim.trace.now_ms();
         if matches!(intent.cause, Cause::Drain | Cause::Pin | Cause::Switchover) {
             // An operator need not wait, and the waits begin anew.
             self.tries = None;
-            let commands = sim.tape.with(|record| record.commands);
+            let commands = sim.trace.with(|record| record.commands);
             let wrong_key = sim.truth.shared(|it| it.wrong_key).flatten() == Some(GATEWAYS[1 - from]);
             let again = std::mem::replace(&mut self.failed_plan, wrong_key.then_some(commands));
             if wrong_key && again == Some(commands) {
@@ -202,13 +202,13 @@ impl Harm {
         let is_stop =
             |it: &Accepted| matches!(&it.action, Action::Stop { instance: it, .. } if *it == instance);
         let newest =
-            sim.tape.with(|record| record.accepted.iter().rev().find(|(_, it)| is_stop(it)).map(|it| *it.0));
+            sim.trace.with(|record| record.accepted.iter().rev().find(|(_, it)| is_stop(it)).map(|it| *it.0));
         let stops = sim.cloud.instance(&instance) == InstanceState::Stopping;
         let (id, intent, lately) = blamed(sim, newest.filter(|_| stops)?)?;
 
         let exemption = if intent.cause == Cause::OperatorRestart {
             let mut others = (0..sim.gateways().len()).filter(|other| *other != gateway);
-            let has_raced = sim.tape.with(|record| record.forced_restart || lately(record.edited_ms))
+            let has_raced = sim.trace.with(|record| record.forced_restart || lately(record.edited_ms))
                 || others.any(|other| lately(self.seemed_ill[other][site]));
             first_of([(Exemption::RestartRaced, has_raced), (Exemption::LateCall, sim.cloud.was_late(id))])
         } else {
@@ -228,8 +228,9 @@ fn first_of<const N: usize>(exemptions: [(Exemption, bool); N]) -> Option<Exempt
 
 /// The intent of a call, and a test whether a time is so late that the intent may have been based on it.
 fn blamed(sim: &Sim, id: IntentId) -> Option<(IntentId, Accepted, impl Fn(Option<u64>) -> bool)> {
-    let (intent, at_ms) =
-        sim.tape.with(|record| Some((record.accepted.get(&id)?.clone(), record.proposed.get(&id)?.at_ms)))?;
+    let (intent, at_ms) = sim
+        .trace
+        .with(|record| Some((record.accepted.get(&id)?.clone(), record.proposed.get(&id)?.at_ms)))?;
     Some((id, intent, move |last_ms: Option<u64>| last_ms.is_some_and(|ms| ms + NOTICED_MS >= at_ms)))
 }
 

@@ -117,12 +117,12 @@ impl Claims {
     /// Packets are followed meanwhile. The node must call the routes in `certain` stopped.
     fn ask(&self, sim: &Sim, sight: &Sight, node: NodeId, lost: Vec<RouteId>, certain: Vec<RouteId>) {
         let (Some(control), Some(state)) = (sim.net.control(node), sight.state.as_ref()) else { return };
-        let (found, tape, asked_ms, version) =
-            (Arc::clone(&self.found), sim.tape.clone(), sight.now_ms, state.policy_version);
+        let (found, trace, asked_ms, version) =
+            (Arc::clone(&self.found), sim.trace.clone(), sight.now_ms, state.policy_version);
         tokio::spawn(async move {
             let snapshot = control.snapshot().await.ok();
             let snapshot =
-                snapshot.filter(|it| tape.now_ms() == asked_ms && it.state.policy_version == version)?;
+                snapshot.filter(|it| trace.now_ms() == asked_ms && it.state.policy_version == version)?;
             let is_wrong =
                 |id: &RouteId, flow: Flow| flow.passes() || flow != Flow::Stopped && certain.contains(id);
             let (route, traffic) = lost
@@ -157,7 +157,7 @@ pub async fn flowing_is_said(sim: &Sim) {
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
     if let Some(says) = unsaid(sim).await {
-        sim.tape.violation("T3", says);
+        sim.trace.violation("T3", says);
     }
 }
 

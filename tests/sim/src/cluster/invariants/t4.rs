@@ -134,7 +134,7 @@ impl Told {
         }
         self.duties.values_mut().for_each(|duty| duty.since_ms = now_ms);
 
-        let recovered = sim.tape.with(|record| record.recovered);
+        let recovered = sim.trace.with(|record| record.recovered);
         if std::mem::replace(&mut self.recovered, recovered) != recovered {
             self.duties.clear();
         }
@@ -157,7 +157,7 @@ pub async fn last_words_are_true(sim: &Sim) {
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
     if let Some(says) = wrong.filter(|_| flows()) {
-        sim.tape.violation("T4", says);
+        sim.trace.violation("T4", says);
     }
 }
 

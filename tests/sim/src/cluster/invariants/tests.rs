@@ -2,7 +2,7 @@
 
 use super::{intents, s5};
 use crate::cluster::policy::{Nodes, reference};
-use crate::cluster::tape::{Accepted, ClosedSlot, Proposed, Record};
+use crate::cluster::trace::{Accepted, Proposed, Record, ReleasedLock};
 use arbiter_control::provider::{Call, Mutation};
 use arbiter_core::command::{Action, Cause};
 use arbiter_core::ids::{ClusterId, Epoch, IntentId, LogIndex, NodeId, RouteKey};
@@ -88,7 +88,7 @@ fn a_stop_before_the_end_of_its_cooldown_is_found() {
         let mut record = record(&[(5, stop(1), 1_000 + after_ms)]);
         record.accepted.values_mut().for_each(|accepted| accepted.cause = Cause::Remediate);
         record.closing.push((1_000, "i-1".into()));
-        record.closed.push(ClosedSlot { at_ms: 1_500, instance: "i-1".into(), unstopped: false });
+        record.closed.push(ReleasedLock { at_ms: 1_500, instance: "i-1".into(), unstopped: false });
         let found = s5::check(&record, &policy);
         found.iter().filter(|violation| violation.says.contains("after its last restart")).count()
     };
@@ -101,7 +101,7 @@ fn the_policies_of_the_runs_are_valid_and_no_zone_has_a_majority() {
         let policy = reference(nodes);
         let problems = policy.problems();
         let errors: Vec<_> =
-            problems.iter().filter(|p| p.severity == arbiter_core::policy::Severity::Error).collect();
+            problems.iter().filter(|p| p.level == arbiter_core::policy::Level::Error).collect();
         assert!(errors.is_empty(), "{errors:?}");
         assert_eq!(policy.nodes.len() as u64, nodes.count());
         for zone in ["cn-north-1a", "cn-north-1b", "cn-north-1c"] {

@@ -1,7 +1,7 @@
 //! Adds and removes members, also while the leader fails.
 
 use super::until;
-use crate::cluster::dice::Dice;
+use crate::cluster::random::Random;
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::NodeId;
 use arbiter_core::state::Membership;
@@ -10,19 +10,19 @@ use arbiter_raft::store::{FailPoint, Moment, Written};
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(super) async fn joins(sim: Arc<Sim>, _: Dice) {
+pub(super) async fn joins(sim: Arc<Sim>, _: Random) {
     if let Some(node) = sim.new_member()
         && sim.add_member(node).await
     {
-        sim.tape.landed("member-joins");
+        sim.trace.landed("member-joins");
     }
 }
 
-pub(super) async fn leaves(sim: Arc<Sim>, mut dice: Dice) {
-    if let Some(node) = sim.choose_leaving(&mut dice)
+pub(super) async fn leaves(sim: Arc<Sim>, mut random: Random) {
+    if let Some(node) = sim.choose_leaving(&mut random)
         && sim.remove_member(node).await
     {
-        sim.tape.landed("member-leaves");
+        sim.trace.landed("member-leaves");
     }
 }
 
@@ -33,9 +33,9 @@ enum Change {
 }
 
 impl Change {
-    fn drawn(sim: &Sim, dice: &mut Dice) -> Option<Self> {
-        match dice.chance(500) {
-            true => sim.choose_leaving(dice).map(Self::Goes),
+    fn drawn(sim: &Sim, random: &mut Random) -> Option<Self> {
+        match random.chance(500) {
+            true => sim.choose_leaving(random).map(Self::Goes),
             false => sim.new_member().map(Self::Comes),
         }
     }
@@ -67,18 +67,18 @@ fn led_by(sim: &Sim) -> Option<(NodeId, RaftNode)> {
 }
 
 /// The leader loses power between the record of the change and Raft's own entry, which is its second write.
-pub(super) async fn crash_after_record(sim: Arc<Sim>, mut dice: Dice) {
-    let Some(change) = Change::drawn(&sim, &mut dice) else { return };
+pub(super) async fn crash_after_record(sim: Arc<Sim>, mut random: Random) {
+    let Some(change) = Change::drawn(&sim, &mut random) else { return };
     let seen = async {
         let Some((leader, _)) = led_by(&sim) else { return };
         let point = FailPoint { written: Written::Entries, moment: Moment::BeforeWrite, after: 1 };
-        let down_for = Duration::from_millis(dice.between(50, 3_000));
+        let down_for = Duration::from_millis(random.between(50, 3_000));
         let Some(disk) = sim.crash_in_write(leader, point, "power-cut-in-change", 0, down_for) else {
             return;
         };
         let next = || led_by(&sim).filter(|_| disk.is_gone());
         if until(5_000, 1, || next().is_some_and(|(_, raft)| change.is_recorded_only(&raft))).await {
-            sim.tape.landed("crash-after-member-record");
+            sim.trace.landed("crash-after-member-record");
         }
         if !disk.is_gone() {
             disk.spare();
@@ -88,14 +88,14 @@ pub(super) async fn crash_after_record(sim: Arc<Sim>, mut dice: Dice) {
 }
 
 /// The leader loses power while old and new voters must both agree.
-pub(super) async fn crash_in_joint(sim: Arc<Sim>, mut dice: Dice) {
-    let Some(change) = Change::drawn(&sim, &mut dice) else { return };
+pub(super) async fn crash_in_joint(sim: Arc<Sim>, mut random: Random) {
+    let Some(change) = Change::drawn(&sim, &mut random) else { return };
     let killed = async {
         let is_joint = || led_by(&sim).is_some_and(|(_, raft)| raft.view().borrow().joint.is_some());
         if let (true, Some((leader, _))) = (until(5_000, 1, is_joint).await, led_by(&sim)) {
-            sim.tape.landed("crash-in-joint-membership");
-            let survivors = usize::try_from(dice.between(0, 3)).unwrap_or(0);
-            sim.crash(leader, survivors, Duration::from_millis(dice.between(50, 3_000)));
+            sim.trace.landed("crash-in-joint-membership");
+            let survivors = usize::try_from(random.between(0, 3)).unwrap_or(0);
+            sim.crash(leader, survivors, Duration::from_millis(random.between(50, 3_000)));
         }
     };
     tokio::join!(killed, change.made(&sim));

@@ -15,8 +15,8 @@ mod votes;
 mod world;
 mod writes;
 
-use super::dice::Dice;
 use super::policy::GATEWAYS;
+use super::random::Random;
 use super::sim::Sim;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
@@ -32,7 +32,7 @@ pub(super) type Running = Pin<Box<dyn Future<Output = ()> + Send>>;
 pub struct Nemesis {
     /// Its effects are counted under this name.
     pub name: &'static str,
-    run: fn(Arc<Sim>, Dice) -> Running,
+    run: fn(Arc<Sim>, Random) -> Running,
     /// For a second event: which drawn installations have what it needs.
     pub(super) fits: Option<fn(&Policy) -> bool>,
     /// It needs an everyday network, and is drawn apart from the others.
@@ -52,8 +52,8 @@ impl Nemesis {
     }
 
     /// Injects the fault, and ends it.
-    pub(super) fn run(&self, sim: Arc<Sim>, dice: Dice) -> Running {
-        (self.run)(sim, dice)
+    pub(super) fn run(&self, sim: Arc<Sim>, random: Random) -> Running {
+        (self.run)(sim, random)
     }
 }
 
@@ -66,16 +66,16 @@ impl std::fmt::Debug for Nemesis {
 macro_rules! nemeses {
     ($($name:literal => $run:path,)* ; $($event:literal if $fits:path => $play:path,)* ; $($usual:literal if $needs:path => $act:path,)*) => {
         &[
-            $(Nemesis { name: $name, run: |sim, dice| Box::pin($run(sim, dice)), fits: None, is_everyday: false },)*
+            $(Nemesis { name: $name, run: |sim, random| Box::pin($run(sim, random)), fits: None, is_everyday: false },)*
             $(Nemesis {
                 name: $event,
-                run: |sim, dice| Box::pin(second::play($event, sim, dice, $play)),
+                run: |sim, random| Box::pin(second::play($event, sim, random, $play)),
                 fits: Some($fits),
                 is_everyday: false,
             },)*
             $(Nemesis {
                 name: $usual,
-                run: |sim, dice| Box::pin(second::play_beside($usual, sim, dice, $act)),
+                run: |sim, random| Box::pin(second::play_beside($usual, sim, random, $act)),
                 fits: Some($needs),
                 is_everyday: true,
             },)*
@@ -227,8 +227,8 @@ pub const NEMESES: &[Nemesis] = nemeses! {
 };
 
 /// Waits for a random time.
-async fn between(dice: &mut Dice, low_ms: u64, high_ms: u64) {
-    tokio::time::sleep(Duration::from_millis(dice.between(low_ms, high_ms))).await;
+async fn between(random: &mut Random, low_ms: u64, high_ms: u64) {
+    tokio::time::sleep(Duration::from_millis(random.between(low_ms, high_ms))).await;
 }
 
 /// Checks a condition this many times, with pauses of `apart_ms`. Returns whether it is true.
@@ -246,17 +246,17 @@ fn others(sim: &Sim, node: NodeId) -> Vec<NodeId> {
     sim.nodes().into_iter().filter(|other| *other != node).collect()
 }
 
-fn any_node(sim: &Sim, dice: &mut Dice) -> NodeId {
-    dice.pick(&sim.nodes()).unwrap_or(GATEWAYS[0])
+fn any_node(sim: &Sim, random: &mut Random) -> NodeId {
+    random.pick(&sim.nodes()).unwrap_or(GATEWAYS[0])
 }
 
 /// The leader, or any node if there is none.
-fn leader(sim: &Sim, dice: &mut Dice) -> NodeId {
-    sim.leader().unwrap_or_else(|| any_node(sim, dice))
+fn leader(sim: &Sim, random: &mut Random) -> NodeId {
+    sim.leader().unwrap_or_else(|| any_node(sim, random))
 }
 
-fn follower(sim: &Sim, dice: &mut Dice) -> NodeId {
+fn follower(sim: &Sim, random: &mut Random) -> NodeId {
     let leader = sim.leader();
     let others: Vec<NodeId> = sim.nodes().into_iter().filter(|node| Some(*node) != leader).collect();
-    dice.pick(&others).unwrap_or(GATEWAYS[0])
+    random.pick(&others).unwrap_or(GATEWAYS[0])
 }

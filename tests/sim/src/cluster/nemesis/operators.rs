@@ -1,8 +1,8 @@
 //! Operators' commands, also several at the same time.
 
 use super::between;
-use crate::cluster::dice::Dice;
 use crate::cluster::policy::GATEWAYS;
+use crate::cluster::random::Random;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::{Applied, Operation};
 use arbiter_core::ids::PolicyVersion;
@@ -12,66 +12,66 @@ use std::time::Duration;
 /// Sends a command, and counts it if it was accepted.
 async fn ask(sim: &Sim, name: &'static str, operation: Operation) {
     if sim.ask(operation).await.is_some_and(|answer| answer.applied == Applied::Accepted) {
-        sim.tape.landed(name);
+        sim.trace.landed(name);
     }
 }
 
 /// Pauses the cluster while a tunnel is down, so that there is a change that must not be made.
-pub(super) async fn pause(sim: Arc<Sim>, mut dice: Dice) {
-    let gateway = dice.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
-    if dice.chance(500) {
+pub(super) async fn pause(sim: Arc<Sim>, mut random: Random) {
+    let gateway = random.pick(sim.gateways()).unwrap_or(GATEWAYS[0]);
+    if random.chance(500) {
         sim.truth.set_tunnel_down(gateway, true);
     }
     if sim.pause_until_quiet().await {
-        sim.tape.landed("operator-pause");
+        sim.trace.landed("operator-pause");
         sim.truth.set_tunnel_down(gateway, true);
-        between(&mut dice, 1_000, 8_000).await;
+        between(&mut random, 1_000, 8_000).await;
     }
     sim.truth.set_tunnel_down(gateway, false);
     sim.resume().await;
 }
 
-pub(super) async fn pin(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn pin(sim: Arc<Sim>, mut random: Random) {
     let routes: Vec<_> = sim.policy.routes.iter().collect();
-    let Some(route) = dice.pick(&routes) else { return };
+    let Some(route) = random.pick(&routes) else { return };
     let Some(path) = route.paths.last().cloned() else { return };
     ask(&sim, "operator-pin", Operation::Pin { route: route.id.clone(), path, reason: String::new() }).await;
-    between(&mut dice, 1_000, 8_000).await;
+    between(&mut random, 1_000, 8_000).await;
     sim.retry(Operation::Unpin { route: route.id.clone() }).await;
 }
 
-pub(super) async fn switchover(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn switchover(sim: Arc<Sim>, mut random: Random) {
     let routes: Vec<_> = sim.policy.routes.iter().collect();
-    let Some(route) = dice.pick(&routes) else { return };
+    let Some(route) = random.pick(&routes) else { return };
     let to = |path| Operation::Switchover { route: route.id.clone(), path, reason: String::new() };
     if let (Some(home), Some(away)) = (route.paths.first().cloned(), route.paths.last().cloned()) {
         ask(&sim, "operator-switchover", to(away)).await;
-        between(&mut dice, 1_000, 8_000).await;
+        between(&mut random, 1_000, 8_000).await;
         sim.retry(to(home)).await;
     }
 }
 
-pub(super) async fn drain(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn drain(sim: Arc<Sim>, mut random: Random) {
     let gateways: Vec<_> = sim.policy.gateways.iter().collect();
-    let Some(gateway) = dice.pick(&gateways) else { return };
+    let Some(gateway) = random.pick(&gateways) else { return };
     let (id, reason) = (gateway.id.clone(), "upgrade".to_owned());
     ask(&sim, "operator-drain", Operation::Drain { gateway: id.clone(), reason }).await;
-    between(&mut dice, 1_000, 8_000).await;
+    between(&mut random, 1_000, 8_000).await;
     sim.retry(Operation::Undrain { gateway: id }).await;
 }
 
-pub(super) async fn restart(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn restart(sim: Arc<Sim>, mut random: Random) {
     let gateways: Vec<_> = sim.policy.gateways.iter().collect();
-    let Some(gateway) = dice.pick(&gateways) else { return };
+    let Some(gateway) = random.pick(&gateways) else { return };
     let (gateway, reason) = (gateway.id.clone(), "new kernel".to_owned());
     ask(&sim, "operator-restart", Operation::RestartGateway { gateway, reason, force: false }).await;
 }
 
 /// Restarts both gateways, the second one as soon as the slot of the first one is open. By force, so that only the slot prevents the second
 /// stop.
-pub(super) async fn restart_both(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn restart_both(sim: Arc<Sim>, mut random: Random) {
     let mut gateways: Vec<_> = sim.policy.gateways.iter().collect();
-    if dice.chance(500) {
+    if random.chance(500) {
         gateways.reverse();
     }
     for gateway in gateways {
@@ -83,25 +83,26 @@ pub(super) async fn restart_both(sim: Arc<Sim>, mut dice: Dice) {
             state.is_some_and(|state| state.slot.is_some())
         };
         super::until(300, 10, open).await;
-        between(&mut dice, 10, 1_000).await;
+        between(&mut random, 10, 1_000).await;
     }
 }
 
 /// Applies the same policy under a new version. Intents that name the old version must be refused.
-pub(super) async fn policy(sim: Arc<Sim>, _: Dice) {
+pub(super) async fn policy(sim: Arc<Sim>, _: Random) {
     let Some(state) = sim.leader().and_then(|leader| sim.state(leader)) else { return };
     let version = PolicyVersion(state.policy_version.0 + 1);
     let policy = Box::new(state.policy.as_ref().clone());
     ask(&sim, "operator-policy", Operation::ApplyPolicy { version, policy }).await;
 }
 
-pub(super) async fn handover(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn handover(sim: Arc<Sim>, mut random: Random) {
     let Some(leader) = sim.leader() else { return };
-    let (Some(to), Some(control)) = (dice.pick(&super::others(&sim, leader)), sim.net.control(leader)) else {
+    let (Some(to), Some(control)) = (random.pick(&super::others(&sim, leader)), sim.net.control(leader))
+    else {
         return;
     };
     let asked = tokio::time::timeout(Duration::from_secs(12), control.hand_over(to)).await;
     if let Ok(Ok(())) = asked {
-        sim.tape.landed("operator-handover");
+        sim.trace.landed("operator-handover");
     }
 }

@@ -1,7 +1,7 @@
 //! The majority is lost for good, and a surviving node is recovered.
 
 use super::{others, until};
-use crate::cluster::dice::Dice;
+use crate::cluster::random::Random;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::{Applied, Operation};
 use arbiter_core::evidence::InstanceState;
@@ -9,9 +9,9 @@ use std::sync::Arc;
 
 /// A node is isolated. Meanwhile the others stop a gateway, which the isolated node does not learn. Then they are lost before they start it
 /// again. Two of three nodes may not stop the gateway of one of them: they move a route instead.
-pub(super) async fn lost_majority(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn lost_majority(sim: Arc<Sim>, mut random: Random) {
     // A new cluster changes nothing yet, so the lost nodes would have done nothing that the survivor does not know.
-    if sim.tape.now_ms() < 2 * sim.policy.timing.takeover_wait_ms() {
+    if sim.trace.now_ms() < 2 * sim.policy.timing.takeover_wait_ms() {
         return;
     }
     // Another disk that was lost before may have been the only one with some entry.
@@ -19,13 +19,13 @@ pub(super) async fn lost_majority(sim: Arc<Sim>, mut dice: Dice) {
         return;
     }
     // At most once in a run, because nothing moves for more than a minute afterwards.
-    if sim.tape.with(|record| std::mem::replace(&mut record.recovering, true)) {
+    if sim.trace.with(|record| std::mem::replace(&mut record.recovering, true)) {
         return;
     }
-    let Some(gateway) = dice.pick(sim.gateways()) else { return };
+    let Some(gateway) = random.pick(sim.gateways()) else { return };
     // An operator does not choose a node that is about to be removed.
     let staying: Vec<_> = sim.staying().into_iter().filter(|node| *node != gateway).collect();
-    let Some(survivor) = dice.pick(&staying) else { return };
+    let Some(survivor) = random.pick(&staying) else { return };
     let rest = others(&sim, survivor);
     sim.net.part(&[survivor], &rest, Some("cut-before-recovery"));
     let elsewhere = || sim.leader().is_some_and(|leader| leader != survivor);
@@ -48,8 +48,8 @@ pub(super) async fn lost_majority(sim: Arc<Sim>, mut dice: Dice) {
         }
     }
     // It may have been chosen for removal meanwhile.
-    if sim.staying().contains(&survivor) && sim.recover_alone(survivor, &mut dice) {
-        sim.tape.landed("majority-lost");
+    if sim.staying().contains(&survivor) && sim.recover_alone(survivor, &mut random) {
+        sim.trace.landed("majority-lost");
     }
     sim.net.part(&[survivor], &rest, None);
     for node in rest {

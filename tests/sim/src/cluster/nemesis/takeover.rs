@@ -2,8 +2,8 @@
 
 use super::{between, others};
 use crate::cluster::commit_faults::CommitFault;
-use crate::cluster::dice::Dice;
 use crate::cluster::notify::Subscription;
+use crate::cluster::random::Random;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::Operation;
 use arbiter_core::evidence::InstanceState;
@@ -28,14 +28,14 @@ impl Failover {
     pub(super) async fn begin(
         sim: &Sim,
         fault: Option<CommitFault>,
-        dice: &mut Dice,
+        random: &mut Random,
     ) -> Option<(Self, NodeId)> {
-        let from = dice.pick(sim.gateways())?;
+        let from = random.pick(sim.gateways())?;
         let to = sim.next_gateway(from);
         let mut failover = Self { from, to, sent: sim.cloud.sent() };
         failover.end(sim);
         // Time for the routes to return home, unless another fault prevents it.
-        between(dice, 500, 5_500).await;
+        between(random, 500, 5_500).await;
         sim.cloud.call_faults(|it| (it.last_moment, it.write_stalls) = (1_000, 1_000));
         let mut accepted = sim.commit_faults.accepted();
         failover.sent = sim.cloud.sent();
@@ -74,11 +74,11 @@ fn cut(sim: &Sim, node: NodeId, name: Option<&'static str>) {
 }
 
 /// The leader learns of the commit late, but within the dispatch window. It is isolated when its call has left.
-async fn overtake(sim: &Sim, name: &'static str, again: bool, dice: &mut Dice) {
+async fn overtake(sim: &Sim, name: &'static str, again: bool, random: &mut Random) {
     let window_ms = sim.policy.timing.dispatch_window_ms;
-    let late_ms = window_ms * dice.between(900, 980) / 1_000;
+    let late_ms = window_ms * random.between(900, 980) / 1_000;
     let fault = Some(CommitFault::LateAnswer(late_ms));
-    let Some((mut failover, by)) = Failover::begin(sim, fault, dice).await else { return };
+    let Some((mut failover, by)) = Failover::begin(sim, fault, random).await else { return };
     if failover.call_sent(by, true).await {
         sim.cloud.call_faults(|it| (it.last_moment, it.write_stalls) = (0, 0));
         cut(sim, by, Some(name));
@@ -87,26 +87,26 @@ async fn overtake(sim: &Sim, name: &'static str, again: bool, dice: &mut Dice) {
             failover.call_sent(by, false).await;
         }
         failover.reverse(sim);
-        between(dice, 4_000, 7_000).await;
+        between(random, 4_000, 7_000).await;
         cut(sim, by, None);
     }
     failover.end(sim);
 }
 
-pub(super) async fn overtaken(sim: Arc<Sim>, mut dice: Dice) {
-    overtake(&sim, "overtaken", false, &mut dice).await;
+pub(super) async fn overtaken(sim: Arc<Sim>, mut random: Random) {
+    overtake(&sim, "overtaken", false, &mut random).await;
 }
 
-pub(super) async fn overtaken_again(sim: Arc<Sim>, mut dice: Dice) {
-    overtake(&sim, "overtaken-again", true, &mut dice).await;
+pub(super) async fn overtaken_again(sim: Arc<Sim>, mut random: Random) {
+    overtake(&sim, "overtaken-again", true, &mut random).await;
 }
 
 /// A leader stands still between the commit and its call, for longer than the new leader waits.
-pub(super) async fn overtaken_asleep(sim: Arc<Sim>, mut dice: Dice) {
-    let asleep_ms = dice.between(5_000, 12_000);
+pub(super) async fn overtaken_asleep(sim: Arc<Sim>, mut random: Random) {
+    let asleep_ms = random.between(5_000, 12_000);
     let fault = Some(CommitFault::AfterCommit(asleep_ms));
-    let Some((mut failover, by)) = Failover::begin(&sim, fault, &mut dice).await else { return };
-    sim.tape.landed("overtaken-asleep");
+    let Some((mut failover, by)) = Failover::begin(&sim, fault, &mut random).await else { return };
+    sim.trace.landed("overtaken-asleep");
     failover.call_sent(by, false).await;
     failover.reverse(&sim);
     tokio::time::sleep(Duration::from_millis(asleep_ms)).await;
@@ -114,14 +114,14 @@ pub(super) async fn overtaken_asleep(sim: Arc<Sim>, mut dice: Dice) {
 }
 
 /// An intent is committed, but the leader does not learn of it. It is isolated after its next call.
-pub(super) async fn answer_lost(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn answer_lost(sim: Arc<Sim>, mut random: Random) {
     let fault = Some(CommitFault::AnswerLost);
-    let Some((mut failover, by)) = Failover::begin(&sim, fault, &mut dice).await else { return };
-    sim.tape.landed("answer-lost");
+    let Some((mut failover, by)) = Failover::begin(&sim, fault, &mut random).await else { return };
+    sim.trace.landed("answer-lost");
     if failover.call_sent(by, true).await {
         cut(&sim, by, Some("answer-lost"));
         failover.reverse(&sim);
-        between(&mut dice, 3_000, 6_000).await;
+        between(&mut random, 3_000, 6_000).await;
         cut(&sim, by, None);
     }
     failover.end(&sim);
@@ -129,47 +129,47 @@ pub(super) async fn answer_lost(sim: Arc<Sim>, mut dice: Dice) {
 
 /// The leader dies, and the new one gets no answer to its `BeginEpoch`. This can happen because openraft drops the answer when a snapshot
 /// replaces the log.
-pub(super) async fn epoch_answer_lost(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn epoch_answer_lost(sim: Arc<Sim>, mut random: Random) {
     let Some(leader) = sim.leader() else { return };
     sim.commit_faults.set(Some(CommitFault::EpochAnswerLost));
-    sim.crash(leader, usize::MAX, Duration::from_millis(dice.between(1_000, 4_000)));
+    sim.crash(leader, usize::MAX, Duration::from_millis(random.between(1_000, 4_000)));
     tokio::time::sleep(PATIENCE).await;
     sim.commit_faults.set(None);
 }
 
 /// A process is killed while its call is in progress, and restarts before another leader is elected.
-pub(super) async fn restart_in_call(sim: Arc<Sim>, mut dice: Dice) {
-    let Some((mut failover, by)) = Failover::begin(&sim, None, &mut dice).await else { return };
+pub(super) async fn restart_in_call(sim: Arc<Sim>, mut random: Random) {
+    let Some((mut failover, by)) = Failover::begin(&sim, None, &mut random).await else { return };
     if failover.call_sent(by, true).await {
         sim.cloud.call_faults(|it| (it.last_moment, it.write_stalls) = (0, 0));
-        sim.tape.landed("restart-in-call");
-        sim.crash(by, usize::MAX, Duration::from_millis(dice.between(1, 60)));
+        sim.trace.landed("restart-in-call");
+        sim.crash(by, usize::MAX, Duration::from_millis(random.between(1, 60)));
         failover.reverse(&sim);
-        between(&mut dice, 3_000, 6_000).await;
+        between(&mut random, 3_000, 6_000).await;
     }
     failover.end(&sim);
 }
 
 /// The connection to EC2 is cut after a call was written to it, and is repaired long after the call's timeout.
-pub(super) async fn late_bytes(sim: Arc<Sim>, mut dice: Dice) {
-    let Some((mut failover, by)) = Failover::begin(&sim, None, &mut dice).await else { return };
+pub(super) async fn late_bytes(sim: Arc<Sim>, mut random: Random) {
+    let Some((mut failover, by)) = Failover::begin(&sim, None, &mut random).await else { return };
     sim.cloud.reach(by, false);
     if failover.call_sent(by, true).await {
         sim.cloud.call_faults(|it| (it.last_moment, it.write_stalls) = (0, 0));
-        sim.tape.landed("late-bytes");
+        sim.trace.landed("late-bytes");
         failover.reverse(&sim);
-        between(&mut dice, 4_000, 15_000).await;
+        between(&mut random, 4_000, 15_000).await;
     }
     sim.cloud.reach(by, true);
-    between(&mut dice, 100, 1_000).await;
+    between(&mut random, 100, 1_000).await;
     failover.end(&sim);
 }
 
 /// An operator restarts both gateways by force, the second one while the first one's stop is in progress and EC2 still reports both as
 /// running.
-pub(super) async fn second_stop(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn second_stop(sim: Arc<Sim>, mut random: Random) {
     let mut gateways: Vec<_> = sim.policy.gateways.iter().map(|gateway| gateway.id.clone()).collect();
-    dice.shuffle(&mut gateways);
+    random.shuffle(&mut gateways);
     let restart = |gateway: &GatewayId| {
         let (gateway, reason) = (gateway.clone(), "new kernels".to_owned());
         sim.ask(Operation::RestartGateway { gateway, reason, force: true })
@@ -179,26 +179,28 @@ pub(super) async fn second_stop(sim: Arc<Sim>, mut dice: Dice) {
     sim.cloud.call_faults(|it| (it.last_moment, it.stale_ms) = (1_000, 1_900));
     restart(first).await;
     if tokio::time::timeout(PATIENCE, stopping.next()).await.is_ok() {
-        sim.tape.landed("second-stop");
+        sim.trace.landed("second-stop");
         restart(second).await;
-        between(&mut dice, 1_000, 3_000).await;
+        between(&mut random, 1_000, 3_000).await;
     }
     sim.cloud.call_faults(|it| (it.last_moment, it.stale_ms) = (0, 0));
 }
 
 /// A silent gateway is stopped. EC2 carries out the stop long after the client's timeout, when the gateway has already recovered.
-pub(super) async fn late_stop(sim: Arc<Sim>, mut dice: Dice) {
-    let Some(node) = dice.pick(sim.gateways()).filter(|node| !sim.truth.host_is_dead(*node)) else { return };
+pub(super) async fn late_stop(sim: Arc<Sim>, mut random: Random) {
+    let Some(node) = random.pick(sim.gateways()).filter(|node| !sim.truth.host_is_dead(*node)) else {
+        return;
+    };
     let Some(gateway) = sim.gateway(node) else { return };
     let mut stopping = sim.commit_faults.stopping();
     sim.host_dies(node);
     let patience = Duration::from_millis(3 * sim.policy.remediation.remediate_after_ms);
     if tokio::time::timeout(patience, stopping.next()).await.is_ok() {
-        sim.tape.landed("late-stop");
+        sim.trace.landed("late-stop");
         sim.cloud.call_faults(|it| it.late = 1_000);
-        between(&mut dice, 400, 900).await;
+        between(&mut random, 400, 900).await;
         sim.cloud.call_faults(|it| it.late = 0);
-        between(&mut dice, 0, 2_000).await;
+        between(&mut random, 0, 2_000).await;
     }
     if sim.cloud.instance(&gateway.instance) == InstanceState::Running {
         sim.host_returns(node);

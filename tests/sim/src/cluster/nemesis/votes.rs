@@ -2,7 +2,7 @@
 
 use super::any_node;
 use super::writes::Armed;
-use crate::cluster::dice::Dice;
+use crate::cluster::random::Random;
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::NodeId;
 use arbiter_raft::Timings;
@@ -44,16 +44,16 @@ impl<'a> Ballot<'a> {
 
     /// The voter has lost power. Now the first candidate is killed too, and the second one asks the voter in the same term as soon as it is
     /// back. (If the connection were only cut, the voter's own requests to the first candidate would have to time out first.)
-    async fn once_more(&self, dice: &mut Dice) {
-        self.sim.crash(self.first, usize::MAX, Duration::from_millis(dice.between(2_000, 4_000)));
+    async fn once_more(&self, random: &mut Random) {
+        self.sim.crash(self.first, usize::MAX, Duration::from_millis(random.between(2_000, 4_000)));
         self.part(self.second, self.voter, false);
         super::until(100, 10, || self.sim.raft(self.voter).is_some()).await;
         // After its restart, the voter refuses all candidates for the time of a lease, because its disk says that it was leader or
         // follower.
         let lease_ms = Timings::default().election_timeout_max_ms;
-        super::between(dice, lease_ms, lease_ms + 150).await;
+        super::between(random, lease_ms, lease_ms + 150).await;
         self.stands(self.second).await;
-        super::between(dice, 300, 1_000).await;
+        super::between(random, 300, 1_000).await;
     }
 
     fn over(&self) {
@@ -63,30 +63,30 @@ impl<'a> Ballot<'a> {
 }
 
 /// A node loses power at the moment in which it grants its vote. Then another candidate asks for it in the same term.
-pub(super) async fn revote(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn revote(sim: Arc<Sim>, mut random: Random) {
     let Some(voter) = sim.leader() else { return };
     let Some(ballot) = Ballot::begin(&sim, "revote", voter) else { return };
     let mut granted = sim.net.granted();
     ballot.stands(ballot.first).await;
     let by_voter = async { while granted.next().await != voter {} };
     if tokio::time::timeout(Duration::from_secs(1), by_voter).await.is_ok() {
-        sim.crash(voter, 0, Duration::from_millis(dice.between(1, 60)));
-        ballot.once_more(&mut dice).await;
+        sim.crash(voter, 0, Duration::from_millis(random.between(1, 60)));
+        ballot.once_more(&mut random).await;
     }
     ballot.over();
 }
 
 /// A voter or a candidate loses power while it writes the vote.
-pub(super) async fn in_write(sim: Arc<Sim>, mut dice: Dice) {
-    let voter = any_node(&sim, &mut dice);
+pub(super) async fn in_write(sim: Arc<Sim>, mut random: Random) {
+    let voter = any_node(&sim, &mut random);
     let Some(ballot) = Ballot::begin(&sim, "cut-to-vote", voter) else { return };
-    let victim = if dice.chance(750) { voter } else { ballot.first };
-    let down_ms = dice.between(1, 60);
-    let armed = Armed::set(&sim, "crash-at-vote", victim, (Written::Vote, 0), down_ms, &mut dice);
+    let victim = if random.chance(750) { voter } else { ballot.first };
+    let down_ms = random.between(1, 60);
+    let armed = Armed::set(&sim, "crash-at-vote", victim, (Written::Vote, 0), down_ms, &mut random);
     for _ in 0..4 {
         ballot.stands(ballot.first).await;
         if armed.waited_for(Duration::from_secs(1)).await {
-            ballot.once_more(&mut dice).await;
+            ballot.once_more(&mut random).await;
             break;
         }
     }

@@ -1,7 +1,7 @@
 //! Cuts the power during a write: at each of three moments, for each kind of write of the store.
 
 use super::{any_node, between, follower, others, until};
-use crate::cluster::dice::Dice;
+use crate::cluster::random::Random;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::{Command, Operation, Proposal, Stamp};
 use arbiter_core::ids::{Epoch, NodeId};
@@ -59,13 +59,13 @@ impl Armed {
         node: NodeId,
         (written, after): (Written, u32),
         down_ms: u64,
-        dice: &mut Dice,
+        random: &mut Random,
     ) -> Self {
         let moments = MOMENTS.iter().find(|(name, _)| *name == nemesis);
-        let Some((moment, name)) = moments.and_then(|(_, moments)| dice.pick(moments)) else {
+        let Some((moment, name)) = moments.and_then(|(_, moments)| random.pick(moments)) else {
             return Self(None);
         };
-        let survivors = usize::try_from(dice.between(0, 3)).unwrap_or(0);
+        let survivors = usize::try_from(random.between(0, 3)).unwrap_or(0);
         let point = FailPoint { written, moment, after };
         Self(sim.crash_in_write(node, point, name, survivors, Duration::from_millis(down_ms)))
     }
@@ -116,12 +116,12 @@ async fn snapshots(sim: &Sim, of: &[NodeId]) {
 }
 
 /// A node writes entries, and then the hints and snapshots that follow from them.
-async fn while_writing(sim: &Arc<Sim>, nemesis: &str, written: Written, dice: &mut Dice) {
-    let node = any_node(sim, dice);
-    let after = u32::try_from(dice.between(0, 2)).unwrap_or(0);
+async fn while_writing(sim: &Arc<Sim>, nemesis: &str, written: Written, random: &mut Random) {
+    let node = any_node(sim, random);
+    let after = u32::try_from(random.between(0, 2)).unwrap_or(0);
     let snapshot = matches!(written, Written::Parts | Written::Built | Written::Purge);
-    let down_ms = dice.between(50, 3_000);
-    let armed = Armed::set(sim, nemesis, node, (written, if snapshot { 0 } else { after }), down_ms, dice);
+    let down_ms = random.between(50, 3_000);
+    let armed = Armed::set(sim, nemesis, node, (written, if snapshot { 0 } else { after }), down_ms, random);
     if snapshot {
         entries(sim, MORE_THAN_KEPT).await;
         snapshots(sim, &[node]).await;
@@ -130,21 +130,21 @@ async fn while_writing(sim: &Arc<Sim>, nemesis: &str, written: Written, dice: &m
     armed.waited_for(PATIENCE).await;
 }
 
-pub(super) async fn at_entries(sim: Arc<Sim>, mut dice: Dice) {
-    if dice.chance(500) {
-        while_writing(&sim, "crash-at-entries", Written::Entries, &mut dice).await;
+pub(super) async fn at_entries(sim: Arc<Sim>, mut random: Random) {
+    if random.chance(500) {
+        while_writing(&sim, "crash-at-entries", Written::Entries, &mut random).await;
     } else {
-        by_a_bare_majority(&sim, &mut dice).await;
+        by_a_bare_majority(&sim, &mut random).await;
     }
 }
 
 /// An operator's command is committed by the smallest possible majority. One of its nodes loses power. Then this node forms a majority with
 /// all nodes that did not get the entry.
-async fn by_a_bare_majority(sim: &Arc<Sim>, dice: &mut Dice) {
+async fn by_a_bare_majority(sim: &Arc<Sim>, random: &mut Random) {
     let (Some(leader), Some(route)) = (sim.leader(), sim.policy.routes.first()) else { return };
     let Some(home) = route.paths.first().cloned() else { return };
     let mut deaf = others(sim, leader);
-    dice.shuffle(&mut deaf);
+    random.shuffle(&mut deaf);
     let others_of_majority = sim.nodes().len() / 2;
     let mut hearing = deaf.split_off(deaf.len() - others_of_majority);
     let Some(victim) = hearing.pop() else { return };
@@ -153,42 +153,42 @@ async fn by_a_bare_majority(sim: &Arc<Sim>, dice: &mut Dice) {
     let cut = Some("cut-to-outvote");
     part(&hearing, &deaf, cut);
     part(&[victim], &deaf, cut);
-    let down_ms = dice.between(50, 1_000);
-    let armed = Armed::set(sim, "crash-at-entries", victim, (Written::Entries, 0), down_ms, dice);
+    let down_ms = random.between(50, 1_000);
+    let armed = Armed::set(sim, "crash-at-entries", victim, (Written::Entries, 0), down_ms, random);
     let pinned = sim.ask(Operation::Pin { route: route.id.clone(), path: home, reason: String::new() });
     drop(tokio::time::timeout(Duration::from_millis(700), pinned).await);
     part(&hearing, &[victim], cut);
     part(&[victim], &deaf, None);
     armed.waited_for(PATIENCE).await;
     until(500, 10, || sim.leader().is_some_and(|newest| !hearing.contains(&newest))).await;
-    between(dice, 200, 1_000).await;
+    between(random, 200, 1_000).await;
     part(&hearing, &deaf, None);
     part(&hearing, &[victim], None);
     sim.retry(Operation::Unpin { route: route.id.clone() }).await;
 }
 
-pub(super) async fn at_hint(sim: Arc<Sim>, mut dice: Dice) {
-    while_writing(&sim, "crash-at-hint", Written::Hint, &mut dice).await;
+pub(super) async fn at_hint(sim: Arc<Sim>, mut random: Random) {
+    while_writing(&sim, "crash-at-hint", Written::Hint, &mut random).await;
 }
 
-pub(super) async fn at_purge(sim: Arc<Sim>, mut dice: Dice) {
-    while_writing(&sim, "crash-at-purge", Written::Purge, &mut dice).await;
+pub(super) async fn at_purge(sim: Arc<Sim>, mut random: Random) {
+    while_writing(&sim, "crash-at-purge", Written::Purge, &mut random).await;
 }
 
-pub(super) async fn at_parts(sim: Arc<Sim>, mut dice: Dice) {
-    while_writing(&sim, "crash-at-parts", Written::Parts, &mut dice).await;
+pub(super) async fn at_parts(sim: Arc<Sim>, mut random: Random) {
+    while_writing(&sim, "crash-at-parts", Written::Parts, &mut random).await;
 }
 
-pub(super) async fn at_snapshot(sim: Arc<Sim>, mut dice: Dice) {
-    while_writing(&sim, "crash-at-snapshot", Written::Built, &mut dice).await;
+pub(super) async fn at_snapshot(sim: Arc<Sim>, mut random: Random) {
+    while_writing(&sim, "crash-at-snapshot", Written::Built, &mut random).await;
 }
 
 /// A node is down until the logs of the others begin after the end of its own log.
-pub(super) async fn at_install(sim: Arc<Sim>, mut dice: Dice) {
-    let node = follower(&sim, &mut dice);
-    sim.crash(node, usize::MAX, Duration::from_millis(dice.between(2_000, 4_000)));
-    let down_ms = dice.between(50, 2_000);
-    let armed = Armed::set(&sim, "crash-at-install", node, (Written::Installed, 0), down_ms, &mut dice);
+pub(super) async fn at_install(sim: Arc<Sim>, mut random: Random) {
+    let node = follower(&sim, &mut random);
+    sim.crash(node, usize::MAX, Duration::from_millis(random.between(2_000, 4_000)));
+    let down_ms = random.between(50, 2_000);
+    let armed = Armed::set(&sim, "crash-at-install", node, (Written::Installed, 0), down_ms, &mut random);
     entries(&sim, MORE_THAN_KEPT).await;
     snapshots(&sim, &sim.nodes()).await;
     entries(&sim, 2).await;
@@ -196,7 +196,7 @@ pub(super) async fn at_install(sim: Arc<Sim>, mut dice: Dice) {
 }
 
 /// An isolated leader writes entries that no other node gets. Later it must remove them.
-pub(super) async fn at_truncation(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn at_truncation(sim: Arc<Sim>, mut random: Random) {
     let Some((leader, raft)) = sim.leader().and_then(|leader| Some((leader, sim.raft(leader)?))) else {
         return;
     };
@@ -206,25 +206,26 @@ pub(super) async fn at_truncation(sim: Arc<Sim>, mut dice: Dice) {
         drop(raft.propose(nothing(), Duration::from_millis(20)).await);
     }
     until(800, 10, || sim.leader().is_some_and(|newest| newest != leader)).await;
-    let down_ms = dice.between(50, 2_000);
-    let armed = Armed::set(&sim, "crash-at-truncation", leader, (Written::Truncation, 0), down_ms, &mut dice);
+    let down_ms = random.between(50, 2_000);
+    let armed =
+        Armed::set(&sim, "crash-at-truncation", leader, (Written::Truncation, 0), down_ms, &mut random);
     sim.net.part(&[leader], &others, None);
     entries(&sim, 2).await;
     armed.waited_for(PATIENCE).await;
 }
 
 /// A disk is lost, and the power is cut while the new one gets its identity, or while it is admitted.
-pub(super) async fn at_identity(sim: Arc<Sim>, mut dice: Dice) {
+pub(super) async fn at_identity(sim: Arc<Sim>, mut random: Random) {
     // No second disk may be lost before the first one's node has all entries again (see `wiped_disk`).
     if !until(100, 50, || sim.net.waiting_for_admission().is_empty() && sim.all_are_back()).await {
         return;
     }
-    let node = any_node(&sim, &mut dice);
-    sim.wipe(node, Duration::from_millis(dice.between(50, 500)));
-    let after = u32::from(dice.chance(500));
-    let down_ms = dice.between(50, 1_000);
-    let armed = Armed::set(&sim, "crash-at-identity", node, (Written::Identity, after), down_ms, &mut dice);
-    between(&mut dice, 100, 1_500).await;
+    let node = any_node(&sim, &mut random);
+    sim.wipe(node, Duration::from_millis(random.between(50, 500)));
+    let after = u32::from(random.chance(500));
+    let down_ms = random.between(50, 1_000);
+    let armed = Armed::set(&sim, "crash-at-identity", node, (Written::Identity, after), down_ms, &mut random);
+    between(&mut random, 100, 1_500).await;
     sim.readmit(node).await;
     armed.waited_for(PATIENCE).await;
 }

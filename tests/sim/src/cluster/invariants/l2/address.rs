@@ -32,7 +32,7 @@ pub(super) async fn examine(sim: &Sim, route: &Route, address: &Address) {
     let moves = check.moves() - before;
     // Two tries, each with its way back.
     if moves > 4 {
-        sim.tape.violation("S4", format!("the address has moved {moves} times while its peer was dead"));
+        sim.trace.violation("S4", format!("the address has moved {moves} times while its peer was dead"));
     }
     let standby = sim.holder().map_or(first, other);
     sim.truth.set_router_dead(standby, false);
@@ -62,7 +62,7 @@ impl Check<'_> {
     fn moves(&self) -> u64 {
         let is_ours =
             |action: &Action| matches!(action, Action::SetRoute { route, .. } if *route == self.route.id);
-        self.sim.tape.with(|record| {
+        self.sim.trace.with(|record| {
             record.accepted.values().filter(|it| it.from.is_some() && is_ours(&it.action)).count() as u64
         })
     }
@@ -82,7 +82,7 @@ impl Check<'_> {
             || sim.policy.routes.iter().all(|it| sim.cloud.target(it) == sim.cloud.target(self.route));
         if !wait_until(sim, bound_ms, || sim.holder() == Some(on) && together()).await {
             explain(sim).await;
-            sim.tape.violation(
+            sim.trace.violation(
                 "L2",
                 format!("the address and its routes are not on node {on} within {bound_ms} ms, {when}"),
             );
@@ -94,7 +94,7 @@ impl Check<'_> {
         tokio::time::sleep(Duration::from_millis(self.address.opens_within_ms + BOUND_MS)).await;
         let moves = self.moves() - before;
         if moves > 1 {
-            self.sim.tape.violation("S4", format!("the address has moved {moves} times, {when}"));
+            self.sim.trace.violation("S4", format!("the address has moved {moves} times, {when}"));
         }
     }
 }

@@ -2,7 +2,7 @@
 //! loses its connection to the leader for longer than an election timeout.
 
 use super::disturbances::run_during;
-use crate::cluster::dice::Dice;
+use crate::cluster::random::Random;
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::Term;
 use std::convert::Infallible;
@@ -34,19 +34,19 @@ pub(crate) async fn examine(sim: &Sim, hours: u64) {
 }
 
 async fn small_faults(sim: &Sim) -> Infallible {
-    let mut dice = Dice::new(sim.seed, 8);
+    let mut random = Random::new(sim.seed, 8);
     loop {
         tokio::time::sleep(FAULT_EVERY).await;
         let nodes = sim.nodes();
         let (Some(leader), Some(halted), Some(cut_off)) =
-            (sim.leader(), dice.pick(&nodes), dice.pick(&nodes))
+            (sim.leader(), random.pick(&nodes), random.pick(&nodes))
         else {
             continue;
         };
-        sim.net.freeze(halted, Instant::now() + Duration::from_millis(dice.between(50, HALT_MS)));
+        sim.net.freeze(halted, Instant::now() + Duration::from_millis(random.between(50, HALT_MS)));
         if cut_off != leader {
             sim.net.part(&[leader], &[cut_off], Some("cut-from-leader"));
-            tokio::time::sleep(Duration::from_millis(dice.between(100, CUT_MS))).await;
+            tokio::time::sleep(Duration::from_millis(random.between(100, CUT_MS))).await;
             sim.net.part(&[leader], &[cut_off], None);
         }
     }
@@ -58,18 +58,18 @@ fn every_line_loses(sim: &Sim, permille: u64) {
 
 async fn no_election(sim: &Sim, long: Duration) {
     let term = || -> Option<Term> { Some(sim.raft(sim.leader()?)?.view().borrow().term) };
-    let (first, from_ms) = (term(), sim.tape.now_ms());
+    let (first, from_ms) = (term(), sim.trace.now_ms());
     for _ in 0..long.as_secs() / EVERY.as_secs() {
         tokio::time::sleep(EVERY).await;
         let now = term();
         if now != first {
-            let after_s = (sim.tape.now_ms() - from_ms) / 1_000;
-            sim.tape.violation(
+            let after_s = (sim.trace.now_ms() - from_ms) / 1_000;
+            sim.trace.violation(
                 "L3",
                 format!("term {now:?} after {first:?}, within {after_s} s in which the leader did not fail"),
             );
             return;
         }
     }
-    sim.tape.say(format!("nobody was elected in {} hours", long.as_secs() / 3_600));
+    sim.trace.say(format!("nobody was elected in {} hours", long.as_secs() / 3_600));
 }

@@ -2,7 +2,7 @@
 //! read all the time, the role of one node lacks a permission, or people move routes by hand.
 
 use super::{BOUND_MS, Loss, check_failover, wait_until};
-use crate::cluster::dice::Dice;
+use crate::cluster::random::Random;
 use crate::cluster::sim::Sim;
 use arbiter_core::command::Operation;
 use arbiter_core::ids::NodeId;
@@ -45,7 +45,7 @@ pub(super) async fn examine(sim: &Sim) {
         }
         1 => run_during(read_repeatedly(sim), check_handover(sim, leader, gateway)).await,
         2 => {
-            sim.tape.say(format!("node {leader}, which leads, may not change routes"));
+            sim.trace.say(format!("node {leader}, which leads, may not change routes"));
             sim.cloud.deny_routes(Some(leader));
             let when = "which the leader's role may not change";
             check_failover(sim, gateway, Loss::Tunnel, DENIED_BOUND_MS, when).await;
@@ -72,12 +72,12 @@ pub(super) async fn run_during<T>(
 }
 
 async fn stall_hosts(sim: &Sim) -> Infallible {
-    let mut dice = Dice::new(sim.seed, 7);
+    let mut random = Random::new(sim.seed, 7);
     loop {
         let nodes = sim.nodes();
         for node in &nodes {
             tokio::time::sleep(Duration::from_millis(HALT_EVERY_MS / nodes.len() as u64)).await;
-            let halt = Duration::from_millis(dice.between(HALT_MS.0, HALT_MS.1));
+            let halt = Duration::from_millis(random.between(HALT_MS.0, HALT_MS.1));
             sim.net.freeze(*node, Instant::now() + halt);
         }
     }
@@ -88,7 +88,7 @@ async fn read_repeatedly(sim: &Sim) -> Infallible {
         if let Some(raft) = sim.leader().and_then(|leader| sim.raft(leader))
             && let Err(NotConfirmed::NoQuorum(why)) = raft.confirm_leadership(READ_WAITS).await
         {
-            sim.tape.violation("L2", format!("a reader has no answer, during a handover: {why}"));
+            sim.trace.violation("L2", format!("a reader has no answer, during a handover: {why}"));
         }
         tokio::time::sleep(READ_EVERY).await;
     }
@@ -109,7 +109,7 @@ async fn move_by_hand(sim: &Sim) {
             .await;
             if !wait_until(sim, BOUND_MS, || sim.cloud.target(route).as_ref() == Some(&path.target)).await {
                 let what = format!("{} is not on {} {BOUND_MS} ms after a switchover", route.id, path.id);
-                return sim.tape.violation("L2", what);
+                return sim.trace.violation("L2", what);
             }
         }
     }
@@ -118,17 +118,17 @@ async fn move_by_hand(sim: &Sim) {
 /// An operator transfers the leadership.
 async fn check_handover(sim: &Sim, leader: NodeId, successor: NodeId) {
     let Some(control) = sim.net.control(leader) else { return };
-    let from_ms = sim.tape.now_ms();
+    let from_ms = sim.trace.now_ms();
     let handed = control.hand_over(successor).await;
     let in_office = || sim.state(successor).is_some_and(|state| state.tenure.node == successor);
-    while !in_office() && sim.tape.now_ms() <= from_ms + HANDOVER_MS {
+    while !in_office() && sim.trace.now_ms() <= from_ms + HANDOVER_MS {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    let took_ms = sim.tape.now_ms() - from_ms;
-    sim.tape.say(format!("node {successor} is in office {took_ms} ms after it was asked for: {handed:?}"));
+    let took_ms = sim.trace.now_ms() - from_ms;
+    sim.trace.say(format!("node {successor} is in office {took_ms} ms after it was asked for: {handed:?}"));
     if took_ms > HANDOVER_MS {
         let part = sim.describe(successor);
-        sim.tape
+        sim.trace
             .violation("L2", format!("no successor after {HANDOVER_MS} ms, while somebody reads: {part}"));
     }
 }

@@ -36,11 +36,11 @@ pub async fn routes_refused(mut scene: Scene) -> Option<()> {
     let (holder, route) = (scene.sim.holder()?, scene.route(|it| site_of(it) == 0 && it.role.is_some())?);
     scene.sim.cloud.set_outage(Some(Outage { node: None, role: Some(role()), trouble: Trouble::Refused }));
     // The cluster may know of it, or not yet.
-    wait(scene.dice.between(0, 8_000)).await;
+    wait(scene.random.between(0, 8_000)).await;
     let check = async {
         scene.lasts().await;
         if scene.is_alone() && !scene.flows(&route) {
-            scene.sim.tape.violation("T2", format!("a drain has moved the address without {}", route.id));
+            scene.sim.trace.violation("T2", format!("a drain has moved the address without {}", route.id));
         }
     };
     let drained = scene.drained(holder, check).await;
@@ -79,7 +79,7 @@ pub async fn misplaced(scene: Scene) -> Option<()> {
 
 /// Only the probed host is dead. Sometimes the standby has a wrong key, too.
 pub async fn probe_dead(mut scene: Scene) -> Option<()> {
-    let broken = Some(scene.sim.next_gateway(scene.sim.holder()?)).filter(|_| scene.dice.chance(400));
+    let broken = Some(scene.sim.next_gateway(scene.sim.holder()?)).filter(|_| scene.random.chance(400));
     scene.say(&format!("the probed host stops answering; wrong key: {broken:?}"));
     scene.sim.truth.shared(|it| it.wrong_key = broken);
     scene.sim.truth.set_silent(0, true);
@@ -95,7 +95,7 @@ pub async fn read_old(mut scene: Scene) -> Option<()> {
     let standby = scene.sim.next_gateway(sim.holder()?);
     sim.cloud.call_faults(|it| it.address_stale_ms = 15_000);
     sim.truth.set_cut(standby, 0, true);
-    let late_ms = scene.dice.between(0, 9_000);
+    let late_ms = scene.random.between(0, 9_000);
     let works_late = async {
         wait(late_ms).await;
         sim.truth.set_cut(standby, 0, false);

@@ -33,7 +33,7 @@ pub async fn probed_host_dead(mut scene: Scene) -> Option<()> {
     let route = scene.route(|_| true)?;
     let is_judged = over_two_tunnels(&scene.sim.policy).is_some_and(|it| site_of(it) == site_of(&route));
     scene.sim.truth.set_silent(site_of(&route), true);
-    wait(scene.dice.between(1_000, 6_000)).await;
+    wait(scene.random.between(1_000, 6_000)).await;
     if let Some(node) = scene.gateway_of(&route) {
         scene.host_dies(node, &route, is_judged.then_some(FAILOVER_MS)).await;
     }
@@ -45,7 +45,7 @@ pub async fn probed_host_dead(mut scene: Scene) -> Option<()> {
 pub async fn never_answered(mut scene: Scene) -> Option<()> {
     let (sim, wanted) = (scene.sim.clone(), scene.sim.wanted());
     let route = over_two_tunnels(&wanted)?;
-    let (node, site) = (scene.dice.pick(scene.sim.gateways())?, site_of(route));
+    let (node, site) = (scene.random.pick(scene.sim.gateways())?, site_of(route));
     let (broken, drained) = (sim.gateway(node)?.id, sim.gateway(scene.sim.next_gateway(node))?.id);
     let path =
         route.paths.iter().find(|id| wanted.path(id).is_some_and(|it| it.gateway == Some(broken.clone())))?;
@@ -119,7 +119,7 @@ pub async fn moved_and_cut(mut scene: Scene) -> Option<()> {
     let route = reported.or_else(|| scene.route(|it| site_of(it) == site))?;
     let to = scene.sim.gateway(scene.sim.next_gateway(scene.gateway_of(&route)?))?;
     scene.sim.cloud.set_by_hand(&route, Target::Interface(to.interface));
-    wait(scene.dice.between(0, 5_000)).await;
+    wait(scene.random.between(0, 5_000)).await;
     scene.cut_in_use(&route).await
 }
 
@@ -139,7 +139,7 @@ pub async fn frozen_and_dead(scene: Scene) -> Option<()> {
 
 /// The kernel of a gateway stops forwarding, while its tunnels work.
 pub async fn not_forwarding(mut scene: Scene) -> Option<()> {
-    let node = scene.dice.pick(scene.sim.gateways())?;
+    let node = scene.random.pick(scene.sim.gateways())?;
     scene.say(&format!("node {node} forwards nothing"));
     scene.sim.truth.set_forwarding(node, false);
     scene.lasts().await;
@@ -152,7 +152,7 @@ pub async fn bfd_off(mut scene: Scene) -> Option<()> {
     let route = scene.route(|_| true)?;
     scene.say("the routers say AdminDown");
     (0..SITES).for_each(|site| scene.sim.truth.set_speaks_bfd(site, false));
-    wait(scene.dice.between(1_000, 8_000)).await;
+    wait(scene.random.between(1_000, 8_000)).await;
     let played = scene.cut_in_use(&route).await;
     (0..SITES).for_each(|site| scene.sim.truth.set_speaks_bfd(site, true));
     played
@@ -162,7 +162,7 @@ pub async fn bfd_off(mut scene: Scene) -> Option<()> {
 pub async fn crowd(mut scene: Scene) -> Option<()> {
     let (first, route) = (scene.route(|it| site_of(it) == 0)?, scene.route(|it| site_of(it) > 0)?);
     scene.cut_in_use(&first).await?;
-    let calls = || scene.sim.tape.with(|record| record.calls.len());
+    let calls = || scene.sim.trace.with(|record| record.calls.len());
     let before = calls();
     until(200, 100, || calls() > before).await;
     scene.cut_in_use(&route).await
@@ -175,7 +175,7 @@ pub async fn site_cut(mut scene: Scene) -> Option<()> {
     scene.say(&format!("the tunnel of node {node} to site {site} is cut"));
     sim.truth.set_cut(node, site, true);
     wait(8_000).await;
-    let ends = scene.dice.chance(500);
+    let ends = scene.random.chance(500);
     if ends {
         sim.crash(node, usize::MAX, std::time::Duration::from_secs(10));
     }

@@ -40,9 +40,9 @@ impl Scene {
         let state = self.state();
         let incidents = state.iter().flat_map(|state| state.incidents.values().map(|open| &open.incident));
         Beginning {
-            at_ms: self.sim.tape.now_ms(),
+            at_ms: self.sim.trace.now_ms(),
             open: incidents.map(|incident| (incident.key.clone(), incident.since_wall_ms)).collect(),
-            lost: self.sim.tape.with(|record| record.lost),
+            lost: self.sim.trace.with(|record| record.lost),
         }
     }
 
@@ -84,7 +84,7 @@ impl Scene {
         let stays_away = self.has_stranded_route() || self.sim.policy.manual_failback;
         wait(AFTERMATH_MS).await;
 
-        let lost = self.sim.tape.with(|record| record.lost) - beginning.lost;
+        let lost = self.sim.trace.with(|record| record.lost) - beginning.lost;
         let beyond_us = lost.cluster_us.saturating_sub(lost.static_us * ALLOWED_PERCENT / 100 + ALLOWED_US);
         match exemption.or(stays_away.then_some(Exemption::EverydayAway)) {
             _ if beyond_us == 0 => {}
@@ -95,7 +95,7 @@ impl Scene {
 
     /// Without other faults, no route may have failed over.
     async fn has_moved_nothing(&self, beginning: &Beginning) {
-        let failover = self.sim.tape.with(|record| {
+        let failover = self.sim.trace.with(|record| {
             let mut intents = record.accepted.iter().filter(|(_, intent)| intent.at_ms > beginning.at_ms);
             intents.find(|(_, intent)| intent.cause == Cause::Failover).map(|(id, _)| *id)
         });
@@ -124,12 +124,12 @@ impl Scene {
         let lines = self.lines()?;
         let site = site_of(route);
         let subnet = subnets(&self.sim.policy, site).position(|other| other.table() == route.table())?;
-        let load = Load { subnet, direction: self.dice.pick(&[THERE, THERE, BACK])?, rate };
+        let load = Load { subnet, direction: self.random.pick(&[THERE, THERE, BACK])?, rate };
 
         let beginning = self.beginning();
         self.say(&format!("{} has {load:?}", route.id));
         lines.begin_load(site, load);
-        wait(self.dice.between(15_000, 40_000)).await;
+        wait(self.random.between(15_000, 40_000)).await;
         lines.end_load(site, load);
         self.say("the load ends");
 
@@ -149,10 +149,10 @@ impl Scene {
         wait(for_ms).await;
 
         let mut nodes = nodes.to_vec();
-        self.dice.shuffle(&mut nodes);
+        self.random.shuffle(&mut nodes);
         for node in nodes {
             self.sim.truth.set_interrupted(node, site, false);
-            wait(self.dice.between(0, 60)).await;
+            wait(self.random.between(0, 60)).await;
         }
     }
 
@@ -160,8 +160,8 @@ impl Scene {
     async fn interrupt_in_use(&mut self, times: u64) -> Option<()> {
         let route = self.route(|_| true)?;
         let node = self.gateway_of(&route)?;
-        let silent_ms = self.dice.between(300, 1_500);
-        let apart_ms = self.dice.between(2_000, 6_000);
+        let silent_ms = self.random.between(300, 1_500);
+        let apart_ms = self.random.between(2_000, 6_000);
 
         let beginning = self.beginning();
         for _ in 0..times {
@@ -183,7 +183,7 @@ pub async fn backup(mut scene: Scene) -> Option<()> {
 pub async fn flood(mut scene: Scene) -> Option<()> {
     let route = scene.route(|_| true)?;
     let capacity_kbit = scene.lines()?.site(site_of(&route)).line.capacity_kbit;
-    let percent = scene.dice.between(105, 150);
+    let percent = scene.random.between(105, 150);
     scene.load(&route, Rate::FixedKbit(capacity_kbit * percent / 100)).await
 }
 
@@ -192,10 +192,10 @@ pub async fn uplink_blips(mut scene: Scene) -> Option<()> {
     let route = scene.route(|_| true)?;
     let beginning = scene.beginning();
 
-    for _ in 0..scene.dice.between(2, 5) {
-        let silent_ms = scene.dice.between(200, 1_200);
+    for _ in 0..scene.random.between(2, 5) {
+        let silent_ms = scene.random.between(200, 1_200);
         scene.interrupt(scene.sim.gateways(), site_of(&route), silent_ms).await;
-        wait(scene.dice.between(2_000, 7_000)).await;
+        wait(scene.random.between(2_000, 7_000)).await;
     }
     let has_address = scene.lines()?.site(site_of(&route)).routers == Routers::HaveOneTunnel;
     if !has_address {
@@ -212,7 +212,7 @@ pub async fn line_blip(mut scene: Scene) -> Option<()> {
 
 /// One line is silent again and again, and the others are perfect.
 pub async fn line_flaps(mut scene: Scene) -> Option<()> {
-    let times = scene.dice.between(4, 8);
+    let times = scene.random.between(4, 8);
     scene.interrupt_in_use(times).await
 }
 
@@ -220,12 +220,12 @@ pub async fn line_flaps(mut scene: Scene) -> Option<()> {
 pub async fn pings_limited(mut scene: Scene) -> Option<()> {
     let lines = scene.lines()?;
     let route = scene.route(|route| lines.site(site_of(route)).has_sessions)?;
-    let every_ms = scene.dice.pick(&[200, 500, 1_000, 1_000])?;
+    let every_ms = scene.random.pick(&[200, 500, 1_000, 1_000])?;
 
     let beginning = scene.beginning();
     scene.say(&format!("the routers of site {} answer one ping in {every_ms} ms", site_of(&route)));
     lines.limit_answers(site_of(&route), every_ms);
-    wait(scene.dice.between(15_000, 40_000)).await;
+    wait(scene.random.between(15_000, 40_000)).await;
     lines.limit_answers(site_of(&route), 0);
     scene.say("the limit ends");
 

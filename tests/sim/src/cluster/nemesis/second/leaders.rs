@@ -57,13 +57,13 @@ pub async fn no_credentials(scene: Scene) -> Option<()> {
 pub async fn account_silent(mut scene: Scene) -> Option<()> {
     let (route, sim) = (scene.route(|it| it.role.is_some())?, scene.sim.clone());
     scene.until_read().await;
-    let before = sim.tape.with(|record| record.epochs());
+    let before = sim.trace.with(|record| record.epochs());
     sim.cloud.set_outage(Some(Outage { node: None, role: Some(role()), trouble: Trouble::Silent }));
     let cut = tokio::join!(scene.cut_in_use(&route), wait(45_000)).0;
     sim.cloud.set_outage(None);
-    let began = sim.tape.with(|record| record.epochs()) - before;
+    let began = sim.trace.with(|record| record.epochs()) - before;
     if scene.is_alone() && began > sim.nodes().len() {
-        sim.tape
+        sim.trace
             .violation("L3", format!("{began} leaders in a row, although the account answers none of them"));
     }
     cut
@@ -72,7 +72,7 @@ pub async fn account_silent(mut scene: Scene) -> Option<()> {
 async fn during(mut scene: Scene, outage: Outage) -> Option<()> {
     let route = scene.route(|it| outage.role.is_none() || it.role == outage.role)?;
     scene.sim.cloud.set_outage(Some(outage));
-    wait(scene.dice.between(0, 6_000)).await;
+    wait(scene.random.between(0, 6_000)).await;
     let cut = scene.cut_in_use(&route).await;
     scene.sim.cloud.set_outage(None);
     cut

@@ -31,9 +31,9 @@ impl Scene {
     fn beyond(&mut self, limits: LineLimits) -> Option<Flaw> {
         let lossy = limits
             .max_loss_permille
-            .map(|_| Flaw { loses_permille: self.dice.between(250, 360), delays_ms: 0 });
+            .map(|_| Flaw { loses_permille: self.random.between(250, 360), delays_ms: 0 });
         let slow = limits.max_round_trip_ms.map(|delays_ms| Flaw { loses_permille: 0, delays_ms });
-        self.dice.pick(&lossy.into_iter().chain(slow).collect::<Vec<_>>())
+        self.random.pick(&lossy.into_iter().chain(slow).collect::<Vec<_>>())
     }
 
     fn spoil(&self, node: NodeId, route: &Route, flaw: Flaw) {
@@ -56,7 +56,7 @@ impl Scene {
 
     pub(super) async fn violates(&self, guarantee: &'static str, says: String) {
         explain(&self.sim).await;
-        self.sim.tape.violation(guarantee, format!("{}: {says}", self.name));
+        self.sim.trace.violation(guarantee, format!("{}: {says}", self.name));
     }
 
     /// Without other faults, the packets must leave this line in time, and their answers too if the router can be told.
@@ -77,7 +77,7 @@ impl Scene {
     /// Without other faults, no route may move because of its line for a while.
     async fn nothing_moves(&self) {
         let moves =
-            || self.sim.tape.with(|it| it.accepted.values().filter(|it| it.cause == Cause::BadLine).count());
+            || self.sim.trace.with(|it| it.accepted.values().filter(|it| it.cause == Cause::BadLine).count());
         let before = moves();
         self.lasts().await;
         if moves() > before && self.is_alone() {
@@ -131,9 +131,9 @@ pub async fn one_is_bad(mut scene: Scene) -> Option<()> {
         scene.is_left(node, &route).await;
     }
     // Losses in a row may have moved the route before the test has ended.
-    wait(if scene.is_alone() { FOUND_WITHIN_MS } else { scene.dice.between(0, 10_000) }).await;
+    wait(if scene.is_alone() { FOUND_WITHIN_MS } else { scene.random.between(0, 10_000) }).await;
     scene.is_told_truly(&route).await;
-    if scene.dice.chance(500) {
+    if scene.random.chance(500) {
         scene.cut_in_use(&route).await;
     }
     scene.mend_lines(&route).await;
@@ -143,9 +143,9 @@ pub async fn one_is_bad(mut scene: Scene) -> Option<()> {
 /// All lines turn equally bad, one a little before the others.
 pub async fn both_are_bad(mut scene: Scene) -> Option<()> {
     let (route, limits) = scene.measured_route()?;
-    let (node, flaw) = (scene.dice.pick(scene.sim.gateways())?, scene.beyond(limits)?);
+    let (node, flaw) = (scene.random.pick(scene.sim.gateways())?, scene.beyond(limits)?);
     scene.spoil(node, &route, flaw);
-    wait(scene.dice.between(0, 5_000)).await;
+    wait(scene.random.between(0, 5_000)).await;
     for &other in scene.sim.gateways().iter().filter(|other| **other != node) {
         scene.spoil(other, &route, flaw);
     }

@@ -25,7 +25,7 @@ impl Scene {
     /// Without other faults, this must be so.
     fn expects(&self, guarantee: &'static str, is_so: bool, otherwise: &str) {
         if self.is_alone() && !is_so {
-            self.sim.tape.violation(guarantee, format!("{}: {otherwise}", self.name));
+            self.sim.trace.violation(guarantee, format!("{}: {otherwise}", self.name));
         }
     }
 
@@ -43,13 +43,14 @@ impl Scene {
 
     /// For T2, a notice and a new instance count as an operator who asks again.
     pub(super) fn allows_a_try(&self) {
-        self.sim.tape.with(|record| record.commands += 1);
+        self.sim.trace.with(|record| record.commands += 1);
     }
 
     fn relaunch(&mut self, node: NodeId) {
         self.allows_a_try();
         self.say(&format!("node {node} gets a new instance"));
-        let (boots_ms, stale_ms) = (self.dice.between(500, 5_000), self.dice.pick(&[0, 0, 8_000, 15_000]));
+        let (boots_ms, stale_ms) =
+            (self.random.between(500, 5_000), self.random.pick(&[0, 0, 8_000, 15_000]));
         self.sim.relaunch(node, Duration::from_millis(boots_ms), stale_ms.unwrap_or(0));
     }
 
@@ -57,7 +58,7 @@ impl Scene {
     async fn until_back(&self, node: NodeId, has_new_disk: bool) {
         let (sim, wanted) = (&self.sim, self.sim.wanted());
         let is_automatic = wanted.replacements.admit && wanted.interface_of(node).is_some();
-        let is_admitted = || !has_new_disk || sim.tape.with(|record| record.readmitted.contains(&node));
+        let is_admitted = || !has_new_disk || sim.trace.with(|record| record.readmitted.contains(&node));
         let is_known = || self.state().is_some_and(|it| it.policy.gateways == wanted.gateways);
         let is_back = until(300, 100, || is_admitted() && is_known() && sim.all_are_back()).await;
         self.expects("L1", is_back || !is_automatic, "the node has not come back by itself");
@@ -98,7 +99,7 @@ impl Scene {
 /// Two instances are replaced in turn, sometimes those of the same node. Sometimes the volume moves to the new one.
 pub async fn replaced(mut scene: Scene) -> Option<()> {
     for _ in 0..2 {
-        let (node, has_new_disk) = (scene.dice.pick(&scene.sim.staying())?, scene.dice.chance(750));
+        let (node, has_new_disk) = (scene.random.pick(&scene.sim.staying())?, scene.random.chance(750));
         scene.replace(node, has_new_disk).await?;
     }
     Some(())
@@ -106,7 +107,7 @@ pub async fn replaced(mut scene: Scene) -> Option<()> {
 
 /// A volume has outlived its instance. The next but one boots from it, and the leader fails meanwhile.
 pub async fn volume_returns(mut scene: Scene) -> Option<()> {
-    let (node, sim) = (scene.dice.pick(&scene.sim.staying())?, Arc::clone(&scene.sim));
+    let (node, sim) = (scene.random.pick(&scene.sim.staying())?, Arc::clone(&scene.sim));
     scene.can_lose_a_disk().await?;
     scene.relaunch(node);
     let (volume, disk) =
@@ -133,8 +134,8 @@ pub async fn volume_returns(mut scene: Scene) -> Option<()> {
 
 /// AWS announces the end of a gateway. Sometimes the other one has no tunnel, and T2 says that the routes stay.
 pub async fn announced(mut scene: Scene) -> Option<()> {
-    let (node, sim) = (scene.dice.pick(scene.sim.gateways())?, Arc::clone(&scene.sim));
-    let notice = scene.dice.pick(&[Notice::Spot, Notice::AutoScaling, Notice::ScheduledEvent])?;
+    let (node, sim) = (scene.random.pick(scene.sim.gateways())?, Arc::clone(&scene.sim));
+    let notice = scene.random.pick(&[Notice::Spot, Notice::AutoScaling, Notice::ScheduledEvent])?;
     let (control, instance, date) =
         (sim.net.control(node)?, sim.gateway(node)?.instance, sim.clock(node)?.wall_ms());
     let announce = |is_on: bool| match notice {
@@ -142,7 +143,7 @@ pub async fn announced(mut scene: Scene) -> Option<()> {
         _ => drop(control.report_notice(is_on.then_some(notice))),
     };
     scene.allows_a_try();
-    let is_last = scene.dice.chance(300);
+    let is_last = scene.random.chance(300);
     if is_last {
         sim.truth.set_tunnel_down(scene.sim.next_gateway(node), true);
         wait(8_000).await;
@@ -155,7 +156,7 @@ pub async fn announced(mut scene: Scene) -> Option<()> {
     }
     // A clock that was set back, or a freeze, delays it.
     let is_on_time = !is_last
-        && (notice != Notice::ScheduledEvent || sim.tape.with(|it| !it.landed.contains_key("wall-jump")));
+        && (notice != Notice::ScheduledEvent || sim.trace.with(|it| !it.landed.contains_key("wall-jump")));
     scene.expects(
         "T2",
         scene.until_unused(node).await || !is_on_time,
@@ -214,7 +215,7 @@ pub async fn drill(mut scene: Scene) -> Option<()> {
         wanted.moves_with(&carried).unwrap_or(&carried),
         scene.sim.next_gateway(scene.gateway_of(&carried)?),
     );
-    let mishap = scene.dice.pick(&[
+    let mishap = scene.random.pick(&[
         Mishap::Nothing,
         Mishap::LeaderCrashes,
         Mishap::OtherLineCut,
@@ -227,7 +228,7 @@ pub async fn drill(mut scene: Scene) -> Option<()> {
     match mishap {
         Mishap::Nothing => {}
         Mishap::LeaderCrashes => {
-            wait(scene.dice.between(0, 5_000)).await;
+            wait(scene.random.between(0, 5_000)).await;
             sim.crash(sim.leader()?, 0, Duration::from_secs(3));
         }
         Mishap::OtherLineCut => sim.truth.set_cut(standby, site_of(&carried), true),
@@ -263,7 +264,7 @@ fn judge_drill(
     // A failback would often hide that the drill itself has not gone back.
     let has_returned =
         after.drill.iter().all(|drill| drill.moves.last().is_none_or(|last| last.to == drill.start));
-    scene.sim.tape.say(format!("the drill has ended: {:?}", after.drill));
+    scene.sim.trace.say(format!("the drill has ended: {:?}", after.drill));
     scene.expects(
         "T2",
         has_returned && place(before) == place(after) && before.overrides == after.overrides,

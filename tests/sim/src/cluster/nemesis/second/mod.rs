@@ -13,12 +13,12 @@ pub(super) mod tags;
 pub(super) mod trials;
 
 use super::until;
-use crate::cluster::dice::Dice;
 use crate::cluster::installation::{MANY_ROUTES, probed_route, site_of};
 use crate::cluster::invariants::l2::explain;
 use crate::cluster::invariants::shown::READ_WITHIN_MS;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::policy::GATEWAYS;
+use crate::cluster::random::Random;
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Path, Policy, Probe, ProbeKind, ProbeRole, Route, Subject};
@@ -86,7 +86,7 @@ fn over_two_tunnels(policy: &Policy) -> Option<&Route> {
 /// One second event.
 pub(super) struct Scene {
     sim: Arc<Sim>,
-    dice: Dice,
+    random: Random,
     name: &'static str,
 }
 
@@ -94,28 +94,28 @@ pub(super) struct Scene {
 pub(super) async fn play<F: Future<Output = Option<()>>>(
     name: &'static str,
     sim: Arc<Sim>,
-    dice: Dice,
+    random: Random,
     event: fn(Scene) -> F,
 ) {
-    if sim.tape.with(|record| record.second_event.is_some()) {
+    if sim.trace.with(|record| record.second_event.is_some()) {
         return;
     }
-    sim.tape.with(|record| record.second_event = Some(name));
-    if event(Scene { sim: Arc::clone(&sim), dice, name }).await.is_none() {
-        sim.tape.say(format!("{name} finds nothing to do"));
+    sim.trace.with(|record| record.second_event = Some(name));
+    if event(Scene { sim: Arc::clone(&sim), random, name }).await.is_none() {
+        sim.trace.say(format!("{name} finds nothing to do"));
     }
-    sim.tape.with(|record| record.second_event = None);
+    sim.trace.with(|record| record.second_event = None);
 }
 
 /// Plays an everyday event. It needs nothing that a second event changes, so both can go on together.
 pub(super) async fn play_beside<F: Future<Output = Option<()>>>(
     name: &'static str,
     sim: Arc<Sim>,
-    dice: Dice,
+    random: Random,
     event: fn(Scene) -> F,
 ) {
-    if event(Scene { sim: Arc::clone(&sim), dice, name }).await.is_none() {
-        sim.tape.say(format!("{name} finds nothing to do"));
+    if event(Scene { sim: Arc::clone(&sim), random, name }).await.is_none() {
+        sim.trace.say(format!("{name} finds nothing to do"));
     }
 }
 
@@ -126,19 +126,19 @@ async fn wait(ms: u64) {
 impl Scene {
     /// Tells of a step, and counts the event as one that had an effect.
     fn say(&self, what: &str) {
-        self.sim.tape.landed(self.name);
-        self.sim.tape.say(format!("{}: {what}", self.name));
+        self.sim.trace.landed(self.name);
+        self.sim.trace.say(format!("{}: {what}", self.name));
     }
 
     fn is_alone(&self) -> bool {
-        self.sim.tape.with(|record| record.alone)
+        self.sim.trace.with(|record| record.alone)
     }
 
     /// Any route in a table for which this is true.
     fn route(&mut self, suits: impl Fn(&Route) -> bool) -> Option<Route> {
         let wanted = self.sim.wanted();
         let routes: Vec<_> = wanted.routes.iter().filter(|it| it.is_in_table() && suits(it)).collect();
-        self.dice.pick(&routes).cloned()
+        self.random.pick(&routes).cloned()
     }
 
     /// The gateway at which a route points.
@@ -178,7 +178,7 @@ impl Scene {
         if self.is_alone() && !until(looks, 50, || self.flows(route)).await {
             explain(&self.sim).await;
             self.sim
-                .tape
+                .trace
                 .violation("T1", format!("{}: {} has no traffic after {bound_ms} ms", self.name, route.id));
         }
     }

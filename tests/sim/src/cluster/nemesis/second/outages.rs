@@ -28,13 +28,13 @@ impl Scene {
 /// The leader, and perhaps another node, lacks the secret or can't connect.
 pub async fn unreachable(mut scene: Scene) -> Option<()> {
     let (sim, leader) = (scene.sim.clone(), scene.sim.leader()?);
-    let failing = [Some(leader), scene.dice.pick(&sim.nodes()).filter(|_| scene.dice.chance(500))];
-    let waits = scene.dice.chance(500);
+    let failing = [Some(leader), scene.random.pick(&sim.nodes()).filter(|_| scene.random.chance(500))];
+    let waits = scene.random.chance(500);
     scene.say(&format!("nodes {failing:?} can't send to the pager"));
     sim.receivers.trouble(PAGER, |it| {
         if waits { &mut it.dropped } else { &mut it.without_secret }.extend(failing.into_iter().flatten());
     });
-    let (began_ms, lasts_ms) = (sim.tape.now_ms(), scene.dice.between(11_000, 25_000));
+    let (began_ms, lasts_ms) = (sim.trace.now_ms(), scene.random.between(11_000, 25_000));
     scene.outage(lasts_ms).await;
     scene.until_told(began_ms).await;
     sim.receivers.trouble(PAGER, |it| *it = Default::default());
@@ -43,19 +43,19 @@ pub async fn unreachable(mut scene: Scene) -> Option<()> {
 
 /// The pager refuses the warning that comes first, or asks for a wait. Then there are two outages.
 pub async fn refuses(mut scene: Scene) -> Option<()> {
-    let (sim, now_ms) = (scene.sim.clone(), scene.sim.tape.now_ms());
-    let busy_ms = scene.dice.chance(500).then(|| scene.dice.between(8_000, 30_000));
+    let (sim, now_ms) = (scene.sim.clone(), scene.sim.trace.now_ms());
+    let busy_ms = scene.random.chance(500).then(|| scene.random.between(8_000, 30_000));
     scene.say(&format!("the pager refuses warnings, or is busy for {busy_ms:?} ms"));
     sim.receivers.trouble(PAGER, |it| {
         (it.refuses_warnings, it.busy_until_ms) = (busy_ms.is_none(), now_ms + busy_ms.unwrap_or(0))
     });
-    sim.truth.set_tunnel_down(scene.dice.pick(scene.sim.gateways())?, true);
+    sim.truth.set_tunnel_down(scene.random.pick(scene.sim.gateways())?, true);
     wait(7_000).await;
     for _ in 0..2 {
-        let began_ms = sim.tape.now_ms();
+        let began_ms = sim.trace.now_ms();
         scene.outage(12_000).await;
         scene.until_told(began_ms).await;
-        wait(scene.dice.between(2_000, 15_000)).await;
+        wait(scene.random.between(2_000, 15_000)).await;
     }
     sim.receivers.trouble(PAGER, |it| it.refuses_warnings = false);
     Some(())
@@ -63,8 +63,8 @@ pub async fn refuses(mut scene: Scene) -> Option<()> {
 
 /// One gateway's tunnels are down, and those of the other one come and go.
 pub async fn flapping(mut scene: Scene) -> Option<()> {
-    let (sim, dead) = (scene.sim.clone(), scene.dice.pick(scene.sim.gateways())?);
-    let (down_ms, up_ms) = (scene.dice.between(1_500, 4_500), scene.dice.between(1_000, 4_500));
+    let (sim, dead) = (scene.sim.clone(), scene.random.pick(scene.sim.gateways())?);
+    let (down_ms, up_ms) = (scene.random.between(1_500, 4_500), scene.random.between(1_000, 4_500));
     scene.say(&format!(
         "the tunnels of node {dead} are down, and the others for {down_ms} ms after each {up_ms} ms"
     ));
@@ -87,8 +87,8 @@ pub async fn survivor(mut scene: Scene) -> Option<()> {
     scene.until_read().await;
     let (survivor, site) = (scene.gateway_of(&route)?, site_of(&route));
     scene.say(&format!("only node {survivor} is left, and its tunnel to site {site} is cut"));
-    let steps = if scene.dice.chance(500) { &[true][..] } else { &[true, false, true] };
-    let down_for = Duration::from_millis(STEP_MS * steps.len() as u64 + scene.dice.between(0, 15_000));
+    let steps = if scene.random.chance(500) { &[true][..] } else { &[true, false, true] };
+    let down_for = Duration::from_millis(STEP_MS * steps.len() as u64 + scene.random.between(0, 15_000));
     others(&sim, survivor).into_iter().for_each(|node| sim.crash(node, usize::MAX, down_for));
     for is_cut in steps {
         sim.truth.set_cut(survivor, site, *is_cut);
@@ -99,16 +99,16 @@ pub async fn survivor(mut scene: Scene) -> Option<()> {
         let knows = knows_of_a_stop(&sim, PAGER, (!is_cut).then_some(&route.id));
         if scene.is_alone() && !has_detour && knows != *is_cut {
             let what = if *is_cut { "outage" } else { "return" };
-            sim.tape.violation(
+            sim.trace.violation(
                 "T4",
                 format!("node {survivor} has no leader, and has not told of the {what} of {}", route.id),
             );
         }
     }
-    if scene.dice.chance(300) {
+    if scene.random.chance(300) {
         sim.crash(survivor, usize::MAX, Duration::from_secs(1));
     }
-    wait(scene.dice.between(0, 15_000)).await;
+    wait(scene.random.between(0, 15_000)).await;
     sim.truth.set_cut(survivor, site, false);
     wait(15_000).await;
     Some(())
@@ -133,7 +133,7 @@ pub async fn two_tellers(scene: Scene) -> Option<()> {
     sim.truth.set_tunnel_down(lone, true);
     wait(2 * BOUND_MS).await;
     if scene.is_alone() && !scene.flows(&route) && has_all_clear(&sim, PAGER) {
-        sim.tape.violation("T4", format!("the pager has the all-clear, and {} has no traffic", route.id));
+        sim.trace.violation("T4", format!("the pager has the all-clear, and {} has no traffic", route.id));
     }
     sim.truth.set_tunnel_down(lone, false);
     firewall(false);

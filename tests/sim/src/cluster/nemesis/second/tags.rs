@@ -10,7 +10,7 @@ pub async fn change(mut scene: Scene) -> Option<()> {
     let state = || sim.leader().and_then(|leader| sim.state(leader));
     let path = route.paths.last()?.clone();
     sim.retry(Operation::Pin { route: route.id.clone(), path, reason: String::new() }).await;
-    if scene.dice.chance(500) {
+    if scene.random.chance(500) {
         scene.say(&format!("{} loses its tags", route.table()));
         sim.cloud.with(|inner| inner.untagged.insert(route.table().to_owned()));
     } else if let Some(state) = state() {
@@ -20,12 +20,12 @@ pub async fn change(mut scene: Scene) -> Option<()> {
             .selections
             .iter_mut()
             .for_each(|it| it.filter.tags = [("tier".to_owned(), "p*".to_owned())].into());
-        let listed = if scene.dice.chance(500) { sim.list_tables(&policy) } else { Default::default() };
+        let listed = if scene.random.chance(500) { sim.list_tables(&policy) } else { Default::default() };
         sim.apply_policy(&completed(policy, &state, &listed)).await;
     }
     wait(3 * sim.policy.timing.reconcile_interval_ms).await;
     if scene.is_alone() && state().is_some_and(|state| !state.overrides.pins.contains_key(&route.id)) {
-        sim.tape.violation("S6", format!("the pin of {} is lost with a change of tags", route.id));
+        sim.trace.violation("S6", format!("the pin of {} is lost with a change of tags", route.id));
     }
     let cut = scene.cut_in_use(&route).await;
     sim.cloud.with(|inner| inner.untagged.clear());

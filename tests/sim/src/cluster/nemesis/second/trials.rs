@@ -172,7 +172,7 @@ impl Scene {
 
     /// Where each move of a route has led since this time, and why.
     fn moves_since(&self, route: &Route, began_ms: u64) -> Vec<(PathId, Cause)> {
-        self.sim.tape.with(|record| {
+        self.sim.trace.with(|record| {
             let later = record.accepted.values().filter(|it| it.at_ms >= began_ms);
             let moves = later.filter_map(|it| match &it.action {
                 Action::SetRoute { route: id, path, .. } if *id == route.id => Some((path.clone(), it.cause)),
@@ -209,7 +209,7 @@ impl Scene {
 /// The other gateway forwards nothing, and something asks for a move there. Most times a second event follows.
 pub async fn bad_target(mut scene: Scene) -> Option<()> {
     use Second::{LeaderCrashes, NodeHangs, Nothing, Repeated, SenderHangs};
-    let second = scene.dice.pick(&[Nothing, LeaderCrashes, NodeHangs, SenderHangs, Repeated])?;
+    let second = scene.random.pick(&[Nothing, LeaderCrashes, NodeHangs, SenderHangs, Repeated])?;
     move_to_bad_target(scene, second).await
 }
 
@@ -224,15 +224,15 @@ async fn move_to_bad_target(mut scene: Scene, second: Second) -> Option<()> {
     let (route, sim) = (scene.probed_or_any()?, scene.sim.clone());
     let node = scene.gateway_of(&route)?;
     let (target, trigger) =
-        (sim.next_gateway(node), scene.dice.pick(&[Drain, Pin, Switchover, MayGo, Notice, Drill])?);
-    let second_after_ms = scene.dice.between(0, 2_500);
+        (sim.next_gateway(node), scene.random.pick(&[Drain, Pin, Switchover, MayGo, Notice, Drill])?);
+    let second_after_ms = scene.random.between(0, 2_500);
 
     // The node that hangs is the one that pings through the target.
     let is_pinged =
         is_pinged_through(&sim, number_of(target)?, site_of(&route)) && !matches!(second, Second::NodeHangs);
     let has_evidence = scene.probed().is_some() || is_pinged || scene.is_counted(&route, trigger);
 
-    let began_ms = sim.tape.now_ms();
+    let began_ms = sim.trace.now_ms();
     sim.truth.set_dropping(target, true);
     // The answers may take that gateway, and then the traffic has stopped before any move.
     if scene.stopped_ms(&route, 2_000).await == 0
@@ -292,7 +292,7 @@ pub async fn drops_in_use(mut scene: Scene) -> Option<()> {
 
 /// Only the host that the route's probe asks is dead.
 pub async fn target_dead(scene: Scene) -> Option<()> {
-    let (route, began_ms) = (scene.probed()?, scene.sim.tape.now_ms());
+    let (route, began_ms) = (scene.probed()?, scene.sim.trace.now_ms());
     scene.say("the probed host of the route dies");
     scene.sim.truth.set_route_target_dead(true);
     wait(HOST_DEAD_MS).await;

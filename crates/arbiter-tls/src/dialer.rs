@@ -28,12 +28,12 @@ const FIRST_BYTES: usize = 1_024;
 
 /// Opens connections to one address, as often as needed.
 #[derive(Debug, Clone)]
-pub struct Line {
+pub struct Dialer {
     endpoint: Endpoint,
     connector: Option<Connector>,
 }
 
-impl Line {
+impl Dialer {
     /// `connect_timeout`: how long opening a connection may take. With `credentials` the other side must prove that it
     /// is the expected node.
     pub fn new(

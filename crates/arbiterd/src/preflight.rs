@@ -7,7 +7,7 @@ use crate::policy_file::PolicyFile;
 use crate::tasks::Tasks;
 use crate::trust::Trust;
 use arbiter_config::LocalConfig;
-use arbiter_control::examiner::Examiner;
+use arbiter_control::examiner::PreflightCheck;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Gateway, Policy, Probe, ProbeKind, Receiver};
@@ -30,7 +30,7 @@ use tokio::time::Instant;
 const REUSE_FOR: Duration = Duration::from_secs(5);
 
 /// Examines this node, and asks the other nodes to examine themselves.
-pub(crate) struct Examination {
+pub(crate) struct Preflight {
     me: NodeId,
     /// Whether other hosts can send packets to this one. False in a trial with all nodes on loopback.
     is_reachable: bool,
@@ -52,7 +52,7 @@ struct Found {
     alarms: Vec<Alarm>,
 }
 
-impl Examination {
+impl Preflight {
     pub fn new(
         local: &LocalConfig,
         backend: Arc<Backend>,
@@ -141,7 +141,7 @@ impl Examination {
 }
 
 #[async_trait]
-impl Examiner for Examination {
+impl PreflightCheck for Preflight {
     async fn examine(&self, node: NodeId, policy: &Policy) -> Result<Vec<Alarm>, String> {
         if node == self.me { Ok(self.of_this_node(policy).await) } else { self.of_another(node).await }
     }

@@ -22,7 +22,7 @@ const NETWORK_CONTROL: u32 = 0xc0;
 /// has not been up for this long: a day, so that it outlasts the repair of a line.
 const UNWANTED_MS: u64 = 86_400_000;
 
-pub(super) struct Line {
+pub(super) struct BoundSession {
     pub probe: Probe,
     pub session: Session,
     /// The session keeps its port, also with a new socket.
@@ -42,7 +42,7 @@ pub(super) struct Line {
     withdrawal: Option<(MonoMs, Unattended)>,
 }
 
-impl Line {
+impl BoundSession {
     pub fn new(probe: Probe, discriminator: u32, now: MonoMs) -> Self {
         let span = u32::from(SOURCE_PORTS.end() - SOURCE_PORTS.start()) + 1;
         let port = SOURCE_PORTS.start() + u16::try_from(discriminator % span).unwrap_or(0);

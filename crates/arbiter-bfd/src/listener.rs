@@ -14,7 +14,7 @@ use tokio::net::UdpSocket;
 /// in ten milliseconds.
 const READ_AT_ONCE: usize = 256;
 
-pub(super) struct Ear(UdpSocket);
+pub(super) struct Listener(UdpSocket);
 
 /// A datagram that has arrived.
 pub(super) struct Heard {
@@ -25,7 +25,7 @@ pub(super) struct Heard {
     pub packet: Result<Packet, &'static str>,
 }
 
-impl Ear {
+impl Listener {
     /// One for each IP version that this host has.
     ///
     /// # Errors
@@ -33,7 +33,7 @@ impl Ear {
     pub fn open_all() -> io::Result<Vec<Self>> {
         let mut ears = vec![Self::open((Ipv4Addr::UNSPECIFIED, PORT).into())?];
         match Self::open((Ipv6Addr::UNSPECIFIED, PORT).into()) {
-            Ok(ear) => ears.push(ear),
+            Ok(listener) => ears.push(listener),
             Err(error) if is_without_ipv6(&error) => {}
             Err(error) => return Err(error),
         }
@@ -54,7 +54,7 @@ impl Ear {
         Ok(Self(UdpSocket::from_std(socket.into())?))
     }
 
-    pub async fn hears(&self) {
+    pub async fn readable(&self) {
         // An error shows when the socket is read.
         let _ = self.0.readable().await;
     }

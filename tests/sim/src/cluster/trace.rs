@@ -4,7 +4,7 @@ use super::clock::millis;
 use super::excused::Excused;
 use super::lost::LostTraffic;
 use super::scenario::Fault;
-use arbiter_core::command::{Action, Cause, MemberStep, Outcome, SlotEnding};
+use arbiter_core::command::{Action, Cause, MemberStep, Outcome, RestartEnding};
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{GatewayId, InstanceId, IntentId, NodeId, PathId};
 use arbiter_core::policy::Policy;
@@ -38,7 +38,7 @@ pub struct Proposed {
 }
 
 #[derive(Debug, Clone)]
-pub struct ClosedSlot {
+pub struct ReleasedLock {
     pub at_ms: u64,
     pub instance: InstanceId,
     /// It was closed because the stop did not happen.
@@ -84,7 +84,7 @@ pub struct Record {
     pub proposed: BTreeMap<IntentId, Proposed>,
     /// When the closing of a slot was proposed, and for which instance.
     pub closing: Vec<(u64, InstanceId)>,
-    pub closed: Vec<ClosedSlot>,
+    pub closed: Vec<ReleasedLock>,
     /// Stops that did not happen, according to the log.
     pub not_stopped: BTreeSet<IntentId>,
     /// When an instance was first proposed as a gateway's.
@@ -143,12 +143,12 @@ impl Record {
 
 /// The record of the current run. Clones share it.
 #[derive(Debug, Clone)]
-pub struct Tape {
+pub struct Trace {
     began: Instant,
     record: Arc<Mutex<Record>>,
 }
 
-impl Tape {
+impl Trace {
     pub fn new() -> Self {
         Self { began: Instant::now(), record: Arc::default() }
     }
@@ -208,7 +208,7 @@ impl Tape {
     }
 
     /// There is only one slot, so it belongs to the newest stop.
-    fn slot_closed(&self, index: u64, ending: SlotEnding) {
+    fn slot_closed(&self, index: u64, ending: RestartEnding) {
         let at_ms = self.now_ms();
         self.with(|record| {
             let stopped = record.accepted.values().rev().find_map(|accepted| match &accepted.action {
@@ -216,8 +216,8 @@ impl Tape {
                 _ => None,
             });
             let Some(instance) = stopped.filter(|_| !record.history.contains_key(&index)) else { return };
-            let unstopped = ending == SlotEnding::NotStopped;
-            record.closed.push(ClosedSlot { at_ms, instance, unstopped });
+            let unstopped = ending == RestartEnding::NotStopped;
+            record.closed.push(ReleasedLock { at_ms, instance, unstopped });
         });
     }
 
@@ -269,7 +269,7 @@ impl Tape {
     }
 }
 
-impl Default for Tape {
+impl Default for Trace {
     fn default() -> Self {
         Self::new()
     }

@@ -25,12 +25,12 @@ pub enum Act {
 
 /// Why the cluster does not do something now, and what ends that.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Hindrance {
+pub struct Blocker {
     pub why: String,
     pub remedy: &'static str,
 }
 
-impl fmt::Display for Hindrance {
+impl fmt::Display for Blocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}. {}", self.why, self.remedy)
     }
@@ -42,14 +42,11 @@ impl Situation<'_> {
     }
 
     /// What keeps the cluster from moving this route now.
-    pub fn hindrance_of(&self, route: &RouteId) -> Option<Hindrance> {
-        self.hindrance(Act::Move).or_else(|| {
+    pub fn blocker_of(&self, route: &RouteId) -> Option<Blocker> {
+        self.blocker(Act::Move).or_else(|| {
             let tables = self.only_denied_in()?;
             let table = self.denial_of(self.state.policy.route(route)?, tables)?;
-            Some(Hindrance {
-                why: format!("EC2 denies the call that moves routes in {table}"),
-                remedy: GRANT,
-            })
+            Some(Blocker { why: format!("EC2 denies the call that moves routes in {table}"), remedy: GRANT })
         })
     }
 
@@ -65,11 +62,11 @@ impl Situation<'_> {
     }
 
     /// What keeps the cluster from making this call now.
-    pub fn hindrance_of_call(&self, action: &Action) -> Option<Hindrance> {
+    pub fn blocker_of_call(&self, action: &Action) -> Option<Blocker> {
         match action {
-            Action::SetRoute { route, .. } => self.hindrance_of(route),
-            Action::Stop { .. } => self.hindrance(Act::Restart),
-            Action::Start { .. } => self.hindrance(Act::Start),
+            Action::SetRoute { route, .. } => self.blocker_of(route),
+            Action::Stop { .. } => self.blocker(Act::Restart),
+            Action::Start { .. } => self.blocker(Act::Start),
         }
     }
 
@@ -80,8 +77,8 @@ impl Situation<'_> {
     }
 
     /// What keeps the cluster from acting now, on any route or gateway.
-    pub fn hindrance(&self, act: Act) -> Option<Hindrance> {
-        let of = |why: &str, remedy| Some(Hindrance { why: why.to_owned(), remedy });
+    pub fn blocker(&self, act: Act) -> Option<Blocker> {
+        let of = |why: &str, remedy| Some(Blocker { why: why.to_owned(), remedy });
         if let Lack::Majority { working, voters } = self.lack {
             return Some(without_majority(working, voters));
         }
@@ -109,14 +106,14 @@ impl Situation<'_> {
     }
 }
 
-fn without_majority(working: usize, voters: usize) -> Hindrance {
+fn without_majority(working: usize, voters: usize) -> Blocker {
     let needed = majority_of(voters);
     let why = match working {
         _ if voters == 0 => "the cluster is not formed".to_owned(),
         _ if working >= needed => "the cluster has no leader".to_owned(),
         _ => format!("there is no majority: {working} of {voters} nodes work, and {needed} are needed"),
     };
-    Hindrance { why, remedy: "Start the silent nodes: `arbiterctl members --stale` shows them" }
+    Blocker { why, remedy: "Start the silent nodes: `arbiterctl members --stale` shows them" }
 }
 
 /// Alarms whose usual remedy is to wait until the cluster acts.
@@ -133,11 +130,10 @@ const WAIT_FOR: &[(Code, Act)] = &[
 /// Replaces the advice to wait for what the cluster does not do now.
 pub(super) fn correct_remedies(situation: &Situation<'_>, alarms: &mut [Alarm]) {
     for alarm in alarms.iter_mut().filter(|alarm| alarm.remedy.is_none()) {
-        let hindrance =
-            WAIT_FOR.iter().find(|(code, _)| *code == alarm.code).and_then(|(_, act)| match act {
-                Act::Move => situation.hindrance_of(&alarm.subject.as_str().into()),
-                _ => situation.hindrance(*act),
-            });
-        alarm.remedy = hindrance.map(|hindrance| format!("waiting does not help: {hindrance}"));
+        let blocker = WAIT_FOR.iter().find(|(code, _)| *code == alarm.code).and_then(|(_, act)| match act {
+            Act::Move => situation.blocker_of(&alarm.subject.as_str().into()),
+            _ => situation.blocker(*act),
+        });
+        alarm.remedy = blocker.map(|blocker| format!("waiting does not help: {blocker}"));
     }
 }

@@ -5,7 +5,7 @@
 
 use crate::tasks::{AskError, Found, REQUESTS_LIMIT, Reply, answer};
 use arbiter_core::doctor::{self, Finding};
-use arbiter_core::health::{self, Alarm, Code, Urgency};
+use arbiter_core::health::{self, Alarm, Code, Severity};
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
@@ -39,7 +39,7 @@ const WAITING_LIMIT: usize = REQUESTS_LIMIT;
 
 /// The result of an examination.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Examined {
+pub struct PreflightResult {
     /// How long ago it ended.
     pub age_ms: u64,
     /// The names of the examined nodes.
@@ -48,7 +48,7 @@ pub struct Examined {
     pub findings: Vec<Finding>,
 }
 
-impl Examined {
+impl PreflightResult {
     /// The result as it applies to the cluster in this state. The original is kept, because the mode may change before the next
     /// examination.
     #[must_use]
@@ -69,19 +69,19 @@ impl Examined {
 
 /// The examinations of one tenure.
 #[derive(Debug, Default)]
-pub(crate) struct Examinations {
+pub(crate) struct PreflightSchedule {
     due: Option<MonoMs>,
     /// When to look whether a [`PASSING`] finding is over.
     again: Option<MonoMs>,
     under_way: bool,
-    waiting: Vec<Reply<Examined>>,
-    newest: Option<(MonoMs, Examined)>,
+    waiting: Vec<Reply<PreflightResult>>,
+    newest: Option<(MonoMs, PreflightResult)>,
 }
 
-impl Examinations {
-    pub fn newest(&self, now: MonoMs) -> Option<Examined> {
+impl PreflightSchedule {
+    pub fn newest(&self, now: MonoMs) -> Option<PreflightResult> {
         let (ended, examined) = self.newest.as_ref()?;
-        Some(Examined { age_ms: now.since_ms(*ended), ..examined.clone() })
+        Some(PreflightResult { age_ms: now.since_ms(*ended), ..examined.clone() })
     }
 
     /// Called when the tenure has ended. The next leader starts a new examination.
@@ -100,7 +100,7 @@ impl Examinations {
     }
 
     /// Registers a client that asks for an examination, which may be during an outage. Returns true if an examination must start.
-    pub fn ask(&mut self, reply: Reply<Examined>, now: MonoMs) -> bool {
+    pub fn ask(&mut self, reply: Reply<PreflightResult>, now: MonoMs) -> bool {
         if self.waiting.len() >= WAITING_LIMIT {
             let why = format!("{WAITING_LIMIT} others wait for this examination already");
             answer(reply, Err(AskError::Unavailable(why)));
@@ -124,7 +124,7 @@ impl Examinations {
     }
 
     /// Takes the result of an examination. It is kept only if this node still leads.
-    pub fn ended(&mut self, examined: Examined, state: &ClusterState, leads: bool, now: MonoMs) {
+    pub fn ended(&mut self, examined: PreflightResult, state: &ClusterState, leads: bool, now: MonoMs) {
         self.under_way = false;
         self.log(&examined.clone().for_state(state));
         for reply in std::mem::take(&mut self.waiting) {
@@ -138,10 +138,11 @@ impl Examinations {
     }
 
     /// Logs the findings that are new since the last examination and are more than information.
-    fn log(&self, examined: &Examined) {
+    fn log(&self, examined: &PreflightResult) {
         let known = self.newest.as_ref().map(|(_, newest)| &newest.findings);
         let is_news = |finding: &&Finding| {
-            finding.alarm.code.urgency() > Urgency::Info && known.is_none_or(|known| !known.contains(finding))
+            finding.alarm.code.urgency() > Severity::Info
+                && known.is_none_or(|known| !known.contains(finding))
         };
         let (nodes, findings) = (examined.nodes.len(), examined.findings.len());
         tracing::info!(nodes, findings, "the cluster was examined");
@@ -158,7 +159,7 @@ pub(crate) fn gather(
     me: String,
     mut own: Vec<Alarm>,
     seen: Vec<Alarm>,
-) -> Examined {
+) -> PreflightResult {
     let (mut nodes, mut said) = (Vec::new(), Vec::new());
     for (node, alarms) in found {
         let name = policy.node_name(node);
@@ -172,7 +173,7 @@ pub(crate) fn gather(
         }
     }
     said.push((me.clone(), own));
-    Examined { age_ms: 0, nodes, findings: doctor::gather(said, (me, seen)) }
+    PreflightResult { age_ms: 0, nodes, findings: doctor::gather(said, (me, seen)) }
 }
 
 /// Keeps the most urgent findings of a node, and says how many were left out.

@@ -6,7 +6,7 @@ use std::fmt;
 /// How urgent an alarm is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Urgency {
+pub enum Severity {
     /// For information.
     Info,
     /// Something is wrong, but traffic flows.
@@ -15,7 +15,7 @@ pub enum Urgency {
     Critical,
 }
 
-impl Urgency {
+impl Severity {
     /// All, the least urgent first.
     pub const ALL: [Self; 3] = [Self::Info, Self::Warning, Self::Critical];
 
@@ -29,7 +29,7 @@ impl Urgency {
     }
 }
 
-impl fmt::Display for Urgency {
+impl fmt::Display for Severity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.name())
     }

@@ -9,21 +9,21 @@ const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);
 const C: NodeId = NodeId(3);
 
-fn picture(me: NodeId, start: u64) -> Picture {
-    Picture::new(me, 100 + me.0, MonoMs(start))
+fn report_table(me: NodeId, start: u64) -> ReportTable {
+    ReportTable::new(me, 100 + me.0, MonoMs(start))
 }
 
-fn speak(from: &mut Picture, to: &mut Picture, at: u64) -> Change {
+fn speak(from: &mut ReportTable, to: &mut ReportTable, at: u64) -> Change {
     from.compose(Report::default(), MonoMs(at));
-    let parcel = from.parcel_for(to.me);
-    to.accept(parcel)
+    let batch = from.batch_for(to.me);
+    to.accept(batch)
 }
 
 #[test]
 fn the_age_of_a_report_counts_from_the_returned_own_timestamp() {
     proves("report.age-by-echo");
     // B's clock is far ahead of A's, which must not matter.
-    let (mut a, mut b) = (picture(A, 1_000), picture(B, 900_000));
+    let (mut a, mut b) = (report_table(A, 1_000), report_table(B, 900_000));
     speak(&mut b, &mut a, 900_000);
     assert_eq!(a.age_ms(B, MonoMs(1_010)), None, "B has echoed nothing yet");
     speak(&mut a, &mut b, 1_020);
@@ -35,10 +35,10 @@ fn the_age_of_a_report_counts_from_the_returned_own_timestamp() {
 #[test]
 fn a_timestamp_of_an_earlier_run_does_not_count() {
     proves("report.age-by-echo");
-    let (mut a, mut b) = (picture(A, 5_000), picture(B, 0));
+    let (mut a, mut b) = (report_table(A, 5_000), report_table(B, 0));
     speak(&mut a, &mut b, 5_000);
     // A's host reboots, which resets its BOOTTIME. So B's echo seems to be in A's future.
-    let mut a = Picture::new(A, 999, MonoMs(10));
+    let mut a = ReportTable::new(A, 999, MonoMs(10));
     speak(&mut b, &mut a, 20);
     assert_eq!(a.age_ms(B, MonoMs(30)), None);
 }
@@ -46,10 +46,10 @@ fn a_timestamp_of_an_earlier_run_does_not_count() {
 #[test]
 fn the_silence_of_a_restarted_node_counts_from_its_last_run() {
     proves("report.age-by-echo");
-    let (mut a, mut b) = (picture(A, 0), picture(B, 0));
+    let (mut a, mut b) = (report_table(A, 0), report_table(B, 0));
     speak(&mut a, &mut b, 50_000);
     speak(&mut b, &mut a, 50_001);
-    let mut reborn = Picture::new(B, 777, MonoMs(0));
+    let mut reborn = ReportTable::new(B, 777, MonoMs(0));
     speak(&mut reborn, &mut a, 1);
     assert_eq!(a.age_ms(B, MonoMs(50_010)), Some(301), "no echo, not fresh");
     assert_eq!(a.age_ms(B, MonoMs(52_000)), Some(2_000), "not the 52 seconds that A has listened");
@@ -61,12 +61,12 @@ fn the_silence_of_a_restarted_node_counts_from_its_last_run() {
 #[test]
 fn a_buffered_report_is_old_when_it_arrives() {
     proves("report.buffered-is-old");
-    let (mut a, mut b) = (picture(A, 0), picture(B, 0));
+    let (mut a, mut b) = (report_table(A, 0), report_table(B, 0));
     speak(&mut a, &mut b, 100);
     b.compose(Report::default(), MonoMs(110));
-    let parcel = b.parcel_for(A);
+    let batch = b.batch_for(A);
     // It waits in a socket buffer for ten seconds.
-    a.accept(parcel);
+    a.accept(batch);
     assert_eq!(a.age_ms(B, MonoMs(10_110)), Some(10_010));
     assert!(!a.reported_since(B, MonoMs(5_000)));
 }
@@ -74,7 +74,7 @@ fn a_buffered_report_is_old_when_it_arrives() {
 #[test]
 fn reports_are_relayed_by_a_third_node() {
     proves("report.relay");
-    let (mut a, mut b, mut c) = (picture(A, 0), picture(B, 0), picture(C, 0));
+    let (mut a, mut b, mut c) = (report_table(A, 0), report_table(B, 0), report_table(C, 0));
     for round in 0..5 {
         let at = round * 100;
         // A and B have no connection to each other.
@@ -90,10 +90,10 @@ fn reports_are_relayed_by_a_third_node() {
 #[test]
 fn a_relayed_report_of_the_run_before_does_not_replace_the_new_one() {
     proves("report.relay");
-    let (mut a, mut b, mut c) = (picture(A, 0), picture(B, 0), picture(C, 0));
+    let (mut a, mut b, mut c) = (report_table(A, 0), report_table(B, 0), report_table(C, 0));
     speak(&mut a, &mut b, 1);
     speak(&mut b, &mut c, 2);
-    let mut reborn = Picture::new(B, 777, MonoMs(3));
+    let mut reborn = ReportTable::new(B, 777, MonoMs(3));
     speak(&mut reborn, &mut a, 4);
     speak(&mut a, &mut reborn, 5);
     speak(&mut reborn, &mut a, 6);
@@ -104,7 +104,7 @@ fn a_relayed_report_of_the_run_before_does_not_replace_the_new_one() {
 #[test]
 fn a_gap_between_two_reports_is_remembered_after_it_has_ended() {
     proves("report.age-by-echo");
-    let (mut a, mut b) = (picture(A, 0), picture(B, 0));
+    let (mut a, mut b) = (report_table(A, 0), report_table(B, 0));
     for at in (0..=2_000).step_by(100) {
         speak(&mut a, &mut b, at);
         speak(&mut b, &mut a, at + 10);
@@ -120,7 +120,7 @@ fn a_gap_between_two_reports_is_remembered_after_it_has_ended() {
 #[test]
 fn the_length_of_a_stall_is_subtracted_from_the_silence() {
     proves("report.silence-less-stalls");
-    let (mut a, mut b) = (picture(A, 0), picture(B, 0));
+    let (mut a, mut b) = (report_table(A, 0), report_table(B, 0));
     speak(&mut a, &mut b, 0);
     speak(&mut b, &mut a, 1);
     assert_eq!(a.silent_ms(B, MonoMs(8_000)), Some(8_000));
@@ -133,8 +133,8 @@ fn the_length_of_a_stall_is_subtracted_from_the_silence() {
 #[test]
 fn a_node_heard_before_a_halt_is_not_silent_at_once() {
     proves("report.silence-less-stalls");
-    let (mut a, mut b) = (picture(A, 0), picture(B, 0));
-    let heard_until = |a: &mut Picture, b: &mut Picture, until: u64| {
+    let (mut a, mut b) = (report_table(A, 0), report_table(B, 0));
+    let heard_until = |a: &mut ReportTable, b: &mut ReportTable, until: u64| {
         for at in (0..=until).step_by(100) {
             speak(a, b, at);
             speak(b, a, at + 10);
@@ -155,7 +155,7 @@ fn a_node_heard_before_a_halt_is_not_silent_at_once() {
 #[test]
 fn a_stall_is_not_a_gap_in_the_reports_of_others() {
     proves("report.silence-less-stalls");
-    let (mut a, mut b) = (picture(A, 0), picture(B, 0));
+    let (mut a, mut b) = (report_table(A, 0), report_table(B, 0));
     for at in (0..=2_000).step_by(100) {
         speak(&mut a, &mut b, at);
         speak(&mut b, &mut a, at + 10);
@@ -169,14 +169,14 @@ fn a_stall_is_not_a_gap_in_the_reports_of_others() {
 #[test]
 fn old_and_repeated_reports_change_nothing() {
     proves("report.age-by-echo");
-    let (mut a, mut b) = (picture(A, 0), picture(B, 0));
+    let (mut a, mut b) = (report_table(A, 0), report_table(B, 0));
     b.compose(Report::default(), MonoMs(1));
-    let old = b.parcel_for(A);
+    let old = b.batch_for(A);
     let down = ReportedProbe { state: Verdict::Down, answered_age_ms: Some(900), ..ReportedProbe::default() };
     let probes = BTreeMap::from([(ProbeId::from("p"), down)]);
     b.compose(Report { probes, ..Report::default() }, MonoMs(2));
-    assert_eq!(a.accept(b.parcel_for(A)), Change::Transition);
-    assert_eq!(a.accept(b.parcel_for(A)), Change::Nothing);
+    assert_eq!(a.accept(b.batch_for(A)), Change::Transition);
+    assert_eq!(a.accept(b.batch_for(A)), Change::Nothing);
     assert_eq!(a.accept(old), Change::Nothing);
     assert_eq!(a.facts(MonoMs(3))[&B].probes[&ProbeId::from("p")].state, Verdict::Down);
     assert_eq!(speak(&mut b, &mut a, 5), Change::Transition, "the probe vanished");

@@ -5,9 +5,9 @@ use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 
 #[derive(Debug)]
-pub struct Dice(StdRng);
+pub struct Random(StdRng);
 
-impl Dice {
+impl Random {
     /// Each `purpose` has its own sequence, so that another draw in one place changes nothing elsewhere.
     pub fn new(seed: u64, purpose: u64) -> Self {
         Self(StdRng::seed_from_u64(

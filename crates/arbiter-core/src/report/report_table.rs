@@ -3,7 +3,7 @@
 use super::crashes::Crashes;
 use super::halts::Halts;
 use super::probes::ProbeMemory;
-use super::{Echo, Parcel, Report, ReportedProbe};
+use super::{Echo, Report, ReportBatch, ReportedProbe};
 use crate::evidence::{Ending, NodeFacts, ProbeFact, Verdict};
 use crate::follow::{self, Heard};
 use crate::ids::{ClusterId, LogIndex, NodeId, ProbeId};
@@ -26,9 +26,9 @@ pub enum Change {
 /// The newest report of every node, as this node has received them.
 ///
 /// Reports arrive directly or through other nodes. Their age depends neither on the time of arrival nor on another
-/// node's clock: see [`Picture::age_ms`].
+/// node's clock: see [`ReportTable::age_ms`].
 #[derive(Debug, Clone)]
-pub struct Picture {
+pub struct ReportTable {
     me: NodeId,
     boot: u64,
     started: MonoMs,
@@ -47,7 +47,7 @@ pub struct Picture {
     changes: u64,
 }
 
-impl Picture {
+impl ReportTable {
     /// `boot` must differ from that of every earlier run of this process.
     pub fn new(me: NodeId, boot: u64, now: MonoMs) -> Self {
         let own = Report { node: me, boot, stamp: now, ..Report::default() };
@@ -118,13 +118,13 @@ impl Picture {
     }
 
     /// The message for a peer: this node's own report, and what it has received from all others.
-    pub fn parcel_for(&self, peer: NodeId) -> Parcel {
+    pub fn batch_for(&self, peer: NodeId) -> ReportBatch {
         let relayed = self.held.iter().filter(|(node, _)| **node != peer);
-        Parcel { own: self.own.clone(), relayed: relayed.map(|(_, report)| report.clone()).collect() }
+        ReportBatch { own: self.own.clone(), relayed: relayed.map(|(_, report)| report.clone()).collect() }
     }
 
-    pub fn accept(&mut self, parcel: Parcel) -> Change {
-        let Parcel { own, relayed } = parcel;
+    pub fn accept(&mut self, batch: ReportBatch) -> Change {
+        let ReportBatch { own, relayed } = batch;
         let first = self.take(own, true);
         let change = relayed.into_iter().map(|report| self.take(report, false)).fold(first, Change::max);
         self.changes += u64::from(change == Change::Transition);
