@@ -127,7 +127,8 @@ impl<'a> WithdrawalInputs<'a> {
         let least = if is_in_doubt { Rank::Drained } else { Rank::Works };
         let all_work = successors.iter().all(|id| {
             let Some(other) = policy.path(id) else { return false };
-            self.other_rank(other).is_some_and(|(rank, _)| rank >= least) || self.is_only_undecided(other)
+            let works = self.other_rank(other).is_some_and(|(rank, _)| rank >= least);
+            works || self.is_only_undecided(other) && !self.sends_packets(path)
         });
 
         !successors.is_empty()
@@ -135,6 +136,12 @@ impl<'a> WithdrawalInputs<'a> {
             && return_path::can_tell(policy, &path.id).is_ok()
             && !self.has_lost_hosts(session, path)
             && !planted(Bug::AnswersStayBehind)
+    }
+
+    /// Whether packets enter the tunnel of this path. If it has no routes, a gateway that is not heard may send them here on a detour.
+    fn sends_packets(&self, path: &Path) -> bool {
+        let passage = self.evidence.nodes.get(&self.me).and_then(|facts| facts.passages.get(&path.id));
+        passage.is_some_and(|passage| passage.sent > 0)
     }
 
     /// Whether nothing is known against a path that is `Unknown`, and its session is up or its node is away. Its routes stay there meanwhile.

@@ -3,6 +3,7 @@ use arbiter_core::command::{Mode, NotSentCause};
 use arbiter_core::evidence::NodeFacts;
 use arbiter_core::flow::Traffic;
 use arbiter_core::ids::IntentId;
+use arbiter_core::line::Passage;
 use arbiter_core::policy::Policy;
 use arbiter_core::rules::proves;
 use arbiter_core::state::{FailedTry, OwnIntent};
@@ -278,4 +279,15 @@ fn after_a_rollback_the_drained_path_takes_the_answers_of_the_distrusted_one() {
         case.state.distrusted.insert(tunnel(2), failed);
         assert_eq!(case.withdraws(), [false, true], "asked again: {asked_again}");
     }
+}
+
+#[test]
+fn a_path_takes_the_answers_again_if_a_silent_gateway_sends_packets_into_it() {
+    let mut case = Case::healthy().routes_on([2, 2]);
+    case.evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(60_000);
+    assert!(case.withdraws()[0]);
+
+    let detoured = Passage { sent: 50, ..Passage::default() };
+    case.evidence.nodes.get_mut(&NodeId(1)).unwrap().passages.insert(tunnel(1), detoured);
+    assert!(!case.withdraws()[0]);
 }
