@@ -164,22 +164,18 @@ fn read_line(line: &v1::MeasuredLine) -> LineQuality {
 
 fn write_traffic((path, carries): (&PathId, &Carries)) -> v1::PathTraffic {
     let Carries { received, sent, unanswered, receives, .. } = *carries;
-    let passage = carries.passage.map(|Passage { sent, received, is_steady, withdrawn_ms }| v1::Passage {
-        sent,
-        received,
-        steady: is_steady,
-        withdrawn_ms,
+    let passage = carries.passage.map(|passage| {
+        let Passage { sent, received, sends_steadily, receives_steadily, withdrawn_ms } = passage;
+        v1::Passage { sent, received, sends_steadily, receives_steadily, withdrawn_ms }
     });
     v1::PathTraffic { path: path.0.clone(), received, sent, unanswered, receives, passage }
 }
 
 fn read_traffic(traffic: v1::PathTraffic) -> (PathId, Carries) {
     let v1::PathTraffic { path, received, sent, unanswered, receives, passage } = traffic;
-    let passage = passage.map(|v1::Passage { sent, received, steady, withdrawn_ms }| Passage {
-        sent,
-        received,
-        is_steady: steady,
-        withdrawn_ms,
+    let passage = passage.map(|passage| {
+        let v1::Passage { sent, received, sends_steadily, receives_steadily, withdrawn_ms } = passage;
+        Passage { sent, received, sends_steadily, receives_steadily, withdrawn_ms }
     });
     (PathId(path), Carries { received, sent, unanswered, receives, passage, ..Carries::default() })
 }
@@ -396,7 +392,13 @@ mod tests {
         let followed = FollowedRoute { path: "tunnel-1".into(), epoch: Epoch(7), index: LogIndex(9) };
         let routes = BTreeMap::from([("private-1".into(), followed)]);
         let heard = Heard { cluster: "cloud".into(), from: "witness".to_owned(), age_ms: 20, routes };
-        let passage = Some(Passage { sent: 40, received: 30, is_steady: true, withdrawn_ms: Some(900) });
+        let passage = Some(Passage {
+            sent: 40,
+            received: 30,
+            sends_steadily: true,
+            receives_steadily: false,
+            withdrawn_ms: Some(900),
+        });
         let carries = Carries {
             received: 70,
             sent: 80,

@@ -16,7 +16,7 @@ const GAP_MS: u64 = 3_000;
 /// So many packets in a window are no traffic: the pings of routers and of other gateways, and probes that are under way.
 const STRAY_PACKETS: u64 = 10;
 
-/// Traffic is steady if each direction has had so many more packets in each window of this time. Less may pause by chance.
+/// A direction is steady if it has had so many more packets in each window of this time. Less may pause by chance.
 const STEADY_PACKETS: u32 = 20;
 const STEADY_MS: u64 = 5_000;
 
@@ -25,8 +25,9 @@ const STEADY_MS: u64 = 5_000;
 pub struct Passage {
     pub sent: u32,
     pub received: u32,
-    /// Both directions have been busy for some seconds.
-    pub is_steady: bool,
+    /// That direction has been busy for some seconds. Packets and their answers may take different tunnels.
+    pub sends_steadily: bool,
+    pub receives_steadily: bool,
     /// For how long the gateway has told its router to answer through another tunnel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub withdrawn_ms: Option<u64>,
@@ -47,7 +48,8 @@ pub struct Reading {
 pub struct PassageMeter {
     /// The oldest first. Only the first one is older than a window.
     readings: VecDeque<(MonoMs, Reading)>,
-    steady_since: Option<MonoMs>,
+    /// For each direction.
+    busy_since: [Option<MonoMs>; 2],
     withdrawn_since: Option<MonoMs>,
 }
 
@@ -71,13 +73,17 @@ impl PassageMeter {
 
         let (began, first) = self.readings.front().filter(|(at, _)| now.since_ms(*at) >= WINDOW_MS)?;
         let [sent, received] = [0, 1].map(|way| reading.forwarded_since(first, way, now.since_ms(*began)));
-        let is_busy = sent.min(received) >= STEADY_PACKETS;
-        self.steady_since = is_busy.then(|| self.steady_since.unwrap_or(now));
+        for (since, packets) in self.busy_since.iter_mut().zip([sent, received]) {
+            *since = (packets >= STEADY_PACKETS).then(|| since.unwrap_or(now));
+        }
+        let [sends_steadily, receives_steadily] =
+            self.busy_since.map(|since| since.is_some_and(|since| now.since_ms(since) >= STEADY_MS));
 
         Some(Passage {
             sent,
             received,
-            is_steady: self.steady_since.is_some_and(|since| now.since_ms(since) >= STEADY_MS),
+            sends_steadily,
+            receives_steadily,
             withdrawn_ms: self.withdrawn_since.map(|since| now.since_ms(since)),
         })
     }
@@ -131,11 +137,12 @@ mod tests {
     }
 
     #[test]
-    fn traffic_is_steady_after_some_seconds_in_both_directions_and_silent_after_a_window() {
+    fn each_direction_is_steady_after_some_seconds_and_silent_after_a_window() {
         let mut tunnel = Tunnel::default();
-        assert!(!tunnel.carries([500, 0], 10_000).unwrap().is_steady);
-        assert!(!tunnel.carries([500, 50], 5_000).unwrap().is_steady);
-        assert!(tunnel.carries([500, 50], 1_000).unwrap().is_steady);
+        let steady = |passage: Option<Passage>| passage.map(|it| [it.sends_steadily, it.receives_steadily]);
+        assert_eq!(steady(tunnel.carries([500, 0], 10_000)), Some([true, false]));
+        assert_eq!(steady(tunnel.carries([500, 50], 5_000)), Some([true, false]));
+        assert_eq!(steady(tunnel.carries([500, 50], 1_000)), Some([true, true]));
 
         assert!(tunnel.carries([0, 0], 1_800).unwrap().sent > 0);
         assert_eq!(tunnel.carries([0, 0], 200), Some(Passage::default()));

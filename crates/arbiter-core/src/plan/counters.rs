@@ -41,22 +41,31 @@ impl<'a> Counters<'a> {
         let sends_nothing = |path| self.of_path(path).map_or_else(|| is_unused(path), |it| it.sent == 0);
         let receives_nothing = |path| self.of_path(path).is_some_and(|it| it.received == 0);
 
-        if !self.expects_traffic() || !others().all(sends_nothing) {
+        if !self.expects_packets() || !others().all(sends_nothing) {
             None
         } else if self.to.sent == 0 {
             Some(format!("{from} had traffic, and no packet enters {to}"))
-        } else if self.to.received == 0 && others().all(receives_nothing) {
+        } else if self.expects_answers() && self.to.received == 0 && others().all(receives_nothing) {
             Some(format!("{from} had traffic, and no answer returns through {to}"))
         } else {
             None
         }
     }
 
-    /// Whether silence after the move is the new path's fault. A path that has failed before gets no benefit of the doubt: the rollback may
-    /// be why the traffic is not steady yet.
-    fn expects_traffic(&self) -> bool {
-        let has_failed_before = self.situation.state.distrusted.contains_key(&self.trial.to);
-        self.before.from.is_steady || has_failed_before && self.before.from.received > 0
+    fn expects_packets(&self) -> bool {
+        self.before.from.sends_steadily || self.has_failed_before()
+    }
+
+    /// The site may have answered through either tunnel.
+    fn expects_answers(&self) -> bool {
+        let Counted { from, to } = self.before;
+        let had_answers = |it: Passage| it.receives_steadily || self.has_failed_before() && it.received > 0;
+        had_answers(from) || to.is_some_and(had_answers)
+    }
+
+    /// Such a path gets no benefit of the doubt: its rollback may be why the traffic is not steady yet.
+    fn has_failed_before(&self) -> bool {
+        self.situation.state.distrusted.contains_key(&self.trial.to)
     }
 
     /// For how long the site has been told to leave the old tunnel, if it still answers there and not through the new one. Then the old gateway
@@ -74,7 +83,7 @@ impl<'a> Counters<'a> {
         let Some(to) = to.or_else(|| self.had_no_routes().then(Passage::default)) else { return false };
 
         let has_gained = self.to.sent > 0 && self.to.sent >= to.sent.saturating_add(from.sent / 2);
-        (from.is_steady || to.sent == 0) && self.to.received > 0 && has_gained
+        (from.sends_steadily || to.sent == 0) && self.to.received > 0 && has_gained
     }
 
     /// Whether the new path had no traffic of its own, whatever its counters would have shown.

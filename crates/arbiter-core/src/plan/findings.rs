@@ -337,7 +337,7 @@ impl<'a> Judge<'a> {
         let Situation { state, evidence, .. } = *self.situation;
         let is_carried = forwarding::carries_traffic(self.situation, &self.probes, &trial.to);
         let awaits_pings = !is_carried && is_forwarded(&state.policy, evidence, &trial.to).is_some();
-        if awaits_pings || trial.counted.is_some_and(|counted| counted.from.is_steady) {
+        if awaits_pings || trial.counted.is_some_and(|counted| counted.from.sends_steadily) {
             FAULT_SHOWS_MS
         } else if trial.counted.is_some() || !self.probes.is_empty() {
             SETTLES_MS

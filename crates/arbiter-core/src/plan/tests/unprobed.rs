@@ -10,8 +10,11 @@ use crate::planted::{Bug, plant};
 use crate::policy::{Policy, Probe, ProbeKind};
 use crate::rules::proves;
 
-pub(super) const SILENT: Passage = Passage { sent: 0, received: 0, is_steady: false, withdrawn_ms: None };
-pub(super) const BUSY: Passage = Passage { sent: 500, received: 500, is_steady: true, ..SILENT };
+pub(super) const SILENT: Passage =
+    Passage { sent: 0, received: 0, sends_steadily: false, receives_steadily: false, withdrawn_ms: None };
+pub(super) const BUSY: Passage =
+    Passage { sent: 500, received: 500, sends_steadily: true, receives_steadily: true, ..SILENT };
+const UNSTEADY: Passage = Passage { sent: 500, received: 500, ..SILENT };
 
 /// Routes 1 and 3 prefer the first tunnel.
 pub(super) fn unprobed() -> Policy {
@@ -37,15 +40,14 @@ pub(super) fn pinged(cluster: &Cluster, is_answered: bool) -> Evidence {
 #[test]
 fn the_counters_verify_traffic_that_arrives_and_condemn_none_that_may_have_ended() {
     proves("trial.newer-evidence");
-    let unsteady = Passage { is_steady: false, ..BUSY };
     let both = Passage { sent: 1_000, ..BUSY };
     for (before, after, expected, why) in [
         ([BUSY, SILENT], [SILENT, BUSY], TrialResult::Verified, "the idle tunnel has taken over"),
-        ([unsteady, SILENT], [SILENT, unsteady], TrialResult::Verified, "it had no traffic of its own"),
-        ([unsteady, BUSY], [SILENT, both], TrialResult::Unverified, "its own traffic may have grown"),
+        ([UNSTEADY, SILENT], [SILENT, UNSTEADY], TrialResult::Verified, "it had no traffic of its own"),
+        ([UNSTEADY, BUSY], [SILENT, both], TrialResult::Unverified, "its own traffic may have grown"),
         ([BUSY, BUSY], [SILENT, both], TrialResult::Verified, "the busy one has"),
         ([BUSY, BUSY], [SILENT, BUSY], TrialResult::Unverified, "it may only have its own traffic"),
-        ([unsteady, SILENT], [SILENT, SILENT], TrialResult::Unverified, "a burst has ended"),
+        ([UNSTEADY, SILENT], [SILENT, SILENT], TrialResult::Unverified, "a burst has ended"),
         ([SILENT, SILENT], [SILENT, SILENT], TrialResult::Unverified, "there was no traffic"),
         ([BUSY, SILENT], [BUSY, SILENT], TrialResult::Unverified, "it belongs to a route that stays"),
         (
@@ -67,10 +69,28 @@ fn the_counters_verify_traffic_that_arrives_and_condemn_none_that_may_have_ended
 }
 
 #[test]
+fn traffic_is_steady_also_if_its_answers_take_the_other_tunnel() {
+    let sends = Passage { sent: 500, sends_steadily: true, ..SILENT };
+    let receives = Passage { received: 500, receives_steadily: true, ..SILENT };
+    for (before, after, expected, why) in [
+        ([sends, receives], [SILENT, receives], TrialResult::RolledBack, "no packet enters the new tunnel"),
+        ([sends, receives], [SILENT, sends], TrialResult::RolledBack, "the answers have stopped"),
+        ([sends, receives], [SILENT, BUSY], TrialResult::Verified, "both directions take the new tunnel"),
+        ([sends, SILENT], [SILENT, sends], TrialResult::Unverified, "it never had answers"),
+    ] {
+        let mut cluster = Cluster::formed(&policy_with(|_| ()));
+        cluster.told(drain());
+        cluster.does(&counted(&cluster, before));
+
+        acts(cluster.after(5_000), |it| counted(it, after));
+        assert_eq!(result(&cluster, 1), Some(expected), "{why}");
+    }
+}
+
+#[test]
 fn a_path_that_has_failed_is_condemned_again_without_steady_traffic() {
-    let unsteady = Passage { is_steady: false, ..BUSY };
     let mut cluster = Cluster::formed(&policy_with(|_| ()));
-    for before in [BUSY, unsteady] {
+    for before in [BUSY, UNSTEADY] {
         cluster.after(20_000).told(drain());
         cluster.does(&counted(&cluster, [before, SILENT]));
 

@@ -23,7 +23,7 @@ struct Silence {
 
 #[derive(Default)]
 pub(super) struct Counted {
-    /// For each site and gateway, since when its tunnel has been busy in both directions.
+    /// For each site and gateway, since when its tunnel has been busy sending.
     busy_since_ms: [[Option<u64>; MOST_GATEWAYS]; SITES],
     silences: [Option<Silence>; SITES],
 }
@@ -50,7 +50,7 @@ impl Counted {
             self.silences[site] = self.silences[site].or(begins).filter(|it| is_silent && can_return(it));
 
             for gateway in sight.gateways() {
-                let is_busy = rates[gateway][site].iter().all(|rate| *rate >= STEADY_PACKETS);
+                let is_busy = rates[gateway][site][0] >= STEADY_PACKETS;
                 busy_since_ms[gateway] = is_busy.then(|| busy_since_ms[gateway].unwrap_or(sight.now_ms));
             }
         }

@@ -90,10 +90,7 @@ impl Scene {
             || beside.next().is_none();
 
         let is_busy = self.sim.counters.as_ref().is_some_and(|it| it.per_subnet >= STEADY_PACKETS);
-        let world = self.sim.world();
-        let is_symmetric =
-            world.way_back(route.table(), site_of(route)) == world.gateway(route.table(), site_of(route));
-        is_busy && is_symmetric && leaves_nothing && self.sim.gateways().len() == 2
+        is_busy && leaves_nothing && self.sim.gateways().len() == 2
     }
 
     async fn begin(&self, trigger: Trigger, route: &Route, [node, target]: [NodeId; 2]) -> Option<()> {
