@@ -44,7 +44,10 @@ pub fn by_hand<'a>(situation: &Situation<'a>, plan: &Plan, route: &Route) -> Opt
     let case = Case::of(situation, plan, route)?;
     let to = plan.routes.get(&policy.moves_with(route).unwrap_or(route).id)?.desired.as_ref()?;
     let held = situation.blocker_of(&route.id).is_some() && situation.state.overrides.pause.is_none();
-    let flows = case.observed().is_some_and(|path| case.is_up(&path.id));
+    // A majority that this node does not hear may have moved it, and for a good reason.
+    let is_unseen_move = |path: &Path| path.id != *case.on && case.judged(&path.id).0 == Verdict::Unknown;
+    let flows = case.observed().is_some_and(|path| case.is_up(&path.id) || is_unseen_move(path));
+
     // Kernel routes are set on their hosts.
     (held && !flows && plan.can_take(to) && policy.linux.is_none()).then(|| policy.path(to)).flatten()
 }

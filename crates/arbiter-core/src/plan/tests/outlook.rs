@@ -112,6 +112,9 @@ fn a_command_brings_traffic_back_only_where_the_cluster_can_not() {
         let expected = (why != "the cluster is paused").then(|| tunnel(2));
         assert_eq!(to(&cluster, &down).map(|path| path.id), expected, "{why}");
         assert_eq!(to(&cluster, &healthy), None, "{why}, and traffic flows");
+
+        let moved_by_others = healthy.clone().points_at(1, 2).silent(2, 10_000);
+        assert_eq!(to(&cluster, &moved_by_others), None, "{why}, and nothing speaks against where it is");
         assert_eq!(to(&cluster, &down.clone().tunnel_down(2, 500)), None, "{why}, and no path works");
     }
 }
