@@ -4,9 +4,9 @@ use crate::reference::{Case, LEADER, NODES};
 use anyhow::Context;
 use arbiter_lab::calllog::CallRecord;
 use arbiter_lab::demo::cluster::Node;
-use arbiter_lab::demo::processes::Processes;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use arbiter_lab::faults::{Effect, Fault};
+use arbiter_lab::launcher::Launcher;
 use arbiter_proto::v1;
 use arbiter_proto::v1::admin_client::AdminClient;
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 pub(crate) struct Cluster {
     pub ec2: EndpointHandle,
     case: Case,
-    processes: Processes,
+    launcher: Launcher,
     /// Removed after the processes have ended.
     _folder: tempfile::TempDir,
     clients: BTreeMap<&'static str, AdminClient<Channel>>,
@@ -48,15 +48,15 @@ impl Cluster {
         let folder = tempfile::tempdir_in(scratch).context("can't create a folder for the cluster")?;
         std::fs::write(folder.path().join("cluster.toml"), case.cluster_toml())?;
         let mut clients = BTreeMap::new();
-        let processes = Processes::new(bin_dir, folder.path(), ec2.url())?;
+        let launcher = Launcher::new(bin_dir, folder.path(), ec2.url())?;
         for node in NODES {
             let peer = Peer::from_shared(format!("http://{}", case.address(node)))?.timeout(TIMEOUT);
             // The status of a thousand routes is larger than the default limit of 4 MiB.
             let client = AdminClient::new(peer.connect_lazy()).max_decoding_message_size(64 * 1024 * 1024);
             clients.insert(node, client);
-            processes.start(known(node)?)?;
+            launcher.start(known(node)?)?;
         }
-        Ok(Self { ec2, case, processes, _folder: folder, clients })
+        Ok(Self { ec2, case, launcher, _folder: folder, clients })
     }
 
     /// The process id of a node.
@@ -64,7 +64,7 @@ impl Cluster {
     /// # Errors
     /// The process has ended.
     pub fn pid(&self, node: &str) -> anyhow::Result<u32> {
-        let pid = self.processes.pid(known(node)?);
+        let pid = self.launcher.pid(known(node)?);
         Ok(pid.with_context(|| format!("arbiterd of {node} has ended"))?.as_raw_pid().cast_unsigned())
     }
 
@@ -95,7 +95,7 @@ impl Cluster {
     ) -> anyhow::Result<v1::StatusReply> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            self.processes.check()?;
+            self.launcher.check()?;
             let status = self.status(LEADER).await;
             if let Ok(status) = status.as_ref().map(Clone::clone)
                 && condition(&status)
@@ -152,7 +152,7 @@ impl Cluster {
 
     /// Kills the processes and waits for their end, so that they don't affect the next measurement.
     pub async fn end(self) {
-        self.processes.kill_all().await;
+        self.launcher.kill_all().await;
         self.ec2.shutdown().await;
     }
 }

@@ -15,6 +15,7 @@ pub mod history;
 pub mod iam;
 pub mod imds;
 pub mod judge;
+pub mod launcher;
 pub mod net;
 pub mod output;
 pub mod process;

@@ -3,8 +3,8 @@
 use super::timeout::TIMEOUT;
 use anyhow::Context;
 use arbiter_lab::demo::cluster::{Addresses, Node, cluster_toml};
-use arbiter_lab::demo::processes::Processes;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
+use arbiter_lab::launcher::Launcher;
 use arbiter_lab::programs;
 use arbiter_lab::targets::Target;
 use arbiter_proto::v1;
@@ -42,7 +42,7 @@ const LONG_BYTES: usize = 2_000;
 
 struct Cluster {
     home: PathBuf,
-    processes: Processes,
+    launcher: Launcher,
     clients: BTreeMap<Node, AdminClient<Channel>>,
     requests: Arc<AtomicU64>,
     /// The number of lost disks.
@@ -70,7 +70,7 @@ pub(super) async fn drive(home: &Path, rounds: u64) -> anyhow::Result<()> {
     }
     cluster.fill(20).await?;
     cluster.caught_up().await?;
-    cluster.processes.kill_all().await;
+    cluster.launcher.kill_all().await;
     Ok(())
 }
 
@@ -98,10 +98,10 @@ impl Cluster {
                 .connect_timeout(REPLY_TIMEOUT);
             clients.insert(*node, AdminClient::new(peer.connect_lazy()));
         }
-        let processes = Processes::new(&programs::folder(None)?, home, ec2.url())?;
+        let launcher = Launcher::new(&programs::folder(None)?, home, ec2.url())?;
         let (home, requests) = (home.to_owned(), Arc::default());
-        let cluster = Self { home, processes, clients, requests, disks_lost: 0, _ec2: ec2, _target: target };
-        Node::ALL.into_iter().try_for_each(|node| cluster.processes.start(node))?;
+        let cluster = Self { home, launcher, clients, requests, disks_lost: 0, _ec2: ec2, _target: target };
+        Node::ALL.into_iter().try_for_each(|node| cluster.launcher.start(node))?;
         Ok(cluster)
     }
 
@@ -119,7 +119,7 @@ impl Cluster {
                 Ok(None) => "the condition is not met".clone_into(&mut newest),
                 Err(error) => newest = error.to_string(),
             }
-            self.processes.check()?;
+            self.launcher.check()?;
             anyhow::ensure!(Instant::now() < deadline, "timeout: {what}; the last result: {newest}");
             sleep(LOOK_EVERY).await;
         }
@@ -223,10 +223,10 @@ impl Cluster {
     /// Kills the leader, and starts it again after the others have elected a new one.
     async fn kill_leader(&self) -> anyhow::Result<()> {
         let leader = self.until_healthy().await?;
-        self.processes.kill(leader).await?;
+        self.launcher.kill(leader).await?;
         self.until_status("there is another leader", |status| status.leader != leader.name()).await?;
         self.fill(20).await?;
-        self.processes.start(leader)
+        self.launcher.start(leader)
     }
 
     /// Replaces a follower's disk with an empty one. An operator readmits the node, and it gets a snapshot.
@@ -234,11 +234,11 @@ impl Cluster {
         // First wait until all nodes have all entries. Otherwise an entry on only this disk and the leader's would lose its majority.
         self.caught_up().await?;
         let node = self.until_healthy().await?.others().next().context("three nodes were started")?;
-        self.processes.kill(node).await?;
+        self.launcher.kill(node).await?;
         self.disks_lost += 1;
         let old_disk = self.home.join(format!("{node}.lost-{}", self.disks_lost));
         std::fs::rename(self.home.join(node.name()), old_disk).context("can't remove a disk")?;
-        self.processes.start(node)?;
+        self.launcher.start(node)?;
         let hint = format!("arbiterctl member replace {node}");
         self.until(&format!("{node} reports its lost disk"), async |_| {
             let status = status_of(self.clients[&node].clone(), true).await?;
@@ -252,8 +252,8 @@ impl Cluster {
 
     /// Kills all nodes at once, and starts them again.
     async fn kill_all(&self) -> anyhow::Result<()> {
-        self.processes.kill_all().await;
-        Node::ALL.into_iter().try_for_each(|node| self.processes.start(node))?;
+        self.launcher.kill_all().await;
+        Node::ALL.into_iter().try_for_each(|node| self.launcher.start(node))?;
         self.until_healthy().await.map(drop)
     }
 }

@@ -4,12 +4,12 @@ use super::active_faults::ActiveFaults;
 use super::cluster::{Addresses, GATEWAY_1, GATEWAY_2, GATEWAYS, Gateway, Node, cluster_toml};
 use super::golden::GoldenOutput;
 use super::outcome::Permissions;
-use super::processes::Processes;
 use super::relay::Relay;
 use super::watch::Watch;
 use crate::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use crate::faults::{Effect, Fault};
 use crate::iam::{IamPolicy, Roles};
+use crate::launcher::Launcher;
 use crate::targets::Target;
 use crate::world::{
     Act, Change, Destination, INSTANCE_2, InstanceState, ON_PREMISES, Refusal, SpotType, StopBehaviour,
@@ -34,7 +34,7 @@ pub(super) struct Environment {
     pub endpoint: EndpointHandle,
     /// The nodes' permissions in EC2.
     allowed: IamPolicy,
-    pub processes: Processes,
+    pub launcher: Launcher,
     pub watch: Watch,
     pub addresses: Addresses,
     pub golden: GoldenOutput,
@@ -80,7 +80,7 @@ impl Environment {
         let endpoint = Endpoint::start(settings).await?;
         let latency = Effect::Latency { before_ms: EC2_LATENCY_MS / 2, after_ms: EC2_LATENCY_MS / 2 };
         endpoint.faults().set_permanent(Fault::on("*", latency))?;
-        let processes = Processes::new(bin_dir, folder, endpoint.url())?;
+        let launcher = Launcher::new(bin_dir, folder, endpoint.url())?;
 
         let [listen, pages] = free_addresses()?;
         let mut relays = BTreeMap::new();
@@ -111,7 +111,7 @@ impl Environment {
         let golden = GoldenOutput::new(bin_dir, &addresses, bless, save_pages)?;
         let watch = Watch::start(&addresses.listen)?;
         let faults = Mutex::default();
-        Ok(Self { endpoint, allowed, processes, watch, addresses, golden, relays, gateways, tunnels, faults })
+        Ok(Self { endpoint, allowed, launcher, watch, addresses, golden, relays, gateways, tunnels, faults })
     }
 
     /// Changes the active faults. They are in effect when this returns.
@@ -142,7 +142,7 @@ impl Environment {
     /// A host dies without notice: its peers don't even see the end of their connections.
     pub async fn kill_host(&self, gateway: Gateway) -> anyhow::Result<()> {
         self.set_faults(|faults| faults.set_dead(gateway.node, true)).await?;
-        self.processes.kill(gateway.node).await?;
+        self.launcher.kill(gateway.node).await?;
         // For EC2, a dead host is a running instance that fails its status checks.
         let impair = |world: &mut World, _| world.set_impaired(gateway.instance, Some(true), None);
         self.edit(impair)
@@ -175,15 +175,15 @@ impl Environment {
                 InstanceState::Running => {
                     // It has rebooted.
                     if before == after {
-                        self.processes.kill(gateway.node).await?;
+                        self.launcher.kill(gateway.node).await?;
                     }
                     self.set_faults(|faults| faults.set_dead(gateway.node, false)).await?;
-                    self.processes.start(gateway.node)?;
+                    self.launcher.start(gateway.node)?;
                 }
                 InstanceState::Pending => {}
                 _ => {
                     self.set_faults(|faults| faults.set_dead(gateway.node, true)).await?;
-                    self.processes.kill(gateway.node).await?;
+                    self.launcher.kill(gateway.node).await?;
                 }
             }
         }
@@ -202,7 +202,7 @@ impl Environment {
         self.edit(boot)?;
         let no_faults = |faults: &mut ActiveFaults| *faults = ActiveFaults::default();
         self.set_faults(no_faults).await?;
-        Node::ALL.into_iter().try_for_each(|node| self.processes.start(node))
+        Node::ALL.into_iter().try_for_each(|node| self.launcher.start(node))
     }
 }
 

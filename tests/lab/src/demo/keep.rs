@@ -12,7 +12,7 @@ pub(super) fn commands(env: &Environment, bin_dir: &Path) -> String {
     let nodes: Vec<_> = env.addresses.listen.values().map(ToString::to_string).collect();
     let lab = format!("{}/_lab", env.endpoint.url());
     let (table, elsewhere) = (GATEWAY_1.table, GATEWAY_2.interface);
-    let witness_log = env.processes.log(Node::Witness);
+    let witness_log = env.launcher.log(Node::Witness);
     format!(
         "\nThe cluster keeps running until Ctrl-C. Its page shows what happens: http://{page}/\n\
          Try these commands in another terminal:\n\n\

@@ -6,7 +6,7 @@
 //! log, and in the nodes' status.
 //!
 //! ```text
-//!  outcome ◄── steps ──► environment ──► processes (arbiterd × 3)
+//!  outcome ◄── steps ──► environment ──► launcher (arbiterd × 3)
 //!               │ │            ├───────► relay, targets   ◄── active_faults
 //!               │ └► snapshot ─┴───────► endpoint, watch (the nodes' status)
 //!               ├──► judge: who changed EC2, by the call log
@@ -21,7 +21,6 @@ mod keep;
 mod mutual_pings;
 mod outcome;
 mod page;
-pub mod processes;
 mod redact;
 mod relay;
 mod runner;
@@ -99,7 +98,7 @@ impl DemoArgs {
             code = demo.run_all(&bin_dir, &mut folder) => code,
             () = ended.wait() => Ok(demo.code.get().copied().unwrap_or(INTERRUPTED)),
         };
-        env.processes.kill_all().await;
+        env.launcher.kill_all().await;
         code.map(ExitCode::from)
     }
 }
@@ -207,7 +206,7 @@ impl DemoRun<'_> {
 
 /// Writes the status of every node to a file beside the logs, after a failed step.
 fn save_statuses(env: &Environment, step: Step) {
-    let path = env.processes.log_named(&format!("failed-{}", step.name()));
+    let path = env.launcher.log_named(&format!("failed-{}", step.name()));
     let written = env.look(0).and_then(|snapshot| {
         let statuses: Vec<_> = snapshot.views.iter().map(|(node, view)| (node, &view.status)).collect();
         Ok(std::fs::write(&path, format!("{statuses:#?}\n\n{:#?}\n", snapshot.mutations))?)

@@ -79,7 +79,7 @@ impl<'a> Runner<'a> {
     ) -> anyhow::Result<T> {
         let limit = WaitLimits { longest: limit, report_every: REPORT_EVERY };
         let look = || Ok(seen(&self.env.look(self.last_checked())?));
-        waiting::until(what, limit, |text| self.say(text), look, async || self.env.processes.check()).await
+        waiting::until(what, limit, |text| self.say(text), look, async || self.env.launcher.check()).await
     }
 
     /// Verifies for a while that a condition stays true.
@@ -89,7 +89,7 @@ impl<'a> Runner<'a> {
         mut holds: impl FnMut(&Snapshot) -> Result<(), String>,
     ) -> anyhow::Result<()> {
         let look = || Ok(holds(&self.env.look(self.last_checked())?));
-        waiting::hold(how_long, look, async || self.env.processes.check()).await
+        waiting::hold(how_long, look, async || self.env.launcher.check()).await
     }
 
     /// Waits until everything is healthy and `leader` is the leader. Requests leadership transfers as an operator does.

@@ -253,7 +253,7 @@ impl Cluster {
     pub async fn leader(&mut self) -> Member {
         let mut leader = None;
         while leader.is_none() {
-            let asked = self.running.keys().next().copied().unwrap();
+            let asked = ALL.into_iter().find(|member| self.launcher.pid(member.node()).is_some()).unwrap();
             let status = self.until_status(asked, "a leader", |status| !status.leader.is_empty()).await;
             leader = Some(Member::by_name(&status.leader));
         }

@@ -27,6 +27,7 @@ use arbiter_lab::calllog::CallRecord;
 use arbiter_lab::demo::cluster::Node;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use arbiter_lab::iam::{IamPolicy, Roles};
+use arbiter_lab::launcher::Launcher;
 pub use arbiter_lab::process::Process;
 use arbiter_lab::programs;
 use arbiter_proto::v1::admin_client::AdminClient;
@@ -68,12 +69,16 @@ pub const WITNESS: Member = Member(3);
 pub const ALL: [Member; 3] = [ONE, TWO, WITNESS];
 
 impl Member {
+    fn node(self) -> Node {
+        Node::ALL[self.index()]
+    }
+
     pub fn name(self) -> &'static str {
-        Node::ALL[self.index()].name()
+        self.node().name()
     }
 
     pub fn zone(self) -> &'static str {
-        Node::ALL[self.index()].zone()
+        self.node().zone()
     }
 
     pub fn number(self) -> u8 {
@@ -108,7 +113,7 @@ pub struct Cluster {
     /// The hosts of ONE and TWO.
     pub hosts: [ProbeTarget; 2],
     pub addresses: Addresses,
-    running: BTreeMap<Member, Process>,
+    launcher: Launcher,
     clients: BTreeMap<Member, AdminClient<Channel>>,
     /// Certificates, if the plan has TLS.
     pub pki: Option<Pki>,
@@ -148,8 +153,9 @@ impl Cluster {
             (member, AdminClient::new(line.connect_lazy()))
         };
         let clients = ALL.into_iter().map(client).collect();
-        let running = BTreeMap::new();
-        Self { ec2, tunnels, hosts, addresses, running, clients, pki, folder, _room: room }
+        let programs = Path::new(env!("CARGO_BIN_EXE_arbiterd")).parent().unwrap();
+        let launcher = Launcher::new(programs, folder.path(), ec2.url()).unwrap();
+        Self { ec2, tunnels, hosts, addresses, launcher, clients, pki, folder, _room: room }
     }
 
     /// Starts three nodes, and waits until the cluster is formed, all routes are at home and nothing is left to do.
@@ -215,31 +221,26 @@ impl Cluster {
     }
 
     /// Starts a node with a command of the test.
-    pub fn start_by(&mut self, member: Member, mut command: Command) {
-        let process = Process::start(&mut command, &self.log_file(member)).unwrap();
-        assert!(self.running.insert(member, process).is_none(), "{member} runs already");
-    }
-
-    fn log_file(&self, member: Member) -> PathBuf {
-        self.folder().join(format!("{member}.log"))
+    pub fn start_by(&mut self, member: Member, command: Command) {
+        assert!(self.launcher.start_by(member.node(), command).unwrap(), "{member} runs already");
     }
 
     /// The log of a node, over all its starts.
     pub fn log(&self, member: Member) -> String {
-        std::fs::read_to_string(self.log_file(member)).unwrap_or_default()
+        std::fs::read_to_string(self.launcher.log(member.node())).unwrap_or_default()
     }
 
     pub fn pid(&self, member: Member) -> Pid {
-        self.running[&member].pid().unwrap()
+        self.launcher.pid(member.node()).unwrap()
     }
 
     pub fn signal(&self, member: Member, signal: Signal) {
-        self.running[&member].signal(signal).unwrap();
+        self.launcher.signal(member.node(), signal).unwrap();
     }
 
     /// Waits until a process has ended, after a signal.
     pub async fn ended(&mut self, member: Member) -> ExitStatus {
-        self.running.remove(&member).unwrap().end(PATIENCE).await.unwrap()
+        self.launcher.ended(member.node(), PATIENCE).await.unwrap()
     }
 
     /// Sends SIGKILL, and waits for the end.
@@ -271,9 +272,7 @@ impl Cluster {
             if let Some(seen) = holds(self).await {
                 return seen;
             }
-            for (member, process) in &mut self.running {
-                process.ensure_runs(member.name()).unwrap();
-            }
+            self.launcher.check().unwrap();
             assert!(Instant::now() < deadline, "never saw: {what}");
             tokio::time::sleep(LOOK_EVERY).await;
         }

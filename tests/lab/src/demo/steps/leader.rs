@@ -23,7 +23,7 @@ pub(super) async fn run(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()> 
     let env = runner.env;
     let old = Node::Witness;
     let call = first_call(runner, old, fault).await?;
-    env.processes.kill(old).await?;
+    env.launcher.kill(old).await?;
     let killed_ms = env.endpoint.now_ms();
     runner.say(&format!(
         "Now the leader, {old}, is killed, {} ms after EC2 received its call.",
@@ -58,7 +58,7 @@ pub(super) async fn run(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()> 
     env.golden.check(Step::LeaderKilled, Some(new)).await?;
 
     runner.say(&format!("Now {old} starts again, and tunnel 1 answers again."));
-    env.processes.start(old)?;
+    env.launcher.start(old)?;
     env.set_faults(|faults| faults.repair()).await?;
     runner.until("private-1 points at strongswan-1 again", true, Snapshot::check_healthy).await?;
     runner.check_calls(&[GATEWAY_1.route_to(GATEWAY_1)], FurtherCalls::Forbidden)?;

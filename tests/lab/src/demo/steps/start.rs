@@ -9,7 +9,7 @@ use crate::demo::snapshot::Snapshot;
 pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
     runner.say("Both routes are wrong: each points at the gateway of the other zone.");
     for node in Node::ALL {
-        runner.env.processes.start(node)?;
+        runner.env.launcher.start(node)?;
     }
     let formed = runner.until("the cluster has formed and has a leader", true, |snapshot| {
         let (leader, status) = snapshot.leader_status()?;

@@ -1,18 +1,22 @@
-//! The `arbiterd` processes. An unexpected exit is an error.
+//! Starts and watches the `arbiterd` processes of a cluster on loopback: for the demo, the benchmarks, the disk tests and the tests of
+//! `arbiterd`. An unexpected exit is an error.
 
-use super::cluster::Node;
 use crate::bound::{Starter, bound};
+use crate::demo::cluster::Node;
 use crate::process::Process;
 use crate::programs;
 use anyhow::Context;
-use rustix::process::Pid;
+use rustix::process::{Pid, Signal};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::process::Command;
 
 /// At most three processes. They are killed when this is dropped, and also if this program is killed.
 #[derive(Debug)]
-pub struct Processes {
+pub struct Launcher {
     program: PathBuf,
     folder: PathBuf,
     endpoint_url: String,
@@ -20,7 +24,7 @@ pub struct Processes {
     running: Mutex<BTreeMap<Node, Process>>,
 }
 
-impl Processes {
+impl Launcher {
     /// Uses `arbiterd` in `bin_dir`, with `cluster.toml`, data and logs in `folder`.
     ///
     /// # Errors
@@ -57,20 +61,45 @@ impl Processes {
     /// # Errors
     /// The process can't be started, or its log can't be written.
     pub fn start(&self, node: Node) -> anyhow::Result<()> {
-        let mut running = self.running();
-        if running.contains_key(&node) {
-            return Ok(());
-        }
         let mut command = bound(&self.program);
         let (home, config) = (self.folder.join("home"), self.folder.join("cluster.toml"));
         programs::be_node(&mut command, node, &home, &self.endpoint_url, &config);
         if let Some(filter) = std::env::var_os("RUST_LOG") {
             command.env("RUST_LOG", filter);
         }
-        let process =
-            Process::start_by(&mut command, &self.log(node), |command| self.starter.spawn(command))?;
-        running.insert(node, process);
-        Ok(())
+        self.start_by(node, command).map(drop)
+    }
+
+    /// The same with any command. Returns whether it has started the node.
+    ///
+    /// # Errors
+    /// The process can't be started, or its log can't be written.
+    pub fn start_by(&self, node: Node, mut command: Command) -> anyhow::Result<bool> {
+        let mut running = self.running();
+        if running.contains_key(&node) {
+            return Ok(false);
+        }
+
+        let spawn = |command: &mut Command| self.starter.spawn(command);
+        running.insert(node, Process::start_by(&mut command, &self.log(node), spawn)?);
+        Ok(true)
+    }
+
+    /// Sends a signal to a node.
+    ///
+    /// # Errors
+    /// It does not run.
+    pub fn signal(&self, node: Node, signal: Signal) -> anyhow::Result<()> {
+        self.running().get(&node).with_context(|| format!("{node} does not run"))?.signal(signal)
+    }
+
+    /// Waits for an exit that is expected.
+    ///
+    /// # Errors
+    /// The node was not started, or still runs when the time is over.
+    pub async fn ended(&self, node: Node, within: Duration) -> anyhow::Result<ExitStatus> {
+        let process = self.running().remove(&node);
+        process.with_context(|| format!("{node} does not run"))?.end(within).await
     }
 
     /// Kills a node (SIGKILL) and waits for its end.
