@@ -72,4 +72,6 @@ mod tls;
 #[cfg(test)]
 mod trials;
 #[cfg(test)]
+mod upgrade;
+#[cfg(test)]
 mod work_done;

@@ -9,6 +9,11 @@ use arbiter_proto::v1;
 impl Cluster {
     /// Checks S1, S2, the exception of S5, and S6 for the whole run. All three nodes must run.
     pub async fn check_safety(&mut self) {
+        self.check_safety_after(0).await;
+    }
+
+    /// The same without the first calls, whose intents the history may have dropped.
+    pub async fn check_safety_after(&mut self, calls: usize) {
         let history = self
             .until("the same history on all nodes", async |cluster| {
                 let mut histories = Vec::new();
@@ -19,7 +24,7 @@ impl Cluster {
                 (!first.is_empty() && histories.iter().all(|other| *other == first)).then_some(first)
             })
             .await;
-        assert_eq!(violations(&self.mutations(), &history), Vec::new());
+        assert_eq!(violations(&self.mutations()[calls..], &history), Vec::new());
     }
 }
 

@@ -1,0 +1,158 @@
+//! A rolling upgrade, node by node.
+//!
+//! `scripts/upgrade-test` names the `arbiterd` of a released version in `EARLIER_ARBITERD`. Without it, the nodes begin with this version,
+//! and the test shows that a rolling restart keeps the cluster working.
+
+use crate::cluster::{ALL, Cluster, Member, ONE, Plan, TWO, WITNESS};
+use arbiter_core::state::RULES_VERSION;
+use arbiter_proto::v1;
+use arbiter_proto::v1::operate_request::Operation;
+use arbiter_raft::LogBounds;
+use rustix::process::Signal;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+/// A cluster in the middle of an upgrade.
+struct Mixed {
+    cluster: Cluster,
+    earlier: PathBuf,
+    upgraded: BTreeSet<Member>,
+}
+
+impl Mixed {
+    /// All nodes run the earlier version.
+    async fn start() -> Self {
+        let earlier = std::env::var_os("EARLIER_ARBITERD").unwrap_or(env!("CARGO_BIN_EXE_arbiterd").into());
+        let cluster = Cluster::prepare(&Plan::default()).await;
+        remove_new_keys(&cluster.folder().join("cluster.toml"));
+        let mut mixed = Self { cluster, earlier: earlier.into(), upgraded: BTreeSet::new() };
+
+        for member in ALL {
+            mixed.start_node(member);
+        }
+        mixed.cluster.until_well().await;
+        mixed
+    }
+
+    fn start_node(&mut self, member: Member) {
+        if self.upgraded.contains(&member) {
+            self.cluster.start_node(member);
+        } else {
+            self.cluster.start_by(member, self.cluster.command_of(&self.earlier, member));
+        }
+    }
+
+    /// Does what the package does. No route may move for it.
+    async fn upgrade(&mut self, member: Member) {
+        let calls_before = self.cluster.mutations().len();
+        self.cluster.signal(member, Signal::TERM);
+        assert!(self.cluster.ended(member).await.success());
+
+        self.upgraded.insert(member);
+        self.start_node(member);
+        self.until_caught_up(member).await;
+        assert_eq!(self.cluster.mutations().len(), calls_before, "the upgrade of {member} has moved a route");
+    }
+
+    /// Waits until the node has all that the leader has now, and all is well.
+    async fn until_caught_up(&mut self, member: Member) {
+        let wanted = applied(&self.cluster.until_well().await);
+        let what = format!("{member} has applied entry {wanted}");
+        let has_applied = async |cluster: &mut Cluster| {
+            let own = cluster.status(member, true).await.ok()?;
+            (applied(&own) >= wanted).then_some(())
+        };
+        self.cluster.until(&what, has_applied).await;
+    }
+
+    /// The tunnel of a gateway fails and returns. The leader decides on the reports of that gateway.
+    async fn fails_over(&mut self, leader: Member, gateway: Member) {
+        let other = if gateway == ONE { TWO } else { ONE };
+        let (route, path) = (format!("private-{}", gateway.number()), format!("tunnel-{}", other.number()));
+        self.cluster.until_led_by(leader, leader).await;
+
+        self.cluster.tunnels[gateway.index()].fall_silent().await;
+        self.cluster.until_on(gateway, &route, &path).await;
+
+        self.cluster.tunnels[gateway.index()].answer();
+        self.cluster.until_well().await;
+    }
+
+    /// The two other nodes must elect one of them.
+    async fn survives_kill(&mut self, leader: Member) {
+        let before = self.cluster.until_led_by(leader, leader).await;
+        self.cluster.kill(leader).await;
+
+        let asked = ALL.into_iter().find(|member| *member != leader).unwrap();
+        self.cluster.until_status(asked, "a new epoch", |status| status.epoch > before.epoch).await;
+
+        self.start_node(leader);
+        self.until_caught_up(leader).await;
+    }
+
+    /// Afterwards no log begins with the first entry. So a node with an empty disk needs a snapshot.
+    async fn fill_log(&mut self) {
+        let LogBounds { snapshot_every, keep } = LogBounds::default();
+        let leader = self.cluster.leader().await;
+        let unpin = Operation::Unpin(v1::Unpin { route: "private-1".to_owned() });
+
+        for _ in 0..snapshot_every + keep {
+            self.cluster.decided(leader, unpin.clone()).await.unwrap();
+        }
+        assert!(applied(&self.cluster.until_well().await) > snapshot_every + keep);
+    }
+
+    /// The node loses its disk, and gets the state back from this leader.
+    async fn gets_snapshot(&mut self, member: Member, leader: Member) {
+        self.cluster.until_led_by(leader, leader).await;
+        self.cluster.kill(member).await;
+        std::fs::remove_dir_all(self.cluster.data_dir(member)).unwrap();
+
+        self.start_node(member);
+        let readmit = Operation::Readmit(v1::Readmit { node: member.name().to_owned() });
+        self.cluster.accepted(leader, readmit).await;
+        self.until_caught_up(member).await;
+    }
+
+    /// Each version leads, fails over on the reports of the other one, and is killed as leader.
+    async fn works_with(&mut self, old: Member, new: Member) {
+        self.fails_over(old, new).await;
+        self.fails_over(new, TWO).await;
+        self.survives_kill(old).await;
+        self.survives_kill(new).await;
+    }
+}
+
+/// Leaves a file that each released version accepts.
+fn remove_new_keys(file: &Path) {
+    let text = std::fs::read_to_string(file).unwrap();
+    let kept: String = text.split_inclusive('\n').filter(|line| !line.starts_with("subnets = ")).collect();
+    std::fs::write(file, kept).unwrap();
+}
+
+fn applied(status: &v1::StatusReply) -> u64 {
+    status.answered.as_ref().unwrap().applied
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cluster_works_in_each_state_of_a_rolling_upgrade() {
+    let mut mixed = Mixed::start().await;
+    mixed.fails_over(WITNESS, ONE).await;
+
+    mixed.upgrade(ONE).await;
+    mixed.works_with(WITNESS, ONE).await;
+    mixed.cluster.check_safety().await;
+
+    let checked_calls = mixed.cluster.mutations().len();
+    mixed.fill_log().await;
+    mixed.gets_snapshot(ONE, TWO).await;
+    mixed.gets_snapshot(TWO, ONE).await;
+
+    mixed.upgrade(WITNESS).await;
+    mixed.works_with(TWO, ONE).await;
+
+    mixed.upgrade(TWO).await;
+    mixed.cluster.until_status(ONE, "the newest rules", |status| status.rules_version == RULES_VERSION).await;
+    mixed.fails_over(TWO, ONE).await;
+    mixed.cluster.check_safety_after(checked_calls).await;
+}
