@@ -13,6 +13,9 @@ mod conventions;
 mod dependencies;
 mod ec2_calls;
 mod ec2_page;
+#[path = "../sim/src/cluster/exemption.rs"]
+mod exemption;
+mod exemption_list;
 mod generated;
 mod import_cycles;
 mod json_page;

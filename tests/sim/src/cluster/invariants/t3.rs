@@ -7,7 +7,7 @@
 use super::shown::Loss;
 use super::sight::{LOOK_MS, Sight, Signs};
 use crate::cluster::exemption::Exemption;
-use crate::cluster::installation::site_of;
+use crate::cluster::installation::{probed_route, site_of};
 use crate::cluster::sim::Sim;
 use arbiter_core::flow::Flow;
 use arbiter_core::ids::{NodeId, RouteId};
@@ -163,11 +163,14 @@ pub async fn flowing_is_said(sim: &Sim) {
 
 async fn unsaid(sim: &Sim) -> Option<String> {
     let (sight, wanted) = (Sight::of(sim), sim.wanted());
+    let passes = |route: &Route| sight.world.round_trip(route.table(), site_of(route)).is_ok();
+    // If the only probe of a site is lost, nothing shows that its other routes work.
+    let in_doubt = probed_route(&sim.policy).filter(|(route, _)| !passes(route)).map(|(it, _)| site_of(it));
     let is_seen_to_flow = |route: &&Route| {
         let site = site_of(route);
         let is_probed =
             sight.world.gateway(route.table(), site).is_some_and(|it| sight.signs[it][site] == Signs::Works);
-        route.is_in_table() && is_probed && sight.world.round_trip(route.table(), site).is_ok()
+        route.is_in_table() && is_probed && passes(route) && in_doubt != Some(site)
     };
 
     for node in sim.nodes() {
