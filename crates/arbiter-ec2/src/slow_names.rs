@@ -148,10 +148,8 @@ async fn a_call_to_an_unknown_host_is_not_sent() {
         mutation: Mutation::Start { instance: "i-1".into() },
     };
     let outcome = node.ec2.mutate(&call, 5_000).await;
-    assert!(
-        matches!(&outcome, Outcome::NotSent(NotSent { reason, .. }) if reason.contains("not known")),
-        "{outcome}"
-    );
+    assert!(matches!(&outcome, Outcome::NotSent(NotSent { .. })), "{outcome}");
+    assert!(outcome.to_string().contains("not known"), "{outcome}");
 }
 
 #[test]

@@ -230,7 +230,7 @@ mod tests {
         );
         assert_eq!(
             over.text(),
-            "[vpn] over after 1m11s: tunnel-1: a path is Down  \nTraffic flows.\n\
+            "[vpn] over after 1m11s. The problem was: tunnel-1: a path is Down  \nTraffic flows.\n\
              From 2026-01-01 00:00:00Z until 2026-01-01 00:01:11Z\nMore: arbiterctl status"
         );
         assert_eq!((problem.id.as_str(), &problem.key), ("c-1-12-0", &over.key));

@@ -57,11 +57,11 @@ pub fn generate(pool: &DescriptorPool, mut builder: Builder) -> Result<(Builder,
     Ok((builder, format!("pub const OBJECTS: &[Object] = &[{objects}];\n{documents}")))
 }
 
-/// These messages, and all that are in them.
+/// These messages, and all that are shown in them.
 fn reached(mut all: Vec<MessageDescriptor>) -> Vec<MessageDescriptor> {
     let mut next = 0;
     while let Some(message) = all.get(next).cloned() {
-        for field in message.fields() {
+        for field in message.fields().filter(|field| !is(field, "hidden")) {
             if let Kind::Message(part) = field.kind()
                 && !all.contains(&part)
             {

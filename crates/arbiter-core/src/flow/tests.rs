@@ -217,7 +217,11 @@ fn stopped_traffic_is_one_critical_problem_and_its_causes_stay_warnings() {
         [(Code::TrafficStopped, "critical"), (Code::PathDown, "warning"), (Code::PathDown, "warning")]
     );
     assert_eq!(found[0].remedy(), Code::NoBetterPath.remedy());
-    assert!(found[0].cause.detail.starts_with("private-1: tunnel-1 is Down: "), "{}", found[0].cause.detail);
+    assert_eq!(
+        found[0].cause.detail,
+        "private-1, private-2: no path works. tunnel-1 is Down, because probe inner-1 of strongswan-1 has been Down for 5.0s. \
+         And tunnel-2 is Down, because probe inner-2 of strongswan-2 has been Down for 5.0s"
+    );
     let flows = node.looks(&healthy);
     assert_eq!(alarm(&node.cluster.state.policy, &flows, &[]), None);
 }

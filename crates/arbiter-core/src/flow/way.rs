@@ -118,7 +118,7 @@ impl<'a> Ways<'a> {
         let drops = path.gateway.as_ref().and_then(|gateway| Some((gateway, self.dropping.get(gateway)?)));
         match (judged.viability, drops) {
             (Viability::Dead | Viability::Failing | Viability::Standby, _) => {
-                Traffic::new(Flow::Stopped, evidence + &self.no_refuge(route, path))
+                Traffic::new(Flow::Stopped, self.no_path_works(route, path).unwrap_or(evidence))
             }
             (Viability::Opening, _) if had_answers() || is_closed() => Traffic::new(Flow::Stopped, evidence),
             (_, Some((gateway, why))) => does_not_forward(gateway, why),
@@ -127,15 +127,19 @@ impl<'a> Ways<'a> {
         }
     }
 
-    /// A further sentence, if the route's other paths are `Down`, too. It names the first.
-    fn no_refuge(&self, route: &Route, path: &Path) -> String {
-        let others = route.paths.iter().filter(|id| **id != path.id);
-        let others: Vec<_> = others.filter_map(|id| self.inputs.paths.get_key_value(id)).collect();
-
-        match others.first().filter(|_| others.iter().all(|(_, judged)| judged.verdict == Verdict::Down)) {
-            Some((id, judged)) => format!(". No other path works: {}", judged.say(id)),
-            None => String::new(),
+    /// Why this path and one more fail, if all other paths of the route are `Down`. Routes with the same two paths get the same words, so
+    /// a message has them once.
+    fn no_path_works(&self, route: &Route, path: &Path) -> Option<String> {
+        let judged = |id| self.inputs.paths.get_key_value(id);
+        let others: Vec<_> = route.paths.iter().filter(|id| **id != path.id).filter_map(judged).collect();
+        if others.iter().any(|(_, other)| other.verdict != Verdict::Down) {
+            return None;
         }
+
+        let mut both = [judged(&path.id)?, *others.first()?];
+        both.sort_by_key(|(id, _)| *id);
+        let [first, second] = both.map(|(id, judgement)| judgement.say(id));
+        Some(format!("no path works. {first}. And {second}"))
     }
 
     /// A path that is `Up`. Its verdict only says that no other path is needed.

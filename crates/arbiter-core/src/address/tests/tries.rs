@@ -3,7 +3,7 @@
 use super::*;
 use crate::command::{Command, HostFact, Notice, Record};
 use crate::fixture::instance;
-use crate::flow::{Flow, KeeperInputs, Watch};
+use crate::flow::{Flow, FlowInputs, Watch};
 use crate::ids::{Incarnation, NodeId, PathId};
 use crate::plan::{Lack, Readiness};
 use crate::policy::{DriftAction, ProbeKind, Subject};
