@@ -25,4 +25,4 @@ pub use carried::{Carried, Count};
 pub use facts::{LOSSES_KEPT, LineQuality, Losses, Spell};
 pub use load::Counters;
 pub use meter::Meter;
-pub use passage::{Passage, PassageMeter, Reading};
+pub use passage::{Passage, PassageMeter, Reading, STEADY_PACKETS};

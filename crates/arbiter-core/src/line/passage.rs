@@ -17,7 +17,7 @@ const GAP_MS: u64 = 3_000;
 const STRAY_PACKETS: u64 = 10;
 
 /// A direction is steady if it has had so many more packets in each window of this time. Less may pause by chance.
-const STEADY_PACKETS: u32 = 20;
+pub const STEADY_PACKETS: u32 = 20;
 const STEADY_MS: u64 = 5_000;
 
 /// The forwarded packets of one tunnel in the newest window. Zero if they can't be told from probes.

@@ -1,9 +1,9 @@
-//! What the counters of the tunnels say about a trial. They can't tell routes apart, and traffic may end by itself. So they condemn only the
-//! silence of all tunnels after steady traffic, and answers that stay behind.
+//! What the counters of the tunnels say about a trial. They can't tell routes apart, and traffic may end by itself. So they condemn only
+//! steady traffic that has left the old tunnel while the new one is silent, and answers that stay behind.
 
 use super::Situation;
 use crate::ids::PathId;
-use crate::line::Passage;
+use crate::line::{Passage, STEADY_PACKETS};
 use crate::policy::Route;
 use crate::state::{Counted, Trial};
 use crate::verdict::route::passage;
@@ -41,11 +41,14 @@ impl<'a> Counters<'a> {
         let sends_nothing = |path| self.of_path(path).map_or_else(|| is_unused(path), |it| it.sent == 0);
         let receives_nothing = |path| self.of_path(path).is_some_and(|it| it.received == 0);
 
-        if !self.expects_packets() || !others().all(sends_nothing) {
+        let has_left = others().all(sends_nothing);
+        let is_unanswered = self.to.received == 0 && others().all(receives_nothing);
+
+        if !self.expects_packets() {
             None
-        } else if self.to.sent == 0 {
+        } else if self.to.sent == 0 && (has_left || self.has_lost_a_share()) {
             Some(format!("{from} had traffic, and no packet enters {to}"))
-        } else if self.expects_answers() && self.to.received == 0 && others().all(receives_nothing) {
+        } else if has_left && is_unanswered && self.expects_answers() {
             Some(format!("{from} had traffic, and no answer returns through {to}"))
         } else {
             None
@@ -54,6 +57,14 @@ impl<'a> Counters<'a> {
 
     fn expects_packets(&self) -> bool {
         self.before.from.sends_steadily || self.has_failed_before()
+    }
+
+    /// Whether the old tunnel, on which other routes stay, sends a quarter less. They may cause that by themselves. But if the new tunnel is
+    /// silent all the same, the route that has moved is idle, and a rollback costs it nothing.
+    fn has_lost_a_share(&self) -> bool {
+        let before = self.before.from.sent;
+        let lost = self.of_path(&self.trial.from).map_or(0, |now| before.saturating_sub(now.sent));
+        lost >= STEADY_PACKETS.max(before / 4)
     }
 
     /// The site may have answered through either tunnel.

@@ -88,6 +88,22 @@ fn traffic_is_steady_also_if_its_answers_take_the_other_tunnel() {
 }
 
 #[test]
+fn a_route_that_moves_alone_returns_if_its_share_of_the_old_tunnel_arrives_nowhere() {
+    for (stays, arrives, expected) in [
+        (250, SILENT, TrialResult::RolledBack),
+        (400, SILENT, TrialResult::Unverified),
+        (250, Passage { sent: 250, ..BUSY }, TrialResult::Verified),
+    ] {
+        let mut cluster = Cluster::formed(&unprobed());
+        cluster.told(Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() });
+        cluster.does(&counted(&cluster, [BUSY, SILENT]));
+
+        acts(cluster.after(5_000), |it| counted(it, [Passage { sent: stays, ..BUSY }, arrives]));
+        assert_eq!(result(&cluster, 1), Some(expected), "{stays} of 500 stay");
+    }
+}
+
+#[test]
 fn a_path_that_has_failed_is_condemned_again_without_steady_traffic() {
     let mut cluster = Cluster::formed(&policy_with(|_| ()));
     for before in [BUSY, UNSTEADY] {

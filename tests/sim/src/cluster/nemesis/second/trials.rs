@@ -79,18 +79,18 @@ impl Scene {
         self.probed().or_else(|| self.route(|route| world.round_trip(route.table(), site_of(route)).is_ok()))
     }
 
-    /// Whether the counters would show it if this trigger stopped the route's traffic. They can't tell routes apart, so all that flows must
-    /// leave with it.
+    /// Whether the counters would show it if this trigger stopped the route's traffic. They can't tell routes apart, so a large share of
+    /// the tunnel's traffic must leave with it.
     fn is_counted(&self, route: &Route, trigger: Trigger) -> bool {
-        let mut beside = subnets(&self.sim.policy, site_of(route)).filter(|other| {
+        let beside = subnets(&self.sim.policy, site_of(route)).filter(|other| {
             other.table() != route.table() && self.gateway_of(other) == self.gateway_of(route)
         });
-        let leaves_nothing = matches!(trigger, Trigger::Drain | Trigger::MayGo | Trigger::Notice)
+        let leaves_little = matches!(trigger, Trigger::Drain | Trigger::MayGo | Trigger::Notice)
             || self.sim.policy.moves_with(route).is_some()
-            || beside.next().is_none();
+            || beside.count() <= 1;
 
         let is_busy = self.sim.counters.as_ref().is_some_and(|it| it.per_subnet >= STEADY_PACKETS);
-        is_busy && leaves_nothing && self.sim.gateways().len() == 2
+        is_busy && leaves_little && self.sim.gateways().len() == 2
     }
 
     async fn begin(&self, trigger: Trigger, route: &Route, [node, target]: [NodeId; 2]) -> Option<()> {
