@@ -82,9 +82,10 @@ impl<'a> Place<'a> {
         }
     }
 
-    /// Whether the provider says so. A path that has come up since the read knows better.
-    pub fn is_blackhole(&self, traffic: &Traffic) -> bool {
-        let is_newer = |read: &RouteFacts| traffic.for_ms > read.age_ms.saturating_add(READ_STALENESS_MS);
+    /// Whether the provider says so, and its read is not older than the start of the gateway. `runs_ms`: for how long that has been heard.
+    pub fn is_blackhole(&self, traffic: &Traffic, runs_ms: u64) -> bool {
+        let runs_ms = runs_ms.max(traffic.for_ms);
+        let is_newer = |read: &RouteFacts| runs_ms > read.age_ms.saturating_add(READ_STALENESS_MS);
         self.read.is_some_and(|read| match traffic.flow {
             _ if !read.blackhole => false,
             Flow::Stopped => false,

@@ -61,6 +61,8 @@ fn traffic_does_what_the_path_does_at_which_its_route_points() {
     let (mut node, healthy) = Node::new();
     let mut blackhole = healthy.clone();
     blackhole.routes.get_mut(&route(1)).unwrap().blackhole = true;
+    let mut booted = blackhole.clone().tunnel(1, Verdict::Up, 500);
+    booted.node(1).heard_for_ms = 500;
     let mut shadowed = healthy.clone();
     shadowed.routes.get_mut(&route(1)).unwrap().shadowed_by = Some("10.10.1.0/24".to_owned());
     let cases = [
@@ -73,7 +75,8 @@ fn traffic_does_what_the_path_does_at_which_its_route_points() {
         (healthy.clone().unread(1), Unknown),
         (healthy.clone().unread(1).tunnel_down(1, 500), Stopped),
         (healthy.says(1, "behind-1", Verdict::Down, 500), Impaired),
-        (blackhole.clone().tunnel(1, Verdict::Up, 500), Passes),
+        (blackhole.clone().tunnel(1, Verdict::Up, 500), Stopped),
+        (booted, Unknown),
         (blackhole, Stopped),
         (shadowed, Impaired),
     ];

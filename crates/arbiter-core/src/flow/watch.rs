@@ -88,6 +88,13 @@ impl Watch {
     }
 }
 
+/// For how long the node on the gateway of a path has been heard without a gap.
+fn heard_ms(inputs: &FlowInputs<'_>, path: &PathId) -> Option<u64> {
+    let policy = &inputs.state.policy;
+    let node = policy.gateway(policy.path(path)?.gateway.as_ref()?)?.node;
+    Some(inputs.evidence.nodes.get(&node)?.heard_for_ms)
+}
+
 /// `addresses`: the interface that has each address, as far as this is known.
 fn of_route(
     inputs: &FlowInputs<'_>,
@@ -121,11 +128,16 @@ fn of_route(
     };
     let path = traffic.path.clone();
     let instead = |other: Traffic| Traffic { path: path.clone(), ..other };
-    if place.is_blackhole(&traffic) {
+    if place.is_blackhole(&traffic, path.as_ref().and_then(|id| heard_ms(inputs, id)).unwrap_or(0)) {
         return instead(Traffic::new(Flow::Stopped, "EC2 reports a blackhole".to_owned()));
     }
     if !traffic.flow.passes() {
         return traffic;
+    }
+    if place.read.is_some_and(|read| read.blackhole) {
+        return instead(Traffic::blind(
+            "EC2 has reported a blackhole before its gateway returned".to_owned(),
+        ));
     }
     if let Some(doubt) = place.doubts.iter().find(|doubt| !to(doubt).flow.passes()) {
         return instead(Traffic::blind(format!("a call without an answer may have pointed it at {doubt}")));
