@@ -8,6 +8,9 @@ use crate::policy::Route;
 use crate::state::{Counted, Trial};
 use crate::verdict::route::passage;
 
+/// So many packets in a window would show on the new tunnel, although its counters leave out some for probes.
+const SHARE_MIN_PACKETS: u32 = 2 * STEADY_PACKETS;
+
 pub(super) struct Counters<'a> {
     situation: &'a Situation<'a>,
     trial: &'a Trial,
@@ -56,25 +59,27 @@ impl<'a> Counters<'a> {
     }
 
     fn expects_packets(&self) -> bool {
-        self.before.from.sends_steadily || self.has_failed_before()
+        let from = self.before.from;
+        from.sends_steadily || self.has_failed_before() && from.sent >= STEADY_PACKETS
     }
 
-    /// Whether the old tunnel, on which other routes stay, sends a quarter less. They may cause that by themselves. But if the new tunnel is
-    /// silent all the same, the route that has moved is idle, and a rollback costs it nothing.
+    /// Whether the old tunnel, on which other routes stay, sends a quarter less, or its node can't say. The other routes may cause that by
+    /// themselves. But then the silence of the new tunnel means that the route is idle, and a rollback costs it nothing.
     fn has_lost_a_share(&self) -> bool {
         let before = self.before.from.sent;
-        let lost = self.of_path(&self.trial.from).map_or(0, |now| before.saturating_sub(now.sent));
-        lost >= STEADY_PACKETS.max(before / 4)
+        let lost = self.of_path(&self.trial.from).map_or(before, |now| before.saturating_sub(now.sent));
+        lost >= SHARE_MIN_PACKETS.max(before / 4)
     }
 
     /// The site may have answered through either tunnel.
     fn expects_answers(&self) -> bool {
         let Counted { from, to } = self.before;
-        let had_answers = |it: Passage| it.receives_steadily || self.has_failed_before() && it.received > 0;
+        let had_answers =
+            |it: Passage| it.receives_steadily || self.has_failed_before() && it.received >= STEADY_PACKETS;
         had_answers(from) || to.is_some_and(had_answers)
     }
 
-    /// Such a path gets no benefit of the doubt: its rollback may be why the traffic is not steady yet.
+    /// Then busy traffic need not have lasted: the rollback may be why it is not steady yet.
     fn has_failed_before(&self) -> bool {
         self.situation.state.distrusted.contains_key(&self.trial.to)
     }

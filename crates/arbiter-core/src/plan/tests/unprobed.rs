@@ -104,6 +104,16 @@ fn a_route_that_moves_alone_returns_if_its_share_of_the_old_tunnel_arrives_nowhe
 }
 
 #[test]
+fn it_also_returns_if_the_node_of_the_old_tunnel_can_no_longer_say_what_stays() {
+    let mut cluster = Cluster::formed(&unprobed());
+    cluster.told(Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() });
+    cluster.does(&counted(&cluster, [BUSY, SILENT]));
+
+    acts(cluster.after(3_000), |it| counted(it, [BUSY, SILENT]).silent(1, 2_500));
+    assert_eq!(result(&cluster, 1), Some(TrialResult::RolledBack));
+}
+
+#[test]
 fn a_path_that_has_failed_is_condemned_again_without_steady_traffic() {
     let mut cluster = Cluster::formed(&policy_with(|_| ()));
     for before in [BUSY, UNSTEADY] {
@@ -113,6 +123,11 @@ fn a_path_that_has_failed_is_condemned_again_without_steady_traffic() {
         assert_eq!(acts(cluster.after(3_000), |it| counted(it, [SILENT; 2])), [Cause::TakenBack]);
         assert_eq!(result(&cluster, 1), Some(TrialResult::RolledBack));
     }
+
+    cluster.after(20_000).told(drain());
+    cluster.does(&counted(&cluster, [Passage { sent: 2, received: 2, ..SILENT }, SILENT]));
+    acts(cluster.after(5_000), |it| counted(it, [SILENT; 2]));
+    assert_eq!(result(&cluster, 1), Some(TrialResult::Unverified), "so few packets may not show there");
 }
 
 #[test]
