@@ -28,7 +28,7 @@ fn ms(duration: Duration) -> u64 {
 }
 
 fn denied() -> Alarm {
-    Alarm::new(Code::NotPermitted, "StopInstances", "UnauthorizedOperation: no").with_denial_on("i-1")
+    Alarm::new(Code::NotPermitted, "StopInstances", "on i-1: UnauthorizedOperation: no").with_denial_on("i-1")
 }
 
 /// The alarms that only an examination can raise.
