@@ -439,6 +439,8 @@ impl ProbeMachine {
         if seq >= self.sample_from_seq {
             self.answers_in_sequence = self.answers_in_sequence.saturating_add(1);
         }
+        // A limit lets only single pings pass. So those losses were the load's, and a cut must not wait for the counters.
+        self.outlived.take_if(|_| self.answers_in_sequence > 1);
         self.close_window(now);
     }
 
