@@ -12,10 +12,12 @@ use crate::results::Results;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Episode, Incident};
 use arbiter_core::feature::Feature;
+use arbiter_core::ids::LogIndex;
 use arbiter_core::planted::{Bug, planted};
+use arbiter_core::policy::Receiver;
 use arbiter_core::problems::TRAFFIC;
 use arbiter_core::report::Report;
-use arbiter_core::state::{ClusterState, OpenIncident};
+use arbiter_core::state::{ClusterState, Event, OpenIncident};
 use arbiter_core::time::UnixMs;
 use std::sync::Arc;
 use tokio::task::JoinSet;
@@ -167,6 +169,14 @@ impl Alone {
             }
             self.is_hearsay = !is_news;
             self.push(seen_here(snapshot, open.incident.clone()), wall);
+        } else if self.newest(TRAFFIC).is_none()
+            && outages.all().next().is_none()
+            && let Some(ended) = ended_untold(&snapshot.state)
+        {
+            // For the receivers it lasts. The history does not say which routes they have heard of, so it may be any.
+            let routes = snapshot.flows.keys().cloned().collect();
+            self.is_hearsay = true;
+            self.push(seen_here(snapshot, Incident { routes, ..ended.clone() }), wall);
         }
         let said_ms = self.newest(TRAFFIC).map_or(0, |it| wall.0.abs_diff(it.changed_wall_ms.0));
         let known = self.outage();
@@ -238,10 +248,25 @@ fn seen_here(snapshot: &Snapshot, incident: Incident) -> Incident {
 
 /// Whether the log lacks the note that all receivers have heard of an outage.
 fn is_untold(state: &ClusterState, open: &OpenIncident) -> bool {
-    state.policy.receivers.iter().filter(|receiver| open.incident.is_for(receiver)).any(|receiver| {
-        state.told.get(&receiver.name).is_none_or(|told| *told < open.began)
-            || state.owed.get(&receiver.name).is_some_and(|keys| keys.contains(TRAFFIC))
-    })
+    let mut receivers = state.policy.receivers.iter().filter(|receiver| open.incident.is_for(receiver));
+    receivers.any(|receiver| lacks(state, receiver, open.began))
+}
+
+/// The last outage, if it is over and none of its receivers has heard that.
+fn ended_untold(state: &ClusterState) -> Option<&Incident> {
+    let last =
+        state.history.iter().rev().find(|it| it.event.incident().is_some_and(|it| it.key == TRAFFIC))?;
+    let Event::ProblemEnded { incident, .. } = &last.event else { return None };
+
+    let mut receivers = state.policy.receivers.iter().filter(|it| incident.is_for(it)).peekable();
+    receivers.peek()?;
+    receivers.all(|receiver| lacks(state, receiver, last.index)).then_some(incident)
+}
+
+/// Whether the log lacks the note that a receiver has heard what the entry at `index` says about the traffic.
+fn lacks(state: &ClusterState, receiver: &Receiver, index: LogIndex) -> bool {
+    state.told.get(&receiver.name).is_none_or(|told| *told < index)
+        || state.owed.get(&receiver.name).is_some_and(|keys| keys.contains(TRAFFIC))
 }
 
 /// Whether another node leads, and hears this one. This one may only know that from reports that others pass on. A report is fresh only if its

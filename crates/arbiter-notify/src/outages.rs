@@ -69,12 +69,18 @@ impl Outages {
         });
     }
 
-    /// Takes over the routes that are new in a record. The leader may have seen more, or this process has only just started.
+    /// Takes over the changes of a record. The leader may have seen more, or this process has only just started.
     pub fn adopt(&mut self, recorded: Option<&Incident>, wall: UnixMs) {
         let routes = recorded.map(|it| it.routes.clone()).unwrap_or_default();
         for route in routes.difference(&self.recorded) {
             let since = recorded.and_then(|it| it.since_wall_ms).unwrap_or(wall);
             self.routes.entry(route.clone()).or_default().out_since.get_or_insert(since);
+        }
+
+        // The leader has seen these stay back. This process may lose sight of them before its own wait is over.
+        for route in self.recorded.difference(&routes) {
+            let ended = self.routes.get_mut(route).and_then(Track::end);
+            self.ended = ended.unwrap_or(self.ended);
         }
         self.recorded = routes;
     }
@@ -119,14 +125,20 @@ impl Track {
             self.back_since = None;
             return None;
         }
-        let (back, back_wall) = *self.back_since.get_or_insert((now, changed));
+        let (back, _) = *self.back_since.get_or_insert((now, changed));
         let stops = u64::try_from(self.stops.len().max(1)).unwrap_or(u64::MAX);
         if now.since_ms(back) < CALM_MS.saturating_mul(stops).min(CALM_MAX_MS) {
             return None;
         }
+        self.end()
+    }
+
+    /// Ends the outage if the traffic is back, and returns since when it is.
+    fn end(&mut self) -> Option<UnixMs> {
+        let (_, back) = self.back_since.take()?;
         self.looks.clear();
-        (self.out_since, self.back_since) = (None, None);
-        Some(back_wall)
+        self.out_since = None;
+        Some(back)
     }
 }
 
@@ -164,6 +176,24 @@ mod tests {
     fn a_line_that_comes_and_goes_is_one_outage() {
         assert_eq!(changes(200, |second| stopped_if(second < 90 && second % 6 < 3)), [8, 107]);
         assert_eq!(changes(300, |second| stopped_if(second < 200 && second % 10 == 0)), [50, 211]);
+    }
+
+    #[test]
+    fn an_outage_ends_with_its_record_if_the_traffic_is_back() {
+        let record = serde_json::json!({
+            "key": TRAFFIC, "urgency": "critical", "code": "", "subject": "", "what": "", "detail": "", "effect": "", "advice": "",
+            "routes": ["private-1"],
+        });
+        let record: Incident = serde_json::from_value(record).unwrap();
+        for is_stopped in [true, false] {
+            let mut outages = Outages::default();
+            outages.adopt(Some(&record), UnixMs(0));
+            let track = outages.routes.values_mut().next().unwrap();
+            track.look(&stopped_if(is_stopped), MonoMs(1_000), UnixMs(1_000));
+
+            outages.adopt(None, UnixMs(2_000));
+            assert_eq!(outages.all().count(), usize::from(is_stopped));
+        }
     }
 
     #[test]

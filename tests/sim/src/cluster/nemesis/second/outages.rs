@@ -5,6 +5,7 @@ use crate::cluster::installation::site_of;
 use crate::cluster::invariants::t4::{BOUND_MS, has_all_clear, has_heard, knows_of_a_stop};
 use crate::cluster::nemesis::{others, until};
 use arbiter_core::command::Operation;
+use arbiter_core::problems::TRAFFIC;
 use std::time::Duration;
 
 /// Every installation has this receiver.
@@ -22,6 +23,21 @@ impl Scene {
     /// Until the pager has heard of an outage, or for longer than T4 allows.
     async fn until_told(&self, began_ms: u64) {
         until(100, 1_000, || has_heard(&self.sim, PAGER, began_ms)).await;
+    }
+
+    /// An outage of which the pager hears. Returns when the leader has recorded its end, and has not told anybody yet.
+    async fn outage_without_all_clear(&self) {
+        let (sim, began_ms) = (&self.sim, self.sim.trace.now_ms());
+        self.outage(12_000).await;
+        self.until_told(began_ms).await;
+
+        let is_over = || {
+            let state = sim.leader().and_then(|leader| sim.state(leader));
+            state.is_some_and(|state| !state.incidents.contains_key(TRAFFIC))
+        };
+        until(600, 50, is_over).await;
+        // The followers learn of it. The leader tells of it at its next look, a second later.
+        wait(200).await;
     }
 }
 
@@ -79,15 +95,23 @@ pub async fn flapping(mut scene: Scene) -> Option<()> {
     Some(())
 }
 
-/// All processes end, but that of the gateway in use. Then its tunnel fails, twice.
+/// All processes end, but that of the gateway in use. Then its tunnel fails, twice, or the all-clear for an outage is still due.
 pub async fn survivor(mut scene: Scene) -> Option<()> {
     const STEP_MS: u64 = 10_000 + BOUND_MS;
     let sim = scene.sim.clone();
     let route = super::over_two_tunnels(&sim.wanted())?.clone();
     scene.until_read().await;
+    let steps: &[bool] = match scene.random.between(0, 4) {
+        0 => &[false],
+        1 | 2 => &[true],
+        _ => &[true, false, true],
+    };
+    if !steps[0] {
+        scene.outage_without_all_clear().await;
+    }
+
     let (survivor, site) = (scene.gateway_of(&route)?, site_of(&route));
-    scene.say(&format!("only node {survivor} is left, and its tunnel to site {site} is cut"));
-    let steps = if scene.random.chance(500) { &[true][..] } else { &[true, false, true] };
+    scene.say(&format!("only node {survivor} is left, and its tunnel to site {site} is cut: {steps:?}"));
     let down_for = Duration::from_millis(STEP_MS * steps.len() as u64 + scene.random.between(0, 15_000));
     others(&sim, survivor).into_iter().for_each(|node| sim.crash(node, usize::MAX, down_for));
     for is_cut in steps {
