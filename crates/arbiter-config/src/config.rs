@@ -107,10 +107,10 @@ numbers! {
     /// The times of Raft. They must be the same on all nodes, or elections become unreliable.
     #[derive(Debug, Clone, PartialEq, Eq)]
     pub struct RaftTiming {
-        /// The time between two heartbeats of the leader. A log write must finish within this time, including fsync and the
-        /// round trip: increase it if disks are slow. If you increase it, increase the election timeouts too.
+        /// The time between two heartbeats of the leader. A round trip between two nodes must take clearly less.
+        /// If you increase it, increase the election timeouts too.
         heartbeat_interval_ms: u64 = 150, HEARTBEAT_MIN_MS..=5_000;
-        /// During a leadership transfer, the leader waits this long for the other nodes when it has to confirm a read.
+        /// A leader keeps trying to confirm a read while a majority has answered within this time.
         /// Elections do not depend on it, so change it only if the limits require it.
         election_timeout_min_ms: u64 = 600, 1..=ELECTION_MAX_MS, at least "3 times `heartbeat_interval`" Self::three_heartbeats_ms;
         /// If a majority of the nodes has not heard the leader for this long, another node starts an election. Smaller: a

@@ -253,7 +253,7 @@ impl Observed {
         }
         let leader = match self.leads() {
             true => {
-                // Before the first answer: since its election, or since its start if it goes on leading after a restart.
+                // Before the first answer: since its election.
                 let answered_ms = self.view.quorum_acked_ms.or(self.view.voted_ms);
                 Some((self.settings.me, answered_ms.unwrap_or_else(|| self.report_table.listened_ms(now))))
             }

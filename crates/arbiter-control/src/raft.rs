@@ -13,15 +13,14 @@ use tokio::time::Instant;
 
 pub struct RaftConsensus {
     raft: RaftNode,
-    lease: Duration,
     /// The newest view and the time when it was made. The ages in it keep growing while nothing changes.
     newest: Arc<Mutex<(RaftView, Instant)>>,
     changes: watch::Receiver<u64>,
 }
 
 impl RaftConsensus {
-    /// Starts a task that follows Raft's view, on the current runtime. `vote_lease_ms` must be the value that Raft uses.
-    pub fn new(raft: RaftNode, vote_lease_ms: u64) -> Self {
+    /// Starts a task that follows Raft's view, on the current runtime.
+    pub fn new(raft: RaftNode) -> Self {
         let mut views = raft.view();
         let newest = Arc::new(Mutex::new((views.borrow_and_update().clone(), Instant::now())));
         let (sender, changes) = watch::channel(0);
@@ -41,7 +40,7 @@ impl RaftConsensus {
                 }
             }
         });
-        Self { raft, lease: Duration::from_millis(vote_lease_ms), newest, changes }
+        Self { raft, newest, changes }
     }
 }
 
@@ -112,7 +111,7 @@ impl Consensus for RaftConsensus {
     }
 
     async fn hand_over(&self, to: NodeId) -> Result<(), String> {
-        self.raft.handover_to(to, self.lease).await.map_err(|error| error.to_string())
+        self.raft.handover_to(to).await.map_err(|error| error.to_string())
     }
 }
 

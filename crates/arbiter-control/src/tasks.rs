@@ -39,8 +39,7 @@ const LIMIT: Duration = Duration::from_secs(10);
 /// The maximum number of operators' commands in progress. It is half the number of proposals that Raft accepts at a time.
 pub(crate) const REQUESTS_LIMIT: usize = 64;
 
-/// The same on a slow disk. openraft 0.9 writes proposals one by one, and sends nothing to the peers while more of them wait. A disk that
-/// needs a second for each one has written two before their timeout.
+/// The same on a slow disk. A disk that needs a second for each one has written two before their timeout.
 pub(crate) const REQUESTS_ON_SLOW_DISK: usize = 2;
 
 /// The result of an operator's command.

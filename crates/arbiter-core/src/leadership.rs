@@ -3,7 +3,7 @@
 //! Raft prevents two leaders from committing, but any node may lead. Some leaders are better than others. If a witness leads, the
 //! failure of a gateway needs no election. A leader that does not get its work done gives way ([`duties`]).
 //!
-//! openraft 0.9 has no pre-vote, so a node that calls an election because it alone hears no leader disturbs a healthy cluster. So a
+//! A node that calls an election because it alone hears no leader disturbs a healthy cluster. So a
 //! node calls an election only if fresh reports of a majority say that the leader is silent, or if the leader says that no majority
 //! answers it.
 

@@ -15,14 +15,13 @@ pub(crate) mod write_count;
 pub use latency::SLOW;
 
 use crate::store::{Batch, Driver, Store, StoreError};
-use crate::types::LogId;
 use latency::WriteLatency;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use write_count::WriteCount;
 
-/// How many writes can wait. Raft has one or two pending writes; snapshots and the committed index add a few.
+/// How many writes can wait. They share one barrier. On a disk that hangs, Raft stands still when the queue is full.
 const QUEUE: usize = 64;
 
 /// The maximum number of writes that share one barrier.
@@ -49,7 +48,6 @@ pub struct Disk {
     shared: Arc<SharedStore>,
     jobs: mpsc::Sender<Job>,
     failed: watch::Receiver<Option<StoreError>>,
-    snapshot: Arc<watch::Sender<Option<LogId>>>,
     count: Arc<WriteCount>,
     latency: Arc<WriteLatency>,
     became_slow: watch::Receiver<()>,
@@ -89,8 +87,7 @@ impl Disk {
             }
             Driver::Task { .. } => drop(tokio::spawn(writer.run_task())),
         }
-        let snapshot = Arc::default();
-        Ok(Self { shared, jobs, failed, snapshot, count, latency, became_slow, fail: failing })
+        Ok(Self { shared, jobs, failed, count, latency, became_slow, fail: failing })
     }
 
     pub fn store(&self) -> &dyn Store {
@@ -121,16 +118,6 @@ impl Disk {
     /// The duration of the slowest recent write, finished or not; `None` if all were fast (see [`SLOW`]).
     pub fn slow(&self) -> Option<Duration> {
         self.latency.longest()
-    }
-
-    /// The last log entry that the newest durable snapshot covers. Entries after it must stay in the log.
-    pub fn snapshot(&self) -> watch::Receiver<Option<LogId>> {
-        self.snapshot.subscribe()
-    }
-
-    /// Records that a snapshot up to this entry is durable.
-    pub(crate) fn snapshot_is_durable(&self, upto: Option<LogId>) {
-        self.snapshot.send_replace(upto);
     }
 
     /// Queues a write and returns. `done` is called when the write is applied, and durable if `barrier` is set.

@@ -1,7 +1,7 @@
 //! Rejects log entries that contradict committed ones.
 //!
 //! Raft rules this out as long as no disk loses durable data. If a disk did and it was not detected in time (see
-//! [`crate::rollback`]), a majority may have committed other entries in place of committed ones. openraft 0.9 does not
+//! [`crate::rollback`]), a majority may have committed other entries in place of committed ones. openraft does not
 //! check this: below the committed index it assumes that the leader's entries are the same as its own. A build with
 //! assertions then panics at each start. In a build without them the state of this node silently differs from the
 //! others.
@@ -12,11 +12,14 @@
 use crate::admission::AdmissionControl;
 use crate::disk::Disk;
 use crate::log_store::LogStore;
-use crate::types::{LogId, Raft, TypeConfig};
+use crate::machine::Raft;
+use crate::types::{LogId, TypeConfig};
 use arbiter_core::ids::NodeId;
-use openraft::RaftLogReader;
-use openraft::error::{Fatal, RaftError};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::errors::{Fatal, RaftError};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
+use openraft::rt::WatchReceiver;
+use openraft::type_config::alias::WatchReceiverOf;
+use openraft::{RaftLogReader, RaftMetrics};
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -26,6 +29,7 @@ pub(crate) type OpenDisk = Arc<Mutex<Option<(Disk, LogStore)>>>;
 /// openraft's handle, with the check for entries that contradict committed ones.
 pub(crate) struct GuardedRaft {
     raft: Raft,
+    status: WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>,
     admission: AdmissionControl,
     disk: OpenDisk,
 }
@@ -40,7 +44,12 @@ impl Deref for GuardedRaft {
 
 impl GuardedRaft {
     pub fn new(raft: Raft, admission: AdmissionControl, disk: OpenDisk) -> Self {
-        Self { raft, admission, disk }
+        Self { status: raft.metrics(), raft, admission, disk }
+    }
+
+    /// What Raft has last reported about itself. Raft waits while the result is held.
+    pub fn status(&self) -> impl Deref<Target = RaftMetrics<TypeConfig>> {
+        self.status.borrow_watched()
     }
 
     /// Accepts entries or a heartbeat from a leader.
@@ -50,11 +59,11 @@ impl GuardedRaft {
     pub async fn append_entries(
         &self,
         request: AppendEntriesRequest<TypeConfig>,
-    ) -> Result<AppendEntriesResponse<u64>, RaftError<u64>> {
+    ) -> Result<AppendResult<TypeConfig>, RaftError<TypeConfig>> {
         let disk = self.disk.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let Some((_, log)) = disk else { return Err(RaftError::Fatal(Fatal::Stopped)) };
         if let Some(index) = self.diverged_at(log, &request).await {
-            self.admission.diverged(NodeId(request.vote.leader_id().node_id), index);
+            self.admission.diverged(NodeId(request.vote.leader_id.node_id), index);
             return Err(RaftError::Fatal(Fatal::Stopped));
         }
         self.raft.append_entries(request).await
@@ -69,7 +78,7 @@ impl GuardedRaft {
         mut log: LogStore,
         request: &AppendEntriesRequest<TypeConfig>,
     ) -> Option<u64> {
-        let applied = self.raft.metrics().borrow().last_applied.map_or(0, |applied| applied.index);
+        let applied = self.status().last_applied.map_or(0, |applied| applied.index);
         let committed = applied.max(log.committed().borrow().0);
         let theirs = request.entries.iter().map(|entry| entry.log_id).chain(request.prev_log_id);
         let theirs = theirs.filter(|theirs| theirs.index <= committed).max_by_key(|theirs| theirs.index)?;

@@ -21,10 +21,10 @@ use crate::disk_query::query_peers;
 use crate::excluded::{exclude, exclude_removed};
 use crate::founding::{self, NewDisks};
 use crate::intervals::{ASK_EVERY, MEMBER_CHECK_EVERY, NO_LEADER_TIMEOUT, REFUSED_EVERY};
+use crate::leaderless::start_election_if_no_leader;
 use crate::members::complete_unfinished_change;
 use crate::network::{Answer, Call};
 use crate::node::Inner;
-use crate::pre_vote::start_election_if_no_leader;
 use crate::settings::QUESTION_TIMEOUT;
 use crate::superseded::{find_successor, leave_superseded_cluster, refuse_superseded};
 use crate::view::Standing;
@@ -187,7 +187,7 @@ fn other_disk(node: &Inner) -> String {
 
 /// A removed node gets no messages, so it is not told that it was removed. It asks when it has heard no leader for a while.
 async fn leader_says_removed(node: &Inner) -> bool {
-    let leads = node.raft.metrics().borrow().state == ServerState::Leader;
+    let leads = node.raft.status().state == ServerState::Leader;
     if leads || node.leader_heard().is_some_and(|ago| ago < NO_LEADER_TIMEOUT) {
         return false;
     }

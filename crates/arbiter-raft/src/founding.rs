@@ -75,7 +75,7 @@ pub(crate) async fn proceed(node: &Inner, identity: &Identity, stalled: bool) ->
         node.set_standing(Standing::Founding { missing: String::new() });
     }
     if stalled {
-        let progress = match (initialized, node.raft.metrics().borrow().last_log_index) {
+        let progress = match (initialized, node.raft.status().last_log_index) {
             (false, _) => Progress::Recorded,
             // The first entry is the membership.
             (true, None | Some(0)) => Progress::Initialized,
@@ -95,7 +95,7 @@ pub(crate) async fn proceed(node: &Inner, identity: &Identity, stalled: bool) ->
             node.set_standing(Standing::Founding { missing: String::new() });
             initialize(node).await;
         }
-    } else if node.raft.metrics().borrow().state == ServerState::Leader {
+    } else if node.raft.status().state == ServerState::Leader {
         commit_record(node, &identity.founders).await;
     }
     if matches!(*node.standing.borrow(), Standing::Refused { .. }) { REFUSED_EVERY } else { BOOTSTRAP_EVERY }

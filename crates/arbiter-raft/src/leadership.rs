@@ -1,23 +1,26 @@
 //! Ends waits for Raft when the leadership ends.
 //!
-//! openraft 0.9 answers a pending proposal when its entry is applied or truncated. But if a snapshot replaces the log,
-//! openraft drops the answer without a notice, and the caller would wait forever. So a caller that holds a shared
+//! openraft answers a pending proposal when its entry is applied, truncated or purged. On a former leader that hears no other one,
+//! none of this happens. So a caller that holds a shared
 //! resource while it waits (one of the pending proposals, the permit for membership changes) waits with
 //! [`Leadership::during`].
 
+use crate::machine::Raft;
 use crate::propose::ProposeError;
-use crate::types::Raft;
+use crate::types::TypeConfig;
 use arbiter_core::ids::NodeId;
+use openraft::ServerState;
 use openraft::metrics::RaftServerMetrics;
-use openraft::{BasicNode, ServerState};
+use openraft::rt::WatchReceiver;
+use openraft::type_config::alias::WatchReceiverOf;
 use std::future::Future;
-use tokio::sync::watch;
 
 /// The leadership of this node in one term.
+#[derive(Clone)]
 pub(crate) struct Leadership {
     term: u64,
     /// Changes only with the vote, the state and the membership, so a busy log does not wake the tasks that wait here.
-    parts: watch::Receiver<RaftServerMetrics<u64, BasicNode>>,
+    parts: WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>,
 }
 
 impl Leadership {
@@ -27,7 +30,7 @@ impl Leadership {
     /// [`ProposeError::NotLeader`] or [`ProposeError::Stopped`].
     pub(crate) fn of(raft: &Raft) -> Result<Self, ProposeError> {
         let metrics = raft.metrics();
-        let metrics = metrics.borrow();
+        let metrics = metrics.borrow_watched();
         match metrics.state {
             // Raft updates the server metrics before these metrics, so the receiver is at least as new as the term.
             ServerState::Leader => Ok(Self { term: metrics.current_term, parts: raft.server_metrics() }),
@@ -44,11 +47,11 @@ impl Leadership {
     pub(crate) async fn ended(&mut self) {
         let term = self.term;
         // A node can win another election before this check runs, but only in a later term.
-        let other = |parts: &RaftServerMetrics<u64, BasicNode>| {
-            parts.state != ServerState::Leader || parts.vote.leader_id().term > term
+        let other = |parts: &RaftServerMetrics<TypeConfig>| {
+            parts.state != ServerState::Leader || parts.vote.leader_id.term > term
         };
         // An error means that Raft has stopped, which also ends the leadership.
-        drop(self.parts.wait_for(other).await);
+        drop(self.parts.wait_until(other).await);
     }
 
     /// The result of `wait`, or `None` if the leadership ends first.

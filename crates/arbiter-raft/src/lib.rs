@@ -1,4 +1,4 @@
-//! Raft for the cluster: openraft 0.9 on a durable store, over gRPC.
+//! Raft for the cluster: openraft on a durable store, over gRPC.
 //!
 //! This crate replicates commands and does not interpret them. [`arbiter_core::state::ClusterState::apply`] defines
 //! what a committed entry does. The control loop decides which node should lead. The rest of the program uses
@@ -15,6 +15,8 @@
 
 pub mod admission;
 mod backlog;
+mod compat;
+mod confirm;
 pub mod disk;
 mod disk_query;
 mod divergence;
@@ -24,6 +26,7 @@ mod founding;
 pub mod handover;
 pub mod identity;
 mod intervals;
+mod leaderless;
 mod leadership;
 pub mod log_store;
 pub mod machine;
@@ -31,9 +34,7 @@ mod members;
 pub mod network;
 mod node;
 pub mod planted;
-mod pre_vote;
 mod propose;
-mod read_index;
 pub mod record;
 pub mod recovery;
 mod rollback;
@@ -44,11 +45,11 @@ mod superseded;
 pub mod types;
 mod view;
 
+pub use confirm::NotConfirmed;
 pub use disk_query::ShownDisk;
 pub use handover::HandoverError;
 pub use members::MemberError;
 pub use node::{OpenError, RaftNode};
 pub use propose::{PROPOSAL_LIMIT_BYTES, ProposeError};
-pub use read_index::NotConfirmed;
 pub use settings::{Environment, LogBounds, MemberSettings, Settings, Timings};
 pub use view::{RaftView, Role, Standing};

@@ -6,12 +6,13 @@ use crate::disk::Disk;
 use crate::planted::{Bug, planted};
 use crate::record::{self, LOG, meta_key};
 use crate::store::{Batch, Store, StoreError};
-use crate::types::{Entry, LogId, RaftStorageError, TypeConfig, Vote};
+use crate::types::{Entry, LogId, TypeConfig, Vote};
 use arbiter_core::ids::LogIndex;
-use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
-use openraft::{AnyError, OptionalSend, RaftLogReader, StorageIOError};
+use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
+use openraft::{OptionalSend, RaftLogReader};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::io;
 use std::ops::{Bound, ControlFlow, RangeBounds};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -25,31 +26,18 @@ const RECENT_BYTES: usize = 512 * 1024;
 /// How many bytes of entries are sent to a peer in one message. A single entry may be longer.
 const SEND_BYTES: usize = 1024 * 1024;
 
-/// How long new entries wait until the snapshot before them is durable. This normally takes milliseconds. After this
-/// time the write fails and Raft stops.
-const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
-
 /// The log and the vote. Clones share them.
-///
-/// When a follower gets a snapshot, Raft purges its log *while* the state machine still installs the snapshot. A power
-/// cut in between would lose entries that are in no snapshot. So a purge takes effect in memory at once, and on the
-/// disk when the snapshot is durable.
 #[derive(Clone)]
 pub struct LogStore {
     disk: Disk,
     log: Arc<Mutex<Log>>,
     committed: watch::Sender<LogIndex>,
-    vote: watch::Sender<Option<Vote>>,
 }
 
 /// The state of the log in memory.
 #[derive(Default)]
 struct Log {
     purged: Option<LogId>,
-    /// The last purged entry on the disk. It lags behind while a snapshot is installed.
-    purged_on_disk: Option<LogId>,
-    /// The purge went beyond the end of the log: the next entry does not follow the last entry on the disk.
-    gap: bool,
     last: Option<LogId>,
     /// The newest entries, without a gap. An entry that is not written yet is always here.
     recent: BTreeMap<u64, Recent>,
@@ -82,7 +70,7 @@ impl Log {
         for (_, recent) in self.recent.range_mut(..=upto) {
             recent.written = true;
         }
-        // The newest one stays, however long it is: openraft asks for it at each heartbeat until every peer has it.
+        // The newest one stays, however long it is: it is sent again and again until every peer has it.
         while self.recent.len() > 1
             && (self.recent.len() > RECENT_ENTRIES || self.recent_bytes > RECENT_BYTES)
         {
@@ -108,10 +96,10 @@ impl LogStore {
     pub fn open(disk: Disk) -> Result<Self, StoreError> {
         let (purged, last) = read_whole(disk.store(), &mut |_| ())?;
         // Raft reads these first, and its own error would not say what is wrong with them.
-        let vote = watch::Sender::new(read_meta(disk.store(), "vote")?);
+        let _: Option<Vote> = read_meta(disk.store(), "vote")?;
         let _: Option<Option<LogId>> = read_meta(disk.store(), "committed")?;
-        let log = Log { purged, purged_on_disk: purged, last, ..Log::default() };
-        Ok(Self { disk, log: Arc::new(Mutex::new(log)), committed: watch::Sender::default(), vote })
+        let log = Log { purged, last, ..Log::default() };
+        Ok(Self { disk, log: Arc::new(Mutex::new(log)), committed: watch::Sender::default() })
     }
 
     pub fn disk(&self) -> Disk {
@@ -121,11 +109,6 @@ impl LogStore {
     /// The newest committed index that Raft has reported since the start, or zero.
     pub fn committed(&self) -> watch::Receiver<LogIndex> {
         self.committed.subscribe()
-    }
-
-    /// The newest vote, even if it is not durable yet.
-    pub fn vote(&self) -> watch::Receiver<Option<Vote>> {
-        self.vote.subscribe()
     }
 
     /// The last entry of the log, even if it is purged.
@@ -163,50 +146,12 @@ impl LogStore {
         self.log.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Checks that a durable snapshot covers all purged entries.
+    /// Checks that the snapshot, which ends with `covered`, contains all purged entries.
     ///
     /// # Errors
     /// Entries are missing, for example after a power cut under a version that purged too early.
-    pub fn check_covered(&self) -> Result<(), StoreError> {
-        let purged = self.lock().purged_on_disk;
-        check_snapshot_covers(*self.disk.snapshot().borrow(), purged)
-    }
-
-    /// Purges on the disk what is purged in memory, if a durable snapshot covers it.
-    async fn purge_covered(&self) -> Result<(), StoreError> {
-        let covered = *self.disk.snapshot().borrow();
-        let (purged, on_disk) = {
-            let log = self.lock();
-            (log.purged, log.purged_on_disk)
-        };
-        let Some(upto) = purged.filter(|_| purged > on_disk && covered >= purged) else { return Ok(()) };
-        self.disk.settle().await?;
-        let mut batch = Batch::default();
-        batch.put(meta_key("purged"), record::encode("purged", &upto)?);
-        record::delete_records(self.disk.store(), &mut batch, LOG, 0, Some(upto.index.saturating_add(1)))?;
-        self.disk.write(batch, false).await?;
-        let mut log = self.lock();
-        log.purged_on_disk = Some(upto);
-        log.gap = false;
-        Ok(())
-    }
-
-    /// If the next entry would leave a gap on the disk, waits until the snapshot before it is durable.
-    async fn ready_to_append(&self) -> Result<(), StoreError> {
-        let (gap, purged) = {
-            let log = self.lock();
-            (log.gap, log.purged)
-        };
-        if gap {
-            let mut snapshot = self.disk.snapshot();
-            let durable = snapshot.wait_for(|covered| *covered >= purged);
-            match tokio::time::timeout(SNAPSHOT_TIMEOUT, durable).await {
-                Ok(Ok(_)) => {}
-                Ok(Err(_)) => return Err(StoreError::Stopped),
-                Err(_) => return Err(StoreError::Poisoned("a snapshot was not installed".to_owned())),
-            }
-        }
-        self.purge_covered().await
+    pub fn check_covered(&self, covered: Option<LogId>) -> Result<(), StoreError> {
+        check_snapshot_covers(covered, self.lock().purged)
     }
 
     /// Entries with `from <= index < to`, up to `cap_bytes` in total, but at least one if there is any.
@@ -319,36 +264,28 @@ fn bounds(range: &impl RangeBounds<u64>) -> (u64, Option<u64>) {
     (from, to)
 }
 
-fn read_error(error: StoreError) -> RaftStorageError {
-    StorageIOError::read_logs(AnyError::new(&error)).into()
-}
-
-fn write_error(error: StoreError) -> RaftStorageError {
-    StorageIOError::write_logs(AnyError::new(&error)).into()
-}
-
 impl RaftLogReader<TypeConfig> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry>, RaftStorageError> {
+    ) -> io::Result<Vec<Entry>> {
         let (from, to) = bounds(&range);
-        self.entries(from, to, usize::MAX).await.map_err(read_error)
+        self.entries(from, to, usize::MAX).await.map_err(io::Error::from)
     }
 
-    async fn limited_get_log_entries(
-        &mut self,
-        start: u64,
-        end: u64,
-    ) -> Result<Vec<Entry>, RaftStorageError> {
-        self.entries(start, Some(end), SEND_BYTES).await.map_err(read_error)
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
+        self.entries(start, Some(end), SEND_BYTES).await.map_err(io::Error::from)
+    }
+
+    async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
+        self.stored_vote().map_err(io::Error::from)
     }
 }
 
 impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
-    async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, RaftStorageError> {
+    async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
         let log = self.lock();
         Ok(LogState { last_purged_log_id: log.purged, last_log_id: log.last })
     }
@@ -357,23 +294,18 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote) -> Result<(), RaftStorageError> {
-        self.vote.send_replace(Some(*vote));
+    async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         self.lock().vote_write = Some(VoteWrite::UnderWay);
         let written = self.put_meta("vote", vote).await;
         self.lock().vote_write = Some(VoteWrite::Ended(Instant::now()));
-        written.map_err(|error| StorageIOError::write_vote(AnyError::new(&error)).into())
-    }
-
-    async fn read_vote(&mut self) -> Result<Option<Vote>, RaftStorageError> {
-        self.stored_vote().map_err(|error| StorageIOError::read_vote(AnyError::new(&error)).into())
+        written.map_err(io::Error::from)
     }
 
     /// The committed index tells the next start how far it can apply the log at once. If it is lost, the leader sends
     /// it again. So it needs no barrier of its own and becomes durable with the next one.
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), RaftStorageError> {
+    async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let mut batch = Batch::default();
-        batch.put(meta_key("committed"), record::encode("committed", &committed).map_err(write_error)?);
+        batch.put(meta_key("committed"), record::encode("committed", &committed)?);
         self.disk.submit(batch, false, |_| ()).await;
         if let Some(committed) = committed {
             self.committed.send_replace(LogIndex(committed.index));
@@ -381,29 +313,23 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         Ok(())
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId>, RaftStorageError> {
-        self.disk.settle().await.map_err(read_error)?;
-        let committed: Option<Option<LogId>> =
-            read_meta(self.disk.store(), "committed").map_err(read_error)?;
+    async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        self.disk.settle().await?;
+        let committed: Option<Option<LogId>> = read_meta(self.disk.store(), "committed")?;
         // The committed index may be durable although a truncation or a crash removed the entries.
         let last = self.lock().last;
         Ok(committed.flatten().map(|committed| last.map_or(committed, |last| committed.min(last))))
     }
 
-    async fn append<I>(
-        &mut self,
-        entries: I,
-        callback: LogFlushed<TypeConfig>,
-    ) -> Result<(), RaftStorageError>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        self.ready_to_append().await.map_err(write_error)?;
         let mut batch = Batch::default();
         let mut upto = None;
         for entry in entries {
-            let bytes = record::encode("a log entry", &entry).map_err(write_error)?;
+            let bytes = record::encode("a log entry", &entry)?;
             record::put_parts(&mut batch, LOG, entry.log_id.index, &bytes);
             upto = Some(entry.log_id.index);
             self.lock().push(entry, bytes.len());
@@ -413,39 +339,44 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             if let (Ok(()), Some(upto)) = (&result, upto) {
                 log.lock().unwrap_or_else(PoisonError::into_inner).written(upto);
             }
-            callback.log_io_completed(result.map_err(std::io::Error::other));
+            callback.io_completed(result.map_err(io::Error::from));
         };
         self.disk.submit(batch, !planted(Bug::EntriesBeforeSync), done).await;
         Ok(())
     }
 
-    async fn truncate(&mut self, log_id: LogId) -> Result<(), RaftStorageError> {
-        self.disk.settle().await.map_err(write_error)?;
-        let before = match log_id.index.checked_sub(1) {
-            Some(index) => self.entries(index, Some(index + 1), usize::MAX).await.map_err(read_error)?,
-            None => Vec::new(),
-        };
+    async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        self.disk.settle().await?;
+        let from = last.map_or(0, |last| last.index.saturating_add(1));
         {
             let mut log = self.lock();
-            log.retain(|index| index < log_id.index);
-            log.last = before.first().map(|entry| entry.log_id).or(log.purged);
+            log.retain(|index| index < from);
+            log.last = log.last.min(last).max(log.purged);
         }
+
         let mut batch = Batch::default();
-        record::delete_records(self.disk.store(), &mut batch, LOG, log_id.index, None).map_err(read_error)?;
-        self.disk.write(batch, true).await.map_err(write_error)
+        record::delete_records(self.disk.store(), &mut batch, LOG, from, None)?;
+        self.disk.write(batch, true).await.map_err(io::Error::from)
     }
 
-    /// The purge on the disk needs no barrier. It waits until a durable snapshot covers the entries. If a crash brings
-    /// purged entries back, they are also in the snapshot and are purged again.
-    async fn purge(&mut self, log_id: LogId) -> Result<(), RaftStorageError> {
+    /// Raft purges only what a durable snapshot covers. So this needs no barrier: if a crash brings the entries back, they
+    /// are purged again.
+    async fn purge(&mut self, upto: LogId) -> io::Result<()> {
         {
             let mut log = self.lock();
-            log.purged = log.purged.max(Some(log_id));
-            log.gap |= log.last < Some(log_id);
-            log.last = log.last.max(Some(log_id));
-            log.retain(|index| index > log_id.index);
+            if log.purged >= Some(upto) {
+                return Ok(());
+            }
+            log.purged = Some(upto);
+            log.last = log.last.max(Some(upto));
+            log.retain(|index| index > upto.index);
         }
-        self.purge_covered().await.map_err(write_error)
+
+        self.disk.settle().await?;
+        let mut batch = Batch::default();
+        batch.put(meta_key("purged"), record::encode("purged", &upto)?);
+        record::delete_records(self.disk.store(), &mut batch, LOG, 0, Some(upto.index.saturating_add(1)))?;
+        self.disk.write(batch, false).await.map_err(io::Error::from)
     }
 }
 

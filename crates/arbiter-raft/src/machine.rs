@@ -2,20 +2,20 @@
 //!
 //! The state lives in memory. Its persistent form is the newest snapshot and the log after it. A start loads the
 //! snapshot and applies the committed entries again. So `apply` writes nothing, and no second copy can disagree with
-//! the log. The log is purged on the disk only after the snapshot that covers it is durable (see
-//! [`crate::log_store::LogStore`]).
+//! the log.
 
 use crate::disk::Disk;
 use crate::planted::{Bug, planted};
 use crate::record::{self, SNAPSHOT, meta_key};
 use crate::store::{Batch, Store, StoreError};
-use crate::types::{Entry, LogId, RaftStorageError, SnapshotMeta, StoredMembership, TypeConfig, entry_id};
+use crate::types::{Entry, LogId, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, entry_id};
 use arbiter_core::command::Applied;
 use arbiter_core::state::ClusterState;
-use openraft::storage::{RaftStateMachine, Snapshot};
-use openraft::{AnyError, EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
+use futures::{Stream, TryStreamExt};
+use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use serde::{Deserialize, Serialize};
-use std::io::Cursor;
+use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use tokio::sync::{Mutex, watch};
@@ -23,6 +23,9 @@ use tokio::sync::{Mutex, watch};
 /// How many parts of a snapshot are written in one batch. A batch has at most 384 KiB, so that a vote does not wait for
 /// megabytes.
 const PARTS_PER_BATCH: usize = 64;
+
+/// openraft with our types and our state machine.
+pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
 pub struct StateMachine {
     disk: Disk,
@@ -61,7 +64,6 @@ impl StateMachine {
         {
             meta.last_log_id = record::decode("applied", &bytes)?;
         }
-        disk.snapshot_is_durable(meta.last_log_id);
         Ok(Self {
             disk,
             state,
@@ -71,6 +73,34 @@ impl StateMachine {
             current: Arc::new(Mutex::new(pointer)),
         })
     }
+
+    /// The last entry that the state contains. At the start, that is the end of the snapshot.
+    pub fn applied(&self) -> Option<LogId> {
+        self.applied
+    }
+
+    /// Applies committed entries, and then gives the state to the readers. Returns the result of each.
+    ///
+    /// # Errors
+    /// [`StoreError::NewerRules`]. Raft stops then, and readers never get this state.
+    pub async fn apply_batch(&mut self, entries: Vec<Entry>) -> Result<Vec<Applied>, StoreError> {
+        // Readers still hold the old state. This copies it, which is cheap because most of the data is shared.
+        let state = Arc::make_mut(&mut self.state);
+        let mut answers = Vec::new();
+        for entry in entries {
+            let log_id = entry.log_id;
+            answers.push(apply_entry(state, &mut self.membership, entry)?);
+            self.applied = Some(log_id);
+        }
+
+        if planted(Bug::AppliedApart) {
+            let mut batch = Batch::default();
+            batch.put(meta_key("applied"), record::encode("applied", &self.applied)?);
+            self.disk.submit(batch, false, |_| ()).await;
+        }
+        self.readers.send_replace(self.state.clone());
+        Ok(answers)
+    }
 }
 
 /// Reads the current snapshot and its state.
@@ -78,7 +108,7 @@ pub(crate) fn load(store: &dyn Store) -> Result<(Option<Pointer>, ClusterState),
     let Some(bytes) = store.get(&meta_key("snapshot"))? else { return Ok((None, ClusterState::default())) };
     let pointer: Pointer = record::decode("the snapshot's description", &bytes)?;
     let bytes = read_snapshot(store, pointer.generation)?
-        .ok_or_else(|| StoreError::Corrupt(format!("snapshot {} is missing", pointer.meta.snapshot_id)))?;
+        .ok_or_else(|| StoreError::Corrupt(format!("snapshot {} is missing", pointer.generation)))?;
     Ok((Some(pointer), decode_state(&bytes)?))
 }
 
@@ -140,7 +170,6 @@ async fn save_snapshot(
         disk.write(batch, false).await?;
     }
     disk.write(switch, true).await?;
-    disk.snapshot_is_durable(meta.last_log_id);
     *current = Some(pointer);
     Ok(())
 }
@@ -188,11 +217,6 @@ pub(crate) fn encode_state(state: &ClusterState) -> Result<Vec<u8>, StoreError> 
     record::encode("a snapshot", &SnapshotContent { state })
 }
 
-fn snapshot_failed(meta: &SnapshotMeta) -> impl Fn(StoreError) -> RaftStorageError {
-    let signature = meta.signature();
-    move |error| StorageIOError::write_snapshot(Some(signature.clone()), AnyError::new(&error)).into()
-}
-
 /// Builds a snapshot of the state at the time when the builder was created.
 pub struct SnapshotBuilder {
     disk: Disk,
@@ -202,84 +226,54 @@ pub struct SnapshotBuilder {
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<TypeConfig>, RaftStorageError> {
-        let failed = snapshot_failed(&self.meta);
+    type SnapshotData = Vec<u8>;
+
+    async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let state = self.state.clone();
         // Encoding thousands of history records takes milliseconds, so it does not run on the async runtime.
-        let bytes = self.disk.read(move |_| encode_state(&state)).await.map_err(&failed)?;
-        save_snapshot(&self.disk, &self.current, &self.meta, &bytes).await.map_err(&failed)?;
-        Ok(Snapshot { meta: self.meta.clone(), snapshot: Box::new(Cursor::new(bytes)) })
+        let bytes = self.disk.read(move |_| encode_state(&state)).await?;
+        save_snapshot(&self.disk, &self.current, &self.meta, &bytes).await?;
+        Ok(Snapshot { meta: self.meta.clone(), snapshot: bytes })
     }
 }
 
 impl RaftStateMachine<TypeConfig> for StateMachine {
+    type SnapshotData = Vec<u8>;
     type SnapshotBuilder = SnapshotBuilder;
 
-    async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), RaftStorageError> {
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         Ok((self.applied, self.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Applied>, RaftStorageError>
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
-        I::IntoIter: OptionalSend,
+        S: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
-        let mut answers = Vec::new();
-        // Readers still hold the old state. The first change of a batch copies it, which is cheap because most of the
-        // data is shared.
-        let state = Arc::make_mut(&mut self.state);
-        for entry in entries {
-            let log_id = entry.log_id;
-            // After an error Raft stops, and readers never get this state.
-            let applied = apply_entry(state, &mut self.membership, entry)
-                .map_err(|error| StorageIOError::apply(log_id, AnyError::new(&error)))?;
-            self.applied = Some(log_id);
-            answers.push(applied);
+        let (entries, proposers): (Vec<_>, Vec<_>) = entries.try_collect().await?;
+        let answers = self.apply_batch(entries).await?;
+
+        // Readers have the new state by now. So a proposer finds its change in it.
+        for (proposer, answer) in proposers.into_iter().zip(answers) {
+            if let Some(proposer) = proposer {
+                proposer.send(answer);
+            }
         }
-        if planted(Bug::AppliedApart)
-            && let Ok(applied) = record::encode("applied", &self.applied)
-        {
-            let mut batch = Batch::default();
-            batch.put(meta_key("applied"), applied);
-            self.disk.submit(batch, false, |_| ()).await;
-        }
-        // Readers get the new state before the proposers get their answers. So a proposer finds its change in the state.
-        self.readers.send_replace(self.state.clone());
-        Ok(answers)
+        Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
-        let snapshot_id = match &self.applied {
-            Some(applied) => {
-                format!("{}-{}-{}", applied.leader_id.term, applied.leader_id.node_id, applied.index)
-            }
-            None => "empty".to_owned(),
-        };
         SnapshotBuilder {
             disk: self.disk.clone(),
             state: self.state.clone(),
-            meta: SnapshotMeta {
-                last_log_id: self.applied,
-                last_membership: self.membership.clone(),
-                snapshot_id,
-            },
+            meta: SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone() },
             current: self.current.clone(),
         }
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>, RaftStorageError> {
-        Ok(Box::default())
-    }
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, bytes: Vec<u8>) -> io::Result<()> {
+        let state = decode_state(&bytes)?;
+        save_snapshot(&self.disk, &self.current, meta, &bytes).await?;
 
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta,
-        snapshot: Box<Cursor<Vec<u8>>>,
-    ) -> Result<(), RaftStorageError> {
-        let failed = snapshot_failed(meta);
-        let bytes = snapshot.into_inner();
-        let state = decode_state(&bytes).map_err(&failed)?;
-        save_snapshot(&self.disk, &self.current, meta, &bytes).await.map_err(&failed)?;
         self.state = Arc::new(state);
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
@@ -287,19 +281,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<TypeConfig>>, RaftStorageError> {
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
         // The lock is held while reading, so that the parts are not replaced meanwhile.
         let current = self.current.lock().await;
-        let Some(pointer) = current.clone() else { return Ok(None) };
-        let generation = pointer.generation;
-        let read = self.disk.read(move |store| read_snapshot(store, generation)).await;
-        let bytes = read
-            .and_then(|found| {
-                found.ok_or_else(|| StoreError::Corrupt("the current snapshot is missing".to_owned()))
-            })
-            .map_err(|error| {
-                StorageIOError::read_snapshot(Some(pointer.meta.signature()), AnyError::new(&error))
-            })?;
-        Ok(Some(Snapshot { meta: pointer.meta, snapshot: Box::new(Cursor::new(bytes)) }))
+        let Some(Pointer { generation, meta }) = current.clone() else { return Ok(None) };
+        let found = self.disk.read(move |store| read_snapshot(store, generation)).await?;
+        let bytes = found.ok_or_else(|| StoreError::Corrupt("the current snapshot is missing".to_owned()))?;
+        Ok(Some(Snapshot { meta, snapshot: bytes }))
     }
 }

@@ -8,19 +8,20 @@ mod checks;
 
 pub use checks::MemberError;
 
+use crate::confirm::{NotConfirmed, read_index};
 use crate::leadership::Leadership;
 use crate::node::{Inner, RaftNode};
 use crate::planted::{Bug, planted};
 use crate::propose::{ProposeError, propose_on};
-use crate::read_index::{NotConfirmed, read_index};
 use crate::settings::QUESTION_TIMEOUT;
+use crate::types::TypeConfig;
 use crate::view::RaftView;
 use arbiter_core::command::{Applied, Command, EntryId, MemberStep, Proposal};
 use arbiter_core::ids::{Incarnation, InstanceId, NodeId};
 use arbiter_core::state::{ClusterState, Membership};
 use checks::MemberCheck;
 use futures::future::BoxFuture;
-use openraft::error::{ChangeMembershipError, ClientWriteError, RaftError};
+use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{BasicNode, ChangeMembers, ServerState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -136,7 +137,7 @@ impl RaftNode {
     ) -> BoxFuture<'a, Result<EntryId, MemberError>> {
         Box::pin(async move {
             let inner = self.shared();
-            if *inner.quiesced.borrow() {
+            if inner.hands_over() {
                 return Err(MemberError::HandingOver);
             }
             let permit =
@@ -201,7 +202,7 @@ async fn apply_step(
     _permit: OwnedSemaphorePermit,
 ) -> Result<EntryId, MemberError> {
     let at = propose(inner, Command::Member { node, step, by: by.clone() }).await?;
-    let listed = inner.raft.metrics().borrow().membership_config.membership().get_node(&node.0).is_some();
+    let listed = inner.raft.status().membership_config.membership().get_node(&node.0).is_some();
     // Raft may have removed the node already, in an earlier removal that was not finished.
     if step != MemberStep::Remove || listed {
         inner.raft.change_membership(change, false).await.map_err(not_changed)?;
@@ -234,7 +235,7 @@ fn not_proposed(error: ProposeError) -> MemberError {
     }
 }
 
-fn not_changed(error: RaftError<u64, ClientWriteError<u64, BasicNode>>) -> MemberError {
+fn not_changed(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> MemberError {
     match error {
         RaftError::APIError(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(
             _,
@@ -247,14 +248,13 @@ fn not_changed(error: RaftError<u64, ClientWriteError<u64, BasicNode>>) -> Membe
 /// of nodes that are no longer in Raft's membership. It is repeated until it succeeds.
 pub(crate) async fn complete_unfinished_change(inner: &Inner) {
     let (leads, joint, listed) = {
-        let metrics = inner.raft.metrics();
-        let metrics = metrics.borrow();
+        let metrics = inner.raft.status();
         let membership = metrics.membership_config.membership();
         let listed: BTreeSet<NodeId> = membership.nodes().map(|(id, _)| NodeId(*id)).collect();
         (metrics.state == ServerState::Leader, membership.get_joint_config().len() > 1, listed)
     };
     // Nothing is proposed during a leadership transfer. The new leader finishes the change.
-    if !leads || *inner.quiesced.borrow() || planted(Bug::HalfChangeLeft) {
+    if !leads || inner.hands_over() || planted(Bug::HalfChangeLeft) {
         return;
     }
     let unfinished: Vec<NodeId> = {

@@ -9,10 +9,9 @@ use crate::admission::AdmissionControl;
 use crate::disk::Disk;
 use crate::divergence::{GuardedRaft, OpenDisk};
 use crate::log_store::LogStore;
-use crate::network::{LastContact, Network, VoteQueue, Wire};
+use crate::network::{IncomingSnapshot, LastContact, VoteQueue, Wire};
 use crate::settings::Settings;
 use crate::store::StoreError;
-use crate::types::LogId;
 use crate::view::{RaftView, Standing};
 use arbiter_core::ids::{LogIndex, NodeId, Term};
 use arbiter_core::report::LogEnd;
@@ -29,13 +28,10 @@ use tokio::sync::{Semaphore, watch};
 pub(crate) struct Inner {
     pub(crate) settings: Settings,
     pub(crate) wire: Arc<dyn Wire>,
-    pub(crate) network: Network,
     pub(crate) draw: Arc<dyn Fn() -> u64 + Send + Sync>,
     pub(crate) wall_ms: Arc<dyn Fn() -> UnixMs + Send + Sync>,
     pub(crate) admission: AdmissionControl,
     pub(crate) raft: GuardedRaft,
-    /// The last log entry when this process started.
-    pub(crate) last_log_at_start: Option<LogId>,
     pub(crate) state: watch::Receiver<Arc<ClusterState>>,
     pub(crate) standing: watch::Sender<Standing>,
     pub(crate) proposals: Arc<Semaphore>,
@@ -43,14 +39,15 @@ pub(crate) struct Inner {
     pub(crate) member_change: Arc<Semaphore>,
     pub(crate) last_contact: LastContact,
     pub(crate) votes: VoteQueue,
-    /// True during a leadership transfer: nothing is proposed.
-    pub(crate) quiesced: watch::Sender<bool>,
+    pub(crate) incoming: tokio::sync::Mutex<IncomingSnapshot>,
+    /// The node that gets the leadership, during a transfer.
+    pub(crate) successor: watch::Sender<Option<NodeId>>,
     /// Held while the identity changes, so that forming a cluster and joining one exclude each other.
     pub(crate) identity_change: tokio::sync::Mutex<()>,
     /// Taken out at shutdown, so that the folder is free for the next start.
     disk: OpenDisk,
     elections: AtomicBool,
-    /// When the last message of a leader was accepted. openraft 0.9 does not expose this.
+    /// When the last message of a leader was accepted. openraft forgets this with each new vote.
     leader_heard: Mutex<Option<tokio::time::Instant>>,
     /// When this process started.
     pub(crate) started: tokio::time::Instant,
@@ -74,6 +71,11 @@ impl Inner {
 
     pub(crate) fn view(&self) -> &watch::Receiver<RaftView> {
         &self.view
+    }
+
+    /// Whether a leadership transfer is in progress. Nothing is proposed then.
+    pub(crate) fn hands_over(&self) -> bool {
+        self.successor.borrow().is_some()
     }
 
     /// The time since the last message of a leader.
@@ -194,14 +196,9 @@ impl RaftNode {
         self.inner.switch_elections();
     }
 
-    /// Whether this node sends heartbeats as leader. They are off only during a leadership transfer.
-    pub fn heartbeats(&self, on: bool) {
-        self.inner.raft.runtime_config().heartbeat(on);
-    }
-
     /// Starts an election at once, even if [`RaftNode::elections`] is off. On a leader, a learner and an excluded node
-    /// this does nothing. A healthy leader steps down for it, although the voters that hold its lease elect no other
-    /// node.
+    /// this does nothing. A healthy leader steps down when it learns of the new term, although the voters that hold
+    /// its lease elect no other node.
     ///
     /// # Errors
     /// The node has stopped.
@@ -210,7 +207,7 @@ impl RaftNode {
             if self.inner.admission.is_excluded() {
                 return Ok(());
             }
-            self.inner.raft.trigger().elect().await.map_err(|_| StoreError::Stopped)
+            self.inner.raft.trigger().elect(false).await.map_err(|_| StoreError::Stopped)
         })
     }
 

@@ -16,8 +16,6 @@ pub enum Bug {
     OtherDiskAdmitted,
     /// A membership change that a crashed leader left unfinished is not completed.
     HalfChangeLeft,
-    /// Reads renew the voters' leases during a leadership transfer.
-    ReadsRenewLeases,
     /// A voter gets no more time for its vote than openraft allows.
     VotesHurried,
 }

@@ -6,15 +6,20 @@ pub(crate) use error::PROPOSALS_LIMIT;
 pub use error::{PROPOSAL_LIMIT_BYTES, ProposeError};
 
 use crate::leadership::Leadership;
+use crate::machine::Raft;
 use crate::node::RaftNode;
-use crate::types::{Raft, TypeConfig, entry_id};
+use crate::types::{TypeConfig, entry_id};
 use arbiter_core::command::{Applied, EntryId, Proposal};
+use arbiter_core::ids::NodeId;
 use futures::future::BoxFuture;
-use openraft::error::ClientWriteError;
+use openraft::ReadPolicy;
+use openraft::errors::{ClientWriteError, ForwardReason};
+use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResponse;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout_at};
 
 impl RaftNode {
     /// Proposes a command and waits until it is committed and applied here. Returns its log position and the result of
@@ -33,7 +38,7 @@ impl RaftNode {
         if inner.admission.is_excluded() {
             return Err(ProposeError::NotLeader { leader: None });
         }
-        if *inner.quiesced.borrow() {
+        if inner.hands_over() {
             return Err(ProposeError::HandingOver);
         }
         propose_on(&inner.raft, &inner.proposals, proposal, timeout).await
@@ -54,27 +59,56 @@ pub(crate) fn propose_on<'a>(
         }
         let leadership = Leadership::of(raft)?;
         let place = proposals.clone().try_acquire_owned().map_err(|_| ProposeError::Busy)?;
-        let answer = raft.client_write_ff(proposal).await.map_err(|_| ProposeError::Stopped)?;
-        // Raft can't withdraw a proposal. It stays pending until Raft answers or the leadership ends, even if the caller
-        // stops waiting.
-        let waiting = tokio::spawn(async move {
-            let answer = leadership.during(answer).await;
-            drop(place);
-            answer
-        });
-        let unknown = match tokio::time::timeout(timeout, waiting).await {
-            Ok(Ok(Some(Ok(Ok(ClientWriteResponse::<TypeConfig> { log_id, data, .. }))))) => {
-                return Ok((entry_id(&log_id), data));
+        let (place, deadline) = (Arc::new(place), Instant::now() + timeout);
+
+        loop {
+            let offered = offer(raft, proposal.clone(), leadership.clone(), Arc::clone(&place));
+            match timeout_at(deadline, offered).await {
+                Ok(Err(ProposeError::NoMajority)) => {}
+                Ok(result) => return result,
+                Err(_) => return Err(ProposeError::Unknown(format!("not committed within {timeout:?}"))),
             }
-            // The next leader may commit the entry or truncate it. Then a third node may still have it and bring it back.
-            // openraft returns the same error for a proposal that it never appended.
-            Ok(Ok(None | Some(Ok(Err(ClientWriteError::ForwardToLeader(_)))))) => {
-                "this node is no longer the leader".to_owned()
+            // One lost heartbeat is enough for this refusal. So ask the voters again; the next offer shows what has come of it.
+            let asked = timeout_at(deadline, raft.get_read_linearizer(ReadPolicy::ReadIndex)).await;
+            if asked.is_err() || Instant::now() >= deadline {
+                return Err(ProposeError::NoMajority);
             }
-            Ok(Ok(Some(Ok(Err(error))))) => error.to_string(),
-            Ok(Ok(Some(Err(_))) | Err(_)) => "this node has stopped".to_owned(),
-            Err(_) => format!("not committed within {timeout:?}"),
-        };
-        Err(ProposeError::Unknown(unknown))
+        }
     })
+}
+
+/// Gives the proposal to Raft once. Raft takes it only if a majority has answered within the lease.
+async fn offer(
+    raft: &Raft,
+    proposal: Proposal,
+    leadership: Leadership,
+    place: Arc<OwnedSemaphorePermit>,
+) -> Result<(EntryId, Applied), ProposeError> {
+    let (responder, answer) = ProgressResponder::complete_only();
+    raft.client_write_ff(proposal, Some(responder)).await.map_err(|_| ProposeError::Stopped)?;
+
+    // Raft can't withdraw a proposal. It stays pending until Raft answers or the leadership ends, even if the caller
+    // stops waiting.
+    let waiting = tokio::spawn(async move {
+        let answer = leadership.during(answer).await;
+        drop(place);
+        answer
+    });
+    let unknown = |reason: &str| Err(ProposeError::Unknown(reason.to_owned()));
+    match waiting.await {
+        Ok(Some(Ok(Ok(ClientWriteResponse::<TypeConfig> { log_id, data, .. })))) => {
+            Ok((entry_id(&log_id), data))
+        }
+        Ok(Some(Ok(Err(ClientWriteError::ForwardToLeader(refused))))) => Err(match refused.reason {
+            ForwardReason::NotLeader => ProposeError::NotLeader { leader: refused.leader_id.map(NodeId) },
+            ForwardReason::LeadershipTransfer => ProposeError::HandingOver,
+            ForwardReason::LeaseExpired => ProposeError::NoMajority,
+        }),
+        // The next leader may commit the entry or truncate it. Then a third node may still have it and bring it back.
+        Ok(None | Some(Ok(Err(ClientWriteError::LogEntryDiscarded(_))))) => {
+            unknown("this node is no longer the leader")
+        }
+        Ok(Some(Ok(Err(error)))) => unknown(&error.to_string()),
+        Ok(Some(Err(_))) | Err(_) => unknown("this node has stopped"),
+    }
 }

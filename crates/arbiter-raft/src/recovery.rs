@@ -15,11 +15,11 @@ use crate::machine::{Pointer, apply_entry, encode_state, load, stage};
 use crate::record::{self, LOG, meta_key};
 use crate::settings::system_random;
 use crate::store::{Store, StoreError};
-use crate::types::{LogId, SnapshotMeta, StoredMembership, Vote, entry_id};
+use crate::types::{LogId, SnapshotMeta, StoredMembership, Vote, entry_id, log_id};
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use arbiter_core::state::{ClusterState, Recovery};
 use arbiter_core::time::UnixMs;
-use openraft::{BasicNode, CommittedLeaderId, Membership};
+use openraft::{BasicNode, Membership};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Why a store can't be recovered. Nothing was changed.
@@ -128,11 +128,11 @@ impl Survivor {
         let vote: Option<Vote> = read_meta(store, "vote")?;
         let committed: Option<Option<LogId>> = read_meta(store, "committed")?;
         let survivor = Self {
-            last: last.max(covered).unwrap_or_default(),
+            last: last.max(covered).unwrap_or(log_id(0, 0, 0)),
             committed: committed.flatten().max(covered),
-            vote: vote.unwrap_or_default(),
+            vote: vote.unwrap_or(Vote::new(0, 0)),
             voters: membership.membership().voter_ids().map(NodeId).collect(),
-            learners: membership.membership().learner_ids().map(NodeId).collect(),
+            learners: membership.membership().non_write_voter_ids().map(NodeId).collect(),
             addresses: membership.nodes().map(|(id, node)| (NodeId(*id), node.addr.clone())).collect(),
             identity,
             state,
@@ -178,9 +178,8 @@ impl Survivor {
         let node = identity.node;
         // The position is that of an entry that this node could have committed as the only voter, after it won an
         // election in the next term.
-        let term = last.leader_id.term.max(vote.leader_id().term).saturating_add(1);
-        let leader = CommittedLeaderId::new(term, node.0);
-        let at = LogId::new(leader, state.recovered_index().0.max(last.index.saturating_add(1)));
+        let term = last.leader_id.term.max(vote.leader_id.term).saturating_add(1);
+        let at = log_id(term, node.0, state.recovered_index().0.max(last.index.saturating_add(1)));
         let recovery = Recovery {
             node,
             incarnation: decision.incarnation,
@@ -191,11 +190,10 @@ impl Survivor {
         state.recover(entry_id(&at), &recovery);
 
         let alone = BTreeMap::from([(node.0, BasicNode { addr: decision.address.clone() })]);
-        let membership = Membership::new(vec![BTreeSet::from([node.0])], alone);
+        let membership = Membership::from(alone);
         let meta = SnapshotMeta {
             last_log_id: Some(at),
             last_membership: StoredMembership::new(Some(at), membership),
-            snapshot_id: format!("recovered-{}-{}-{}", term, node, at.index),
         };
         let staged = stage(store, pointer.as_ref(), &meta, &encode_state(&state)?)?;
         let mut switch = staged.switch;

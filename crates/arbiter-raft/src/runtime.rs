@@ -2,19 +2,15 @@
 //!
 //! openraft draws only one kind of random number: the election timeout of a follower. Everything else here is tokio's own.
 
-use crate::planted::{Bug, planted};
 use futures::FutureExt as _;
-use openraft::{AsyncRuntime, TokioRuntime};
-use rand::rngs::StdRng;
-use rand::{Error, RngCore, SeedableRng};
+use openraft::AsyncRuntime;
+use openraft_rand::rngs::StdRng;
+use openraft_rand::{Rng, SeedableRng, TryRng};
+use openraft_rt_tokio::TokioRuntime;
 use std::cell::RefCell;
+use std::convert::Infallible;
 use std::future::Future;
 use std::time::Duration;
-
-/// How much longer a call to a peer may take than openraft allows. openraft would give a vote less than a lease, and a voter must
-/// store its vote first: on a disk that needs longer, no election would ever end. Each call of the network has its own deadline, which
-/// is shorter than this.
-pub(crate) const PATIENCE: Duration = Duration::from_millis(2_500);
 
 thread_local! {
     static SEEDED: RefCell<Option<StdRng>> = const { RefCell::new(None) };
@@ -27,15 +23,15 @@ pub fn seed(seed: Option<u64>) {
 }
 
 /// tokio as openraft's runtime.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct Runtime;
+#[derive(Debug)]
+pub struct Runtime(TokioRuntime);
 
 /// The random numbers of this thread: seeded if [`seed`] was called on it.
 #[derive(Debug)]
 pub struct SeededRng(<TokioRuntime as AsyncRuntime>::ThreadLocalRng);
 
 impl SeededRng {
-    fn with<T>(&mut self, draw: impl FnOnce(&mut dyn RngCore) -> T) -> T {
+    fn with<T>(&mut self, draw: impl FnOnce(&mut dyn Rng) -> T) -> T {
         SEEDED.with(|kept| match kept.borrow_mut().as_mut() {
             Some(seeded) => draw(seeded),
             None => draw(&mut self.0),
@@ -43,20 +39,18 @@ impl SeededRng {
     }
 }
 
-impl RngCore for SeededRng {
-    fn next_u32(&mut self) -> u32 {
-        self.with(|rng| rng.next_u32())
+impl TryRng for SeededRng {
+    type Error = Infallible;
+
+    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+        Ok(self.with(|rng| rng.next_u32()))
     }
 
-    fn next_u64(&mut self) -> u64 {
-        self.with(|rng| rng.next_u64())
+    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+        Ok(self.with(|rng| rng.next_u64()))
     }
 
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
-        self.with(|rng| rng.fill_bytes(bytes));
-    }
-
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Error> {
+    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), Infallible> {
         self.with(|rng| rng.try_fill_bytes(bytes))
     }
 }
@@ -70,9 +64,10 @@ impl AsyncRuntime for Runtime {
     type Timeout<R, T: Future<Output = R> + openraft::OptionalSend> =
         <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = SeededRng;
-    type OneshotSender<T: openraft::OptionalSend> = <TokioRuntime as AsyncRuntime>::OneshotSender<T>;
-    type OneshotReceiverError = <TokioRuntime as AsyncRuntime>::OneshotReceiverError;
-    type OneshotReceiver<T: openraft::OptionalSend> = <TokioRuntime as AsyncRuntime>::OneshotReceiver<T>;
+    type Mpsc = <TokioRuntime as AsyncRuntime>::Mpsc;
+    type Watch = <TokioRuntime as AsyncRuntime>::Watch;
+    type Oneshot = <TokioRuntime as AsyncRuntime>::Oneshot;
+    type Mutex<T: openraft::OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::Mutex<T>;
 
     fn spawn<T>(future: T) -> Self::JoinHandle<T::Output>
     where
@@ -95,8 +90,7 @@ impl AsyncRuntime for Runtime {
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        let patience = if planted(Bug::VotesHurried) { Duration::ZERO } else { PATIENCE };
-        TokioRuntime::timeout(duration + patience, future)
+        TokioRuntime::timeout(duration, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + openraft::OptionalSend>(
@@ -114,11 +108,12 @@ impl AsyncRuntime for Runtime {
         SeededRng(TokioRuntime::thread_rng())
     }
 
-    fn oneshot<T>() -> (Self::OneshotSender<T>, Self::OneshotReceiver<T>)
-    where
-        T: openraft::OptionalSend,
-    {
-        TokioRuntime::oneshot()
+    fn new(threads: usize) -> Self {
+        Self(TokioRuntime::new(threads))
+    }
+
+    fn block_on<F: Future<Output = T>, T>(&mut self, future: F) -> T {
+        self.0.block_on(future)
     }
 }
 

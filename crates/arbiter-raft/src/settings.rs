@@ -22,11 +22,10 @@ pub struct MemberSettings {
 /// Raft's timings. They must be the same on all nodes: the receiver of a lease uses its own settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timings {
-    /// The interval of the leader's heartbeats. It is also the deadline of each message with entries, except long ones.
-    /// So a round trip and a disk barrier must take clearly less.
+    /// The interval of the leader's heartbeats, and the deadline of each. So a round trip must take clearly less.
     pub heartbeat_interval_ms: u64,
-    /// The lease: a voter that heard the leader within this time votes for no other node. The leader itself holds no
-    /// lease and does vote.
+    /// The lease: a voter that heard the leader within this time votes for no other node. A leader that no
+    /// majority has answered within this time appends no entry.
     ///
     /// Two heartbeat intervals are enough if a node starts an election only after a majority has reported the leader as
     /// silent. A longer lease would only delay the replacement of a leader whose host is known to be dead. If Raft

@@ -2,10 +2,12 @@
 
 use crate::admission::AdmissionControl;
 use crate::backlog::Backlog;
+use crate::machine::Raft;
 use crate::store::StoreError;
-use crate::types::{LogId, Raft};
+use crate::types::{LogId, TypeConfig};
 use arbiter_core::ids::{Incarnation, LogIndex, NodeId, Term};
-use openraft::{BasicNode, RaftMetrics, ServerState};
+use openraft::rt::WatchReceiver;
+use openraft::{Instant as _, RaftMetrics, ServerState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use tokio::sync::watch;
@@ -96,8 +98,17 @@ fn index(log_id: Option<&LogId>) -> LogIndex {
     LogIndex(log_id.map_or(0, |log_id| log_id.index))
 }
 
+fn millis_since_quorum_ack(metrics: &RaftMetrics<TypeConfig>) -> Option<u64> {
+    let is_alone = metrics.membership_config.membership().voter_ids().eq([metrics.id]);
+    if is_alone && metrics.state == ServerState::Leader {
+        return Some(0);
+    }
+    let age = metrics.last_quorum_acked?.elapsed();
+    Some(u64::try_from(age.as_millis()).unwrap_or(u64::MAX))
+}
+
 fn view_of(
-    metrics: &RaftMetrics<u64, BasicNode>,
+    metrics: &RaftMetrics<TypeConfig>,
     committed: LogIndex,
     incarnation: Incarnation,
     standing: Standing,
@@ -111,10 +122,10 @@ fn view_of(
     let lag_of = |matched: &Option<LogId>| matched.map(|matched| last.saturating_sub(matched.index));
     let lag = metrics.replication.iter().flatten().map(|(id, matched)| (NodeId(*id), lag_of(matched)));
     let fatal = disk_failure.or_else(|| match &metrics.running_state {
-        Ok(()) | Err(openraft::error::Fatal::Stopped) => None,
+        Ok(()) | Err(openraft::errors::Fatal::Stopped) => None,
         Err(fatal) => Some(fatal.to_string()),
     });
-    // Raft lets a leader continue in its term after a restart. But a node whose disk is excluded is not a leader.
+    // Raft does not know that the disk is excluded.
     let is_excluded = matches!(standing, Standing::Refused { .. });
     RaftView {
         id: NodeId(metrics.id),
@@ -141,7 +152,7 @@ fn view_of(
             [old, new] => Some([old, new].map(|voters| voters.iter().copied().map(NodeId).collect())),
             _ => None,
         },
-        millis_since_quorum_ack: metrics.millis_since_quorum_ack,
+        millis_since_quorum_ack: millis_since_quorum_ack(metrics),
         lag: lag.filter(|(id, _)| id.0 != metrics.id).collect(),
         lacking: BTreeMap::new(),
         fatal,
@@ -178,8 +189,13 @@ pub(crate) fn watch_view(
         let (failures, committed) = (failures.clone(), committed.clone());
         move || {
             let standing = standings.borrow().clone();
-            let mut view =
-                view_of(&metrics.borrow(), *committed.borrow(), incarnation, standing, failures.first());
+            let mut view = view_of(
+                &metrics.borrow_watched(),
+                *committed.borrow(),
+                incarnation,
+                standing,
+                failures.first(),
+            );
             view.lacking = backlog.update(view.last_log.0, &view.lag, Instant::now());
             view
         }

@@ -140,7 +140,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     tasks.keep("comparing the file", (Arc::clone(&file), raft.state()), |(file, states)| file.watch(states));
     let parts = (local.data_dir.clone(), raft.state());
     tasks.keep("writing the policy", parts, |(folder, states)| policy_file::pass_on(folder, states));
-    let consensus = Arc::new(RaftConsensus::new(raft.clone(), vote_lease_ms));
+    let consensus = Arc::new(RaftConsensus::new(raft.clone()));
     let provider = backend.provider(local.id, &peers, &raft.state(), &tasks);
     let send_errors = SendErrors::default();
     // On its own thread, so that no other work delays a probe.

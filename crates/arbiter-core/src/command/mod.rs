@@ -40,6 +40,13 @@ pub struct Proposal {
     pub command: Command,
 }
 
+/// For the log of openraft. The command is left out: a policy can have megabytes.
+impl std::fmt::Display for Proposal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "a proposal of {} ms", self.wall_ms.0)
+    }
+}
+
 /// The leader's epoch, and the time that has passed in it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stamp {

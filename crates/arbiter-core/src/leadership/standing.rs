@@ -174,7 +174,7 @@ impl Standing<'_> {
         self.is_majority(says_silent)
     }
 
-    /// Whether the leader says that no majority answers it, while a majority could elect this node. openraft 0.9 lets such a leader go on.
+    /// Whether the leader says that no majority answers it, while a majority could elect this node. openraft lets such a leader go on.
     /// The voters that still hear it would then vote for nobody else.
     pub(super) fn leader_is_in_a_minority(&self, now: MonoMs) -> bool {
         let unanswered = self.living_leader(now).and_then(|report| report.leader);

@@ -1,20 +1,18 @@
 //! Measures how long writes take.
 //!
-//! openraft is blocked while it waits for the barrier of a vote or an entry: it sends no heartbeats and grants no
-//! votes. So a disk that needs seconds makes its node silent for seconds. This is safe, because nothing is acknowledged
-//! meanwhile. But such a node should not lead, and an operator should check the disk.
+//! A node acknowledges an entry only after its barrier, and does nothing else while it stores a vote. So a disk that needs
+//! seconds delays elections and commits by seconds. This is safe. But such a node should not lead, and an operator should check the disk.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A write that takes this long is slow: by then the peers of a leader consider it dead, because it sends no heartbeats
-/// meanwhile (`election_timeout_max`, 900 ms by default).
+/// A write that takes this long is slow: it would double the time of a failover.
 pub const SLOW: Duration = Duration::from_secs(1);
 
-/// Two writes that take this long make a disk slow too. A leader often writes twice in a row, and its peers would hear
-/// nothing for as long as they wait for a leader. A single one is no reason: a busy host has such writes now and then.
+/// Two writes that take this long make a disk slow too. An election and a move each need several
+/// in a row. A single one is no reason: a busy host has such writes now and then.
 pub const TIRED: Duration = Duration::from_millis(300);
 
 /// A disk counts as slow for this long after its last slow write, because a failing disk is fast now and then.

@@ -3,11 +3,11 @@ use crate::store::{MemStore, SledStore};
 use arbiter_core::command::{Command, Proposal};
 use arbiter_core::ids::NodeId;
 use arbiter_core::time::UnixMs;
+use openraft::EntryPayload;
 use openraft::storage::RaftLogStorageExt;
-use openraft::{CommittedLeaderId, EntryPayload};
 
 fn blank(term: u64, index: u64) -> Entry {
-    let log_id = LogId::new(CommittedLeaderId::new(term, 1), index);
+    let log_id = crate::types::log_id(term, 1, index);
     Entry { log_id, payload: EntryPayload::Blank }
 }
 
@@ -25,9 +25,8 @@ async fn votes_entries_and_truncations_are_durable() {
     let store = MemStore::new();
     let mut log = open(&store);
     log.save_vote(&Vote::new(3, 1)).await.unwrap();
-    assert_eq!(*log.vote().borrow(), Some(Vote::new(3, 1)));
     log.blocking_append((0..5).map(|index| blank(1, index))).await.unwrap();
-    log.truncate(blank(1, 3).log_id).await.unwrap();
+    log.truncate_after(Some(blank(1, 2).log_id)).await.unwrap();
     let store = store.crash(0);
     let mut log = open(&store);
     assert_eq!(log.read_vote().await.unwrap(), Some(Vote::new(3, 1)));
@@ -58,7 +57,6 @@ async fn after_a_lost_purge_the_log_is_unchanged() {
     let store = MemStore::new();
     let mut log = open(&store);
     log.blocking_append((0..5).map(|index| blank(1, index))).await.unwrap();
-    log.disk().snapshot_is_durable(Some(blank(1, 2).log_id));
     log.purge(blank(1, 2).log_id).await.unwrap();
     assert_eq!(indexes(&mut log).await, [(1, 3), (1, 4)]);
     let mut log = open(&store.crash(0));
@@ -79,38 +77,18 @@ async fn a_log_with_a_gap_is_refused() {
     assert!(error.to_string().contains("entry 2 must follow"), "{error}");
 }
 
-/// Raft purges the log when it gets a snapshot, while the snapshot is still being written.
 #[tokio::test]
-async fn a_log_is_purged_on_the_disk_only_when_a_durable_snapshot_covers_it() {
-    let store = MemStore::new();
-    let mut log = open(&store);
-    log.blocking_append((0..5).map(|index| blank(1, index))).await.unwrap();
-    log.purge(blank(1, 3).log_id).await.unwrap();
-    assert_eq!(indexes(&mut log).await, [(1, 4)], "in memory it is purged at once");
-    // This entry follows the last one on the disk, so it does not wait.
-    log.blocking_append([blank(1, 5)]).await.unwrap();
-    assert_eq!(indexes(&mut open(&store.crash(9))).await.len(), 6, "the power cut loses no entry");
-
+async fn a_log_that_is_purged_beyond_its_snapshot_is_refused() {
     let store = MemStore::new();
     let mut log = open(&store);
     log.blocking_append((0..5).map(|index| blank(1, index))).await.unwrap();
     log.purge(blank(1, 9).log_id).await.unwrap();
-    let disk = log.disk();
-    let next = tokio::spawn(async move {
-        log.blocking_append([blank(1, 10)]).await.unwrap();
-        log
-    });
-    // If the entry had not waited, it would be in the queue before this write.
-    disk.settle().await.unwrap();
-    assert_eq!(store.unsynced(), 0, "an entry after a gap waits for the snapshot");
-    disk.snapshot_is_durable(Some(blank(1, 9).log_id));
-    let mut log = next.await.unwrap();
-    assert_eq!(indexes(&mut log).await, [(1, 10)]);
+    log.blocking_append([blank(1, 10)]).await.unwrap();
+
     let mut log = open(&store.crash(0));
     assert_eq!(indexes(&mut log).await, [(1, 10)], "the purge is on the disk before the entry");
-    assert!(log.check_covered().is_err(), "without the snapshot the log is refused");
-    log.disk().snapshot_is_durable(Some(blank(1, 9).log_id));
-    log.check_covered().unwrap();
+    assert!(log.check_covered(Some(blank(1, 8).log_id)).is_err());
+    log.check_covered(Some(blank(1, 9).log_id)).unwrap();
 }
 
 /// sled shows a batch to readers while it is applied, unlike the store in memory.
@@ -132,7 +110,7 @@ async fn a_long_entry_can_be_read_while_another_leader_replaces_it() {
             // Until it is deleted.
             while !reader.limited_get_log_entries(0, 1).await.unwrap().is_empty() {}
         });
-        log.truncate(blank(term, 0).log_id).await.unwrap();
+        log.truncate_after(None).await.unwrap();
         reading.await.unwrap();
     }
 }

@@ -1,51 +1,45 @@
 //! openraft's client side: sends Raft messages to the peers over a [`Wire`].
 
+use super::deadline::{Deadline, Fate, SLOW_DISK};
 use super::last_contact::LastContact;
-use super::replaced_log::check_still_leads;
-use super::transfer::{AppendResult, SHORT_BYTES, Span, Transfer, heartbeat, last_of, timeout_for};
-use super::{Answer, Call, Failure, Wire, WireError, payload};
+use super::messages::{AppendReply, Chunk, ChunkReply, ChunkTaken};
+use super::{Answer, Call, Wire, WireError, payload, snapshot};
 use crate::admission::AdmissionControl;
-use crate::types::{TypeConfig, Vote};
+use crate::planted::{Bug, planted};
+use crate::settings::QUESTION_TIMEOUT;
+use crate::types::{Snapshot, TypeConfig, Vote, log_id_from_wire, log_id_to_wire};
 use arbiter_core::ids::NodeId;
-use arbiter_proto::v1::{PeerReply, PeerRequest};
-use futures::FutureExt;
-use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Timeout, Unreachable};
-use openraft::network::{Backoff, RPCOption, RPCTypes, RaftNetwork, RaftNetworkFactory};
+use arbiter_proto::v1::{CallElectionRequest, FormationRequest, PeerHeader, PeerRequest};
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
+use openraft::network::{Backoff, RPCOption, RPCTypes};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
     VoteRequest, VoteResponse,
 };
-use openraft::{AnyError, BasicNode};
+use openraft::{BasicNode, RaftNetworkFactory, RaftNetworkV2};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::fmt::Display;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 
-/// How long to wait after a peer could not be reached or refused a message. It is short, because the peer gets no
-/// heartbeats meanwhile, and long enough to avoid a busy loop on a closed port.
+/// How long to wait after a peer could not be reached or refused a message. It is short, because a peer that is back may
+/// be needed for the majority, and long enough to avoid a busy loop on a closed port.
 const BACKOFF: Duration = Duration::from_millis(100);
 
-/// How long a voter may take to store its vote and answer. It covers a disk that needs two seconds for a write.
-const VOTE_DEADLINE: Duration = Duration::from_millis(2_300);
+type Failure = RPCError<TypeConfig>;
 
 #[derive(Clone)]
 pub struct Network {
     wire: Arc<dyn Wire>,
     admission: AdmissionControl,
     last_contact: LastContact,
-    vote: watch::Receiver<Option<Vote>>,
 }
 
 impl Network {
-    /// Messages are sent over `wire` if `admission` allows it. `last_contact` records which peers answer. `vote` is this node's newest one.
-    pub fn new(
-        wire: Arc<dyn Wire>,
-        admission: AdmissionControl,
-        last_contact: LastContact,
-        vote: watch::Receiver<Option<Vote>>,
-    ) -> Self {
-        Self { wire, admission, last_contact, vote }
+    /// Messages are sent over `wire` if `admission` allows it. `last_contact` records which peers answer.
+    pub fn new(wire: Arc<dyn Wire>, admission: AdmissionControl, last_contact: LastContact) -> Self {
+        Self { wire, admission, last_contact }
     }
 }
 
@@ -53,24 +47,20 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = PeerNetwork;
 
     async fn new_client(&mut self, target: u64, node: &BasicNode) -> PeerNetwork {
-        let connection = PeerConnection { network: self.clone(), target, address: node.addr.clone() };
-        PeerNetwork { connection, transfer: Mutex::new(None), unanswered: None }
+        PeerNetwork {
+            network: self.clone(),
+            target: NodeId(target),
+            address: node.addr.clone(),
+            entries: Deadline::default(),
+        }
     }
 }
 
 pub struct PeerNetwork {
-    connection: PeerConnection,
-    /// A message with entries that takes longer than one heartbeat interval. The lock is never contended.
-    transfer: Mutex<Option<Transfer>>,
-    /// The last short message with entries, if its time has run out.
-    unanswered: Option<Span>,
-}
-
-#[derive(Clone)]
-struct PeerConnection {
     network: Network,
-    target: u64,
+    target: NodeId,
     address: String,
+    entries: Deadline,
 }
 
 /// The time that openraft wants a call to take at most.
@@ -78,160 +68,178 @@ fn deadline(option: &RPCOption) -> Duration {
     option.hard_ttl().mul_f64(0.95)
 }
 
-impl PeerConnection {
-    async fn call<M, R, E>(
-        &self,
-        kind: RPCTypes,
-        message: &M,
-        data: Vec<u8>,
-        deadline: Duration,
-    ) -> Result<R, Failure<E>>
-    where
-        M: Serialize,
-        R: DeserializeOwned,
-        E: std::error::Error,
-    {
-        self.send(kind, self.encode(message, data)?, deadline).await
+/// For every error that would repeat at once: openraft backs off only after these.
+fn unreachable(reason: impl Display) -> Failure {
+    Unreachable::from_string(reason.to_string()).into()
+}
+
+fn wrong_answer() -> Failure {
+    unreachable("the answer does not match the call")
+}
+
+impl PeerNetwork {
+    fn header(&self) -> Result<Option<PeerHeader>, Failure> {
+        let admission = &self.network.admission;
+        admission.may_call().map_err(unreachable)?;
+        Ok(Some(admission.header_to(self.target)))
     }
 
-    fn encode<M: Serialize>(&self, message: &M, data: Vec<u8>) -> Result<PeerRequest, Unreachable> {
-        let admission = &self.network.admission;
-        admission.may_call().map_err(|refused| Unreachable::new(&refused))?;
-        let payload = payload::encode(message).map_err(|error| Unreachable::new(&error))?;
-        Ok(PeerRequest { header: Some(admission.header_to(NodeId(self.target))), payload, data })
+    fn encode<M: Serialize>(&self, message: &M) -> Result<PeerRequest, Failure> {
+        let payload = payload::encode(message).map_err(unreachable)?;
+        Ok(PeerRequest { header: self.header()?, payload, data: Vec::new() })
     }
 
-    /// Errors that would repeat at once are returned as `Unreachable`, because openraft backs off only for these.
-    async fn send<R, E>(
-        &self,
-        kind: RPCTypes,
-        request: PeerRequest,
-        deadline: Duration,
-    ) -> Result<R, Failure<E>>
-    where
-        R: DeserializeOwned,
-        E: std::error::Error,
-    {
-        let call = match kind {
-            RPCTypes::AppendEntries => Call::AppendEntries(request),
-            RPCTypes::Vote => Call::Vote(request),
-            RPCTypes::InstallSnapshot => Call::InstallSnapshot(request),
-        };
-        let admission = &self.network.admission;
-        let to = NodeId(self.target);
-        let answer = self.network.wire.call(to, Some(&self.address), call, deadline).await;
-        match answer {
-            Ok(Answer::Peer(reply)) => {
-                let message = self.decode_reply(&reply)?;
-                self.network.last_contact.note(to);
-                Ok(message)
-            }
-            Ok(_) => Err(Unreachable::from(AnyError::error("the answer does not match the call")).into()),
-            Err(WireError::Timeout(timeout)) => {
+    async fn call(&self, action: RPCTypes, call: Call, deadline: Duration) -> Result<Answer, Failure> {
+        let Network { wire, admission, .. } = &self.network;
+        let answer = wire.call(self.target, Some(&self.address), call, deadline).await;
+        answer.map_err(|error| match &error {
+            WireError::Timeout(timeout) => {
                 let id = admission.identity().node.0;
-                Err(Timeout { action: kind, id, target: self.target, timeout }.into())
+                Timeout { action, id, target: self.target.0, timeout: *timeout }.into()
             }
-            Err(error) => {
-                if let WireError::Refused(reason) = &error {
-                    admission.refused(reason);
-                }
-                Err(Unreachable::new(&error).into())
+            WireError::Refused(reason) => {
+                admission.refused(reason);
+                unreachable(error)
             }
-        }
+            WireError::Unreachable(_) => unreachable(error),
+        })
     }
 
     /// A reply counts only if it comes from the recorded disk of the node that was asked.
-    fn decode_reply<R: DeserializeOwned>(&self, reply: &PeerReply) -> Result<R, Unreachable> {
-        let sender = self
-            .network
-            .admission
-            .check_peer(reply.header.as_ref())
-            .map_err(|refused| Unreachable::new(&refused))?;
-        if sender != NodeId(self.target) {
-            let words = format!("node {sender} answered for node {}: check the addresses", self.target);
-            return Err(Unreachable::from(AnyError::error(words)));
+    fn decode<R: DeserializeOwned>(&self, answer: Answer) -> Result<R, Failure> {
+        let Answer::Peer(reply) = answer else { return Err(wrong_answer()) };
+        let sender = self.network.admission.check_peer(reply.header.as_ref()).map_err(unreachable)?;
+        if sender != self.target {
+            let target = self.target;
+            return Err(unreachable(format!(
+                "node {sender} answered for node {target}: check the addresses"
+            )));
         }
-        payload::decode(&reply.payload).map_err(|words| Unreachable::from(AnyError::error(words)))
-    }
-}
 
-impl RaftNetwork<TypeConfig> for PeerNetwork {
-    async fn append_entries(
-        &mut self,
-        mut rpc: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> AppendResult {
-        let (kind, deadline) = (RPCTypes::AppendEntries, deadline(&option));
-        if rpc.entries.is_empty() {
-            return self.connection.call(kind, &rpc, Vec::new(), deadline).await;
-        }
-        let newest = *self.connection.network.vote.borrow();
-        check_still_leads(&rpc, newest).map_err(|why| Unreachable::from(AnyError::error(why)))?;
-        let wanted = last_of(&rpc);
-        if let Some(before) = self.unanswered.take().filter(|before| before.has_same_start(&rpc)) {
-            before.cut(&mut rpc);
-        }
-        let span = Span::of(&rpc);
-        let transfer = self.transfer.get_mut().unwrap_or_else(PoisonError::into_inner);
-        transfer.take_if(|transfer| !transfer.span.has_same_start(&rpc));
-        let under_way = match transfer {
-            Some(under_way) => {
-                // openraft takes the result as proof that the peer renewed the lease with *this* call. So the peer is
-                // asked now.
-                let reply = self.connection.call(kind, &heartbeat(&rpc), Vec::new(), deadline).await?;
-                if reply != AppendEntriesResponse::Success {
-                    *transfer = None;
-                    return Ok(reply);
-                }
-                under_way
-            }
-            None => {
-                let request = self.connection.encode(&rpc, Vec::new())?;
-                let timeout = timeout_for(request.payload.len(), deadline);
-                if request.payload.len() <= SHORT_BYTES {
-                    // Set before the call, because openraft may cancel it.
-                    self.unanswered = Some(span);
-                    let answer = self.connection.send(kind, request, deadline).await;
-                    self.unanswered.take_if(|_| !matches!(answer, Err(RPCError::Timeout(_))));
-                    return answer.map(|answer| span.as_answer_to(wanted, answer));
-                }
-                let connection = self.connection.clone();
-                let answer = async move { connection.send(kind, request, timeout).await };
-                transfer.insert(Transfer { span, answer: answer.boxed() })
-            }
+        let message = payload::decode(&reply.payload).map_err(unreachable)?;
+        self.network.last_contact.note(sender);
+        Ok(message)
+    }
+
+    async fn send_entries(&mut self, request: PeerRequest, usual: Duration) -> Result<Answer, Failure> {
+        let deadline = self.entries.of(request.payload.len(), usual);
+        let answer = self.call(RPCTypes::AppendEntries, Call::AppendEntries(request), deadline).await;
+
+        let is_there = self.network.last_contact.within(self.target, SLOW_DISK);
+        let fate = match answer {
+            Ok(_) => Fate::Answered,
+            Err(RPCError::Timeout(_)) if is_there => Fate::Late,
+            Err(_) => Fate::PeerSilent,
         };
-        let Ok(answer) = tokio::time::timeout(deadline, &mut under_way.answer).await else {
-            // The message is still being sent.
-            let id = self.connection.network.admission.identity().node.0;
-            let target = self.connection.target;
-            return Err(Timeout { action: kind, id, target, timeout: deadline }.into());
-        };
-        let answer = answer.map(|answer| under_way.span.as_answer_to(wanted, answer));
-        *transfer = None;
+        self.entries.adapt(fate, usual);
         answer
     }
 
-    async fn install_snapshot(
+    async fn send_chunk(&self, mut chunk: Chunk, deadline: Duration) -> Result<ChunkTaken, Failure> {
+        let data = std::mem::take(&mut chunk.data);
+        let call = Call::InstallSnapshot(PeerRequest { data, ..self.encode(&chunk)? });
+        let reply: ChunkReply = self.decode(self.call(RPCTypes::InstallSnapshot, call, deadline).await?)?;
+        reply.map_err(|_| unreachable("the peer has lost the beginning of the snapshot"))
+    }
+}
+
+impl RaftNetworkV2<TypeConfig> for PeerNetwork {
+    type SnapshotData = Vec<u8>;
+
+    async fn append_entries(
         &mut self,
-        mut rpc: InstallSnapshotRequest<TypeConfig>,
+        rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<InstallSnapshotResponse<u64>, Failure<RaftError<u64, InstallSnapshotError>>> {
-        // The chunk is sent beside the JSON. In JSON it would be a list of numbers, four times as long.
-        let data = std::mem::take(&mut rpc.data);
-        let answer: Result<InstallSnapshotResponse<u64>, InstallSnapshotError> =
-            self.connection.call(RPCTypes::InstallSnapshot, &rpc, data, deadline(&option)).await?;
-        answer.map_err(|error| RemoteError::new(self.connection.target, RaftError::APIError(error)).into())
+    ) -> Result<AppendResult<TypeConfig>, Failure> {
+        let (request, usual) = (self.encode(&rpc)?, deadline(&option));
+        let answer = if rpc.entries.is_empty() {
+            self.call(RPCTypes::AppendEntries, Call::AppendEntries(request), usual).await?
+        } else {
+            self.send_entries(request, usual).await?
+        };
+        let reply: AppendReply = self.decode(answer)?;
+        reply.result(rpc.prev_log_id, rpc.last_log_id()).ok_or_else(wrong_answer)
     }
 
+    /// openraft suggests less than a lease as the deadline. On a disk that needs longer to store a vote, no election would ever end.
     async fn vote(
         &mut self,
-        rpc: VoteRequest<u64>,
-        _option: RPCOption,
-    ) -> Result<VoteResponse<u64>, Failure<RaftError<u64>>> {
-        self.connection.call(RPCTypes::Vote, &rpc, Vec::new(), VOTE_DEADLINE).await
+        rpc: VoteRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, Failure> {
+        let deadline = if planted(Bug::VotesHurried) { deadline(&option) } else { SLOW_DISK };
+        self.decode(self.call(RPCTypes::Vote, Call::Vote(self.encode(&rpc)?), deadline).await?)
     }
 
-    fn backoff(&self) -> Backoff {
-        Backoff::new(std::iter::repeat(BACKOFF))
+    /// Asks what the peer's disk holds, which every version answers. The peer agrees only if it has heard no leader for seconds.
+    async fn pre_vote(
+        &mut self,
+        rpc: VoteRequest<TypeConfig>,
+        _option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, Failure> {
+        let question = Call::Formation(FormationRequest { header: self.header()?, founder: 0 });
+        let Answer::Formation(reply) = self.call(RPCTypes::Vote, question, QUESTION_TIMEOUT).await? else {
+            return Err(wrong_answer());
+        };
+        let admission = &self.network.admission;
+        let header = admission.check_header(reply.header.as_ref()).map_err(unreachable)?;
+        let cluster = admission.cluster().map_err(unreachable)?;
+        if header.sender != self.target.0 || header.cluster_id != cluster.0 {
+            return Err(wrong_answer());
+        }
+
+        let last = reply.last.map(log_id_from_wire);
+        let agrees = reply.hears_no_leader && last <= rpc.last_log_id;
+        // The answer has no vote. One of term 0 changes nothing.
+        Ok(VoteResponse::new(Vote::new(0, self.target.0), last, agrees))
+    }
+
+    /// After an error openraft sends the snapshot again from its beginning.
+    async fn full_snapshot(
+        &mut self,
+        vote: Vote,
+        snapshot: Snapshot,
+        cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
+        option: RPCOption,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        let send_all = async {
+            for chunk in snapshot::chunks(vote, &snapshot) {
+                let taken = self.send_chunk(chunk, deadline(&option)).await?;
+                if taken.vote > vote {
+                    return Ok(SnapshotResponse::new(taken.vote));
+                }
+            }
+            Ok(SnapshotResponse::new(vote))
+        };
+        tokio::select! {
+            biased;
+            closed = cancel => Err(closed.into()),
+            sent = send_all => sent,
+        }
+    }
+
+    /// Only the successor is told. Its requests for votes tell the others.
+    async fn transfer_leader(
+        &mut self,
+        transfer: TransferLeaderRequest<TypeConfig>,
+        _option: RPCOption,
+    ) -> Result<TransferLeaderResponse<TypeConfig>, Failure> {
+        if *transfer.to_node_id() != self.target.0 {
+            return Ok(Ok(()));
+        }
+        let request = CallElectionRequest {
+            header: self.header()?,
+            term: transfer.from_leader().leader_id.term,
+            last: transfer.last_log_id().copied().map(log_id_to_wire),
+        };
+        match self.call(RPCTypes::TransferLeader, Call::CallElection(request), QUESTION_TIMEOUT).await? {
+            Answer::CallElection(reply) if reply.called => Ok(Ok(())),
+            Answer::CallElection(reply) => Err(unreachable(reply.reason)),
+            _ => Err(wrong_answer()),
+        }
+    }
+
+    fn backoff(&self) -> Option<Backoff> {
+        Some(Backoff::new(std::iter::repeat(BACKOFF)))
     }
 }

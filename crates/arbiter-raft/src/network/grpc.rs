@@ -1,7 +1,6 @@
 //! Calls to peers over gRPC: persistent connections, a deadline for every call, and a size limit for every message.
 
 use super::heartbeats::{self, Heartbeats};
-use super::transfer::SHORT_BYTES;
 use super::{Answer, Call, PeerService, Wire, WireError};
 use arbiter_core::ids::NodeId;
 use arbiter_proto::v1::raft_peer_client::RaftPeerClient;
@@ -18,6 +17,9 @@ use tonic::{Code, Request, Response, Status, Streaming};
 /// The maximum size of a message. A log entry has at most 4 MiB, and an entry of that size is sent alone. JSON and
 /// headers add a little.
 pub const MESSAGE_LIMIT_BYTES: usize = 8 * 1024 * 1024;
+
+/// A message up to this length may share a connection with the heartbeats. At 10 Mbit/s it takes about 50 ms.
+const SHORT_BYTES: usize = 64 * 1024;
 
 /// The timeout for a new connection. A peer with a longer delay is too far away for Raft.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -93,7 +95,12 @@ fn endpoint(address: &str) -> Result<Endpoint, tonic::transport::Error> {
 }
 
 fn is_long(call: &Call) -> bool {
-    matches!(call, Call::AppendEntries(request) if request.payload.len() > SHORT_BYTES)
+    match call {
+        Call::AppendEntries(request) | Call::InstallSnapshot(request) => {
+            request.payload.len() + request.data.len() > SHORT_BYTES
+        }
+        _ => false,
+    }
 }
 
 /// A request that the peer also cancels at the deadline.

@@ -1,13 +1,14 @@
 //! The connections between nodes, independent of the content of the messages.
 
 mod client;
+mod deadline;
 mod grpc;
 mod heartbeats;
 mod last_contact;
+pub mod messages;
 mod payload;
-mod replaced_log;
 mod service;
-mod transfer;
+mod snapshot;
 mod vote_queue;
 
 pub use client::{Network, PeerNetwork};
@@ -15,13 +16,12 @@ pub use grpc::{CertifiedNode, Dial, GrpcService, GrpcWire, MESSAGE_LIMIT_BYTES, 
 pub use last_contact::LastContact;
 pub use payload::Payload;
 pub use service::PeerService;
+pub(crate) use snapshot::IncomingSnapshot;
 pub(crate) use vote_queue::VoteQueue;
 
 use arbiter_core::ids::NodeId;
 use arbiter_proto::v1;
 use async_trait::async_trait;
-use openraft::BasicNode;
-use openraft::error::RPCError;
 use std::time::Duration;
 
 /// A call to a peer.
@@ -81,8 +81,6 @@ pub enum WireError {
     #[error("refused: {0}")]
     Refused(String),
 }
-
-type Failure<E> = RPCError<u64, BasicNode, E>;
 
 /// Sends calls to peers. Every call ends by its deadline.
 #[async_trait]

@@ -1,12 +1,9 @@
-//! The payload of Raft messages: openraft's own types as JSON.
+//! The payload of Raft messages, as JSON.
 
+use super::messages::{AppendReply, Chunk, ChunkReply};
 use crate::record;
 use crate::types::TypeConfig;
-use openraft::error::InstallSnapshotError;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-    VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, VoteRequest, VoteResponse};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -78,13 +75,11 @@ impl Payload {
         }
         match self {
             Self::AppendEntries => again::<AppendEntriesRequest<TypeConfig>>(payload),
-            Self::AppendEntriesReply => again::<AppendEntriesResponse<u64>>(payload),
-            Self::Vote => again::<VoteRequest<u64>>(payload),
-            Self::VoteReply => again::<VoteResponse<u64>>(payload),
-            Self::InstallSnapshot => again::<InstallSnapshotRequest<TypeConfig>>(payload),
-            Self::InstallSnapshotReply => {
-                again::<Result<InstallSnapshotResponse<u64>, InstallSnapshotError>>(payload)
-            }
+            Self::AppendEntriesReply => again::<AppendReply>(payload),
+            Self::Vote => again::<VoteRequest<TypeConfig>>(payload),
+            Self::VoteReply => again::<VoteResponse<TypeConfig>>(payload),
+            Self::InstallSnapshot => again::<Chunk>(payload),
+            Self::InstallSnapshotReply => again::<ChunkReply>(payload),
         }
     }
 }

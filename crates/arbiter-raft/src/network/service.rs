@@ -1,16 +1,17 @@
 //! The server side: answers the calls of peers.
 
-use super::replaced_log::check_no_gap;
+use super::messages::{AppendReply, Chunk, ChunkReply, ChunkTaken};
+use super::snapshot::Received;
 use super::{Answer, Call, WireError, payload};
 use crate::admission::Refused;
-use crate::handover::repeat_election;
+use crate::compat;
+use crate::confirm::read_index;
+use crate::leaderless::hears_no_leader;
 use crate::node::Inner;
 use crate::planted::{Bug, planted};
-use crate::pre_vote::hears_no_leader;
 use crate::propose::{ProposeError, propose_on};
-use crate::read_index::read_index;
 use crate::settings::QUESTION_TIMEOUT;
-use crate::types::{TypeConfig, Vote};
+use crate::types::{TypeConfig, Vote, log_id_from_wire, log_id_to_wire};
 use crate::view::Standing;
 use arbiter_core::command::{Applied, Command, Proposal, Refusal};
 use arbiter_core::feature::RULES_VERSION;
@@ -21,13 +22,13 @@ use arbiter_proto::v1::{
     PeerRequest,
 };
 use futures::future::BoxFuture;
-use openraft::error::{InstallSnapshotError, RaftError};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, VoteRequest};
-use openraft::{ServerState, error::Fatal};
+use openraft::ServerState;
+use openraft::errors::{Fatal, RaftError};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 use std::time::Duration;
 
 /// The maximum time for a peer's call. The peer has stopped waiting long before. The limit only bounds how many calls
@@ -101,45 +102,64 @@ fn check_certificate(certified: Option<NodeId>, call: &Call) -> Result<(), WireE
     }
 }
 
-async fn answer(node: &Arc<Inner>, call: Call) -> Result<Answer, WireError> {
+async fn answer(node: &Inner, call: Call) -> Result<Answer, WireError> {
     match call {
-        Call::AppendEntries(request) => {
-            let (from, message): (_, AppendEntriesRequest<TypeConfig>) = decode_request(node, &request)?;
-            check_not_deposed(node, &message.vote)?;
-            check_no_gap(&message).map_err(WireError::Refused)?;
-            let reply = node.raft.append_entries(message).await.map_err(raft_error)?;
-            if !matches!(reply, AppendEntriesResponse::HigherVote(_)) {
-                node.note_leader_contact();
-            }
-            encode_reply(node, from, &reply)
-        }
-        Call::Vote(request) => {
-            let (from, message): (_, VoteRequest<u64>) = decode_request(node, &request)?;
-            check_not_deposed(node, &message.vote)?;
-            let term = message.vote.leader_id.term;
-            let reply = node.votes.in_turn(from, term, node.raft.vote(message)).await;
-            let given_up = || WireError::Unreachable("the candidate has called a later election".to_owned());
-            let reply = reply.ok_or_else(given_up)?.map_err(raft_error)?;
-            encode_reply(node, from, &reply)
-        }
-        Call::InstallSnapshot(request) => {
-            let (from, mut message): (_, InstallSnapshotRequest<TypeConfig>) =
-                decode_request(node, &request)?;
-            check_not_deposed(node, &message.vote)?;
-            message.data = request.data;
-            node.note_leader_contact();
-            let reply = match node.raft.install_snapshot(message).await {
-                Ok(reply) => Ok(reply),
-                Err(RaftError::APIError(error)) => Err::<_, InstallSnapshotError>(error),
-                Err(RaftError::Fatal(fatal)) => return Err(stopped(&fatal)),
-            };
-            encode_reply(node, from, &reply)
-        }
+        Call::AppendEntries(request) => append_entries(node, &request).await,
+        Call::Vote(request) => vote(node, &request).await,
+        Call::InstallSnapshot(request) => receive_chunk(node, request).await,
         Call::CallElection(request) => call_election(node, &request).await,
         Call::Formation(request) => formation(node, &request),
         Call::Found(request) => accept_founding_record(node, &request).await,
         Call::Admit(request) => admit(node, &request).await,
     }
+}
+
+async fn append_entries(node: &Inner, request: &PeerRequest) -> Result<Answer, WireError> {
+    let (from, message): (_, AppendEntriesRequest<TypeConfig>) = decode_request(node, request)?;
+    check_not_deposed(node, &message.vote)?;
+    compat::check_no_gap(&message).map_err(WireError::Refused)?;
+
+    let last = message.last_log_id();
+    let reply = AppendReply::new(node.raft.append_entries(message).await.map_err(raft_error)?, last);
+    if !matches!(reply, AppendReply::HigherVote(_)) {
+        node.note_leader_contact();
+    }
+    encode_reply(node, from, &reply)
+}
+
+async fn vote(node: &Inner, request: &PeerRequest) -> Result<Answer, WireError> {
+    let (from, mut message): (_, VoteRequest<TypeConfig>) = decode_request(node, request)?;
+    check_not_deposed(node, &message.vote)?;
+    compat::mark_request_of_successor(node, &mut message);
+
+    let term = message.vote.leader_id.term;
+    let reply = node.votes.in_turn(from, term, node.raft.vote(message)).await;
+    let given_up = || WireError::Unreachable("the candidate has called a later election".to_owned());
+    encode_reply(node, from, &reply.ok_or_else(given_up)?.map_err(raft_error)?)
+}
+
+async fn receive_chunk(node: &Inner, request: PeerRequest) -> Result<Answer, WireError> {
+    let (from, chunk): (_, Chunk) = decode_request(node, &request)?;
+    let vote = chunk.vote;
+    check_not_deposed(node, &vote)?;
+    // A former leader must not displace the chunks of the present one.
+    let ours = node.raft.status().vote;
+    if ours > vote {
+        return encode_reply(node, from, &ChunkReply::Ok(ChunkTaken { vote: ours }));
+    }
+    node.note_leader_contact();
+
+    let received = node.incoming.lock().await.receive(Chunk { data: request.data, ..chunk });
+    let reply: ChunkReply = match received {
+        Received::Part => Ok(ChunkTaken { vote: ours }),
+        Received::Whole(snapshot) => {
+            let installed = node.raft.install_full_snapshot(vote, snapshot).await;
+            Ok(ChunkTaken { vote: installed.map_err(|fatal| stopped(&fatal))?.vote })
+        }
+        Received::Refused(refused) => Err(refused),
+        Received::TooLong => return Err(WireError::Refused("the snapshot is too long".to_owned())),
+    };
+    encode_reply(node, from, &reply)
 }
 
 /// Decodes a Raft message if its sender passes the checks.
@@ -157,7 +177,7 @@ fn check_not_deposed(node: &Inner, vote: &Vote) -> Result<(), WireError> {
     let Some(admitted_by) = node.admission.identity().admitted_by else { return Ok(()) };
     let is_older = |vote: &Vote| (vote.leader_id.term, NodeId(vote.leader_id.node_id)) < admitted_by;
     // With a newer vote on the disk, Raft refuses by itself, and its answer makes the sender step down.
-    if is_older(vote) && is_older(&node.raft.metrics().borrow().vote) {
+    if is_older(vote) && is_older(&node.raft.status().vote) {
         let sender = vote.leader_id.node_id;
         return Err(WireError::Refused(format!("a later leader than node {sender} has admitted this disk")));
     }
@@ -170,48 +190,44 @@ fn encode_reply<M: Serialize>(node: &Inner, to: NodeId, message: &M) -> Result<A
     Ok(Answer::Peer(PeerReply { header: Some(node.admission.header_to(to)), payload }))
 }
 
-fn raft_error(error: RaftError<u64>) -> WireError {
+fn raft_error(error: RaftError<TypeConfig>) -> WireError {
     match error {
         RaftError::APIError(never) => match never {},
         RaftError::Fatal(fatal) => stopped(&fatal),
     }
 }
 
-fn stopped(fatal: &Fatal<u64>) -> WireError {
+fn stopped(fatal: &Fatal<TypeConfig>) -> WireError {
     WireError::Unreachable(format!("Raft has stopped: {fatal}"))
 }
 
-/// The leader transfers its leadership: it has sent nothing for one lease, and asks this node to start an election.
-async fn call_election(node: &Arc<Inner>, request: &CallElectionRequest) -> Result<Answer, WireError> {
+/// The leader transfers its leadership to this node.
+async fn call_election(node: &Inner, request: &CallElectionRequest) -> Result<Answer, WireError> {
     let sender = node.admission.check_peer(request.header.as_ref())?;
     let (term, leader, state) = {
-        let metrics = node.raft.metrics();
-        let metrics = metrics.borrow();
-        (metrics.current_term, metrics.current_leader, metrics.state)
+        let status = node.raft.status();
+        (status.current_term, status.current_leader, status.state)
     };
-    let reason = if term != request.term || leader != Some(sender.0) {
-        format!(
-            "node {sender} in term {} is not the leader that this node knows in term {term}",
-            request.term
-        )
+
+    let refusal = if term != request.term || leader != Some(sender.0) {
+        let theirs = request.term;
+        Some(format!("node {sender} in term {theirs} is not the leader that this node knows in term {term}"))
     } else if state == ServerState::Follower {
-        match node.raft.trigger().elect().await {
-            Ok(()) => {
-                repeat_election(node);
-                String::new()
-            }
-            Err(fatal) => return Err(stopped(&fatal)),
-        }
+        let (from, last) = (Vote::new_committed(term, sender.0), request.last.map(log_id_from_wire));
+        let transfer = TransferLeaderRequest::new(from, node.settings.node.0, last);
+        let called = node.raft.handle_transfer_leader(transfer).await.map_err(|fatal| stopped(&fatal))?;
+        called.err().map(|error| error.to_string())
     } else {
-        "this node does not vote".to_owned()
+        Some("this node does not vote".to_owned())
     };
-    let called = reason.is_empty();
+
     let header = Some(node.admission.header_to(sender));
+    let (called, reason) = (refusal.is_none(), refusal.unwrap_or_default());
     Ok(Answer::CallElection(CallElectionReply { header, called, reason }))
 }
 
 fn known_leader(node: &Inner) -> u64 {
-    node.raft.metrics().borrow().current_leader.unwrap_or(0)
+    node.raft.status().current_leader.unwrap_or(0)
 }
 
 /// Reports what this node's disk holds. Nodes without a cluster ask too, so only the header is checked.
@@ -236,11 +252,7 @@ fn formation(node: &Inner, request: &FormationRequest) -> Result<Answer, WireErr
         leader: known_leader(node),
         succeeds: node.admission.supersedes(&header.cluster_id),
         hears_no_leader: hears_no_leader(node),
-        last: log.last().map(|last| LastEntry {
-            term: last.leader_id.term,
-            leader: last.leader_id.node_id,
-            index: last.index,
-        }),
+        last: log.last().map(log_id_to_wire),
         founder,
         rules_supported: RULES_VERSION,
     }))
@@ -310,6 +322,11 @@ async fn admit(node: &Inner, request: &AdmitRequest) -> Result<Answer, WireError
         (Admission::Foreign, 0, format!("this node belongs to the cluster {ours}"))
     };
     let applied = node.state.borrow().applied;
+    if admission == Admission::Admitted {
+        // A new disk lacks the entries that the old one has acknowledged. If this node no longer leads, the next leader starts afresh.
+        let allowed = node.raft.trigger().allow_next_revert(&header.sender, true).await;
+        drop(allowed.map_err(|fatal| stopped(&fatal))?);
+    }
     Ok(Answer::Admit(AdmitReply {
         header: Some(node.admission.header_to(NodeId(header.sender))),
         admission: admission.into(),
@@ -325,7 +342,7 @@ async fn decide_admission(node: &Inner, sender: NodeId, shown: Incarnation) -> (
     if let Err(error) = read_index(node, QUESTION_TIMEOUT / 2).await {
         return ask_leader(error.to_string());
     }
-    if *node.quiesced.borrow() {
+    if node.hands_over() {
         return ask_leader(ProposeError::HandingOver.to_string());
     }
     let state = node.state.borrow().clone();
@@ -335,7 +352,7 @@ async fn decide_admission(node: &Inner, sender: NodeId, shown: Incarnation) -> (
     if state.was_removed(sender) {
         return (Admission::Removed, 0, Refusal::Removed { node: sender }.to_string());
     }
-    let member = node.raft.metrics().borrow().membership_config.membership().get_node(&sender.0).is_some();
+    let member = node.raft.status().membership_config.membership().get_node(&sender.0).is_some();
     if !member {
         return (
             Admission::Foreign,

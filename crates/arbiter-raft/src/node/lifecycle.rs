@@ -8,7 +8,7 @@ use crate::divergence::{GuardedRaft, OpenDisk};
 use crate::formation;
 use crate::identity::{Identity, IdentityError};
 use crate::log_store::LogStore;
-use crate::machine::StateMachine;
+use crate::machine::{Raft, StateMachine};
 use crate::network::{
     Dial, GrpcService, GrpcWire, LastContact, Network, PeerService, VoteQueue, Wire, plain,
 };
@@ -16,7 +16,6 @@ use crate::propose::PROPOSALS_LIMIT;
 use crate::rollback::DiskHistory;
 use crate::settings::{Environment, Settings, system_random, system_wall_ms};
 use crate::store::{OpenStoreError, SledStore, StoreError};
-use crate::types::Raft;
 use crate::view::{Failures, watch_view};
 use arbiter_core::ids::NodeId;
 use arbiter_core::state::ClusterState;
@@ -38,9 +37,6 @@ const SAVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The maximum number of entries in one message. The log store also limits their size.
 const ENTRIES_PER_MESSAGE: u64 = 64;
-
-/// The size of a snapshot chunk in bytes. Many of them fit in one message.
-const SNAPSHOT_CHUNK_BYTES: u64 = 256 * 1024;
 
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
@@ -136,16 +132,15 @@ impl RaftNode {
         let (readers, state) = watch::channel(Arc::new(ClusterState::default()));
         let log = LogStore::open(disk.clone()).map_err(unusable(&settings))?;
         let machine = StateMachine::open(disk.clone(), readers).map_err(unusable(&settings))?;
-        log.check_covered().map_err(unusable(&settings))?;
+        log.check_covered(machine.applied()).map_err(unusable(&settings))?;
         let in_a_cluster = identity.cluster.is_some();
         let admission = AdmissionControl::new(identity, state.clone(), Arc::new(disk_history));
         if in_a_cluster {
             admission.ask_first();
         }
-        let last_log_at_start = log.last();
         let last_contact = LastContact::default();
-        let network = Network::new(wire.clone(), admission.clone(), last_contact.clone(), log.vote());
-        let raft = Raft::new(settings.node.0, Arc::new(config), network.clone(), log.clone(), machine)
+        let network = Network::new(wire.clone(), admission.clone(), last_contact.clone());
+        let raft = Raft::new(settings.node.0, Arc::new(config), network, log.clone(), machine)
             .await
             .map_err(|fatal| OpenError::Raft(fatal.to_string()))?;
         // Nothing has been sent yet: messages are blocked until the peers were asked or the disk is admitted.
@@ -170,18 +165,17 @@ impl RaftNode {
             started: tokio::time::Instant::now(),
             settings,
             wire,
-            network,
             draw,
             wall_ms,
             raft: GuardedRaft::new(raft, admission.clone(), Arc::clone(&disk)),
             admission,
-            last_log_at_start,
             state,
             standing,
             proposals: Arc::new(Semaphore::new(PROPOSALS_LIMIT)),
             member_change: Arc::new(Semaphore::new(1)),
             last_contact,
-            quiesced: watch::Sender::new(false),
+            incoming: tokio::sync::Mutex::default(),
+            successor: watch::Sender::new(None),
             identity_change: tokio::sync::Mutex::new(()),
             disk,
             view: views,
@@ -248,16 +242,15 @@ fn raft_config(settings: &Settings) -> Result<openraft::Config, OpenError> {
     let config = openraft::Config {
         cluster_name: settings.cluster_name.clone(),
         heartbeat_interval: timings.heartbeat_interval_ms,
-        // openraft uses its longest election timeout as the lease, and the shortest as the deadline of a vote.
+        // openraft uses its longest election timeout as the lease.
         election_timeout_min: timings.election_timeout_min_ms.min(timings.vote_lease_ms * 4 / 5),
         election_timeout_max: timings.vote_lease_ms,
         install_snapshot_timeout: timings.snapshot_timeout_ms,
         max_payload_entries: ENTRIES_PER_MESSAGE,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(settings.bounds.snapshot_every),
         max_in_snapshot_log_to_keep: settings.bounds.keep,
-        snapshot_max_chunk_size: SNAPSHOT_CHUNK_BYTES,
-        // A follower that lacks more entries than the log holds gets the snapshot.
-        replication_lag_threshold: settings.bounds.snapshot_every + settings.bounds.keep,
+        // A former leader that stood for election at its start could remove the leader that has replaced it.
+        enable_leader_restore: Some(false),
         // Until `switch_elections` changes it.
         enable_elect: false,
         ..openraft::Config::default()

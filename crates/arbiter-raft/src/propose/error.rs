@@ -6,8 +6,8 @@ use arbiter_core::ids::NodeId;
 /// messages to peers is twice as large.
 pub const PROPOSAL_LIMIT_BYTES: usize = 4 * 1024 * 1024;
 
-/// The maximum number of pending proposals, many times what the control loop and all operators need. A leader without a
-/// majority reaches the limit, because each of its entries may still be committed. A proposal is no longer pending when
+/// The maximum number of pending proposals, many times what the control loop and all operators need. A leader whose voters
+/// store nothing reaches the limit, because each of its entries may still be committed. A proposal is no longer pending when
 /// Raft answers it or the leadership ends; after that Raft may never answer.
 pub(crate) const PROPOSALS_LIMIT: usize = 128;
 
@@ -23,6 +23,9 @@ pub enum ProposeError {
     /// Nothing was proposed: a leadership transfer is in progress.
     #[error("a leadership transfer is in progress")]
     HandingOver,
+    /// Nothing was proposed: no majority has answered the leader in time.
+    #[error("no majority of the voters answers the leader")]
+    NoMajority,
     /// Nothing was proposed: too many proposals are pending.
     #[error("{PROPOSALS_LIMIT} proposals are already pending: the leader may have lost its majority")]
     Busy,

@@ -19,15 +19,15 @@ use tokio::sync::watch;
 const UNSETTLED: IntentId = IntentId { epoch: Epoch(2), number: 1 };
 
 fn at(index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(3, 3), index)
+    crate::types::log_id(3, 3, index)
 }
 
 fn voters(ids: &[u64]) -> Membership<u64, BasicNode> {
     let nodes: BTreeMap<u64, BasicNode> = ids.iter().map(|id| (*id, BasicNode::default())).collect();
-    Membership::new(vec![ids.iter().copied().collect()], nodes)
+    Membership::new(vec![ids.iter().copied().collect()], nodes).unwrap()
 }
 
-fn admit(node: u64) -> EntryPayload<crate::types::TypeConfig> {
+fn admit(node: u64) -> EntryPayload<Proposal, Membership<u64, BasicNode>> {
     let command = Command::Admit { node: NodeId(node), incarnation: Incarnation(node) };
     EntryPayload::Normal(Proposal { wall_ms: UnixMs(1), command })
 }
@@ -65,7 +65,6 @@ fn survivor() -> MemStore {
     let meta = SnapshotMeta {
         last_log_id: Some(at(5)),
         last_membership: StoredMembership::new(Some(at(0)), voters(&[1, 2, 3])),
-        snapshot_id: "5".to_owned(),
     };
     let staged = stage(&store, None, &meta, &encode_state(&snapshot()).unwrap()).unwrap();
     let mut batch = staged.switch;
@@ -139,7 +138,7 @@ async fn a_recovered_store_opens_as_the_only_voter_of_a_new_cluster() {
     let log = LogStore::open(disk.clone()).unwrap();
     let (readers, state) = watch::channel(Arc::default());
     let mut machine = StateMachine::open(disk, readers).unwrap();
-    log.check_covered().unwrap();
+    log.check_covered(machine.applied()).unwrap();
     let last = log.last().unwrap();
     assert_eq!(
         (last.index, last.leader_id.term),

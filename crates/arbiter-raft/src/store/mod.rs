@@ -76,6 +76,13 @@ pub enum StoreError {
     Stopped,
 }
 
+/// openraft's storage returns this type of error.
+impl From<StoreError> for std::io::Error {
+    fn from(error: StoreError) -> Self {
+        Self::other(error)
+    }
+}
+
 impl StoreError {
     /// Converts a system error. `verb` is `read`, `written` or `synced`.
     pub fn io(verb: &'static str, error: &std::io::Error) -> Self {

@@ -1,8 +1,9 @@
 //! Tests the leadership transfer while a client reads.
 
-use crate::harness::Cluster;
+use crate::harness::{Cluster, DEADLINE};
 use arbiter_core::ids::NodeId;
 use arbiter_raft::{NotConfirmed, RaftNode};
+use futures::FutureExt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -46,19 +47,13 @@ async fn formed(size: u64) -> (Cluster, u64, u64) {
     (cluster, leader, successor)
 }
 
-fn lease(cluster: &Cluster) -> Duration {
-    Duration::from_millis(cluster.settings(1).timings.election_timeout_max_ms)
-}
-
 async fn readers_are_answered_and_hinder_nothing(size: u64) {
     let (cluster, leader, successor) = formed(size).await;
     let reader = Reader::begin(cluster.node(leader).clone());
-    cluster.node(leader).handover_to(NodeId(successor), lease(&cluster)).await.unwrap();
+    cluster.node(leader).handover_to(NodeId(successor)).await.unwrap();
     cluster.until("the successor leads", |cluster| cluster.leader() == Some(successor)).await;
     let answers = reader.end().await;
     let confirmed = answers.iter().take_while(|answer| answer.is_ok()).count();
-    // The time without heartbeats alone is as long as twenty reads.
-    assert!(confirmed >= 5, "reads are answered while there are no heartbeats: {answers:?}");
     let next = Err(NotConfirmed::NotLeader { leader: Some(NodeId(successor)) });
     let others: Vec<_> = answers.iter().skip(confirmed).filter(|answer| **answer != next).collect();
     assert!(others.is_empty(), "later reads name the new leader: {others:?}");
@@ -80,11 +75,25 @@ async fn leadership_transfer_among_seven_voters_during_reads() {
     readers_are_answered_and_hinder_nothing(7).await;
 }
 
-/// The old leader votes for the new one and steps down. The other three voters still hold its lease.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_leader_repeats_its_election_until_the_leases_end() {
-    let (cluster, leader, successor) = formed(5).await;
-    cluster.node(leader).handover_to(NodeId(successor), Duration::ZERO).await.unwrap();
-    cluster.until("the successor leads", |cluster| cluster.leader() == Some(successor)).await;
-    cluster.remember(successor, 1).await.unwrap();
+async fn the_leader_votes_for_a_successor_of_a_released_version() {
+    let (cluster, leader, successor) = formed(3).await;
+    let term = cluster.view(leader).term;
+    cluster.links.ask_for_votes_as_released();
+    cluster.node(leader).handover_to(NodeId(successor)).await.unwrap();
+    assert_eq!(cluster.view(leader).term.0, term.0 + 1, "the first election is enough");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_whose_successor_calls_no_election_leads_again() {
+    let (cluster, leader, successor) = formed(3).await;
+    let term = cluster.view(leader).term;
+    cluster.links.lose_transfers();
+    // Nobody waits for the end.
+    let handover = cluster.node(leader).handover_to(NodeId(successor));
+    assert!(handover.now_or_never().is_none());
+
+    let leads_again = |cluster: &Cluster| cluster.view(leader).leads() && cluster.view(leader).term > term;
+    cluster.until("it leads in a later term", leads_again).await;
+    cluster.node(leader).confirm_leadership(DEADLINE).await.unwrap();
 }

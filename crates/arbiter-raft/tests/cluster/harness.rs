@@ -8,6 +8,7 @@ use arbiter_core::time::UnixMs;
 use arbiter_proto::v1::{PeerHeader, PeerRequest};
 use arbiter_raft::network::{Answer, Call, GrpcWire, Wire, WireError, plain};
 use arbiter_raft::store::SledStore;
+use arbiter_raft::types::TypeConfig;
 use arbiter_raft::{
     Environment, LogBounds, MemberError, MemberSettings, ProposeError, RaftNode, RaftView, Settings,
     Standing, Timings,
@@ -34,6 +35,8 @@ pub struct Links {
     cut: Arc<Mutex<BTreeSet<(u64, u64)>>>,
     queries: Arc<Mutex<BTreeMap<u64, u64>>>,
     no_votes: Arc<AtomicBool>,
+    no_transfers: Arc<AtomicBool>,
+    as_released: Arc<AtomicBool>,
     /// The node that gets no entries and no snapshots; 0 for none.
     no_log_for: Arc<AtomicU64>,
     /// Messages with entries that contain this text are lost.
@@ -55,6 +58,16 @@ impl Links {
     /// Drops all vote requests, so that no node is elected.
     pub fn lose_votes(&self, lose: bool) {
         self.no_votes.store(lose, Ordering::SeqCst);
+    }
+
+    /// Drops the leader's request to its successor.
+    pub fn lose_transfers(&self) {
+        self.no_transfers.store(true, Ordering::SeqCst);
+    }
+
+    /// Lets candidates ask for votes as released versions do: they don't say that the leader has chosen them.
+    pub fn ask_for_votes_as_released(&self) {
+        self.as_released.store(true, Ordering::SeqCst);
     }
 
     /// Drops all entries and snapshots to this node until [`Links::heal`].
@@ -105,12 +118,20 @@ impl Wire for TestNetwork {
         &self,
         to: NodeId,
         address: Option<&str>,
-        call: Call,
+        mut call: Call,
         deadline: Duration,
     ) -> Result<Answer, WireError> {
+        if let Call::Vote(request) = &mut call
+            && self.links.as_released.load(Ordering::SeqCst)
+        {
+            let mut message: serde_json::Value = serde_json::from_slice(&request.payload).unwrap();
+            message.as_object_mut().unwrap().remove("leadership_transfer_from").unwrap();
+            request.payload = message.to_string().into_bytes();
+        }
         let asks = matches!(call, Call::Formation(_));
         let lost = match &call {
             Call::Vote(_) => self.links.no_votes.load(Ordering::SeqCst),
+            Call::CallElection(_) => self.links.no_transfers.load(Ordering::SeqCst),
             Call::AppendEntries(request) if self.links.loses(&request.payload) => true,
             Call::AppendEntries(_) if self.links.loses_one() => true,
             Call::AppendEntries(_) | Call::InstallSnapshot(_) => {
@@ -396,7 +417,7 @@ pub async fn ask_for_vote(
     to: u64,
     header: PeerHeader,
 ) -> Result<(), WireError> {
-    let message = VoteRequest::<u64>::new(openraft::Vote::new(99, from), None);
+    let message = VoteRequest::<TypeConfig>::new(openraft::Vote::new(99, from), None);
     send(cluster, to, header, Call::Vote, &message).await
 }
 

@@ -85,9 +85,11 @@ async fn the_outcome_of_a_proposal_on_an_isolated_leader_is_unknown() {
     assert!(!error.to_string().contains('{'), "no debug output of openraft: {error}");
     cluster
         .until("its last acknowledgement is old", |cluster| {
-            cluster.view(old).millis_since_quorum_ack.is_some_and(|age| age > 500)
+            cluster.view(old).millis_since_quorum_ack.is_some_and(|age| age > 900)
         })
         .await;
+    let error = cluster.node(old).propose(remember(3), Duration::from_millis(700)).await.unwrap_err();
+    assert_eq!(error, ProposeError::NoMajority, "after its lease it appends nothing");
 
     cluster.elections(true);
     cluster
@@ -99,6 +101,18 @@ async fn the_outcome_of_a_proposal_on_an_isolated_leader_is_unknown() {
     cluster.links.heal();
     cluster.until("it follows", |cluster| !cluster.view(old).leads() && cluster.remembers(old, 2)).await;
     assert!(!cluster.remembers(old, 1), "the uncommitted entry was truncated");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_proposal_waits_for_a_majority_that_comes_back() {
+    let (cluster, leader) = formed(LogBounds::default()).await;
+    cluster.links.isolate(leader, &[1, 2, 3]);
+    let is_old =
+        |cluster: &Cluster| cluster.view(leader).millis_since_quorum_ack.is_some_and(|age| age > 900);
+    cluster.until("its lease is over", is_old).await;
+
+    let (proposed, ()) = tokio::join!(cluster.remember(leader, 1), async { cluster.links.heal() });
+    assert_eq!(proposed.unwrap().1, Applied::Accepted);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -124,17 +138,16 @@ async fn a_follower_that_lacks_purged_entries_gets_the_snapshot() {
 async fn the_leadership_is_transferred_to_a_given_node() {
     let (cluster, leader) = formed(LogBounds::default()).await;
     let [_, successor] = others(leader);
-    let lease = Duration::from_millis(cluster.settings(1).timings.election_timeout_max_ms);
     cluster
         .until("it has caught up", |cluster| {
             cluster.view(leader).lag.get(&NodeId(successor)).copied().flatten() == Some(0)
         })
         .await;
-    cluster.node(leader).handover_to(NodeId(successor), lease).await.unwrap();
+    cluster.node(leader).handover_to(NodeId(successor)).await.unwrap();
     cluster.until("the successor leads", |cluster| cluster.leader() == Some(successor)).await;
     cluster.remember(successor, 1).await.unwrap();
     cluster.until("the old leader follows", |cluster| cluster.remembers(leader, 1)).await;
-    let error = cluster.node(leader).handover_to(NodeId(successor), lease).await.unwrap_err();
+    let error = cluster.node(leader).handover_to(NodeId(successor)).await.unwrap_err();
     assert_eq!(error.to_string(), "this node does not lead");
 }
 
@@ -142,14 +155,15 @@ async fn the_leadership_is_transferred_to_a_given_node() {
 async fn after_a_failed_transfer_the_leader_stays() {
     let (mut cluster, leader) = formed(LogBounds::default()).await;
     let [_, gone] = others(leader);
-    let lease = Duration::from_millis(cluster.settings(1).timings.election_timeout_max_ms);
     cluster
         .until("it has caught up", |cluster| {
             cluster.view(leader).lag.get(&NodeId(gone)).copied().flatten() == Some(0)
         })
         .await;
+    let term = cluster.view(leader).term;
     cluster.stop(gone).await;
-    cluster.node(leader).handover_to(NodeId(gone), lease).await.unwrap_err();
+    cluster.node(leader).handover_to(NodeId(gone)).await.unwrap_err();
     assert!(cluster.view(leader).leads());
+    assert_eq!(cluster.view(leader).term, term, "it needs no election for that");
     cluster.remember(leader, 1).await.unwrap();
 }

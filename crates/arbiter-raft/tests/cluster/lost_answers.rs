@@ -1,5 +1,5 @@
-//! A snapshot replaces the log of an isolated leader, so Raft never answers its pending proposals. The callers must
-//! still get an answer, and the permits must be released.
+//! A snapshot replaces the log of an isolated leader, with its pending proposals. The callers must still get an answer,
+//! and the permits must be released.
 
 use crate::harness::{Cluster, DEADLINE, others, remember};
 use arbiter_core::ids::NodeId;
@@ -44,17 +44,16 @@ async fn replace_log_of(cluster: &Cluster, old: u64) -> u64 {
 }
 
 async fn lead_again(cluster: &Cluster, old: u64, next: u64) {
-    let lease = Duration::from_millis(cluster.settings(1).timings.election_timeout_max_ms);
     let lag = |cluster: &Cluster| cluster.view(next).lag.get(&NodeId(old)).copied().flatten();
     cluster.until("it has caught up", |cluster| lag(cluster) == Some(0)).await;
-    cluster.node(next).handover_to(NodeId(old), lease).await.unwrap();
+    cluster.node(next).handover_to(NodeId(old)).await.unwrap();
     cluster.until("it leads again", |cluster| cluster.leader() == Some(old)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn proposals_that_raft_never_answers_do_not_stay_pending() {
     let (cluster, old) = formed().await;
-    cluster.links.isolate(old, &[1, 2, 3]);
+    cluster.links.lose_entries_with(Some("Normal"));
     let (node, before) = (cluster.node(old).clone(), cluster.view(old).last_log);
     let patient = tokio::spawn(async move { node.propose(remember(1), DEADLINE * 10).await });
     cluster.until("its proposal is pending", |cluster| cluster.view(old).last_log > before).await;

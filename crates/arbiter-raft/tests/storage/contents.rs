@@ -42,7 +42,7 @@ impl Opened {
         let (readers, state) = watch::channel(Arc::new(ClusterState::default()));
         let log = LogStore::open(disk.clone()).unwrap();
         let machine = StateMachine::open(disk.clone(), readers).unwrap();
-        log.check_covered().unwrap();
+        log.check_covered(machine.applied()).unwrap();
         Self { disk, identity, log, machine, state }
     }
 
@@ -56,7 +56,7 @@ impl Opened {
         let all = self.entries().await;
         let first = all.first().map(|entry| entry.log_id);
         let after: Vec<Entry> = all.into_iter().filter(|entry| Some(entry.log_id) > snapshot).collect();
-        let answers = self.machine.apply(after).await.unwrap();
+        let answers = self.machine.apply_batch(after).await.unwrap();
         let (applied, membership) = self.machine.applied_state().await.unwrap();
         let state = self.state.borrow().clone();
         let log = self.log.get_log_state().await.unwrap();

@@ -8,7 +8,6 @@ use arbiter_raft::record::{FORMAT, LOG, META, SNAPSHOT};
 use arbiter_raft::store::{Batch, SledStore, Store};
 use openraft::storage::{RaftSnapshotBuilder, RaftStateMachine};
 use std::collections::BTreeMap;
-use std::io::Cursor;
 use std::ops::ControlFlow;
 use std::path::Path;
 
@@ -145,7 +144,7 @@ async fn a_snapshot_of_a_later_version_is_not_installed() {
     let mut opened = Opened::open(folder.path()).await;
     opened.contents().await;
     let snapshot = opened.machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
-    let bytes = snapshot.snapshot.into_inner();
+    let bytes = snapshot.snapshot;
     let before = opened.state.borrow().clone();
     let mut newer = bytes.clone();
     newer[0] = FORMAT + 1;
@@ -156,7 +155,7 @@ async fn a_snapshot_of_a_later_version_is_not_installed() {
     for (bytes, words) in
         [(newer, "format 2"), (rules, "rules version 9"), (event, "unknown variant `adapted`")]
     {
-        let error = opened.machine.install_snapshot(&later, Box::new(Cursor::new(bytes))).await.unwrap_err();
+        let error = opened.machine.install_snapshot(&later, bytes).await.unwrap_err();
         let error = error.to_string();
         assert!(error.contains(words) && error.contains("install the version of the program"), "{error}");
         assert_eq!(*opened.state.borrow(), before);
@@ -166,6 +165,6 @@ async fn a_snapshot_of_a_later_version_is_not_installed() {
             "the old one is still the current one"
         );
     }
-    opened.machine.install_snapshot(&later, Box::new(Cursor::new(bytes))).await.unwrap();
+    opened.machine.install_snapshot(&later, bytes).await.unwrap();
     opened.close().await;
 }

@@ -189,8 +189,8 @@ async fn the_power_cut_test_detects_disks_that_lose_synced_data() {
     assert!(!lost_in_power_cuts(1, true).await.is_empty());
 }
 
-/// The leader loses power right after it has acknowledged a command, and restarts before the others miss it. It is
-/// still the leader, but no longer knows that the command is committed.
+/// The leader loses power right after it has acknowledged a command, and restarts before the others miss it. It wins
+/// the next election, but no longer knows that the command is committed.
 #[tokio::test]
 async fn s6_a_restarted_leader_reads_everything_that_it_acknowledged() {
     let network = LocalNetwork::default();
@@ -207,25 +207,26 @@ async fn s6_a_restarted_leader_reads_everything_that_it_acknowledged() {
         if propose(&nodes[index], number).await.is_err() {
             continue;
         }
-        let term = nodes[index].view().borrow().term;
         disks[index] = disks[index].crash(0);
         nodes[index].shutdown().await;
         network.slow_entries(true);
         nodes[index] = start(index as u64 + 1, 3, &disks[index], &network).await;
+        nodes[index].trigger_election().await.unwrap();
+        until("somebody leads", || nodes.iter().any(|node| node.view().borrow().leads())).await;
         let confirmed = nodes[index].confirm_leadership(Duration::from_secs(5)).await;
         if confirmed.is_ok() {
             assert!(
                 remembers(&nodes[index], number),
                 "{number} was acknowledged, but a read does not return it"
             );
-            resumed += usize::from(nodes[index].view().borrow().term == term);
+            resumed += 1;
         }
         network.slow_entries(false);
         if resumed >= 3 {
             break;
         }
     }
-    assert!(resumed >= 3, "the leader never continued in its term, so nothing was tested");
+    assert!(resumed >= 3, "the leader was never elected again, so nothing was tested");
     for node in nodes {
         node.shutdown().await;
     }

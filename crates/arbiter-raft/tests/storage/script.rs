@@ -18,7 +18,8 @@ use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::UnixMs;
 use arbiter_raft::types::{Entry, LogId, entry_id};
-use openraft::{BasicNode, CommittedLeaderId, EntryPayload, Membership};
+use openraft::vote::leader_id_adv::CommittedLeaderId;
+use openraft::{BasicNode, EntryPayload, Membership};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of entries in the snapshot.
@@ -30,7 +31,7 @@ pub const PURGED: usize = 5;
 struct Script {
     entries: Vec<Entry>,
     state: ClusterState,
-    leader: CommittedLeaderId<u64>,
+    leader: CommittedLeaderId<u64, u64>,
     elapsed_ms: u64,
     intents: u64,
     requests: u64,
@@ -41,7 +42,7 @@ pub fn entries() -> Vec<Entry> {
     let mut script = Script {
         entries: Vec::new(),
         state: ClusterState::default(),
-        leader: CommittedLeaderId::new(1, 3),
+        leader: CommittedLeaderId { term: 1, node_id: 3 },
         elapsed_ms: 0,
         intents: 0,
         requests: 0,
@@ -65,7 +66,7 @@ fn disk(n: u64) -> Incarnation {
 }
 
 impl Script {
-    fn append(&mut self, payload: EntryPayload<arbiter_raft::types::TypeConfig>) -> LogId {
+    fn append(&mut self, payload: EntryPayload<Proposal, Membership<u64, BasicNode>>) -> LogId {
         let log_id = LogId::new(self.leader, self.entries.len() as u64);
         self.entries.push(Entry { log_id, payload });
         log_id
@@ -95,7 +96,7 @@ impl Script {
         let nodes: BTreeMap<u64, BasicNode> =
             nodes.iter().map(|id| (*id, BasicNode { addr: format!("127.0.0.{id}:7400") })).collect();
         let voters: BTreeSet<u64> = voters.iter().copied().collect();
-        let log_id = self.append(EntryPayload::Membership(Membership::new(vec![voters], nodes)));
+        let log_id = self.append(EntryPayload::Membership(Membership::new(vec![voters], nodes).unwrap()));
         self.state.skip(entry_id(&log_id));
     }
 
@@ -104,7 +105,7 @@ impl Script {
     }
 
     fn becomes_leader(&mut self, term: u64, node: u64) {
-        self.leader = CommittedLeaderId::new(term, node);
+        self.leader = CommittedLeaderId { term, node_id: node };
         let log_id = self.append(EntryPayload::Blank);
         self.state.skip(entry_id(&log_id));
         (self.elapsed_ms, self.intents) = (0, 0);

@@ -14,7 +14,7 @@ use arbiter_raft::store::SledStore;
 use arbiter_raft::types::{Entry, LogId, Vote};
 use arbiter_raft::{LogBounds, MemberSettings, RaftNode, Settings, Timings};
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
-use openraft::{CommittedLeaderId, EntryPayload, RaftLogReader};
+use openraft::{EntryPayload, RaftLogReader};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::Stdio;
@@ -36,7 +36,7 @@ fn proposal(number: u64) -> Proposal {
 }
 
 fn log_id(index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(1, 1), index)
+    arbiter_raft::types::log_id(1, 1, index)
 }
 
 fn open_log(folder: &Path) -> LogStore {
@@ -60,7 +60,7 @@ async fn write_for_ever(folder: &Path) -> ! {
             // Truncates and rewrites a conflicting tail, as under a new leader.
             let again = Entry { log_id: log_id(next), payload: EntryPayload::Blank };
             log.blocking_append([again]).await.unwrap();
-            log.truncate(log_id(next)).await.unwrap();
+            log.truncate_after(Some(log_id(next - 1))).await.unwrap();
         }
         if next % 100 > 95 {
             log.purge(log_id(next - 50)).await.unwrap();
@@ -153,7 +153,7 @@ async fn s6_log_and_vote_survive_sigkill() {
         for (offset, entry) in entries.iter().enumerate() {
             assert_eq!(entry.log_id.index, first + offset as u64, "no gap");
         }
-        let vote = log.read_vote().await.unwrap().map_or(0, |vote| vote.leader_id().term);
+        let vote = log.read_vote().await.unwrap().map_or(0, |vote| vote.leader_id.term);
         for (what, number) in newest {
             match what.as_str() {
                 "vote" => {

@@ -11,9 +11,9 @@ use arbiter_raft::identity::Identity;
 use arbiter_raft::recovery::{Decision, Survivor};
 use arbiter_raft::store::{Batch, SledStore, Store};
 use arbiter_raft::types::{Entry, LogId, Vote};
+use openraft::EntryPayload;
 use openraft::RaftSnapshotBuilder;
 use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
-use openraft::{CommittedLeaderId, EntryPayload};
 use serde_json::Value;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -71,7 +71,7 @@ async fn write_member(folder: &Path) {
     opened.log.save_vote(&Vote::new_committed(1, 3)).await.unwrap();
     let rest = entries.split_off(IN_SNAPSHOT);
     opened.log.blocking_append(entries.clone()).await.unwrap();
-    opened.machine.apply(entries).await.unwrap();
+    opened.machine.apply_batch(entries).await.unwrap();
     opened.machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
     opened.log.purge(ids[PURGED]).await.unwrap();
     opened.log.blocking_append(rest).await.unwrap();
@@ -191,11 +191,11 @@ async fn the_folders_of_each_released_version_keep_their_content_and_can_be_used
             // The folder can still be used: store a vote and an entry, take a snapshot and purge the log.
             let last = opened.log.last().unwrap();
             let term = last.leader_id.term + 1;
-            let next = LogId::new(CommittedLeaderId::new(term, NODE.0), last.index + 1);
+            let next = arbiter_raft::types::log_id(term, NODE.0, last.index + 1);
             let entry = Entry { log_id: next, payload: EntryPayload::Blank };
             opened.log.save_vote(&Vote::new_committed(term, NODE.0)).await.unwrap();
             opened.log.blocking_append([entry.clone()]).await.unwrap();
-            opened.machine.apply([entry]).await.unwrap();
+            opened.machine.apply_batch(vec![entry]).await.unwrap();
             opened.machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
             opened.log.purge(next).await.unwrap();
             let state = opened.state.borrow().clone();

@@ -5,8 +5,9 @@ use arbiter_raft::disk::Disk;
 use arbiter_raft::log_store::LogStore;
 use arbiter_raft::machine::StateMachine;
 use arbiter_raft::store::{MemStore, SledStore, Store};
-use arbiter_raft::types::{RaftStorageError, TypeConfig};
-use openraft::testing::{StoreBuilder, Suite};
+use arbiter_raft::types::TypeConfig;
+use openraft::StorageError;
+use openraft::testing::log::{StoreBuilder, Suite};
 use std::sync::Arc;
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -20,7 +21,7 @@ fn open(store: Arc<dyn Store>) -> (LogStore, StateMachine) {
 struct OnSled;
 
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for OnSled {
-    async fn build(&self) -> Result<(TempDir, LogStore, StateMachine), RaftStorageError> {
+    async fn build(&self) -> Result<(TempDir, LogStore, StateMachine), StorageError<TypeConfig>> {
         let folder = tempfile::tempdir().unwrap();
         let (log, machine) = open(Arc::new(SledStore::open(folder.path()).unwrap()));
         Ok((folder, log, machine))
@@ -30,18 +31,18 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, TempDir> for OnSled {
 struct InMemory;
 
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, ()> for InMemory {
-    async fn build(&self) -> Result<((), LogStore, StateMachine), RaftStorageError> {
+    async fn build(&self) -> Result<((), LogStore, StateMachine), StorageError<TypeConfig>> {
         let (log, machine) = open(Arc::new(MemStore::new()));
         Ok(((), log, machine))
     }
 }
 
-#[test]
-fn openrafts_storage_suite_passes_on_sled() {
-    Suite::test_all(OnSled).unwrap();
+#[tokio::test]
+async fn openrafts_storage_suite_passes_on_sled() {
+    Suite::test_all(OnSled).await.unwrap();
 }
 
-#[test]
-fn openrafts_storage_suite_passes_in_memory() {
-    Suite::test_all(InMemory).unwrap();
+#[tokio::test]
+async fn openrafts_storage_suite_passes_in_memory() {
+    Suite::test_all(InMemory).await.unwrap();
 }

@@ -5,17 +5,15 @@ use crate::contents::lacking;
 use crate::script;
 use crate::stores::{fixtures, versions};
 use arbiter_raft::network::Payload;
-use arbiter_raft::types::{Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig, Vote};
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-    VoteRequest, VoteResponse,
-};
-use openraft::{CommittedLeaderId, EntryPayload};
+use arbiter_raft::network::messages::{AppendReply, Chunk, ChunkMeta, ChunkTaken};
+use arbiter_raft::types::{Entry, LogId, StoredMembership, TypeConfig, Vote};
+use openraft::EntryPayload;
+use openraft::raft::{AppendEntriesRequest, VoteRequest, VoteResponse};
 use serde_json::{Value, json};
 use std::path::Path;
 
 fn at(index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(2, 3), index)
+    arbiter_raft::types::log_id(2, 3, index)
 }
 
 /// One entry of each kind: a membership, a blank entry of a new leader and a command.
@@ -29,9 +27,9 @@ fn message(kind: Payload) -> Value {
     let vote = Vote::new(3, 1);
     match kind {
         Payload::AppendEntries => json!(append()),
-        Payload::AppendEntriesReply => json!(AppendEntriesResponse::PartialSuccess(Some(at(8)))),
-        Payload::Vote => json!(VoteRequest { vote, last_log_id: Some(at(8)) }),
-        Payload::VoteReply => json!(VoteResponse { vote, vote_granted: true, last_log_id: Some(at(9)) }),
+        Payload::AppendEntriesReply => json!(AppendReply::PartialSuccess(Some(at(8)))),
+        Payload::Vote => json!(VoteRequest::<TypeConfig>::new(vote, Some(at(8)))),
+        Payload::VoteReply => json!(VoteResponse::<TypeConfig>::new(vote, Some(at(9)), true)),
         Payload::InstallSnapshot => {
             let membership = script::entries().into_iter().find_map(|entry| match entry.payload {
                 EntryPayload::Membership(membership) => Some(StoredMembership::new(Some(at(0)), membership)),
@@ -39,11 +37,11 @@ fn message(kind: Payload) -> Value {
             });
             let last_membership = membership.unwrap();
             let meta =
-                SnapshotMeta { last_log_id: Some(at(7)), last_membership, snapshot_id: "2-3-7".to_owned() };
+                ChunkMeta { last_log_id: Some(at(7)), last_membership, snapshot_id: "2-3-7".to_owned() };
             // The data of the chunk is sent separately.
-            json!(InstallSnapshotRequest::<TypeConfig> { vote, meta, offset: 0, data: vec![], done: true })
+            json!(Chunk { vote, meta, offset: 0, data: vec![], done: true })
         }
-        Payload::InstallSnapshotReply => json!({ "Ok": InstallSnapshotResponse { vote } }),
+        Payload::InstallSnapshotReply => json!({ "Ok": ChunkTaken { vote } }),
     }
 }
 

@@ -16,7 +16,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The most that a node returns at once. There are never so many new events within a second.
 const NEW_MOST: u32 = 1_000;
 
-/// How often an unconfirmed answer is requested again: for two seconds. A leadership transfer takes about one.
+/// How often an unconfirmed answer is requested again: for two seconds. An election takes about one.
 const REPEATS: usize = 10;
 
 pub(crate) async fn run(args: &EventsArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {

@@ -188,7 +188,7 @@ impl Cluster {
         let leader = self.leader().await?;
         let (Some(old), Some(new)) = (&self.nodes[leader], &self.nodes[node]) else { return Ok(()) };
         // The transfer can fail, or another node can win. Both are useful in a recording.
-        if let Err(error) = old.raft.handover_to(self.members[node].id, Duration::from_millis(700)).await {
+        if let Err(error) = old.raft.handover_to(self.members[node].id).await {
             eprintln!("disk: {error}");
         }
         new.raft.trigger_election().await.context("a node has stopped")?;

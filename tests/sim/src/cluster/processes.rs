@@ -233,7 +233,7 @@ impl Sim {
     /// Starts the control loop on a node whose Raft runs.
     fn run_process(self: &Arc<Self>, node: NodeId, boot: u64, raft: RaftNode, clock: Arc<HostClock>) {
         let Timings { election_timeout_max_ms: lease_ms, vote_lease_ms, .. } = Timings::default();
-        let real = Arc::new(RaftConsensus::new(raft.clone(), vote_lease_ms));
+        let real = Arc::new(RaftConsensus::new(raft.clone()));
         let consensus =
             FaultyConsensus::new(node, Arc::clone(&real), self.commit_faults.clone(), self.net.clone());
         let prober: Arc<dyn Prober> = SimProber::start(

@@ -127,8 +127,7 @@ pub(super) async fn answer_lost(sim: Arc<Sim>, mut random: Random) {
     failover.end(&sim);
 }
 
-/// The leader dies, and the new one gets no answer to its `BeginEpoch`. This can happen because openraft drops the answer when a snapshot
-/// replaces the log.
+/// The leader dies, and the new one gets no answer to its `BeginEpoch`.
 pub(super) async fn epoch_answer_lost(sim: Arc<Sim>, mut random: Random) {
     let Some(leader) = sim.leader() else { return };
     sim.commit_faults.set(Some(CommitFault::EpochAnswerLost));

@@ -166,9 +166,9 @@ pub const PLANTED: &[Planted] = &[
     with_nodes(
         Nodes::Five,
         bug(
-            "reads-renew-leases",
-            "reads renew the voters' leases during a leadership transfer, and the old leader stands against its successor",
-            &[Storage(Store::ReadsRenewLeases), Acting(Act::StandsAgainstSuccessor)],
+            "stands-against-successor",
+            "a leader that has stepped down for its successor stands against it",
+            &[Acting(Act::StandsAgainstSuccessor)],
             10,
         ),
     ),
