@@ -22,7 +22,7 @@ use arbiter_core::state::{ClusterState, Membership};
 use checks::MemberCheck;
 use futures::future::BoxFuture;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
-use openraft::{BasicNode, ChangeMembers, ServerState};
+use openraft::{BasicNode, ChangeMembers, EntryPayload, Precondition, ServerState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -205,6 +205,7 @@ async fn apply_step(
     let listed = inner.raft.status().membership_config.membership().get_node(&node.0).is_some();
     // Raft may have removed the node already, in an earlier removal that was not finished.
     if step != MemberStep::Remove || listed {
+        enter_joint_membership(inner, node, step).await?;
         inner.raft.change_membership(change, false).await.map_err(not_changed)?;
     }
     if step == MemberStep::Remove {
@@ -212,6 +213,31 @@ async fn apply_step(
     }
     tracing::info!(%node, ?step, "the membership has changed");
     Ok(at)
+}
+
+/// If the step changes the voters, lets the old and the new ones decide together first.
+///
+/// For one voter, openraft would do without. But released versions take this step, and each leader must be able to finish what they began.
+/// So there is one way for all.
+async fn enter_joint_membership(inner: &Inner, node: NodeId, step: MemberStep) -> Result<(), MemberError> {
+    let stored = Arc::clone(&inner.raft.status().membership_config);
+    let [old] = stored.membership().get_joint_config().as_slice() else { return Ok(()) };
+    let mut new = old.clone();
+    let changes = match step {
+        MemberStep::Promote => new.insert(node.0),
+        MemberStep::Remove => new.remove(&node.0),
+        MemberStep::Add | MemberStep::Removed => false,
+    };
+    if !changes {
+        return Ok(());
+    }
+
+    let nodes: BTreeMap<u64, BasicNode> = stored.nodes().map(|(id, node)| (*id, node.clone())).collect();
+    let joint = openraft::Membership::new(vec![old.clone(), new], nodes)
+        .map_err(|error| MemberError::Doubt(error.to_string()))?;
+    let unchanged = Precondition::LastMembershipLogId { last_membership_log_id: *stored.log_id() };
+    inner.raft.append_membership(joint, EntryPayload::Blank, [unchanged]).await.map_err(not_changed)?;
+    Ok(())
 }
 
 async fn propose(inner: &Inner, command: Command) -> Result<EntryId, MemberError> {
