@@ -435,7 +435,8 @@ rules! {
     "remediate.after-down-long-enough":
         "A gateway is stopped only after it has been `Down` for `remediate_after`."
     "remediate.not-for-its-predecessor":
-        "For a new instance of a gateway, only the time since its installation counts."
+        "For a new instance of a gateway, only the time since its installation counts. After `may-go --done`, only the time \
+         since then counts."
     "remediate.half-when-impaired":
         "Half of `remediate_after` is enough if EC2's status checks also report the instance as impaired."
     "remediate.routes-first":

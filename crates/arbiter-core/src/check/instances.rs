@@ -50,10 +50,8 @@ pub(super) fn check_stop(
     if cause == Cause::Remediate {
         let after_ms = state.policy.remediation.remediate_after_ms;
         let after_ms = if facts.impaired { after_ms / 2 } else { after_ms };
-        let installed = state.instances.get(instance).and_then(|record| record.installed);
-        let its_own_ms = installed.map_or(u64::MAX, |at| now.since_ms(at));
-        let blamed = planted(Bug::PredecessorBlamed);
-        require(observed.gateway_is_down(gateway, after_ms) && (its_own_ms >= after_ms || blamed), || {
+        let its_own_ms = state.instances.get(instance).map_or(u64::MAX, |record| record.answerable_ms(now));
+        require(observed.gateway_is_down(gateway, after_ms) && its_own_ms >= after_ms, || {
             format!("{id} has not been Down for {after_ms} ms")
         })?;
     }

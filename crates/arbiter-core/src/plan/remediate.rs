@@ -75,8 +75,8 @@ fn begin(situation: &Situation<'_>, gateway: &Gateway, facts: &InstanceFacts, pl
         });
         return;
     }
-    // Reports from before the instance became this gateway's are about another instance.
-    let for_ms = judgement.for_ms.min(installed_for_ms(situation, gateway));
+    let record = situation.state.instances.get(&gateway.instance);
+    let for_ms = judgement.for_ms.min(record.map_or(u64::MAX, |it| it.answerable_ms(situation.now)));
     let prevented = situation.blocker(Act::Restart).map(|blocker| blocker.why);
     if let Some(why) = &prevented {
         plan.alarms.push(Alarm::new(Code::RemediationHeld, &gateway.id, why));
@@ -96,13 +96,6 @@ fn begin(situation: &Situation<'_>, gateway: &Gateway, facts: &InstanceFacts, pl
         reasons.push("EC2's status checks report it as impaired".to_owned());
     }
     plan.actions.push(stop(gateway, false, Cause::Remediate, reasons));
-}
-
-/// How long the gateway has had this instance.
-fn installed_for_ms(situation: &Situation<'_>, gateway: &Gateway) -> u64 {
-    let record = situation.state.instances.get(&gateway.instance);
-    let installed = record.and_then(|record| record.installed).filter(|_| !planted(Bug::PredecessorBlamed));
-    installed.map_or(u64::MAX, |at| situation.now.since_ms(at))
 }
 
 /// Why a gateway that is `Down` can't be stopped. The time that it has been `Down` is checked elsewhere.

@@ -5,6 +5,7 @@
 //! stay off, or a healthy one could be stopped again.
 
 use crate::ids::{GatewayId, InstanceId, IntentId};
+use crate::planted::{Bug, planted};
 use crate::time::LogMs;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -79,12 +80,21 @@ pub struct InstanceRecord {
     /// another instance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub installed: Option<LogMs>,
+    /// When its node last gave back the permission to go. It may have been `Down` until then. Since rules version 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub returned: Option<LogMs>,
     /// The last stop that did not happen, until one does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missed: Option<MissedStop>,
 }
 
 impl InstanceRecord {
+    /// How much of the time for which its gateway has been `Down` can count against it, at most.
+    pub fn answerable_ms(&self, now: LogMs) -> u64 {
+        let installed = self.installed.filter(|_| !planted(Bug::PredecessorBlamed));
+        installed.max(self.returned).map_or(u64::MAX, |at| now.since_ms(at))
+    }
+
     /// The instance has run since its last start, so the next start is the first of a new series.
     pub(super) fn end_series(&mut self) {
         (self.start_tries, self.start_refused) = (0, None);

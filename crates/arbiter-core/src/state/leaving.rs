@@ -123,7 +123,14 @@ impl ClusterState {
 
     pub(super) fn take_leave_back(&mut self, node: NodeId, owner: Option<&String>) -> Result<(), Refusal> {
         self.is_not_of_another(node, owner)?;
-        self.overrides.leave.take_if(|leave| leave.node == node);
+        let had_leave = self.overrides.leave.take_if(|leave| leave.node == node).is_some();
+
+        // A host may say that it is back before the probes of the others show it.
+        let gateway = self.policy.gateway_of_node(node).filter(|_| had_leave);
+        if let Some(gateway) = gateway.filter(|_| self.has(Feature::OwnedPermission)) {
+            let now = self.log_now();
+            self.instances.entry(gateway.instance.clone()).or_default().returned = Some(now);
+        }
         Ok(())
     }
 

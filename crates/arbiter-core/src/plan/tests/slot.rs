@@ -296,6 +296,31 @@ fn a_new_instance_under_the_same_name_is_not_mistaken_for_the_one_in_the_slot() 
 }
 
 #[test]
+fn the_time_of_a_maintenance_does_not_count_towards_a_stop() {
+    let (mut cluster, healthy) = reference();
+    let (node, owner) = (crate::ids::NodeId(1), String::new());
+    let (reason, for_ms) = ("patches".to_owned(), 600_000);
+    cluster.told(Operation::MayGo {
+        node,
+        reason,
+        for_ms,
+        new_disk: false,
+        owner: owner.clone(),
+        is_down: false,
+    });
+    let dead = healthy.dead(1, LONG_MS);
+    cluster.does(&dead);
+    let dead = dead.points_at(1, 2);
+
+    cluster.told(Operation::Back { node, owner, force: false });
+    nothing(&cluster, &dead);
+    assert!(cluster.intends(stop(1), Cause::Remediate, &dead).is_err());
+
+    cluster.after(cluster.state.policy.remediation.remediate_after_ms);
+    assert_eq!(cluster.only_action(&dead).action, stop(1));
+}
+
+#[test]
 fn while_the_slot_is_open_no_route_is_put_back_onto_its_gateway() {
     proves("slot.gateway-not-chosen");
     // All paths are down, so route 1 stays on gateway 1, which is stopped. Then somebody moves the route away.
