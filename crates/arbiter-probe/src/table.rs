@@ -9,7 +9,9 @@ use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{PathId, ProbeId};
 use arbiter_core::line::Counters;
 use arbiter_core::policy::{LineLimits, Probe, ProbeKind};
-use arbiter_core::probe::{Effects, Event, ProbeMachine, ProbeStatus, ProbeTiming, Transmission};
+use arbiter_core::probe::{
+    Effects, Event, ProbeMachine, ProbeStatus, ProbeTiming, Transmission, follow_renames, sends_the_same,
+};
 use arbiter_core::time::{MonoMs, UnixMs};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -92,11 +94,13 @@ impl Table {
         Self { wall_ahead_ms: wall.0.wrapping_sub(now.0), ..Self::default() }
     }
 
-    /// Replaces the set of probes. A probe that sends the same as before keeps its machine. Its subject, its other
+    /// Replaces the set of probes. A probe that sends the same as before keeps its machine. Its name, its subject, its other
     /// observers and its role may change.
     pub(crate) fn replace(&mut self, probes: Vec<Probe>, now: MonoMs) {
         let mut leaving = std::mem::take(&mut self.keys);
+        follow_renames(&mut leaving, |key| Some(self.runs.get(key)?.probe.clone()), &probes);
         self.refused.clear();
+
         for probe in probes {
             let Some(spec) = spec_of(&probe) else { continue };
             if self.keys.contains_key(&probe.id) {
@@ -271,13 +275,6 @@ fn until_slot_ms(key: RunKey, wall: UnixMs, interval_ms: u64) -> u64 {
     (interval_ms - wall.0 % interval_ms) % interval_ms + offset_ms
 }
 
-fn sends_the_same(one: &Probe, other: &Probe) -> bool {
-    let wire = |probe: &Probe| {
-        (probe.target, probe.kind.clone(), probe.source, probe.interface.clone(), ProbeTiming::from(probe))
-    };
-    wire(one) == wire(other)
-}
-
 /// `None` if this process does not send the probe.
 fn spec_of(probe: &Probe) -> Option<ProbeSpec> {
     let (source, interface) = (probe.source, probe.interface.clone());
@@ -345,7 +342,8 @@ pub(crate) mod tests {
     #[test]
     fn a_probe_that_asks_the_same_keeps_its_state() {
         let mut table = Table::default();
-        table.replace(vec![probe("stays"), probe("changes"), probe("goes")], START);
+        let goes = Probe { target: [127, 0, 0, 2].into(), ..probe("goes") };
+        table.replace(vec![probe("stays"), probe("changes"), goes], START);
         bring_up(&mut table);
         let advisory = Probe { role: ProbeRole::Advisory, ..probe("stays") };
         let slower = Probe { interval_ms: 200, ..probe("changes") };
@@ -356,6 +354,17 @@ pub(crate) mod tests {
         assert_eq!(states, expected.map(|(id, state)| (id.to_owned(), state)).into());
         assert_eq!(table.deadlines.len(), 3, "nothing of the old ones is left");
         assert_eq!(table.runs.len(), 3);
+    }
+
+    #[test]
+    fn a_renamed_probe_keeps_its_state() {
+        let mut table = Table::default();
+        table.replace(vec![probe("old")], START);
+        bring_up(&mut table);
+
+        table.replace(vec![probe("new"), probe("second")], START.plus_ms(150));
+        let states: Vec<_> = table.snapshot().into_values().map(|status| status.state).collect();
+        assert_eq!(states, [Verdict::Up, Verdict::Unknown]);
     }
 
     #[test]

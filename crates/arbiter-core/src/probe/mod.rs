@@ -25,6 +25,7 @@
 
 mod loss;
 mod machine;
+mod renames;
 mod rtt;
 mod sessions;
 mod timing;
@@ -42,6 +43,7 @@ mod table_tests;
 
 pub(crate) use machine::TROUBLE_LINGERS_MS;
 pub use machine::{Effects, Event, MAX_PENDING, News, ProbeMachine, Transmission};
+pub use renames::{follow_renames, sends_the_same};
 pub use sessions::read_together;
 pub use timing::{BURST_FACTOR, MIN_LOST, ProbeTiming};
 

@@ -57,6 +57,10 @@ impl Pings {
         self.probe.target == probe.target && self.probe.kind == probe.kind
     }
 
+    pub const fn probe(&self) -> &Probe {
+        &self.probe
+    }
+
     /// A new policy has the same probe, perhaps with another name for its path.
     pub fn renamed(self, probe: Probe) -> Self {
         Self { probe, ..self }

@@ -14,7 +14,7 @@ use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
 use arbiter_core::line::Meter;
 use arbiter_core::policy::{LineLimits, Probe, ProbeKind, Subject};
-use arbiter_core::probe::ProbeStatus;
+use arbiter_core::probe::{ProbeStatus, follow_renames};
 use arbiter_core::time::MonoMs;
 use arbiter_probe::AnyTarget;
 use std::collections::{BTreeMap, BTreeSet};
@@ -151,6 +151,7 @@ impl SimProber {
         let Some(lines) = &self.lines else { return probes };
         let mut pings = self.pings();
         let mut before = std::mem::take(&mut *pings);
+        follow_renames(&mut before, |running| Some(running.probe().clone()), &probes);
         let mut others = Vec::new();
 
         for probe in probes {
@@ -252,6 +253,7 @@ impl Prober for SimProber {
         let probes = self.any_target.lock().unwrap_or_else(PoisonError::into_inner).split(probes);
         let probes = self.set_pings(probes);
         let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
+        follow_renames(&mut states, |state| Some(state.probe.clone()), &probes);
         states.retain(|id, _| probes.iter().any(|probe| probe.id == *id));
         for probe in probes {
             // A new policy can use the same name for another probe.
