@@ -195,7 +195,7 @@ impl Leadership {
         tracing::info!(to = to.0, "transferring the leadership");
         self.successor = Some(to);
         self.silent_until = now.plus_ms(observed.settings.lease_ms.saturating_mul(3));
-        // The other nodes must know about the transfer before this node becomes silent.
+        // The other nodes must know about the transfer before this node steps down.
         observed.report_soon();
         tasks.transfer_leadership(to, reply);
     }

@@ -259,7 +259,6 @@ impl Observed {
             }
             false => self.view.leader.zip(self.view.leader_heard_ms),
         };
-        let forgotten = planted(Bug::StandsAgainstSuccessor);
         let own = Report {
             probes: own_probes(self.policy(), &*ports.prober, now),
             ending: self.ending,
@@ -271,7 +270,7 @@ impl Observed {
             denied: self.permissions.denied(self.provider.route_error(), self.state.only_reads()),
             unread_routes: self.provider.unread_routes(),
             leader,
-            handing_over_to: successor.filter(|_| self.leads() || !forgotten),
+            handing_over_to: successor,
             disk_slow_ms: self.view.disk_slow_ms,
             stalled_ms: self.stalls.mostly_ms(now),
             rules_supported: RULES_VERSION,

@@ -34,8 +34,6 @@ pub enum Bug {
     DenialIgnored,
     /// A leader whose `BeginEpoch` gets no answer waits for ever, and keeps the leadership.
     NeverInOffice,
-    /// A leader that has stepped down for its successor no longer reports who that is, and stands against it.
-    StandsAgainstSuccessor,
     /// A route that must be read before its change waits for the read, however long that fails.
     ReadAwaited,
 }

@@ -58,17 +58,26 @@ pub fn has_heard(sim: &Sim, receiver: &str, began_ms: u64) -> bool {
     })
 }
 
-/// Whether the last word to a receiver about the traffic is that a route has none: this one, or with `None` any.
-pub fn knows_of_a_stop(sim: &Sim, receiver: &str, route: Option<&RouteId>) -> bool {
-    // A long list ends with "and 5 more".
-    let may_name = |effect: &str| {
-        route.is_none_or(|id| ["No traffic", " more", id.0.as_str()].iter().any(|it| effect.contains(it)))
-    };
+/// Whether the last word to a receiver about the traffic is that some route has none.
+pub fn knows_of_a_stop(sim: &Sim, receiver: &str) -> bool {
+    last_stop(sim, receiver).is_some()
+}
+
+/// Whether a receiver has yet to hear that the traffic of a route is back, which it has been since `back_ms`.
+pub fn misses_return(sim: &Sim, receiver: &str, route: &RouteId, back_ms: u64) -> bool {
+    last_stop(sim, receiver).is_some_and(|heard| {
+        let effect = &heard.message.effect;
+        // A long list ends with "and 5 more". Then only a new message can show that the route has left it.
+        let may_be_among_more = effect.contains(" more") && heard.at_ms < back_ms;
+        effect.contains("No traffic") || effect.contains(route.as_str()) || may_be_among_more
+    })
+}
+
+/// The last word to a receiver about the traffic, if it is that some has stopped.
+fn last_stop(sim: &Sim, receiver: &str) -> Option<Heard> {
     sim.receivers.with(|inboxes| {
-        let last = inboxes.heard.get(receiver).into_iter().flatten().rfind(|it| it.message.key == TRAFFIC);
-        last.is_some_and(|it| {
-            it.message.state == State::Problem && says_stopped(it) && may_name(&it.message.effect)
-        })
+        let last = inboxes.heard.get(receiver)?.iter().rfind(|it| it.message.key == TRAFFIC)?;
+        (last.message.state == State::Problem && says_stopped(last)).then(|| last.clone())
     })
 }
 

@@ -36,6 +36,16 @@ impl<'a> Ballot<'a> {
         self.sim.net.part(&[a], &[b], apart.then_some(self.name));
     }
 
+    /// A leader votes for nobody while a majority answers it.
+    async fn until_voter_has_no_lease(&self) {
+        let mut others = super::others(self.sim, self.voter);
+        others.retain(|other| *other != self.second);
+
+        others.iter().for_each(|other| self.part(*other, self.voter, true));
+        tokio::time::sleep(Duration::from_millis(Timings::default().vote_lease_ms)).await;
+        others.iter().for_each(|other| self.part(*other, self.voter, false));
+    }
+
     async fn stands(&self, candidate: NodeId) {
         if let Some(raft) = self.sim.raft(candidate) {
             drop(raft.trigger_election().await);
@@ -66,6 +76,7 @@ impl<'a> Ballot<'a> {
 pub(super) async fn revote(sim: Arc<Sim>, mut random: Random) {
     let Some(voter) = sim.leader() else { return };
     let Some(ballot) = Ballot::begin(&sim, "revote", voter) else { return };
+    ballot.until_voter_has_no_lease().await;
     let mut granted = sim.net.granted();
     ballot.stands(ballot.first).await;
     let by_voter = async { while granted.next().await != voter {} };

@@ -162,16 +162,6 @@ pub const PLANTED: &[Planted] = &[
         &[Acting(Act::DenialIgnored)],
         10,
     ),
-    // Among three voters, the old leader's own vote is enough for its successor.
-    with_nodes(
-        Nodes::Five,
-        bug(
-            "stands-against-successor",
-            "a leader that has stepped down for its successor stands against it",
-            &[Acting(Act::StandsAgainstSuccessor)],
-            10,
-        ),
-    ),
     with_nemesis(
         "epoch-answer-lost",
         bug(

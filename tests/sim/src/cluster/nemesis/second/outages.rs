@@ -2,7 +2,7 @@
 
 use super::{Scene, wait};
 use crate::cluster::installation::site_of;
-use crate::cluster::invariants::t4::{BOUND_MS, has_all_clear, has_heard, knows_of_a_stop};
+use crate::cluster::invariants::t4::{BOUND_MS, has_all_clear, has_heard, knows_of_a_stop, misses_return};
 use crate::cluster::nemesis::{others, until};
 use arbiter_core::command::Operation;
 use arbiter_core::problems::TRAFFIC;
@@ -116,12 +116,16 @@ pub async fn survivor(mut scene: Scene) -> Option<()> {
     others(&sim, survivor).into_iter().for_each(|node| sim.crash(node, usize::MAX, down_for));
     for is_cut in steps {
         sim.truth.set_cut(survivor, site, *is_cut);
+        let changed_ms = sim.trace.now_ms();
         wait(STEP_MS).await;
         // A detour may carry the traffic. Without the other gateway's reports, the node can only say that it does not know.
         let has_detour = !sim.truth.detours(survivor).is_empty();
         // An earlier outage of other routes can last, because the node can't see their gateway.
-        let knows = knows_of_a_stop(&sim, PAGER, (!is_cut).then_some(&route.id));
-        if scene.is_alone() && !has_detour && knows != *is_cut {
+        let is_untold = match is_cut {
+            true => !knows_of_a_stop(&sim, PAGER),
+            false => misses_return(&sim, PAGER, &route.id, changed_ms),
+        };
+        if scene.is_alone() && !has_detour && is_untold {
             let what = if *is_cut { "outage" } else { "return" };
             sim.trace.violation(
                 "T4",
