@@ -6,7 +6,7 @@ use crate::cluster::installation::{probed_route, site_of};
 use crate::cluster::packets::{Lost, MOST_GATEWAYS, SITES};
 use crate::cluster::sim::Sim;
 use arbiter_core::ids::RouteId;
-use arbiter_core::policy::Route;
+use arbiter_core::policy::{Route, Target};
 use std::collections::BTreeMap;
 
 /// What a read may take beyond its interval: it is late, and shows an older state.
@@ -28,10 +28,13 @@ pub(super) struct Loss {
     pub has_new_cause: bool,
 }
 
+/// The target of a route, and the gateway that has it.
+type Place = (Option<Target>, Option<usize>);
+
 #[derive(Default)]
 pub(super) struct Places {
-    /// For each route: its gateway, since when EC2 has shown that, and whether all nodes have had time to read it.
-    routes: BTreeMap<usize, (Option<usize>, u64, bool)>,
+    /// For each route: where it points, since when EC2 has shown that, and whether all nodes have had time to read it.
+    routes: BTreeMap<usize, (Place, u64, bool)>,
     /// When each route last came to another gateway.
     moved_ms: BTreeMap<usize, u64>,
     /// When each gateway last carried packets to each site.
@@ -55,9 +58,11 @@ impl Places {
         for (place, route) in wanted.routes.iter().enumerate().filter(|(_, it)| it.is_in_table()) {
             let site = site_of(route);
             let gateway = sight.world.gateway(route.table(), site);
-            let (was, since_ms, is_read) = self.routes.entry(place).or_insert((gateway, sight.now_ms, false));
-            if std::mem::replace(was, gateway) != gateway {
-                (*since_ms, *is_read) = (sight.now_ms, false);
+            let now = (sim.cloud.target(route), gateway);
+            let (was, since_ms, is_read) =
+                self.routes.entry(place).or_insert_with(|| (now.clone(), sight.now_ms, false));
+            if *was != now {
+                (*was, *since_ms, *is_read) = (now, sight.now_ms, false);
                 self.moved_ms.insert(place, sight.now_ms);
             }
             if !is_shown {
