@@ -11,10 +11,11 @@ require_cargo() {
 }
 
 # build_programs NAME...: with the features of the whole workspace, like the tests, so that nothing is built twice.
+# The variable `cargo_profile` can name another profile than that of the tests.
 build_programs() {
     require_cargo
     say "building (this takes some minutes the first time)"
-    cargo build --locked --workspace "${@/#/--bin=}"
+    cargo build --locked --workspace --profile "${cargo_profile:-dev}" "${@/#/--bin=}"
 }
 
 # target_folder: asks cargo, because CARGO_TARGET_DIR and cargo's configuration can change it.
