@@ -12,6 +12,10 @@ use arbiter_core::leadership::{self, Candidacy, FailedMoves, Move, Standing, UNF
 use arbiter_core::state::{ClusterState, DrainTime};
 use arbiter_core::time::{HumanMs, LogMs, MonoMs};
 
+/// A transfer takes milliseconds, but it is reported for several reports. A node that missed it would give the leadership back to a
+/// witness that has just given it up.
+const TRANSFER_REPORTED_MS: u64 = 500;
+
 /// The maximum interval between two entries that write log time.
 const TIME_EVERY_MS: u64 = 60_000;
 
@@ -81,7 +85,9 @@ pub(crate) struct Leadership {
     /// When the time began in which a majority answers, but there is no epoch yet.
     without_epoch_since: Option<MonoMs>,
     /// The node that the leadership is being transferred to.
-    pub successor: Option<NodeId>,
+    successor: Option<NodeId>,
+    /// The successor of the last transfer, and when that began.
+    last_transfer: Option<(NodeId, MonoMs)>,
     /// No new intents before this time, because of a transfer.
     silent_until: MonoMs,
 }
@@ -110,6 +116,12 @@ impl Leadership {
     /// Whether new intents must wait for a transfer.
     pub fn is_silent(&self, now: MonoMs) -> bool {
         now < self.silent_until
+    }
+
+    /// The successor that this node's reports name.
+    pub fn reported_successor(&self, now: MonoMs) -> Option<NodeId> {
+        let recent = self.last_transfer.filter(|(_, began)| now.since_ms(*began) < TRANSFER_REPORTED_MS);
+        self.successor.or(recent.map(|(to, _)| to))
     }
 
     /// Whether a transfer is in progress. It ends at its time limit at the latest.
@@ -193,7 +205,7 @@ impl Leadership {
             return;
         }
         tracing::info!(to = to.0, "transferring the leadership");
-        self.successor = Some(to);
+        (self.successor, self.last_transfer) = (Some(to), Some((to, now)));
         self.silent_until = now.plus_ms(observed.settings.lease_ms.saturating_mul(3));
         // The other nodes must know about the transfer before this node steps down.
         observed.report_soon();

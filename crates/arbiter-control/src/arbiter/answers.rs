@@ -49,7 +49,7 @@ impl Arbiter {
             Message::Examine(reply) => answer(reply, Err(self.not_leader())),
             Message::Ending(ending, reply) => {
                 self.observed.ending = ending;
-                self.observed.report(&self.tasks.ports, self.leadership.successor, now);
+                self.observed.report(&self.tasks.ports, self.leadership.reported_successor(now), now);
                 answer(reply, ());
             }
             Message::Notice(notice) => {

@@ -133,7 +133,7 @@ impl Arbiter {
         let settled = self.calls.observe(&self.observed.state, now);
         self.observed.update(settled, &mut self.tasks, now);
         if now >= self.observed.report_due() {
-            self.observed.report(&self.tasks.ports, self.leadership.successor, now);
+            self.observed.report(&self.tasks.ports, self.leadership.reported_successor(now), now);
             self.leadership.decide(self.calls.is_idle(), &mut self.observed, &mut self.tasks, now);
         }
         self.update_tenure(now);
