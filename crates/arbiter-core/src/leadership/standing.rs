@@ -236,9 +236,12 @@ impl Standing<'_> {
     }
 
     /// The node to which a leader is transferring the leadership. It may have stepped down already, before its successor has all
-    /// votes that it needs.
+    /// votes that it needs. A transfer that has succeeded is still reported for a moment, and does not count.
     fn successor(&self, now: MonoMs) -> Option<NodeId> {
-        self.voters.iter().find_map(|voter| self.fresh(*voter, now)?.handing_over_to)
+        self.voters.iter().find_map(|voter| {
+            let report = self.fresh(*voter, now)?;
+            report.handing_over_to.filter(|to| report.leader.is_none_or(|(leader, _)| leader != *to))
+        })
     }
 
     /// The fresh report of the leader that this node knows, if that node still says that it leads.

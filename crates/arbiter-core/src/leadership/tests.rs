@@ -339,6 +339,14 @@ fn other_nodes_wait_for_the_successor_also_when_the_old_leader_has_stepped_down(
 }
 
 #[test]
+fn nobody_waits_for_a_successor_that_has_led_already() {
+    let mut cluster = Cluster::new().led_by(2, SILENCE_MS + 1);
+    cluster.view(1).handing_over_to = Some(NodeId(2));
+    cluster.cut.insert(NodeId(2));
+    assert_eq!(cluster.run(900, None).get(&3).map(|(_, it)| *it), Some(Move::Campaign));
+}
+
+#[test]
 fn a_node_that_cannot_read_from_the_provider_is_the_last_candidate() {
     proves("lead.failing-describe-last");
     let mut cluster = Cluster::new();
