@@ -104,7 +104,10 @@ impl AdminService {
         let confirmed = if asking.stale {
             Err("the node's own view was requested".to_owned())
         } else {
-            self.raft.confirm_leadership(CONFIRM_TIMEOUT).await.map_err(|error| error.to_string())
+            self.raft.confirm_leadership(CONFIRM_TIMEOUT).await.map_err(|error| match error {
+                NotConfirmed::NotLeader { leader: None } => self.no_leader().message().to_owned(),
+                other => other.to_string(),
+            })
         };
         let mut snapshot =
             self.snapshot_at_least(confirmed.as_ref().map_or(LogIndex(0), |index| *index)).await?;

@@ -69,7 +69,6 @@ async fn a_follower_without_a_majority_is_stale_and_refuses_commands() {
 async fn a_leader_without_a_majority_refuses_commands_even_after_a_restart() {
     let mut cluster = only_one_left(ONE).await;
     is_stale_and_refuses_commands(&mut cluster).await;
-    // After the restart Raft still treats it as the leader.
     cluster.kill(ONE).await;
     cluster.start_node(ONE);
     is_stale_and_refuses_commands(&mut cluster).await;
