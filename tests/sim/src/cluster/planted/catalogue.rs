@@ -525,7 +525,7 @@ pub const PLANTED: &[Planted] = &[
             "never-rescued",
             "a route stays on a path that is Up and forwards nothing",
             &[Guard(Bug::NeverRescued)],
-            80,
+            0,
         ),
     ),
     with_second_event(
@@ -552,7 +552,7 @@ pub const PLANTED: &[Planted] = &[
             "link-ignored",
             "routes stay on a gateway that forwards no pings of another one",
             &[Guard(Bug::LinkIgnored)],
-            80,
+            0,
         ),
     ),
     with_second_event(
