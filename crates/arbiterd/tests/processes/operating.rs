@@ -112,6 +112,22 @@ async fn invalid_operations_are_refused_with_a_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_handover_to_a_dead_node_is_refused_and_the_leader_stays() {
+    let mut cluster = Cluster::start(&Plan::default()).await;
+    cluster.until_led_by(ONE, WITNESS).await;
+    cluster.kill(TWO).await;
+
+    // At first the leader takes the node for alive, and tries.
+    let refused = cluster
+        .until("the handover is refused at once", async |cluster| {
+            let error = cluster.hand_over(WITNESS, TWO.name()).await.unwrap_err();
+            error.message().contains("strongswan-2 does not answer the leader").then_some(error)
+        })
+        .await;
+    assert_eq!(refused.code(), Code::FailedPrecondition);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn drains_pins_handovers_and_observe_mode() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     cluster.accepted(ONE, drain("strongswan-2")).await;
