@@ -23,7 +23,7 @@ const FAILS_WITHIN_MS: u64 = 1_500;
 /// a path that flaps does not keep a route on a dead one.
 const BLIPS_WITHIN_MS: u64 = 3_000;
 
-/// A path that is `Down` for less may only have had a blip. That is no reason to spend the wait for failback on a full line.
+/// A path that is `Down` for less may only have had a blip. That is no reason for a move that costs more than it saves.
 const BLIP_MS: u64 = 2_000;
 
 /// How likely a path is to carry traffic, the worst first. A route that must leave its path takes any that has a better viability.
@@ -115,18 +115,25 @@ impl Judgement {
                 && failed.for_ms <= began_ms.saturating_add(BLIPS_WITHIN_MS)
         });
         let may_show_soon = failed.for_ms < self.trouble.shows_after_ms;
-        (is_together || may_show_soon)
-            && failed.viability == Viability::Failing
-            && !planted(Bug::SharedFaultIgnored)
+        (is_together || may_show_soon) && failed.has_lost_probe() && !planted(Bug::SharedFaultIgnored)
+    }
+
+    /// Whether it is `Down` only because a probe is. No other fault ends by itself, and only this one has an age by which a wait can end.
+    fn has_lost_probe(&self) -> bool {
+        self.viability == Viability::Failing && self.failing.is_some()
+    }
+
+    /// Whether only its probes are lost, and not for long.
+    pub(crate) fn may_be_a_blip(&self) -> bool {
+        self.has_lost_probe() && self.for_ms < BLIP_MS
     }
 
     /// Why the routes of a failed path wait a moment before they come to this one, which is `Up`.
     pub(crate) fn wait_before_leaving(&self, failed: &Self) -> Option<&'static str> {
-        let may_be_a_blip = failed.viability == Viability::Failing && failed.for_ms < BLIP_MS;
         if self.shares_fault_of(failed) {
             Some("it may have the same fault")
         } else {
-            (may_be_a_blip && self.caveat == Some(Caveat::Full))
+            (failed.may_be_a_blip() && self.caveat == Some(Caveat::Full))
                 .then_some("its line is full, and the fault may be a blip")
         }
     }

@@ -5,6 +5,7 @@ use crate::command::{Command, HostFact, Notice, Record};
 use crate::fixture::instance;
 use crate::flow::{Flow, FlowInputs, Watch};
 use crate::ids::{Incarnation, NodeId, PathId};
+use crate::line::LineQuality;
 use crate::plan::{Lack, Readiness};
 use crate::policy::{DriftAction, ProbeKind, Subject};
 use crate::time::MonoMs;
@@ -209,6 +210,18 @@ fn an_address_that_somebody_gives_to_a_dead_gateway_is_taken_back() {
         let calls = cluster.does(&evidence.instance(2, crate::evidence::InstanceState::Stopped, 60_000));
         assert!(matches!(&calls[0].action, Action::SetRoute { after, .. } if *after == eni(1)), "{calls:?}");
         assert_eq!(calls[0].cause, cause);
+    }
+}
+
+#[test]
+fn an_address_that_works_elsewhere_is_no_blip_whatever_that_line_is_like() {
+    let long = LineQuality { round_trip_us: 280_000, ..LineQuality::default() };
+    let full = LineQuality { full: true, ..LineQuality::default() };
+    for line in [LineQuality::default(), long, full] {
+        let cluster = cluster();
+        let mut evidence = seen(&cluster, 2, &[]).measures(2, 2, line.clone());
+        *fact(&mut evidence, 1) = ProbeFact { unproven: true, ..ProbeFact::new(Unknown, LONG_MS) };
+        assert_eq!(cluster.action_for(ADDRESS, &evidence), Some((tunnel(2), Cause::Failover)), "{line:?}");
     }
 }
 
