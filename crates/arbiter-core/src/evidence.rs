@@ -3,6 +3,7 @@
 //! All times here are *ages* at the moment when the evidence was gathered, never clock readings. So they mean the same on every
 //! node and at any later time. The one exception is the date of a [`ScheduledEvent`], which only people read.
 
+use crate::destination::Destination;
 use crate::follow::Heard;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
 use crate::line::{LineQuality, Passage};
@@ -120,6 +121,9 @@ pub struct NodeFacts {
     /// Whether its pings through another gateway are answered. No rule of `apply` reads this, so the log does not have it.
     #[serde(skip)]
     pub forwarded: BTreeMap<PathId, bool>,
+    /// The gateway through which it sends the packets for each destination. The log does not have this either.
+    #[serde(skip)]
+    pub detours: BTreeMap<Destination, GatewayId>,
 }
 
 /// The state of an instance, as the provider reports it.
@@ -328,6 +332,7 @@ impl Evidence {
             facts.probes.values_mut().for_each(ProbeFact::keep_only_logged);
             facts.passages.retain(|path, _| subjects.contains(&Subject::Path(path.clone())));
             facts.forwarded.clear();
+            facts.detours.clear();
             (*id, facts)
         });
         let instances = self.instances.iter().filter(|(id, _)| relevant.contains(id));

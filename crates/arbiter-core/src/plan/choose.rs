@@ -173,7 +173,7 @@ impl<'a> Chooser<'a> {
                 because.is_none()
             }
             _ => {
-                let because = it.judgement.wait_before_leaving(here.judgement);
+                let because = self.plan.wait_before_leaving(id, it.judgement);
                 undecided.extend(because.map(|because| format!("not {} yet: {because}", it.path.id)));
                 because.is_none()
             }

@@ -101,6 +101,8 @@ pub struct Plan {
     pub common_waits_ms: BTreeMap<PathId, u64>,
     /// The paths that still have routes which prefer them. So the site's answers take them.
     pub kept_homes: BTreeSet<PathId>,
+    /// The paths that have only just failed, and whose routes sit that out on a detour.
+    pub blips: BTreeSet<PathId>,
     pub alarms: Vec<Alarm>,
 }
 
@@ -121,6 +123,14 @@ impl Plan {
 
     pub(super) fn viability(&self, path: &PathId) -> Viability {
         self.paths.get(path).map_or(Viability::Dead, |judgement| judgement.viability)
+    }
+
+    /// Why the routes of a failed path wait a moment before they come to one that works.
+    pub(super) fn wait_before_leaving(&self, failed: &PathId, to: &Judgement) -> Option<&'static str> {
+        if self.blips.contains(failed) {
+            return Some("a detour carries the traffic, and the fault may be a blip");
+        }
+        to.wait_before_leaving(self.paths.get(failed)?)
     }
 
     /// Whether the path is `Up`, or stands by.

@@ -1,7 +1,7 @@
 //! The steps of planning, in their order.
 
 use super::alarms::standing_alarms;
-use super::{Plan, Situation, blocker, choose, following, remediate, routes, trials};
+use super::{Plan, Situation, blips, blocker, choose, following, remediate, routes, trials};
 use crate::address;
 use crate::command::{Action, Cause};
 use crate::feature::Feature;
@@ -28,6 +28,7 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
     plan.common_waits_ms = choose::common_waits_ms(situation);
     plan.kept_homes = choose::kept_homes(situation.state);
+    plan.blips = blips::sat_out(situation, &plan);
     trials::plan(situation, &mut plan);
     let mut order: Vec<_> = policy.routes.iter().collect();
     // An address has the importance 0. It comes before its routes, because they look at its plan.

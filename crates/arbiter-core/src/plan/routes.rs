@@ -269,9 +269,8 @@ impl Case<'_, '_> {
 
     /// Whether another path is `Up`, and the route is about to move there unless its own path returns.
     fn waits_a_moment(&self, assignment: &Assignment) -> bool {
-        let Some(here) = self.plan.paths.get(&assignment.path) else { return false };
         let mut others = self.route.paths.iter().filter_map(|id| self.plan.paths.get(id));
-        others.any(|other| other.wait_before_leaving(here).is_some())
+        others.any(|other| self.plan.wait_before_leaving(&assignment.path, other).is_some())
     }
 
     /// An address does not return by itself, so nothing else shows that its other gateway has failed.

@@ -336,6 +336,7 @@ impl ReportTable {
                     .filter_map(|(id, it)| Some((id.clone(), it.passage?)))
                     .collect(),
                 forwarded: report.detour.forwarded.clone(),
+                detours: report.detour.through.clone(),
             }
         };
         self.reports().map(|report| (report.node, facts(report))).collect()
