@@ -142,6 +142,10 @@ rules! {
         "A route leaves a bad line for one that is clearly better, unless it has an address, or an operator or a followed cluster holds it."
     "choose.spares-full-line":
         "No route leaves a bad line for a full one, or returns to one from a flawless line. A failover to one waits 2 s."
+    "choose.blip-on-detour":
+        "More than ten routes wait 2 s before they leave a failing path, if a detour carries them all."
+    "choose.with-the-answers":
+        "Among paths that are `Up`, a route goes to the one through which the site answers, even if its line is worse."
     "choose.shared-fault":
         "A route does not leave a failing path for one that lost its probes at the same moment, until that one has worked for 1.5 s."
     "choose.probation":

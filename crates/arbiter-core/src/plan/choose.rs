@@ -79,7 +79,8 @@ impl<'a> Chooser<'a> {
     }
 
     /// The best of the paths that suit: by its viability, and then by what people want. A gateway that is being restarted, is avoided or is
-    /// drained comes after all others that are as good.
+    /// drained comes after all others that are as good. The way of the answers counts more than a good line: a firewall may drop them all,
+    /// and only a trial can take that back.
     fn best(&self, mut suits: impl FnMut(&Candidate<'a>) -> bool) -> Option<&Candidate<'a>> {
         let asked = self.asked().map(|(path, _)| path);
         let allowed =
@@ -93,10 +94,24 @@ impl<'a> Chooser<'a> {
                 it.avoided,
                 it.drained,
                 Some(&it.path.id) != asked,
+                self.rivals_for_answers(it),
                 line,
                 it.rank,
             )
         })
+    }
+
+    /// Through how many other paths the site would rather answer, if the route used this one. A followed cluster decides that itself.
+    fn rivals_for_answers(&self, to: &Candidate<'a>) -> usize {
+        let policy = &self.situation.state.policy;
+        if self.followed.is_some() || !return_path::has_way_back(policy, self.route) {
+            return 0;
+        }
+
+        let keeps_answers =
+            |id: &PathId| self.plan.kept_homes.contains(id) || return_path::can_tell(policy, id).is_err();
+        let preferred = return_path::preferred_to(self.route, &to.path.id);
+        preferred.iter().filter(|id| self.plan.is_up(id) && keeps_answers(id)).count()
     }
 
     /// The path for a route that is on none of its paths.

@@ -109,11 +109,27 @@ fn a_path_without_a_gateway_is_bad_if_most_observers_say_so() {
 }
 
 #[test]
-fn a_failover_prefers_a_good_line() {
-    let cluster = Cluster::formed(&policy_with_direct_connect());
+fn a_failover_prefers_a_good_line_if_the_answers_follow() {
+    let mut policy = policy_with_direct_connect();
+    policy.routes.truncate(1);
+    let ping = policy.probes.iter().find(|it| it.measures() == Some(&tunnel(2))).unwrap().clone();
+    policy.probes.push(Probe { id: "session".into(), kind: ProbeKind::Bfd, ..ping });
+
+    let cluster = Cluster::formed(&policy);
     let evidence = with(&cluster, good(), lossy()).tunnel_down(1, 0);
     assert_eq!(evidence.routes[&route(1)].target, Some(eni(1)));
     assert_eq!(cluster.action_for(1, &evidence), Some((tunnel(9), Cause::Failover)));
+}
+
+#[test]
+fn only_a_trial_parts_a_route_from_its_answers() {
+    proves("choose.with-the-answers");
+    let mut cluster = Cluster::formed(&policy_with_direct_connect());
+    let cut = with(&cluster, good(), lossy()).measures(1, 9, good()).measures(2, 9, good()).tunnel_down(1, 0);
+    assert_eq!(cluster.action_for(1, &cut), Some((tunnel(2), Cause::Failover)));
+
+    cluster.does(&cut);
+    assert_eq!(cluster.action_for(1, &cut.points_at(1, 2)), Some((tunnel(9), Cause::BadLine)));
 }
 
 #[test]
