@@ -35,6 +35,14 @@ struct Sessions {
     withdrawn: Option<BTreeSet<ProbeId>>,
     /// Nor has it heard that the lines of these work again.
     back: BTreeSet<ProbeId>,
+    least_multipliers: BTreeMap<PathId, u8>,
+}
+
+impl Sessions {
+    fn least_multiplier(&self, probe: &Probe) -> u8 {
+        let Subject::Path(path) = &probe.subject else { return 0 };
+        self.least_multipliers.get(path).copied().unwrap_or(0)
+    }
 }
 
 /// Gets each probe whose state has changed, with the state before.
@@ -73,6 +81,15 @@ impl Client {
             .filter(|(probe, status)| probe.subject == subject && status.state == Verdict::Down);
         back.extend(ended.map(|(probe, _)| probe.id.clone()));
         if !back.is_empty() {
+            self.changed.notify_one();
+        }
+    }
+
+    /// The sessions of these paths must outlast so many losses in a row, which their load causes. The others need not.
+    pub fn set_least_multipliers(&self, multipliers: BTreeMap<PathId, u8>) {
+        let mut sessions = self.sessions();
+        if sessions.least_multipliers != multipliers && !sessions.probes.is_empty() {
+            sessions.least_multipliers = multipliers;
             self.changed.notify_one();
         }
     }
@@ -136,6 +153,7 @@ impl Client {
             withdrawn: withdrawn.as_ref().map_or(status.withdrawn, |ids| ids.contains(&probe.id)),
             undecided: withdrawn.is_none(),
             line_is_back: back.contains(&probe.id),
+            least_multiplier: sessions.least_multiplier(probe),
         });
         wanted.collect()
     }

@@ -59,6 +59,8 @@ struct Peer {
 pub struct Session {
     discriminator: u32,
     times: Times,
+    /// The least multiplier of both directions.
+    least_multiplier: u8,
     state: State,
     diagnostic: u8,
     /// What the peer was told last, and what applied before. A peer confirms new times by its answer to a poll. Until then the
@@ -89,6 +91,7 @@ impl Session {
         Self {
             discriminator,
             times,
+            least_multiplier: 0,
             state: State::Down,
             diagnostic: NONE,
             offered: slow,
@@ -110,6 +113,14 @@ impl Session {
     pub fn set_times(&mut self, times: Times) {
         self.times = times;
         self.negotiate();
+    }
+
+    /// Lets both ends wait for at least so many packets. Zero ends that.
+    ///
+    /// The peer takes a new multiplier from the next packet (section 6.8.12). It can't be asked to raise its own. So this end then waits
+    /// for longer than section 6.8.4 says.
+    pub const fn set_least_multiplier(&mut self, multiplier: u8) {
+        self.least_multiplier = multiplier;
     }
 
     /// Whether a packet belongs to this session (section 6.3). `from_peer`: it came from the peer's address. Only a peer that has not
@@ -267,7 +278,7 @@ impl Session {
             diagnostic: self.diagnostic,
             poll: self.polling,
             is_final: false,
-            multiplier: self.times.multiplier,
+            multiplier: self.times.multiplier.max(self.least_multiplier),
             my_discriminator: self.discriminator,
             your_discriminator: self.peer.map_or(0, |peer| peer.discriminator),
             min_tx_us: us(self.offered.tx_ms),
@@ -313,7 +324,7 @@ impl Session {
     /// How long the peer may be silent (section 6.8.4).
     fn detection_ms(&self, peer: &Peer) -> u64 {
         let interval_ms = self.agreed.rx_ms.max(self.offered.rx_ms).max(peer.min_tx_ms);
-        interval_ms.saturating_mul(u64::from(peer.multiplier))
+        interval_ms.saturating_mul(u64::from(peer.multiplier.max(self.least_multiplier)))
     }
 
     fn silent_at(&self) -> Option<MonoMs> {

@@ -63,12 +63,7 @@ pub async fn speak(
     let (kept, to_keep) = watch::channel(folder.as_deref().map(kept::read).unwrap_or_default());
     let kept::Sessions { probes, withdrawn } = kept.borrow().clone();
     let mut speaker = Speaker { clock, listeners, lines, node: None, told, tell_at: MonoMs(0), kept };
-    speaker.want(
-        probes
-            .into_iter()
-            .map(|probe| Wanted { probe, withdrawn: false, undecided: true, line_is_back: false })
-            .collect(),
-    );
+    speaker.want(probes.into_iter().map(Wanted::kept).collect());
     let now = speaker.clock.now();
     for (_, line) in speaker.lines.iter_mut().filter(|(peer, _)| withdrawn.contains(peer)) {
         line.resume_withdrawal(now);
@@ -154,15 +149,22 @@ impl Speaker {
             Err(error) => {
                 // The sessions go on: the node restarts.
                 tracing::info!(%error, "no connection to the node");
-                self.node = None;
+                self.lose_node();
             }
         }
+    }
+
+    /// Nobody measures the lines now, so the sessions return to their own times.
+    fn lose_node(&mut self) {
+        self.node = None;
+        self.lines.values_mut().for_each(|line| line.session.set_least_multiplier(0));
     }
 
     fn want(&mut self, probes: Vec<Wanted>) {
         let now = self.clock.now();
         let mut before = std::mem::take(&mut self.lines);
-        for Wanted { probe, withdrawn, undecided, line_is_back } in probes.into_iter().take(MAX_SESSIONS) {
+        for wanted in probes.into_iter().take(MAX_SESSIONS) {
+            let Wanted { probe, withdrawn, undecided, line_is_back, least_multiplier } = wanted;
             let peer = probe.target;
             let mut line = match before.remove(&peer).filter(|line| line.serves(&probe)) {
                 Some(mut line) => {
@@ -174,6 +176,7 @@ impl Speaker {
                     BoundSession::new(probe, self.new_discriminator(), now)
                 }
             };
+            line.session.set_least_multiplier(least_multiplier);
             if !undecided {
                 line.set_withdrawn(withdrawn, now);
             }
@@ -185,6 +188,7 @@ impl Speaker {
         let room = MAX_SESSIONS.saturating_sub(self.lines.len());
         for (peer, mut line) in before.into_iter().take(room) {
             line.unwanted.get_or_insert(now);
+            line.session.set_least_multiplier(0);
             self.lines.insert(peer, line);
         }
         self.tell_at = now;
@@ -229,7 +233,7 @@ impl Speaker {
         (self.told, self.tell_at) = (told, now.plus_ms(TELL_EVERY_MS));
         if let Some(Err(error)) = self.node.as_ref().map(|node| node.send(&states)) {
             tracing::warn!(%error, "the node does not read the states of the BFD sessions");
-            self.node = None;
+            self.lose_node();
         }
     }
 }

@@ -31,6 +31,16 @@ pub(super) struct Wanted {
     /// A ping has just been answered through its line.
     #[serde(default)]
     pub line_is_back: bool,
+    /// The load of its line drops so many packets that the session needs this multiplier. It counts while the node is connected.
+    #[serde(default)]
+    pub least_multiplier: u8,
+}
+
+impl Wanted {
+    /// A session about which no node has said anything.
+    pub const fn kept(probe: Probe) -> Self {
+        Self { probe, withdrawn: false, undecided: true, line_is_back: false, least_multiplier: 0 }
+    }
 }
 
 pub(super) struct Wire {

@@ -49,6 +49,8 @@ rules! {
         "A BFD session that ends under the load of its line says nothing while packets arrive."
     "line.full-is-not-bad":
         "Loss and delay that a line's own load explains make it full, and not bad."
+    "line.session-outlasts-load":
+        "While its load makes a line drop packets, its BFD session waits for more losses in a row than that makes likely."
     "line.limit-is-no-loss":
         "Losses between answers that come at an even pace are a limit of the router, and don't count against the line."
     "line.one-try":

@@ -20,6 +20,9 @@ use std::time::Duration;
 /// How long the task sleeps if there are no probes. A new set of probes wakes it.
 const IDLE_MS: u64 = 60_000;
 
+/// A line's loss is measured anew with each ping. The speaker need not hear of it more often than that.
+const SPARE_SESSIONS_EVERY_MS: u64 = 100;
+
 /// The result of a probe that was sent.
 struct Completed {
     run: RunKey,
@@ -35,11 +38,17 @@ pub(crate) struct Driver {
     clients: Clients,
     /// The probes in flight. The number of probes and their timeouts bound it.
     pending: FuturesUnordered<BoxFuture<'static, Completed>>,
+    sessions_spared: MonoMs,
 }
 
 impl Driver {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, clients: Clients::default(), pending: FuturesUnordered::new() }
+        Self {
+            shared,
+            clients: Clients::default(),
+            pending: FuturesUnordered::new(),
+            sessions_spared: MonoMs(0),
+        }
     }
 
     /// Runs until it is aborted.
@@ -52,7 +61,17 @@ impl Driver {
             self.send(orders, now);
             self.shared.loads().read_if_due(&mut self.shared.table(), now);
             self.shared.announce();
+            self.spare_sessions(now);
             self.wait().await;
+        }
+    }
+
+    /// Keeps the load of a line from ending its BFD session.
+    fn spare_sessions(&mut self, now: MonoMs) {
+        if now.since_ms(self.sessions_spared) >= SPARE_SESSIONS_EVERY_MS {
+            self.sessions_spared = now;
+            let multipliers = self.shared.table().least_multipliers();
+            self.shared.sessions.set_least_multipliers(multipliers);
         }
     }
 

@@ -149,6 +149,19 @@ impl Table {
         }
     }
 
+    /// For each path whose load drops packets, how many losses in a row its BFD session must outlast.
+    pub(crate) fn least_multipliers(&self) -> BTreeMap<PathId, u8> {
+        let mut multipliers = BTreeMap::new();
+        for run in self.measuring.iter().filter_map(|key| self.runs.get(key)) {
+            let lost = run.machine.lost_for_session_end();
+            if let Some(path) = run.probe.measures().filter(|_| lost > 0) {
+                let most = multipliers.entry(path.clone()).or_default();
+                *most = lost.max(*most);
+            }
+        }
+        multipliers
+    }
+
     /// The path that a run measures, if the run is `Down`.
     pub(crate) fn path_that_is_down(&self, key: RunKey) -> Option<PathId> {
         let run = self.runs.get(&key).filter(|run| run.machine.state() == Verdict::Down)?;

@@ -362,3 +362,26 @@ fn a_session_whose_line_is_back_comes_up_within_two_round_trips() {
         assert!(line.until_down(1) <= 300, "it is fast again");
     }
 }
+
+#[test]
+fn one_end_can_keep_a_session_up_on_a_flooded_line_and_both_still_notice_a_cut() {
+    let lasts = |least_multiplier| {
+        let mut line = Line::up(USUAL, Times { multiplier: 6, ..USUAL });
+        line.ends[0].set_least_multiplier(least_multiplier);
+        line.run(100);
+
+        let began = line.now;
+        line.loss_permille = 330;
+        line.run(600_000);
+        line.ends.iter().all(|end| end.status().state == Up && end.status().since < began)
+    };
+    assert_eq!([0, 13].map(lasts), [false, true]);
+
+    for end in [0, 1] {
+        let mut line = Line::up(USUAL, USUAL);
+        line.ends[0].set_least_multiplier(13);
+        line.run(100);
+        line.cut = [true; 2];
+        assert!((600..=700).contains(&line.until_down(end)));
+    }
+}

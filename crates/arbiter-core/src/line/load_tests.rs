@@ -169,3 +169,15 @@ fn a_few_losses_in_a_row_are_chance_on_a_full_line_also_if_its_loss_has_no_limit
     assert!(line.runs(Phase { loses_one_in: 3, ..FLOODED }, 10).full);
     assert!(line.meter.lost_for_down() > 15);
 }
+
+#[test]
+fn only_a_load_that_drops_many_packets_makes_a_session_wait_longer() {
+    proves("line.session-outlasts-load");
+    let by_tcp = Phase { loses_one_in: 50, ..FLOODED };
+    let idle_and_lossy = Phase { loses_one_in: 5, ..IDLE };
+    for (phase, expected) in [(FLOODED, 9), (POLICED, 9), (by_tcp, 4), (idle_and_lossy, 0), (STEADY, 0)] {
+        let mut line = Loaded::new(LineLimits::default());
+        line.runs(phase, 30);
+        assert_eq!(line.meter.lost_for_session_end(), expected);
+    }
+}

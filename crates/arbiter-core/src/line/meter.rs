@@ -36,8 +36,12 @@ const OUTDATED_AFTER_MS: u64 = 30_000;
 /// A lossy line is taken for a dead one by chance once in so many probes: three years with the defaults.
 const FALSE_DOWN: f64 = 1e-9;
 
+/// On a line that drops packets under load, a BFD session ends by chance once in so many packets: half a day. Up to a loss of 6 %, the
+/// default multiplier keeps to that. So TCP, which loses less, delays no failover.
+const FALSE_SESSION_END: f64 = 1e-6;
+
 /// Enough for a line that loses half of its packets. One that loses more may count as dead.
-const LOST_FOR_DOWN_MAX: u32 = 30;
+const LOST_FOR_DOWN_MAX: u8 = 30;
 
 /// A busy line on which nothing has arrived for this long is silent. A BFD session alone has three packets in this time.
 const SILENT_MS: u64 = 150;
@@ -292,11 +296,22 @@ impl Meter {
         if self.loss.is_none() && !self.is_full() {
             return 0;
         }
+        self.lost_in_a_row(FALSE_DOWN).into()
+    }
+
+    /// So many losses in a row may end the BFD session of this line, and no fewer. Zero unless its load may cause them.
+    pub fn lost_for_session_end(&self) -> u8 {
+        let is_overloaded = self.is_full() || self.is_lossy() && self.is_busy(self.answered);
+        if is_overloaded { self.lost_in_a_row(FALSE_SESSION_END) } else { 0 }
+    }
+
+    /// The fewest losses in a row that are less likely than this.
+    fn lost_in_a_row(&self, unlikely: f64) -> u8 {
         let loss = f64::from(self.loss_permille()) / 1_000.0;
         let chances = std::iter::successors(Some(1.0), |chance| Some(chance * loss));
         (0..LOST_FOR_DOWN_MAX)
             .zip(chances)
-            .find(|(_, chance)| *chance < FALSE_DOWN)
+            .find(|(_, chance)| *chance < unlikely)
             .map_or(LOST_FOR_DOWN_MAX, |it| it.0)
     }
 

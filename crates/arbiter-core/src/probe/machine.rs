@@ -392,6 +392,11 @@ impl ProbeMachine {
         self.meter.as_ref().is_some_and(Meter::is_bad)
     }
 
+    /// See [`Meter::lost_for_session_end`].
+    pub fn lost_for_session_end(&self) -> u8 {
+        self.meter.as_ref().map_or(0, Meter::lost_for_session_end)
+    }
+
     /// How many probes wait for their answer or timeout; never more than [`MAX_PENDING`].
     pub fn pending(&self) -> usize {
         self.pending.len()

@@ -43,6 +43,8 @@ struct State {
     demands: [Demand; 2],
     queued_ms: [u64; 2],
     missed_by_bfd: [u32; 2],
+    /// The gateway lets its session outlast so many losses in a row.
+    least_multiplier: u8,
     /// What the gateway has sent into the tunnel, and received from it.
     bytes: [u64; 2],
     has_session: bool,
@@ -128,9 +130,10 @@ impl State {
         }
 
         if self.has_session {
-            self.has_session = [THERE, BACK]
-                .into_iter()
-                .all(|direction| self.missed_by_bfd[direction] < BFD_FALL[direction]);
+            let fall = |direction: usize| BFD_FALL[direction].max(self.least_multiplier.into());
+            self.has_session =
+                [THERE, BACK].into_iter().all(|direction| self.missed_by_bfd[direction] < fall(direction));
+            self.sessions_lost += u64::from(!self.has_session);
             self.next_handshake_ms = BFD_RETRY_MS.1;
         } else if self.next_handshake_ms > STEP_MS {
             self.next_handshake_ms -= STEP_MS;
@@ -312,6 +315,10 @@ impl End {
         self.with(|state| {
             state.next_handshake_ms = state.next_handshake_ms.min(2 * state.line.round_trip_ms)
         });
+    }
+
+    pub fn set_least_multiplier(&self, multiplier: u8) {
+        self.with(|state| state.least_multiplier = multiplier);
     }
 
     /// What the gateway has sent into the tunnel, and received from it.

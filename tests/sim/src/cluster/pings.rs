@@ -53,8 +53,9 @@ impl Pings {
         Self { probe, line, truth, machine, under_way: VecDeque::new(), looked: now, counted: now }
     }
 
-    pub fn sends_the_same(&self, probe: &Probe) -> bool {
-        self.probe.target == probe.target && self.probe.kind == probe.kind
+    /// Its site, and what it asks of the session with that site.
+    pub fn least_multiplier(&self) -> (usize, u8) {
+        (self.line.site, self.machine.lost_for_session_end())
     }
 
     pub const fn probe(&self) -> &Probe {

@@ -14,7 +14,7 @@ use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
 use arbiter_core::line::Meter;
 use arbiter_core::policy::{LineLimits, Probe, ProbeKind, Subject};
-use arbiter_core::probe::{ProbeStatus, follow_renames};
+use arbiter_core::probe::{ProbeStatus, follow_renames, sends_the_same};
 use arbiter_core::time::MonoMs;
 use arbiter_probe::AnyTarget;
 use std::collections::{BTreeMap, BTreeSet};
@@ -159,7 +159,10 @@ impl SimProber {
                 others.push(probe);
                 continue;
             };
-            let running = match before.remove(&probe.id).filter(|running| running.sends_the_same(&probe)) {
+            let running = match before
+                .remove(&probe.id)
+                .filter(|running| sends_the_same(running.probe(), &probe))
+            {
                 Some(running) => running.renamed(probe.clone()),
                 None => {
                     Pings::new(probe.clone(), lines.end(self.me, site), self.truth.clone(), self.clock.now())
@@ -170,12 +173,26 @@ impl SimProber {
         others
     }
 
+    /// Tells the speaker how many losses in a row the load of each line may cause.
+    fn spare_sessions(&self) {
+        let Some(lines) = &self.lines else { return };
+        let mut multipliers = [0; packets::SITES];
+        for (site, multiplier) in self.pings().values().map(Pings::least_multiplier) {
+            multipliers[site] = multipliers[site].max(multiplier);
+        }
+
+        for (site, multiplier) in multipliers.into_iter().enumerate() {
+            lines.end(self.me, site).set_least_multiplier(multiplier);
+        }
+    }
+
     fn look(&self, random: &mut Random) {
         let now = self.clock.now();
         let mut changed = false;
         for pings in self.pings().values_mut() {
             changed |= pings.run_until(now, random);
         }
+        self.spare_sessions();
 
         for state in self.states.lock().unwrap_or_else(PoisonError::into_inner).values_mut() {
             let is_withdrawn =
@@ -229,6 +246,14 @@ impl SimProber {
         if changed {
             self.transitions.send_modify(|count| *count += 1);
         }
+    }
+}
+
+/// The speaker notices that the node has ended.
+impl Drop for SimProber {
+    fn drop(&mut self) {
+        self.pings().clear();
+        self.spare_sessions();
     }
 }
 

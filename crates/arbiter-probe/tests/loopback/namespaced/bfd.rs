@@ -4,10 +4,12 @@
 
 use crate::support::{PATIENCE, echo, probe, prober, status, until, until_state, within};
 use arbiter_bfd::withdrawal::LASTS_MS;
-use arbiter_bfd::{PORT, Packet, State, preflight, speak};
+use arbiter_bfd::{Client, PORT, Packet, State, preflight, speak};
 use arbiter_control::prober::Prober;
 use arbiter_core::evidence::Verdict;
-use arbiter_core::policy::{Probe, ProbeKind};
+use arbiter_core::ids::PathId;
+use arbiter_core::policy::{Probe, ProbeKind, Subject};
+use arbiter_core::time::MonoMs;
 use arbiter_isolation::{execute, in_namespaces, require_programs, require_root};
 use arbiter_probe::{BoottimeClock, SocketProber};
 use socket2::{Domain, SockAddr, SockRef, Socket, Type};
@@ -181,16 +183,51 @@ fn as_root_a_session_with_frr_outlives_twenty_restarts_and_ends_with_the_line() 
     });
 }
 
+/// BIRD, with one route that depends on the session.
+fn slow_bird() -> Router {
+    let config = format!(
+        "router id 192.0.2.1;\nprotocol device {{}}\nprotocol kernel {{ ipv4 {{ export all; }}; }}\n\
+         protocol bfd {{ interface \"line\" {{ interval 300 ms; multiplier 7; }}; }}\n\
+         protocol static {{ ipv4; route 172.16.0.0/16 via {GATEWAY} bfd; }}\n"
+    );
+    Router::start(&config, &[&["bird", "-f", "-s", "/run/bird", "-c", CONFIG]])
+}
+
+#[test]
+fn bird_waits_for_more_packets_while_a_node_asks_for_that() {
+    require_programs(&["/usr/sbin/bird", "/usr/sbin/birdc"]);
+    in_namespaces(|| {
+        let _router = slow_bird();
+        let waits = |seconds: &str| {
+            Router::run(&["birdc", "-s", "/run/bird", "show bfd sessions"]).trim_end().ends_with(seconds)
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        runtime.block_on(async {
+            let _speaker = Speaker::start();
+            let (node, path) = (Client::default(), PathId::from("tunnel-1"));
+            node.set_probes(vec![Probe { subject: Subject::Path(path.clone()), ..session() }], MonoMs(0));
+
+            let steps = async {
+                router("a session", || node.states()[0].1.state == Verdict::Up).await;
+                router("ten packets", || waits("3.000")).await;
+                node.set_least_multipliers([(path, 20)].into());
+                router("twenty packets", || waits("6.000")).await;
+                router("the gateway waits as long", || node.states()[0].1.window_ms == 6_000).await;
+            };
+            tokio::select! {
+                () = steps => {}
+                () = node.follow(&BoottimeClock, &|_, _, _| ()) => panic!("the node has stopped listening"),
+            }
+            router("ten packets, because the node is gone", || waits("3.000")).await;
+        });
+    });
+}
+
 #[test]
 fn bird_drops_its_route_when_the_session_ends() {
     require_programs(&["/usr/sbin/bird", "/usr/sbin/nft"]);
     in_namespaces(|| {
-        let config = format!(
-            "router id 192.0.2.1;\nprotocol device {{}}\nprotocol kernel {{ ipv4 {{ export all; }}; }}\n\
-             protocol bfd {{ interface \"line\" {{ interval 300 ms; multiplier 7; }}; }}\n\
-             protocol static {{ ipv4; route 172.16.0.0/16 via {GATEWAY} bfd; }}\n"
-        );
-        let _router = Router::start(&config, &[&["bird", "-f", "-s", "/run/bird", "-c", CONFIG]]);
+        let _router = slow_bird();
         let has_route = || Router::run(&["ip", "route"]).contains("172.16.0.0/16");
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
