@@ -124,7 +124,7 @@ struct Window {
     postponed: u8,
 }
 
-/// At least [`DOUBTFUL_LOST`] losses in a row.
+/// Losses in a row that may be a blip, and no chance.
 #[derive(Debug, Clone, Copy)]
 struct Setback {
     began: MonoMs,
@@ -433,9 +433,7 @@ impl ProbeMachine {
 
     fn answered_newest(&mut self, now: MonoMs, seq: u64) {
         // On a long line, this answer can come before the probes of the gap have timed out.
-        if let Some(window) =
-            self.window.filter(|window| seq.saturating_sub(window.first_seq) >= DOUBTFUL_LOST.into())
-        {
+        if let Some(window) = self.window.filter(|window| self.ends_setback(window, now, seq)) {
             self.setback = Some(Setback { began: window.began, last_seen: now });
         }
         if self.highest_answered.replace(seq) != seq.checked_sub(1) {
@@ -447,6 +445,15 @@ impl ProbeMachine {
         // A limit lets only single pings pass. So those losses were the load's, and a cut must not wait for the counters.
         self.outlived.take_if(|_| self.answers_in_sequence > 1);
         self.close_window(now);
+    }
+
+    /// Whether the losses before this answer were many, or span as much time as makes a short line `Down`. On a long line the burst begins
+    /// late, so a blip costs only a few probes.
+    fn ends_setback(&self, window: &Window, now: MonoMs, seq: u64) -> bool {
+        let lost = seq.saturating_sub(window.first_seq);
+        let silent_ms = now.since_ms(window.began).saturating_sub(self.last_round_trip_ms());
+        let has_lasted = silent_ms + self.timing.burst_gap_ms() >= self.timing.window_ms();
+        lost >= DOUBTFUL_LOST.into() || lost >= FALTERING_LOST.into() && has_lasted
     }
 
     fn failed(&mut self, now: MonoMs, seq: u64, error: String) {

@@ -276,12 +276,14 @@ fn lost_pings_begin_no_detour_while_the_session_is_heard() {
 fn a_blip_of_a_long_line_is_trouble_although_an_answer_comes_before_its_timeouts() {
     proves("choose.shared-fault");
     let far = |_, _| Fate::Answer { rtt_ms: 280 };
-    let mut probed = Probed::new();
-    assert_eq!(probed.runs(30_000, ONLY_A_SESSION, far).trouble_since, None);
+    for (silent_ms, is_trouble) in [(100, false), (200, true), (400, true)] {
+        let mut probed = Probed::new();
+        assert_eq!(probed.runs(30_000, ONLY_A_SESSION, far).trouble_since, None);
 
-    probed.runs(400, ONLY_A_SESSION, lose);
-    let after = probed.runs(800, ONLY_A_SESSION, far);
-    assert!(after.state == Up && after.trouble_since.is_some(), "{after:?}");
+        probed.runs(silent_ms, ONLY_A_SESSION, lose);
+        let after = probed.runs(800, ONLY_A_SESSION, far);
+        assert_eq!((after.state, after.trouble_since.is_some()), (Up, is_trouble), "{silent_ms} ms");
+    }
 }
 
 #[test]
