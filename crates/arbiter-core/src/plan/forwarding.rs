@@ -2,12 +2,15 @@
 
 use super::{Plan, Situation, Trials};
 use crate::command::Record;
-use crate::evidence::Verdict;
+use crate::evidence::{ProbeFact, Verdict};
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::Subject;
 use crate::verdict::route::{Said, is_forwarded, passage};
 use std::collections::BTreeMap;
+
+/// The loss that a line shows after one gap between its answers: at most four lost probes count, of 256.
+const ONE_GAP_PERMILLE: u32 = 15;
 
 pub(super) fn plan(
     situation: &Situation<'_>,
@@ -25,7 +28,7 @@ pub(super) fn plan(
         trials.are_waiting |= is_lost;
 
         // A fault of the tunnel explains the loss, and mends nothing.
-        let drops = is_lost && (is_recorded || plan.is_sound(path));
+        let drops = is_lost && (is_recorded || plan.is_sound(path) && !loses_own_pings(situation, path));
         if drops {
             trials.not_forwarded.insert(path.clone());
         }
@@ -58,9 +61,20 @@ pub(super) fn is_answered_on(
 }
 
 fn limits_pings(situation: &Situation<'_>, path: &PathId) -> bool {
+    any_probe(situation, path, |fact| fact.line.as_ref().is_some_and(|line| line.few_answers))
+}
+
+/// The gateway needs some seconds to recognise a new limit of its router. Until then, only its losses show it.
+fn loses_own_pings(situation: &Situation<'_>, path: &PathId) -> bool {
+    any_probe(situation, path, |fact| {
+        let loses = fact.line.as_ref().is_some_and(|line| line.loss_permille >= ONE_GAP_PERMILLE);
+        loses || fact.trouble_ms.is_some()
+    })
+}
+
+fn any_probe(situation: &Situation<'_>, path: &PathId, says: impl Fn(&ProbeFact) -> bool) -> bool {
     let subject = Subject::Path(path.clone());
     situation.state.policy.probes_of(&subject).any(|probe| {
-        let mut said = situation.evidence.nodes.values().filter_map(|facts| facts.probes.get(&probe.id));
-        said.any(|fact| fact.line.as_ref().is_some_and(|line| line.few_answers))
+        situation.evidence.nodes.values().filter_map(|facts| facts.probes.get(&probe.id)).any(&says)
     })
 }

@@ -5,7 +5,7 @@ use crate::command::{Cause, Operation, TrialResult};
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, route, set, tunnel};
 use crate::health::Code;
-use crate::line::Passage;
+use crate::line::{LineQuality, Passage};
 use crate::planted::{Bug, plant};
 use crate::policy::{Policy, Probe, ProbeKind};
 use crate::rules::proves;
@@ -170,8 +170,9 @@ fn no_route_goes_to_a_gateway_that_forwards_no_pings_until_it_does() {
 }
 
 #[test]
-fn lost_pings_say_nothing_if_traffic_passes_or_the_tunnel_has_only_just_returned() {
-    let changes: [fn(Evidence) -> Evidence; 3] = [
+fn lost_pings_say_nothing_if_traffic_passes_or_the_tunnel_explains_them() {
+    let changes: [fn(Evidence) -> Evidence; 4] = [
+        |it| it.measures(2, 2, LineQuality { loss_permille: 15, ..LineQuality::default() }),
         |it| it.tunnel(2, Verdict::Up, 4_999),
         |it| it.silent(1, 2_000),
         |mut it| {
