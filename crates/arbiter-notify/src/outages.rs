@@ -120,8 +120,9 @@ impl Track {
             let first = self.looks.front().filter(|_| self.looks.len() >= LOOKS);
             self.out_since = self.out_since.or(first.map(|(_, began)| *began));
         }
-        // Who can't see the traffic does not know that it is back.
-        if self.is_stopped || traffic.is_blind || self.out_since.is_none() {
+        // Who can't see the traffic goes by what was seen last.
+        let may_be_stopped = self.is_stopped || traffic.is_blind && self.back_since.is_none();
+        if may_be_stopped || self.out_since.is_none() {
             self.back_since = None;
             return None;
         }
@@ -201,5 +202,12 @@ mod tests {
         let blind = Traffic { is_blind: true, ..Traffic::default() };
         let at = |second| if (10..100).contains(&second) { blind.clone() } else { stopped_if(second < 10) };
         assert_eq!(changes(200, at), [5, 105]);
+    }
+
+    #[test]
+    fn a_route_that_was_seen_to_return_is_not_called_stopped_while_this_node_is_blind() {
+        let blind = Traffic { is_blind: true, ..Traffic::default() };
+        let at = |second| if second >= 12 { blind.clone() } else { stopped_if(second < 10) };
+        assert_eq!(changes(200, at), [5, 15]);
     }
 }
