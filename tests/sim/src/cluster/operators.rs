@@ -38,15 +38,20 @@ impl Sim {
             }
         }
         // This may end the pause of another operator.
-        if operation == Operation::Resume {
+        let resumes = operation == Operation::Resume;
+        if resumes {
             self.end_quiet();
         }
         self.trace.with(|record| {
+            record.open_resumes += u64::from(resumes);
             record.commands += 1;
             record.forced_restart |= matches!(operation, Operation::RestartGateway { force: true, .. });
         });
         let asked = control.operate(request, "somebody".to_owned(), operation);
-        let answer = tokio::time::timeout(PATIENCE, asked).await.ok()?.ok()?;
+        let answer = tokio::time::timeout(PATIENCE, asked).await;
+        self.trace.with(|record| record.open_resumes -= u64::from(resumes));
+
+        let answer = answer.ok()?.ok()?;
         self.trace.say(format!("the answer to {what} is {:?}, quiet: {}", answer.applied, answer.quiet));
         if let (Applied::Accepted, Some(entry)) = (&answer.applied, answer.entry) {
             let told = super::trace::Acknowledged { index: entry.index.0, what };
@@ -105,7 +110,7 @@ impl Sim {
     /// Pauses the cluster, and repeats the command until the pause is reported quiet. Returns whether it was.
     pub async fn pause_until_quiet(&self) -> bool {
         for _ in 0..TRIES {
-            let resumed = self.trace.with(|record| record.resumes);
+            let resumed = self.trace.with(|record| record.resumes - record.open_resumes);
             let pause = Operation::Pause { reason: "work on the tables".to_owned(), for_ms: None };
             if let Some(answer) = self.ask(pause).await
                 && answer.applied == Applied::Accepted
@@ -113,7 +118,7 @@ impl Sim {
             {
                 let now_ms = self.trace.now_ms();
                 self.trace.with(|record| {
-                    // If somebody has asked for the end of the pause before this answer came, calls may be permitted again.
+                    // If a request to resume was under way at any time before this answer, calls may be permitted again.
                     if record.resumes == resumed {
                         record.open_quiet = record.open_quiet.or(Some(now_ms));
                     }

@@ -69,6 +69,8 @@ pub struct Record {
     pub open_quiet: Option<u64>,
     /// How often somebody has asked for the end of a pause.
     pub resumes: u64,
+    /// Those of them that wait for their answer. The log may get them after a later pause.
+    pub open_resumes: u64,
     /// The newest vote that each disk has granted: term and candidate.
     pub votes: BTreeMap<(NodeId, u64), (u64, u64)>,
     /// Nodes that lost their disk, and were readmitted or added again by a later log entry.
