@@ -48,6 +48,8 @@ struct State {
     /// What the gateway has sent into the tunnel, and received from it.
     bytes: [u64; 2],
     has_session: bool,
+    /// How often lost packets have ended the session.
+    sessions_lost: u64,
     next_handshake_ms: u64,
     /// The router's own pings say that the tunnel is dead, and for so long they have said otherwise.
     seems_dead: bool,
@@ -303,6 +305,10 @@ impl End {
 
     pub fn has_session(&self) -> bool {
         self.with(|state| state.has_session)
+    }
+
+    pub fn sessions_lost(&self) -> u64 {
+        self.with(|state| state.sessions_lost)
     }
 
     /// Whether the router limits its answers to pings, and has no session that would show it.

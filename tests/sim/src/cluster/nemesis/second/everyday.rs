@@ -3,7 +3,7 @@
 use super::{Scene, wait};
 use crate::cluster::exemption::Exemption;
 use crate::cluster::installation::site_of;
-use crate::cluster::lines::Lines;
+use crate::cluster::lines::{End, Lines};
 use crate::cluster::lost::LostTraffic;
 use crate::cluster::packets::SITES;
 use crate::cluster::sites::{Routers, gateways_in_order, subnets};
@@ -156,6 +156,18 @@ impl Scene {
         }
     }
 
+    /// All lines to a site fall silent. Returns whether they have fared alike. A blip that is about as long as BFD waits may end only some
+    /// sessions. The routers then leave these tunnels, and so may the routes.
+    async fn interrupt_all(&mut self, site: usize, for_ms: u64) -> Option<bool> {
+        let (lines, gateways) = (self.lines()?, self.sim.gateways());
+        let ends = gateways.iter().map(|node| lines.end(*node, site)).filter(End::has_session);
+        let sessions: Vec<_> = ends.map(|end| (end.sessions_lost(), end)).collect();
+
+        self.interrupt(gateways, site, for_ms).await;
+        let ended = sessions.iter().filter(|(before, end)| end.sessions_lost() > *before).count();
+        Some(ended == 0 || ended == sessions.len())
+    }
+
     /// The line that a route uses now is silent so many times.
     async fn interrupt_in_use(&mut self, times: u64) -> Option<()> {
         let route = self.route(|_| true)?;
@@ -192,13 +204,14 @@ pub async fn uplink_blips(mut scene: Scene) -> Option<()> {
     let route = scene.route(|_| true)?;
     let beginning = scene.beginning();
 
+    let mut have_failed_together = true;
     for _ in 0..scene.random.between(2, 5) {
         let silent_ms = scene.random.between(200, 1_200);
-        scene.interrupt(scene.sim.gateways(), site_of(&route), silent_ms).await;
+        have_failed_together &= scene.interrupt_all(site_of(&route), silent_ms).await?;
         wait(scene.random.between(2_000, 7_000)).await;
     }
     let has_address = scene.lines()?.site(site_of(&route)).routers == Routers::HaveOneTunnel;
-    if !has_address {
+    if have_failed_together && !has_address {
         scene.has_moved_nothing(&beginning).await;
     }
     scene.is_no_worse(&beginning, has_address.then_some(Exemption::EverydayAddress)).await;
