@@ -42,6 +42,7 @@ pub(crate) async fn start_election_if_no_leader(node: &Inner) {
         if !hears_no_leader(node) || node.voted() == Some(Duration::ZERO) {
             return;
         }
+        tracing::debug!("this node hears no leader, and asks the other voters for a pre-vote");
         if node.raft.trigger().elect(true).await.is_err() {
             return;
         }
