@@ -174,7 +174,7 @@ outage_measures() {
 
 # The slices of the model and of the simulation take a minute or two each, if they have a processor. One that does not end has failed.
 proof_limit_s=3600
-prove=(nice -n 19 scripts/sim --built)
+prove=(nice -n 19 scripts/sim --quick-build --built)
 # Fewer worlds than this, and the bounds have been cut: the slice has more than five million.
 model_states_least=5000000
 
