@@ -5,6 +5,16 @@ runs_kept=5
 
 passed=0
 failed=0
+# The process groups of what runs beside the checks, by name; and the processes that note their times.
+declare -A beside=() noted=()
+
+end_all() {
+    local name
+    for name in "${!beside[@]}"; do
+        # It may have ended by itself.
+        kill -- "-${beside[$name]}" 2>/dev/null || true
+    done
+}
 
 # begin_checks: makes `logs`, the folder for the output of this run. A script that another one calls uses a folder in that one's folder.
 begin_checks() {
@@ -21,6 +31,7 @@ begin_checks() {
     export ARBITER_LOGS=$logs
     why=$logs/why
     : >"$why"
+    trap end_all EXIT
 }
 
 # go_on NAME: shows once a minute that a check goes on, until it reads a line.
@@ -66,6 +77,31 @@ check() {
         result "$name" FAILED "$(took "$name" "$start")"
         { echo "--- $name"; reasons "$logs/$name.log"; } >>"$why"
     fi
+}
+
+# begin_beside NAME COMMAND...: begins a command or a function that goes on beside the checks. What it writes to standard output is for
+# judgement, in NAME.out.
+begin_beside() {
+    local name=$1 start=$SECONDS
+    shift
+    # Job control gives it a process group of its own, by which all of it can be ended.
+    set -m
+    "$@" </dev/null >"$logs/$name.out" 2>"$logs/$name.log" &
+    beside[$name]=$!
+    set +m
+    # Notes its time when it ends, which can be long before its check.
+    { tail --pid="${beside[$name]}" --follow /dev/null; echo $((SECONDS - start)) >"$logs/$name.took"; } &
+    noted[$name]=$!
+}
+
+# ended_beside NAME: waits for it, and ends as it did.
+ended_beside() {
+    local name=$1 status=0
+    [ -n "${beside[$name]:-}" ] || return 1
+    wait "${beside[$name]}" || status=$?
+    unset "beside[$name]"
+    wait "${noted[$name]}"
+    return "$status"
 }
 
 # fails_with TEXT COMMAND...: the command must fail, and for this reason. One that hangs or can't start shows nothing.
