@@ -156,11 +156,4 @@ mod tests {
         }
         assert_eq!(Stored::files(folder.path()).unwrap().len(), 20);
     }
-
-    #[test]
-    fn a_kind_of_fault_that_no_longer_exists_is_an_error() {
-        let mut scenario = Shape::default().draw(1);
-        scenario.faults[0].name = "meteor".to_owned();
-        assert!(replay(&scenario, None).unwrap_err().to_string().contains("no kind of fault `meteor`"));
-    }
 }
