@@ -93,10 +93,10 @@ impl Scene {
         }
     }
 
-    /// Without other faults, no route may have failed over.
-    async fn has_moved_nothing(&self, beginning: &Beginning) {
+    /// Without other faults, no route may have failed over since then.
+    async fn has_moved_nothing(&self, since_ms: u64) {
         let failover = self.sim.trace.with(|record| {
-            let mut intents = record.accepted.iter().filter(|(_, intent)| intent.at_ms > beginning.at_ms);
+            let mut intents = record.accepted.iter().filter(|(_, intent)| intent.at_ms > since_ms);
             intents.find(|(_, intent)| intent.cause == Cause::Failover).map(|(id, _)| *id)
         });
         if let Some(id) = failover.filter(|_| self.is_alone()) {
@@ -156,16 +156,21 @@ impl Scene {
         }
     }
 
+    /// The tunnels to a site that have a BFD session.
+    fn sessions(&self, site: usize) -> Option<Vec<End>> {
+        let lines = self.lines()?;
+        Some(self.sim.gateways().iter().map(|node| lines.end(*node, site)).filter(End::has_session).collect())
+    }
+
     /// All lines to a site fall silent. Returns whether they have fared alike. A blip that is about as long as BFD waits may end only some
     /// sessions. The routers then leave these tunnels, and so may the routes.
     async fn interrupt_all(&mut self, site: usize, for_ms: u64) -> Option<bool> {
-        let (lines, gateways) = (self.lines()?, self.sim.gateways());
-        let ends = gateways.iter().map(|node| lines.end(*node, site)).filter(End::has_session);
-        let sessions: Vec<_> = ends.map(|end| (end.sessions_lost(), end)).collect();
+        let tunnels = self.sessions(site)?;
+        let lost_before: Vec<u64> = tunnels.iter().map(End::sessions_lost).collect();
 
-        self.interrupt(gateways, site, for_ms).await;
-        let ended = sessions.iter().filter(|(before, end)| end.sessions_lost() > *before).count();
-        Some(ended == 0 || ended == sessions.len())
+        self.interrupt(self.sim.gateways(), site, for_ms).await;
+        let ended = tunnels.iter().zip(lost_before).filter(|(end, before)| end.sessions_lost() > *before);
+        Some([0, tunnels.len()].contains(&ended.count()))
     }
 
     /// The line that a route uses now is silent so many times.
@@ -201,18 +206,21 @@ pub async fn flood(mut scene: Scene) -> Option<()> {
 
 /// All tunnels of a site share an uplink, which is silent for some moments.
 pub async fn uplink_blips(mut scene: Scene) -> Option<()> {
-    let route = scene.route(|_| true)?;
+    let site = site_of(&scene.route(|_| true)?);
     let beginning = scene.beginning();
+    let has_address = scene.lines()?.site(site).routers == Routers::HaveOneTunnel;
+    let tunnels = scene.sessions(site)?;
+    let mut is_even = true;
 
-    let mut have_failed_together = true;
     for _ in 0..scene.random.between(2, 5) {
-        let silent_ms = scene.random.between(200, 1_200);
-        have_failed_together &= scene.interrupt_all(site_of(&route), silent_ms).await?;
+        // An uneven blip also excuses the next ones, but only until its sessions are back.
+        let began_alike = is_even || tunnels.iter().all(End::has_session);
+        let (began_ms, silent_ms) = (scene.sim.trace.now_ms(), scene.random.between(200, 1_200));
+        is_even = scene.interrupt_all(site, silent_ms).await? && began_alike;
         wait(scene.random.between(2_000, 7_000)).await;
-    }
-    let has_address = scene.lines()?.site(site_of(&route)).routers == Routers::HaveOneTunnel;
-    if have_failed_together && !has_address {
-        scene.has_moved_nothing(&beginning).await;
+        if is_even && !has_address {
+            scene.has_moved_nothing(began_ms).await;
+        }
     }
     scene.is_no_worse(&beginning, has_address.then_some(Exemption::EverydayAddress)).await;
     Some(())
