@@ -142,9 +142,9 @@ impl FaultyConsensus {
                     let policy = Arc::clone(&state.policy);
                     let gateways = policy.gateways.iter().map(|gateway| gateway.id.clone());
                     let about_to_stop = gateways.filter(|id| state.is_about_to_stop(id)).collect();
-                    record
-                        .proposed
-                        .insert(intent.id, Proposed { at_ms, by: self.node, policy, about_to_stop });
+                    let restarting = state.slot.as_ref().map(|slot| slot.instance.clone());
+                    let proposed = Proposed { at_ms, by: self.node, policy, about_to_stop, restarting };
+                    record.proposed.insert(intent.id, proposed);
                 }
             }
             Command::CloseSlot { .. } => {

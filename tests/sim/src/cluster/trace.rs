@@ -35,6 +35,8 @@ pub struct Proposed {
     pub policy: Arc<Policy>,
     /// The gateways whose stop could take effect at any moment.
     pub about_to_stop: Vec<GatewayId>,
+    /// The instance that the cluster was restarting.
+    pub restarting: Option<InstanceId>,
 }
 
 #[derive(Debug, Clone)]

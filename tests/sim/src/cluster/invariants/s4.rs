@@ -2,7 +2,7 @@
 //! is not `Down`. This is checked by the recorded evidence, and the evidence by the simulated world. Names have the meaning of the policy
 //! that the intent names.
 
-use crate::cluster::trace::Record;
+use crate::cluster::trace::{Proposed, Record};
 use arbiter_core::command::{Action, Cause};
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::ids::{IntentId, PathId};
@@ -43,6 +43,17 @@ fn verdict_on(policy: &Policy, evidence: &Evidence, path: &Path) -> Verdict {
     verdict::path(policy, evidence, path).verdict
 }
 
+/// Whether the path may get no route. A stop in doubt can't be taken back. And a restart closes the tunnels, until probes show otherwise.
+fn is_closed(proposed: &Proposed, evidence: &Evidence, path: &PathId) -> bool {
+    let policy = &*proposed.policy;
+    let Some(path) = policy.path(path) else { return false };
+    let Some(gateway) = path.gateway.as_ref().and_then(|id| policy.gateway(id)) else { return false };
+
+    let is_restarted = proposed.restarting.as_ref() == Some(&gateway.instance);
+    proposed.about_to_stop.contains(&gateway.id)
+        || is_restarted && verdict_on(policy, evidence, path) != Verdict::Up
+}
+
 pub fn check(record: &Record) -> Vec<Violation> {
     let mut found = Vec::new();
     for (id, accepted) in &record.accepted {
@@ -70,12 +81,7 @@ pub fn check(record: &Record) -> Vec<Violation> {
                 found.push(Violation::new("S4", says));
             }
         }
-        // A stop in doubt can't be taken back, so its gateway may get no route.
-        let is_about_to_stop = |other: &PathId| {
-            let gateway = policy.path(other).and_then(|other| other.gateway.as_ref());
-            gateway.is_some_and(|gateway| proposed.about_to_stop.contains(gateway))
-        };
-        let others = || route.paths.iter().filter(|other| *other != path && !is_about_to_stop(other));
+        let others = || route.paths.iter().filter(|it| *it != path && !is_closed(proposed, evidence, it));
         let worse = says_of(path) == Some(Verdict::Down)
             && others().any(|other| says_of(other).is_some_and(|verdict| verdict != Verdict::Down));
         let moves = matches!(

@@ -44,7 +44,8 @@ fn record(calls: &[(u64, Mutation, u64)]) -> Record {
         let (action, from, cause, evidence) = (intended(mutation), None, Cause::Failover, None);
         record.accepted.insert(id, Accepted { at_ms: *sent_ms, action, from, cause, evidence });
         let (at_ms, by, policy) = (*sent_ms, NodeId(1), Arc::clone(&policy));
-        record.proposed.insert(id, Proposed { at_ms, by, policy, about_to_stop: Vec::new() });
+        let proposed = Proposed { at_ms, by, policy, about_to_stop: Vec::new(), restarting: None };
+        record.proposed.insert(id, proposed);
         let (cluster, entry) = (ClusterId::default(), LogIndex(1));
         let call = Call { cluster, intent: id, entry, mutation: mutation.clone(), role: None };
         let mut call = described_call(by, 1, &call, *sent_ms, 2_000);
