@@ -36,9 +36,13 @@ pub(crate) fn read_index(node: &Inner, timeout: Duration) -> BoxFuture<'_, Resul
     Box::pin(async move {
         let confirmed = async {
             loop {
+                let successor = node.successor.subscribe();
+                // A handover may also have ended while this task was not running.
+                let met_handover = || node.hands_over() || successor.has_changed().unwrap_or(false);
+
                 match confirm_once(node).await {
-                    // The successor does not lead yet, and it may never do so.
-                    Err(NotConfirmed::NotLeader { .. }) if node.hands_over() => handover_ended(node).await,
+                    // The successor did not lead yet, and it may never do so.
+                    Err(NotConfirmed::NotLeader { .. }) if met_handover() => handover_ended(node).await,
                     Err(NotConfirmed::NoQuorum(_)) if majority_answered_lately(node) => {}
                     confirmed => return confirmed,
                 }

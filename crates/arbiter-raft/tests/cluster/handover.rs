@@ -42,8 +42,7 @@ async fn formed(size: u64) -> (Cluster, u64, u64) {
     let leader = cluster.form().await;
     cluster.elections(false);
     let successor = (1..=size).rev().find(|id| *id != leader).unwrap();
-    let lag = |cluster: &Cluster| cluster.view(leader).lag.get(&NodeId(successor)).copied().flatten();
-    cluster.until("it has caught up", |cluster| lag(cluster) == Some(0)).await;
+    cluster.until_caught_up(leader, successor).await;
     (cluster, leader, successor)
 }
 
@@ -96,4 +95,21 @@ async fn a_leader_whose_successor_calls_no_election_leads_again() {
     let leads_again = |cluster: &Cluster| cluster.view(leader).leads() && cluster.view(leader).term > term;
     cluster.until("it leads in a later term", leads_again).await;
     cluster.node(leader).confirm_leadership(DEADLINE).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_read_that_is_resumed_after_a_handover_gets_no_answer_from_the_middle_of_it() {
+    let (cluster, leader, successor) = formed(3).await;
+    cluster.links.lose_transfers();
+    let mut handover = cluster.node(leader).handover_to(NodeId(successor));
+    assert!((&mut handover).now_or_never().is_none());
+    cluster.until("the successor is asked", |cluster| cluster.links.has_seen_transfer()).await;
+
+    // Raft answers at once that the successor leads. The reader does not run until the handover has failed.
+    let mut read = cluster.node(leader).confirm_leadership(DEADLINE).boxed();
+    assert!((&mut read).now_or_never().is_none());
+    handover.await.unwrap_err();
+
+    cluster.until("it leads again", |cluster| cluster.view(leader).leads()).await;
+    read.await.unwrap();
 }

@@ -36,6 +36,7 @@ pub struct Links {
     queries: Arc<Mutex<BTreeMap<u64, u64>>>,
     no_votes: Arc<AtomicBool>,
     no_transfers: Arc<AtomicBool>,
+    transfer_sent: Arc<AtomicBool>,
     as_released: Arc<AtomicBool>,
     /// The node that gets no entries and no snapshots; 0 for none.
     no_log_for: Arc<AtomicU64>,
@@ -63,6 +64,11 @@ impl Links {
     /// Drops the leader's request to its successor.
     pub fn lose_transfers(&self) {
         self.no_transfers.store(true, Ordering::SeqCst);
+    }
+
+    /// Whether a leader has asked its successor to call an election.
+    pub fn has_seen_transfer(&self) -> bool {
+        self.transfer_sent.load(Ordering::SeqCst)
     }
 
     /// Lets candidates ask for votes as released versions do: they don't say that the leader has chosen them.
@@ -131,7 +137,10 @@ impl Wire for TestNetwork {
         let asks = matches!(call, Call::Formation(_));
         let lost = match &call {
             Call::Vote(_) => self.links.no_votes.load(Ordering::SeqCst),
-            Call::CallElection(_) => self.links.no_transfers.load(Ordering::SeqCst),
+            Call::CallElection(_) => {
+                self.links.transfer_sent.store(true, Ordering::SeqCst);
+                self.links.no_transfers.load(Ordering::SeqCst)
+            }
             Call::AppendEntries(request) if self.links.loses(&request.payload) => true,
             Call::AppendEntries(_) if self.links.loses_one() => true,
             Call::AppendEntries(_) | Call::InstallSnapshot(_) => {
@@ -351,6 +360,12 @@ impl Cluster {
 
     pub async fn until_formed(&self) {
         self.until("all are members", |cluster| cluster.live().iter().all(|id| cluster.is_member(*id))).await;
+    }
+
+    /// Waits until the leader knows that a member has its whole log. The member itself knows it earlier, and its answer may be lost.
+    pub async fn until_caught_up(&self, leader: u64, id: u64) {
+        let lag = |cluster: &Self| cluster.view(leader).lag.get(&NodeId(id)).copied().flatten();
+        self.until("it has caught up", |cluster| cluster.is_member(id) && lag(cluster) == Some(0)).await;
     }
 
     /// The node that leads in the newest term.
