@@ -214,13 +214,15 @@ async fn each_change_that_is_not_allowed_is_refused_with_the_reason() {
 
     // The learner joins and is isolated, so it can't become a voter.
     cluster.start(4).await;
-    cluster.until("it has joined", |cluster| cluster.is_member(4)).await;
+    cluster.until_caught_up(leader, 4).await;
     cluster.links.isolate(4, &[1, 2, 3]);
     until_silent(&cluster, leader, 4).await;
     assert_eq!(node.promote(NodeId(4), "ops").await.unwrap_err(), MemberError::Silent(NodeId(4)));
     cluster.links.heal();
 
     // One of three voters is down, so the other one can't be removed.
+    cluster.until_caught_up(leader, others[0]).await;
+    cluster.until_caught_up(leader, others[1]).await;
     cluster.stop(others[1]).await;
     until_silent(&cluster, leader, others[1]).await;
     let lost = cluster.node(leader).remove(NodeId(others[0]), "ops").await.unwrap_err();
