@@ -404,7 +404,7 @@ impl ProbeMachine {
 
     fn answered(&mut self, now: MonoMs, seq: u64, rtt_us: u64) {
         self.answers += 1;
-        self.last_answer = Some(now);
+        let silent_ms = self.last_answer.replace(now).map_or(u64::MAX, |before| now.since_ms(before));
         self.last_rtt_us = Some(rtt_us);
         self.last_error = None;
         self.blind_since = None;
@@ -424,16 +424,17 @@ impl ProbeMachine {
             self.answers_in_row = if in_time { self.answers_in_row.saturating_add(1) } else { 0 };
         }
         if self.highest_answered < Some(seq) {
-            self.answered_newest(now, seq);
+            self.answered_newest(now, seq, silent_ms);
         }
         if self.answers_in_row.max(self.answers_in_sequence) >= self.timing.rise() {
             self.state = Verdict::Up;
         }
     }
 
-    fn answered_newest(&mut self, now: MonoMs, seq: u64) {
+    /// `silent_ms` is the time since the answer before this one.
+    fn answered_newest(&mut self, now: MonoMs, seq: u64, silent_ms: u64) {
         // On a long line, this answer can come before the probes of the gap have timed out.
-        if let Some(window) = self.window.filter(|window| self.ends_setback(window, now, seq)) {
+        if let Some(window) = self.window.filter(|window| self.ends_setback(window, seq, silent_ms)) {
             self.setback = Some(Setback { began: window.began, last_seen: now });
         }
         if self.highest_answered.replace(seq) != seq.checked_sub(1) {
@@ -447,12 +448,11 @@ impl ProbeMachine {
         self.close_window(now);
     }
 
-    /// Whether the losses before this answer were many, or span as much time as makes a short line `Down`. On a long line the burst begins
-    /// late, so a blip costs only a few probes.
-    fn ends_setback(&self, window: &Window, now: MonoMs, seq: u64) -> bool {
+    /// Whether the losses before this answer were many, or the line may have been silent for as long as turns another probe `Down`. On a
+    /// long line the burst begins late, so a blip costs only a few probes.
+    fn ends_setback(&self, window: &Window, seq: u64, silent_ms: u64) -> bool {
         let lost = seq.saturating_sub(window.first_seq);
-        let silent_ms = now.since_ms(window.began).saturating_sub(self.last_round_trip_ms());
-        let has_lasted = silent_ms + self.timing.burst_gap_ms() >= self.timing.window_ms();
+        let has_lasted = silent_ms >= self.timing.window_ms();
         lost >= DOUBTFUL_LOST.into() || lost >= FALTERING_LOST.into() && has_lasted
     }
 

@@ -287,6 +287,22 @@ fn a_blip_of_a_long_line_is_trouble_although_an_answer_comes_before_its_timeouts
 }
 
 #[test]
+fn a_blip_as_long_as_the_window_is_trouble_wherever_it_begins_between_two_probes() {
+    proves("choose.shared-fault");
+    for rtt_ms in [2, 30, 50, 70, 90, 120, 180, 280] {
+        for phase_ms in (0..100).step_by(10) {
+            let line = |_, _| Fate::Answer { rtt_ms };
+            let mut probed = Probed::new();
+            probed.runs(30_000 + phase_ms, ONLY_A_SESSION, line);
+
+            probed.runs(200, ONLY_A_SESSION, lose);
+            let after = probed.runs(800, ONLY_A_SESSION, line);
+            assert!(after.trouble_since.is_some(), "round trip {rtt_ms} ms, phase {phase_ms} ms");
+        }
+    }
+}
+
+#[test]
 fn a_limit_is_found_on_a_line_so_long_that_the_next_answer_comes_before_each_timeout() {
     proves("probe.session-explains-pings");
     let mut rig = Rig::new(timing());
