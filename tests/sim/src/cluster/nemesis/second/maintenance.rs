@@ -7,7 +7,7 @@ use crate::cluster::nemesis::until;
 use crate::cluster::policy::GATEWAYS;
 use arbiter_control::clock::Clock;
 use arbiter_core::command::{Applied, Notice, Operation};
-use arbiter_core::ids::NodeId;
+use arbiter_core::ids::{NodeId, RouteId};
 use arbiter_core::policy::Route;
 use arbiter_core::state::ClusterState;
 use std::sync::Arc;
@@ -265,10 +265,11 @@ fn judge_drill(
     let has_returned =
         after.drill.iter().all(|drill| drill.moves.last().is_none_or(|last| last.to == drill.start));
     scene.sim.trace.say(format!("the drill has ended: {:?}", after.drill));
+    scene.expects("T2", has_returned && place(before) == place(after), "it has not put the route back");
     scene.expects(
         "T2",
-        has_returned && place(before) == place(after) && before.overrides == after.overrides,
-        "it has not put the route back",
+        has_kept_overrides(route, before, after),
+        &format!("it has changed {:?} into {:?}", before.overrides, after.overrides),
     );
     scene.expects(
         "T3",
@@ -282,4 +283,18 @@ fn judge_drill(
         mishap != Mishap::OtherLineCut || !is_probed || failure.is_some(),
         "it has passed over a line that is cut",
     );
+}
+
+/// A drill changes nothing that operators have set. But meanwhile the switchover of another route may end, for example as it arrives home.
+fn has_kept_overrides(drilled: &Route, before: &ClusterState, after: &ClusterState) -> bool {
+    let goes_on = |route: &RouteId| *route == drilled.id || after.overrides.switchovers.contains_key(route);
+    let mut expected = before.overrides.clone();
+    expected.switchovers.retain(|route, _| goes_on(route));
+
+    // The reason of an ended switchover is dropped later, with any command.
+    let mut found = after.overrides.clone();
+    for overrides in [&mut expected, &mut found] {
+        overrides.switchover_reasons.retain(|route, _| overrides.switchovers.contains_key(route));
+    }
+    found == expected
 }
