@@ -43,15 +43,22 @@ fn verdict_on(policy: &Policy, evidence: &Evidence, path: &Path) -> Verdict {
     verdict::path(policy, evidence, path).verdict
 }
 
+/// Whether the gateway of this path is `Down`.
+fn has_dead_gateway(policy: &Policy, evidence: &Evidence, path: &PathId) -> bool {
+    let gateway = policy.path(path).and_then(|path| policy.gateway(path.gateway.as_ref()?));
+    gateway.is_some_and(|gateway| verdict::gateway(policy, evidence, gateway).verdict == Verdict::Down)
+}
+
 /// Whether the path may get no route. A stop in doubt can't be taken back. And a restart closes the tunnels, until probes show otherwise.
-fn is_closed(proposed: &Proposed, evidence: &Evidence, path: &PathId) -> bool {
+/// That excuses only a route that can't wait for them, because it leaves a dead gateway.
+fn is_closed(proposed: &Proposed, evidence: &Evidence, path: &PathId, cannot_wait: bool) -> bool {
     let policy = &*proposed.policy;
     let Some(path) = policy.path(path) else { return false };
     let Some(gateway) = path.gateway.as_ref().and_then(|id| policy.gateway(id)) else { return false };
 
     let is_restarted = proposed.restarting.as_ref() == Some(&gateway.instance);
     proposed.about_to_stop.contains(&gateway.id)
-        || is_restarted && verdict_on(policy, evidence, path) != Verdict::Up
+        || cannot_wait && is_restarted && verdict_on(policy, evidence, path) != Verdict::Up
 }
 
 pub fn check(record: &Record) -> Vec<Violation> {
@@ -81,7 +88,9 @@ pub fn check(record: &Record) -> Vec<Violation> {
                 found.push(Violation::new("S4", says));
             }
         }
-        let others = || route.paths.iter().filter(|it| *it != path && !is_closed(proposed, evidence, it));
+        let cannot_wait = left.iter().any(|left| has_dead_gateway(policy, evidence, left));
+        let is_open = |other: &PathId| !is_closed(proposed, evidence, other, cannot_wait);
+        let others = || route.paths.iter().filter(|other| *other != path && is_open(other));
         let worse = says_of(path) == Some(Verdict::Down)
             && others().any(|other| says_of(other).is_some_and(|verdict| verdict != Verdict::Down));
         let moves = matches!(
