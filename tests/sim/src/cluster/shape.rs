@@ -196,6 +196,7 @@ fn draw_alone(seed: u64, mut others: Vec<Nemesis>, mut everyday: Vec<Nemesis>) -
     others.retain(|nemesis| nemesis.fits.is_some());
     random.shuffle(&mut others);
     random.shuffle(&mut everyday);
+    others.sort_by_key(|nemesis| !nemesis.is_rare());
 
     let kinds = others.into_iter().take(SECOND_EVENTS).chain(everyday.into_iter().take(SECOND_EVENTS));
     (ALONE_NUMBERS..)

@@ -45,6 +45,11 @@ impl Nemesis {
         nodes > 3 || self.name != "ring"
     }
 
+    /// Whether so few installations have what it needs that each of them must play it. A campaign would often miss it otherwise.
+    pub(super) fn is_rare(&self) -> bool {
+        self.name == "crowd-on-its-way"
+    }
+
     /// The names under which its effects are counted: its own, or one for each moment of a write at which it cuts the power.
     pub(super) fn counted(&self) -> Vec<&'static str> {
         let moments: Vec<_> = writes::counted(self.name).collect();
