@@ -34,6 +34,7 @@ use arbiter_proto::v1::{Admission, AdmitReply, AdmitRequest, FormationReply, For
 use openraft::ServerState;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Weak;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -118,7 +119,8 @@ async fn step(node: &Inner, watch: &mut ApplyWatch) -> Duration {
         exclude_removed(node);
         return MEMBER_CHECK_EVERY;
     }
-    if watch.has_stalled(applied) && applied < identity.admitted_at {
+    let committed = identity.admitted_at.max(node.announced_commit.load(Ordering::Relaxed));
+    if watch.has_stalled(applied) && applied < committed {
         return check_recorded_disk(node).await;
     }
     if formed && recorded.is_none() && applied >= identity.admitted_at {
@@ -162,15 +164,18 @@ async fn request_readmission(node: &Inner) -> Duration {
     }
 }
 
-/// The log does not reach the entry that admitted this disk. This happens if an operator ran `member replace` twice,
-/// and another disk was admitted before the entry arrived here. The leader then ignores the answers of this disk and
-/// never sends the entry.
+/// Committed entries don't arrive. One of them may be a `member replace` of this node. The leader then ignores the answers of this
+/// disk. So it can't find out where its log ends, and never sends that entry.
 async fn check_recorded_disk(node: &Inner) -> Duration {
     let Some(reply) = ask_members(node).await else { return ASK_EVERY };
     match reply.admission() {
         Admission::Admitted => return store_admission(node, &reply).await,
         Admission::Removed => exclude_removed(node),
-        Admission::OtherDisk => node.set_standing(Standing::Refused { reason: other_disk(node) }),
+        Admission::OtherDisk => {
+            node.set_standing(Standing::Refused { reason: other_disk(node) });
+            // Until the next question, the old log would only say again that this disk is the recorded one.
+            return NO_LEADER_TIMEOUT;
+        }
         Admission::Foreign | Admission::AskLeader | Admission::Unspecified => {}
     }
     MEMBER_CHECK_EVERY

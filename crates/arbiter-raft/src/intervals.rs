@@ -9,7 +9,7 @@ pub(crate) const ASK_EVERY: Duration = Duration::from_millis(250);
 pub(crate) const REFUSED_EVERY: Duration = Duration::from_secs(1);
 
 /// After this time without a leader a member asks whether it was removed. After this time without new entries a disk
-/// that waits for the entry that admitted it asks whether it is still the recorded one. The time is longer than any
+/// that lacks committed ones asks whether it is still the recorded one. The time is longer than any
 /// election.
 pub(crate) const NO_LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -18,7 +18,7 @@ use arbiter_core::report::LogEnd;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::UnixMs;
 use futures::future::BoxFuture;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tasks::Tasks;
@@ -49,6 +49,8 @@ pub(crate) struct Inner {
     elections: AtomicBool,
     /// When the last message of a leader was accepted. openraft forgets this with each new vote.
     leader_heard: Mutex<Option<tokio::time::Instant>>,
+    /// The index that a leader has last announced as committed. This node may lack that entry.
+    pub(crate) announced_commit: AtomicU64,
     /// When this process started.
     pub(crate) started: tokio::time::Instant,
     view: watch::Receiver<RaftView>,

@@ -29,6 +29,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
 use std::sync::Weak;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// The maximum time for a peer's call. The peer has stopped waiting long before. The limit only bounds how many calls
@@ -119,10 +120,11 @@ async fn append_entries(node: &Inner, request: &PeerRequest) -> Result<Answer, W
     check_not_deposed(node, &message.vote)?;
     compat::check_no_gap(&message).map_err(WireError::Refused)?;
 
-    let last = message.last_log_id();
+    let (last, committed) = (message.last_log_id(), message.leader_commit);
     let reply = AppendReply::new(node.raft.append_entries(message).await.map_err(raft_error)?, last);
     if !matches!(reply, AppendReply::HigherVote(_)) {
         node.note_leader_contact();
+        node.announced_commit.fetch_max(committed.map_or(0, |entry| entry.index), Ordering::Relaxed);
     }
     encode_reply(node, from, &reply)
 }

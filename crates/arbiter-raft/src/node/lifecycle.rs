@@ -24,7 +24,7 @@ use arbiter_proto::v1::raft_peer_server::RaftPeerServer;
 use futures::future::BoxFuture;
 use openraft::SnapshotPolicy;
 use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
@@ -162,6 +162,7 @@ impl RaftNode {
             elections: AtomicBool::new(settings.elections),
             votes: VoteQueue::default(),
             leader_heard: Mutex::new(None),
+            announced_commit: AtomicU64::new(0),
             started: tokio::time::Instant::now(),
             settings,
             wire,
