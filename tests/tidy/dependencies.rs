@@ -98,10 +98,18 @@ const TABLE: &[Allowed] = &[
         ],
         tests_use: &["arbiter-isolation", "arbiter-lab", "arbiter-pki", "arbiter-reference", "arbiterctl"],
     },
-    allowed(
-        "arbiterctl",
-        &["arbiter-core", "arbiter-proto", "arbiter-config", "arbiter-tls", "arbiter-pki", "arbiter-setup"],
-    ),
+    Allowed {
+        name: "arbiterctl",
+        uses: &[
+            "arbiter-core",
+            "arbiter-proto",
+            "arbiter-config",
+            "arbiter-tls",
+            "arbiter-pki",
+            "arbiter-setup",
+        ],
+        tests_use: &["arbiter-isolation"],
+    },
     // It knows only calls, so that simulated and real clusters are checked alike.
     allowed("arbiter-guarantees", &[]),
     allowed("arbiter-isolation", &[]),
@@ -127,7 +135,10 @@ const TABLE: &[Allowed] = &[
         ],
     ),
     // It runs real nodes, reads their messages, and opens their disks after a power cut.
-    allowed("arbiter-disk", &["arbiter-core", "arbiter-proto", "arbiter-raft", "arbiter-lab"]),
+    allowed(
+        "arbiter-disk",
+        &["arbiter-core", "arbiter-proto", "arbiter-raft", "arbiter-isolation", "arbiter-lab"],
+    ),
     allowed("arbiter-model", &["arbiter-core", "arbiter-reference"]),
     allowed(
         "arbiter-sim",

@@ -6,7 +6,7 @@ use arbiter_control::provider::{CallKind, Provider, ProviderErrorKind, Scope};
 use arbiter_core::command::Outcome;
 use arbiter_core::rules::proves;
 use arbiter_ec2::{Ec2, Settings};
-use std::net::TcpListener;
+use arbiter_isolation::ReservedPort;
 use tokio::time::{Duration, Instant, timeout};
 
 /// The timeout of calls in tests that wait for it.
@@ -133,9 +133,8 @@ async fn the_second_error_code_for_a_missing_route_is_explained_too() {
 
 #[tokio::test]
 async fn a_connection_that_never_came_up_means_not_sent() {
-    // A port that was free a moment ago refuses connections.
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let ec2 = connect(settings(&format!("http://127.0.0.1:{port}"))).await;
+    let closed = ReservedPort::new().unwrap();
+    let ec2 = connect(settings(&format!("http://{}", closed.address()))).await;
     let outcome = mutate(&ec2, move_route()).await;
     assert!(matches!(outcome, Outcome::NotSent { .. }), "{outcome}");
     let failure = ec2.observe(&policy_of([route("r", "rtb-1", ON_PREMISES, &[])]), Scope::Routes).await;

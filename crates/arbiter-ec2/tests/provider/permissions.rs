@@ -10,10 +10,10 @@ use arbiter_core::command::Outcome;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_ec2::iam::{Extent, Extras, policy_document};
 use arbiter_ec2::rate_limit::Api;
+use arbiter_isolation::ReservedPort;
 use arbiter_lab::faults::{Effect, Silence};
 use arbiter_lab::iam::{IamPolicy, Role};
 use arbiter_lab::world::{INSTANCE_1, INTERFACE_1, INTERFACE_2, TABLE_1, TABLE_2};
-use std::net::TcpListener;
 
 async fn lab_without(missing: Option<Api>) -> Lab {
     let whole = IamPolicy::of_nodes().unwrap();
@@ -138,9 +138,8 @@ async fn a_dry_run_that_says_nothing_about_permissions_is_no_refusal() {
         lab.fault("StartInstances", effect.clone());
         assert_eq!(ec2.dry_run_restart(&INSTANCE_1.into(), None).await, Ok(()), "{effect:?}");
     }
-    // A port that was free a moment ago refuses connections.
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-    let nobody = connect(settings(&format!("http://127.0.0.1:{port}"))).await;
+    let closed = ReservedPort::new().unwrap();
+    let nobody = connect(settings(&format!("http://{}", closed.address()))).await;
     assert_eq!(nobody.dry_run_restart(&INSTANCE_1.into(), None).await, Ok(()));
 }
 

@@ -30,7 +30,7 @@ async fn assert_formed_once(cluster: &Cluster) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_nodes_form_a_cluster_by_themselves() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.start_all().await;
     assert_formed_once(&cluster).await;
     assert_eq!(cluster.state(1).rules_version, RULES_VERSION, "it begins with the newest rules");
@@ -39,7 +39,7 @@ async fn three_nodes_form_a_cluster_by_themselves() {
 /// With one thread, no task of the node runs between its start and the assertion.
 #[tokio::test]
 async fn a_member_that_restarts_never_says_that_the_cluster_is_not_formed() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.start_all().await;
     assert_formed_once(&cluster).await;
     cluster.stop(2).await;
@@ -49,7 +49,7 @@ async fn a_member_that_restarts_never_says_that_the_cluster_is_not_formed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_order_of_the_nodes_in_a_file_makes_no_difference() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.own_first = true;
     cluster.start_all().await;
     assert_formed_once(&cluster).await;
@@ -57,7 +57,7 @@ async fn the_order_of_the_nodes_in_a_file_makes_no_difference() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_that_founded_clusters_of_their_own_say_so_and_the_way_out_works() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     for id in 1..=3 {
         found_alone(&cluster.data_dir(id), NodeId(id)).await;
     }
@@ -79,7 +79,7 @@ async fn nodes_that_founded_clusters_of_their_own_say_so_and_the_way_out_works()
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_node_that_forms_the_cluster_may_start_last_and_is_named_until_then() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.start(2).await;
     cluster.start(3).await;
     cluster
@@ -99,7 +99,7 @@ async fn the_node_that_forms_the_cluster_may_start_last_and_is_named_until_then(
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_majority_forms_the_cluster_and_the_last_node_joins() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.start(1).await;
     cluster.until("it has queried the other nodes", |cluster| cluster.links.queries(1) > 4).await;
     let standing = format!("{:?}", cluster.view(1).standing);
@@ -117,7 +117,7 @@ async fn a_majority_forms_the_cluster_and_the_last_node_joins() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_formed_cluster_is_the_same_after_a_restart() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.start_all().await;
     cluster.until_formed().await;
     let before = cluster.state(1).cluster_id.clone();
@@ -134,7 +134,7 @@ async fn a_formed_cluster_is_the_same_after_a_restart() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_folder_of_another_node_or_in_use_is_refused() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.start(1).await;
     let mut stranger = cluster.settings(2);
     stranger.data_dir = cluster.data_dir(1);

@@ -38,7 +38,7 @@ impl Reader {
 
 /// Returns the leader and a voter with a complete log.
 async fn formed(size: u64) -> (Cluster, u64, u64) {
-    let mut cluster = Cluster::new(size).await;
+    let mut cluster = Cluster::new(size);
     let leader = cluster.form().await;
     cluster.elections(false);
     let successor = (1..=size).rev().find(|id| *id != leader).unwrap();
@@ -97,19 +97,21 @@ async fn a_leader_whose_successor_calls_no_election_leads_again() {
     cluster.node(leader).confirm_leadership(DEADLINE).await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+/// On one thread, Raft can't answer while the reader is still running.
+#[tokio::test]
 async fn a_read_that_is_resumed_after_a_handover_gets_no_answer_from_the_middle_of_it() {
     let (cluster, leader, successor) = formed(3).await;
-    cluster.links.lose_transfers();
+    let term = cluster.view(leader).term;
+    cluster.links.lose_log_for(leader);
     let mut handover = cluster.node(leader).handover_to(NodeId(successor));
     assert!((&mut handover).now_or_never().is_none());
-    cluster.until("the successor is asked", |cluster| cluster.links.has_seen_transfer()).await;
+    cluster.until("it has voted for the successor", |cluster| cluster.view(leader).term > term).await;
 
-    // Raft answers at once that the successor leads. The reader does not run until the handover has failed.
+    // Raft answers at once that it knows no leader. The reader does not run until the handover is over.
     let mut read = cluster.node(leader).confirm_leadership(DEADLINE).boxed();
     assert!((&mut read).now_or_never().is_none());
-    handover.await.unwrap_err();
+    cluster.links.heal();
+    handover.await.unwrap();
 
-    cluster.until("it leads again", |cluster| cluster.view(leader).leads()).await;
-    read.await.unwrap();
+    assert_eq!(read.await, Err(NotConfirmed::NotLeader { leader: Some(NodeId(successor)) }));
 }

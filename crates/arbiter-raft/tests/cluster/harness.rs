@@ -5,6 +5,7 @@ use arbiter_core::ids::{Incarnation, NodeId};
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::UnixMs;
+use arbiter_isolation::ReservedPort;
 use arbiter_proto::v1::{PeerHeader, PeerRequest};
 use arbiter_raft::network::{Answer, Call, GrpcWire, Wire, WireError, plain};
 use arbiter_raft::store::SledStore;
@@ -36,7 +37,6 @@ pub struct Links {
     queries: Arc<Mutex<BTreeMap<u64, u64>>>,
     no_votes: Arc<AtomicBool>,
     no_transfers: Arc<AtomicBool>,
-    transfer_sent: Arc<AtomicBool>,
     as_released: Arc<AtomicBool>,
     /// The node that gets no entries and no snapshots; 0 for none.
     no_log_for: Arc<AtomicU64>,
@@ -64,11 +64,6 @@ impl Links {
     /// Drops the leader's request to its successor.
     pub fn lose_transfers(&self) {
         self.no_transfers.store(true, Ordering::SeqCst);
-    }
-
-    /// Whether a leader has asked its successor to call an election.
-    pub fn has_seen_transfer(&self) -> bool {
-        self.transfer_sent.load(Ordering::SeqCst)
     }
 
     /// Lets candidates ask for votes as released versions do: they don't say that the leader has chosen them.
@@ -137,10 +132,7 @@ impl Wire for TestNetwork {
         let asks = matches!(call, Call::Formation(_));
         let lost = match &call {
             Call::Vote(_) => self.links.no_votes.load(Ordering::SeqCst),
-            Call::CallElection(_) => {
-                self.links.transfer_sent.store(true, Ordering::SeqCst);
-                self.links.no_transfers.load(Ordering::SeqCst)
-            }
+            Call::CallElection(_) => self.links.no_transfers.load(Ordering::SeqCst),
             Call::AppendEntries(request) if self.links.loses(&request.payload) => true,
             Call::AppendEntries(_) if self.links.loses_one() => true,
             Call::AppendEntries(_) | Call::InstallSnapshot(_) => {
@@ -170,6 +162,7 @@ struct Live {
 pub struct Cluster {
     folder: TempDir,
     addresses: BTreeMap<u64, String>,
+    _ports: Vec<ReservedPort>,
     /// The addresses at which the peers reach a node, if not at its own.
     proxies: BTreeMap<u64, String>,
     /// The number of nodes in the configuration of the first nodes. Later nodes have all nodes in theirs.
@@ -185,19 +178,15 @@ static DRAWN: AtomicU64 = AtomicU64::new(1);
 
 impl Cluster {
     /// A cluster with `size` configured nodes. None of them is started.
-    pub async fn new(size: u64) -> Self {
-        let mut addresses = BTreeMap::new();
-        let mut listeners = Vec::new();
-        for id in 1..=size {
-            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            addresses.insert(id, listener.local_addr().unwrap().to_string());
-            listeners.push(listener);
-        }
+    pub fn new(size: u64) -> Self {
+        let ports: Vec<ReservedPort> = (1..=size).map(|_| ReservedPort::new().unwrap()).collect();
+        let addresses = (1..).zip(ports.iter().map(|port| port.address().to_string())).collect();
         let folder = tempfile::tempdir().unwrap();
         let bounds = LogBounds::default();
         Self {
             folder,
             addresses,
+            _ports: ports,
             proxies: BTreeMap::new(),
             founders: size,
             live: BTreeMap::new(),
@@ -209,7 +198,7 @@ impl Cluster {
 
     /// A cluster with three started nodes, and addresses for more.
     pub async fn growing(size: u64) -> (Self, u64) {
-        let mut cluster = Self { founders: 3, ..Self::new(size).await };
+        let mut cluster = Self { founders: 3, ..Self::new(size) };
         for id in 1..=3 {
             cluster.start(id).await;
         }

@@ -3,7 +3,7 @@
 use crate::harness::{Cluster, others};
 
 async fn formed() -> (Cluster, u64) {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     let leader = cluster.form().await;
     cluster.elections(false);
     (cluster, leader)

@@ -7,7 +7,7 @@ use arbiter_raft::{LogBounds, NotConfirmed, ProposeError};
 use std::time::Duration;
 
 async fn formed(bounds: LogBounds) -> (Cluster, u64) {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.bounds = bounds;
     let leader = cluster.form().await;
     (cluster, leader)

@@ -12,7 +12,7 @@ const MANY: u64 = 160;
 
 /// Three nodes with short logs, and their leader.
 async fn formed() -> (Cluster, u64) {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.bounds = LogBounds { snapshot_every: 20, keep: 5 };
     let leader = cluster.form().await;
     cluster.elections(false);

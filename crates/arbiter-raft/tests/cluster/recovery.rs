@@ -20,7 +20,7 @@ fn recover(cluster: &Cluster, id: u64) {
 
 /// Three nodes with a committed entry, all stopped. Node 1 is recovered alone. Also returns the last log index of each node.
 async fn recovered() -> (Cluster, BTreeMap<u64, LogIndex>) {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     let leader = cluster.form().await;
     let (at, _) = cluster.remember(leader, 1).await.unwrap();
     let have_it = |cluster: &Cluster| (1..=3).all(|id| cluster.view(id).last_log >= at.index);

@@ -17,7 +17,7 @@ struct Roles {
 }
 
 async fn formed() -> (Cluster, Roles) {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     let leader = cluster.form().await;
     let [victim, third] = others(leader);
     propose(&cluster, leader, Command::BeginEpoch { node: NodeId(leader) }).await;

@@ -63,7 +63,7 @@ fn long(bytes: usize) -> Proposal {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_entry_that_takes_several_heartbeat_intervals_is_committed() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     for id in 1..=3 {
         // 16 Mbit/s: one MiB takes half a second, and the heartbeat interval in these tests is 150 ms.
         let link = SlowLink::to(cluster.address(id), 2 * 1024).await;

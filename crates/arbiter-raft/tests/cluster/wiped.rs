@@ -9,7 +9,7 @@ use arbiter_raft::types::{TypeConfig, Vote};
 use openraft::raft::AppendEntriesRequest;
 
 async fn formed() -> (Cluster, u64, u64) {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     let leader = cluster.form().await;
     let [_, victim] = others(leader);
     (cluster, leader, victim)
@@ -99,6 +99,24 @@ async fn a_disk_that_is_replaced_before_the_log_reaches_it_asks_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_disk_that_has_missed_its_own_replacement_returns_under_a_new_leader() {
+    let (cluster, leader, victim) = formed().await;
+    let [successor, _] = others(leader);
+    cluster.until_caught_up(leader, victim).await;
+    cluster.links.lose_log_for(victim);
+    for number in 1..=20 {
+        cluster.remember(leader, number).await.unwrap();
+    }
+    readmit(&cluster, leader, victim).await;
+
+    // The new leader does not know where the log of this disk ends, and ignores its answers.
+    cluster.node(leader).handover_to(NodeId(successor)).await.unwrap();
+    cluster.links.heal();
+    cluster.until("it is back", |cluster| cluster.is_member(victim) && cluster.remembers(victim, 20)).await;
+    assert!(is_recorded(&cluster, successor, victim));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_disks_that_are_replaced_at_once_do_not_cost_the_majority() {
     let (cluster, leader, victim) = formed().await;
     let [third, _] = others(leader);
@@ -111,7 +129,7 @@ async fn two_disks_that_are_replaced_at_once_do_not_cost_the_majority() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn s7_a_wiped_first_node_forms_no_second_cluster() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.start_all().await;
     cluster.until_formed().await;
     let before = cluster.state(2).cluster_id.clone();
@@ -128,7 +146,7 @@ async fn s7_a_wiped_first_node_forms_no_second_cluster() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn s7_a_disk_that_is_wiped_during_the_formation_is_another_disk() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.links.lose_votes(true);
     cluster.start(1).await;
     cluster.start(2).await;
@@ -148,7 +166,7 @@ async fn s7_a_disk_that_is_wiped_during_the_formation_is_another_disk() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_interrupted_formation_continues_after_a_restart() {
-    let mut cluster = Cluster::new(3).await;
+    let mut cluster = Cluster::new(3);
     cluster.links.lose_votes(true);
     cluster.start(1).await;
     cluster.start(2).await;
@@ -191,10 +209,10 @@ async fn messages_of_another_cluster_node_disk_or_version_are_refused() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_another_cluster_does_not_know_is_refused() {
-    let mut one = Cluster::new(1).await;
+    let mut one = Cluster::new(1);
     one.start(1).await;
     one.until_formed().await;
-    let mut mixed = Cluster::new(3).await;
+    let mut mixed = Cluster::new(3);
     mixed.redirect(1, one.address(1));
     mixed.start(3).await;
     // Node 1 belongs to another cluster, which does not know node 3.

@@ -4,13 +4,13 @@ use crate::commands::accepted;
 use crate::fake::{Fake, Play, Say};
 use crate::run::{against, bare, command, ran};
 use crate::{golden, scenes};
+use arbiter_isolation::ReservedPort;
 use arbiter_proto::v1::{Answered, StatusReply};
-use std::net::TcpListener;
 use tonic::Status;
 
-/// An address at which nothing listens: the port was free a moment ago.
+/// An address at which nothing listens. Its port stays reserved until the process ends.
 fn refusing() -> String {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
+    Box::leak(Box::new(ReservedPort::new().unwrap())).address().to_string()
 }
 
 fn says<T>(say: Say<T>) -> Vec<Say<T>> {

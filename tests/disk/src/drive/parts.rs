@@ -6,8 +6,8 @@ use arbiter_core::command::{Command, Mode, Proposal};
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use arbiter_core::policy::Policy;
 use arbiter_core::time::UnixMs;
+use arbiter_isolation::ReservedPort;
 use arbiter_raft::{LogBounds, MemberSettings, RaftNode, Settings, Timings};
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -44,7 +44,7 @@ struct Running {
 struct Cluster {
     home: PathBuf,
     members: Vec<MemberSettings>,
-    addresses: Vec<SocketAddr>,
+    ports: Vec<ReservedPort>,
     nodes: Vec<Option<Running>>,
     proposed: u64,
 }
@@ -88,16 +88,15 @@ pub(super) async fn drive(home: &Path, rounds: u64) -> anyhow::Result<()> {
 
 impl Cluster {
     async fn start(home: &Path) -> anyhow::Result<Self> {
-        let (mut members, mut addresses) = (Vec::new(), Vec::new());
+        let (mut members, mut ports) = (Vec::new(), Vec::new());
         for node in 1..=NODES {
-            // Find a free port. The node binds it again at once.
-            let address = TcpListener::bind("127.0.0.1:0").await?.local_addr()?;
+            let port = ReservedPort::new()?;
             let name = format!("node-{node}");
-            members.push(MemberSettings { id: NodeId(node), name, address: address.to_string() });
-            addresses.push(address);
+            members.push(MemberSettings { id: NodeId(node), name, address: port.address().to_string() });
+            ports.push(port);
         }
         let nodes = members.iter().map(|_| None).collect();
-        let mut cluster = Self { home: home.to_owned(), members, addresses, nodes, proposed: 0 };
+        let mut cluster = Self { home: home.to_owned(), members, ports, nodes, proposed: 0 };
         for node in 0..cluster.nodes.len() {
             cluster.open(node).await?;
         }
@@ -123,7 +122,7 @@ impl Cluster {
             bounds: BOUNDS,
             elections: true,
         };
-        let listener = TcpListener::bind(self.addresses[node]).await?;
+        let listener = TcpListener::bind(self.ports[node].address()).await?;
         let raft = RaftNode::open(settings).await?;
         let server = tonic::transport::Server::builder().tcp_nodelay(true).add_service(raft.service());
         let (stop, stopped) = oneshot::channel::<()>();
