@@ -15,12 +15,14 @@ mod notify;
 mod operation;
 mod pauses;
 mod preview;
+mod reads;
 pub(crate) mod status;
 
 use crate::admin::forward::Peers;
 use crate::admin::long_work::LongWork;
 use crate::admin::operation::NAME_LIMIT;
 pub(crate) use crate::admin::operation::read as read_operation;
+use crate::admin::reads::is_confirmed;
 use crate::notify::Notifications;
 use crate::own_alarms::OwnAlarms;
 use crate::preflight::Preflight;
@@ -45,9 +47,6 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_millis(800);
 
 /// How many snapshots to request until one includes the confirmed index. Normally the second one does.
 const SNAPSHOTS_MAX: usize = 16;
-
-/// The most events in one answer.
-const EVENTS_LIMIT: usize = 1_000;
 
 pub(crate) struct AdminService {
     me: String,
@@ -220,17 +219,9 @@ fn forwarded(asking: Option<v1::Asking>) -> Option<v1::Asking> {
 impl Admin for AdminService {
     async fn status(&self, request: Request<v1::StatusRequest>) -> Result<Response<v1::StatusReply>, Status> {
         let request = from_person(request, |it| it.asking)?;
-        let asking = request.asking.unwrap_or_default();
-        let mut not_asked = None;
-        if let Some(leader) = self.other_leader(&asking) {
-            let message = v1::StatusRequest { asking: forwarded(request.asking) };
-            match self.peers.client(leader)?.status(forward::with_read_timeout(message)).await {
-                Ok(reply) => return Ok(reply),
-                Err(error) => not_asked = Some(forward::leader_error(&error)),
-            }
-        }
-        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
-        Ok(Response::new(status::reply(&snapshot, &self.diary.lines(), answered)))
+        let is_settled =
+            |reply: &v1::StatusReply| is_confirmed(reply.answered.as_ref()) && !reply.leader.is_empty();
+        self.across_election(request.asking, || self.read_status(request), is_settled).await
     }
 
     async fn history(
@@ -238,22 +229,8 @@ impl Admin for AdminService {
         request: Request<v1::HistoryRequest>,
     ) -> Result<Response<v1::HistoryReply>, Status> {
         let request = from_person(request, |it| it.asking)?;
-        let asking = request.asking.unwrap_or_default();
-        let mut not_asked = None;
-        if let Some(leader) = self.other_leader(&asking) {
-            let message = v1::HistoryRequest { asking: forwarded(request.asking), ..request.clone() };
-            match self.peers.client(leader)?.history(forward::with_read_timeout(message)).await {
-                Ok(reply) => return Ok(reply),
-                Err(error) => not_asked = Some(forward::leader_error(&error)),
-            }
-        }
-        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
-        let limit = match usize::try_from(request.limit).unwrap_or(EVENTS_LIMIT) {
-            0 => events::EVENTS_DEFAULT,
-            limit => limit.min(EVENTS_LIMIT),
-        };
-        let events = events::newest(&snapshot.state, request.after, limit, &request.subject);
-        Ok(Response::new(v1::HistoryReply { answered: Some(answered), events }))
+        let is_settled = |reply: &v1::HistoryReply| is_confirmed(reply.answered.as_ref());
+        self.across_election(request.asking, || self.read_history(&request), is_settled).await
     }
 
     async fn explain(
@@ -261,18 +238,8 @@ impl Admin for AdminService {
         request: Request<v1::ExplainRequest>,
     ) -> Result<Response<v1::ExplainReply>, Status> {
         let request = from_person(request, |it| it.asking)?;
-        let asking = request.asking.unwrap_or_default();
-        let mut not_asked = None;
-        if let Some(leader) = self.other_leader(&asking) {
-            let message = v1::ExplainRequest { asking: forwarded(request.asking), ..request.clone() };
-            match self.peers.client(leader)?.explain(forward::with_read_timeout(message)).await {
-                Ok(reply) => return Ok(reply),
-                Err(error) if error.code() == Code::NotFound => return Err(error),
-                Err(error) => not_asked = Some(forward::leader_error(&error)),
-            }
-        }
-        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
-        Ok(Response::new(explain::reply(&snapshot, &self.diary.lines(), answered, &request.route)?))
+        let is_settled = |reply: &v1::ExplainReply| is_confirmed(reply.answered.as_ref());
+        self.across_election(request.asking, || self.read_explain(&request), is_settled).await
     }
 
     async fn operate(
@@ -381,21 +348,8 @@ impl Admin for AdminService {
         request: Request<v1::GetPolicyRequest>,
     ) -> Result<Response<v1::GetPolicyReply>, Status> {
         let request = from_person(request, |it| it.asking)?;
-        let asking = request.asking.unwrap_or_default();
-        let mut not_asked = None;
-        if let Some(leader) = self.other_leader(&asking) {
-            let message = v1::GetPolicyRequest { asking: forwarded(request.asking) };
-            match self.peers.client(leader)?.get_policy(forward::with_read_timeout(message)).await {
-                Ok(reply) => return Ok(reply),
-                Err(error) => not_asked = Some(forward::leader_error(&error)),
-            }
-        }
-        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
-        Ok(Response::new(v1::GetPolicyReply {
-            answered: Some(answered),
-            version: snapshot.state.policy_version.0,
-            toml: arbiter_config::render_policy(&snapshot.state.policy),
-        }))
+        let is_settled = |reply: &v1::GetPolicyReply| is_confirmed(reply.answered.as_ref());
+        self.across_election(request.asking, || self.read_policy(request), is_settled).await
     }
 
     async fn doctor(&self, request: Request<v1::DoctorRequest>) -> Result<Response<v1::DoctorReply>, Status> {

@@ -1,0 +1,142 @@
+//! The calls that only read. The leader answers them. Without one, this node answers with its own view, and says so.
+
+use super::{AdminService, events, explain, forward, forwarded, status};
+use arbiter_proto::v1;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+use tonic::{Code, Response, Status};
+
+/// The most events in one answer.
+const EVENTS_LIMIT: usize = 1_000;
+
+/// How long a read waits for the end of an election. A handover takes a tenth of a second, and a client waits for some seconds.
+const ELECTION_TAKES: Duration = Duration::from_millis(1_500);
+
+/// The pause between two tries: about the time of a vote.
+const READ_AGAIN_AFTER: Duration = Duration::from_millis(25);
+
+pub(super) fn is_confirmed(answered: Option<&v1::Answered>) -> bool {
+    answered.is_some_and(|answered| answered.linearizable)
+}
+
+impl AdminService {
+    /// Reads again if the answer is from the middle of an election. Monitoring would otherwise take each handover for a lost majority.
+    pub(super) async fn across_election<Reply, Read: Future<Output = Result<Reply, Status>>>(
+        &self,
+        asking: Option<v1::Asking>,
+        read: impl Fn() -> Read,
+        is_settled: impl Fn(&Reply) -> bool,
+    ) -> Result<Response<Reply>, Status> {
+        // A node that has forwarded the request repeats it itself. A node without a majority does not vote, so it does not wait.
+        let asking = asking.unwrap_or_default();
+        let may_wait = !asking.stale && !asking.forwarded;
+        let has_just_voted = || self.raft.voted().is_some_and(|ago| ago < ELECTION_TAKES);
+
+        let is_premature = |reply: &Reply| may_wait && !is_settled(reply) && has_just_voted();
+        repeat_while(read, is_premature).await.map(Response::new)
+    }
+
+    pub(super) async fn read_status(&self, request: v1::StatusRequest) -> Result<v1::StatusReply, Status> {
+        let asking = request.asking.unwrap_or_default();
+        let mut not_asked = None;
+        if let Some(leader) = self.other_leader(&asking) {
+            let message = v1::StatusRequest { asking: forwarded(request.asking) };
+            match self.peers.client(leader)?.status(forward::with_read_timeout(message)).await {
+                Ok(reply) => return Ok(reply.into_inner()),
+                Err(error) => not_asked = Some(forward::leader_error(&error)),
+            }
+        }
+        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
+        Ok(status::reply(&snapshot, &self.diary.lines(), answered))
+    }
+
+    pub(super) async fn read_history(
+        &self,
+        request: &v1::HistoryRequest,
+    ) -> Result<v1::HistoryReply, Status> {
+        let asking = request.asking.unwrap_or_default();
+        let mut not_asked = None;
+        if let Some(leader) = self.other_leader(&asking) {
+            let message = v1::HistoryRequest { asking: forwarded(request.asking), ..request.clone() };
+            match self.peers.client(leader)?.history(forward::with_read_timeout(message)).await {
+                Ok(reply) => return Ok(reply.into_inner()),
+                Err(error) => not_asked = Some(forward::leader_error(&error)),
+            }
+        }
+        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
+        let limit = match usize::try_from(request.limit).unwrap_or(EVENTS_LIMIT) {
+            0 => events::EVENTS_DEFAULT,
+            limit => limit.min(EVENTS_LIMIT),
+        };
+        let events = events::newest(&snapshot.state, request.after, limit, &request.subject);
+        Ok(v1::HistoryReply { answered: Some(answered), events })
+    }
+
+    pub(super) async fn read_explain(
+        &self,
+        request: &v1::ExplainRequest,
+    ) -> Result<v1::ExplainReply, Status> {
+        let asking = request.asking.unwrap_or_default();
+        let mut not_asked = None;
+        if let Some(leader) = self.other_leader(&asking) {
+            let message = v1::ExplainRequest { asking: forwarded(request.asking), ..request.clone() };
+            match self.peers.client(leader)?.explain(forward::with_read_timeout(message)).await {
+                Ok(reply) => return Ok(reply.into_inner()),
+                Err(error) if error.code() == Code::NotFound => return Err(error),
+                Err(error) => not_asked = Some(forward::leader_error(&error)),
+            }
+        }
+        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
+        explain::reply(&snapshot, &self.diary.lines(), answered, &request.route)
+    }
+
+    pub(super) async fn read_policy(
+        &self,
+        request: v1::GetPolicyRequest,
+    ) -> Result<v1::GetPolicyReply, Status> {
+        let asking = request.asking.unwrap_or_default();
+        let mut not_asked = None;
+        if let Some(leader) = self.other_leader(&asking) {
+            let message = v1::GetPolicyRequest { asking: forwarded(request.asking) };
+            match self.peers.client(leader)?.get_policy(forward::with_read_timeout(message)).await {
+                Ok(reply) => return Ok(reply.into_inner()),
+                Err(error) => not_asked = Some(forward::leader_error(&error)),
+            }
+        }
+        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
+        Ok(v1::GetPolicyReply {
+            answered: Some(answered),
+            version: snapshot.state.policy_version.0,
+            toml: arbiter_config::render_policy(&snapshot.state.policy),
+        })
+    }
+}
+
+/// Returns the first reply that is not premature, or the last one that an election leaves time for.
+async fn repeat_while<Reply, Read: Future<Output = Result<Reply, Status>>>(
+    read: impl Fn() -> Read,
+    is_premature: impl Fn(&Reply) -> bool,
+) -> Result<Reply, Status> {
+    let began = Instant::now();
+    loop {
+        let reply = read().await?;
+        if !is_premature(&reply) || began.elapsed() >= ELECTION_TAKES {
+            return Ok(reply);
+        }
+        sleep(READ_AGAIN_AFTER).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_read_waits_for_the_end_of_an_election_but_not_for_ever() {
+        for (election_ms, waited_ms) in [(0, 0), (100, 100), (60_000, 1_500)] {
+            let began = Instant::now();
+            let read = || std::future::ready(Ok(began.elapsed().as_millis()));
+            assert_eq!(repeat_while(read, |at_ms| *at_ms < election_ms).await.unwrap(), waited_ms);
+        }
+    }
+}
