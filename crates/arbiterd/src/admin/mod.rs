@@ -22,7 +22,6 @@ use crate::admin::forward::Peers;
 use crate::admin::long_work::LongWork;
 use crate::admin::operation::NAME_LIMIT;
 pub(crate) use crate::admin::operation::read as read_operation;
-use crate::admin::reads::is_confirmed;
 use crate::notify::Notifications;
 use crate::own_alarms::OwnAlarms;
 use crate::preflight::Preflight;
@@ -209,6 +208,10 @@ fn unavailable(error: AskError) -> Status {
         AskError::Refused(message) => Status::failed_precondition(message),
         other => Status::unavailable(other.to_string()),
     }
+}
+
+fn is_confirmed(answered: Option<&v1::Answered>) -> bool {
+    answered.is_some_and(|answered| answered.linearizable)
 }
 
 fn forwarded(asking: Option<v1::Asking>) -> Option<v1::Asking> {

@@ -15,10 +15,6 @@ const ELECTION_TAKES: Duration = Duration::from_millis(1_500);
 /// The pause between two tries: about the time of a vote.
 const READ_AGAIN_AFTER: Duration = Duration::from_millis(25);
 
-pub(super) fn is_confirmed(answered: Option<&v1::Answered>) -> bool {
-    answered.is_some_and(|answered| answered.linearizable)
-}
-
 impl AdminService {
     /// Reads again if the answer is from the middle of an election. Monitoring would otherwise take each handover for a lost majority.
     pub(super) async fn across_election<Reply, Read: Future<Output = Result<Reply, Status>>>(
