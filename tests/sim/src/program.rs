@@ -147,7 +147,16 @@ fn campaign(args: &Cli, shape: Shape, jobs: usize) -> anyhow::Result<ExitCode> {
         || began.elapsed(),
         |run| {
             print_run(run, args.timeline);
-            failures.extend(Stored::of(run, None).filter(|_| failures.len() < STORED_MAX));
+            if let Some(failure) = Stored::of(run, None).filter(|_| failures.len() < STORED_MAX) {
+                // A campaign that is interrupted keeps what it has found.
+                if let Err(error) = failure.write(&Stored::folder()) {
+                    eprintln!(
+                        "seed {} can't be stored now, and is tried again at the end: {error}",
+                        run.seed
+                    );
+                }
+                failures.push(failure);
+            }
         },
     )?;
     store(args, failures)?;
