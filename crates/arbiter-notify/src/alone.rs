@@ -7,7 +7,7 @@ use crate::message::Message;
 use crate::news;
 use crate::outage_news::{self, OutageNews};
 use crate::outages::Outages;
-use crate::outbox::Outboxes;
+use crate::outbox::{AskedWaits, Outboxes};
 use crate::results::Results;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Episode, Incident};
@@ -67,9 +67,9 @@ fn count((looks, since): &mut (u32, UnixMs), wall: UnixMs) {
 }
 
 impl Alone {
-    pub fn new(episodes: Vec<Episode>, results: Results) -> Self {
+    pub fn new(episodes: Vec<Episode>, results: Results, waits: AskedWaits) -> Self {
         let (unled, led) = Default::default();
-        let (outboxes, handing) = (Outboxes::new(results), JoinSet::new());
+        let (outboxes, handing) = (Outboxes::new(results, waits), JoinSet::new());
         let mut alone =
             Self { episodes, is_hearsay: false, has_seen_all_pass: false, outboxes, unled, led, handing };
         alone.is_hearsay = alone.outage().is_some();

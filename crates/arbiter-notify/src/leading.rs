@@ -9,7 +9,7 @@ use crate::message::Message;
 use crate::news;
 use crate::outage_news::{self, OutageNews};
 use crate::outages::Outages;
-use crate::outbox::Outboxes;
+use crate::outbox::{AskedWaits, Outboxes};
 use crate::recorder::{self, Recorder};
 use crate::results::Results;
 use arbiter_control::Snapshot;
@@ -46,11 +46,11 @@ pub(crate) struct Leading {
 }
 
 impl Leading {
-    pub fn new(epoch: Epoch, results: Results) -> Self {
+    pub fn new(epoch: Epoch, results: Results, waits: AskedWaits) -> Self {
         Self {
             epoch,
             recorder: Recorder::default(),
-            outboxes: Outboxes::new(results.clone()),
+            outboxes: Outboxes::new(results.clone(), waits),
             results,
             behind: BTreeSet::new(),
             inherited: BTreeMap::new(),

@@ -4,6 +4,7 @@ use crate::alone::Alone;
 use crate::host::Host;
 use crate::leading::Leading;
 use crate::outages::Outages;
+use crate::outbox::AskedWaits;
 use crate::results::Results;
 use arbiter_control::Snapshot;
 use arbiter_core::feature::Feature;
@@ -40,7 +41,8 @@ impl Stalls {
 pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&Snapshot)) {
     let mut ticks = tokio::time::interval(LOOK_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut alone = Alone::new(host.kept().await, results.clone());
+    let waits = AskedWaits::default();
+    let mut alone = Alone::new(host.kept().await, results.clone(), waits.clone());
     let (mut outages, mut leading) = (Outages::default(), None::<Leading>);
     outages.adopt(alone.outage(), UnixMs::default());
     let mut uneventful = None;
@@ -62,7 +64,7 @@ pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&S
             snapshot.epoch.filter(|epoch| *epoch == state.tenure.epoch && state.has(Feature::Problems));
         if leading.as_ref().map(Leading::epoch) != epoch {
             // This also ends everything that is being sent. The next leader repeats it.
-            leading = epoch.map(|epoch| Leading::new(epoch, results.clone()));
+            leading = epoch.map(|epoch| Leading::new(epoch, results.clone(), waits.clone()));
         }
         let is_telling = leading.is_some() || alone.has_episodes();
         results.keep(|name| is_telling && state.policy.receivers.iter().any(|it| it.name == name));

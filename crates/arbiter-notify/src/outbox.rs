@@ -1,9 +1,12 @@
 //! Gets messages to the receivers. Each receiver has one attempt at a time, so that its messages keep their order, and none waits for
 //! another receiver.
 
+mod asked_waits;
 mod queue;
 #[cfg(test)]
 mod tests;
+
+pub(crate) use asked_waits::AskedWaits;
 
 use crate::host::{Failure, Host};
 use crate::message::Message;
@@ -26,6 +29,7 @@ type Sent = Vec<(Attempt, Result<String, Failure>)>;
 pub(crate) struct Outboxes {
     by_name: BTreeMap<String, Outbox>,
     results: Results,
+    waits: AskedWaits,
 }
 
 struct Outbox {
@@ -47,8 +51,8 @@ impl Outbox {
 }
 
 impl Outboxes {
-    pub const fn new(results: Results) -> Self {
-        Self { by_name: BTreeMap::new(), results }
+    pub const fn new(results: Results, waits: AskedWaits) -> Self {
+        Self { by_name: BTreeMap::new(), results, waits }
     }
 
     /// Forgets all other receivers. A changed one begins again, with its new address.
@@ -94,9 +98,11 @@ impl Outboxes {
             }
         }
         outbox.queue.set(messages, now);
-        let attempts = if rests { outbox.queue.due(&nodes, now) } else { Vec::new() };
+
+        let may_send = rests && !self.waits.holds(receiver, now);
+        let attempts = if may_send { outbox.queue.due(&nodes, now) } else { Vec::new() };
         if !attempts.is_empty() {
-            outbox.sending.spawn(send(Arc::clone(host), receiver.clone(), attempts, now));
+            outbox.sending.spawn(send(Arc::clone(host), receiver.clone(), attempts, self.waits.clone(), now));
         }
         Some(outbox.queue.owed()).filter(|_| outbox.sending.is_empty() || outbox.queue.has_failures())
     }
@@ -110,10 +116,20 @@ fn senders(snapshot: &Snapshot) -> Vec<NodeId> {
     std::iter::once(&snapshot.me).chain(snapshot.view.voters.iter().filter(helps)).copied().collect()
 }
 
-async fn send(host: Arc<dyn Host>, receiver: Receiver, attempts: Vec<Attempt>, began: MonoMs) -> Sent {
+async fn send(
+    host: Arc<dyn Host>,
+    receiver: Receiver,
+    attempts: Vec<Attempt>,
+    waits: AskedWaits,
+    began: MonoMs,
+) -> Sent {
     let mut sent = Sent::new();
     for attempt in attempts {
         let result = host.send(attempt.via, &receiver, &attempt.message).await;
+        if let Err(Failure { retry_after_ms: Some(wait_ms), .. }) = result {
+            waits.begin(&receiver, wait_ms, host.now());
+        }
+
         let has_failed = result.is_err();
         sent.push((attempt, result));
         if has_failed || host.now().since_ms(began) >= BATCH_MS {

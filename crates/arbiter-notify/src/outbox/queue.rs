@@ -15,9 +15,6 @@ const RETRY_AFTER_MS: u64 = 5_000;
 const RETRY_AFTER_MAX_MS: u64 = 60_000;
 const CRITICAL_RETRY_AFTER_MAX_MS: u64 = 15_000;
 
-/// The longest wait that a receiver can ask for. A wrong header must not silence a pager for a day.
-const ASKED_WAIT_MAX_MS: u64 = 900_000;
-
 /// A message that the receiver has refused for this long is given up. All others are repeated as long as they are true.
 const GIVE_UP_AFTER_MS: u64 = 3_600_000;
 
@@ -57,8 +54,6 @@ pub(super) struct Queue {
     outage: Option<(Message, MonoMs)>,
     /// The node that has last succeeded.
     via: Option<NodeId>,
-    /// The receiver has asked for this wait.
-    asked_until: MonoMs,
     /// The receiver did not work. Until then, only critical messages are tried.
     rests_until: MonoMs,
 }
@@ -107,7 +102,7 @@ impl Queue {
         let firsts = self.messages.iter().filter(|message| keys.insert(&message.key));
         let may_go =
             |it: &&Message| now >= failures(it).not_before && (it.is_critical || now >= self.rests_until);
-        let mut due: Vec<&Message> = firsts.filter(may_go).filter(|_| now >= self.asked_until).collect();
+        let mut due: Vec<&Message> = firsts.filter(may_go).collect();
         due.sort_by_key(|it| {
             (it.key != TRAFFIC, !it.is_critical, failures(it).tried.is_empty(), failures(it).rounds)
         });
@@ -143,7 +138,6 @@ impl Queue {
             (self.via, self.rests_until) = (Some(attempt.via), now);
             return Some(Ok(()));
         };
-        self.asked_until = now.plus_ms(failure.retry_after_ms.unwrap_or(0).min(ASKED_WAIT_MAX_MS));
         let limit_ms =
             if attempt.message.is_critical { CRITICAL_RETRY_AFTER_MAX_MS } else { RETRY_AFTER_MAX_MS };
         let mut said = None;

@@ -1,9 +1,11 @@
+use super::AskedWaits;
 use super::queue::Queue;
 use crate::host::Failure;
 use crate::message::{Message, State};
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::ReceiverKind;
 use arbiter_core::time::MonoMs;
+use arbiter_reference::receiver;
 
 const NODES: [NodeId; 3] = [NodeId(3), NodeId(1), NodeId(2)];
 
@@ -70,11 +72,15 @@ fn a_refused_message_holds_up_no_other_and_is_given_up_after_an_hour() {
 
 #[test]
 fn a_receiver_gets_the_wait_that_it_asks_for() {
-    let busy = Failure { retry_after_ms: Some(42_000), ..Failure::default() };
-    let true_at = |_| vec![message("traffic", State::Problem)];
-    let made =
-        attempts(ReceiverKind::Slack, 100, true_at, |second, _, _| (second == 0).then(|| busy.clone()));
-    assert_eq!(made.iter().map(|it| it.0).collect::<Vec<_>>(), [0, 42]);
+    let chat = receiver("chat", ReceiverKind::Slack);
+    let changed = receiver("chat", ReceiverKind::Webhook);
+    let waits = AskedWaits::default();
+
+    for (asked_ms, ends_ms) in [(42_000, 42_000), (u64::MAX, 900_000)] {
+        waits.clone().begin(&chat, asked_ms, MonoMs(0));
+        assert!(waits.holds(&chat, MonoMs(ends_ms - 1)) && !waits.holds(&chat, MonoMs(ends_ms)));
+        assert!(!waits.holds(&changed, MonoMs(1)));
+    }
 }
 
 #[test]
