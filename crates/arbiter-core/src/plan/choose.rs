@@ -276,8 +276,8 @@ impl<'a> Chooser<'a> {
         // After a failover, a return to the pinned path waits like every failback. A new pin does not wait.
         let wait_ms = self.wait_before_return_ms(to);
         if cause == Cause::Pin && self.failed_over() {
-            if to.judgement.for_ms < wait_ms {
-                let since = HumanMs(to.judgement.for_ms);
+            if self.recovered_ms(to) < wait_ms {
+                let since = HumanMs(self.recovered_ms(to));
                 why.push(format!("{asked} is pinned, but has been Up for only {since}"));
                 return None;
             }
@@ -378,6 +378,21 @@ impl<'a> Chooser<'a> {
         state.policy.timing.failback_wait_ms(state.flaps(&self.route.id, self.situation.now))
     }
 
+    /// For how long a path has been `Up` again. After a failover its gateway holds the BFD session down, which then says nothing. On a long
+    /// line the pings notice the fault only later, so they would say that there was none.
+    fn recovered_ms(&self, to: &Candidate<'a>) -> u64 {
+        let Situation { state, now, .. } = *self.situation;
+        let failover =
+            state.assignments.get(&self.route.id).filter(|last| last.cause == Some(Cause::Failover));
+
+        match failover {
+            Some(failover) if return_path::can_tell(&state.policy, &to.path.id).is_ok() => {
+                to.judgement.for_ms.min(now.since_ms(failover.since))
+            }
+            _ => to.judgement.for_ms,
+        }
+    }
+
     fn wait_before_return_ms(&self, to: &Candidate<'a>) -> u64 {
         self.wait_ms().max(self.plan.common_waits_ms.get(&to.path.id).copied().unwrap_or(0))
     }
@@ -425,8 +440,8 @@ impl<'a> Chooser<'a> {
             } else if to.judgement.verdict != Verdict::Up {
                 let because = to.judgement.reasons.join("; ");
                 why.push(format!("not {id}: it is {} ({because})", to.judgement.verdict));
-            } else if to.judgement.for_ms < wait_ms {
-                let (since, wait) = (HumanMs(to.judgement.for_ms), HumanMs(wait_ms));
+            } else if self.recovered_ms(to) < wait_ms {
+                let (since, wait) = (HumanMs(self.recovered_ms(to)), HumanMs(wait_ms));
                 why.push(format!("not {id} yet: it has been Up for {since}, and must be for {wait}"));
             } else if let Some(blocked) = self.warned(to, wait_ms) {
                 why.push(format!("not {id} yet: {blocked}"));

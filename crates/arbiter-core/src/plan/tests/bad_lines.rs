@@ -112,8 +112,7 @@ fn a_path_without_a_gateway_is_bad_if_most_observers_say_so() {
 fn a_failover_prefers_a_good_line_if_the_answers_follow() {
     let mut policy = policy_with_direct_connect();
     policy.routes.truncate(1);
-    let ping = policy.probes.iter().find(|it| it.measures() == Some(&tunnel(2))).unwrap().clone();
-    policy.probes.push(Probe { id: "session".into(), kind: ProbeKind::Bfd, ..ping });
+    super::add_session(&mut policy, 2);
 
     let cluster = Cluster::formed(&policy);
     let evidence = with(&cluster, good(), lossy()).tunnel_down(1, 0);

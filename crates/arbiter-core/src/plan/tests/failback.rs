@@ -1,10 +1,9 @@
-use super::away;
+use super::{add_session, away};
 use crate::command::{Cause, Outcome};
 use crate::evidence::Evidence;
 use crate::evidence::Verdict::{Down, Unknown, Up};
 use crate::fixture::{Cluster, LONG_MS, a_route, policy_with, route, set, tunnel};
 use crate::health::Code;
-use crate::policy::{Probe, ProbeKind};
 use crate::rules::proves;
 
 const HOME: Option<(crate::ids::PathId, Cause)> = None;
@@ -117,8 +116,7 @@ fn a_fault_of_both_paths_does_not_begin_the_wait_anew_if_the_router_is_not_told(
 fn a_route_does_not_wait_away_from_a_path_on_which_others_have_sat_out_the_fault() {
     let policy = policy_with(|policy| {
         policy.routes.push(a_route(3, &[1, 2]));
-        let ping = policy.probes.iter().find(|it| it.measures() == Some(&tunnel(1))).unwrap().clone();
-        policy.probes.push(Probe { id: "session".into(), kind: ProbeKind::Bfd, ..ping });
+        add_session(policy, 1);
     });
     let (mut cluster, healthy) = (Cluster::formed(&policy), Evidence::healthy(&policy));
     let cut = healthy.clone().tunnel_down(1, 500);
@@ -133,4 +131,17 @@ fn a_route_does_not_wait_away_from_a_path_on_which_others_have_sat_out_the_fault
     cluster.ended(id, Outcome::Done);
     cluster.after(2_000).does(&back);
     assert_eq!([1, 3].map(|n| cluster.path_of(n)), [tunnel(1), tunnel(1)]);
+}
+
+#[test]
+fn a_route_waits_after_a_fault_that_only_the_session_has_shown() {
+    proves("choose.failback-after");
+    let policy = policy_with(|policy| add_session(policy, 1));
+    let mut cluster = Cluster::formed(&policy);
+    cluster.does(&Evidence::healthy(&policy).says(1, "session", Down, 200));
+    assert_eq!(cluster.path_of(1), tunnel(2));
+
+    let withdrawn = Evidence::healthy(&policy).points_at(1, 2).says(1, "session", Unknown, 100);
+    assert_eq!(cluster.after(200).action_for(1, &withdrawn), HOME);
+    assert_eq!(cluster.after(30_000).action_for(1, &withdrawn), home());
 }

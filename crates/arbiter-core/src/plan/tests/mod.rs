@@ -27,8 +27,9 @@ mod world;
 
 use super::Plan;
 use crate::evidence::Evidence;
-use crate::fixture::{Cluster, route};
+use crate::fixture::{Cluster, route, tunnel};
 use crate::health::Code;
+use crate::policy::{Policy, Probe, ProbeKind};
 
 /// The reference cluster, and evidence that everything works.
 fn reference() -> (Cluster, Evidence) {
@@ -55,4 +56,10 @@ impl Plan {
     fn why(&self, n: u64) -> String {
         self.routes[&route(n)].why.join("; ")
     }
+}
+
+/// A tunnel gets the probe `session`: BFD with the router that it pings.
+fn add_session(policy: &mut Policy, number: u64) {
+    let ping = policy.probes.iter().find(|probe| probe.measures() == Some(&tunnel(number))).unwrap().clone();
+    policy.probes.push(Probe { id: "session".into(), kind: ProbeKind::Bfd, ..ping });
 }

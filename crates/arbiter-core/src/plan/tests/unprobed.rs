@@ -7,7 +7,7 @@ use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, route, set, tu
 use crate::health::Code;
 use crate::line::{LineQuality, Passage};
 use crate::planted::{Bug, plant};
-use crate::policy::{Policy, Probe, ProbeKind};
+use crate::policy::Policy;
 use crate::rules::proves;
 
 pub(super) const SILENT: Passage =
@@ -150,8 +150,7 @@ fn no_route_goes_to_a_gateway_that_forwards_no_pings_until_it_does() {
     assert_eq!(acts(untold.after(LONG_MS), |it| pinged(it, false)), [], "the answers would stay there");
 
     let mut policy = unprobed();
-    let ping = policy.probes.iter().find(|it| it.measures() == Some(&tunnel(2))).unwrap().clone();
-    policy.probes.push(Probe { id: "session".into(), kind: ProbeKind::Bfd, ..ping });
+    super::add_session(&mut policy, 2);
     let mut cluster = Cluster::formed(&policy);
     assert_eq!(acts(cluster.after(LONG_MS), |it| pinged(it, false)), [Cause::Rescue], "its own route leaves");
     cluster.told(drain());
