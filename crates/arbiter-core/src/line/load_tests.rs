@@ -181,3 +181,15 @@ fn only_a_load_that_drops_many_packets_makes_a_session_wait_longer() {
         assert_eq!(line.meter.lost_for_session_end(), expected);
     }
 }
+
+#[test]
+fn drops_without_a_queue_end_no_session_and_no_probe_if_the_loss_has_no_limit() {
+    proves("probe.load-explains-session");
+    for (load, is_spared) in [(STEADY, true), (IDLE, false)] {
+        let mut line = Loaded::new(LineLimits { max_loss_permille: None, ..LineLimits::default() });
+        assert!(!line.runs(Phase { loses_one_in: 3, ..load }, 30).full);
+
+        assert_eq!(line.meter.lost_for_session_end() > 10, is_spared);
+        assert_eq!(line.meter.lost_for_down() > 10, is_spared);
+    }
+}

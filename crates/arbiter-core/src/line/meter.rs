@@ -142,7 +142,7 @@ impl Meter {
         if self.loss.as_ref().is_none_or(SequentialTest::is_clear) {
             self.clear = (now, self.counted);
         }
-        if !self.is_full() {
+        if !self.may_be_full() {
             self.filled_from = self.counted;
         }
 
@@ -234,14 +234,23 @@ impl Meter {
         self.strain.load.has_arrival_since(since)
     }
 
-    /// Whether its load may hold packets up, while others arrive.
+    /// Whether its load may hold packets up.
     pub fn is_congested(&self, now: MonoMs) -> bool {
-        self.strain.is_congested(now) && self.strain.load.silent_ms() < SILENT_MS
+        self.strain.is_congested(now)
+    }
+
+    pub fn is_silent(&self) -> bool {
+        self.strain.load.silent_ms() >= SILENT_MS
     }
 
     /// As of the last answer.
     pub fn is_full(&self) -> bool {
         self.strain.is_full(self.answered) && !self.is_bad()
+    }
+
+    /// A line that drops packets without a queue is found full only by a try. If its loss has no limit, no try comes.
+    fn may_be_full(&self) -> bool {
+        self.is_full() || self.loss.is_none() && self.is_congested(self.answered)
     }
 
     fn count(&mut self, seq: u64, is_lost: bool) {
@@ -280,7 +289,7 @@ impl Meter {
     fn loss_permille(&self) -> u32 {
         let began = if self.is_lossy() {
             self.clear.1
-        } else if self.is_full() {
+        } else if self.may_be_full() {
             self.filled_from.min(self.counted.saturating_sub(FEWEST_SHOWN))
         } else {
             0
@@ -290,10 +299,10 @@ impl Meter {
         u32::try_from(lost as u64 * 1_000 / (self.counted - since).max(1)).unwrap_or(1_000)
     }
 
-    /// So many losses in a row are no chance on this line. Zero if its loss has no limit, unless the line is full: only `Down` takes the routes
-    /// off a lossy line then.
+    /// So many losses in a row are no chance on this line. Zero if its loss has no limit, unless its load may cause them: only `Down` takes
+    /// the routes off a lossy line then.
     pub fn lost_for_down(&self) -> u32 {
-        if self.loss.is_none() && !self.is_full() {
+        if self.loss.is_none() && !self.may_be_full() {
             return 0;
         }
         self.lost_in_a_row(FALSE_DOWN).into()
@@ -301,7 +310,7 @@ impl Meter {
 
     /// So many losses in a row may end the BFD session of this line, and no fewer. Zero unless its load may cause them.
     pub fn lost_for_session_end(&self) -> u8 {
-        let is_overloaded = self.is_full() || self.is_lossy() && self.is_busy(self.answered);
+        let is_overloaded = self.may_be_full() || self.is_lossy() && self.is_busy(self.answered);
         if is_overloaded { self.lost_in_a_row(FALSE_SESSION_END) } else { 0 }
     }
 

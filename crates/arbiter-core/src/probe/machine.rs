@@ -328,6 +328,7 @@ impl ProbeMachine {
             few_answers_since: self.few_answers_since,
             may_be_limited: self.may_be_limited(),
             congested: self.meter.as_ref().is_some_and(|meter| meter.is_congested(self.now)),
+            line_is_silent: self.meter.as_ref().is_some_and(Meter::is_silent),
             withdrawn: false,
         }
     }
@@ -524,14 +525,22 @@ impl ProbeMachine {
             began: lost.sent,
             opened: now,
             is_overdue,
-            has_arrivals: self.outlived.is_some_and(|at| now.since_ms(at) < ARRIVALS_COUNT_MS)
-                && !planted(Bug::ArrivalsForgotten),
+            has_arrivals: self.inherits_arrivals(now, lost) && !planted(Bug::ArrivalsForgotten),
             end,
             lost: 1,
             needed: self.meter.as_ref().map_or(0, Meter::lost_for_down).max(MIN_LOST),
             postponed: 0,
         });
         self.next_send = now.max(lost.sent.plus_ms(self.timing.burst_gap_ms()));
+    }
+
+    /// Whether other packets have closed the window of the losses before this one. Its burst is still under way, and can fill a new window
+    /// between two readings of the counters.
+    fn inherits_arrivals(&self, now: MonoMs, lost: Pending) -> bool {
+        let follows_loss = self.highest_answered.is_some_and(|answered| answered + 1 < lost.seq);
+        let has_arrival = self.meter.as_ref().is_some_and(|meter| meter.has_arrival_since(lost.sent));
+
+        follows_loss && has_arrival || self.outlived.is_some_and(|at| now.since_ms(at) < ARRIVALS_COUNT_MS)
     }
 
     fn last_round_trip_ms(&self) -> u64 {

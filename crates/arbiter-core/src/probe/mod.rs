@@ -102,6 +102,9 @@ pub struct ProbeStatus {
     /// The load of its line may hold packets up.
     #[serde(skip)]
     pub congested: bool,
+    /// No packet at all has arrived on its line for a moment.
+    #[serde(skip)]
+    pub line_is_silent: bool,
 }
 
 /// A probe that runs is answered within its window, or is `Down`. After so many windows, it can't have been running.

@@ -142,11 +142,14 @@ fn reported(ping: &ProbeStatus, session: Verdict) -> (Verdict, Verdict) {
 }
 
 fn corrected(ping: &ProbeStatus, session: Verdict) -> [ProbeStatus; 2] {
+    corrected_since(ping, session, ping.last_answer.unwrap())
+}
+
+fn corrected_since(ping: &ProbeStatus, session: Verdict, since: MonoMs) -> [ProbeStatus; 2] {
     let mut policy = policy();
     let bfd = probe("bfd-1", Subject::Path(tunnel(1)), &[1], "169.254.100.1");
     policy.probes.push(Probe { kind: ProbeKind::Bfd, ..bfd });
 
-    let since = ping.last_answer.unwrap();
     let session = ProbeStatus { state: session, since, ..ProbeStatus::default() };
     let mut states = BTreeMap::from([("inner-1".into(), ping.clone()), ("bfd-1".into(), session)]);
     read_together(&policy, &mut states);
@@ -327,4 +330,40 @@ fn a_limit_on_a_busy_line_raises_no_doubt_between_two_readings_of_the_counters()
     probed.runs(3_000, BACKUP, answer);
     probed.runs(200, BACKUP_INTO_A_CUT, lose);
     assert!(!probed.rig.machine.status().may_be_limited, "a later cut is noticed as soon as ever");
+}
+
+#[test]
+fn a_full_line_that_has_answered_since_its_session_ended_is_not_cut() {
+    proves("probe.load-explains-session");
+    let ping = ProbeStatus {
+        state: Up,
+        last_answer: Some(MonoMs(10_000)),
+        congested: true,
+        line_is_silent: true,
+        ..ProbeStatus::default()
+    };
+
+    for (ended_ms, expected) in [(9_900, Unknown), (10_200, Down)] {
+        let [_, session] = corrected_since(&ping, Down, MonoMs(ended_ms));
+        assert_eq!(session.state, expected, "it has ended at {ended_ms}");
+    }
+}
+
+#[test]
+fn the_first_burst_under_a_new_limit_does_not_make_a_busy_line_look_cut() {
+    proves("probe.session-explains-pings");
+    let mut probed = Probed::new();
+    probed.runs(30_000, BACKUP, |_, _| Fate::Answer { rtt_ms: 90 });
+
+    // The counters close the first window before a probe of its burst has timed out.
+    for suspects in [true, false] {
+        let step = (0..100).find(|_| {
+            probed.runs(STEP_MS, BACKUP, lose);
+            probed.rig.machine.suspects() == suspects
+        });
+        assert!(step.is_some());
+    }
+
+    probed.rig.run_for(500, lose);
+    assert_eq!(reported(&probed.rig.machine.status(), Up), (Unknown, Up));
 }

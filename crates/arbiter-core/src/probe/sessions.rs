@@ -51,7 +51,10 @@ pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus
 /// Whether the load that a ping sees explains why a session has ended. One that does not return has another cause.
 fn holds_up(ping: &ProbeStatus, session: &ProbeStatus) -> bool {
     let may_return = ping.last_answer.is_some_and(|at| at.since_ms(session.since) < SESSION_RETURNS_MS);
-    session.state == Verdict::Down && may_return && ping.state == Verdict::Up && ping.congested
+    // Without the session, the router sends its traffic elsewhere. So after a newer answer, silence is no sign of a cut.
+    let may_be_cut = ping.line_is_silent && ping.last_answer <= Some(session.since);
+
+    session.state == Verdict::Down && may_return && ping.state == Verdict::Up && ping.congested && !may_be_cut
 }
 
 /// The load also rises when a line returns from a blip. So the end of the session may still be a fault that another path has shared.
