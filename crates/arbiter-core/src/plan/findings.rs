@@ -10,7 +10,7 @@ use crate::ids::{NodeId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Probe, Route, Subject};
 use crate::probe::ProbeTiming;
-use crate::state::{Assignment, Trial};
+use crate::state::{Assignment, Drill, Trial};
 use crate::time::LogMs;
 use crate::verdict::route::{SITE_FOLLOWS_MS, Said, is_forwarded, passage, probed};
 use crate::verdict::{Freshness, Viability, freshness};
@@ -241,14 +241,22 @@ impl<'a> Judge<'a> {
         let counted_ms = self.counted_ms(case);
         match case.counters.as_ref().is_some_and(|counters| self.shows_its_traffic(trial, counters)) {
             true if counted_ms >= Some(SETTLES_MS) => Finding::Unverified,
-            false if counted_ms >= Some(LOST_MS) && !planted(Bug::SilentTargetKept) => {
-                Finding::Failed(format!(
-                    "the node that sends its probe is silent, so nothing shows that traffic flows through {}",
-                    trial.to
-                ))
-            }
+            false if counted_ms >= Some(LOST_MS) && self.fails_by_silence(case) => Finding::Failed(format!(
+                "the node that sends its probe is silent, so nothing shows that traffic flows through {}",
+                trial.to
+            )),
             _ => Finding::Open,
         }
+    }
+
+    /// Whether a move is rolled back if its evidence falls silent. The return from a drill is not: that path has just carried the traffic.
+    fn fails_by_silence(&self, case: &Case<'_>) -> bool {
+        // The drill may give up before the trial is over.
+        let returns_from = |drill: &Drill| {
+            let is_its_move = !drill.ahead.is_empty() || case.trial.began < drill.step_began;
+            is_its_move && drill.route == case.route.id && drill.start == case.trial.to
+        };
+        !self.situation.state.drill.as_ref().is_some_and(returns_from) && !planted(Bug::SilentTargetKept)
     }
 
     /// For how long EC2 should have made a planned move. The answers may have moved all the same, and a drained gateway makes a detour.
@@ -320,7 +328,7 @@ impl<'a> Judge<'a> {
 
         let unknown_ms =
             self.plan.paths.get(to).filter(|it| it.verdict == Verdict::Unknown).map(|it| it.for_ms);
-        if unknown_ms >= Some(LOST_MS) && self.plan.is_up(from) && !planted(Bug::SilentTargetKept) {
+        if unknown_ms >= Some(LOST_MS) && self.plan.is_up(from) && self.fails_by_silence(case) {
             return Finding::Failed(format!(
                 "{to} has become Unknown, so nothing can show that traffic flows"
             ));
