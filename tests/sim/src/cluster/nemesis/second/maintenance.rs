@@ -6,8 +6,8 @@ use crate::cluster::installation::site_of;
 use crate::cluster::nemesis::until;
 use crate::cluster::policy::GATEWAYS;
 use arbiter_control::clock::Clock;
-use arbiter_core::command::{Applied, Notice, Operation};
-use arbiter_core::ids::{NodeId, RouteId};
+use arbiter_core::command::{Applied, Cause, Notice, Operation};
+use arbiter_core::ids::{NodeId, PathId, RouteId};
 use arbiter_core::policy::Route;
 use arbiter_core::state::ClusterState;
 use std::sync::Arc;
@@ -285,11 +285,11 @@ fn judge_drill(
     );
 }
 
-/// A drill changes nothing that operators have set. But meanwhile the switchover of another route may end, for example as it arrives home.
+/// A drill changes nothing that operators have set. But meanwhile the switchover of another route may end, as it arrives home or its path fails.
 fn has_kept_overrides(drilled: &Route, before: &ClusterState, after: &ClusterState) -> bool {
     let goes_on = |route: &RouteId| *route == drilled.id || after.overrides.switchovers.contains_key(route);
     let mut expected = before.overrides.clone();
-    expected.switchovers.retain(|route, _| goes_on(route));
+    expected.switchovers.retain(|route, path| goes_on(route) || !may_end_switchover(after, route, path));
 
     // The reason of an ended switchover is dropped later, with any command.
     let mut found = after.overrides.clone();
@@ -297,4 +297,12 @@ fn has_kept_overrides(drilled: &Route, before: &ClusterState, after: &ClusterSta
         overrides.switchover_reasons.retain(|route, _| overrides.switchovers.contains_key(route));
     }
     found == expected
+}
+
+fn may_end_switchover(state: &ClusterState, route: &RouteId, asked: &PathId) -> bool {
+    let Some(assignment) = state.assignments.get(route) else { return false };
+    let is_home = state.policy.route(route).and_then(|route| route.paths.first()) == Some(&assignment.path);
+    let has_failed = assignment.cause.is_some_and(|cause| cause.is_failure() || cause == Cause::Rescue);
+
+    is_home && assignment.path == *asked || has_failed
 }
