@@ -122,8 +122,10 @@ fn is_certain(
     let is_doubted = |it: usize| sight.own_signs[exit(it)][site] != Signs::Works;
 
     // Only the reports of a gateway tell the majority of its detour.
-    if suspects().all(|it| fails(it) && fails(exit(it))) || has_probe(sim, sight, route) {
+    if has_probe(sim, sight, route) {
         Ok(true)
+    } else if suspects().all(|it| fails(it) && fails(exit(it))) {
+        Ok(is_on_a_path(sim, sight, route))
     } else if suspects().all(is_doubted)
         || lost == Lost::WayBack && is_answered_through_the_dead(sight, route, gateway)
     {
@@ -133,6 +135,12 @@ fn is_certain(
     } else {
         Err(Exemption::Unseen)
     }
+}
+
+/// A gateway can have an interface that the policy does not name yet. No probe says what becomes of the packets that are sent there.
+fn is_on_a_path(sim: &Sim, sight: &Sight, route: &Route) -> bool {
+    let Some((state, target)) = sight.state.as_ref().zip(sim.cloud.target(route)) else { return false };
+    state.policy.path_by_target(route, &target).is_some()
 }
 
 /// Whether the answers go to another gateway that is known to be dead, or have no way because of one.
