@@ -3,6 +3,7 @@
 
 pub mod counted;
 pub mod drops;
+mod effects;
 pub mod l1;
 pub mod l2;
 pub mod own_repairs;

@@ -4,6 +4,7 @@
 //!
 //! The status, the page and the metrics only show the snapshot. So the snapshots of all working nodes are checked, and all messages.
 
+use super::effects;
 use super::shown::Loss;
 use super::sight::{LOOK_MS, Sight, Signs};
 use crate::cluster::exemption::Exemption;
@@ -76,8 +77,8 @@ impl Claims {
                     .heard
                     .values()
                     .flat_map(|all| all.iter().rev().take_while(|it| it.at_ms > looked_ms));
-                let wrong = new
-                    .find(|it| nodes.contains(&it.from) && it.message.effect.starts_with("Traffic flows"))?;
+                let wrong =
+                    new.find(|it| nodes.contains(&it.from) && effects::says_all_flows(&it.message.effect))?;
                 Some(format!(
                     "`{}` says that traffic flows, and that of {route} does not",
                     wrong.message.title

@@ -1,6 +1,7 @@
 //! T4: if a route's traffic has been stopped for ten seconds within a minute, each receiver that asks for it and that a node can reach
 //! hears "critical" within a bound. When all is quiet, its last message is true.
 
+use super::effects;
 use super::shown::Loss;
 use super::sight::{LOOK_MS, Sight};
 use crate::cluster::exemption::Exemption;
@@ -67,9 +68,9 @@ pub fn knows_of_a_stop(sim: &Sim, receiver: &str) -> bool {
 pub fn misses_return(sim: &Sim, receiver: &str, route: &RouteId, back_ms: u64) -> bool {
     last_stop(sim, receiver).is_some_and(|heard| {
         let effect = &heard.message.effect;
-        // A long list ends with "and 5 more". Then only a new message can show that the route has left it.
-        let may_be_among_more = effect.contains(" more") && heard.at_ms < back_ms;
-        effect.contains("No traffic") || effect.contains(route.as_str()) || may_be_among_more
+        // Only a new message can show that the route has left a shortened list.
+        let may_be_among_more = effects::leaves_routes_out(effect) && heard.at_ms < back_ms;
+        effects::includes(effect, route) || may_be_among_more
     })
 }
 
@@ -77,17 +78,14 @@ pub fn misses_return(sim: &Sim, receiver: &str, route: &RouteId, back_ms: u64) -
 fn last_stop(sim: &Sim, receiver: &str) -> Option<Heard> {
     sim.receivers.with(|inboxes| {
         let last = inboxes.heard.get(receiver)?.iter().rfind(|it| it.message.key == TRAFFIC)?;
-        (last.message.state == State::Problem && says_stopped(last)).then(|| last.clone())
+        (last.message.state == State::Problem && effects::says_stopped(&last.message.effect))
+            .then(|| last.clone())
     })
 }
 
 /// Whether the last word to a receiver about the traffic is an all-clear.
 pub fn has_all_clear(sim: &Sim, receiver: &str) -> bool {
     !has_heard(sim, receiver, u64::MAX)
-}
-
-fn says_stopped(heard: &Heard) -> bool {
-    ["No traffic", "does not flow"].iter().any(|words| heard.message.effect.contains(words))
 }
 
 impl Told {
@@ -194,8 +192,9 @@ fn untrue(sim: &Sim, receiver: &Receiver) -> Option<String> {
     let stays = last.iter().find(|(key, it)| {
         it.message.state == State::Problem && is_single(key) && is_over(key) && !is_forgotten(it)
     });
-    let wrong =
-        stays.map(|(_, it)| *it).or(heard.last().filter(|it| says_stopped(it) && !is_forgotten(it)))?;
+    let wrong = stays
+        .map(|(_, it)| *it)
+        .or(heard.last().filter(|it| effects::says_stopped(&it.message.effect) && !is_forgotten(it)))?;
     Some(format!(
         "all is quiet, and {} has last heard: {} {}",
         receiver.name, wrong.message.title, wrong.message.effect

@@ -1,10 +1,12 @@
 //! Each check, with a record that violates its guarantee, and with one that barely does not.
 
+use super::effects;
 use super::{intents, s5};
 use crate::cluster::policy::{Nodes, reference};
 use crate::cluster::trace::{Accepted, Proposed, Record, ReleasedLock};
 use arbiter_control::provider::{Call, Mutation};
 use arbiter_core::command::{Action, Cause};
+use arbiter_core::flow::{Flow, Seen, sentence};
 use arbiter_core::ids::{ClusterId, Epoch, IntentId, LogIndex, NodeId, RouteKey};
 use arbiter_core::policy::Target;
 use arbiter_guarantees::calls_without_intent;
@@ -126,4 +128,24 @@ fn a_stop_of_a_new_instance_or_without_permission_to_start_is_found() {
     assert_eq!((check(None, None), check(Some(100_000 - after_ms), None)), (0, 0));
     assert_eq!(check(Some(100_100 - after_ms), None), 1);
     assert_eq!((check(None, Some((10_000, 100_001))), check(None, Some((30_000, 100_001)))), (1, 0));
+}
+
+#[test]
+fn the_checks_understand_each_sentence_of_the_product() {
+    const ROUTES: [&str; 6] = ["a-10", "a-1", "b", "c", "d", "e"];
+    for (flow, count) in [Flow::Stopped, Flow::Unknown, Flow::Impaired]
+        .into_iter()
+        .flat_map(|flow| [0, 1, 2, 5, 6].map(|count| (flow, count)))
+    {
+        let mut seen = ROUTES.map(|route| Seen { route, flow: Flow::Flows, is_detour: false, away_on: None });
+        seen.iter_mut().take(count).for_each(|route| route.flow = flow);
+        let effect = sentence(&seen);
+
+        assert_eq!(effects::says_all_flows(&effect), count == 0, "{effect}");
+        assert_eq!(effects::says_stopped(&effect), count > 0 && flow == Flow::Stopped, "{effect}");
+        if flow == Flow::Stopped {
+            assert_eq!(effects::includes(&effect, &"a-1".into()), count >= 2, "{effect}");
+            assert_eq!(effects::leaves_routes_out(&effect), count == 5, "{effect}");
+        }
+    }
 }
