@@ -439,7 +439,8 @@ pub(crate) fn alarm_for_denied(policy: &Policy, report: &Report, clocks_apart_ms
         Denied::Routes => "it may not read or change routes, or has no credentials",
     };
     let node = policy.node_name(report.node);
-    if clocks_apart_ms >= CLOCK_WRONG_MS && policy.linux.is_none() {
+    // With a wrong clock, EC2 refuses all calls.
+    if report.denied == Denied::Routes && clocks_apart_ms >= CLOCK_WRONG_MS && policy.linux.is_none() {
         let apart = HumanMs(clocks_apart_ms);
         let detail = format!("its clock and this node's are {apart} apart, and EC2 refuses a wrong clock");
         let alarm = Alarm::new(Code::ProviderDenied, node, detail);

@@ -1,6 +1,6 @@
 //! Wall clocks that jump. They raise an alarm, but change no decision.
 
-use crate::world::{ALL, ONE, TWO, WITNESS, World, reference};
+use crate::world::{ALL, ONE, PreflightAnswer, TWO, WITNESS, World, reference};
 use arbiter_control::provider::ProviderErrorKind;
 use arbiter_core::bad_days::bad_day;
 use arbiter_core::command::{Cause, Outcome};
@@ -101,4 +101,21 @@ async fn clocks_that_all_jump_together_cause_no_alarm() {
     assert_eq!(wrong_clocks(&world).await, []);
     assert!(world.cloud.calls().is_empty(), "{}", world.dump());
     assert_eq!(world.snapshot(TWO).await.view.leader, Some(WITNESS));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_clock_is_not_blamed_if_ec2_denies_only_restarts() {
+    let mut world = World::settled(reference(), WITNESS).await;
+    world.clocks[&WITNESS].jump(-HOUR_MS);
+    let missing = Alarm::new(Code::NotPermitted, "StopInstances", "told to");
+    world.examiners.set(WITNESS, PreflightAnswer::Finds(vec![missing]));
+    world.cloud.refuse_restarts(Some("ec2:StopInstances"));
+    world.host_dies(TWO).await;
+    world.pass(world.policy.remediation.remediate_after_ms + 5_000).await;
+
+    let alarms = world.snapshot(ONE).await.alarms;
+    let of_witness =
+        alarms.iter().find(|alarm| alarm.code == Code::ProviderDenied && alarm.subject == "witness");
+    let detail = &of_witness.unwrap_or_else(|| panic!("{alarms:?}")).detail;
+    assert!(detail.starts_with("it may not stop or start gateways"), "{detail}");
 }

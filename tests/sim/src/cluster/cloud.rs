@@ -203,6 +203,11 @@ impl Cloud {
         }
     }
 
+    /// Whether the role lacks a permission that does not return when the faults end.
+    pub fn denies_for_good(&self) -> bool {
+        self.with(|inner| inner.denied.for_good)
+    }
+
     /// Takes permissions from the role. Returns false if some are missing already, because only one change is active at a time.
     pub fn deny(&self, denied: Denied) -> bool {
         let takes = self.with(|inner| {

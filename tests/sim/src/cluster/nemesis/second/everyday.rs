@@ -9,6 +9,7 @@ use crate::cluster::packets::SITES;
 use crate::cluster::sites::{Routers, gateways_in_order, subnets};
 use crate::cluster::traffic::{BACK, Load, Rate, THERE};
 use arbiter_core::command::Cause;
+use arbiter_core::health::Code;
 use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::policy::{ProbeKind, Route, Subject};
 use arbiter_core::time::UnixMs;
@@ -104,13 +105,16 @@ impl Scene {
         }
     }
 
-    /// Without other faults, no critical problem may have begun. The message about an earlier one can come later.
+    /// Without other faults, no critical problem may have begun. The message about an earlier one can come later. So can that about a
+    /// permission that is really missing.
     async fn has_paged_nobody(&self, beginning: &Beginning) {
+        let lacks_permission = self.sim.cloud.denies_for_good();
         let page = self.sim.receivers.with(|inboxes| {
             let heard = inboxes.heard.values().flatten().filter(|heard| heard.at_ms > beginning.at_ms);
             let messages = heard.map(|heard| &heard.message);
             messages
                 .filter(|message| !beginning.open.contains(&(message.key.clone(), Some(message.since))))
+                .filter(|message| !(lacks_permission && message.code == Code::ProviderDenied.name()))
                 .find(|message| message.is_critical && message.state == State::Problem)
                 .map(|message| message.title.clone())
         });
