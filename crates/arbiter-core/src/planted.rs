@@ -178,6 +178,8 @@ pub enum Bug {
     CountersIgnored,
     /// Routes go to a gateway that no longer forwards the pings of another one.
     LinkIgnored,
+    /// Routes stay on such a gateway for the sake of their answers, although the counters show that none take it.
+    OneWayIgnored,
     /// A planned move stays, although the node that could show its traffic has fallen silent.
     SilentTargetKept,
     /// Traffic that flows is called `unknown`.

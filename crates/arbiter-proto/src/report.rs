@@ -165,8 +165,8 @@ fn read_line(line: &v1::MeasuredLine) -> LineQuality {
 fn write_traffic((path, carries): (&PathId, &Carries)) -> v1::PathTraffic {
     let Carries { received, sent, unanswered, receives, .. } = *carries;
     let passage = carries.passage.map(|passage| {
-        let Passage { sent, received, sends_steadily, receives_steadily, withdrawn_ms } = passage;
-        v1::Passage { sent, received, sends_steadily, receives_steadily, withdrawn_ms }
+        let Passage { sent, received, sends_steadily, receives_steadily, is_one_way, withdrawn_ms } = passage;
+        v1::Passage { sent, received, sends_steadily, receives_steadily, is_one_way, withdrawn_ms }
     });
     v1::PathTraffic { path: path.0.clone(), received, sent, unanswered, receives, passage }
 }
@@ -174,8 +174,9 @@ fn write_traffic((path, carries): (&PathId, &Carries)) -> v1::PathTraffic {
 fn read_traffic(traffic: v1::PathTraffic) -> (PathId, Carries) {
     let v1::PathTraffic { path, received, sent, unanswered, receives, passage } = traffic;
     let passage = passage.map(|passage| {
-        let v1::Passage { sent, received, sends_steadily, receives_steadily, withdrawn_ms } = passage;
-        Passage { sent, received, sends_steadily, receives_steadily, withdrawn_ms }
+        let v1::Passage { sent, received, sends_steadily, receives_steadily, is_one_way, withdrawn_ms } =
+            passage;
+        Passage { sent, received, sends_steadily, receives_steadily, is_one_way, withdrawn_ms }
     });
     (PathId(path), Carries { received, sent, unanswered, receives, passage, ..Carries::default() })
 }
@@ -397,6 +398,7 @@ mod tests {
             received: 30,
             sends_steadily: true,
             receives_steadily: false,
+            is_one_way: true,
             withdrawn_ms: Some(900),
         });
         let carries = Carries {

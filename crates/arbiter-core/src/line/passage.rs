@@ -28,6 +28,9 @@ pub struct Passage {
     /// That direction has been busy for some seconds. Packets and their answers may take different tunnels.
     pub sends_steadily: bool,
     pub receives_steadily: bool,
+    /// It has sent steadily without an answer, and none has come since. So the site answers through another tunnel.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_one_way: bool,
     /// For how long the gateway has told its router to answer through another tunnel.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub withdrawn_ms: Option<u64>,
@@ -50,6 +53,9 @@ pub struct PassageMeter {
     readings: VecDeque<(MonoMs, Reading)>,
     /// For each direction.
     busy_since: [Option<MonoMs>; 2],
+    /// The last window with answers. Also one in which the router was told to send none.
+    answered: Option<MonoMs>,
+    is_one_way: bool,
     withdrawn_since: Option<MonoMs>,
 }
 
@@ -79,11 +85,18 @@ impl PassageMeter {
         let [sends_steadily, receives_steadily] =
             self.busy_since.map(|since| since.is_some_and(|since| now.since_ms(since) >= STEADY_MS));
 
+        if received > 0 || reading.is_withdrawn {
+            self.answered = Some(now);
+        }
+        let is_unanswered = self.answered.is_none_or(|at| now.since_ms(at) >= STEADY_MS);
+        self.is_one_way = is_unanswered && (self.is_one_way || sends_steadily);
+
         Some(Passage {
             sent,
             received,
             sends_steadily,
             receives_steadily,
+            is_one_way: self.is_one_way,
             withdrawn_ms: self.withdrawn_since.map(|since| now.since_ms(since)),
         })
     }
@@ -146,6 +159,23 @@ mod tests {
 
         assert!(tunnel.carries([0, 0], 1_800).unwrap().sent > 0);
         assert_eq!(tunnel.carries([0, 0], 200), Some(Passage::default()));
+    }
+
+    #[test]
+    fn a_tunnel_stays_one_way_until_answers_come() {
+        let mut tunnel = Tunnel::default();
+        for (per_second, for_ms, is_one_way) in [
+            ([500, 50], 10_000, false),
+            ([500, 0], 3_000, false),
+            ([0, 0], 60_000, false),
+            ([500, 0], 8_000, true),
+            ([0, 0], 60_000, true),
+            ([0, 50], 1_000, false),
+            ([0, 0], 60_000, false),
+        ] {
+            let passage = tunnel.carries(per_second, for_ms).unwrap();
+            assert_eq!(passage.is_one_way, is_one_way, "{per_second:?} for {for_ms} ms");
+        }
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::policy::{Policy, Probe, Route};
 use crate::return_path;
 use crate::state::{Assignment, Trial};
 use crate::time::HumanMs;
-use crate::verdict::route::{SITE_FOLLOWS_MS, Said, better};
+use crate::verdict::route::{SITE_FOLLOWS_MS, Said, better, passage};
 use crate::verdict::{Freshness, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -208,7 +208,11 @@ impl<'a> Rescuer<'a> {
         let policy = &self.situation.state.policy;
         let is_preferred =
             return_path::has_way_back(policy, route) && return_path::preferred_to(route, to).contains(here);
-        !is_preferred || return_path::can_tell(policy, here).is_ok()
+        let takes_no_answers = passage(policy, self.situation.evidence, here)
+            .is_some_and(|counted| counted.is_one_way)
+            && !planted(Bug::OneWayIgnored);
+
+        !is_preferred || takes_no_answers || return_path::can_tell(policy, here).is_ok()
     }
 
     fn take_others_along(&self, trials: &mut Trials) {

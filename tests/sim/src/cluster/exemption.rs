@@ -50,6 +50,8 @@ exemptions! {
         "The site answers through a tunnel that loses them, wherever the route points, and its routers can't be told",
     "T1" AnswersElsewhere "answers-elsewhere"
         "Both paths work, and the site answers through the other one, for example while the route waits for its failback. A firewall drops these answers, and no probe of the route shows it",
+    "T1" AnswersUnknown "answers-unknown"
+        "Only [pings through it](trials.md#pings-through-the-other-gateway) show that the route's home gateway drops packets, its router can't be told, and no steady traffic has shown that the answers take another tunnel. If only the pings are dropped, a move would stop the traffic behind firewalls",
     "T1" LooksWell "looks-well"
         "The probes of the path in use are answered, and [no other evidence](trials.md) shows that its gateway drops the traffic",
     "T1" EvidenceMuted "evidence-muted"

@@ -2,9 +2,11 @@
 
 use super::installation::site_of;
 use super::packets::SITES;
+use super::policy::GATEWAYS;
 use super::random::Random;
 use super::traffic::Line;
 use super::truth::number_of;
+use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Policy, ProbeKind, Route, Subject};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -39,6 +41,24 @@ pub fn subnets(policy: &Policy, site: usize) -> impl Iterator<Item = &Route> {
 pub fn gateways_in_order(policy: &Policy, route: &Route) -> Vec<usize> {
     let gateways = route.paths.iter().filter_map(|path| policy.gateway(policy.path(path)?.gateway.as_ref()?));
     gateways.filter_map(|gateway| number_of(gateway.node)).collect()
+}
+
+/// Whether the gateway has a session with its router, and pings nothing else through that tunnel.
+pub fn can_tell_router(policy: &Policy, node: NodeId, route: &Route) -> bool {
+    let own = policy.probes.iter().filter(|probe| {
+        probe.observers == [node] && matches!(&probe.subject, Subject::Path(id) if route.paths.contains(id))
+    });
+
+    let mut sessions = own.clone().filter(|probe| probe.kind == ProbeKind::Bfd);
+    sessions
+        .any(|session| own.clone().all(|probe| probe.measures().is_none() || probe.target == session.target))
+}
+
+/// Whether a site that follows the manual would go on answering through this gateway after the route has left it.
+pub fn should_keep_answers(policy: &Policy, gateway: usize, route: &Route) -> bool {
+    gateways_in_order(policy, route).first() == Some(&gateway)
+        && policy.moves_with(route).is_none()
+        && !can_tell_router(policy, GATEWAYS[gateway], route)
 }
 
 pub fn draw(seed: u64, policy: &Policy) -> [Site; SITES] {

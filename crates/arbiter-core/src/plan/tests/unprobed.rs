@@ -10,8 +10,14 @@ use crate::planted::{Bug, plant};
 use crate::policy::Policy;
 use crate::rules::proves;
 
-pub(super) const SILENT: Passage =
-    Passage { sent: 0, received: 0, sends_steadily: false, receives_steadily: false, withdrawn_ms: None };
+pub(super) const SILENT: Passage = Passage {
+    sent: 0,
+    received: 0,
+    sends_steadily: false,
+    receives_steadily: false,
+    is_one_way: false,
+    withdrawn_ms: None,
+};
 pub(super) const BUSY: Passage =
     Passage { sent: 500, received: 500, sends_steadily: true, receives_steadily: true, ..SILENT };
 const UNSTEADY: Passage = Passage { sent: 500, received: 500, ..SILENT };
@@ -244,4 +250,34 @@ fn the_traffic_of_a_target_that_had_not_counted_yet_verifies_nothing_if_it_has_r
         acts(cluster.after(5_000), |it| counted(it, [SILENT, BUSY]));
         assert_eq!(result(&cluster, 1), Some(expected));
     }
+}
+
+#[test]
+fn silence_takes_back_the_first_move_of_a_drill_but_not_its_return() {
+    for policy in [unprobed(), probed()] {
+        // Node 3 sends the probe of the route.
+        let silence =
+            |cluster: &Cluster, node| counted(cluster, [SILENT; 2]).silent(node, 3_000).silent(3, 3_000);
+        let mut cluster = Cluster::formed(&policy);
+        cluster.told(Operation::Drill { route: route(1) });
+        cluster.does(&counted(&cluster, [BUSY, SILENT]));
+        assert_eq!(acts(cluster.clone().after(3_000), |cluster| silence(cluster, 2)), [Cause::TakenBack]);
+
+        acts(cluster.after(5_000), |cluster| counted(cluster, [SILENT, BUSY]));
+        cluster.state.drill.as_mut().unwrap().ahead.pop_front();
+        assert_eq!(acts(&mut cluster, |cluster| counted(cluster, [SILENT, BUSY])), [Cause::Switchover]);
+        assert_eq!(acts(cluster.after(3_000), |cluster| silence(cluster, 1)), []);
+    }
+}
+
+#[test]
+fn a_route_leaves_a_gateway_that_forwards_no_pings_if_its_answers_never_took_that_way() {
+    proves("trial.fails-before-move");
+    let mut untold = Cluster::formed(&unprobed());
+    let causes = acts(untold.after(LONG_MS), |cluster| {
+        let mut evidence = pinged(cluster, false);
+        evidence.node(2).passages.insert(tunnel(2), Passage { is_one_way: true, ..SILENT });
+        evidence
+    });
+    assert_eq!(causes, [Cause::Rescue]);
 }

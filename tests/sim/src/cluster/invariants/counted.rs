@@ -1,4 +1,5 @@
-//! What the counters of the tunnels can show: that all traffic to a site, which was steady, has stopped with a planned move.
+//! What the counters of the tunnels can show: that all traffic to a site, which was steady, has stopped with a planned move. And that
+//! no answers take a tunnel.
 
 use super::sight::{Sight, Signs};
 use crate::cluster::installation::site_of;
@@ -10,6 +11,9 @@ use arbiter_core::policy::Route;
 /// The counters take so many packets a second for traffic, and call it steady after this time.
 pub const STEADY_PACKETS: u64 = 25;
 pub const STEADY_AFTER_MS: u64 = 8_000;
+
+/// The last answers may take one more reading to leave the counters.
+const ONE_WAY_AFTER_MS: u64 = STEADY_AFTER_MS + 1_000;
 
 /// A move and a silence that begin within this time of each other belong together.
 const TOGETHER_MS: u64 = 1_000;
@@ -26,6 +30,9 @@ pub(super) struct Counted {
     /// For each site and gateway, since when its tunnel has been busy sending.
     busy_since_ms: [[Option<u64>; MOST_GATEWAYS]; SITES],
     silences: [Option<Silence>; SITES],
+    /// For each site and gateway, when its tunnel last had answers, and whether it has sent steadily since.
+    answered_ms: [[u64; MOST_GATEWAYS]; SITES],
+    is_one_way: [[bool; MOST_GATEWAYS]; SITES],
 }
 
 impl Counted {
@@ -54,6 +61,26 @@ impl Counted {
                 busy_since_ms[gateway] = is_busy.then(|| busy_since_ms[gateway].unwrap_or(sight.now_ms));
             }
         }
+
+        for (site, gateway) in
+            (0..SITES).flat_map(|site| sight.gateways().map(move |gateway| (site, gateway)))
+        {
+            self.follow_answers(sight, site, gateway, rates[gateway][site][1]);
+        }
+    }
+
+    fn follow_answers(&mut self, sight: &Sight, site: usize, gateway: usize, received: u64) {
+        if received > 0 || sight.world.gateways[gateway].withdrawn[site] {
+            self.answered_ms[site][gateway] = sight.now_ms;
+            self.is_one_way[site][gateway] = false;
+        }
+
+        let since_ms = self.busy_since_ms[site][gateway].map(|ms| ms.max(self.answered_ms[site][gateway]));
+        self.is_one_way[site][gateway] |= since_ms.is_some_and(|ms| sight.now_ms - ms >= ONE_WAY_AFTER_MS);
+    }
+
+    pub const fn is_one_way(&self, gateway: usize, site: usize) -> bool {
+        self.is_one_way[site][gateway]
     }
 
     /// Whether the last move of this route was planned, and has silenced its site.

@@ -7,11 +7,12 @@ use crate::cluster::installation::site_of;
 use crate::cluster::packets::{MOST_GATEWAYS, SITES};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
+use crate::cluster::sites::should_keep_answers;
 use crate::cluster::truth::Flaw;
 use arbiter_core::policy::Route;
 
 /// The pings through a gateway have shown a fault after this time: they are lost, its tunnel has been `Up` for long enough, and a leader knows.
-const SHOWN_AFTER_MS: u64 = 10_000;
+pub const SHOWN_AFTER_MS: u64 = 10_000;
 
 /// A gateway sends such pings more often than this.
 const PINGED_EVERY_MS: u64 = 1_500;
@@ -70,6 +71,12 @@ impl Drops {
         has_lasted && is_pinged_through(sim, gateway, site)
     }
 
+    /// Whether for all that the nodes know, the site would go on answering through this gateway.
+    pub fn answers_may_stay(&self, sim: &Sim, route: &Route, gateway: usize) -> bool {
+        should_keep_answers(&sim.wanted(), gateway, route)
+            && !self.counted.is_one_way(gateway, site_of(route))
+    }
+
     /// Whether anything shows that this gateway drops the packets of a route. A probe that was lost on both paths lately shows nothing.
     pub fn is_shown(&self, sim: &Sim, sight: &Sight, route: &Route, gateway: usize) -> bool {
         let (site, Some(state)) = (site_of(route), sight.state.as_ref()) else { return false };
@@ -78,7 +85,8 @@ impl Drops {
         }
 
         let is_calm = self.now_ms >= self.troubled_until_ms[site];
-        let is_asked = is_calm && has_probe(sim, sight, route) || self.is_shown_by_link(sim, gateway, site);
+        let is_asked = is_calm && has_probe(sim, sight, route)
+            || self.is_shown_by_link(sim, gateway, site) && !self.answers_may_stay(sim, route, gateway);
         is_asked && state.assignments.values().all(|it| it.vain_rescue.is_none())
             || self.counted.condemns(sim, route)
     }

@@ -232,10 +232,10 @@ impl<'a> Case<'a> {
             (Signs::Dead, _) | (Signs::Fails, Signs::Works) => Ok(&[]),
             (Signs::Fails, Signs::Mute) => Ok(&[Exemption::Freeze]),
             (Signs::Works, Signs::Works) if drops.is_shown(self.sim, self.sight, self.route, here) => Ok(&[]),
-            (Signs::Works, Signs::Works) => Err(self.why_unseen(here)),
+            (Signs::Works, Signs::Works) => Err(self.why_unseen(here, drops)),
             // A node that does not work with the others may still be heard, and its probes are answered.
             (Signs::Silent, _) if self.sight.own_signs[here][self.site] == Signs::Works => {
-                Err(self.why_unseen(here))
+                Err(self.why_unseen(here, drops))
             }
             (Signs::Silent | Signs::Mute, Signs::Works) => Ok(&[Exemption::UnknownGrace]),
             _ => Err(Exemption::NoBetter),
@@ -253,11 +253,15 @@ impl<'a> Case<'a> {
     }
 
     /// Why nothing shows the loss on a path whose probes are answered.
-    fn why_unseen(&self, here: usize) -> Exemption {
+    fn why_unseen(&self, here: usize, drops: &Drops) -> Exemption {
         if self.sight.world.carries(here, self.site) {
             Exemption::AnswersElsewhere
         } else if has_probe(self.sim, self.sight, self.route) {
             Exemption::EvidenceMuted
+        } else if drops.is_shown_by_link(self.sim, here, self.site)
+            && drops.answers_may_stay(self.sim, self.route, here)
+        {
+            Exemption::AnswersUnknown
         } else {
             Exemption::LooksWell
         }
@@ -322,7 +326,7 @@ impl<'a> Case<'a> {
             Signs::Works if works(holder) || drops.is_shown(self.sim, self.sight, self.route, holder) => {
                 Ok(tries)
             }
-            Signs::Works => Err(self.why_unseen(holder)),
+            Signs::Works => Err(self.why_unseen(holder, drops)),
             // Without a single answer to anybody, nothing is a reason to move it.
             Signs::Silent | Signs::Mute if self.sight.signs[1 - holder][0] != Signs::Fails => {
                 Err(Exemption::AddressUnanswered)

@@ -556,6 +556,15 @@ pub const PLANTED: &[Planted] = &[
         ),
     ),
     with_second_event(
+        "drops-in-use",
+        bug(
+            "one-way-ignored",
+            "routes stay on such a gateway for the sake of answers that have never taken it",
+            &[Guard(Bug::OneWayIgnored)],
+            0,
+        ),
+    ),
+    with_second_event(
         "backup",
         bug(
             "load-ignored",

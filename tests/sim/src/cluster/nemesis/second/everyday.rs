@@ -6,7 +6,7 @@ use crate::cluster::installation::site_of;
 use crate::cluster::lines::{End, Lines};
 use crate::cluster::lost::LostTraffic;
 use crate::cluster::packets::SITES;
-use crate::cluster::sites::{Routers, gateways_in_order, subnets};
+use crate::cluster::sites::{Routers, can_tell_router, gateways_in_order, subnets};
 use crate::cluster::traffic::{BACK, Load, Rate, THERE};
 use arbiter_core::command::Cause;
 use arbiter_core::health::Code;
@@ -52,7 +52,7 @@ impl Scene {
         let lines = self.lines()?;
         let site = lines.site(site_of(route));
         let is_told = site.routers == Routers::SpeakBfd
-            && self.sim.gateways().iter().all(|node| self.can_tell_router(*node, route));
+            && self.sim.gateways().iter().all(|node| can_tell_router(&self.sim.wanted(), *node, route));
 
         match site.routers {
             Routers::HaveOneTunnel => Some(Exemption::EverydayAddress),

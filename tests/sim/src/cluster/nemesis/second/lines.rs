@@ -6,11 +6,12 @@ use crate::cluster::invariants::l2::explain;
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::nemesis::until;
 use crate::cluster::policy::GATEWAYS;
+use crate::cluster::sites::can_tell_router;
 use crate::cluster::truth::{Flaw, number_of};
 use arbiter_core::command::Cause;
 use arbiter_core::flow::Flow;
 use arbiter_core::ids::{NodeId, PathId};
-use arbiter_core::policy::{LineLimits, Probe, ProbeKind, Route, Subject};
+use arbiter_core::policy::{LineLimits, Route};
 
 /// The test of the least of these flaws takes a quarter of this time on average.
 const FOUND_WITHIN_MS: u64 = 20_000;
@@ -41,19 +42,6 @@ impl Scene {
         self.sim.truth.set_flaw(node, site_of(route), flaw);
     }
 
-    /// Whether the gateway has a session with its router, and pings nothing else through that tunnel.
-    pub(super) fn can_tell_router(&self, node: NodeId, route: &Route) -> bool {
-        let wanted = self.sim.wanted();
-        let is_own = |it: &&Probe| {
-            it.observers == [node] && matches!(&it.subject, Subject::Path(id) if route.paths.contains(id))
-        };
-        let own = || wanted.probes.iter().filter(is_own);
-        own().any(|session| {
-            session.kind == ProbeKind::Bfd
-                && own().all(|it| it.measures().is_none() || it.target == session.target)
-        })
-    }
-
     pub(super) async fn violates(&self, guarantee: &'static str, says: String) {
         explain(&self.sim).await;
         self.sim.trace.violation(guarantee, format!("{}: {says}", self.name));
@@ -61,7 +49,7 @@ impl Scene {
 
     /// Without other faults, the packets must leave this line in time, and their answers too if the router can be told.
     async fn is_left(&self, node: NodeId, route: &Route) {
-        let (policy, tells) = (&self.sim.policy, self.can_tell_router(node, route));
+        let (policy, tells) = (&self.sim.policy, can_tell_router(&self.sim.wanted(), node, route));
         let bound_ms =
             FOUND_WITHIN_MS + policy.timing.freeze_for_ms + PER_ROUTE_MS * policy.routes.len() as u64;
         let has_left = || {

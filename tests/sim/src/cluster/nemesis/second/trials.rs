@@ -3,11 +3,11 @@
 use super::{Scene, wait};
 use crate::cluster::installation::{probed_route, site_of};
 use crate::cluster::invariants::counted::{STEADY_AFTER_MS, STEADY_PACKETS};
-use crate::cluster::invariants::drops::is_pinged_through;
+use crate::cluster::invariants::drops::{SHOWN_AFTER_MS, is_pinged_through};
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::packets::SharedAddress;
 use crate::cluster::policy::GATEWAYS;
-use crate::cluster::sites::{Routers, gateways_in_order, subnets};
+use crate::cluster::sites::{Routers, can_tell_router, gateways_in_order, should_keep_answers, subnets};
 use crate::cluster::truth::number_of;
 use arbiter_core::command::{Action, Cause, Notice, Operation};
 use arbiter_core::ids::{NodeId, PathId};
@@ -193,7 +193,8 @@ impl Scene {
         let order = gateways_in_order(&self.sim.policy, route);
         let to = *order.iter().find(|gateway| **gateway != here)?;
         let mut vacated = self.sim.world();
-        vacated.gateways[here].withdrawn[site] = order[0] == here && self.can_tell_router(node, route);
+        vacated.gateways[here].withdrawn[site] =
+            order[0] == here && can_tell_router(&self.sim.wanted(), node, route);
 
         let is_tested =
             route.paths.iter().all(|path| state.policy.probes.iter().any(|it| it.measures() == Some(path)));
@@ -274,13 +275,19 @@ async fn move_to_bad_target(mut scene: Scene, second: Second) -> Option<()> {
 pub async fn drops_in_use(mut scene: Scene) -> Option<()> {
     let route = scene.probed_or_any()?;
     let node = scene.gateway_of(&route)?;
-    let has_evidence =
-        scene.probed().is_some() || is_pinged_through(&scene.sim, number_of(node)?, site_of(&route));
+    let gateway = number_of(node)?;
+    // If the counters must show the way of the answers, T1's usual bound applies.
+    let pings_suffice = is_pinged_through(&scene.sim, gateway, site_of(&route))
+        && !should_keep_answers(&scene.sim.wanted(), gateway, &route);
+    let has_evidence = scene.probed().is_some() || pings_suffice;
     scene.say(&format!("node {node} drops the packets of {}", route.id));
     scene.sim.truth.set_dropping(node, true);
 
     if has_evidence && scene.can_be_rescued(&route, node) == Some(true) {
         scene.returns_within(&route, RESCUED_WITHIN_MS + scene.other_costs_ms(&route)).await;
+    } else if scene.is_alone() {
+        // T1's bound begins only when the pings have shown the fault.
+        wait(SHOWN_AFTER_MS).await;
     }
     scene.lasts().await;
     scene.sim.truth.set_dropping(node, false);
@@ -315,7 +322,7 @@ pub async fn unannounced(mut scene: Scene) -> Option<()> {
     let is_told = !sim.lines.as_ref()?.site(site).has_firewalls
         && sim.lines.as_ref()?.site(site).routers == Routers::SpeakBfd
         && sim.policy.moves_with(&route).is_none()
-        && scene.can_tell_router(node, &route);
+        && can_tell_router(&scene.sim.wanted(), node, &route);
     if !(is_told && scene.is_counted(&route, Trigger::Drain)) {
         return None;
     }
