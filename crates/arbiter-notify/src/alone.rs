@@ -1,6 +1,7 @@
 //! What a node does while nothing can be recorded: it tells the receivers itself. Later it hands these episodes to a leader, for the
 //! history and for the all-clear.
 
+use crate::compat;
 use crate::host::Host;
 use crate::incidents::{self, NO_LEADER};
 use crate::message::Message;
@@ -11,7 +12,6 @@ use crate::outbox::{AskedWaits, Outboxes};
 use crate::results::Results;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Episode, Incident};
-use arbiter_core::feature::Feature;
 use arbiter_core::ids::LogIndex;
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::policy::Receiver;
@@ -283,5 +283,5 @@ fn is_led_by_another(snapshot: &Snapshot) -> bool {
 fn may_tell(snapshot: &Snapshot) -> bool {
     let view = &snapshot.view;
     let is_member = view.voters.contains(&snapshot.me) && !view.not_admitted;
-    is_member && snapshot.state.has(Feature::Outages) && !planted(Bug::SilentWithoutLeader)
+    is_member && compat::records_episodes(&snapshot.state) && !planted(Bug::SilentWithoutLeader)
 }

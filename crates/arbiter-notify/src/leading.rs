@@ -3,6 +3,7 @@
 //! How far each receiver was told is in the log, too. So a new leader goes on there, and what it repeats has the same id.
 
 use crate::channel::ATTEMPT_TIMEOUT;
+use crate::compat;
 use crate::host::Host;
 use crate::incidents;
 use crate::message::Message;
@@ -14,7 +15,6 @@ use crate::recorder::{self, Recorder};
 use crate::results::Results;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Command, Episode, Incident, IncidentRecord, Proposal, Stamp};
-use arbiter_core::feature::Feature;
 use arbiter_core::flow::Traffic;
 use arbiter_core::health::Code;
 use arbiter_core::ids::Epoch;
@@ -81,6 +81,7 @@ impl Leading {
         }
         self.record_problems(snapshot, now, &mut record);
         self.record_outage(snapshot, outages, now, &mut record);
+        compat::fit(&mut record, &snapshot.state);
         if record == IncidentRecord::default() {
             self.write_failed = false;
             return;
@@ -126,7 +127,7 @@ impl Leading {
             let upto = newest.unwrap_or(told).max(told);
             let is_known =
                 upto == told && state.owed.get(&receiver.name).map_or(owed.is_empty(), |it| *it == owed);
-            if !is_known && (owed.is_empty() || state.has(Feature::Outages)) {
+            if !is_known {
                 record.told.insert(receiver.name.clone(), upto);
                 record.owed.extend((!owed.is_empty()).then(|| (receiver.name.clone(), owed.clone())));
             }
@@ -165,7 +166,7 @@ impl Leading {
             } else {
                 would_be_seen(known).then_some(recorder::OTHER_CAUSE_LASTS_MS)
             };
-            after_ms.filter(|_| state.has(Feature::Outages))
+            after_ms.filter(|_| compat::records_changes(state))
         };
         let due = self.recorder.due(&state.incidents, &problems, would_be_seen, news_after_ms, now);
         if due.is_empty() {
@@ -222,13 +223,9 @@ fn is_unseen(snapshot: &Snapshot, traffic: &Traffic) -> bool {
     traffic.is_blind && gateway.is_some_and(|gateway| !snapshot.is_fresh(gateway.node))
 }
 
-/// The entry for a record. Older nodes would ignore the newer fields, and then their states would differ.
-fn proposal(snapshot: &Snapshot, mut record: IncidentRecord) -> Proposal {
+/// The entry for a record.
+fn proposal(snapshot: &Snapshot, record: IncidentRecord) -> Proposal {
     let state = &snapshot.state;
-    if !state.has(Feature::Outages) {
-        record.ended_wall_ms.clear();
-        record.began.iter_mut().for_each(|it| (it.since_wall_ms, it.routes) = (None, BTreeSet::new()));
-    }
     let stamp =
         Stamp { epoch: state.tenure.epoch, elapsed_ms: snapshot.inputs.now.since_ms(state.tenure.began) };
     Proposal { wall_ms: snapshot.wall_ms, command: Command::Incidents { stamp, record: Box::new(record) } }
@@ -240,7 +237,7 @@ fn proposal(snapshot: &Snapshot, mut record: IncidentRecord) -> Proposal {
 /// This node does not lead, or the entry was not committed in time.
 pub async fn record_episodes(host: &dyn Host, past: Vec<Episode>) -> Result<(), String> {
     let snapshot = host.snapshot().await?;
-    if !snapshot.leads() || !snapshot.state.has(Feature::Outages) {
+    if !snapshot.leads() || !compat::records_episodes(&snapshot.state) {
         return Err("this node does not lead".to_owned());
     }
     host.propose(proposal(&snapshot, IncidentRecord { past, ..IncidentRecord::default() })).await

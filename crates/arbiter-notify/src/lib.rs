@@ -10,6 +10,7 @@
 
 mod alone;
 pub mod channel;
+mod compat;
 mod host;
 mod incidents;
 mod leading;

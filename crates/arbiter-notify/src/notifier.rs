@@ -1,13 +1,13 @@
 //! The task on each node.
 
 use crate::alone::Alone;
+use crate::compat;
 use crate::host::Host;
 use crate::leading::Leading;
 use crate::outages::Outages;
 use crate::outbox::AskedWaits;
 use crate::results::Results;
 use arbiter_control::Snapshot;
-use arbiter_core::feature::Feature;
 use arbiter_core::flow::Flow;
 use arbiter_core::health::Severity;
 use arbiter_core::time::{MonoMs, UnixMs};
@@ -59,9 +59,8 @@ pub async fn run(host: Arc<dyn Host>, results: Results, mut shown: impl FnMut(&S
         shown(&snapshot);
         let (state, now) = (&snapshot.state, host.now());
         outages.look(&snapshot.flows, &state.incidents, now, snapshot.wall_ms);
-        // Older nodes can't read the records.
         let epoch =
-            snapshot.epoch.filter(|epoch| *epoch == state.tenure.epoch && state.has(Feature::Problems));
+            snapshot.epoch.filter(|epoch| *epoch == state.tenure.epoch && compat::records_problems(state));
         if leading.as_ref().map(Leading::epoch) != epoch {
             // This also ends everything that is being sent. The next leader repeats it.
             leading = epoch.map(|epoch| Leading::new(epoch, results.clone(), waits.clone()));

@@ -12,6 +12,7 @@
 pub mod cli;
 pub mod client;
 mod command;
+mod compat;
 mod contexts;
 pub mod difference;
 mod environment;

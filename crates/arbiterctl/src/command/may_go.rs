@@ -4,12 +4,11 @@ use super::action::{Goal, Setback, node};
 use super::moved::until_unused;
 use super::preview;
 use crate::cli::MayGoArgs;
+use crate::compat;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::{Session, refused, request_id};
 use crate::view::who;
-use arbiter_core::feature::Feature;
-use arbiter_core::flow::Flow;
 use arbiter_core::time::HumanMs;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{self, OperateReply, StatusReply, Written};
@@ -210,21 +209,6 @@ fn has_majority_without(status: &StatusReply, index: u64, name: &str) -> bool {
     confirmed.count() >= status.quorum as usize
 }
 
-/// A route that could use the gateway, and whose traffic is stopped, in a cluster without trials. That takes back only the move of an address.
-fn stopped(status: &StatusReply, gateway: &str) -> Option<String> {
-    if Feature::Trials.is_in(status.rules_version) {
-        return None;
-    }
-    let of_addresses: Vec<_> =
-        status.routes.iter().filter(|it| it.is_address()).flat_map(|it| &it.paths).map(|it| &it.id).collect();
-    let mut routes = status
-        .routes
-        .iter()
-        .filter(|it| it.paths.iter().any(|it| it.gateway == gateway && !of_addresses.contains(&&it.id)));
-    let route = routes.find(|it| it.packets().flow() == Flow::Stopped && !it.stopped_anyway)?;
-    Some(format!("the traffic of {} is stopped: {}", route.id, route.packets().evidence))
-}
-
 /// The node still has its permission, the other voters live, and no traffic has needed its gateway for a moment.
 fn until_free(status: &StatusReply, name: &str, owner: Option<&str>) -> Goal {
     let owner = owner.map(|owner| format!(" --owner {owner:?}")).unwrap_or_default();
@@ -252,7 +236,7 @@ fn until_free(status: &StatusReply, name: &str, owner: Option<&str>) -> Goal {
     };
     let (gateway, mut stopped_since) = (gateway.map(|it| it.id.clone()), None::<Instant>);
     let obstacle = move |status: &StatusReply, within| {
-        let stopped = gateway.as_ref().and_then(|gateway| stopped(status, gateway));
+        let stopped = gateway.as_ref().and_then(|gateway| compat::stopped_route(status, gateway));
         stopped_since = stopped.as_ref().map(|_| stopped_since.unwrap_or_else(Instant::now));
         let lasts = stopped.filter(|_| stopped_since.is_some_and(|since| since.elapsed() >= SITE_FOLLOWS));
         let lost =

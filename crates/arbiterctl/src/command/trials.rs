@@ -1,6 +1,6 @@
 //! Reads the results of trials from the status. The leader decides them.
 
-use arbiter_core::feature::Feature;
+use crate::compat;
 use arbiter_core::words::name_list;
 use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply, TrialResult, Verdict};
 
@@ -54,13 +54,14 @@ pub(super) fn kept(status: &StatusReply, index: u64) -> impl Iterator<Item = Str
         (TrialResult::Verified, "verified, because traffic flows after the move"),
         (TrialResult::Unverified, "unverified, because no probe or counter could tell whether traffic flows"),
     ];
-    let too_old = (!Feature::Trials.is_in(status.rules_version))
-        .then(|| "moves are unverified until all nodes are upgraded".to_owned());
-    too_old.into_iter().chain(results.into_iter().filter_map(move |(result, words)| {
-        let has_it = |route: &&RouteStatus| {
-            route.trial.as_ref().is_some_and(|trial| trial.index >= index && trial.result() == result)
-        };
-        let routes: Vec<&str> = status.routes.iter().filter(has_it).map(|route| route.id.as_str()).collect();
-        (!routes.is_empty()).then(|| format!("{words}: {}", name_list(routes.into_iter(), NAMED)))
-    }))
+    compat::lack_of_trials(status).into_iter().chain(results.into_iter().filter_map(
+        move |(result, words)| {
+            let has_it = |route: &&RouteStatus| {
+                route.trial.as_ref().is_some_and(|trial| trial.index >= index && trial.result() == result)
+            };
+            let routes: Vec<&str> =
+                status.routes.iter().filter(has_it).map(|route| route.id.as_str()).collect();
+            (!routes.is_empty()).then(|| format!("{words}: {}", name_list(routes.into_iter(), NAMED)))
+        },
+    ))
 }

@@ -22,6 +22,7 @@ use crate::admin::forward::Peers;
 use crate::admin::long_work::LongWork;
 use crate::admin::operation::NAME_LIMIT;
 pub(crate) use crate::admin::operation::read as read_operation;
+use crate::compat;
 use crate::notify::Notifications;
 use crate::own_alarms::OwnAlarms;
 use crate::preflight::Preflight;
@@ -277,7 +278,7 @@ impl Admin for AdminService {
         self.require_majority().await?;
         let state = Arc::clone(&self.raft.state().borrow());
         let operation = operation::fitted_to(operation, &state);
-        operation::check_rules(&operation, state.rules_version)?;
+        let operation = compat::for_rules(operation, state.rules_version)?;
         operation::check_cluster_name(&operation, self.raft.cluster_name())?;
         let (operation, _) = self.own_alarms.tables.complete(operation, &state).await;
         self.check_replacement(&operation).await?;

@@ -3,6 +3,7 @@
 use super::events::{action_subject, action_text};
 use super::long_work::LongWork;
 use super::{member_change, operation};
+use crate::compat;
 use crate::selected_tables::SelectedTables;
 use crate::unmanaged_routes;
 use arbiter_control::Snapshot;
@@ -42,7 +43,7 @@ pub(super) async fn reply(
         Some(Change::Operate(request)) => {
             let operation = work.run(move || operation::read(request.operation)).await??;
             let operation = operation::fitted_to(operation, &snapshot.state);
-            operation::check_rules(&operation, snapshot.state.rules_version)?;
+            let operation = compat::for_rules(operation, snapshot.state.rules_version)?;
             operation::check_cluster_name(&operation, raft.cluster_name())?;
             if let Some(refusal) = arbiter_maintenance::objection(&snapshot, &operation) {
                 return Ok(v1::PreviewReply { refusal: refusal.to_string(), ..v1::PreviewReply::default() });
