@@ -5,7 +5,7 @@ use arbiter_control::Control;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::{Counted, Prober};
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
-use arbiter_core::line::{Carried, PassageMeter, Reading};
+use arbiter_core::line::{Carried, Passage, PassageMeter, Reading};
 use arbiter_core::policy::{Policy, Probe, ProbeKind, Subject};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::report::Carries;
@@ -36,6 +36,9 @@ const UNDER_WAY: u64 = 10;
 /// The receiver of a large transfer acknowledges at least one of so many packets.
 const PACKETS_PER_ANSWER: u64 = 50;
 
+/// A reading that comes so long after the last one follows a stall. They are due each second.
+const STALL_MS: u64 = 3_000;
+
 /// A tunnel and its counters.
 #[derive(Debug, Default)]
 struct Tunnel {
@@ -44,6 +47,8 @@ struct Tunnel {
     answers: Answers,
     rates: Option<Carries>,
     passage: PassageMeter,
+    /// The time of the last reading, and how many probes had a count then.
+    last_read: Option<(MonoMs, usize)>,
 }
 
 /// Sends the rates to the control loop, until the node ends.
@@ -104,7 +109,7 @@ impl Counting {
                 slack: own.lag,
                 is_withdrawn: probes.iter().any(|probe| states.get(&probe.id).is_some_and(|it| it.withdrawn)),
             };
-            let passage = tunnel.passage.read(now, reading);
+            let passage = tunnel.read_passage(reading, own.probes, now);
             traffic.extend(
                 tunnel.rates.into_iter().flat_map(|rates| booked(paths, Carries { passage, ..rates })),
             );
@@ -187,6 +192,8 @@ struct OwnPackets {
     slack: u64,
     /// The part of this that is usual: the speaker tells its count four times a second.
     lag: u64,
+    /// How many probes have a count.
+    probes: usize,
 }
 
 impl OwnPackets {
@@ -208,12 +215,24 @@ impl OwnPackets {
             own.total[0] += sent;
             own.total[1] += received;
             own.slack += UNDER_WAY;
+            own.probes += usize::from(sent > 0);
         }
         own
     }
 }
 
 impl Tunnel {
+    /// The BFD speaker goes on counting while this process stands still or has lost its connection. That count then jumps, and would hide
+    /// the traffic of a whole window. So the window begins anew after it.
+    fn read_passage(&mut self, reading: Reading, probes: usize, now: MonoMs) -> Option<Passage> {
+        let last_read = self.last_read.replace((now, probes));
+        if last_read.is_some_and(|(at, known)| known != probes || now.since_ms(at) >= STALL_MS) {
+            self.passage = PassageMeter::default();
+            return None;
+        }
+        self.passage.read(now, reading)
+    }
+
     /// The rates since the last count. `None` the first time.
     fn carries(&mut self, total: Carried, own: OwnPackets, now: MonoMs) -> Option<Carries> {
         let (before, old) = self.newest.replace((now, total))?;
@@ -275,7 +294,7 @@ mod tests {
         Carried { received: count(received), sent: count(sent) }
     }
 
-    const PINGS: OwnPackets = OwnPackets { total: [0; 2], slack: 20, lag: 0 };
+    const PINGS: OwnPackets = OwnPackets { total: [0; 2], slack: 20, lag: 0, probes: 1 };
 
     #[test]
     fn an_interface_of_several_paths_is_booked_on_none_and_has_the_probes_of_all() {
@@ -294,6 +313,27 @@ mod tests {
         let carries = Carries { sent: 7, ..Carries::default() };
         assert_eq!(booked(paths, carries), []);
         assert_eq!(booked(paths, Carries { unanswered: true, ..carries }).len(), 2);
+    }
+
+    #[test]
+    fn the_count_that_a_speaker_tells_after_a_stall_hides_no_traffic() {
+        // The session and the subnets each have a packet in 20 ms. The node stands still from 60 s to 66 s.
+        let told_ms: [fn(u64) -> u64; 2] = [
+            |now_ms| if now_ms == 66_000 { 60_000 } else { now_ms },
+            |now_ms| if (66_000..66_600).contains(&now_ms) { 0 } else { now_ms },
+        ];
+        for told_ms in told_ms {
+            let mut tunnel = Tunnel::default();
+            let mut passage = None;
+
+            for now_ms in (50_000..=60_000).step_by(200).chain((66_000..70_000).step_by(200)) {
+                let own = told_ms(now_ms) / 20;
+                let reading = Reading { packets: [now_ms / 10; 2], own: [own; 2], ..Reading::default() };
+                passage = tunnel.read_passage(reading, usize::from(own > 0), MonoMs(now_ms));
+                assert!(passage.is_none_or(|passage| passage.sent == 90), "at {now_ms} ms: {passage:?}");
+            }
+            assert!(passage.is_some());
+        }
     }
 
     #[test]
