@@ -537,7 +537,9 @@ impl ProbeMachine {
     /// Whether other packets have closed the window of the losses before this one. Its burst is still under way, and can fill a new window
     /// between two readings of the counters.
     fn inherits_arrivals(&self, now: MonoMs, lost: Pending) -> bool {
-        let follows_loss = self.highest_answered.is_some_and(|answered| answered + 1 < lost.seq);
+        // While answers still come, the probes before this one are only waiting in a queue.
+        let follows_loss = self.highest_answered.is_some_and(|answered| answered + 1 < lost.seq)
+            && self.last_answer <= Some(lost.sent);
         let has_arrival = self.meter.as_ref().is_some_and(|meter| meter.has_arrival_since(lost.sent));
 
         follows_loss && has_arrival || self.outlived.is_some_and(|at| now.since_ms(at) < ARRIVALS_COUNT_MS)
