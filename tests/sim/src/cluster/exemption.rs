@@ -90,6 +90,8 @@ exemptions! {
         "An operator forces a restart. Or routes come to the gateway by a failover or by hand in that moment",
     "T2" DetourKept "detour-kept"
         "A detour goes on while its own line loses packets, or while a router without a BFD session limits pings",
+    "T2" DetourUnseen "detour-unseen"
+        "A gateway keeps its path withdrawn while the node of the gateway in use is silent. That one sends its packets here on a detour, but no counter shows steady traffic",
     "T2" EverydayAddress "everyday-address"
         "On an ordinary day, a shared address may lose more than static routes, because each try interrupts",
     "T2" EverydayFirewalls "everyday-firewalls"
@@ -101,7 +103,7 @@ exemptions! {
     "T3" Unread "unread"
         "The route has moved, and the node may not have read that yet. Each reads once in a `reconcile_interval`. If nobody can read, the leader goes by its last read",
     "T3" Stale "stale"
-        "No majority works, or its members change. `status` says `STALE` on a node outside it, and the 5 s begin anew",
+        "No majority works, or its members change. `status` says `STALE` on a node outside it, and the 5 s begin anew. When a gateway's node starts, stopped traffic may be `unknown` for a moment",
     "T3" OtherDirection "other-direction"
         "The loss has moved between the way there and the way back. The 5 s begin anew",
     "T3" JustMoved "just-moved"

@@ -7,6 +7,7 @@ use crate::cluster::packets::{LinkSetup, MOST_GATEWAYS, SITES};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use crate::cluster::sites::{gateways_in_order, subnets};
+use arbiter_core::line::STEADY_PACKETS;
 use arbiter_core::policy::Route;
 use std::collections::BTreeMap;
 
@@ -103,14 +104,11 @@ fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, may_withdraw: bo
     let loses = sim.truth.flaw(node, site).loses_permille > 0
         || sim.lines.as_ref().is_some_and(|lines| lines.end(node, site).hides_its_limit());
     if has_detour && has_no_reason && runs && loses {
-        let is_lost = |route: &&Route| {
-            world.gateway(route.table(), site) == Some(gateway)
-                && world.round_trip(route.table(), site).is_err()
-        };
-        sim.excuse(
-            Exemption::DetourKept,
-            LOOK_MS * subnets(&sim.policy, site).filter(is_lost).count() as u64,
-        );
+        sim.excuse(Exemption::DetourKept, lost_ms(sim, sight, site, |place| place == gateway));
+    }
+    let is_unseen = runs && may_withdraw && !all_nodes_work && !shows_traffic(sim, sight, gateway, site);
+    if is_withdrawn && takes_no_answers && is_unseen {
+        sim.excuse(Exemption::DetourUnseen, lost_ms(sim, sight, site, |place| place != gateway));
     }
 
     let what = match (has_detour, is_withdrawn) {
@@ -121,8 +119,23 @@ fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, may_withdraw: bo
         (_, true) if has_no_reason && !may_withdraw && !is_unknown => {
             "has withdrawn its path without a reason"
         }
-        (_, true) if takes_no_answers => "has withdrawn its path, and the router has no other",
+        (_, true) if takes_no_answers && !is_unseen => "has withdrawn its path, and the router has no other",
         _ => return None,
     };
     Some(format!("the packets of site {site}: node {node} {what}"))
+}
+
+/// The traffic that one look finds lost, of the routes that point at the chosen gateways.
+fn lost_ms(sim: &Sim, sight: &Sight, site: usize, is_chosen: impl Fn(usize) -> bool) -> u64 {
+    let is_lost = |route: &&Route| {
+        sight.world.gateway(route.table(), site).is_some_and(&is_chosen)
+            && sight.world.round_trip(route.table(), site).is_err()
+    };
+    LOOK_MS * subnets(&sim.policy, site).filter(is_lost).count() as u64
+}
+
+/// Whether the counters of a tunnel tell its packets from probes.
+fn shows_traffic(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> bool {
+    let sent = sim.counters.as_ref().map(|counters| counters.rates_at(sight.now_ms)[gateway][site][0]);
+    sent.is_some_and(|packets| packets >= u64::from(STEADY_PACKETS))
 }

@@ -39,6 +39,8 @@ pub(super) struct Claims {
     /// The same since the loss is certain.
     certain_since_ms: BTreeMap<usize, u64>,
     majority: Option<Vec<NodeId>>,
+    /// How many processes the gateways have had. One can report and end between two looks.
+    starts: u64,
     asked_ms: u64,
     looked_ms: u64,
     /// What a node has answered wrongly.
@@ -95,6 +97,8 @@ impl Claims {
         let before = std::mem::take(&mut self.since_ms);
         let certain_before = std::mem::take(&mut self.certain_since_ms);
         let has_other_nodes = std::mem::replace(&mut self.majority, sight.majority.clone()) != sight.majority;
+        let starts = sim.gateways().iter().filter_map(|node| sim.with(*node, |host| host.boot)).sum();
+        let has_started = std::mem::replace(&mut self.starts, starts) != starts;
 
         for loss in losses {
             let since_ms = match (before.get(&key(loss)), before.get(&(loss.place, !loss.is_of_answer))) {
@@ -108,7 +112,7 @@ impl Claims {
             if loss.has_new_cause && now_ms - since_ms >= BOUND_MS {
                 sim.excuse(Exemption::JustMoved, LOOK_MS);
             }
-            if loss.is_certain && !loss.has_new_cause {
+            if loss.is_certain && !loss.has_new_cause && !has_started {
                 let certain_ms = certain_before.get(&loss.place).map_or(now_ms, |ms| since_ms.max(*ms));
                 self.certain_since_ms.insert(loss.place, certain_ms);
             }
