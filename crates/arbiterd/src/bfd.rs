@@ -1,7 +1,7 @@
 //! `arbiterd bfd`: the process that has the BFD sessions.
 
 use crate::options::LogFormat;
-use crate::{logging, systemd};
+use crate::{journal, logging, systemd};
 use anyhow::Context;
 use arbiter_config::LogConfig;
 use arbiter_probe::BoottimeClock;
@@ -18,6 +18,7 @@ pub fn run(log_format: Option<LogFormat>, folder: Option<PathBuf>) -> anyhow::Re
     let log =
         LogConfig { format: arbiter_config::LogFormat::Text, filter: "info".to_owned(), cloudwatch: false };
     logging::start(&log, log_format)?;
+    journal::write_in_background().context("can't start the thread that writes the log")?;
     let runtime = runtime::Builder::new_current_thread().enable_all().build();
     runtime.context("can't start the async runtime")?.block_on(async {
         let (mut terminate, mut interrupt) =

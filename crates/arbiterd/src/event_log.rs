@@ -13,7 +13,6 @@ use arbiter_proto::v1;
 use arbiter_tls::wall_seconds;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
-use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -64,7 +63,9 @@ fn write(state: &ClusterState, event: &v1::Event) {
         ("ARBITER_EPOCH", &epoch),
         ("ARBITER_INDEX", &index),
     ];
-    if !journal::is_connected() || journal::send(&fields).is_err() {
+    if journal::is_connected() {
+        journal::send(&fields, &format!("{kind} {subject}: {summary}"));
+    } else {
         tracing::info!(cluster, event = kind, subject, rule, by, intent, outcome, epoch, index, "{summary}");
     }
 }
@@ -75,9 +76,11 @@ pub(crate) async fn write_metrics(control: Control) {
     while let Some(snapshot) = control.snapshot_in_turn().await {
         for line in metrics(&snapshot, &mut carried) {
             let fields = [("SYSLOG_IDENTIFIER", METRICS), ("PRIORITY", "7"), ("MESSAGE", &line)];
-            if !journal::is_connected() || journal::send(&fields).is_err() {
-                // CloudWatch reads only lines without a time or level before them. If nobody reads the log, nothing is missing here.
-                drop(writeln!(std::io::stderr(), "{line}"));
+            if journal::is_connected() {
+                journal::send(&fields, &line);
+            } else {
+                // CloudWatch reads only lines without a time or level before them.
+                journal::print_bare(&line);
             }
         }
         tokio::time::sleep(METRICS_EVERY).await;

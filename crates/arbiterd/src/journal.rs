@@ -1,11 +1,14 @@
 //! systemd's journal: the priority of each line, and entries with fields of their own. A line without a priority counts as information:
 //! `journalctl -p err` would show no error.
 
+use crate::log_queue::{LogQueue, Output};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{Result, Write};
 use std::os::fd::AsFd;
 use std::os::linux::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 
@@ -17,6 +20,44 @@ const DEBUG: &str = "<7>";
 
 /// Where the journal takes entries with fields.
 const SOCKET: &str = "/run/systemd/journal/socket";
+
+/// How long the end of the process waits for the reader of its last lines.
+const FLUSH_WITHIN: Duration = Duration::from_secs(2);
+
+/// Without it, each line is written at once.
+static QUEUE: OnceLock<Arc<LogQueue>> = OnceLock::new();
+
+/// From now on, nothing waits for the reader of the log. This starts a thread, so a node calls it after it has dropped its privileges.
+pub(crate) fn write_in_background() -> Result<()> {
+    let on_dropped = |lines| tracing::warn!(lines, "log lines were dropped, because nobody read the log");
+    let queue = LogQueue::start(write_now, on_dropped)?;
+    QUEUE.get_or_init(|| queue);
+    Ok(())
+}
+
+/// Gives the last lines a moment before the process ends.
+pub fn flush() {
+    if let Some(queue) = QUEUE.get() {
+        queue.flush(FLUSH_WITHIN);
+    }
+}
+
+fn write(output: Output) {
+    match QUEUE.get() {
+        Some(queue) => queue.push(output),
+        None => write_now(output),
+    }
+}
+
+fn write_now(output: Output) {
+    let send = |datagram: &[u8]| UnixDatagram::unbound()?.send_to(datagram, SOCKET);
+    let lines = match output {
+        Output::Entry { datagram, .. } if send(&datagram).is_ok() => return,
+        Output::Entry { instead: lines, .. } | Output::Lines(lines) => lines,
+    };
+    // The log is where such an error would be reported.
+    drop(std::io::stderr().write_all(&lines));
+}
 
 /// Whether systemd has connected the standard error of this process to the journal.
 pub fn is_connected() -> bool {
@@ -33,9 +74,14 @@ pub fn print_error(text: &str) {
     drop(Record { priority }.write_all(format!("{}\n", text.trim_end()).as_bytes()));
 }
 
-/// Adds an entry with these fields to the journal. Empty ones are left out.
-pub(crate) fn send(fields: &[(&str, &str)]) -> Result<()> {
-    UnixDatagram::unbound()?.send_to(&entry(fields), SOCKET).map(drop)
+/// Adds an entry with these fields to the journal. Empty ones are left out. If the journal refuses it, the line `instead` is logged.
+pub(crate) fn send(fields: &[(&str, &str)], instead: &str) {
+    write(Output::Entry { datagram: entry(fields), instead: format!("{instead}\n").into_bytes() });
+}
+
+/// Logs a line without a time or a level before it.
+pub(crate) fn print_bare(line: &str) {
+    write(Output::Lines(format!("{line}\n").into_bytes()));
 }
 
 /// An entry in the journal's own protocol. Each value has its length before it, so that it can have several lines.
@@ -46,15 +92,16 @@ fn entry(fields: &[(&str, &str)]) -> Vec<u8> {
     fields.iter().filter(|(_, value)| !value.is_empty()).flat_map(field).collect()
 }
 
-/// Gives the lines of a panic the priority of an error, if they go to the journal.
+/// Writes a panic like any other error.
 pub fn mark_panics() {
-    if is_connected() {
-        std::panic::set_hook(Box::new(|panic| {
-            let trace = Backtrace::capture();
-            let is_there = trace.status() == BacktraceStatus::Captured;
-            print_error(&format!("{panic}{}", if is_there { format!("\n{trace}") } else { String::new() }));
-        }));
-    }
+    std::panic::set_hook(Box::new(|panic| {
+        let trace = Backtrace::capture();
+        let is_there = trace.status() == BacktraceStatus::Captured;
+        print_error(&format!("{panic}{}", if is_there { format!("\n{trace}") } else { String::new() }));
+        if std::thread::current().name() == Some("main") {
+            flush();
+        }
+    }));
 }
 
 /// Where the log goes: to the standard error.
@@ -92,15 +139,15 @@ impl Write for Record {
             Some(priority) => {
                 let marked =
                     text.split_inclusive(|byte| *byte == b'\n').flat_map(|line| [priority.as_bytes(), line]);
-                std::io::stderr().write_all(&marked.collect::<Vec<_>>().concat())?;
+                write(Output::Lines(marked.collect::<Vec<_>>().concat()));
             }
-            None => std::io::stderr().write_all(text)?,
+            None => write(Output::Lines(text.to_vec())),
         }
         Ok(text.len())
     }
 
     fn flush(&mut self) -> Result<()> {
-        std::io::stderr().flush()
+        Ok(())
     }
 }
 

@@ -27,7 +27,7 @@ fn main() -> ExitCode {
         // It knows the colours of a terminal. The text of `--help` arrives here, too.
         Err(error) => error.exit(),
     };
-    match start(&options) {
+    let code = match start(&options) {
         Ok(code) => code,
         Err(error) => {
             // To the log if logging has started and lets errors through. If not, to the terminal of the operator who
@@ -39,7 +39,10 @@ fn main() -> ExitCode {
             }
             ExitCode::FAILURE
         }
-    }
+    };
+
+    arbiterd::journal::flush();
+    code
 }
 
 #[expect(clippy::print_stdout, reason = "the routes are the output of a command")]

@@ -40,9 +40,8 @@ async fn s7_a_node_that_lost_its_disk_waits_until_it_is_readmitted() {
     cluster.accepted(WITNESS, readmit).await;
     cluster.until_on(TWO, "private-1", "tunnel-2").await;
     cluster.until_all_heard(TWO).await;
-    let log = cluster.log(TWO);
-    assert_eq!(log.matches(HINT).count(), 1, "said once, not every second");
-    assert!(log.contains("admitted to the cluster"));
+    cluster.until_logged(TWO, "admitted to the cluster").await;
+    assert_eq!(cluster.log(TWO).matches(HINT).count(), 1, "said once, not every second");
     cluster.until_logged(TWO, " ready ").await;
     cluster.check_safety().await;
 }
