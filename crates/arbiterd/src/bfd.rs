@@ -1,7 +1,7 @@
 //! `arbiterd bfd`: the process that has the BFD sessions.
 
 use crate::options::LogFormat;
-use crate::{journal, logging, systemd};
+use crate::{journal, logging, shutdown, systemd};
 use anyhow::Context;
 use arbiter_config::LogConfig;
 use arbiter_probe::BoottimeClock;
@@ -23,6 +23,7 @@ pub fn run(log_format: Option<LogFormat>, folder: Option<PathBuf>) -> anyhow::Re
     runtime.context("can't start the async runtime")?.block_on(async {
         let (mut terminate, mut interrupt) =
             (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+        shutdown::survive_reload_signals()?;
         let stop = async {
             tokio::select! {
                 _ = terminate.recv() => {}

@@ -94,6 +94,7 @@ async fn run_node(config: Config, file: &Path) -> anyhow::Result<()> {
     let (name, data_folder) = (config.local.name.clone(), config.local.data_dir.clone());
     kernel::check();
     let mut signals = shutdown::Signals::listen().context("can't listen for signals")?;
+    shutdown::survive_reload_signals().context("can't listen for signals")?;
     let node = tokio::select! {
         node = build(config, file) => node
             .map_err(|error| match systemd::is_a_unit() {

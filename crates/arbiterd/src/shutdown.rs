@@ -57,3 +57,24 @@ async fn host_is_stopping() -> bool {
         Ok(Err(_)) | Err(_) => false,
     }
 }
+
+/// Lets the process go on after the signals with which logrotate, a closed terminal or a habit ask other services to reload.
+pub(crate) fn survive_reload_signals() -> std::io::Result<()> {
+    let kinds = [
+        ("SIGHUP", SignalKind::hangup()),
+        ("SIGUSR1", SignalKind::user_defined1()),
+        ("SIGUSR2", SignalKind::user_defined2()),
+    ];
+    for (name, kind) in kinds {
+        let mut signals = signal(kind)?;
+        tokio::spawn(async move {
+            while signals.recv().await.is_some() {
+                tracing::info!(
+                    "{name} changes nothing: new certificates and secrets are used by themselves, `arbiterctl policy edit` changes the \
+                     policy, and other settings need a restart"
+                );
+            }
+        });
+    }
+    Ok(())
+}
