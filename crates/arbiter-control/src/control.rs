@@ -9,6 +9,8 @@ use arbiter_core::evidence::Ending;
 use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::report::{Carries, Detour, ReportBatch};
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{mpsc, oneshot};
 
 /// The maximum number of waiting messages. Reports of eight nodes at ten a second fill the mailbox in six seconds if the loop stands still.
@@ -35,12 +37,22 @@ pub(crate) enum Message {
 #[derive(Debug, Clone)]
 pub struct Control {
     mailbox: mpsc::Sender<Message>,
+    steps: Arc<AtomicU64>,
 }
 
 impl Control {
     pub(crate) fn new() -> (Self, mpsc::Receiver<Message>) {
         let (mailbox, inbox) = mpsc::channel(MAILBOX);
-        (Self { mailbox }, inbox)
+        (Self { mailbox, steps: Arc::default() }, inbox)
+    }
+
+    /// Where the loop counts its steps.
+    pub(crate) fn step_counter(&self) -> Arc<AtomicU64> {
+        Arc::clone(&self.steps)
+    }
+
+    pub(crate) fn steps(&self) -> u64 {
+        self.steps.load(Ordering::Relaxed)
     }
 
     /// Delivers the reports that another node has sent. Returns false if the mailbox is full and they were dropped.

@@ -31,6 +31,7 @@ mod snapshot;
 mod stages;
 mod tasks;
 mod validity;
+pub mod watchdog;
 
 pub use arbiter::{prepare, start};
 pub use control::Control;

@@ -166,6 +166,10 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         file: file.follow(),
     };
     let (control, control_loop) = arbiter_control::start(settings, ports);
+    let parts = (local.id, control.clone(), Arc::clone(&consensus));
+    tasks.keep("watchdog of the leadership", parts, |(me, control, consensus)| {
+        arbiter_control::watchdog::run(me, control, consensus)
+    });
     let tables = SelectedTables::new(backend.ec2());
     let parts = (tables.clone(), control.clone(), raft.clone());
     tasks.finish("tables by tag", parts, |(tables, control, raft)| tables.follow(control, raft));

@@ -33,6 +33,8 @@ use arbiter_core::notice;
 use arbiter_core::plan::{PlannedAction, is_at_rest, plan};
 use arbiter_core::state::RULES_VERSION;
 use arbiter_core::time::{LogMs, MonoMs};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinError;
@@ -69,7 +71,8 @@ pub fn start(settings: Settings, ports: Ports) -> (Control, tokio::task::JoinHan
 /// Returns the loop as a future, for a caller that runs it itself. A simulation can then stop it, as if the process got no CPU time.
 pub fn prepare(settings: Settings, ports: Ports) -> (Control, impl Future<Output = ()> + Send + 'static) {
     let (control, inbox) = Control::new();
-    (control, Arbiter::new(settings, ports).run(inbox))
+    let steps = control.step_counter();
+    (control, Arbiter::new(settings, ports).run(inbox, steps))
 }
 
 impl Arbiter {
@@ -90,7 +93,7 @@ impl Arbiter {
         }
     }
 
-    async fn run(mut self, mut inbox: mpsc::Receiver<Message>) {
+    async fn run(mut self, mut inbox: mpsc::Receiver<Message>, steps: Arc<AtomicU64>) {
         let mut states = self.tasks.ports.consensus.state();
         let mut changes = self.tasks.ports.consensus.changes();
         let mut transitions = self.tasks.ports.prober.transitions();
@@ -117,6 +120,7 @@ impl Arbiter {
             self.observed.state = states.borrow_and_update().clone();
             changes.mark_unchanged();
             self.step();
+            steps.fetch_add(1, Ordering::Relaxed);
         }
         tracing::info!("the control loop has ended");
     }
