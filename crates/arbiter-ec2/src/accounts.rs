@@ -4,8 +4,6 @@ use crate::assumed_role::AssumedRole;
 use crate::provider::Ec2;
 use arbiter_control::provider::{Observation, ProviderError, Scope};
 use arbiter_core::policy::{Policy, Role};
-use aws_credential_types::provider::SharedCredentialsProvider;
-use aws_sdk_ec2::config::IdentityCache;
 use std::borrow::Cow;
 use std::ops::Deref;
 use std::sync::{Arc, PoisonError};
@@ -35,9 +33,9 @@ impl Ec2 {
         let mut others = self.others.lock().unwrap_or_else(PoisonError::into_inner);
         let client = others.entry(role.clone()).or_insert_with(|| {
             let assumed = AssumedRole::new(role.clone(), self.config.clone());
-            let config = self.config.to_builder().identity_cache(IdentityCache::no_cache());
-            let config = config.credentials_provider(SharedCredentialsProvider::new(assumed.clone()));
-            let mut client = Self::with_config(config.build(), self.settings.clone(), self.endpoint.clone());
+            let (settings, endpoint) = (self.settings.clone(), self.endpoint.clone());
+            let mut client =
+                Self::with_credentials(&self.config, assumed.credentials.clone(), settings, endpoint);
             client.assumed = Some(assumed);
             Arc::new(client)
         });
@@ -112,10 +110,10 @@ impl Ec2 {
             operation: format!("{} ({})", failure.operation, assumed.role.arn),
             ..failure
         };
-        assumed.credentials().await.map_err(named)?;
+        assumed.credentials.get().await.map_err(named)?;
         let (mut seen, _) = read.await.map_err(named)?;
         // People must learn of a failed renewal while the old credentials still work.
-        seen.failed = seen.failed.into_iter().chain(assumed.failure()).map(named).collect();
+        seen.failed = seen.failed.into_iter().chain(assumed.credentials.failure()).map(named).collect();
         Ok(seen)
     }
 }

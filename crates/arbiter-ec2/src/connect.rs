@@ -9,7 +9,6 @@ use aws_config::provider_config::ProviderConfig;
 use aws_config::{BehaviorVersion, ConfigLoader, Region, SdkConfig, imds};
 use aws_credential_types::Credentials;
 use aws_credential_types::provider::ProvideCredentials;
-use aws_sdk_ec2::config::IdentityCache;
 use aws_smithy_http_client::proxy::ProxyConfig;
 use aws_smithy_http_client::tls;
 use aws_smithy_runtime_api::client::http::SharedHttpClient;
@@ -18,10 +17,8 @@ use aws_smithy_types::retry::RetryConfig;
 use aws_smithy_types::timeout::TimeoutConfig;
 use aws_types::app_name::AppName;
 use rustls::RootCertStore;
+use std::error::Error as _;
 use std::time::Duration;
-
-/// Credentials are renewed this long before they expire. So a regular read waits for the renewal, and not a mutation.
-const CREDENTIALS_BUFFER: Duration = Duration::from_secs(60);
 
 /// The search for the region and the first credentials may ask the instance metadata service. Where there is none, it
 /// retries for a few seconds.
@@ -71,7 +68,6 @@ pub(crate) async fn load(
     let mut loader: ConfigLoader = aws_config::defaults(BehaviorVersion::latest())
         .http_client(http_for_credentials(tls_for_credentials(&authorities)?, proxy))
         .app_name(app_name)
-        .identity_cache(IdentityCache::lazy().buffer_time(CREDENTIALS_BUFFER).build())
         // EC2 offers no fencing: a call that the SDK repeats could arrive after a call of another leader. `describe`
         // repeats reads once.
         .retry_config(RetryConfig::disabled())
@@ -154,7 +150,8 @@ pub(crate) async fn check_credentials(config: &SdkConfig) -> Result<(), StartErr
         .ok_or_else(|| StartError::NoCredentials("no credential source is configured".to_owned()))?;
     match tokio::time::timeout(ENVIRONMENT_TIMEOUT, provider.provide_credentials()).await {
         Ok(Ok(_)) => Ok(()),
-        Ok(Err(err)) => Err(StartError::NoCredentials(error_chain(&err))),
+        // The outermost error only says that there was one.
+        Ok(Err(err)) => Err(StartError::NoCredentials(error_chain(err.source().unwrap_or(&err)))),
         Err(_) => Err(StartError::Timeout),
     }
 }

@@ -14,6 +14,7 @@ mod by_hand;
 mod canned;
 mod clock;
 mod connect;
+mod credentials;
 mod describe;
 mod endpoint;
 mod facts;

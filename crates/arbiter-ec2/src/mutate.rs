@@ -43,7 +43,7 @@ impl Ec2 {
     /// Sends the request. An error says why nothing was sent.
     async fn dispatch(&self, call: &Call, timeout_ms: u64, sent_flag: &SentFlag) -> Result<Outcome, NotSent> {
         if let Some(assumed) = &self.assumed
-            && let Err(ProviderError { kind, code, message, .. }) = assumed.credentials().await
+            && let Err(ProviderError { kind, code, message, .. }) = assumed.credentials.get().await
         {
             let message = format!("{}: {message}", assumed.role.arn);
             // A denial lets a node lead that the other account trusts.

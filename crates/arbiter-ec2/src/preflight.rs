@@ -47,7 +47,7 @@ impl Ec2 {
     async fn check_account(&self, part: &Policy, tries: usize) -> Vec<Alarm> {
         let Some(assumed) = &self.assumed else { return self.check_resources(part, tries).await };
         let arn = &assumed.role.arn;
-        if let Err(failure) = assumed.renew().await {
+        if let Err(failure) = assumed.credentials.renew().await {
             let is_denied = failure.kind == ProviderErrorKind::Denied;
             let code = if is_denied { Code::NotPermitted } else { Code::ProviderFailing };
             let detail = format!("on {arn}: {}: {}", failure.code, failure.message);

@@ -2,6 +2,7 @@
 
 use crate::assumed_role::AssumedRole;
 use crate::connect::{self, StartError};
+use crate::credentials::RenewedCredentials;
 use crate::endpoint::ApiEndpoint;
 use crate::facts::{attached_instance, state_of};
 use crate::memory::Memory;
@@ -74,12 +75,23 @@ impl Ec2 {
     }
 
     pub(crate) fn with_config(config: SdkConfig, settings: Settings, endpoint: ApiEndpoint) -> Self {
+        Self::with_credentials(&config, RenewedCredentials::of_environment(&config), settings, endpoint)
+    }
+
+    pub(crate) fn with_credentials(
+        config: &SdkConfig,
+        credentials: RenewedCredentials,
+        settings: Settings,
+        endpoint: ApiEndpoint,
+    ) -> Self {
+        let config = credentials.used_in(config);
         let mut service = aws_sdk_ec2::config::Builder::from(&config);
         // Only for EC2: STS has an endpoint of its own.
         if let Some(url) = &settings.endpoint_url {
             service = service.endpoint_url(url);
         }
-        let service = service.interceptor(endpoint.clone()).interceptor(ResponseLimit);
+        let service =
+            service.interceptor(endpoint.clone()).interceptor(ResponseLimit).interceptor(credentials);
         let client = aws_sdk_ec2::Client::from_conf(service.build());
         let rate_limiter = Mutex::new(RateLimiter::new(MonoMs(0)));
         let (memory, started) = (Mutex::default(), Instant::now());
