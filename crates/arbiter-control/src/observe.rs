@@ -274,6 +274,7 @@ impl Observed {
             disk_slow_ms: self.view.disk_slow_ms,
             stalled_ms: self.stalls.mostly_ms(now),
             rules_supported: RULES_VERSION,
+            version: arbiter_core::VERSION.to_owned(),
             file_differs: self.file_differs,
             applied: self.state.applied.index,
             last_log: self.view.last_log,

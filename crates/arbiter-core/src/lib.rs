@@ -43,3 +43,9 @@ pub mod tag;
 pub mod time;
 pub mod verdict;
 pub mod words;
+
+/// The version of the programs. `scripts/package` sets the variable: the version with the commit.
+pub const VERSION: &str = match option_env!("ARBITER_VERSION") {
+    Some(version) => version,
+    None => env!("CARGO_PKG_VERSION"),
+};

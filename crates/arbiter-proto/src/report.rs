@@ -23,6 +23,9 @@ const REPORTS_LIMIT: usize = 32;
 /// The maximum number of probes in a report, which is that of a policy.
 const PROBES_LIMIT: usize = 5_000;
 
+/// The most characters of a version. One with its commit has about thirty.
+const VERSION_LIMIT: usize = 64;
+
 /// Why a batch is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadBatch {
@@ -100,6 +103,7 @@ fn write_report(report: &Report) -> v1::Report {
         denied: denied(report.denied).into(),
         unread_routes: report.unread_routes,
         rules_supported: report.rules_supported,
+        version: report.version.clone(),
         file_differs: report.file_differs,
         wall_ms: report.wall_ms.0,
         applied: report.applied.0,
@@ -284,6 +288,7 @@ fn read_report(report: v1::Report) -> Result<Report, BadBatch> {
         denied,
         unread_routes: report.unread_routes,
         rules_supported: report.rules_supported,
+        version: report.version.chars().take(VERSION_LIMIT).collect(),
         file_differs: report.file_differs,
         applied: LogIndex(report.applied),
         last_log: report.last_log.map(read_log_end).unwrap_or_default(),
@@ -427,6 +432,7 @@ mod tests {
             stalled_ms: Some(1_500),
             denied: Denied::Restarts,
             rules_supported: 1,
+            version: "0.2.0".to_owned(),
             file_differs: true,
             applied: LogIndex(42),
             last_log: LogEnd { term: Term(4), leader: NodeId(3), index: LogIndex(43) },

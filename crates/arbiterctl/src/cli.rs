@@ -44,8 +44,7 @@ const TIMEOUT_RESTART: Duration = Duration::from_mins(15);
 ///
 /// Every node can answer: it asks the leader. If an endpoint does not answer, the next one is tried.
 #[derive(Debug, Parser)]
-// `scripts/package` sets the variable: the version with the commit.
-#[command(version = option_env!("ARBITER_VERSION").unwrap_or(env!("CARGO_PKG_VERSION")))]
+#[command(version = arbiter_core::VERSION)]
 #[command(name = "arbiterctl", after_help = examples::PROGRAM, max_term_width = 100)]
 pub struct Cli {
     #[command(flatten)]

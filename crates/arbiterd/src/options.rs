@@ -14,8 +14,7 @@ use std::path::PathBuf;
 /// One node of Route Arbiter. It probes the paths, agrees with the other nodes by Raft, and moves routes while it is the
 /// leader.
 #[derive(Debug, Clone, Parser)]
-// `scripts/package` sets the variable: the version with the commit.
-#[command(version = option_env!("ARBITER_VERSION").unwrap_or(env!("CARGO_PKG_VERSION")))]
+#[command(version = arbiter_core::VERSION)]
 #[command(subcommand_negates_reqs = true)]
 pub struct Options {
     /// The configuration file. All nodes can use the same file.

@@ -141,6 +141,9 @@ pub struct Report {
     pub stalled_ms: Option<u64>,
     /// The highest version of the rules of `apply` that the sender's program knows.
     pub rules_supported: u32,
+    /// The version of the sender's program, for people. Empty if it is older than this field.
+    #[serde(default)]
+    pub version: String,
     /// Whether the policy in the sender's file differs from the one that it has applied. Only for alarms.
     pub file_differs: bool,
     /// The newest log entry that the sender has applied.

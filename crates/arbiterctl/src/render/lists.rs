@@ -97,7 +97,7 @@ pub(super) fn members(page: &mut Page, members: &[MemberStatus]) {
 
 /// What an operator must know to change the members: how far each node is in the log, and whether its disk is recorded.
 fn membership(page: &mut Page, members: &[MemberStatus]) {
-    let heads = ["NODE", "ID", "ROLE", "LAG", "ANSWERED", "DISK", "ADDRESS"];
+    let heads = ["NODE", "ID", "ROLE", "LAG", "ANSWERED", "DISK", "ADDRESS", "VERSION"];
     let mut table = Table::with_spare(heads, &["ROLE", "ANSWERED"]);
     for member in members {
         let disk = match member.disk.as_str() {
@@ -116,6 +116,7 @@ fn membership(page: &mut Page, members: &[MemberStatus]) {
             or_dash(member.answered_ms.map(|ms| format!("{} ago", HumanMs(ms))).unwrap_or_default()),
             disk,
             or_dash(&member.address),
+            or_dash(&member.version),
         ]);
     }
     table.onto(page, "no nodes are known");

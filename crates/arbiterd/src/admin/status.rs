@@ -282,6 +282,7 @@ fn member_status(snapshot: &Snapshot, node: NodeId) -> v1::MemberStatus {
             .and_then(|(report, _)| report.leader)
             .map(|(leader, _)| policy.node_name(leader))
             .unwrap_or_default(),
+        version: held.map(|(report, _)| report.version.clone()).unwrap_or_default(),
         applied: held.map_or(0, |(report, _)| report.applied.0),
         address: peer.address,
         lag: peer.lag,
