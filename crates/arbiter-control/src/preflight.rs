@@ -17,10 +17,8 @@ const EVERY_MS: u64 = 3_600_000;
 /// The time from the start of a tenure to its first examination. By then the event that made this node the leader is over.
 const FIRST_MS: u64 = 60_000;
 
-/// What a restart of a node or a `sysctl` mends. Nobody asks for an examination after that, so it is repeated after [`AGAIN_MS`].
-const PASSING: [Code; 2] = [Code::NotExamined, Code::NotForwarding];
-
-/// Each examination makes some dry runs on each node. EC2's token buckets are full again long before this time.
+/// An examination that has raised an alarm is repeated after this time, so that the alarm ends with its cause. Each makes some dry runs
+/// on each node. EC2's token buckets are full again long before this time.
 const AGAIN_MS: u64 = 60_000;
 
 /// An examination that is due while something is being changed is delayed by this time.
@@ -71,7 +69,7 @@ impl PreflightResult {
 #[derive(Debug, Default)]
 pub(crate) struct PreflightSchedule {
     due: Option<MonoMs>,
-    /// When to look whether a [`PASSING`] finding is over.
+    /// When to look whether its alarms are over.
     again: Option<MonoMs>,
     under_way: bool,
     waiting: Vec<Reply<PreflightResult>>,
@@ -126,12 +124,13 @@ impl PreflightSchedule {
     /// Takes the result of an examination. It is kept only if this node still leads.
     pub fn ended(&mut self, examined: PreflightResult, state: &ClusterState, leads: bool, now: MonoMs) {
         self.under_way = false;
-        self.log(&examined.clone().for_state(state));
+        let shown = examined.clone().for_state(state);
+        self.log(&shown);
         for reply in std::mem::take(&mut self.waiting) {
             answer(reply, Ok(examined.clone()));
         }
         if leads {
-            let may_pass = examined.findings.iter().any(|it| PASSING.contains(&it.alarm.code));
+            let may_pass = shown.alarms().any(|alarm| alarm.code.urgency() > Severity::Info);
             self.again = may_pass.then(|| now.plus_ms(AGAIN_MS));
             self.newest = Some((now, examined));
         }

@@ -52,13 +52,15 @@ async fn once_an_hour_the_leader_examines_every_node_and_its_alarms_say_what_was
     assert_eq!(snapshot.examined.expect("it was made").nodes, ["strongswan-1", "strongswan-2", "witness"]);
     assert_eq!(world.snapshot(ONE).await.examined, None, "a follower leaves it to the leader");
     world.examiners.set(TWO, PreflightAnswer::Finds(vec![]));
+    world.pass(FIRST_MS).await;
+    let snapshot = world.snapshot(WITNESS).await;
+    assert_eq!(examined(&snapshot.alarms), Vec::<&Alarm>::new(), "the alarm ends with its cause");
+
     world.pass(HOUR_MS).await;
     let runs = world.examiners.runs();
-    assert_eq!(runs.len(), 6);
-    let apart = runs[3].at - runs[0].at;
+    assert_eq!(runs.len(), 9);
+    let apart = runs[6].at - runs[3].at;
     assert!((HOUR_MS..HOUR_MS + 1_100).contains(&ms(apart)), "{apart:?}");
-    let snapshot = world.snapshot(WITNESS).await;
-    assert_eq!(examined(&snapshot.alarms), Vec::<&Alarm>::new(), "a problem that was solved is forgotten");
 }
 
 #[tokio::test(start_paused = true)]
