@@ -120,7 +120,7 @@ fn of_route(
             committed.map(to).unwrap_or_default()
         }
         Some(Some(target)) => to(target),
-        Some(None) => of_missing(policy, route, place, to),
+        Some(None) => of_missing(inputs, route, place, to),
         None => {
             let stopped = committed.map(to).filter(|it| it.flow == Flow::Stopped);
             stopped.unwrap_or_else(|| Traffic::blind("it was not read yet".to_owned()))
@@ -152,11 +152,21 @@ fn of_route(
 }
 
 /// The traffic of a missing route goes where the other routes of its table send it.
-fn of_missing(policy: &Policy, route: &Route, place: &Place<'_>, to: impl Fn(&Target) -> Traffic) -> Traffic {
+fn of_missing(
+    inputs: &FlowInputs<'_>,
+    route: &Route,
+    place: &Place<'_>,
+    to: impl Fn(&Target) -> Traffic,
+) -> Traffic {
+    let policy = &inputs.state.policy;
     let carrier = place.read.and_then(|read| read.carried_by.as_deref());
     let part = place.read.and_then(|read| read.shadowed_by.as_deref());
     let said = say_missing(route, carrier, part);
     match (carrier, part) {
+        // It is added to the policy first, and to its table then. No traffic has depended on it yet.
+        (None, None) if route.is_in_table() && !inputs.state.assignments.contains_key(&route.id) => {
+            Traffic::new(Flow::Unknown, format!("it is not created yet: {said}"))
+        }
         (None, None) => Traffic::new(Flow::Stopped, said),
         (Some(carrier), None) if policy.path_by_target(route, &carrier.target).is_some() => {
             let traffic = to(&carrier.target);
