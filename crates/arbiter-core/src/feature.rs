@@ -86,6 +86,8 @@ pub enum Feature {
     ManualFailback,
     /// The outcome of a call that was not sent has its cause. Before, `apply` finds it in the words of the reason.
     TypedCauses,
+    /// A policy that changes the probes of a working path is a trial, and the policy before it is kept.
+    PolicyTrials,
 }
 
 impl Feature {
@@ -124,6 +126,7 @@ impl Feature {
             | Self::OwnedPermission
             | Self::OverruledNotices
             | Self::ManualFailback
+            | Self::PolicyTrials
             | Self::TypedCauses => 8,
         }
     }

@@ -4,11 +4,13 @@
 //! |---|---|
 //! | [`replacement`] | has a new instance taken the place of a terminated one? |
 //! | [`readiness`] | can the cluster do without a node now? Is it whole again? |
+//! | [`policy_trial`] | do the probes of a new policy still watch what worked? |
 //! | [`drill`] | does each path of a route carry traffic, and how long does a move take? |
 //!
 //! The guards, and everything that is replicated, are in [`arbiter_core::state`].
 
 pub mod drill;
+pub mod policy_trial;
 pub mod readiness;
 pub mod replacement;
 

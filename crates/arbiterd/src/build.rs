@@ -51,7 +51,7 @@ use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
 use arbiter_ec2::Notices;
 use arbiter_linux::{DetourTask, Link, ThisHost};
-use arbiter_maintenance::{drill, replacement};
+use arbiter_maintenance::{drill, policy_trial, replacement};
 use arbiter_notify::Results;
 use arbiter_probe::{BoottimeClock, SocketProber, shared_tunnels, traffic_reports};
 use arbiter_proto::v1::admin_server::AdminServer;
@@ -302,6 +302,7 @@ fn start_maintenance(
     tasks.keep("drills", (parts.clone(), Arc::clone(provider)), |(it, provider)| {
         drill::run(it.me, it.control, provider, it.states)
     });
+    tasks.keep("trials of policies", parts.clone(), |it| policy_trial::run(it.me, it.control, it.states));
     if let Some(notices) = Notices::from_environment()? {
         tasks.keep("notices of AWS", (notices, parts.clone()), |(notices, it)| {
             notices.report(it.me, it.control, it.states)

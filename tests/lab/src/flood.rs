@@ -219,8 +219,11 @@ async fn send_long(channel: Channel, seen: &Seen) -> Result<(), ()> {
     let mut client = AdminClient::new(channel);
     loop {
         let toml = "#".repeat(LONG_BYTES);
-        let operation =
-            Some(v1::operate_request::Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml }));
+        let operation = Some(v1::operate_request::Operation::ApplyPolicy(v1::ApplyPolicy {
+            version: 2,
+            toml,
+            ..Default::default()
+        }));
         let change = v1::preview_request::Change::Operate(v1::OperateRequest {
             operation,
             ..v1::OperateRequest::default()

@@ -5,12 +5,14 @@ mod incident;
 mod intent;
 mod maintenance;
 mod not_sent;
+mod policy_edit;
 
 pub use answer::{Applied, Refusal};
 pub use incident::{Episode, Incident, IncidentRecord};
 pub use intent::{Action, Cause, Intent, Outcome, is_denial, is_throttling};
 pub use maintenance::{DrillMove, DrillStep, HostFact, Notice, TrialResult};
 pub use not_sent::{NotSent, NotSentCause};
+pub use policy_edit::{NewPolicy, PolicyRollback};
 
 use crate::choice;
 use crate::evidence::Evidence;
@@ -288,6 +290,14 @@ pub enum Operation {
         /// Exactly the next version.
         version: PolicyVersion,
         policy: Box<Policy>,
+    },
+    /// A person's `ApplyPolicy`, which can be rolled back. Since rules version 8.
+    EditPolicy(Box<NewPolicy>),
+    /// The leader keeps the policy that is on trial, or rolls it back. Since rules version 8.
+    EndPolicyTrial {
+        /// The version in force when it decided.
+        judged: PolicyVersion,
+        rollback: Option<Box<PolicyRollback>>,
     },
 }
 

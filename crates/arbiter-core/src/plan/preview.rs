@@ -57,7 +57,7 @@ pub struct Step {
 pub fn objection(situation: &Situation<'_>, at: EntryId, proposal: &Proposal) -> Option<Refusal> {
     let Command::Operator { operation, .. } = &proposal.command else { return None };
     let judged = match operation {
-        Operation::ApplyPolicy { .. } | Operation::ReplaceGateway { .. } => true,
+        Operation::ApplyPolicy { .. } | Operation::EditPolicy(_) | Operation::ReplaceGateway { .. } => true,
         Operation::RestartGateway { .. } => false,
         _ => return None,
     };

@@ -1,8 +1,8 @@
 //! What the replicated state contains, and the questions that it answers.
 
 use super::{
-    Assignment, Drill, Entry, Event, FailedTry, Host, InstanceRecord, Overrides, Restart, RestartLock,
-    Retired, history, shared,
+    Assignment, Drill, Entry, Event, FailedTry, Host, InstanceRecord, Overrides, PolicyEdit, Restart,
+    RestartLock, Retired, history, shared,
 };
 use crate::command::{Cause, EntryId, Incident, Intent, Mode, Notice, Refusal};
 use crate::feature::Feature;
@@ -33,6 +33,9 @@ pub struct ClusterState {
     pub policy: Arc<Policy>,
     /// Zero before the cluster is formed.
     pub policy_version: PolicyVersion,
+    /// The last policy that a person has applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub policy_edit: Option<PolicyEdit>,
     /// The recorded disk of each node, and the ids of removed nodes.
     pub members: BTreeMap<NodeId, Member>,
     /// The current leader and its epoch.

@@ -155,6 +155,11 @@ pub enum Event {
         by: String,
         version: PolicyVersion,
     },
+    /// This version has failed its trial. Since rules version 8.
+    PolicyRolledBack {
+        version: PolicyVersion,
+        why: String,
+    },
     PauseExpired {
         reason: String,
     },
@@ -268,6 +273,7 @@ impl Event {
         match self {
             Self::Operated { .. }
             | Self::PolicyApplied { .. }
+            | Self::PolicyRolledBack { .. }
             | Self::ModeSet { .. }
             | Self::Readmitted { .. }
             | Self::InstanceReplaced { .. }

@@ -23,6 +23,8 @@ mod operations;
 mod overlooked;
 mod overrides;
 mod policy_change;
+mod policy_edits;
+mod policy_record;
 mod recovery;
 mod remediation;
 mod requests;
@@ -44,6 +46,7 @@ pub use instances::{Host, InstanceRecord, MissedStop, RestartLock, START_SERIES_
 pub use intents::BATCH_LIMIT;
 pub use overrides::{DrainTime, Leave, Overrides, Pause, Restart};
 pub use policy_change::refuse_errors;
+pub use policy_record::{PolicyEdit, PolicyTrial};
 pub use recovery::{RECOVERY_GAP, Recovery};
 pub use remediation::stop_guards;
 pub use requests::{Avoidance, Request};

@@ -48,7 +48,7 @@ impl ClusterState {
         }
         self.requests.push_back(request.to_owned());
         match operation {
-            Operation::ApplyPolicy { .. } => {}
+            Operation::ApplyPolicy { .. } | Operation::EditPolicy(_) | Operation::EndPolicyTrial { .. } => {}
             Operation::SetMode(mode) => {
                 self.remember(at, wall_ms, Event::ModeSet { by: by.to_owned(), mode: *mode })
             }
@@ -123,10 +123,11 @@ impl ClusterState {
             }
             Operation::Drill { route } => self.begin_drill(at, route)?,
             Operation::ApplyPolicy { version, policy } => {
-                let before = Arc::clone(&self.policy);
-                self.apply_policy(*version, policy)?;
-                self.greet_receivers(at, &before);
-                self.remember(at, wall_ms, Event::PolicyApplied { by: by.to_owned(), version: *version });
+                self.put_in_force(at, wall_ms, by, *version, policy)?;
+            }
+            Operation::EditPolicy(new) => self.edit_policy(at, wall_ms, by, new)?,
+            Operation::EndPolicyTrial { judged, rollback } => {
+                self.end_policy_trial(at, wall_ms, by, *judged, rollback.as_deref())?
             }
         }
         Ok(())

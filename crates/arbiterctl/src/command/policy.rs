@@ -63,7 +63,8 @@ async fn apply(args: &ApplyArgs, session: &mut Session<'_, '_>) -> Result<Exit, 
         session.show(&view)?;
         return Ok(Exit::Ok);
     }
-    let operation = Operation::ApplyPolicy(v1::ApplyPolicy { version, toml: file.text });
+    let operation =
+        Operation::ApplyPolicy(v1::ApplyPolicy { version, toml: file.text, ..Default::default() });
     let does = format!("apply {} as policy version {version}", view.file);
     if args.dry_run {
         let change = preview::change(operation, session);
@@ -147,7 +148,7 @@ fn makes_version(event: &Event) -> bool {
 
 /// Reads the active policy.
 pub(super) async fn in_force(name: &str, session: &mut Session<'_, '_>) -> Result<GetPolicyReply, Failure> {
-    let request = v1::GetPolicyRequest { asking: session.asking() };
+    let request = v1::GetPolicyRequest { asking: session.asking(), with_previous: false };
     let send = async |admin: &mut Admin, request| admin.get_policy(request).await;
     session.call(name, Kind::Read, request, send).await
 }

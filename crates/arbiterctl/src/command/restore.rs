@@ -115,7 +115,15 @@ fn steps(backup: &Backup, now: &Backup, policy_version: Option<u64>) -> Vec<Step
     if let Some(version) = policy_version {
         let does =
             format!("policy version {version}, as version {} was in the backup", backup.policy_version);
-        step(does, Operation::ApplyPolicy(v1::ApplyPolicy { version, toml: backup.toml.clone() }));
+        step(
+            does,
+            Operation::ApplyPolicy(v1::ApplyPolicy {
+                version,
+                toml: backup.toml.clone(),
+                force: true,
+                ..Default::default()
+            }),
+        );
     }
     for drain in &backup.drains {
         let (gateway, reason) = (drain.gateway.clone(), drain.reason.clone());

@@ -145,6 +145,7 @@ fn parts(policy: &Policy, event: &Event) -> Parts {
         | Event::Advised { .. } => mutation(policy, event),
         Event::Operated { .. }
         | Event::PolicyApplied { .. }
+        | Event::PolicyRolledBack { .. }
         | Event::ModeSet { .. }
         | Event::Readmitted { .. }
         | Event::HandoverAsked { .. }
@@ -247,6 +248,11 @@ fn operators(policy: &Policy, event: &Event) -> Parts {
             actor: Some(by.clone()),
             ..Parts::default()
         },
+        Event::PolicyRolledBack { version, why } => Parts {
+            kind: "policy-rolled-back",
+            summary: format!("policy version {version} is rolled back: {why}"),
+            ..Parts::default()
+        },
         Event::ModeSet { by, mode } => Parts {
             kind: "mode-set",
             summary: match mode {
@@ -337,6 +343,10 @@ fn operation_text(policy: &Policy, operation: &Operation) -> (String, String) {
         }
         Operation::Back { node, .. } => (policy.node_name(*node), "end the permission to go".to_owned()),
         Operation::Drill { route } => (route.0.clone(), "drill".to_owned()),
+        Operation::EditPolicy(new) => (String::new(), format!("apply policy version {}", new.version)),
+        Operation::EndPolicyTrial { judged, .. } => {
+            (String::new(), format!("end the trial of policy version {judged}"))
+        }
         Operation::ApplyPolicy { version, .. } => (String::new(), format!("apply policy version {version}")),
     }
 }

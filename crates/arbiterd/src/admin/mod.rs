@@ -271,6 +271,7 @@ impl Admin for AdminService {
             self.require_majority().await?;
             return self.change_members(request.operation, by).await;
         }
+        let terms = operation::terms(request.operation.as_ref());
         let operation = match request.operation {
             policy @ Some(Wire::ApplyPolicy(_)) => self.changes.run(|| operation::read(policy)).await??,
             other => operation::read(other)?,
@@ -283,13 +284,29 @@ impl Admin for AdminService {
         let (operation, _) = self.own_alarms.tables.complete(operation, &state).await;
         self.check_replacement(&operation).await?;
         // A request that is repeated has been judged already.
-        if arbiter_maintenance::is_judged(&operation) && !state.requests.contains(&id) {
+        let is_judged = terms.is_some() || arbiter_maintenance::is_judged(&operation);
+        let operation = if is_judged && !state.requests.contains(&id) {
             let snapshot = self.snapshot_at_least(state.applied.index).await?;
-            if let Some(refusal) = arbiter_maintenance::objection(&snapshot, &operation) {
-                let (wall_ms, known) = (snapshot.wall_ms.0, snapshot.state.applied.index.0);
-                return Ok(Response::new(self.operate_reply(wall_ms, known, 0, &Applied::Refused(refusal))));
+            let (wall_ms, known) = (snapshot.wall_ms.0, snapshot.state.applied.index.0);
+            match operation::judged(&snapshot, operation, terms.clone()) {
+                Ok(operation) => operation,
+                Err(refusal) => {
+                    return Ok(Response::new(self.operate_reply(
+                        wall_ms,
+                        known,
+                        0,
+                        &Applied::Refused(refusal),
+                    )));
+                }
             }
-        }
+        } else {
+            operation
+        };
+        // Of a repeated request, only the status knows.
+        let on_trial = match &operation {
+            Operation::EditPolicy(new) => !new.on_trial.is_empty(),
+            _ => terms.is_some() && state.policy_edit.is_some(),
+        };
         let (pauses, resumes) =
             (matches!(operation, Operation::Pause { .. }), matches!(operation, Operation::Resume));
         // Only for the texts of the reply: the result of the command does not depend on it.
@@ -310,6 +327,7 @@ impl Admin for AdminService {
             quiet: answer.quiet,
             start_to_come: answer.start_to_come.map(|gateway| gateway.0).unwrap_or_default(),
             pause,
+            on_trial,
             ..reply
         }))
     }

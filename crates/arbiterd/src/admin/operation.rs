@@ -1,11 +1,13 @@
 //! Parses and checks the operations that operators request.
 
 use arbiter_config::Refused;
-use arbiter_core::command::{Mode, Operation};
+use arbiter_control::Snapshot;
+use arbiter_core::command::{Mode, Operation, Refusal};
 use arbiter_core::ids::{GatewayId, InstanceId, NodeId, PathId, PolicyVersion, RouteId};
 use arbiter_core::policy::Level;
 use arbiter_core::state::ClusterState;
 use arbiter_core::words::name_list;
+use arbiter_maintenance::policy_trial::{self, Terms};
 use arbiter_maintenance::replacement::with_successors;
 use arbiter_proto::v1;
 use std::path::Path;
@@ -88,7 +90,7 @@ pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<
             Operation::Back { node: NodeId(node), owner: optional_owner(owner)?, force }
         }
         Some(Wire::Drill(drill)) => Operation::Drill { route: RouteId(name("route", drill.route)?) },
-        Some(Wire::ApplyPolicy(v1::ApplyPolicy { version, toml })) => {
+        Some(Wire::ApplyPolicy(v1::ApplyPolicy { version, toml, .. })) => {
             let (policy, _) = arbiter_config::parse_new_policy(Path::new("policy"), &toml)
                 .map_err(|refused| Status::invalid_argument(error_message(&refused)))?;
             Operation::ApplyPolicy { version: PolicyVersion(version), policy: Box::new(policy) }
@@ -102,6 +104,24 @@ pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<
             ));
         }
     })
+}
+
+/// How a policy is applied, if the operation is one.
+pub(super) fn terms(operation: Option<&v1::operate_request::Operation>) -> Option<Terms> {
+    let v1::operate_request::Operation::ApplyPolicy(asked) = operation? else { return None };
+    Some(Terms { force: asked.force, origin: asked.origin.chars().take(NAME_LIMIT).collect() })
+}
+
+/// The operation as the leader proposes it, or why it does not.
+pub(super) fn judged(
+    snapshot: &Snapshot,
+    operation: Operation,
+    terms: Option<Terms>,
+) -> Result<Operation, Refusal> {
+    match arbiter_maintenance::objection(snapshot, &operation) {
+        Some(refusal) => Err(refusal),
+        None => policy_trial::begin(snapshot, operation, terms.unwrap_or_default()),
+    }
 }
 
 fn may_go(v1::MayGo { node, reason, for_ms, new_disk, owner }: v1::MayGo) -> Result<Operation, Status> {

@@ -41,11 +41,12 @@ pub(super) async fn reply(
             member_change::preview(&snapshot, raft, request.operation)
         }
         Some(Change::Operate(request)) => {
+            let terms = operation::terms(request.operation.as_ref());
             let operation = work.run(move || operation::read(request.operation)).await??;
             let operation = operation::fitted_to(operation, &snapshot.state);
             let operation = compat::for_rules(operation, snapshot.state.rules_version)?;
             operation::check_cluster_name(&operation, raft.cluster_name())?;
-            if let Some(refusal) = arbiter_maintenance::objection(&snapshot, &operation) {
+            if let Err(refusal) = operation::judged(&snapshot, operation.clone(), terms) {
                 return Ok(v1::PreviewReply { refusal: refusal.to_string(), ..v1::PreviewReply::default() });
             }
             let costs = match &operation {

@@ -93,17 +93,22 @@ impl AdminService {
         let asking = request.asking.unwrap_or_default();
         let mut not_asked = None;
         if let Some(leader) = self.other_leader(&asking) {
-            let message = v1::GetPolicyRequest { asking: forwarded(request.asking) };
+            let message = v1::GetPolicyRequest { asking: forwarded(request.asking), ..request };
             match self.peers.client(leader)?.get_policy(forward::with_read_timeout(message)).await {
                 Ok(reply) => return Ok(reply.into_inner()),
                 Err(error) => not_asked = Some(forward::leader_error(&error)),
             }
         }
         let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
+        let edit = snapshot.state.policy_edit.as_ref();
         Ok(v1::GetPolicyReply {
             answered: Some(answered),
             version: snapshot.state.policy_version.0,
             toml: arbiter_config::render_policy(&snapshot.state.policy),
+            edit: edit.map(status::policy_edit),
+            previous_toml: edit
+                .filter(|_| request.with_previous)
+                .map(|edit| arbiter_config::render_policy(&edit.previous)),
         })
     }
 }

@@ -14,6 +14,7 @@ use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Act, Readiness, RouteView};
 use arbiter_core::policy::{Choice, Gateway, Path, Policy, ProbeKind, Route};
 use arbiter_core::problems::{self, Problem};
+use arbiter_core::state::PolicyEdit;
 use arbiter_core::state::{Membership, Restart, Trial};
 use arbiter_core::time::LogMs;
 use arbiter_core::verdict::Viability;
@@ -63,6 +64,7 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
         following: following::of_cluster(snapshot),
         missing: readiness::missing(snapshot),
         drill: drill::report(snapshot),
+        policy_edit: snapshot.state.policy_edit.as_ref().map(policy_edit),
         ..v1::StatusReply::default()
     }
 }
@@ -379,6 +381,16 @@ fn stages(policy: &Policy, stages: &Stages) -> v1::MoveStages {
         called_ms: stages.called_ms,
         done_ms: stages.done_ms,
         outcome: stages.outcome.as_ref().map(ToString::to_string).unwrap_or_default(),
+    }
+}
+
+pub(super) fn policy_edit(edit: &PolicyEdit) -> v1::PolicyEdit {
+    v1::PolicyEdit {
+        version: edit.version.0,
+        by: edit.by.clone(),
+        origin: edit.origin.clone(),
+        on_trial: edit.trial.is_some(),
+        rolled_back: edit.rolled_back.clone(),
     }
 }
 

@@ -41,7 +41,12 @@ pub async fn says(cluster: &Cluster, line: &str, expected: Exit, words: &str) ->
 async fn a_backup_restores_policy_and_overrides_into_a_new_cluster() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     let toml = cluster.policy(ONE).await.1.replace("failback_after = \"1s\"", "failback_after = \"1200ms\"");
-    cluster.accepted(TWO, Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml: toml.clone() })).await;
+    cluster
+        .accepted(
+            TWO,
+            Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml: toml.clone(), ..Default::default() }),
+        )
+        .await;
     cluster.until_status(ONE, "rules with reasons", |status| status.rules_version >= 6).await;
     for (command, explained, recorded) in
         [("switchover", "switched", "switch over"), ("pin", "pinned", "pin")]

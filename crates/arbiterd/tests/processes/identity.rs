@@ -36,7 +36,12 @@ async fn change_policy(cluster: &Cluster, changes: &[(&str, &str)]) {
         assert!(toml.contains(from), "`{from}` in {toml}");
         toml = toml.replace(from, to);
     }
-    cluster.accepted(TWO, Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml })).await;
+    cluster
+        .accepted(
+            TWO,
+            Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml, ..Default::default() }),
+        )
+        .await;
 }
 
 /// Delays the next `ReplaceRoute`, but not longer than its client waits.

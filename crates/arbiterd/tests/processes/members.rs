@@ -125,7 +125,12 @@ async fn from_three_nodes_to_five_and_back_with_failovers_in_the_middle() {
     assert_eq!(toml.matches(watching).count(), 2, "{toml}");
     let toml = toml.replace(watching, &format!("{watching}\"witness-2\", \"witness-3\", "));
     let toml = toml + &later[0].policy() + &later[1].policy();
-    cluster.accepted(ONE, Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml })).await;
+    cluster
+        .accepted(
+            ONE,
+            Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml, ..Default::default() }),
+        )
+        .await;
     let file = std::fs::read_to_string(cluster.folder().join("cluster.toml")).unwrap();
     std::fs::write(cluster.folder().join("five.toml"), file + &later[0].node() + &later[1].node()).unwrap();
 

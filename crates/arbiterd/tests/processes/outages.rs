@@ -43,7 +43,12 @@ async fn each_outage_is_critical_until_traffic_is_back_and_keeps_its_time_over_a
     let (version, toml) = cluster.policy(ONE).await;
     let late = format!("\n[[notify]]\nname = \"late\"\nurl = \"{}/inbox/late\"\n", cluster.ec2.url());
     let toml = format!("{toml}{late}subjects = [\"private-2\"]\n");
-    cluster.accepted(ONE, Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml })).await;
+    cluster
+        .accepted(
+            ONE,
+            Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml, ..Default::default() }),
+        )
+        .await;
     let since = until_told(&mut cluster, "late", "traffic", "problem").await.text("since").to_owned();
 
     let next = if cluster.leader().await == ONE { TWO } else { ONE };

@@ -129,7 +129,7 @@ async fn operations_take_roles_and_are_recorded_under_the_name_in_the_certificat
     let otto = pki.person("arbiter://test/operator/otto%20b");
     for refused in [
         admin(),
-        Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml: String::new() }),
+        Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml: String::new(), ..Default::default() }),
         Operation::Readmit(v1::Readmit { node: "witness".to_owned() }),
         Operation::ReplaceGateway(v1::ReplaceGateway::default()),
     ] {

@@ -8,7 +8,7 @@ use arbiter_proto::v1::operate_request::Operation;
 use tonic::Code;
 
 fn apply(version: u64, toml: &str) -> Operation {
-    Operation::ApplyPolicy(v1::ApplyPolicy { version, toml: toml.to_owned() })
+    Operation::ApplyPolicy(v1::ApplyPolicy { version, toml: toml.to_owned(), ..Default::default() })
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -44,11 +44,16 @@ async fn a_preview_shows_the_effects_and_changes_nothing() {
     assert!(!said.accepted && said.refusal.contains("strongswan-9"), "{said:?}");
 
     let (version, toml) = cluster.policy(ONE).await;
-    let apply = |version| Operation::ApplyPolicy(v1::ApplyPolicy { version, toml: toml.clone() });
+    let apply = |version| {
+        Operation::ApplyPolicy(v1::ApplyPolicy { version, toml: toml.clone(), ..Default::default() })
+    };
     assert!(cluster.preview(ONE, apply(version + 1)).await.unwrap().accepted);
     assert!(cluster.preview(ONE, apply(version)).await.unwrap().refusal.contains("is not the next one"));
-    let wrong =
-        Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml: "version = 9".to_owned() });
+    let wrong = Operation::ApplyPolicy(v1::ApplyPolicy {
+        version: version + 1,
+        toml: "version = 9".to_owned(),
+        ..Default::default()
+    });
     assert_eq!(cluster.preview(ONE, wrong).await.unwrap_err().code(), Code::InvalidArgument);
 
     let said = cluster.preview_change(ONE, hand_over(TWO.name())).await.unwrap();
@@ -73,7 +78,7 @@ async fn a_preview_shows_the_effects_and_changes_nothing() {
 }
 
 fn apply(version: u64, toml: String) -> Operation {
-    Operation::ApplyPolicy(v1::ApplyPolicy { version, toml })
+    Operation::ApplyPolicy(v1::ApplyPolicy { version, toml, ..Default::default() })
 }
 
 /// The policy with two thousand more routes, which have sixteen paths each.

@@ -38,7 +38,8 @@ async fn addresses_that_displace_each_other_are_refused_but_nodes_that_have_them
         assert!(!checked.status.success() && said.contains(correction), "{checked:?}");
     }
     let toml = std::fs::read_to_string(&file).unwrap().replace("\"second\"", "\"other\"");
-    let sent = Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml: toml.clone() });
+    let sent =
+        Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml: toml.clone(), ..Default::default() });
     assert!(cluster.decided(ONE, sent).await.unwrap_err().message().contains(correction));
 
     let new = cluster.folder().join("new.toml").display().to_string();

@@ -92,7 +92,7 @@ async fn a_message_over_the_limit_is_refused_with_its_size_and_affects_nothing_e
     let (mut peer, mut reports) = (RaftPeerClient::new(channel.clone()), ReportsClient::new(channel));
     for _ in 0..3 {
         let toml = format!("{policy}\n# {}", "x".repeat(9 * MIB));
-        let apply = Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml });
+        let apply = Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml, ..Default::default() });
         let answer = cluster.operate(WITNESS, apply).await.map(drop);
         too_long("a policy", answer, 9 * MIB + policy.len(), 8 * MIB + 16 * 1024);
         let entries = v1::PeerRequest { payload: vec![b'x'; 9 * MIB], ..v1::PeerRequest::default() };

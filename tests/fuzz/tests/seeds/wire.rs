@@ -156,7 +156,8 @@ pub fn samples() -> Vec<Sample> {
         (
             "operation",
             "policy",
-            operate(Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml })).encode_to_vec(),
+            operate(Operation::ApplyPolicy(v1::ApplyPolicy { version: 2, toml, ..Default::default() }))
+                .encode_to_vec(),
         ),
         ("bfd", "session", bfd_packets()),
         ("assigned", "one", assigned.encode_to_vec()),

@@ -93,7 +93,7 @@ async fn rewritten(cluster: &Cluster, old: &str, new: &str) -> Operation {
     let (before, apps) = toml.split_at(toml.find("\"apps\"").unwrap());
     assert!(apps.contains(old), "{apps}");
     let toml = before.to_owned() + &apps.replacen(old, new, 1);
-    Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml })
+    Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml, ..Default::default() })
 }
 
 /// Waits until the leader has listed tables by their tags this often.

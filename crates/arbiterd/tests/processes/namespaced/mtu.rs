@@ -22,7 +22,12 @@ fn lose_above(cluster: &Cluster, bytes: usize) {
 /// Applies a policy, which is a log entry of some kilobytes.
 async fn apply_next(cluster: &Cluster) {
     let (version, toml) = cluster.policy(ONE).await;
-    cluster.accepted(ONE, Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml })).await;
+    cluster
+        .accepted(
+            ONE,
+            Operation::ApplyPolicy(v1::ApplyPolicy { version: version + 1, toml, ..Default::default() }),
+        )
+        .await;
 }
 
 fn lag_of_two(status: &v1::StatusReply) -> Option<u64> {

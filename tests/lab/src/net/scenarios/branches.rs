@@ -93,7 +93,7 @@ async fn add_sites(run: &CaseRun<'_>) -> anyhow::Result<()> {
     }
     let version =
         run.until("there is a leader", |_, snapshot| Ok(snapshot.leader_status()?.1.policy_version)).await?;
-    run.ask(Operation::ApplyPolicy(ApplyPolicy { version: version + 1, toml })).await
+    run.ask(Operation::ApplyPolicy(ApplyPolicy { version: version + 1, toml, ..Default::default() })).await
 }
 
 /// Waits until all routes are at home, but those to the branch `away`, which use the second gateway. Then pings must come back.
