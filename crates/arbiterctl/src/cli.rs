@@ -18,7 +18,7 @@ pub use operator::{
     PinArgs, ReplaceArgs, RestartArgs, UndrainArgs, UnpinArgs,
 };
 pub use pki::{InitArgs, IssueArgs, PkiCommand, PublishArgs, ShowArgs};
-pub use policy::{ApplyArgs, DiffArgs, PolicyCommand, PolicyHistoryArgs, WriteArgs};
+pub use policy::{ApplyArgs, DiffArgs, PolicyChangeArgs, PolicyCommand, PolicyHistoryArgs, WriteArgs};
 pub use tunnels::{RenderArgs, SecretArgs, TunnelsCommand};
 
 use clap::builder::ArgPredicate;
@@ -196,7 +196,7 @@ pub enum Command {
     /// Show, compare and change the policy of the cluster
     ///
     /// The policy is replicated. The nodes read it from cluster.toml only when the cluster forms. Later changes need
-    /// `arbiterctl policy apply`.
+    /// `arbiterctl policy edit` or `arbiterctl policy apply`.
     #[command(subcommand, after_help = examples::POLICY)]
     Policy(PolicyCommand),
     /// Save the policy, the overrides and the history to a file, or write them to the standard output
@@ -272,7 +272,10 @@ impl Command {
             | Self::Tunnels(_)
             | Self::History(_)
             | Self::Explain(_) => false,
-            Self::Policy(command) => matches!(command, PolicyCommand::Apply(_)),
+            Self::Policy(command) => matches!(
+                command,
+                PolicyCommand::Apply(_) | PolicyCommand::Edit(_) | PolicyCommand::Rollback(_)
+            ),
             Self::Member(command) => !matches!(command, MemberCommand::List),
             Self::Switchover(_)
             | Self::Pause(_)
@@ -301,7 +304,11 @@ impl Command {
             Self::Drain(args) => args.wait,
             Self::MayGo(args) => args.wait,
             Self::Pin(args) => args.wait,
-            Self::Policy(PolicyCommand::Apply(args)) => args.wait,
+            Self::Policy(
+                PolicyCommand::Apply(ApplyArgs { change, .. })
+                | PolicyCommand::Edit(change)
+                | PolicyCommand::Rollback(change),
+            ) => change.wait,
             _ => false,
         }
     }
@@ -313,6 +320,7 @@ impl Command {
             Self::MayGo(MayGoArgs { wait: true, .. }) | Self::Drill(_) => TIMEOUT_RESTART,
             Self::Doctor | Self::Notify(_) | Self::MayGo(_) => TIMEOUT_WAITING,
             Self::Watch(_) | Self::Names(_) => TIMEOUT_LIVE,
+            Self::Policy(_) if self.writes() => TIMEOUT_WAITING,
             _ if self.waits() => TIMEOUT_WAITING,
             _ => TIMEOUT,
         }

@@ -15,4 +15,6 @@ pub struct Environment {
     pub key: Option<PathBuf>,
     pub user: Option<String>,
     pub host: Option<String>,
+    /// The command that opens a file for the operator.
+    pub editor: Option<String>,
 }

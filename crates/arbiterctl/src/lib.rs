@@ -17,6 +17,7 @@ mod contexts;
 pub mod difference;
 mod environment;
 pub mod exit;
+mod export;
 pub mod failure;
 mod own_node;
 pub mod render;

@@ -25,6 +25,7 @@ async fn main() -> ExitCode {
         key: path("ARBITER_KEY"),
         user: variable("SUDO_USER").or_else(|| variable("USER")).or_else(|| variable("LOGNAME")),
         host: std::fs::read_to_string("/proc/sys/kernel/hostname").ok(),
+        editor: variable("VISUAL").or_else(|| variable("EDITOR")),
     };
     // Without a home, there is no such file.
     let home = path("HOME").unwrap_or_else(|| PathBuf::from("/"));

@@ -69,6 +69,7 @@ pub(crate) struct Session<'a, 't> {
     output: Output,
     stale: bool,
     by: String,
+    environment: Environment,
     drawn: bool,
     terminal: &'a mut Terminal<'t>,
 }
@@ -107,6 +108,7 @@ impl<'a, 't> Session<'a, 't> {
             output: global.output,
             stale: global.stale,
             by: operator_name(environment),
+            environment: environment.clone(),
             drawn: false,
             terminal,
         })
@@ -115,6 +117,10 @@ impl<'a, 't> Session<'a, 't> {
     /// How the node is to answer: with the leader's view, or with its own.
     pub(crate) fn asking(&self) -> Option<v1::Asking> {
         Some(v1::Asking { stale: self.stale, forwarded: false })
+    }
+
+    pub(crate) const fn environment(&self) -> &Environment {
+        &self.environment
     }
 
     /// The operator's name.

@@ -1,4 +1,4 @@
-//! `policy show|diff|apply|write|history`.
+//! `policy show|diff|edit|apply|rollback|write|history`.
 
 use super::examples;
 use clap::{Args, Subcommand};
@@ -11,6 +11,14 @@ pub enum PolicyCommand {
     /// Show what would change if the policy in a file was applied
     #[command(after_help = examples::POLICY_DIFF)]
     Diff(DiffArgs),
+    /// Change the active policy in your editor
+    ///
+    /// VISUAL or EDITOR names the editor. If changed probes of a working path get no answer, the cluster rolls the change back.
+    Edit(PolicyChangeArgs),
+    /// Undo the last change that a person has made to the policy
+    ///
+    /// This makes a new version. So a second rollback undoes the first one.
+    Rollback(PolicyChangeArgs),
     /// Apply the policy in a file
     ///
     /// It is active at once, without restarts. Hosts with the package then write it into their cluster.toml. On other
@@ -40,6 +48,12 @@ pub struct ApplyArgs {
     /// The active version plus one. It keeps you from overwriting somebody else's change
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub version: u64,
+    #[command(flatten)]
+    pub change: PolicyChangeArgs,
+}
+
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub struct PolicyChangeArgs {
     /// Do not ask for confirmation
     #[arg(short, long)]
     pub yes: bool,
@@ -49,6 +63,9 @@ pub struct ApplyArgs {
     /// Wait until every node has applied it
     #[arg(long, conflicts_with = "dry_run")]
     pub wait: bool,
+    /// Keep it even if it leaves a working path unwatched, or undoes a newer version
+    #[arg(long)]
+    pub force: bool,
 }
 
 #[derive(Debug, Args)]

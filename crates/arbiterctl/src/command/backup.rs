@@ -1,6 +1,6 @@
 //! `backup FILE`: saves the policy, the overrides and the history to a file.
 
-use super::{backup_file, history, policy};
+use super::{backup_file, history, policy_file};
 use crate::cli::{BackupArgs, HistoryArgs};
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -56,7 +56,7 @@ async fn collect(session: &mut Session<'_, '_>) -> Result<Backup, Failure> {
     let all = HistoryArgs { limit: history::EVENTS_KEPT, ..HistoryArgs::default() };
     let mut found = backup(&session.status(name).await?);
     loop {
-        let policy = policy::in_force(name, session).await?;
+        let policy = policy_file::in_force(name, session).await?;
         let events = history::ask(&all, name, session).await?.events;
         let after = backup(&session.status(name).await?);
         if policy.version == 0 {

@@ -1,6 +1,6 @@
 //! `restore FILE`: restores the policy and the overrides from a backup, step by step.
 
-use super::{backup_file, policy};
+use super::{backup_file, policy_file};
 use crate::cli::RestoreArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -20,7 +20,7 @@ struct Step {
 pub(crate) async fn run(args: &RestoreArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let name = "restore";
     let (file, mut backup) = (args.file.display().to_string(), backup_file::read(&args.file)?);
-    let policy_of = |toml: &str| policy::File::of(format!("the policy in {file}"), toml.to_owned());
+    let policy_of = |toml: &str| policy_file::File::of(format!("the policy in {file}"), toml.to_owned());
     let mut policy_file = policy_of(&backup.toml)?;
     let now = view::backup(&session.status(name).await?);
     if now.cluster != backup.cluster && !args.other_cluster {
@@ -33,7 +33,7 @@ pub(crate) async fn run(args: &RestoreArgs, session: &mut Session<'_, '_>) -> Re
         backup.toml = with_name(backup.toml, &now.cluster);
         policy_file = policy_of(&backup.toml)?;
     }
-    let difference = policy_file.against(policy::in_force(name, session).await?)?;
+    let difference = policy_file.against(policy_file::in_force(name, session).await?)?;
     let applied = (!difference.same).then(|| difference.policy_version.saturating_add(1));
     let steps = steps(&backup, &now, applied);
     let mut view = Restored {

@@ -2,25 +2,15 @@
 
 use super::page::{Page, Span, Style};
 use super::{Readable, view_footer};
-use crate::view::who;
-use arbiter_core::time::Utc;
+use crate::export::Export;
 use arbiter_proto::v1::{Change, ChangeKind, GetPolicyReply, PolicyDiff};
 use arbiter_proto::words::counted;
 
 impl Readable for GetPolicyReply {
     /// The output can be redirected to a file: everything else is a comment.
     fn page(&self) -> Page {
-        let (mut page, answered) = (Page::default(), who(&self.answered));
-        let quality = if answered.linearizable { "linearizable" } else { "STALE" };
-        page.line([Span::new(
-            Style::Faint,
-            format!(
-                "# policy version {}; view of {} at {}, {quality}",
-                self.version,
-                answered.by,
-                Utc(answered.wall_ms)
-            ),
-        )]);
+        let mut page = Page::default();
+        page.line([Span::new(Style::Faint, Export::first_line(self))]);
         for line in self.toml.lines() {
             page.line([Span::plain(line)]);
         }
