@@ -88,6 +88,8 @@ pub enum Feature {
     TypedCauses,
     /// A policy that changes the probes of a working path is a trial, and the policy before it is kept.
     PolicyTrials,
+    /// The state keeps outages and failovers for years.
+    Availability,
 }
 
 impl Feature {
@@ -127,6 +129,7 @@ impl Feature {
             | Self::OverruledNotices
             | Self::ManualFailback
             | Self::PolicyTrials
+            | Self::Availability
             | Self::TypedCauses => 8,
         }
     }

@@ -9,6 +9,7 @@
 extern crate self as arbiter_core;
 
 pub mod address;
+pub mod availability;
 pub mod bad_days;
 pub mod check;
 pub mod command;
@@ -38,6 +39,7 @@ pub mod return_path;
 pub mod route_table;
 pub mod rules;
 pub mod selection;
+mod shared;
 pub mod state;
 pub mod tag;
 pub mod time;

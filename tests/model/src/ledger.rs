@@ -110,8 +110,9 @@ impl Ledger {
         let mut state = before.clone();
         let command = command::of(self.setting, before, entry);
         let answer = state.apply(command::place(index, entry), &Proposal { wall_ms: UnixMs(0), command });
-        // No rule reads the history, and without it the states are small.
+        // No rule reads the history or the availability, and without them the states are small.
         state.history.clear();
+        state.availability = None;
         let accepted = match &answer {
             // Some intents of a batch may be accepted and others refused.
             Applied::Intents(answers) => answers.iter().any(|(_, answer)| answer.is_ok()),

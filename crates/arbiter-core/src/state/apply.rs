@@ -169,6 +169,7 @@ impl ClusterState {
         {
             self.remember(at, wall_ms, Event::PauseExpired { reason: pause.reason });
         }
+        self.advance_ledger(wall_ms);
         self.expire_restart(at, wall_ms);
         self.expire_drains(at, wall_ms);
         self.expire_leave(at, wall_ms);

@@ -2,8 +2,9 @@
 
 use super::{
     Assignment, Drill, Entry, Event, FailedTry, Host, InstanceRecord, Overrides, PolicyEdit, Restart,
-    RestartLock, Retired, history, shared,
+    RestartLock, Retired, history,
 };
+use crate::availability::Ledger;
 use crate::command::{Cause, EntryId, Incident, Intent, Mode, Notice, Refusal};
 use crate::feature::Feature;
 use crate::follow::Preference;
@@ -13,6 +14,7 @@ use crate::ids::{
 };
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route, Timing};
+use crate::shared;
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -90,6 +92,9 @@ pub struct ClusterState {
     /// The paths that are `Up`, and into which their gateway does not forward the pings of another one.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub not_forwarded: BTreeSet<PathId>,
+    /// The outages and failovers since the log has kept them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub availability: Option<Ledger>,
     /// The events, newest last.
     #[serde(with = "shared::list")]
     pub history: VecDeque<Arc<Entry>>,

@@ -47,6 +47,7 @@ impl ClusterState {
         for incident in &record.began {
             self.open_incident(at, wall_ms, incident);
         }
+        self.count_outages(wall_ms, record);
         self.note_told(at, record);
         Ok(Applied::Accepted)
     }

@@ -20,6 +20,7 @@ mod intents;
 mod leaving;
 mod members;
 mod operations;
+mod outages;
 mod overlooked;
 mod overrides;
 mod policy_change;
@@ -29,7 +30,6 @@ mod recovery;
 mod remediation;
 mod requests;
 mod restart;
-mod shared;
 #[cfg(test)]
 mod tests;
 mod trial;

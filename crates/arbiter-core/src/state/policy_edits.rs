@@ -24,6 +24,9 @@ impl ClusterState {
         let before = Arc::clone(&self.policy);
         self.apply_policy(version, policy)?;
         self.greet_receivers(at, &before);
+        if let Some(ledger) = &mut self.availability {
+            ledger.follow_policy(&before, policy, wall_ms);
+        }
         self.remember(at, wall_ms, Event::PolicyApplied { by: by.to_owned(), version });
         Ok(before)
     }

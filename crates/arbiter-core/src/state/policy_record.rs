@@ -1,8 +1,8 @@
 //! What the state remembers of the last policy that a person has applied.
 
-use super::shared;
 use crate::ids::{LogIndex, PolicyVersion};
 use crate::policy::{Policy, Subject};
+use crate::shared;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;

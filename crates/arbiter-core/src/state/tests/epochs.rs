@@ -88,7 +88,7 @@ fn log_time_is_the_sum_of_the_times_of_all_epochs() {
 }
 
 #[test]
-fn wall_clocks_do_not_change_the_state() {
+fn wall_clocks_change_only_the_record_of_outages() {
     proves("logtime.sums-advances");
     let mut one = Cluster::reference();
     let mut other = one.state.clone();
@@ -96,6 +96,7 @@ fn wall_clocks_do_not_change_the_state() {
     one.at.index.0 += 1;
     for (state, wall_ms) in [(&mut one.state, UnixMs(0)), (&mut other, UnixMs(u64::MAX))] {
         state.apply(one.at, &Proposal { wall_ms, command: command.clone() });
+        state.availability = None;
     }
     assert_eq!(one.state, other);
 }

@@ -1,0 +1,171 @@
+//! What the replicated state keeps, and how each kind of entry changes it.
+
+use super::Period;
+use crate::ids::{RouteId, RouteKey};
+use crate::policy::Policy;
+use crate::time::UnixMs;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+/// The most records of each kind: five a day for a year.
+pub(super) const RECORDS_MAX: usize = 2_000;
+
+/// The most names of routes in them. That is about a megabyte, which each snapshot contains.
+const NAMES_MAX: usize = 40_000;
+
+/// A longer cause is cut. That of two failed paths has about 250 characters.
+const CAUSE_CHARS_MAX: usize = 400;
+
+/// A leader writes an entry each minute. After twice this time without one, there was no leader.
+const GAP_MS: u64 = 120_000;
+
+/// An outage, or a failover. The period of a failover is a moment.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Disruption {
+    pub period: Period,
+    pub routes: BTreeSet<RouteId>,
+    pub cause: String,
+}
+
+impl Disruption {
+    fn new(period: Period, routes: BTreeSet<RouteId>, cause: &str) -> Self {
+        Self { period, routes, cause: cause.chars().take(CAUSE_CHARS_MAX).collect() }
+    }
+}
+
+/// Records of one kind, the oldest first.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Series {
+    pub records: VecDeque<Disruption>,
+    /// The end of the newest record that had to make room.
+    pub forgotten_until: UnixMs,
+}
+
+impl Series {
+    fn push(&mut self, record: Disruption) {
+        self.records.push_back(record);
+
+        let mut names: usize = self.records.iter().map(|it| it.routes.len()).sum();
+        while (self.records.len() > RECORDS_MAX || names > NAMES_MAX)
+            && let Some(oldest) = self.records.pop_front()
+        {
+            names -= oldest.routes.len();
+            self.forgotten_until = self.forgotten_until.max(oldest.period.to);
+        }
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Records {
+    pub outages: Series,
+    /// The outages that go on. Their periods have no end yet.
+    pub open: Vec<Disruption>,
+    pub failovers: Series,
+    /// The times without a leader.
+    pub gaps: Series,
+    /// When each route came that is newer than the ledger.
+    pub added: BTreeMap<RouteId, UnixMs>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ledger {
+    /// From the first entry that it has seen to the newest one.
+    pub(super) written: Period,
+    #[serde(with = "crate::shared::one")]
+    pub(super) records: Arc<Records>,
+}
+
+impl Ledger {
+    pub fn new(now: UnixMs) -> Self {
+        Self { written: Period { from: now, to: now }, records: Arc::default() }
+    }
+
+    fn records(&mut self) -> &mut Records {
+        Arc::make_mut(&mut self.records)
+    }
+
+    /// The time since the newest entry, if it shows that there was no leader.
+    pub(super) fn gap_until(&self, now: UnixMs) -> Option<Period> {
+        Some(Period { from: self.written.to, to: now }).filter(|gap| gap.ms() > GAP_MS)
+    }
+
+    /// A leader has written an entry.
+    pub fn advance(&mut self, now: UnixMs) {
+        // A leader whose clock was far ahead has made a gap that reaches into the future.
+        let is_undone = |gap: &Disruption| gap.period.from <= now && now.plus_ms(GAP_MS) < gap.period.to;
+        if self.records.gaps.records.back().is_some_and(is_undone)
+            && let Some(gap) = self.records().gaps.records.pop_back()
+        {
+            self.written.to = gap.period.from;
+        }
+
+        if let Some(gap) = self.gap_until(now) {
+            self.records().gaps.push(Disruption::new(gap, BTreeSet::new(), ""));
+        }
+        self.written.to = self.written.to.max(now);
+    }
+
+    /// From `at` on, the traffic of exactly these routes is stopped.
+    pub fn set_stopped(&mut self, routes: &BTreeSet<RouteId>, at: UnixMs, cause: &str) {
+        let Records { open, outages, .. } = self.records();
+        let mut new = routes.clone();
+
+        for outage in open.iter_mut() {
+            let back: BTreeSet<RouteId> = outage.routes.difference(routes).cloned().collect();
+            if !back.is_empty() {
+                outages.push(Disruption::new(Period { to: at, ..outage.period }, back, &outage.cause));
+            }
+            outage.routes.retain(|route| new.remove(route));
+        }
+
+        open.push(Disruption::new(Period { from: at, to: at }, new, cause));
+        open.retain(|outage| !outage.routes.is_empty());
+    }
+
+    pub fn has_open_outage(&self) -> bool {
+        !self.records.open.is_empty()
+    }
+
+    /// An outage that a node has seen without a leader. Others may have seen the same one.
+    pub fn add_outage(&mut self, period: Period, routes: &BTreeSet<RouteId>, cause: &str) {
+        self.records().outages.push(Disruption::new(period, routes.clone(), cause));
+    }
+
+    /// The routes of one entry with one cause share a record.
+    pub fn add_failover(&mut self, route: &RouteId, at: UnixMs, cause: &str) {
+        let new = Disruption::new(Period { from: at, to: at }, BTreeSet::from([route.clone()]), cause);
+        let failovers = &mut self.records().failovers;
+
+        let mut of_entry = failovers.records.iter_mut().rev().take_while(|it| it.period == new.period);
+        match of_entry.find(|it| it.cause == new.cause) {
+            Some(same) => same.routes.extend(new.routes),
+            None => failovers.push(new),
+        }
+    }
+
+    /// A route that gets another name keeps its past.
+    pub fn follow_policy(&mut self, old: &Policy, new: &Policy, now: UnixMs) {
+        if old.routes == new.routes {
+            return;
+        }
+        let old_names: BTreeMap<RouteKey, &RouteId> =
+            old.routes.iter().map(|it| (it.key(), &it.id)).collect();
+        let records = self.records();
+        let was_added = std::mem::take(&mut records.added);
+
+        let mut new_names = BTreeMap::new();
+        for route in &new.routes {
+            let old_name = old_names.get(&route.key()).copied();
+            let added = old_name.map_or(Some(now), |name| was_added.get(name).copied());
+            records.added.extend(added.map(|at| (route.id.clone(), at)));
+            new_names.extend(old_name.map(|name| (name, &route.id)));
+        }
+
+        let past = records.outages.records.iter_mut().chain(&mut records.failovers.records);
+        for record in past.chain(&mut records.open) {
+            let renamed = record.routes.iter().map(|name| new_names.get(name).copied().unwrap_or(name));
+            record.routes = renamed.cloned().collect();
+        }
+    }
+}

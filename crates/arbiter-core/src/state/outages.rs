@@ -1,0 +1,59 @@
+//! Copies outages and failovers from the log into the ledger of availability.
+
+use super::ClusterState;
+use crate::availability::{Ledger, Period};
+use crate::command::{Cause, IncidentRecord, Intent};
+use crate::feature::Feature;
+use crate::ids::{PathId, RouteId};
+use crate::problems::TRAFFIC;
+use crate::time::UnixMs;
+use std::collections::BTreeSet;
+
+impl ClusterState {
+    pub(super) fn advance_ledger(&mut self, wall_ms: UnixMs) {
+        if self.has(Feature::Availability) {
+            self.availability.get_or_insert_with(|| Ledger::new(wall_ms)).advance(wall_ms);
+        }
+    }
+
+    pub(super) fn count_outages(&mut self, wall_ms: UnixMs, record: &IncidentRecord) {
+        let Some(ledger) = &mut self.availability else { return };
+
+        if record.ended.iter().any(|(key, _)| key == TRAFFIC) {
+            let ended = record.ended_wall_ms.get(TRAFFIC).copied().unwrap_or(wall_ms);
+            ledger.set_stopped(&BTreeSet::new(), ended, "");
+        }
+
+        for episode in record.past.iter().filter(|episode| episode.incident.key == TRAFFIC) {
+            let from = episode.incident.since_wall_ms.unwrap_or(wall_ms);
+            let period = Period { from, to: episode.ended_wall_ms.unwrap_or(wall_ms) };
+            ledger.add_outage(period, &episode.incident.routes, &episode.incident.detail);
+        }
+
+        for incident in record.began.iter().filter(|incident| incident.key == TRAFFIC) {
+            // A later record of the same outage has the time of its first route.
+            let began = incident.since_wall_ms.filter(|_| !ledger.has_open_outage());
+            ledger.set_stopped(&incident.routes, began.unwrap_or(wall_ms), &incident.detail);
+        }
+    }
+
+    /// Counts a move, if a fault of the path `from` has caused it.
+    pub(super) fn count_failover(
+        &mut self,
+        wall_ms: UnixMs,
+        route: &RouteId,
+        from: &PathId,
+        intent: &Intent,
+    ) {
+        let fault = match intent.cause {
+            Cause::Failover => "was Down",
+            Cause::UnknownGrace => "was Unknown for too long",
+            Cause::BadLine => "had a bad line",
+            Cause::Rescue => "was Up, and carried no traffic",
+            _ => return,
+        };
+        if let Some(ledger) = &mut self.availability {
+            ledger.add_failover(route, wall_ms, &format!("{from} {fault}"));
+        }
+    }
+}
