@@ -1,9 +1,10 @@
 //! The last 24 hours of the traffic and of each path, by the minute: whether it worked, what it carried, its loss and its round trip.
 //! The states of the last minutes are kept by the second, too. All this is only in memory, so that a restart begins it anew.
-//! Moves of routes come from the replicated history.
+//! Outages and moves of routes come from the replicated state.
 
 use crate::line::{self, LineDays, Sum};
 use arbiter_control::Snapshot;
+use arbiter_core::availability::Period;
 use arbiter_core::command::Action;
 use arbiter_core::evidence::Verdict;
 use arbiter_core::flow::Flow;
@@ -13,7 +14,8 @@ use arbiter_core::report::Carries;
 use arbiter_core::state::Event;
 use arbiter_core::time::UnixMs;
 use arbiter_core::verdict::{Grade, Viability};
-use arbiter_proto::v1::LineFigures;
+use arbiter_proto::availability;
+use arbiter_proto::v1::{AvailabilityReply, LineFigures};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -151,6 +153,30 @@ impl Day {
         }
     }
 
+    /// Marks the traffic as stopped in these periods, which don't overlap. They may be from before this process.
+    fn add_outages(&mut self, outages: &[Period], now: UnixMs) {
+        let Some(kept) = self.rows.get_mut(&Row::Traffic) else { return };
+        let stopped_ms = |from_ms: u64, length_ms: u64| -> u64 {
+            let part = Period { from: UnixMs(from_ms), to: UnixMs(from_ms + length_ms) };
+            let later = &outages[outages.partition_point(|outage| outage.to <= part.from)..];
+            later.iter().map_while(|outage| outage.within(part)).map(Period::ms).sum()
+        };
+
+        for number in self.newest.saturating_sub(MINUTES - 1)..=self.newest {
+            let stopped_s =
+                u16::try_from(stopped_ms(number * MINUTE_MS, MINUTE_MS) / 1_000).unwrap_or(u16::MAX);
+            if stopped_s > 0 {
+                let minute = &mut kept.minutes[place(number % MINUTES)];
+                (minute.seen, minute.down_s) = (Seen::Down, minute.down_s.max(stopped_s));
+            }
+        }
+        for (ago_s, seen) in (1..).zip(kept.seconds.iter_mut().rev()) {
+            if *seen != Seen::Up && stopped_ms(now.0.saturating_sub(ago_s * 1_000), 1) > 0 {
+                *seen = Seen::Down;
+            }
+        }
+    }
+
     /// Adds one second of each path's line to the newest minute.
     fn measure(&mut self, figures: impl Fn(&PathId) -> Option<LineFigures>) {
         for (row, kept) in &mut self.rows {
@@ -203,6 +229,24 @@ pub struct Today {
     pub day: Day,
     /// The oldest first.
     pub moves: Vec<Moved>,
+    /// What `arbiterctl report` says.
+    pub report: AvailabilityReply,
+}
+
+impl Today {
+    /// Adds what the cluster has recorded to what this process has seen.
+    pub fn of(snapshot: &Snapshot, mut day: Day) -> Self {
+        let end = snapshot.wall_ms;
+        let month = Period { from: UnixMs(end.0.saturating_sub(availability::USUAL_MS)), to: end };
+        let report = availability::report(&snapshot.state, month, end);
+
+        let outages = report.outages.iter().map(|outage| {
+            let from = UnixMs(outage.wall_ms);
+            Period { from, to: from.plus_ms(outage.lasted_ms.unwrap_or(0)) }
+        });
+        day.add_outages(&Period::union(outages), end);
+        Self { end, day, moves: moves(snapshot), report }
+    }
 }
 
 /// The day that the node keeps.
@@ -233,7 +277,7 @@ impl Diary {
 
     pub fn today(&self, snapshot: &Snapshot) -> Today {
         let day = self.day.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        Today { end: snapshot.wall_ms, day, moves: moves(snapshot) }
+        Today::of(snapshot, day)
     }
 }
 
@@ -275,7 +319,7 @@ pub fn of_traffic(snapshot: &Snapshot) -> Seen {
 }
 
 /// The moves of the last day.
-pub fn moves(snapshot: &Snapshot) -> Vec<Moved> {
+fn moves(snapshot: &Snapshot) -> Vec<Moved> {
     let since = snapshot.wall_ms.0.saturating_sub(MINUTES * MINUTE_MS);
     let entries = snapshot.state.history.iter().filter(|entry| entry.wall_ms.0 >= since);
     let moved = entries.filter_map(|entry| match &entry.event {

@@ -7,6 +7,7 @@ mod maintenance;
 mod operator;
 mod pki;
 mod policy;
+mod report;
 mod tunnels;
 mod values;
 
@@ -19,6 +20,7 @@ pub use operator::{
 };
 pub use pki::{InitArgs, IssueArgs, PkiCommand, PublishArgs, ShowArgs};
 pub use policy::{ApplyArgs, DiffArgs, PolicyChangeArgs, PolicyCommand, PolicyHistoryArgs, WriteArgs};
+pub use report::ReportArgs;
 pub use tunnels::{RenderArgs, SecretArgs, TunnelsCommand};
 
 use clap::builder::ArgPredicate;
@@ -129,6 +131,8 @@ pub enum Command {
     /// Show past events: each change with its rule and its reasons, newest last
     #[command(after_help = examples::HISTORY)]
     History(HistoryArgs),
+    /// Show the availability of each route over a month or a year, with outages and their causes
+    Report(ReportArgs),
     /// Show a live screen of routes, paths, gateways, recent moves and alarms
     ///
     /// `q` or Ctrl-C ends it, with the exit code that `status` would have. If a node does not answer, the other
@@ -270,6 +274,7 @@ impl Command {
             | Self::Backup(_)
             | Self::Pki(_)
             | Self::Tunnels(_)
+            | Self::Report(_)
             | Self::History(_)
             | Self::Explain(_) => false,
             Self::Policy(command) => matches!(

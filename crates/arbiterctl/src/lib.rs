@@ -59,6 +59,7 @@ async fn dispatch(cli: &Cli, session: &mut Session<'_, '_>) -> Result<Exit, Fail
         Command::Probes(args) => command::probes::run(*args, session).await,
         Command::Doctor => command::doctor::run(session).await,
         Command::History(args) => command::history::run(args, session).await,
+        Command::Report(args) => command::report::run(args, session).await,
         Command::Watch(args) => command::live::run(*args, session).await,
         Command::Events(args) => command::events::run(args, session).await,
         Command::Explain(args) => command::explain::run(args, session).await,

@@ -33,6 +33,7 @@ pub const RIGHTS: &[(&str, Right)] = &[
     ("/arbiter.v1.Admin/Explain", Right::Person(Role::Viewer)),
     ("/arbiter.v1.Admin/Preview", Right::Person(Role::Viewer)),
     ("/arbiter.v1.Admin/GetPolicy", Right::Person(Role::Viewer)),
+    ("/arbiter.v1.Admin/Availability", Right::Person(Role::Viewer)),
     ("/arbiter.v1.Admin/Doctor", Right::Person(Role::Viewer)),
     // Some operations need a higher role: see `role_for`.
     ("/arbiter.v1.Admin/Operate", Right::Person(Role::Operator)),

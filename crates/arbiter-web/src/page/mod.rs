@@ -51,6 +51,7 @@ pub fn write(data: &PageData) -> String {
                     (problems(status))
                     section { h2 { "Lines" } (tables::lines(status)) }
                     (timeline::draw(today))
+                    (tables::availability(&today.report))
                     section { h2 { "Details" } (tables::cluster(status)) (tables::all(status, events, wall)) }
                 }
             }

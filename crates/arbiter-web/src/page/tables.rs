@@ -1,14 +1,17 @@
 //! The folded tables of the status page: the content of `arbiterctl status`, `members` and `probes`, and the last events.
 
 use super::html::{and_more, field, note, table};
-use arbiter_core::time::{HumanMs, UnixMs};
+use arbiter_core::time::{HumanMs, UnixMs, Utc};
 use arbiter_proto::lists::{EVENTS, GATEWAYS, List, MEMBERS, PROBES};
 use arbiter_proto::words::{self, Span, Style, duration, or_dash};
-use arbiter_proto::{traffic, v1};
+use arbiter_proto::{availability, traffic, v1};
 use maud::{Markup, html};
 
 /// The most rows in the table of lines, which is never folded.
 const LINES_MAX: usize = 12;
+
+/// So many of the newest outages are listed. `arbiterctl report` has all.
+const OUTAGES_MAX: usize = 3;
 
 /// All tables. Each has links that open and close it, because the browser forgets what is open when the page renews itself. The addresses
 /// have no `#`: with one, the browser would not load the page again.
@@ -57,6 +60,21 @@ pub(super) fn cluster(status: &v1::StatusReply) -> Markup {
             @if let Some(examination) = &status.examination { (field("Examined", &words::examined(examination))) }
             (field("Cluster", &[Span::plain(cluster)]))
             (field("View", &words::view(&status.answered.clone().unwrap_or_default())))
+        }
+    }
+}
+
+/// The least available routes, and the newest outages. Nothing while the cluster keeps no record.
+pub(super) fn availability(report: &v1::AvailabilityReply) -> Markup {
+    let worst = &report.routes[..report.routes.len().min(LINES_MAX)];
+    html! {
+        @if let Some(from) = report.from_wall_ms {
+            section {
+                h2 { "Availability " span.faint { "since " (Utc(from)) } }
+                (list(&availability::ROUTES, worst))
+                (and_more(report.routes.len(), worst.len()))
+                @for outage in report.outages.iter().rev().take(OUTAGES_MAX) { (note(&availability::say(outage))) }
+            }
         }
     }
 }

@@ -74,7 +74,8 @@ pub(super) fn draw(today: &Today) -> Markup {
 /// When the record begins, if that is less than a day ago.
 fn recorded_since(today: &Today, paths: &[Past<'_>]) -> Option<String> {
     let first = |past: &Past<'_>| past.minutes.iter().position(|minute| minute.seen > Seen::Nothing);
-    let missing = u64::try_from(paths.iter().filter_map(first).min()?).ok()?;
+    let missing =
+        u64::try_from(paths.iter().filter(|it| *it.row != Row::Traffic).filter_map(first).min()?).ok()?;
     (missing > 0).then(|| clock(today.end.0.saturating_sub((MINUTES - 1 - missing) * 60_000)))
 }
 
@@ -87,14 +88,15 @@ fn seconds(minutes: &[Minute], of: impl Fn(&Minute) -> u16) -> u64 {
     minutes.iter().map(|minute| u64::from(of(minute))).sum()
 }
 
-/// What happened to a row, in words.
-fn outages(row: &Row, down_s: u64, unsure_s: u64, impaired_s: u64) -> String {
+/// What happened to a row, in words. `is_whole`: this process has seen its beginning.
+fn outages(row: &Row, is_whole: bool, down_s: u64, unsure_s: u64, impaired_s: u64) -> String {
     let time = |s: u64| if s < 60 { format!("{s}s") } else { HumanMs(s * 1_000).to_string() };
     let impaired = format!("{} {}", time(impaired_s), if *row == Row::Traffic { "impaired" } else { "bad" });
     let end = if impaired_s == 0 { " in total".to_owned() } else { format!(", {impaired}") };
     match (down_s, unsure_s) {
         (0, ..=MOMENTS_S) if impaired_s > 0 => format!("{impaired} in total"),
-        (0, 0) => "no outage".to_owned(),
+        (0, 0) if is_whole => "no outage".to_owned(),
+        (0, 0) => "up while recorded".to_owned(),
         (0, ..=MOMENTS_S) => "unknown for moments".to_owned(),
         (0, _) => format!("{} unknown{end}", time(unsure_s)),
         _ if *row == Row::Traffic => format!("{} stopped{end}", time(down_s)),
@@ -104,12 +106,14 @@ fn outages(row: &Row, down_s: u64, unsure_s: u64, impaired_s: u64) -> String {
 
 fn outages_of_day(past: &Past<'_>) -> String {
     let sum = |of: fn(&Minute) -> u16| seconds(&past.minutes, of);
-    outages(past.row, sum(|it| it.down_s), sum(|it| it.unsure_s), sum(|it| it.impaired_s))
+    let is_whole = past.minutes.first().is_some_and(|it| it.seen > Seen::Nothing);
+    outages(past.row, is_whole, sum(|it| it.down_s), sum(|it| it.unsure_s), sum(|it| it.impaired_s))
 }
 
 fn outages_of_last_minutes(past: &Past<'_>) -> String {
     let count = |seen| past.seconds.iter().filter(|it| **it == seen).count() as u64;
-    outages(past.row, count(Seen::Down), count(Seen::Unsure), count(Seen::Impaired))
+    let is_whole = past.seconds.first().is_some_and(|it| *it > Seen::Nothing);
+    outages(past.row, is_whole, count(Seen::Down), count(Seen::Unsure), count(Seen::Impaired))
 }
 
 fn moves(moves: &[Moved]) -> Markup {
@@ -298,7 +302,12 @@ mod tests {
             draw(&today).into_string()
         };
         after(Seen::Unsure, 2);
-        assert_eq!(after(Seen::Up, 30).matches("\"traffic: no outage; tunnel-1: no outage\"").count(), 4);
+        assert_eq!(
+            after(Seen::Up, 30)
+                .matches("\"traffic: up while recorded; tunnel-1: up while recorded\"")
+                .count(),
+            4
+        );
         let page = after(Seen::Down, 12);
         assert_eq!(page.matches("\"traffic: 12s stopped in total; tunnel-1: 12s down in total\"").count(), 4);
         assert!(page.contains("<rect class=\"down\" x=\"940\" y=\"18\" width=\"20\""), "{page}");

@@ -32,6 +32,7 @@ mod preview;
 pub(crate) mod probes;
 mod publish;
 pub(crate) mod replace;
+pub(crate) mod report;
 pub(crate) mod restart;
 pub(crate) mod restore;
 pub(crate) mod resume;

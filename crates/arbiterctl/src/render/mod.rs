@@ -12,6 +12,7 @@ mod live;
 mod page;
 mod policy;
 mod preview;
+mod report;
 mod rows;
 mod status;
 mod table;

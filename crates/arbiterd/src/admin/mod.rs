@@ -374,6 +374,15 @@ impl Admin for AdminService {
         self.across_election(request.asking, || self.read_policy(request), is_settled).await
     }
 
+    async fn availability(
+        &self,
+        request: Request<v1::AvailabilityRequest>,
+    ) -> Result<Response<v1::AvailabilityReply>, Status> {
+        let request = from_person(request, |it| it.asking)?;
+        let is_settled = |reply: &v1::AvailabilityReply| is_confirmed(reply.answered.as_ref());
+        self.across_election(request.asking, || self.read_availability(request), is_settled).await
+    }
+
     async fn doctor(&self, request: Request<v1::DoctorRequest>) -> Result<Response<v1::DoctorReply>, Status> {
         self.examine(from_person(request, |it| it.asking)?).await.map(Response::new)
     }

@@ -1,9 +1,16 @@
 //! The calls that only read. The leader answers them. Without one, this node answers with its own view, and says so.
 
+use super::forward::with_read_timeout;
 use super::{AdminService, events, explain, forward, forwarded, status};
-use arbiter_proto::v1;
+use arbiter_config::render_policy;
+use arbiter_control::Snapshot;
+use arbiter_core::availability::Period;
+use arbiter_core::time::UnixMs;
+use arbiter_proto::v1::admin_client::AdminClient;
+use arbiter_proto::{availability, v1};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
+use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 /// The most events in one answer.
@@ -32,84 +39,97 @@ impl AdminService {
         repeat_while(read, is_premature).await.map(Response::new)
     }
 
-    pub(super) async fn read_status(&self, request: v1::StatusRequest) -> Result<v1::StatusReply, Status> {
-        let asking = request.asking.unwrap_or_default();
+    /// The leader's answer to `ask`. If this node leads, or the leader does not answer, `own` makes one from this node's view.
+    async fn read<Reply, Asked: Future<Output = Result<Response<Reply>, Status>>>(
+        &self,
+        asking: Option<v1::Asking>,
+        ask: impl FnOnce(AdminClient<Channel>) -> Asked,
+        own: impl FnOnce(&Snapshot, v1::Answered) -> Result<Reply, Status>,
+    ) -> Result<Reply, Status> {
+        let asking = asking.unwrap_or_default();
         let mut not_asked = None;
         if let Some(leader) = self.other_leader(&asking) {
-            let message = v1::StatusRequest { asking: forwarded(request.asking) };
-            match self.peers.client(leader)?.status(forward::with_read_timeout(message)).await {
+            match ask(self.peers.client(leader)?).await {
                 Ok(reply) => return Ok(reply.into_inner()),
+                Err(error) if error.code() == Code::NotFound => return Err(error),
                 Err(error) => not_asked = Some(forward::leader_error(&error)),
             }
         }
+
         let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
-        Ok(status::reply(&snapshot, &self.diary.lines(), answered))
+        own(&snapshot, answered)
+    }
+
+    pub(super) async fn read_status(&self, request: v1::StatusRequest) -> Result<v1::StatusReply, Status> {
+        let message = with_read_timeout(v1::StatusRequest { asking: forwarded(request.asking) });
+        let own = |snapshot: &Snapshot, answered| Ok(status::reply(snapshot, &self.diary.lines(), answered));
+        self.read(request.asking, |mut leader| async move { leader.status(message).await }, own).await
     }
 
     pub(super) async fn read_history(
         &self,
         request: &v1::HistoryRequest,
     ) -> Result<v1::HistoryReply, Status> {
-        let asking = request.asking.unwrap_or_default();
-        let mut not_asked = None;
-        if let Some(leader) = self.other_leader(&asking) {
-            let message = v1::HistoryRequest { asking: forwarded(request.asking), ..request.clone() };
-            match self.peers.client(leader)?.history(forward::with_read_timeout(message)).await {
-                Ok(reply) => return Ok(reply.into_inner()),
-                Err(error) => not_asked = Some(forward::leader_error(&error)),
-            }
-        }
-        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
         let limit = match usize::try_from(request.limit).unwrap_or(EVENTS_LIMIT) {
             0 => events::EVENTS_DEFAULT,
             limit => limit.min(EVENTS_LIMIT),
         };
-        let events = events::newest(&snapshot.state, request.after, limit, &request.subject);
-        Ok(v1::HistoryReply { answered: Some(answered), events })
+
+        let message =
+            with_read_timeout(v1::HistoryRequest { asking: forwarded(request.asking), ..request.clone() });
+        let own = |snapshot: &Snapshot, answered| {
+            let events = events::newest(&snapshot.state, request.after, limit, &request.subject);
+            Ok(v1::HistoryReply { answered: Some(answered), events })
+        };
+        self.read(request.asking, |mut leader| async move { leader.history(message).await }, own).await
     }
 
     pub(super) async fn read_explain(
         &self,
         request: &v1::ExplainRequest,
     ) -> Result<v1::ExplainReply, Status> {
-        let asking = request.asking.unwrap_or_default();
-        let mut not_asked = None;
-        if let Some(leader) = self.other_leader(&asking) {
-            let message = v1::ExplainRequest { asking: forwarded(request.asking), ..request.clone() };
-            match self.peers.client(leader)?.explain(forward::with_read_timeout(message)).await {
-                Ok(reply) => return Ok(reply.into_inner()),
-                Err(error) if error.code() == Code::NotFound => return Err(error),
-                Err(error) => not_asked = Some(forward::leader_error(&error)),
-            }
-        }
-        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
-        explain::reply(&snapshot, &self.diary.lines(), answered, &request.route)
+        let message =
+            with_read_timeout(v1::ExplainRequest { asking: forwarded(request.asking), ..request.clone() });
+        let own = |snapshot: &Snapshot, answered| {
+            explain::reply(snapshot, &self.diary.lines(), answered, &request.route)
+        };
+        self.read(request.asking, |mut leader| async move { leader.explain(message).await }, own).await
     }
 
     pub(super) async fn read_policy(
         &self,
         request: v1::GetPolicyRequest,
     ) -> Result<v1::GetPolicyReply, Status> {
-        let asking = request.asking.unwrap_or_default();
-        let mut not_asked = None;
-        if let Some(leader) = self.other_leader(&asking) {
-            let message = v1::GetPolicyRequest { asking: forwarded(request.asking), ..request };
-            match self.peers.client(leader)?.get_policy(forward::with_read_timeout(message)).await {
-                Ok(reply) => return Ok(reply.into_inner()),
-                Err(error) => not_asked = Some(forward::leader_error(&error)),
-            }
-        }
-        let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
-        let edit = snapshot.state.policy_edit.as_ref();
-        Ok(v1::GetPolicyReply {
-            answered: Some(answered),
-            version: snapshot.state.policy_version.0,
-            toml: arbiter_config::render_policy(&snapshot.state.policy),
-            edit: edit.map(status::policy_edit),
-            previous_toml: edit
-                .filter(|_| request.with_previous)
-                .map(|edit| arbiter_config::render_policy(&edit.previous)),
-        })
+        let message =
+            with_read_timeout(v1::GetPolicyRequest { asking: forwarded(request.asking), ..request });
+        let own = |snapshot: &Snapshot, answered| {
+            let edit = snapshot.state.policy_edit.as_ref();
+            Ok(v1::GetPolicyReply {
+                answered: Some(answered),
+                version: snapshot.state.policy_version.0,
+                toml: render_policy(&snapshot.state.policy),
+                edit: edit.map(status::policy_edit),
+                previous_toml: edit
+                    .filter(|_| request.with_previous)
+                    .map(|edit| render_policy(&edit.previous)),
+            })
+        };
+        self.read(request.asking, |mut leader| async move { leader.get_policy(message).await }, own).await
+    }
+
+    pub(super) async fn read_availability(
+        &self,
+        request: v1::AvailabilityRequest,
+    ) -> Result<v1::AvailabilityReply, Status> {
+        let period = Period { from: UnixMs(request.from_wall_ms), to: UnixMs(request.to_wall_ms) };
+
+        let message =
+            with_read_timeout(v1::AvailabilityRequest { asking: forwarded(request.asking), ..request });
+        let own = |snapshot: &Snapshot, answered| {
+            let report = availability::report(&snapshot.state, period, snapshot.wall_ms);
+            Ok(v1::AvailabilityReply { answered: Some(answered), ..report })
+        };
+        self.read(request.asking, |mut leader| async move { leader.availability(message).await }, own).await
     }
 }
 

@@ -113,7 +113,7 @@ impl Situation {
 
     /// The last 24 hours in this situation.
     pub fn today(self, snapshot: &Snapshot) -> Today {
-        Today { end: snapshot.wall_ms, day: day_of(snapshot), moves: day::moves(snapshot) }
+        Today::of(snapshot, day_of(snapshot))
     }
 
     fn change_report(self, report: &mut Report, age_ms: &mut Option<u64>) {
