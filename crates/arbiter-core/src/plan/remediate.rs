@@ -2,7 +2,7 @@
 
 use super::situation::busy;
 use super::starts::{self, shown_since_start, start};
-use super::stops::{costs_majority, no_other_gateway, still_boots, stop, unfit};
+use super::stops::{costs_majority, no_other_gateway, owes_start, still_boots, stop, unfit};
 use super::{Act, Plan, Situation, restart};
 use crate::command::{Cause, Mode, RestartEnding};
 use crate::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, Verdict};
@@ -122,7 +122,10 @@ fn blocker(
     if verdict::can_be_seen(policy, situation.evidence, gateway) {
         return Some("its host announced a shutdown, but it still answers".to_owned());
     }
-    if let Some(why) = no_other_gateway(situation, gateway).or_else(|| costs_majority(situation, gateway)) {
+    if let Some(why) = no_other_gateway(situation, gateway)
+        .or_else(|| owes_start(situation, gateway))
+        .or_else(|| costs_majority(situation, gateway))
+    {
         return Some(why);
     }
     if let Some(route) = held_route(situation, gateway, plan) {

@@ -3,7 +3,7 @@
 //! The guards are those of remediation, except that the gateway may be healthy or drained.
 
 use super::situation::busy;
-use super::stops::{costs_majority, no_other_gateway, still_boots, stop, unfit};
+use super::stops::{costs_majority, no_other_gateway, owes_start, still_boots, stop, unfit};
 use super::{Act, Plan, Readiness, Situation};
 use crate::command::{Cause, Refusal};
 use crate::evidence::{InstanceFacts, InstanceState, Verdict};
@@ -78,7 +78,7 @@ fn readiness(
         return Readiness::Blocked(format!("EC2 reports its instance as {}", facts.state_and_reason()));
     }
     let blocker = unfit(facts)
-        .or_else(|| no_other_gateway(situation, gateway))
+        .or_else(|| no_other_gateway(situation, gateway).or_else(|| owes_start(situation, gateway)))
         .or_else(|| costs_majority(situation, gateway));
     if let Some(why) = blocker {
         return Readiness::Blocked(why);

@@ -101,3 +101,17 @@ pub(super) fn stop(gateway: &Gateway, force: bool, cause: Cause, reasons: Vec<St
     let action = Action::Stop { gateway: gateway.id.clone(), instance: gateway.instance.clone(), force };
     PlannedAction { action, cause, reasons, importance: IMPORTANCE }
 }
+
+/// Why no gateway may be stopped, if another one is off that the cluster may have stopped. After a recovery, no slot says so.
+pub(super) fn owes_start(situation: &Situation<'_>, gateway: &Gateway) -> Option<String> {
+    let state = situation.state;
+    let is_off = |other: &Gateway| {
+        let facts = verdict::fresh_instance(&state.policy, situation.evidence, other);
+        facts.is_some_and(|it| matches!(it.state, InstanceState::Stopping | InstanceState::Stopped))
+    };
+
+    let mut others =
+        state.policy.gateways.iter().filter(|other| other.id != gateway.id && state.slot.is_none());
+    let owed = others.find(|other| is_off(other) && state.start_is_owed(&other.instance, situation.now))?;
+    Some(format!("{} must be started first: this cluster may have stopped it", owed.id))
+}
