@@ -90,6 +90,8 @@ pub enum Feature {
     PolicyTrials,
     /// The state keeps outages and failovers for years.
     Availability,
+    /// The state has an access list.
+    AccessList,
 }
 
 impl Feature {
@@ -130,6 +132,7 @@ impl Feature {
             | Self::ManualFailback
             | Self::PolicyTrials
             | Self::Availability
+            | Self::AccessList
             | Self::TypedCauses => 8,
         }
     }

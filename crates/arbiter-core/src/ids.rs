@@ -175,6 +175,15 @@ impl ResourceId {
     }
 }
 
+text_id! {
+    /// The SHA-256 hash of a certificate, in hexadecimal.
+    Fingerprint
+}
+text_id! {
+    /// The SHA-256 hash of a token's password, in hexadecimal.
+    TokenId
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,6 +8,7 @@
 #[cfg(test)]
 extern crate self as arbiter_core;
 
+pub mod access;
 pub mod address;
 pub mod availability;
 pub mod bad_days;

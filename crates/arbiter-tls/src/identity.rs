@@ -1,5 +1,6 @@
 //! The identity in a certificate: `arbiter://CLUSTER/node/3` or `arbiter://CLUSTER/operator/anna`.
 
+use arbiter_core::access::Role;
 use arbiter_core::ids::NodeId;
 use std::fmt;
 use std::str::FromStr;
@@ -8,31 +9,6 @@ const SCHEME: &str = "arbiter://";
 
 /// The longest accepted URI: a cluster name and a person's name of 200 bytes each, with three characters per byte.
 const URI_BYTES_MAX: usize = 2_048;
-
-/// The role of a person. Each role includes the rights of those before it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Role {
-    /// Read only.
-    Viewer,
-    /// Move routes, pause, drain.
-    Operator,
-    /// Change the policy, the members, the mode.
-    Admin,
-}
-
-impl Role {
-    /// All roles.
-    pub const ALL: [Self; 3] = [Self::Viewer, Self::Operator, Self::Admin];
-
-    /// The name in URIs.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Viewer => "viewer",
-            Self::Operator => "operator",
-            Self::Admin => "admin",
-        }
-    }
-}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Who {

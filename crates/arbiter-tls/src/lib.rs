@@ -31,13 +31,14 @@ mod refusal;
 mod validity;
 mod verify;
 
+pub use arbiter_core::access::Role;
 pub use caller::{Caller, Connection};
 pub use client::Client;
 pub use connection_limits::{Bounds, IsNodeAddress};
 pub use credentials::{Credentials, Holder, keep_fresh};
 pub use dialer::{Dialer, RefusedByPeer};
 pub use hangup::Hangup;
-pub use identity::{Identity, NotAnIdentity, Role, Who, authority_uri};
+pub use identity::{Identity, NotAnIdentity, Who, authority_uri};
 pub use incoming::{Incoming, incoming};
 pub use inspect::{Seen, certificate, certificates};
 pub use material::{Files, LoadError, Problem};

@@ -14,6 +14,7 @@ pub use maintenance::{DrillMove, DrillStep, HostFact, Notice, TrialResult};
 pub use not_sent::{NotSent, NotSentCause};
 pub use policy_edit::{NewPolicy, PolicyRollback};
 
+use crate::access::AccessChange;
 use crate::choice;
 use crate::evidence::Evidence;
 use crate::follow::Preference;
@@ -37,7 +38,7 @@ pub struct EntryId {
 /// The content of one log entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// The proposer's wall clock, for people. No rule reads it.
+    /// The proposer's wall clock, for people and for the expiry of tokens. No decision about a route reads it.
     pub wall_ms: UnixMs,
     pub command: Command,
 }
@@ -99,6 +100,8 @@ pub enum Command {
     /// An operator asks for a leadership transfer. The entry only records the request, before the leader carries it
     /// out.
     HandOver { to: NodeId, by: String },
+    /// Changes who may connect. Since rules version 8.
+    Access { change: Box<AccessChange>, by: String },
     /// A node's disk asks to be admitted. It is accepted only if no disk is recorded for this node.
     Admit { node: NodeId, incarnation: Incarnation },
     /// A new leader begins its epoch.

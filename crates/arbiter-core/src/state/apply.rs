@@ -1,6 +1,7 @@
 //! `apply` processes one committed entry at a time. It is deterministic, and it never fails: it refuses.
 
 use super::{ClusterState, Event, Member, Pause, Tenure};
+use crate::access::AccessChange;
 use crate::command::{Applied, Command, EntryId, Mode, Proposal, Refusal, Stamp};
 use crate::ids::{ClusterId, Incarnation, LogIndex, NodeId};
 use crate::planted::{Bug, planted};
@@ -51,6 +52,7 @@ impl ClusterState {
                 Ok(Applied::Accepted)
             }
             Command::Member { node, step, by } => self.member_step(at, wall_ms, *node, *step, by),
+            Command::Access { change, by } => self.change_access(at, wall_ms, change, by),
             Command::BeginEpoch { node } => self.begin_epoch(at, wall_ms, *node),
             Command::Intents(batch) => {
                 self.advance(at, wall_ms, batch.stamp)?;
@@ -174,6 +176,15 @@ impl ClusterState {
         self.expire_drains(at, wall_ms);
         self.expire_leave(at, wall_ms);
         Ok(())
+    }
+
+    fn change_access(&mut self, at: EntryId, wall_ms: UnixMs, change: &AccessChange, by: &str) -> Answer {
+        let changed = Arc::make_mut(&mut self.access).change(change, wall_ms);
+        let Some(change) = changed.map_err(|refusal| Refusal::Other(refusal.to_string()))? else {
+            return Ok(Applied::Repeated);
+        };
+        self.remember(at, wall_ms, Event::AccessChanged { by: by.to_owned(), change });
+        Ok(Applied::Accepted)
     }
 
     fn raise_rules(&mut self, at: EntryId, wall_ms: UnixMs, version: u32, supported_by: &[NodeId]) -> Answer {

@@ -4,6 +4,7 @@ use super::{
     Assignment, Drill, Entry, Event, FailedTry, Host, InstanceRecord, Overrides, PolicyEdit, Restart,
     RestartLock, Retired, history,
 };
+use crate::access::AccessList;
 use crate::availability::Ledger;
 use crate::command::{Cause, EntryId, Incident, Intent, Mode, Notice, Refusal};
 use crate::feature::Feature;
@@ -40,6 +41,8 @@ pub struct ClusterState {
     pub policy_edit: Option<PolicyEdit>,
     /// The recorded disk of each node, and the ids of removed nodes.
     pub members: BTreeMap<NodeId, Member>,
+    #[serde(default, with = "shared::one", skip_serializing_if = "AccessList::is_unused")]
+    pub access: Arc<AccessList>,
     /// The current leader and its epoch.
     #[serde(rename = "office")]
     pub tenure: Tenure,

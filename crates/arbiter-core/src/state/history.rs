@@ -1,6 +1,7 @@
 //! The history of the cluster, for people. It has a limited length, and is the same on every node.
 
 use super::START_SERIES_MS;
+use crate::access::AccessEvent;
 use crate::command::{
     Action, Cause, Incident, MemberStep, Mode, Notice, Operation, Outcome, Refusal, RestartEnding,
 };
@@ -155,6 +156,11 @@ pub enum Event {
         by: String,
         version: PolicyVersion,
     },
+    /// Since rules version 8.
+    AccessChanged {
+        by: String,
+        change: AccessEvent,
+    },
     /// This version has failed its trial. Since rules version 8.
     PolicyRolledBack {
         version: PolicyVersion,
@@ -273,6 +279,7 @@ impl Event {
         match self {
             Self::Operated { .. }
             | Self::PolicyApplied { .. }
+            | Self::AccessChanged { .. }
             | Self::PolicyRolledBack { .. }
             | Self::ModeSet { .. }
             | Self::Readmitted { .. }

@@ -1,5 +1,6 @@
 //! Converts the history to gRPC events: a summary for operators, and fields for programs.
 
+use arbiter_core::access::{AccessEvent, Grantee};
 use arbiter_core::command::{Action, Cause, MemberStep, Mode, Operation, Outcome, RestartEnding};
 use arbiter_core::ids::Epoch;
 use arbiter_core::policy::Policy;
@@ -146,6 +147,7 @@ fn parts(policy: &Policy, event: &Event) -> Parts {
         Event::Operated { .. }
         | Event::PolicyApplied { .. }
         | Event::PolicyRolledBack { .. }
+        | Event::AccessChanged { .. }
         | Event::ModeSet { .. }
         | Event::Readmitted { .. }
         | Event::HandoverAsked { .. }
@@ -251,6 +253,12 @@ fn operators(policy: &Policy, event: &Event) -> Parts {
         Event::PolicyRolledBack { version, why } => Parts {
             kind: "policy-rolled-back",
             summary: format!("policy version {version} is rolled back: {why}"),
+            ..Parts::default()
+        },
+        Event::AccessChanged { by, change } => Parts {
+            kind: "access-changed",
+            summary: access_text(policy, change),
+            actor: Some(by.clone()),
             ..Parts::default()
         },
         Event::ModeSet { by, mode } => Parts {
@@ -462,6 +470,24 @@ fn happening(policy: &Policy, event: &Event) -> Parts {
             simple("rules-raised", String::new(), format!("rules version {version}"))
         }
         _ => simple("other", String::new(), format!("{event:?}")),
+    }
+}
+
+fn access_text(policy: &Policy, change: &AccessEvent) -> String {
+    let named = |grantee: &Grantee| match grantee {
+        Grantee::Node(node) => policy.node_name(*node),
+        Grantee::Person { name, role } => format!("{name} ({})", role.name()),
+    };
+    match change {
+        AccessEvent::Invited(grantee) => format!("a token for {} is made", named(grantee)),
+        AccessEvent::Joined(grantee) => format!("the token of {} is used", named(grantee)),
+        AccessEvent::Revoked { name } => format!("{name} has no access any more"),
+        AccessEvent::KeepsNodes => "the certificates of the nodes no longer expire".to_owned(),
+        AccessEvent::NewCertificate { node } => {
+            format!("{} has reported its certificate", policy.node_name(*node))
+        }
+        AccessEvent::SecretChanged { name } => format!("the secret `{name}` is changed"),
+        AccessEvent::Restored => "the access list is taken from a node's file".to_owned(),
     }
 }
 

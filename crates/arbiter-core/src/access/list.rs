@@ -1,0 +1,122 @@
+//! What the access list contains, and the questions that it answers.
+
+use crate::ids::{Fingerprint, NodeId, TokenId};
+use crate::time::UnixMs;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The role of a person. Each role includes the rights of those before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Role {
+    /// Read only.
+    Viewer,
+    /// Move routes, pause, drain.
+    Operator,
+    /// Change the policy, the members, the mode.
+    Admin,
+}
+
+impl Role {
+    /// All roles.
+    pub const ALL: [Self; 3] = [Self::Viewer, Self::Operator, Self::Admin];
+
+    /// The name in URIs.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Viewer => "viewer",
+            Self::Operator => "operator",
+            Self::Admin => "admin",
+        }
+    }
+}
+
+/// A text that no log may show.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct SecretText(pub String);
+
+impl fmt::Debug for SecretText {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("(secret)")
+    }
+}
+
+/// For whom a token is.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Grantee {
+    Node(NodeId),
+    Person { name: String, role: Role },
+}
+
+impl Grantee {
+    pub fn person(&self) -> Option<&str> {
+        match self {
+            Self::Node(_) => None,
+            Self::Person { name, .. } => Some(name),
+        }
+    }
+
+    /// A person with another role is the same one.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self == other || self.person().is_some() && self.person() == other.person()
+    }
+}
+
+/// What the cluster knows of a token. Nobody can use the token with this alone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Invitation {
+    pub id: TokenId,
+    pub grantee: Grantee,
+    /// With it, a node proves that it belongs to the token's cluster.
+    pub proof_key: SecretText,
+    pub expires: UnixMs,
+    /// Who has made it.
+    pub by: String,
+    /// The certificate that it has put on the list.
+    pub used_by: Option<Fingerprint>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Person {
+    pub role: Role,
+    pub certificate: Fingerprint,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct AccessList {
+    /// Counts the changes. Of two copies, the one with the higher number is newer.
+    pub serial: u64,
+    pub nodes: BTreeMap<NodeId, Fingerprint>,
+    pub people: BTreeMap<String, Person>,
+    /// The newest one of each node and person.
+    pub invitations: Vec<Invitation>,
+    /// When each person was removed. Certificates of an authority from before then are refused.
+    pub revoked: BTreeMap<String, UnixMs>,
+    /// Nodes put their certificates from the cluster's own authority on the list.
+    pub keeps_nodes: bool,
+    /// The secrets of receivers, by the names that the policy uses.
+    pub secrets: BTreeMap<String, SecretText>,
+}
+
+impl AccessList {
+    pub const fn is_unused(&self) -> bool {
+        self.serial == 0
+    }
+
+    pub fn invitation(&self, id: &TokenId) -> Option<&Invitation> {
+        self.invitations.iter().find(|invitation| invitation.id == *id)
+    }
+
+    /// Whether any token has yet to expire. A used one counts, so that its next holder is told why it is refused.
+    pub fn expects_guests(&self, now: UnixMs) -> bool {
+        self.invitations.iter().any(|invitation| now <= invitation.expires)
+    }
+
+    pub fn has_person(&self, name: &str, role: Role, certificate: &Fingerprint) -> bool {
+        self.people.get(name).is_some_and(|person| person.role == role && person.certificate == *certificate)
+    }
+}
