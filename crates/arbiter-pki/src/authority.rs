@@ -11,6 +11,9 @@ use time::OffsetDateTime;
 /// New certificates are valid from this many seconds ago, for hosts whose clock is behind.
 const CLOCKS_DIFFER_SECONDS: u64 = 300;
 
+/// The last second of the year 9999, which RFC 5280 reserves for a certificate without an expiry date.
+const NO_END: u64 = 253_402_300_799;
+
 /// When a certificate is valid, in seconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Validity {
@@ -70,6 +73,26 @@ fn params_of_authority(cluster: &str, validity: Validity) -> Result<CertificateP
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params)
+}
+
+fn params_of_holder(identity: &Identity, validity: Validity) -> Result<CertificateParams, PkiError> {
+    let mut params = params(identity.to_string(), identity.to_string(), validity)?;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    if matches!(identity.who, Who::Node(_)) {
+        params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
+    }
+    Ok(params)
+}
+
+/// A new key with a certificate that it signs itself, and that has no end. Only an access list can vouch for it.
+///
+/// # Errors
+/// The certificate can't be created.
+pub fn self_signed(identity: &Identity) -> Result<Issued, PkiError> {
+    let key = KeyPair::generate().map_err(not_made)?;
+    let params = params_of_holder(identity, Validity { not_before: 0, not_after: NO_END })?;
+    Ok(Issued { certificate: params.self_signed(&key).map_err(not_made)?.pem(), key: key.serialize_pem() })
 }
 
 impl Authority {
@@ -138,12 +161,6 @@ impl Authority {
     }
 
     fn certify(&self, identity: &Identity, key: &KeyPair, validity: Validity) -> Result<String, PkiError> {
-        let mut params = params(identity.to_string(), identity.to_string(), validity)?;
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        if matches!(identity.who, Who::Node(_)) {
-            params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
-        }
-        Ok(params.signed_by(key, &self.issuer).map_err(not_made)?.pem())
+        Ok(params_of_holder(identity, validity)?.signed_by(key, &self.issuer).map_err(not_made)?.pem())
     }
 }

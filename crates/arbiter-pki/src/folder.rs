@@ -39,7 +39,7 @@ impl Folder {
         self.named(&match &identity.who {
             Who::Node(id) => format!("node-{id}"),
             // Special characters are encoded in the file name as in the URI.
-            Who::Person { .. } => {
+            Who::Person { .. } | Who::Guest => {
                 let uri = identity.to_string();
                 uri.rsplit('/').take(2).collect::<Vec<_>>().into_iter().rev().collect::<Vec<_>>().join("-")
             }

@@ -7,7 +7,7 @@
 mod authority;
 mod folder;
 
-pub use authority::{Authority, Issued, Validity};
+pub use authority::{Authority, Issued, Validity, self_signed};
 pub use folder::{Folder, Paths};
 
 use std::path::PathBuf;

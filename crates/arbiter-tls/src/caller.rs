@@ -2,8 +2,9 @@
 
 use crate::client::{Client, host};
 use crate::hangup::{ConnectionGuard, Hangup};
-use crate::identity::Identity;
+use crate::identity::{Identity, Who};
 use crate::quota::QuotaGuard;
+use crate::trusted::Shown;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -15,13 +16,17 @@ use tokio_rustls::server::TlsStream;
 use tonic::transport::server::Connected;
 
 /// The caller of a request. Each request has it among its extensions.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Caller {
     pub address: Option<SocketAddr>,
     /// From the certificate; `None` without TLS.
     pub identity: Option<Arc<Identity>>,
     /// Whether the caller is a node of this cluster: by its certificate, or without TLS by its address.
     pub node: bool,
+    /// `None` without TLS.
+    pub certificate: Option<Shown>,
+    /// It is on this node's host, and has this node's key. Its identity is then that of a viewer.
+    pub is_root: bool,
     /// Closes the connection.
     pub hangup: Hangup,
 }
@@ -29,7 +34,8 @@ pub struct Caller {
 impl Caller {
     /// The client whose limits apply to this caller: by its certificate, otherwise by its address.
     pub fn client(&self) -> Option<Client> {
-        let certified = self.identity.as_ref().map(|identity| Client::Certified(identity.to_string()));
+        let known = self.identity.as_ref().filter(|identity| identity.who != Who::Guest);
+        let certified = known.map(|identity| Client::Certified(identity.to_string()));
         certified.or_else(|| self.address.map(|address| Client::At(host(address.ip()))))
     }
 }

@@ -1,13 +1,14 @@
 //! Verifies the other side's certificate again while a connection is open.
 //!
-//! The connection ends when the certificate expires, or when no authority in `ca` vouches for it any more. The wall
+//! The connection ends when neither the access list nor an authority vouches for the certificate any more. The wall
 //! clock is read only once, in the handshake, so a clock that jumps closes no connection.
 
 use crate::credentials::Credentials;
 use crate::peer::Peer;
-use crate::refusal::{RefusalReason, Refused};
+use crate::refusal::Refused;
+use crate::trusted::Trusted;
 use crate::verify;
-use rustls::RootCertStore;
+use arbiter_core::access::AccessList;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use std::fmt;
 use std::io;
@@ -26,10 +27,10 @@ pub(crate) struct CertificateRecheck {
     peer: Peer,
     chain: Vec<CertificateDer<'static>>,
     at: UnixTime,
-    /// The authorities that it was last verified with. Nothing else can change the result.
-    verified_by: Weak<RootCertStore>,
-    /// When the certificate expires.
-    ends: Instant,
+    /// The files and the list that it was last verified with. Nothing else can change the result.
+    verified_by: (Weak<Trusted>, Weak<AccessList>),
+    /// When the certificate expires, by both clocks. `None` after that, if it is still accepted.
+    ends: Option<(Instant, UnixTime)>,
     next: Pin<Box<Sleep>>,
 }
 
@@ -53,7 +54,8 @@ impl CertificateRecheck {
         let valid_for = Duration::from_secs((last_second + 1).saturating_sub(at.as_secs()));
         let ends = now.checked_add(valid_for).unwrap_or(now);
         let next = Box::pin(tokio::time::sleep_until(ends.min(now + RECHECK_EVERY)));
-        Self { credentials, peer, chain, at, verified_by: Weak::new(), ends, next }
+        let ends = Some((ends, at.max(verify::at_second(last_second + 1))));
+        Self { credentials, peer, chain, at, verified_by: Default::default(), ends, next }
     }
 
     /// Returns an error when the connection must end, and logs why. Wakes the task when the next check is due.
@@ -67,16 +69,19 @@ impl CertificateRecheck {
     fn verify_when_due(&mut self, context: &mut Context<'_>) -> Result<(), Refused> {
         while let Poll::Ready(()) = self.next.as_mut().poll(context) {
             let now = Instant::now();
-            if now >= self.ends {
-                let claims = self.chain.first().and_then(|first| verify::identity(first).ok());
-                return Err(Refused { claims, why: RefusalReason::Expired { seconds_ago: 0 } });
+            if let Some((_, expired)) = self.ends.take_if(|(ends, _)| now >= *ends) {
+                (self.at, self.verified_by) = (expired, Default::default());
             }
-            let roots = Arc::downgrade(&self.credentials.roots());
-            if !roots.ptr_eq(&self.verified_by) {
+
+            let files = Arc::downgrade(&self.credentials.trusted());
+            let list = Arc::downgrade(&self.credentials.access().borrow());
+            if !files.ptr_eq(&self.verified_by.0) || !list.ptr_eq(&self.verified_by.1) {
                 self.credentials.verify(&self.peer, &self.chain, self.at)?;
-                self.verified_by = roots;
+                self.verified_by = (files, list);
             }
-            self.next.as_mut().reset(self.ends.min(now + RECHECK_EVERY));
+
+            let next = now + RECHECK_EVERY;
+            self.next.as_mut().reset(self.ends.map_or(next, |(ends, _)| ends.min(next)));
         }
         Ok(())
     }

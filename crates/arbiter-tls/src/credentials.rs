@@ -4,9 +4,11 @@ use crate::identity::{Identity, Who};
 use crate::material::{FileContents, Files, LoadError, Material, Problem};
 use crate::peer::{Meant, Peer};
 use crate::refusal::Refused;
+use crate::trusted::{Servers, SharedAccess, Trusted};
 use crate::validity::{days, days_left, wall_seconds};
-use crate::verify::{ClientVerifier, ServerVerifier, provider};
-use arbiter_core::ids::NodeId;
+use crate::verifiers::{ClientVerifier, ServerVerifier};
+use crate::verify::{self, provider};
+use arbiter_core::ids::{Fingerprint, NodeId};
 use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::NoServerSessionStorage;
@@ -39,18 +41,22 @@ pub enum Holder {
     },
     /// A person of any cluster. The certificate names the cluster.
     Person,
+    /// Somebody who has only a token yet.
+    Guest,
 }
 
 /// This side's certificate and the authorities that it trusts. Clones share them.
 #[derive(Clone)]
 pub struct Credentials {
     inner: Arc<Inner>,
+    servers: Servers,
 }
 
 struct Inner {
     files: Files,
     holder: Holder,
     followers: Vec<String>,
+    access: SharedAccess,
     current: RwLock<Arc<Current>>,
     /// Why the newest files are not used.
     refused: RwLock<Option<String>>,
@@ -78,13 +84,37 @@ impl Credentials {
     /// All problems with the files.
     pub fn open(files: Files, holder: Holder, followers: Vec<String>) -> Result<Self, LoadError> {
         let bytes = FileContents::read(&files)?;
-        let current = current(&files, bytes, &holder, &followers)?;
-        log_warning(&current.material);
+        Self::with_contents(files, bytes, holder, followers)
+    }
+
+    /// The credentials of a guest, from a certificate and its key in PEM.
+    ///
+    /// # Errors
+    /// They are not those of a guest.
+    pub fn of_guest(certificate: &str, key: &str) -> Result<Self, LoadError> {
+        Self::with_contents(
+            Files::default(),
+            FileContents::self_signed(certificate, key),
+            Holder::Guest,
+            Vec::new(),
+        )
+    }
+
+    fn with_contents(
+        files: Files,
+        bytes: FileContents,
+        holder: Holder,
+        followers: Vec<String>,
+    ) -> Result<Self, LoadError> {
+        let access = SharedAccess::default();
+        let current = current(&files, bytes, &holder, &followers, &access)?;
         Ok(Self {
+            servers: Servers::Trusted,
             inner: Arc::new(Inner {
                 files,
                 holder,
                 followers,
+                access,
                 current: RwLock::new(Arc::new(current)),
                 refused: RwLock::default(),
             }),
@@ -94,6 +124,43 @@ impl Credentials {
     fn current(&self) -> Arc<Current> {
         // The value is replaced in one step, so a panic elsewhere can't leave it half changed.
         Arc::clone(&self.inner.current.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// The same credentials for a client that accepts other servers.
+    #[must_use]
+    pub fn accepting(&self, servers: Servers) -> Self {
+        Self { servers, ..self.clone() }
+    }
+
+    /// The access list by which connections are verified. It is empty at first.
+    pub fn access(&self) -> &SharedAccess {
+        &self.inner.access
+    }
+
+    /// That of this side's certificate.
+    pub fn fingerprint(&self) -> Fingerprint {
+        self.trusted().own.clone()
+    }
+
+    /// Whether this side is a node whose certificate the cluster accepts whatever the date is.
+    pub fn is_listed(&self) -> bool {
+        let Who::Node(node) = self.identity().who else { return false };
+        self.access().borrow().nodes.get(&node) == Some(&self.fingerprint())
+    }
+
+    /// Whether `arbiterctl pki` has issued this node's certificate.
+    pub fn is_of_own_authority(&self) -> bool {
+        self.trusted().is_of_own_authority(&self.current().material.own.cert)
+    }
+
+    /// The trusted authorities in PEM.
+    pub fn authorities(&self) -> String {
+        self.current().bytes.authorities(&self.inner.files)
+    }
+
+    /// When the certificate becomes valid, in seconds since 1970.
+    pub fn not_before(&self) -> u64 {
+        self.current().material.own.cert.first().map_or(0, verify::not_before)
     }
 
     /// The identity in this side's certificate.
@@ -119,7 +186,7 @@ impl Credentials {
 
     /// Why the others will refuse this side's certificate, if they will: it has expired, or is not valid yet.
     pub fn warning(&self) -> Option<String> {
-        self.current().material.warning.as_ref().map(ToString::to_string)
+        self.current().material.warning.as_ref().filter(|_| !self.is_listed()).map(ToString::to_string)
     }
 
     /// Why the files can't be used since they have changed, if they can't. After a restart there would be no certificate.
@@ -135,7 +202,7 @@ impl Credentials {
     /// The configuration for outgoing connections.
     pub(crate) fn client(&self, meant: Meant) -> Result<ClientConfig, rustls::Error> {
         let current = self.current();
-        let called = ServerVerifier { roots: Arc::clone(&current.material.roots), meant };
+        let called = self.server_verifier(meant);
         let own = SingleCertAndKey::from(Arc::clone(&current.material.own));
         let mut client = ClientConfig::builder_with_provider(Arc::new(provider()))
             .with_protocol_versions(&[&TLS13])?
@@ -158,16 +225,24 @@ impl Credentials {
         let current = self.current();
         match other {
             Peer::Client => current.client_verifier.verify(chain, at),
-            Peer::Server(meant) => {
-                let roots = Arc::clone(&current.material.roots);
-                ServerVerifier { roots, meant: meant.clone() }.verify(chain, at)
-            }
+            Peer::Server(meant) => self.server_verifier(meant.clone()).verify(chain, at),
         }
     }
 
-    /// The authorities. They are a new value after each change of the files.
-    pub(crate) fn roots(&self) -> Arc<rustls::RootCertStore> {
-        Arc::clone(&self.current().material.roots)
+    fn server_verifier(&self, meant: Meant) -> ServerVerifier {
+        ServerVerifier { trusted: self.trusted(), meant, servers: self.servers.clone() }
+    }
+
+    /// It is a new value after each change of the files.
+    pub(crate) fn trusted(&self) -> Arc<Trusted> {
+        Arc::clone(&self.current().client_verifier.trusted)
+    }
+
+    /// Logs that other nodes will refuse this certificate, if they will.
+    pub fn log_warning(&self) {
+        if let Some(why) = self.warning() {
+            tracing::error!(identity = %self.identity(), %why, "the other nodes will refuse this certificate");
+        }
     }
 
     /// Reads the files again. Returns whether they have changed; new connections use the new files from now on.
@@ -187,18 +262,18 @@ impl Credentials {
         if bytes == self.current().bytes {
             return Ok(false);
         }
-        let new = current(files, bytes, holder, followers)?;
+        let new = current(files, bytes, holder, followers, self.access())?;
         // An expired certificate, or one of tomorrow, can be used only if there is nothing better.
         if let Some(why) = &new.material.warning
-            && self.current().material.is_valid(UnixTime::now())
+            && (self.is_listed() || self.current().material.is_valid(UnixTime::now()))
         {
             let left = days(self.not_after().saturating_sub(wall_seconds()));
             let help = format!("replace it before the one in use expires, in {left}");
             let file = files.certificate.clone();
             return Err(LoadError { problems: vec![Problem { file, what: why.to_string(), help }] });
         }
-        log_warning(&new.material);
         *place.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(new);
+        self.log_warning();
         Ok(true)
     }
 }
@@ -208,6 +283,7 @@ fn current(
     bytes: FileContents,
     holder: &Holder,
     followers: &[String],
+    access: &SharedAccess,
 ) -> Result<Current, LoadError> {
     let material = Material::of(files, &bytes, UnixTime::now())?;
     let wrong = |what: String, help: &str| LoadError {
@@ -217,7 +293,7 @@ fn current(
     let fits = match (holder, who) {
         (Holder::Node { cluster: own, id }, Who::Node(theirs)) => own == cluster && id == theirs,
         (Holder::AnyNode { cluster: own }, Who::Node(_)) => own == cluster,
-        (Holder::Person, Who::Person { .. }) => true,
+        (Holder::Person, Who::Person { .. }) | (Holder::Guest, Who::Guest) => true,
         _ => false,
     };
     if !fits {
@@ -225,12 +301,20 @@ fn current(
             Holder::Node { cluster, id } => format!("`{}`", Identity::node(cluster, *id)),
             Holder::AnyNode { cluster } => format!("a node of the cluster `{cluster}`"),
             Holder::Person => "a person".to_owned(),
+            Holder::Guest => "a guest".to_owned(),
         };
         let what = format!("it belongs to `{}`, but a certificate of {meant} is needed", material.identity);
         return Err(wrong(what, "each node and each person needs its own certificate"));
     }
-    let client_verifier = Arc::new(ClientVerifier {
+    let trusted = Trusted {
         roots: Arc::clone(&material.roots),
+        own_authorities: material.own_authorities.clone(),
+        own: material.own.cert.first().map(verify::fingerprint).unwrap_or_default(),
+        cluster: cluster.clone(),
+        access: access.clone(),
+    };
+    let client_verifier = Arc::new(ClientVerifier {
+        trusted: Arc::new(trusted),
         cluster: cluster.clone(),
         followers: followers.to_vec(),
     });
@@ -246,20 +330,13 @@ fn current(
     Ok(Current { bytes, material, client_verifier, server: Arc::new(server) })
 }
 
-/// Logs at once that other nodes will refuse this certificate.
-fn log_warning(material: &Material) {
-    if let Some(why) = &material.warning {
-        tracing::error!(identity = %material.identity, %why, "the other nodes will refuse this certificate");
-    }
-}
-
 /// Reads the files repeatedly. New files are used without a restart. Open connections stay as long as the other side's
 /// certificate is still accepted. An error is logged once, and the old files stay in use.
 pub async fn keep_fresh(credentials: Credentials) {
     let (mut logged, mut logged_days) = (None, None);
     loop {
         let days_left = days_left(credentials.not_after(), wall_seconds());
-        if days_left < ENDS_SOON_DAYS && logged_days != Some(days_left) {
+        if days_left < ENDS_SOON_DAYS && logged_days != Some(days_left) && !credentials.is_listed() {
             let identity = credentials.identity();
             tracing::warn!(%identity, days_left, "this node's certificate expires soon: renew it");
         }

@@ -43,6 +43,8 @@ pub(crate) struct ConnectionGuard {
     over: Pin<Box<WaitForCancellationFutureOwned>>,
     /// Runs until the first byte has arrived.
     first_byte_timeout: Option<Pin<Box<Sleep>>>,
+    /// Runs whatever arrives.
+    deadline: Option<Pin<Box<Sleep>>>,
     read_limiter: Option<ReadLimiter>,
     /// Only with TLS.
     recheck: Option<CertificateRecheck>,
@@ -61,9 +63,14 @@ impl ConnectionGuard {
         Self {
             over: Box::pin(hangup.over.clone().cancelled_owned()),
             first_byte_timeout: Some(Box::pin(tokio::time::sleep(bounds.first_byte_timeout))),
+            deadline: None,
             recheck,
             read_limiter: (!node).then(|| ReadLimiter::new(bounds.bytes_per_second, bounds.burst_bytes)),
         }
+    }
+
+    pub fn end_after(&mut self, limit: Duration) {
+        self.deadline = Some(Box::pin(tokio::time::sleep(limit)));
     }
 
     /// Returns an error when the connection must be closed.
@@ -71,7 +78,12 @@ impl ConnectionGuard {
         if self.over.as_mut().poll(context).is_ready() {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }
-        if self.first_byte_timeout.as_mut().is_some_and(|sleep| sleep.as_mut().poll(context).is_ready()) {
+        if self
+            .first_byte_timeout
+            .iter_mut()
+            .chain(&mut self.deadline)
+            .any(|sleep| sleep.as_mut().poll(context).is_ready())
+        {
             return Err(io::ErrorKind::TimedOut.into());
         }
         self.recheck.as_mut().map_or(Ok(()), |recheck| recheck.check(context))

@@ -18,6 +18,8 @@ pub enum Who {
         role: Role,
         name: String,
     },
+    /// Somebody who has only a token yet. Anybody can claim this.
+    Guest,
 }
 
 /// The identity in a certificate.
@@ -48,6 +50,7 @@ impl fmt::Display for Identity {
         write!(f, "{SCHEME}{}/", encoded(&self.cluster))?;
         match &self.who {
             Who::Node(id) => write!(f, "node/{id}"),
+            Who::Guest => f.write_str("guest/token"),
             Who::Person { role, name } => write!(f, "{}/{}", role.name(), encoded(name)),
         }
     }
@@ -80,6 +83,7 @@ impl FromStr for Identity {
                     .map_err(|_| NotAnIdentity("the last part of a node's identity is its id, a number"))?;
                 Who::Node(NodeId(id))
             }
+            None if (*kind, *who) == ("guest", "token") => Who::Guest,
             None => return Err(NotAnIdentity("the middle part must be node, viewer, operator or admin")),
         };
         let identity = Self { cluster: decoded(cluster)?, who };

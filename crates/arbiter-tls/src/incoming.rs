@@ -4,12 +4,14 @@ use crate::caller::{Caller, Connection, Stream};
 use crate::certificate_recheck::CertificateRecheck;
 use crate::connection_limits::{Bounds, ConnectionLimits, IsNodeAddress};
 use crate::credentials::Credentials;
-use crate::hangup::{ConnectionGuard, Hangup};
+use crate::hangup::ConnectionGuard;
 use crate::identity::{Identity, Who};
 use crate::peer::Peer;
 use crate::quota::QuotaGuard;
 use crate::refusal::{RefusalReason, Refused, find_source};
+use crate::trusted::Shown;
 use crate::verify;
+use arbiter_core::access::Role;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -33,6 +35,9 @@ const LOG_AGAIN_AFTER: Duration = Duration::from_secs(60);
 /// How many refusals are remembered. If there are more, no new ones are logged until a minute has passed, so that a
 /// flood can't fill the disk.
 const LOGGED_MAX: usize = 256;
+
+/// A guest makes one call on a connection. Anybody can be one, so it must not keep its place.
+const GUEST_STAYS: Duration = Duration::from_secs(10);
 
 /// How many verified connections may wait for the server.
 const QUEUE_LENGTH: usize = 16;
@@ -151,14 +156,8 @@ impl Acceptor {
         address: SocketAddr,
         identity: Option<Identity>,
     ) -> Result<Connection, String> {
-        let node = match (&identity, &self.credentials) {
-            (Some(identity), Some(credentials)) => {
-                matches!(identity.who, Who::Node(_)) && identity.cluster == credentials.identity().cluster
-            }
-            _ => self.limits.is_node_address(address.ip()),
-        };
-        let identity = identity.map(Arc::new);
-        let caller = Caller { address: Some(address), identity, node, hangup: Hangup::default() };
+        let caller = self.caller(&stream, address, identity);
+        let node = caller.node;
         let client = caller.client().ok_or_else(|| "the caller has no address".to_owned())?;
         let place = self.limits.open_connection(client, node).map_err(|limit| limit.to_string())?;
         let recheck = match (&stream, &self.credentials) {
@@ -168,8 +167,38 @@ impl Acceptor {
             }
             _ => None,
         };
-        let guard = ConnectionGuard::new(&caller.hangup, &self.bounds, node, recheck);
+        let mut guard = ConnectionGuard::new(&caller.hangup, &self.bounds, node, recheck);
+        if caller.identity.as_ref().is_some_and(|identity| identity.who == Who::Guest) {
+            guard.end_after(GUEST_STAYS);
+        }
         Ok(Connection::new(stream, caller, guard, place))
+    }
+
+    fn caller(&self, stream: &Stream, address: SocketAddr, identity: Option<Identity>) -> Caller {
+        let anybody = Caller { address: Some(address), ..Caller::default() };
+        let (Stream::Tls(stream), Some(identity), Some(credentials)) = (stream, identity, &self.credentials)
+        else {
+            return Caller { node: self.limits.is_node_address(address.ip()), ..anybody };
+        };
+
+        let (socket, session) = stream.get_ref();
+        let certificate = session.peer_certificates().and_then(<[_]>::first);
+        let is_local = address.ip().to_canonical().is_loopback()
+            || socket.local_addr().is_ok_and(|own| own.ip() == address.ip());
+        if let Who::Node(node) = identity.who
+            && is_local
+            && certificate.map(verify::fingerprint) == Some(credentials.fingerprint())
+        {
+            let root = Identity::person(&identity.cluster, Role::Viewer, &format!("root@node-{node}"));
+            return Caller { identity: Some(Arc::new(root)), is_root: true, ..anybody };
+        }
+
+        Caller {
+            node: matches!(identity.who, Who::Node(_)) && identity.cluster == credentials.identity().cluster,
+            identity: Some(Arc::new(identity)),
+            certificate: certificate.map(Shown::of),
+            ..anybody
+        }
     }
 
     fn refuse(&self, address: SocketAddr, why: &str) {

@@ -3,6 +3,7 @@
 use crate::identity::{Identity, authority_cluster};
 use crate::material::CERTIFICATES_MAX;
 use crate::verify;
+use arbiter_core::ids::Fingerprint;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::{self, PemObject};
 
@@ -14,6 +15,7 @@ pub struct Seen {
     pub authority_of: Option<String>,
     /// When it expires, in seconds since 1970.
     pub not_after: u64,
+    pub fingerprint: Fingerprint,
 }
 
 /// Reads the first certificate of a PEM file.
@@ -48,5 +50,10 @@ fn seen(der: &CertificateDer<'_>) -> Result<Seen, String> {
     let not_after = verify::not_after(der).ok_or("its expiry date can't be read")?;
     let uris = verify::uris(der).map_err(|why| why.to_string())?;
     let authority_of = uris.iter().find_map(|uri| authority_cluster(uri));
-    Ok(Seen { identity: verify::identity(der).ok(), authority_of, not_after })
+    Ok(Seen {
+        identity: verify::identity(der).ok(),
+        authority_of,
+        not_after,
+        fingerprint: verify::fingerprint(der),
+    })
 }

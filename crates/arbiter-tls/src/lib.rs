@@ -10,7 +10,7 @@
 //! exist before the id does. Raft checks the id in each message.
 //!
 //! Sessions are never resumed, because a resumed session would outlive the certificate of the first one. A connection
-//! ends when its certificate expires.
+//! ends when its certificate is no longer accepted.
 
 mod caller;
 mod certificate_recheck;
@@ -28,7 +28,9 @@ mod pace;
 mod peer;
 mod quota;
 mod refusal;
+mod trusted;
 mod validity;
+mod verifiers;
 mod verify;
 
 pub use arbiter_core::access::Role;
@@ -46,4 +48,5 @@ pub use pace::{Pace, Rate};
 pub use peer::Meant;
 pub use quota::{Full, Quota, QuotaGuard};
 pub use refusal::{RefusalReason, Refused};
+pub use trusted::{Servers, SharedAccess, Shown};
 pub use validity::{SECONDS_PER_DAY, days, days_left, wall_seconds};

@@ -4,12 +4,12 @@ mod der;
 mod pem;
 mod wanted;
 
-use crate::identity::{Identity, Who};
+use crate::identity::{Identity, Who, authority_uri};
 use crate::refusal::RefusalReason;
 use crate::verify::{self, TlsSide};
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, TrustAnchor, UnixTime};
 use rustls::sign::CertifiedKey;
 use std::fmt;
 use std::fs::File;
@@ -28,7 +28,7 @@ pub(crate) const CERTIFICATES_MAX: usize = 100;
 const KEY_MODE_REFUSED: u32 = 0o027;
 
 /// The paths of the files.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Files {
     /// The trusted authorities: certificates in PEM.
     pub ca: PathBuf,
@@ -91,6 +91,8 @@ impl fmt::Display for LoadError {
 /// The content of the files after all checks.
 pub(crate) struct Material {
     pub roots: Arc<RootCertStore>,
+    /// Those of them that `arbiterctl pki init` has made for this side's cluster.
+    pub own_authorities: Vec<TrustAnchor<'static>>,
     pub own: Arc<CertifiedKey>,
     pub identity: Identity,
     /// When this side's certificate expires, in seconds since 1970.
@@ -127,6 +129,16 @@ impl ProblemList {
 }
 
 impl FileContents {
+    /// A certificate that is its own authority, and is in no file.
+    pub fn self_signed(certificate: &str, key: &str) -> Self {
+        Self { ca: certificate.into(), certificate: certificate.into(), key: key.into() }
+    }
+
+    /// The authorities in plain PEM. The file may have other things beside them.
+    pub fn authorities(&self, files: &Files) -> String {
+        Files::certificates_in(&files.ca, &self.ca).unwrap_or_default()
+    }
+
     /// Reads the three files.
     pub fn read(files: &Files) -> Result<Self, LoadError> {
         let mut found = ProblemList::default();
@@ -192,6 +204,7 @@ impl Material {
         // One whose end can't be read never raises an alarm.
         let end = |authority| verify::not_after(authority).unwrap_or(u64::MAX);
         let authorities_end: Vec<_> = authorities.iter().map(end).collect();
+        let names: Vec<_> = authorities.iter().map(|it| verify::uris(it).unwrap_or_default()).collect();
         let roots = roots(&files.ca, authorities, &mut found);
         let chain = own_first(certificates(&files.certificate, &bytes.certificate, &mut found));
         let key = key(&files.key, &bytes.key, &mut found);
@@ -223,8 +236,11 @@ impl Material {
             verified.is_ok().then_some(*end)
         });
         let issuer_end = vouching.max();
+        let own_name = authority_uri(&identity.cluster);
+        let named = roots.roots.iter().zip(&names).filter(|(_, names)| names.contains(&own_name));
+        let own_authorities = named.map(|(authority, _)| authority.clone()).collect();
         let (roots, own) = (Arc::new(roots), Arc::new(own));
-        Ok(Self { roots, own, identity, not_after, authorities_end, issuer_end, warning })
+        Ok(Self { roots, own_authorities, own, identity, not_after, authorities_end, issuer_end, warning })
     }
 
     /// Whether others accept this side's certificate at this time.

@@ -69,6 +69,16 @@ pub enum RefusalReason {
         "its extended key usage does not allow it: a node's needs serverAuth and clientAuth, a person's clientAuth"
     )]
     OtherPurpose,
+    #[error(
+        "this side's access list does not have it: the side that has the outdated certificate or list needs a new token"
+    )]
+    NotListed,
+    #[error("its holder's access was revoked")]
+    Revoked,
+    #[error("its holder wants to use a token, and all tokens have expired")]
+    NoToken,
+    #[error("it is not the one that has just answered for the token")]
+    NotProved,
     /// Any other reason.
     #[error("{0}")]
     Broken(String),

@@ -210,7 +210,7 @@ fn person<T>(request: &Request<T>) -> Option<(Role, &str)> {
     let identity = request.extensions().get::<Caller>()?.identity.as_ref()?;
     match &identity.who {
         Who::Person { role, name } => Some((*role, name)),
-        Who::Node(_) => None,
+        Who::Node(_) | Who::Guest => None,
     }
 }
 

@@ -65,6 +65,7 @@ impl Trust {
         let credentials =
             Credentials::open(Files { ca, certificate, key }, holder, local.tls.followers.clone())
                 .context("can't use the certificates")?;
+        credentials.log_warning();
         tasks.keep("certificates", credentials.clone(), keep_fresh);
         Ok(Self { cluster: cluster.to_owned(), credentials: Some(credentials) })
     }

@@ -21,16 +21,16 @@ const APPEND: &str = "/arbiter.v1.RaftPeer/AppendEntries";
 
 fn person(name: &str) -> Caller {
     let identity = Identity::person("vpn", Role::Viewer, name);
-    Caller { address: None, identity: Some(Arc::new(identity)), node: false, hangup: Hangup::default() }
+    Caller { address: None, identity: Some(Arc::new(identity)), node: false, ..Caller::default() }
 }
 
 fn node() -> Caller {
     let identity = Some(Arc::new(Identity::node("vpn", NodeId(2))));
-    Caller { address: None, identity, node: true, hangup: Hangup::default() }
+    Caller { address: None, identity, node: true, ..Caller::default() }
 }
 
 fn at(last: u8, node: bool) -> Caller {
-    Caller { address: Some(([10, 0, 0, last], 9).into()), identity: None, node, hangup: Hangup::default() }
+    Caller { address: Some(([10, 0, 0, last], 9).into()), identity: None, node, ..Caller::default() }
 }
 
 /// A service that answers when it is notified.

@@ -67,6 +67,7 @@ impl Pki {
         let holder = match &identity.who {
             arbiter_tls::Who::Node(id) => Holder::Node { cluster: identity.cluster.clone(), id: *id },
             arbiter_tls::Who::Person { .. } => Holder::Person,
+            arbiter_tls::Who::Guest => Holder::Guest,
         };
         Credentials::open(files, holder, Vec::new()).unwrap()
     }
