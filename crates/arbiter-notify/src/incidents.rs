@@ -51,6 +51,10 @@ pub(crate) fn affected(policy: &Policy, problem: &Problem) -> Vec<String> {
     if policy.receivers.iter().all(|receiver| receiver.subjects.is_empty()) {
         return Vec::new();
     }
+    // Certificates that were made together expire together, and that ends the failover of everything.
+    if problem.alarms().any(|alarm| matches!(alarm.code, Code::CertificateEnds | Code::CertificateOver)) {
+        return asked(policy).into_iter().map(str::to_owned).collect();
+    }
     let subjects: BTreeSet<&str> = problem.alarms().map(|alarm| alarm.subject.as_str()).collect();
     let routes = policy.routes.iter().filter(|route| subjects.contains(route.id.as_str()));
     asked_among(policy, routes.flat_map(Route::names).chain(subjects.iter().copied()))

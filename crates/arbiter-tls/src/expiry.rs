@@ -6,13 +6,16 @@ use arbiter_core::health::{Alarm, Code};
 /// The warning starts 30 days before the end. The log warns at the same time.
 const WARN_BEFORE: u64 = 30 * SECONDS_PER_DAY;
 
-/// The alarm is critical from 3 days before the end: that leaves a weekend.
-const CRITICAL_BEFORE: u64 = 3 * SECONDS_PER_DAY;
+/// The alarm is critical in the last tenth of a certificate's life, but within these limits. Three days leave a weekend, and two weeks
+/// leave time for a request to another department.
+const CRITICAL_BEFORE: (u64, u64) = (3 * SECONDS_PER_DAY, 14 * SECONDS_PER_DAY);
 
 /// When the certificates that a node uses expire, in seconds since 1970.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Ends {
     own: u64,
+    /// For how many seconds its own certificate is valid in all.
+    lifetime: u64,
     /// Of the last authority that vouches for its own certificate. `None` if none does.
     issuer: Option<u64>,
     /// Of each authority in its `ca` file.
@@ -22,7 +25,8 @@ struct Ends {
 /// The alarms for a node's certificates at this moment.
 pub fn alarms(credentials: &Credentials, node: &str) -> Vec<Alarm> {
     let (own, issuer) = (credentials.not_after(), credentials.issuer_end());
-    let ends = Ends { own, issuer, authorities: credentials.authorities_end() };
+    let lifetime = own.saturating_sub(credentials.not_before());
+    let ends = Ends { own, lifetime, issuer, authorities: credentials.authorities_end() };
     let refused = credentials.refused_files().map(|why| {
         let detail = format!("the new certificate files are not used: {why}");
         let remedy = "put valid files there: until then, this node has no certificate after a restart";
@@ -32,13 +36,14 @@ pub fn alarms(credentials: &Credentials, node: &str) -> Vec<Alarm> {
 }
 
 fn alarms_at(ends: &Ends, node: &str, now: u64) -> Vec<Alarm> {
-    let own = own_alarm(ends.own, node, now);
+    let own = own_alarm(ends, node, now);
     let of_authority = |at| authority_alarm(ends, at, node, now);
     own.into_iter().chain((0..ends.authorities.len()).filter_map(of_authority)).collect()
 }
 
-fn own_alarm(end: u64, node: &str, now: u64) -> Option<Alarm> {
-    let code = if end < now + CRITICAL_BEFORE { Code::CertificateOver } else { Code::CertificateEnds };
+fn own_alarm(ends: &Ends, node: &str, now: u64) -> Option<Alarm> {
+    let (end, critical_before) = (ends.own, (ends.lifetime / 10).clamp(CRITICAL_BEFORE.0, CRITICAL_BEFORE.1));
+    let code = if end < now + critical_before { Code::CertificateOver } else { Code::CertificateEnds };
     Some(Alarm::new(code, node, detail("its own certificate", end, now)?))
 }
 
@@ -93,7 +98,7 @@ mod tests {
             (NOW - 5 * DAY, Some((Code::CertificateOver, "its own certificate expired 5 days ago"))),
         ];
         for (own, expected) in cases {
-            let ends = Ends { own, issuer: Some(far), authorities: vec![far] };
+            let ends = Ends { lifetime: 0, own, issuer: Some(far), authorities: vec![far] };
             let expected: Vec<_> =
                 expected.into_iter().map(|(code, detail)| Alarm::new(code, "witness", detail)).collect();
             assert_eq!(alarms_at(&ends, "witness", NOW), expected, "{own}");
@@ -131,7 +136,7 @@ mod tests {
             ),
         ];
         for (issuer, authorities, expected) in cases {
-            let ends = Ends { own: far, issuer, authorities: authorities.to_vec() };
+            let ends = Ends { lifetime: 0, own: far, issuer, authorities: authorities.to_vec() };
             let found = alarms_at(&ends, "witness", NOW);
             assert_eq!(found.len(), expected.len(), "{found:?}");
             for (alarm, (detail, remedy)) in found.iter().zip(expected) {
@@ -139,5 +144,20 @@ mod tests {
                 assert!(alarm.detail.ends_with(detail) && alarm.remedy().starts_with(remedy), "{alarm:?}");
             }
         }
+    }
+
+    #[test]
+    fn a_certificate_of_a_year_is_critical_two_weeks_before_its_end() {
+        let code = |lifetime_days: u64, days_left: u64| {
+            let ends = Ends {
+                own: days_left * SECONDS_PER_DAY,
+                lifetime: lifetime_days * SECONDS_PER_DAY,
+                issuer: None,
+                authorities: Vec::new(),
+            };
+            own_alarm(&ends, "witness", 0).map(|alarm| alarm.code)
+        };
+        assert_eq!([code(397, 15), code(7, 4)], [Some(Code::CertificateEnds); 2]);
+        assert_eq!([code(397, 13), code(7, 2)], [Some(Code::CertificateOver); 2]);
     }
 }

@@ -346,8 +346,8 @@ codes! {
     CertificateEnds = "certificate-ends", Warning,
         "a certificate expires within 30 days, or an authority has expired",
         "renew it with `arbiterctl pki renew` or with your own authority. No restart is needed";
-    /// A node whose certificate has expired is cut off from the others. No restart is needed.
-    CertificateOver = "certificate-over", Critical, "a certificate has expired, or expires within 3 days",
+    /// A node whose certificate has expired is cut off from the others. [security.md](security.md#expiry) says when this alarm begins.
+    CertificateOver = "certificate-over", Critical, "a certificate has expired, or is about to",
         "renew it now: `arbiterctl pki renew`. Nodes refuse an expired certificate";
     /// `arbiterctl policy show` prints the policy in force. If you apply an old file, you bring back an old policy. The alarm ends some
     /// seconds after the file is right. `journalctl -u arbiterd-policy` on the host says why a new policy was not written into the file.
