@@ -11,7 +11,7 @@ use arbiter_core::policy::Policy;
 use arbiter_core::{choice, numbers};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A configuration without errors, and its warnings.
 #[derive(Debug, Clone)]
@@ -84,6 +84,8 @@ pub fn is_loopback(address: &str) -> bool {
 pub struct TlsConfig {
     /// The three files. Without them, connections are neither encrypted nor authenticated.
     pub files: Option<TlsFiles>,
+    /// The folder that has them, if the node has joined by a token.
+    pub folder: Option<PathBuf>,
     /// The names of the clusters that may follow this one.
     pub followers: Vec<String>,
     /// Accepts addresses other than loopback addresses without the three files.
@@ -97,6 +99,13 @@ pub struct TlsFiles {
     pub ca: PathBuf,
     pub certificate: PathBuf,
     pub key: PathBuf,
+}
+
+impl TlsFiles {
+    /// Their names in the folder of a node or person that has used a token.
+    pub fn in_folder(folder: &Path) -> Self {
+        Self { ca: folder.join("ca.crt"), certificate: folder.join("own.crt"), key: folder.join("own.key") }
+    }
 }
 
 /// With a shorter interval, the fsync of a healthy disk would cause elections.

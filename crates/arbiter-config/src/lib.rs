@@ -26,6 +26,7 @@ mod problem;
 mod profile;
 mod quote;
 mod reader;
+mod replace;
 mod sections;
 mod syntax;
 mod update;
@@ -45,6 +46,7 @@ pub use lookalike::{Lookalike, meant_flag, trimmed, typed, visible};
 pub use other_file::TextKind;
 pub use parse::{POLICY_BYTES_MAX, parse, parse_links, parse_new_policy, parse_policy, parse_tunnels};
 pub use problem::{ConfigProblem, LoadError, Position, Refused};
+pub use replace::replace_file;
 pub use sections::{render_policy, sections};
 pub use update::with_policy;
 

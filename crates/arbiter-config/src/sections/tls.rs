@@ -9,9 +9,12 @@ use std::path::{Path, PathBuf};
 const FOLLOWERS_MAX: usize = 100;
 
 keys! {
-    /// Certificates for all connections of the node. Set `ca`, `certificate` and `key`, or none of them. Relative paths start at the
-    /// folder of this file. The node uses new files within two seconds, without a restart.
+    /// Certificates for all connections of the node. Set `folder`, or `ca`, `certificate` and `key`, or none of them. Relative paths start
+    /// at the folder of this file. The node uses new files within two seconds, without a restart.
     "[tls]";
+    /// Where `arbiterd join` has put the node's key, its certificate, and the access list. Such a node takes the policy from its cluster, and
+    /// does not compare it with this file.
+    FOLDER = Key::new("folder", Text, "/var/lib/route-arbiter-identity");
     /// The accepted certificate authorities, in PEM.
     CA = Key::new("ca", Text, "/etc/arbiter/ca.crt").or("none; required with the other two files");
     /// The node's certificate in PEM, followed by the intermediate certificates, if there are any. Its subject alternative names contain
@@ -31,7 +34,15 @@ keys! {
 pub(super) fn read(root: &mut Table<'_, '_>) -> TlsConfig {
     let raw = root.table("tls");
     let mut table = Table::open(root.context, raw, &section(), "tls");
-    let files = files(&mut table);
+    let (folder, named) = (table.exact_text(FOLDER).map(PathBuf::from), files(&mut table));
+    if folder.is_some() && named.is_some() {
+        table.error(
+            FOLDER.field,
+            "`folder` and the three files exclude each other",
+            "leave it out, unless `arbiterd join` has written it",
+        );
+    }
+    let files = named.or_else(|| folder.as_deref().map(TlsFiles::in_folder));
     let insecure_without_tls = table.flag(INSECURE_WITHOUT_TLS);
     if insecure_without_tls && files.is_some() {
         let message = "`insecure_without_tls` and certificates exclude each other";
@@ -49,7 +60,12 @@ pub(super) fn read(root: &mut Table<'_, '_>) -> TlsConfig {
             "add `ca`, `certificate` and `key`",
         );
     }
-    TlsConfig { files, followers: followers.into_iter().map(str::to_owned).collect(), insecure_without_tls }
+    TlsConfig {
+        files,
+        folder,
+        followers: followers.into_iter().map(str::to_owned).collect(),
+        insecure_without_tls,
+    }
 }
 
 /// All three files or none.
@@ -81,6 +97,6 @@ impl TlsConfig {
             certificate: folder.join(&files.certificate),
             key: folder.join(&files.key),
         });
-        Self { files, ..self.clone() }
+        Self { files, folder: self.folder.as_ref().map(|own| folder.join(own)), ..self.clone() }
     }
 }

@@ -32,7 +32,7 @@ pub(super) async fn edit(how: PolicyChangeArgs, session: &mut Session<'_, '_>) -
 
     let path = std::env::temp_dir().join(format!("policy-{}.toml", request_id()?));
     let text = format!("{}\n{}", Export::first_line(&active), active.toml);
-    super::file::replace(&path, &text, 0o600, None)
+    arbiter_config::replace_file(&path, &text, 0o600, None)
         .map_err(|error| Failure::new(Exit::Failed, format!("can't write {}: {error}", path.display())))?;
 
     let ended = apply_edited(&editor, &path, active, how, session).await;

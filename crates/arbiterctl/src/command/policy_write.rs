@@ -1,6 +1,5 @@
 //! `policy write`: writes a policy into the configuration file of a host. The unit `arbiterd-policy` runs it for each new policy.
 
-use super::file;
 use crate::cli::WriteArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -69,7 +68,7 @@ fn replace(path: &Path, old: &str, new: &str) -> std::io::Result<String> {
     let path = path.canonicalize()?;
     let (data, previous) = (path.metadata()?, path.with_added_extension("previous"));
     for (path, text) in [(&previous, old), (&path, new)] {
-        file::replace(path, text, data.mode() & 0o777, Some((data.uid(), data.gid())))?;
+        arbiter_config::replace_file(path, text, data.mode() & 0o777, Some((data.uid(), data.gid())))?;
     }
     Ok(format!("{} has the policy now; its previous text is in {}", path.display(), previous.display()))
 }

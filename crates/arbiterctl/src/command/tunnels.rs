@@ -139,7 +139,7 @@ fn may_replace(path: &Path) -> Result<(), Failure> {
 
 fn write(path: &Path, file: &RenderedFile) -> std::io::Result<()> {
     create_folder(path.parent().unwrap_or(Path::new("")))?;
-    super::file::replace(path, &file.text, file.mode, None)
+    arbiter_config::replace_file(path, &file.text, file.mode, None)
 }
 
 /// Creates the missing folders. They get the permissions of system folders, because `cp` can transfer them to `/etc`.
