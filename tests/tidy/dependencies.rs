@@ -69,6 +69,11 @@ const TABLE: &[Allowed] = &[
     Allowed { name: "arbiter-tls", uses: &["arbiter-core"], tests_use: &["arbiter-pki"] },
     // It creates the files that `tls` reads.
     allowed("arbiter-pki", &["arbiter-tls"]),
+    // Both programs use tokens. It has no Raft, so that `arbiterctl` stays small.
+    allowed(
+        "arbiter-access",
+        &["arbiter-core", "arbiter-config", "arbiter-proto", "arbiter-tls", "arbiter-pki"],
+    ),
     // It writes files from the `[[tunnel]]` sections that `config` reads, and from what EC2 shows.
     Allowed {
         name: "arbiter-setup",
@@ -81,6 +86,7 @@ const TABLE: &[Allowed] = &[
     Allowed {
         name: "arbiterd",
         uses: &[
+            "arbiter-access",
             "arbiter-core",
             "arbiter-config",
             "arbiter-proto",
@@ -101,6 +107,7 @@ const TABLE: &[Allowed] = &[
     Allowed {
         name: "arbiterctl",
         uses: &[
+            "arbiter-access",
             "arbiter-core",
             "arbiter-proto",
             "arbiter-config",

@@ -1,0 +1,75 @@
+//! The `cluster.toml` that a node gets for its token.
+
+use anyhow::Context;
+use arbiter_core::ids::NodeId;
+use arbiter_core::policy::Policy;
+use std::collections::BTreeMap;
+use std::path::Path;
+use toml_edit::{DocumentMut, Item, Table, value};
+
+/// Where the unit of the package lets a node keep its key. It is not in the data folder, so that a node with a lost disk is still itself.
+pub const USUAL_FOLDER: &str = "/var/lib/route-arbiter-identity";
+
+const HEADER: &str = "# Written by `arbiterd join`. The cluster holds the policy: change it with `arbiterctl policy edit`, and not here.\n\n";
+
+/// The sections with the settings of nodes, which are no part of a policy.
+const OWN_SECTIONS: [&str; 5] = ["raft", "log", "ec2", "detour", "tls"];
+
+/// The policy in force, with the nodes' own settings from `known`, which is the file of another node. `addresses` has those of the members.
+///
+/// # Errors
+/// That file is no TOML.
+pub fn for_newcomer(
+    known: &str,
+    policy: &Policy,
+    addresses: &BTreeMap<NodeId, String>,
+) -> anyhow::Result<String> {
+    let known: DocumentMut = known.parse()?;
+    let mut new: DocumentMut = arbiter_config::render_policy(policy).parse()?;
+
+    let nodes =
+        new.get_mut("node").and_then(Item::as_array_of_tables_mut).context("the policy has no nodes")?;
+    for node in nodes.iter_mut() {
+        let old_nodes = known.get("node").and_then(Item::as_array_of_tables);
+        let old = old_nodes.into_iter().flatten().find(|old| id_of(old) == id_of(node));
+        for (key, item) in old.into_iter().flatten().filter(|(key, _)| *key != "interface") {
+            node.entry(key).or_insert_with(|| item.clone());
+        }
+        if let Some(address) = id_of(node).and_then(|id| addresses.get(&id)) {
+            node.entry("address").or_insert(value(address));
+        }
+    }
+
+    if let Some(mode) = known.get("cluster").and_then(|cluster| cluster.get("mode")) {
+        new["cluster"]["mode"] = mode.clone();
+    }
+    for (name, section) in
+        OWN_SECTIONS.into_iter().filter_map(|name| Some((name, known.get(name)?.as_table_like()?)))
+    {
+        // A copy of the table itself would keep its place in the other file.
+        new.insert(name, Item::Table(section.iter().map(|(key, item)| (key, item.clone())).collect()));
+    }
+    Ok(new.to_string())
+}
+
+fn id_of(node: &Table) -> Option<NodeId> {
+    u64::try_from(node.get("id")?.as_integer()?).ok().map(NodeId)
+}
+
+/// The configuration with the key in this folder, whatever its `[tls]` has said.
+///
+/// # Errors
+/// It is no TOML.
+pub fn with_folder(text: &str, folder: &Path) -> anyhow::Result<String> {
+    let mut document: DocumentMut = text.parse()?;
+    document.insert("tls", Item::Table(Table::from_iter([("folder", folder.display().to_string())])));
+    Ok(document.to_string())
+}
+
+/// The file of a host.
+///
+/// # Errors
+/// As [`with_folder`].
+pub fn for_host(text: &str, folder: &Path) -> anyhow::Result<String> {
+    Ok(format!("{HEADER}{}", with_folder(text, folder)?))
+}
