@@ -206,7 +206,9 @@ impl Observed {
 
     fn compare_file(&mut self) {
         let file = Policy::clone(&self.settings.file.borrow_and_update());
-        self.file_differs = file.completed_by(&self.state.policy) != *self.state.policy;
+        // A node that has joined by a token has none to compare.
+        self.file_differs =
+            !file.nodes.is_empty() && file.completed_by(&self.state.policy) != *self.state.policy;
     }
 
     /// Checks this node's own permissions after it, or the leader, was denied a call.

@@ -27,12 +27,16 @@ pub fn alarms(credentials: &Credentials, node: &str) -> Vec<Alarm> {
     let (own, issuer) = (credentials.not_after(), credentials.issuer_end());
     let lifetime = own.saturating_sub(credentials.not_before());
     let ends = Ends { own, lifetime, issuer, authorities: credentials.authorities_end() };
-    let refused = credentials.refused_files().map(|why| {
+    alarms_at(&ends, node, wall_seconds())
+}
+
+/// The alarm for files that have changed, and can't be used.
+pub fn refused_files(credentials: &Credentials, node: &str) -> Option<Alarm> {
+    credentials.refused_files().map(|why| {
         let detail = format!("the new certificate files are not used: {why}");
         let remedy = "put valid files there: until then, this node has no certificate after a restart";
         Alarm::new(Code::CertificateOver, node, detail).with_remedy(remedy)
-    });
-    alarms_at(&ends, node, wall_seconds()).into_iter().chain(refused).collect()
+    })
 }
 
 fn alarms_at(ends: &Ends, node: &str, now: u64) -> Vec<Alarm> {

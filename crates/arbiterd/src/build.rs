@@ -12,6 +12,7 @@
 //!                                        AdminService, Control ─► status port (HTTP)
 //! ```
 
+use crate::access::{Access, GUEST_REQUEST_BYTES};
 use crate::admin::AdminService;
 use crate::admin::forward::Peers;
 use crate::answered_probes::RememberingProber;
@@ -35,7 +36,7 @@ use crate::selected_tables::SelectedTables;
 use crate::shutdown::Signals;
 use crate::status_port;
 use crate::tasks::Tasks;
-use crate::trust::Trust;
+use crate::trust::{Trust, list_folder, stored_list};
 use anyhow::Context;
 use arbiter_config::{Config, LocalConfig};
 use arbiter_control::clock::Clock;
@@ -54,9 +55,11 @@ use arbiter_linux::{DetourTask, Link, ThisHost};
 use arbiter_maintenance::{drill, policy_trial, replacement};
 use arbiter_notify::Results;
 use arbiter_probe::{BoottimeClock, SocketProber, shared_tunnels, traffic_reports};
+use arbiter_proto::v1::access_peer_server::AccessPeerServer;
 use arbiter_proto::v1::admin_server::AdminServer;
 use arbiter_proto::v1::assignments_server::AssignmentsServer;
 use arbiter_proto::v1::hand_server::HandServer;
+use arbiter_proto::v1::join_server::JoinServer;
 use arbiter_proto::v1::notify_server::NotifyServer;
 use arbiter_proto::v1::report_deltas_server::ReportDeltasServer;
 use arbiter_proto::v1::reports_server::ReportsServer;
@@ -108,7 +111,8 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let Config { local, raft: timing, policy, seed } = config;
     let cluster = policy.cluster.clone();
     let tasks = Tasks::default();
-    let trust = Trust::open(&local, &cluster, &tasks)?;
+    let stored = stored_list(&local);
+    let trust = Trust::open(&local, &cluster, &stored.list, &tasks)?;
     // The port first: a second process for this node must fail before it touches the data folder.
     let listener = port::listen(local.listen, "listen", "is arbiterd running already?").await?;
     let address = listener.local_addr()?;
@@ -117,8 +121,9 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let backend = Arc::new(Backend::open(&local, &policy).await?);
     let addresses = PeerAddresses::new(&local.peers);
     let peers = Peers::new(&addresses, &trust)?;
-    let channels = notify::channels(file, Arc::clone(&clock));
-    let file = Arc::new(PolicyFile::new(file.to_owned(), local.name.clone(), policy.clone(), seed.mode));
+    let channels = notify::channels(file, &trust, Arc::clone(&clock));
+    let file = PolicyFile::new(file.to_owned(), local.name.clone(), policy.clone(), seed.mode);
+    let file = Arc::new(file.seed_only(trust.has_joined()));
     tasks.keep("reading the file", Arc::clone(&file), PolicyFile::keep_reading);
     let examination = Preflight::new(
         &local,
@@ -135,6 +140,19 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let parts = (Arc::clone(&examination), policy, raft.state());
     tasks.finish("first examination", parts, move |(it, policy, states)| preflight(it, policy, mode, states));
     addresses.follow(raft.view());
+    let access = Arc::new(Access {
+        me: local.id,
+        trust: trust.clone(),
+        raft: raft.clone(),
+        peers: peers.clone(),
+        expired_peers: Peers::new(&addresses, &trust.accepting_expired())?,
+        file: Arc::clone(&file),
+        clock: Arc::clone(&clock),
+        configured: local.peers.clone().into_iter().chain([(local.id, local.address.clone())]).collect(),
+        folder: list_folder(&local).to_owned(),
+        stored: stored.into(),
+    });
+    access.start(&tasks);
     let (lease_ms, vote_lease_ms) = (timing.election_timeout_max_ms, timing.vote_lease_ms());
     tasks.finish("joining", raft.clone(), move |raft| log_when_ready(raft, lease_ms));
     tasks.keep("comparing the file", (Arc::clone(&file), raft.state()), |(file, states)| file.watch(states));
@@ -163,7 +181,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         boot: random_boot()?,
         lease_ms,
         vote_lease_ms,
-        file: file.follow(),
+        file: file.compared(),
     };
     let (control, control_loop) = arbiter_control::start(settings, ports);
     let parts = (local.id, control.clone(), Arc::clone(&consensus));
@@ -208,7 +226,13 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     tasks.keep("notifications", parts, |(host, results, diary)| {
         arbiter_notify::run(host, results, diary.writer())
     });
-    let admin = Arc::new(AdminService::new(&local, examination, Arc::clone(&notifications), diary.clone()));
+    let admin = Arc::new(AdminService::new(
+        &local,
+        Arc::clone(&access),
+        examination,
+        Arc::clone(&notifications),
+        diary.clone(),
+    ));
     if let Some(http) = http {
         let (admin, control) = (Arc::clone(&admin), control.clone());
         let source =
@@ -222,7 +246,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let hand = backend.service(raft.state()).map(HandServer::new);
     let server = Server::builder()
         .layer(Limits::new(limits::Bounds::USUAL))
-        .layer(Authorization::of(&cluster, raft.state()))
+        .layer(Authorization::of(&cluster, trust.access().clone(), raft.state()))
         .http2_keepalive_interval(Some(KEEPALIVE_EVERY))
         .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
         .max_concurrent_streams(STREAMS_PER_CONNECTION)
@@ -232,6 +256,8 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         .add_service(ReportsServer::new(reports).max_decoding_message_size(BATCH_BYTES))
         .add_service(AssignmentsServer::new(assignments))
         .add_service(NotifyServer::from_arc(notifications).max_decoding_message_size(BATCH_BYTES))
+        .add_service(JoinServer::from_arc(Arc::clone(&access)).max_decoding_message_size(GUEST_REQUEST_BYTES))
+        .add_service(AccessPeerServer::from_arc(access))
         .add_optional_service(hand)
         .add_service(AdminServer::from_arc(admin).max_decoding_message_size(REQUEST_BYTES))
         .serve_with_incoming_shutdown(trust.incoming(listener, node_ips), tasks.stop().cancelled_owned());

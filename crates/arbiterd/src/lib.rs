@@ -1,6 +1,7 @@
 //! One node of Route Arbiter. `build` connects the parts; the other modules are adapters between two parts,
 //! or gRPC services.
 
+mod access;
 mod admin;
 mod answered_probes;
 mod assignments;

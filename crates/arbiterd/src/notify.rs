@@ -3,6 +3,7 @@
 use crate::admin::forward::{Peers, peer_error};
 use crate::own_alarms::OwnAlarms;
 use crate::small_file;
+use crate::trust::Trust;
 use arbiter_control::clock::Clock;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::{Applied, Episode, Proposal};
@@ -44,8 +45,8 @@ struct Kept {
 }
 
 /// `file` is the configuration file.
-pub(crate) fn channels(file: &Path, clock: Arc<dyn Clock>) -> Channels {
-    Channels::new(file.with_file_name(FOLDER), Arc::new(Sns), clock)
+pub(crate) fn channels(file: &Path, trust: &Trust, clock: Arc<dyn Clock>) -> Channels {
+    Channels::new(file.with_file_name(FOLDER), trust.access().subscribe(), Arc::new(Sns), clock)
 }
 
 struct Sns;

@@ -10,7 +10,7 @@ use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
 use arbiter_core::words::name_list;
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -36,12 +36,27 @@ pub(crate) struct PolicyFile {
     policy: watch::Sender<Arc<Policy>>,
     /// Whether a new cluster would only observe.
     observes: AtomicBool,
+    /// The file only starts a node that has joined by a token. Nobody keeps it up to date, so it is not compared.
+    is_seed_only: bool,
 }
 
 impl PolicyFile {
     pub fn new(path: PathBuf, node: String, policy: Policy, mode: Mode) -> Self {
         let observes = AtomicBool::new(mode == Mode::Observe);
-        Self { path, node, policy: watch::Sender::new(Arc::new(policy)), observes }
+        Self { path, node, policy: watch::Sender::new(Arc::new(policy)), observes, is_seed_only: false }
+    }
+
+    pub fn seed_only(self, is_seed_only: bool) -> Self {
+        Self { is_seed_only, ..self }
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// What the control loop compares with the policy in force.
+    pub fn compared(&self) -> watch::Receiver<Arc<Policy>> {
+        if self.is_seed_only { watch::channel(Arc::default()).1 } else { self.follow() }
     }
 
     /// Adds an alarm to the snapshot if the file differs from the policy in force, and one if it differs from the mode.
@@ -57,7 +72,8 @@ impl PolicyFile {
     fn would_only_observe(&self, state: &ClusterState, node: &str) -> Option<Alarm> {
         let acts = state.cluster_id.is_some() && state.overrides.mode == Mode::Act;
         let detail = "its file has `mode = \"observe\"`, and the cluster acts";
-        (acts && self.observes.load(Ordering::Relaxed)).then(|| Alarm::new(Code::ModeDiffers, node, detail))
+        (acts && !self.is_seed_only && self.observes.load(Ordering::Relaxed))
+            .then(|| Alarm::new(Code::ModeDiffers, node, detail))
     }
 
     /// The policy in the file.
@@ -137,7 +153,7 @@ impl PolicyFile {
     pub fn difference(&self, force: &Policy) -> Option<String> {
         let file = self.policy();
         // Each status compares them, so a copy is made only if they differ.
-        if *file == *force {
+        if self.is_seed_only || *file == *force {
             return None;
         }
         let file = Policy::clone(&file).completed_by(force);

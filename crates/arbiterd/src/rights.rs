@@ -6,7 +6,7 @@ use arbiter_core::state::ClusterState;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_raft::network::CertifiedNode;
-use arbiter_tls::{Caller, Identity, Role, Who};
+use arbiter_tls::{Caller, Identity, Role, SharedAccess, Who};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::sync::watch;
@@ -24,7 +24,12 @@ pub enum Right {
     Listener,
     /// People with this role or a higher one; and nodes of this cluster that forward a request they have already checked.
     Person(Role),
+    /// Guests, and people of this cluster. The call itself asks for a token.
+    Token,
 }
+
+/// Root on a node may make this call, too. That is the way back in when the last admin has lost their key.
+const CHANGE_ACCESS: &str = "/arbiter.v1.Admin/ChangeAccess";
 
 /// Every call that there is, and who may make it.
 pub const RIGHTS: &[(&str, Right)] = &[
@@ -39,6 +44,12 @@ pub const RIGHTS: &[(&str, Right)] = &[
     ("/arbiter.v1.Admin/Operate", Right::Person(Role::Operator)),
     ("/arbiter.v1.Admin/HandOver", Right::Person(Role::Operator)),
     ("/arbiter.v1.Admin/TestNotification", Right::Person(Role::Operator)),
+    ("/arbiter.v1.Admin/GetAccess", Right::Person(Role::Viewer)),
+    (CHANGE_ACCESS, Right::Person(Role::Admin)),
+    ("/arbiter.v1.AccessPeer/Fetch", Right::Node),
+    ("/arbiter.v1.AccessPeer/Propose", Right::Node),
+    ("/arbiter.v1.Join/Prove", Right::Token),
+    ("/arbiter.v1.Join/Redeem", Right::Token),
     ("/arbiter.v1.Assignments/Watch", Right::Listener),
     ("/arbiter.v1.Hand/Show", Right::Node),
     ("/arbiter.v1.Hand/CarryOut", Right::Node),
@@ -96,6 +107,9 @@ fn unknown(call: &str) -> Status {
 fn authorize(right: Right, identity: &Identity, cluster: &str) -> Result<(), String> {
     let own = identity.cluster == cluster;
     match (right, &identity.who) {
+        (Right::Token, Who::Guest | Who::Person { .. }) if own => Ok(()),
+        (Right::Token, _) => Err("it is only for the holder of a token".to_owned()),
+        (_, Who::Guest) => Err("a guest may only use a token".to_owned()),
         (Right::Listener, Who::Node(_)) => Ok(()),
         (Right::Node | Right::Person(_), Who::Node(_)) if own => Ok(()),
         (Right::Person(needed), Who::Person { role, .. }) if own => match *role >= needed {
@@ -113,17 +127,30 @@ fn authorize(right: Right, identity: &Identity, cluster: &str) -> Result<(), Str
 #[derive(Clone)]
 pub(crate) struct Authorization {
     cluster: String,
+    access: SharedAccess,
     state: watch::Receiver<Arc<ClusterState>>,
 }
 
 impl Authorization {
-    /// For a node of that cluster. `state` says which nodes were removed.
-    pub fn of(cluster: &str, state: watch::Receiver<Arc<ClusterState>>) -> Self {
-        Self { cluster: cluster.to_owned(), state }
+    /// For a node of that cluster. `state` says which nodes were removed, and `access` which people.
+    pub fn of(cluster: &str, access: SharedAccess, state: watch::Receiver<Arc<ClusterState>>) -> Self {
+        Self { cluster: cluster.to_owned(), access, state }
     }
 
     /// Whether `identity` may make the call `path`, which needs this right. The error says why not.
-    fn check(&self, path: &str, right: Right, identity: &Identity) -> Result<(), String> {
+    fn check(&self, path: &str, right: Right, caller: &Caller, identity: &Identity) -> Result<(), String> {
+        if caller.is_root && path == CHANGE_ACCESS {
+            return Ok(());
+        }
+        // The connection ends too, but only after some seconds.
+        if caller
+            .certificate
+            .as_ref()
+            .is_some_and(|shown| shown.is_revoked(&identity.who, &self.access.borrow()))
+        {
+            return Err("its access was revoked".to_owned());
+        }
+
         // Raft itself refuses a removed node, and its answer tells the node that it was removed.
         if !path.starts_with("/arbiter.v1.RaftPeer/")
             && let Who::Node(node) = identity.who
@@ -175,9 +202,14 @@ where
             return Box::pin(std::future::ready(Ok(unknown(call).into_http())));
         };
         let caller = request.extensions().get::<Caller>();
-        if let Some(identity) = caller.and_then(|caller| caller.identity.clone()) {
-            if let Err(why) = self.authorization.check(path, right, &identity) {
-                tracing::warn!(%identity, call, why, "refused a call");
+        if let Some(caller) = caller
+            && let Some(identity) = caller.identity.clone()
+        {
+            if let Err(why) = self.authorization.check(path, right, caller, &identity) {
+                // Anybody can be a guest, and must not fill the log.
+                if identity.who != Who::Guest {
+                    tracing::warn!(%identity, call, why, "refused a call");
+                }
                 let status = Status::permission_denied(format!("`{identity}` may not call {call}: {why}"));
                 return Box::pin(std::future::ready(Ok(status.into_http())));
             }
@@ -265,9 +297,10 @@ mod tests {
                 ),
                 (Identity::node("site", NodeId(1)), *right == Right::Listener),
                 (Identity::person("site", Role::Admin, "eve"), false),
+                (Identity { cluster: "vpn".to_owned(), who: Who::Guest }, *right == Right::Token),
             ];
             let people = Role::ALL.map(|role| {
-                let may = matches!(right, Right::Person(needed) if role >= *needed);
+                let may = matches!(right, Right::Person(needed) if role >= *needed) || *right == Right::Token;
                 (Identity::person("vpn", role, "anna"), may)
             });
             for (identity, may) in everybody.into_iter().chain(people) {

@@ -6,10 +6,13 @@ mod secret;
 mod signature;
 mod template;
 
+pub use secret::BYTES_MAX as SECRET_BYTES_MAX;
+
 use crate::host::Failure;
 use crate::message::Message;
 use crate::plain_text::line;
 use arbiter_control::clock::Clock;
+use arbiter_core::access::AccessList;
 use arbiter_core::policy::{Receiver, ReceiverKind};
 use async_trait::async_trait;
 use secret::Secret;
@@ -17,6 +20,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use template::{filled, render};
+use tokio::sync::watch;
 
 /// A chat answers within a second. After this time, the attempt has failed.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,13 +40,20 @@ pub trait Topics: Send + Sync + 'static {
 pub struct Channels {
     /// It has the secrets and the programs.
     folder: PathBuf,
+    /// It has the secrets of `arbiterctl notify add`, which come first.
+    access: watch::Receiver<Arc<AccessList>>,
     topics: Arc<dyn Topics>,
     clock: Arc<dyn Clock>,
 }
 
 impl Channels {
-    pub fn new(folder: PathBuf, topics: Arc<dyn Topics>, clock: Arc<dyn Clock>) -> Self {
-        Self { folder, topics, clock }
+    pub fn new(
+        folder: PathBuf,
+        access: watch::Receiver<Arc<AccessList>>,
+        topics: Arc<dyn Topics>,
+        clock: Arc<dyn Clock>,
+    ) -> Self {
+        Self { folder, access, topics, clock }
     }
 
     /// Returns how the receiver has accepted the message.
@@ -97,10 +108,23 @@ impl Channels {
         self.folder.join(receiver.command.first().map_or("", String::as_str))
     }
 
+    fn secret(&self, name: &str, kind: ReceiverKind) -> Result<Secret, String> {
+        let held = self.access.borrow().secrets.get(name).cloned();
+        match held {
+            Some(held) => {
+                Secret::parse(held.0.as_bytes(), kind).map_err(|why| format!("the secret `{name}` {why}"))
+            }
+            None => Secret::read(&self.folder, name, kind, |it| std::env::var(it).ok()),
+        }
+    }
+
     fn url(&self, receiver: &Receiver) -> Result<(String, Secret), String> {
-        let read =
-            |name: &String| Secret::read(&self.folder, name, receiver.kind, |it| std::env::var(it).ok());
-        let secret = receiver.secret.as_ref().map(read).transpose()?.unwrap_or_default();
+        let secret = receiver
+            .secret
+            .as_ref()
+            .map(|name| self.secret(name, receiver.kind))
+            .transpose()?
+            .unwrap_or_default();
         let template = receiver.url.as_deref().unwrap_or("{secret}");
         let url = filled(template, |name| (name == "secret").then(|| secret.value.clone()));
         if !url.starts_with("https://") && !url.starts_with("http://") {

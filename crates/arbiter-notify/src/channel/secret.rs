@@ -1,11 +1,11 @@
-//! The secret of a receiver: a file in the folder `notify`, or else an environment variable.
+//! The secret of a receiver: one that the cluster holds, a file in the folder `notify`, or else an environment variable.
 
 use arbiter_core::policy::ReceiverKind;
 use std::io::Read as _;
 use std::path::Path;
 
 /// The longest secret. A URL of Teams has about 300 bytes.
-const BYTES_MAX: usize = 4 * 1024;
+pub const BYTES_MAX: usize = 4 * 1024;
 
 /// The environment variables with secrets begin with this. So a policy can't name another variable.
 const VARIABLE: &str = "ARBITER_NOTIFY_";
@@ -48,7 +48,7 @@ impl Secret {
     }
 
     /// A policy can name any file of the folder. It must not get a program this way, which may contain passwords.
-    fn parse(bytes: &[u8], kind: ReceiverKind) -> Result<Self, String> {
+    pub fn parse(bytes: &[u8], kind: ReceiverKind) -> Result<Self, String> {
         if bytes.starts_with(b"#!") || bytes.starts_with(b"\x7fELF") {
             return Err("is a program, and no secret".to_owned());
         }

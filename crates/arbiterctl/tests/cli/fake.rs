@@ -2,8 +2,9 @@
 
 use arbiter_proto::v1::admin_server::{Admin, AdminServer};
 use arbiter_proto::v1::{
-    DoctorReply, DoctorRequest, ExplainReply, ExplainRequest, GetPolicyReply, GetPolicyRequest,
-    HandOverReply, HandOverRequest, HistoryReply, HistoryRequest, OperateReply, OperateRequest, PreviewReply,
+    AccessReply, AvailabilityReply, AvailabilityRequest, ChangeAccessRequest, DoctorReply, DoctorRequest,
+    ExplainReply, ExplainRequest, GetAccessRequest, GetPolicyReply, GetPolicyRequest, HandOverReply,
+    HandOverRequest, HistoryReply, HistoryRequest, OperateReply, OperateRequest, PreviewReply,
     PreviewRequest, StatusReply, StatusRequest, TestNotificationReply, TestNotificationRequest,
 };
 use arbiter_tls::{Bounds, Credentials, incoming};
@@ -36,6 +37,9 @@ pub struct Play {
     pub get_policy: Script<GetPolicyReply>,
     pub doctor: Script<DoctorReply>,
     pub preview: Script<PreviewReply>,
+    pub availability: Script<AvailabilityReply>,
+    pub get_access: Script<AccessReply>,
+    pub change_access: Script<AccessReply>,
     pub notify: Script<TestNotificationReply>,
 }
 
@@ -50,6 +54,9 @@ pub struct Asked {
     pub get_policy: Vec<GetPolicyRequest>,
     pub doctor: Vec<DoctorRequest>,
     pub preview: Vec<PreviewRequest>,
+    pub availability: Vec<AvailabilityRequest>,
+    pub get_access: Vec<GetAccessRequest>,
+    pub change_access: Vec<ChangeAccessRequest>,
     pub notify: Vec<TestNotificationRequest>,
     /// The time limit of each request, as in the gRPC header.
     pub patience: Vec<String>,
@@ -161,6 +168,24 @@ impl Admin for Node {
         request: Request<TestNotificationRequest>,
     ) -> Result<Response<TestNotificationReply>, Status> {
         self.say(request, |asked| &mut asked.notify, &self.play.notify).await
+    }
+
+    async fn availability(
+        &self,
+        request: Request<AvailabilityRequest>,
+    ) -> Result<Response<AvailabilityReply>, Status> {
+        self.say(request, |asked| &mut asked.availability, &self.play.availability).await
+    }
+
+    async fn get_access(&self, request: Request<GetAccessRequest>) -> Result<Response<AccessReply>, Status> {
+        self.say(request, |asked| &mut asked.get_access, &self.play.get_access).await
+    }
+
+    async fn change_access(
+        &self,
+        request: Request<ChangeAccessRequest>,
+    ) -> Result<Response<AccessReply>, Status> {
+        self.say(request, |asked| &mut asked.change_access, &self.play.change_access).await
     }
 
     async fn get_policy(

@@ -4,6 +4,7 @@ use crate::causes::{causes, innermost};
 use crate::peer_addresses::PeerAddresses;
 use crate::trust::Trust;
 use arbiter_core::ids::NodeId;
+use arbiter_proto::v1::access_peer_client::AccessPeerClient;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::hand_client::HandClient;
 use arbiter_proto::v1::notify_client::NotifyClient;
@@ -95,6 +96,10 @@ impl Peers {
         self.channels(node).map(|channels| HandClient::new(channels.usual))
     }
 
+    pub fn access(&self, node: NodeId) -> Result<AccessPeerClient<Channel>, Status> {
+        self.channels(node).map(|channels| AccessPeerClient::new(channels.usual))
+    }
+
     /// The service `Notify`. Its caller sets the timeout.
     pub fn notify(&self, node: NodeId) -> Result<NotifyClient<Channel>, Status> {
         self.channels(node).map(|channels| NotifyClient::new(channels.patient))
@@ -139,7 +144,7 @@ pub(crate) fn peer_error(error: &Status) -> String {
 
 /// The error of a forwarded command. UNAVAILABLE guarantees that nothing was done: only the leader itself can say so, or a
 /// connection that was never opened. After all other errors the command may have taken effect.
-pub(super) fn write_error(error: Status) -> Status {
+pub(crate) fn write_error(error: Status) -> Status {
     let never_sent = causes(&error).any(|source| source.is::<ConnectError>());
     // An error with a source occurred on this side; one that the leader sent has none. These two codes can still come from a
     // timeout on the leader's side, which applies the timeout of the request.

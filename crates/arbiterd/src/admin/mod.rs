@@ -12,12 +12,13 @@ mod member_change;
 mod members;
 mod next_failure;
 mod notify;
-mod operation;
+pub(crate) mod operation;
 mod pauses;
 mod preview;
 mod reads;
 pub(crate) mod status;
 
+use crate::access::Access;
 use crate::admin::forward::Peers;
 use crate::admin::long_work::LongWork;
 use crate::admin::operation::NAME_LIMIT;
@@ -50,6 +51,7 @@ const SNAPSHOTS_MAX: usize = 16;
 
 pub(crate) struct AdminService {
     me: String,
+    access: Arc<Access>,
     control: Control,
     raft: RaftNode,
     peers: Peers,
@@ -66,12 +68,14 @@ impl AdminService {
     /// It uses the same parts of the node as notifications do.
     pub fn new(
         local: &LocalConfig,
+        access: Arc<Access>,
         examination: Arc<Preflight>,
         notifications: Arc<Notifications>,
         diary: Diary,
     ) -> Self {
         Self {
             me: local.name.clone(),
+            access,
             control: notifications.control.clone(),
             raft: notifications.raft.clone(),
             peers: notifications.peers.clone(),
@@ -381,6 +385,22 @@ impl Admin for AdminService {
         let request = from_person(request, |it| it.asking)?;
         let is_settled = |reply: &v1::AvailabilityReply| is_confirmed(reply.answered.as_ref());
         self.across_election(request.asking, || self.read_availability(request), is_settled).await
+    }
+
+    async fn get_access(
+        &self,
+        request: Request<v1::GetAccessRequest>,
+    ) -> Result<Response<v1::AccessReply>, Status> {
+        from_person(request, |_| None)?;
+        Ok(Response::new(self.access.reply()))
+    }
+
+    async fn change_access(
+        &self,
+        request: Request<v1::ChangeAccessRequest>,
+    ) -> Result<Response<v1::AccessReply>, Status> {
+        let by = author_name(&request, |it| &it.by);
+        self.access.change(from_person(request, |_| None)?.change, by).await.map(Response::new)
     }
 
     async fn doctor(&self, request: Request<v1::DoctorRequest>) -> Result<Response<v1::DoctorReply>, Status> {

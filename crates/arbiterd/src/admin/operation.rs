@@ -168,7 +168,7 @@ pub(super) fn check_cluster_name(operation: &Operation, cluster: &str) -> Result
 }
 
 /// Checks the length of a name.
-pub(super) fn name(what: &str, name: String) -> Result<String, Status> {
+pub(crate) fn name(what: &str, name: String) -> Result<String, Status> {
     if name.is_empty() || name.len() > NAME_LIMIT {
         return Err(Status::invalid_argument(format!(
             "the name of the {what} is required, and must not be longer than {NAME_LIMIT} bytes"

@@ -1,6 +1,6 @@
 //! Reads the certificates that a file names, if they are on this host: with wrong ones a node does not start.
 
-use crate::trust::must_be_alone;
+use crate::trust::{must_be_alone, stored_list};
 use anyhow::Context;
 use arbiter_config::{Loaded, TlsFiles};
 use arbiter_core::ids::NodeId;
@@ -46,6 +46,14 @@ pub(super) fn check(nodes: &[Loaded]) -> anyhow::Result<Checked> {
         matches!(&identity.who, Who::Node(id) if is_own(id)),
         "{place}: it belongs to `{identity}`, but no node in the file has this id"
     );
+    credentials.access().send_replace(stored_list(&config.local).list.into());
+    if credentials.is_listed() {
+        return Ok(Checked {
+            says: Some(format!("{identity}, which the cluster accepts at any date")),
+            warning: None,
+        });
+    }
+
     let left = days(credentials.not_after().saturating_sub(wall_seconds()));
     let refused = |why| (format!("the other nodes will refuse {place}: {why}"), "replace it".to_owned());
     Ok(Checked {

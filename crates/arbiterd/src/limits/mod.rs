@@ -15,6 +15,7 @@ mod layer;
 #[cfg(test)]
 mod tests;
 
+use arbiter_tls::Who;
 use arbiter_tls::{Caller, Client, Full, Hangup, Pace, Quota, QuotaGuard, Rate};
 pub(crate) use large::REQUEST_BYTES;
 use std::sync::Arc;
@@ -89,7 +90,9 @@ impl Kind {
     fn of(path: &str) -> Self {
         match path.strip_prefix("/arbiter.v1.").and_then(|path| path.split_once('/')) {
             Some(("RaftPeer" | "Reports" | "ReportDeltas" | "Hand" | "Assignments", _)) => Self::BetweenNodes,
-            Some(("Admin", "Status" | "History" | "Explain" | "Preview" | "GetPolicy")) => Self::Read,
+            Some(("Admin", "Status" | "History" | "Explain" | "Preview" | "GetPolicy" | "Availability")) => {
+                Self::Read
+            }
             _ => Self::Other,
         }
     }
@@ -104,7 +107,8 @@ pub(crate) struct Limits {
 struct Shared {
     pace: Pace<Client>,
     pace_of_unknown_node: Pace<Client>,
-    pace_of_all: Pace<()>,
+    /// By whether the caller is a guest: strangers must not use up the calls of operators.
+    pace_of_all: Pace<bool>,
     pace_of_large: Pace<Client>,
     /// The places for large requests. People who may only look can't take the place of an operator.
     large_reads: Arc<Semaphore>,
@@ -147,7 +151,8 @@ impl Limits {
         if kind == Kind::BetweenNodes {
             return Ok(None);
         }
-        shared.pace_of_all.take((), now).map_err(|wait| Refused {
+        let is_guest = caller.identity.as_ref().is_some_and(|identity| identity.who == Who::Guest);
+        shared.pace_of_all.take(is_guest, now).map_err(|wait| Refused {
             why: format!("all clients send more than {} requests per second", rate(bounds.pace_of_all)),
             wait,
         })?;

@@ -1,0 +1,155 @@
+//! What operators ask of the access list.
+
+use super::{Access, hash};
+use crate::admin::operation::name;
+use arbiter_access::VALID_MS_MAX;
+use arbiter_core::access::{AccessChange, AccessList, Grantee, Invitation, SecretText};
+use arbiter_core::ids::{NodeId, TokenId};
+use arbiter_core::time::{HumanMs, UnixMs};
+use arbiter_notify::channel::SECRET_BYTES_MAX;
+use arbiter_proto::v1;
+use arbiter_proto::v1::change_access_request::Change;
+use arbiter_tls::{Credentials, Identity, Who};
+use std::collections::BTreeMap;
+use tonic::Status;
+
+impl Access {
+    pub fn reply(&self) -> v1::AccessReply {
+        let (list, policy, addresses) = (self.list(), self.policy(), self.addresses());
+        let nodes = policy.nodes.iter().map(|node| {
+            let token = list
+                .invitations
+                .iter()
+                .find(|it| it.grantee == Grantee::Node(node.id) && it.used_by.is_none());
+            v1::NodeAccess {
+                id: node.id.0,
+                name: node.name.clone(),
+                address: addresses.get(&node.id).cloned().unwrap_or_default(),
+                certificate: list.nodes.get(&node.id).cloned().unwrap_or_default().0,
+                token_expires_wall_ms: token.map(|it| it.expires.0),
+            }
+        });
+
+        v1::AccessReply {
+            cluster: policy.cluster.clone(),
+            serial: list.serial,
+            nodes: nodes.collect(),
+            people: people(&list),
+            has_authority: self.trust.credentials().is_some() && !self.trust.has_joined(),
+            wall_ms: self.clock.wall_ms().0,
+        }
+    }
+
+    pub async fn change(&self, change: Option<Change>, by: String) -> Result<v1::AccessReply, Status> {
+        let by = name("operator", by)?;
+        let change = match change {
+            Some(Change::Invite(invite)) => AccessChange::Invite(self.read_invitation(invite, &by)?),
+            Some(Change::Revoke(person)) => self.read_revocation(name("person", person)?, &by)?,
+            Some(Change::KeepNodes(_)) if self.trust.has_joined() => return Ok(self.reply()),
+            Some(Change::KeepNodes(_)) => self.require_own_rules().map(|()| AccessChange::KeepNodes)?,
+            Some(Change::SetSecret(secret)) => read_secret(secret)?,
+            None => {
+                return Err(Status::invalid_argument(
+                    "unknown or missing change: upgrade the nodes first; nothing was done",
+                ));
+            }
+        };
+
+        self.commit(change, &by).await?;
+        Ok(self.reply())
+    }
+
+    fn require_tls(&self) -> Result<&Credentials, Status> {
+        self.trust.credentials().ok_or_else(|| {
+            Status::failed_precondition("this cluster has no `[tls]`, so it can't tell who connects")
+        })
+    }
+
+    /// The list must not get around the rules of a company's authority.
+    fn require_own_rules(&self) -> Result<(), Status> {
+        if self.require_tls()?.is_of_own_authority() || self.trust.has_joined() {
+            return Ok(());
+        }
+        Err(Status::failed_precondition(
+            "the certificates of this cluster are from your own authority, and its rules hold: issue and renew them there",
+        ))
+    }
+
+    fn read_invitation(&self, invite: v1::Invite, by: &str) -> Result<Invitation, Status> {
+        self.require_own_rules()?;
+        let identity = invite
+            .identity
+            .parse::<Identity>()
+            .map_err(|error| Status::invalid_argument(error.to_string()))?;
+        let grantee = match identity.who {
+            Who::Node(node) => self.require_invitable(node).map(|()| Grantee::Node(node))?,
+            Who::Person { role, name: person } => Grantee::Person { name: name("person", person)?, role },
+            Who::Guest => return Err(Status::invalid_argument("a token is for a node or a person")),
+        };
+
+        let expires = UnixMs(invite.expires_wall_ms);
+        if expires.since_ms(self.clock.wall_ms()) > VALID_MS_MAX {
+            return Err(Status::invalid_argument(format!("a token lasts {} at most", HumanMs(VALID_MS_MAX))));
+        }
+        Ok(Invitation {
+            id: TokenId(hash("the id of a token", invite.token_id)?),
+            grantee,
+            proof_key: SecretText(hash("a proof key", invite.proof_key)?),
+            expires,
+            by: by.to_owned(),
+            used_by: None,
+        })
+    }
+
+    fn require_invitable(&self, node: NodeId) -> Result<(), Status> {
+        if !self.trust.has_joined() {
+            return Err(Status::failed_precondition(format!(
+                "the nodes of this cluster have certificates of an authority: `arbiterctl pki issue node/{node}` makes one"
+            )));
+        }
+        if self.state().was_removed(node) || !self.addresses().contains_key(&node) {
+            return Err(Status::failed_precondition(format!(
+                "{} is no member: `arbiterctl member add` comes first",
+                self.policy().node_name(node)
+            )));
+        }
+        Ok(())
+    }
+
+    fn read_revocation(&self, name: String, by: &str) -> Result<AccessChange, Status> {
+        self.require_tls()?;
+        if name == by {
+            return Err(Status::failed_precondition(
+                "you would lock yourself out: let another admin do it, or root on a node",
+            ));
+        }
+        Ok(AccessChange::Revoke { name })
+    }
+}
+
+fn read_secret(asked: v1::SetSecret) -> Result<AccessChange, Status> {
+    if asked.secret.as_ref().is_some_and(|secret| secret.len() > SECRET_BYTES_MAX) {
+        return Err(Status::invalid_argument(format!("a secret has at most {SECRET_BYTES_MAX} bytes")));
+    }
+    Ok(AccessChange::SetSecret { name: name("secret", asked.name)?, secret: asked.secret.map(SecretText) })
+}
+
+fn people(list: &AccessList) -> Vec<v1::PersonAccess> {
+    let mut people: BTreeMap<&String, v1::PersonAccess> = BTreeMap::new();
+    for (name, at) in &list.revoked {
+        people.entry(name).or_default().revoked_wall_ms = Some(at.0);
+    }
+    for invitation in list.invitations.iter().filter(|it| it.used_by.is_none()) {
+        if let Grantee::Person { name, role } = &invitation.grantee {
+            let row = people.entry(name).or_default();
+            row.role = role.name().to_owned();
+            row.token_expires_wall_ms = Some(invitation.expires.0);
+        }
+    }
+    for (name, person) in &list.people {
+        let row = people.entry(name).or_default();
+        row.role = person.role.name().to_owned();
+        row.certificate = person.certificate.to_string();
+    }
+    people.into_iter().map(|(name, row)| v1::PersonAccess { name: name.clone(), ..row }).collect()
+}

@@ -1,0 +1,105 @@
+//! The gRPC services `Join`, for holders of tokens, and `AccessPeer`, for other nodes.
+
+use super::{Access, from_json, hash, to_json};
+use anyhow::Context;
+use arbiter_access::{configuration, proof, token_id};
+use arbiter_core::access::{AccessChange, AccessList, AccessRefusal, Grantee, Invitation};
+use arbiter_core::ids::{Fingerprint, InstanceId, NodeId, TokenId};
+use arbiter_core::policy::Policy;
+use arbiter_proto::v1;
+use arbiter_proto::v1::access_peer_server::AccessPeer;
+use arbiter_proto::v1::join_server::Join;
+use arbiter_tls::Credentials;
+use std::path::Path;
+use tonic::{Request, Response, Status};
+
+/// The longest request of a guest. Each has two hashes at most.
+pub(crate) const GUEST_REQUEST_BYTES: usize = 1_024;
+
+impl Access {
+    fn invitation(&self, id: &TokenId) -> Result<(Invitation, &Credentials), Status> {
+        let found = self.list().invitation(id).cloned().zip(self.trust.credentials());
+        found.ok_or_else(|| Status::not_found(AccessRefusal::UnknownToken.to_string()))
+    }
+
+    /// A file with which this node can start.
+    fn configuration_for(&self, node: NodeId) -> anyhow::Result<String> {
+        let (mut policy, of_file) = (Policy::clone(&self.policy()), self.file.policy());
+        for gateway in &mut policy.gateways {
+            let follows_interface =
+                of_file.gateways.iter().any(|it| it.interface == gateway.interface && !it.has_instance());
+            if follows_interface {
+                gateway.instance = InstanceId::default();
+            }
+        }
+
+        let own = arbiter_config::read(self.file.path())?;
+        let text = configuration::for_newcomer(&own, &policy, &self.addresses())?;
+        arbiter_config::parse(Path::new("cluster.toml"), &text, &policy.node_name(node))
+            .context("each node of the policy needs `arbiterctl member add` first")?;
+        Ok(text)
+    }
+}
+
+fn stored(list: &AccessList) -> Result<v1::StoredAccess, Status> {
+    Ok(v1::StoredAccess { json: to_json(list)? })
+}
+
+#[tonic::async_trait]
+impl Join for Access {
+    async fn prove(&self, request: Request<v1::ProveRequest>) -> Result<Response<v1::ProveReply>, Status> {
+        let (invitation, credentials) = self.invitation(&TokenId(request.into_inner().token_id))?;
+        let certificate = credentials.fingerprint();
+        Ok(Response::new(v1::ProveReply {
+            proof: proof(&invitation, &certificate),
+            certificate: certificate.0,
+        }))
+    }
+
+    async fn redeem(&self, request: Request<v1::RedeemRequest>) -> Result<Response<v1::RedeemReply>, Status> {
+        let request = request.into_inner();
+        let certificate = Fingerprint(hash("the fingerprint", request.certificate)?);
+        let (invitation, credentials) = self.invitation(&token_id(&request.password))?;
+
+        // Before the token is used up.
+        let (by, configuration) = match &invitation.grantee {
+            Grantee::Person { name, .. } => (name.clone(), Ok(String::new())),
+            Grantee::Node(node) => (self.policy().node_name(*node), self.configuration_for(*node)),
+        };
+        let configuration = configuration
+            .map_err(|error| Status::unavailable(format!("it can't make the configuration: {error:#}")))?;
+
+        if invitation.used_by.as_ref() != Some(&certificate) {
+            self.commit(AccessChange::Redeem { token: invitation.id, certificate }, &by).await?;
+        }
+
+        // The secrets come with the log, and so only to the holder of the key.
+        let list = self.list();
+        let access = match invitation.grantee {
+            Grantee::Node(_) => {
+                AccessList { nodes: list.nodes.clone(), people: list.people.clone(), ..AccessList::default() }
+            }
+            Grantee::Person { .. } => {
+                AccessList { serial: list.serial, nodes: list.nodes.clone(), ..AccessList::default() }
+            }
+        };
+        let authorities = if self.trust.has_joined() { String::new() } else { credentials.authorities() };
+        Ok(Response::new(v1::RedeemReply { access: Some(stored(&access)?), authorities, configuration }))
+    }
+}
+
+#[tonic::async_trait]
+impl AccessPeer for Access {
+    async fn fetch(&self, _: Request<v1::FetchAccessRequest>) -> Result<Response<v1::StoredAccess>, Status> {
+        stored(&self.list()).map(Response::new)
+    }
+
+    async fn propose(
+        &self,
+        request: Request<v1::ProposeAccessRequest>,
+    ) -> Result<Response<v1::StoredAccess>, Status> {
+        let request = request.into_inner();
+        self.commit_as_leader(from_json(&request.change_json)?, &request.by).await?;
+        stored(&self.list()).map(Response::new)
+    }
+}
