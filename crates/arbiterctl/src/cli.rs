@@ -1,5 +1,6 @@
 //! The command line.
 
+mod access;
 mod backup;
 mod examples;
 mod looking;
@@ -11,6 +12,7 @@ mod report;
 mod tunnels;
 mod values;
 
+pub use access::{AcceptArgs, AccessCommand, GrantArgs, InviteArgs, RevokeArgs, TokenArgs};
 pub use backup::{BackupArgs, RestoreArgs};
 pub use looking::{CompletionsArgs, EventsArgs, ManArgs, NamesArgs, ScreenArgs, WatchArgs};
 pub use maintenance::{DrillArgs, MayGoArgs};
@@ -222,9 +224,12 @@ pub enum Command {
     /// Test the receivers of notifications
     #[command(subcommand)]
     Notify(NotifyCommand),
+    /// Give people access, and take it away
+    #[command(subcommand)]
+    Access(AccessCommand),
     /// Create, renew and show certificates of nodes and people
     ///
-    /// These commands work with files on this host. No node is asked.
+    /// These commands work with files on this host. Only `keep` asks a node.
     #[command(subcommand, after_help = examples::PKI)]
     Pki(PkiCommand),
     /// Write the IPsec configuration of the tunnels, and create their pre-shared keys
@@ -272,7 +277,6 @@ impl Command {
             | Self::Completions(_)
             | Self::Man(_)
             | Self::Backup(_)
-            | Self::Pki(_)
             | Self::Tunnels(_)
             | Self::Report(_)
             | Self::History(_)
@@ -281,6 +285,8 @@ impl Command {
                 command,
                 PolicyCommand::Apply(_) | PolicyCommand::Edit(_) | PolicyCommand::Rollback(_)
             ),
+            Self::Pki(command) => matches!(command, PkiCommand::Keep),
+            Self::Access(command) => !matches!(command, AccessCommand::List),
             Self::Member(command) => !matches!(command, MemberCommand::List),
             Self::Switchover(_)
             | Self::Pause(_)
@@ -296,6 +302,21 @@ impl Command {
             | Self::Handover(_)
             | Self::Notify(_)
             | Self::Gateway(_) => true,
+        }
+    }
+
+    /// Whether the command asks a node with the operator's certificate.
+    pub const fn needs_credentials(&self) -> bool {
+        match self {
+            Self::Pki(command) => matches!(command, PkiCommand::Keep),
+            Self::Completions(_)
+            | Self::Man(_)
+            | Self::Version
+            | Self::Tunnels(_)
+            | Self::History(HistoryArgs { backup: Some(_), .. })
+            | Self::Policy(PolicyCommand::Write(_))
+            | Self::Access(AccessCommand::Accept(_)) => false,
+            _ => true,
         }
     }
 

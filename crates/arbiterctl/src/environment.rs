@@ -1,5 +1,6 @@
 //! The settings that do not come from the command line.
 
+use arbiter_tls::{Files, Holder};
 use std::path::PathBuf;
 
 /// What the process gets from environment variables and its host.
@@ -13,6 +14,10 @@ pub struct Environment {
     pub certificate: Option<PathBuf>,
     /// The file with the key of this certificate.
     pub key: Option<PathBuf>,
+    /// The certificate of this host's node, if the operator may read its key. It counts if no other one is named.
+    pub own_node: Option<(Files, Holder)>,
+    /// The file with the contexts.
+    pub contexts: PathBuf,
     pub user: Option<String>,
     pub host: Option<String>,
     /// The command that opens a file for the operator.

@@ -19,6 +19,11 @@ impl Failure {
         Self { exit, what: what.into(), places: Vec::new(), hints: Vec::new() }
     }
 
+    /// An error with all its causes.
+    pub fn of(error: impl std::fmt::Display) -> Self {
+        Self::new(Exit::Failed, format!("{error:#}"))
+    }
+
     /// Adds a hint.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {

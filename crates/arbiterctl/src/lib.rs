@@ -19,6 +19,7 @@ mod environment;
 pub mod exit;
 mod export;
 pub mod failure;
+mod known_nodes;
 mod own_node;
 pub mod render;
 mod session;
@@ -42,13 +43,20 @@ pub fn fail(cli: &Cli, terminal: &mut Terminal<'_>, failure: &Failure) -> Exit {
 /// Runs one command. All output goes to `terminal`, also the message of a failure.
 pub async fn run(cli: &Cli, environment: &Environment, terminal: &mut Terminal<'_>) -> Exit {
     let ended = match Session::open(cli, environment, terminal) {
-        Ok(mut session) => dispatch(cli, &mut session).await,
+        Ok(mut session) => run_in(cli, &mut session).await,
         Err(failure) => Err(failure),
     };
     match ended {
         Ok(exit) => exit,
         Err(failure) => fail(cli, terminal, &failure),
     }
+}
+
+async fn run_in(cli: &Cli, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
+    session.load_known_nodes().await?;
+    let ended = dispatch(cli, session).await;
+    session.update_known_nodes().await;
+    ended
 }
 
 async fn dispatch(cli: &Cli, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
@@ -79,7 +87,8 @@ async fn dispatch(cli: &Cli, session: &mut Session<'_, '_>) -> Result<Exit, Fail
         Command::Policy(command) => command::policy::run(command, session).await,
         Command::Backup(args) => command::backup::run(args, session).await,
         Command::Restore(args) => command::restore::run(args, session).await,
-        Command::Pki(command) => command::pki::run(command, session),
+        Command::Pki(command) => command::pki::run(command, session).await,
+        Command::Access(command) => command::access::run(command, &cli.global.endpoint, session).await,
         Command::Tunnels(command) => command::tunnels::run(command, session),
         Command::Man(args) => command::man::run(args, session.terminal()),
         Command::Version => command::man::version(session.terminal()),

@@ -2,6 +2,7 @@
 
 mod tty;
 
+use arbiter_access::context::usual_file;
 use arbiterctl::cli::{self, Cli};
 use arbiterctl::{Environment, Terminal};
 use clap::Parser;
@@ -23,15 +24,15 @@ async fn main() -> ExitCode {
         ca: path("ARBITER_CA"),
         certificate: path("ARBITER_CERTIFICATE"),
         key: path("ARBITER_KEY"),
+        own_node: None,
+        contexts: usual_file(),
         user: variable("SUDO_USER").or_else(|| variable("USER")).or_else(|| variable("LOGNAME")),
         host: std::fs::read_to_string("/proc/sys/kernel/hostname").ok(),
         editor: variable("VISUAL").or_else(|| variable("EDITOR")),
     };
-    // Without a home, there is no such file.
     let home = path("HOME").unwrap_or_else(|| PathBuf::from("/"));
-    let folder = path("XDG_CONFIG_HOME").unwrap_or_else(|| home.join(".config"));
     let context = cli.global.context.clone().or_else(|| variable("ARBITER_CONTEXT"));
-    let environment = environment.with_context(&folder.join("arbiterctl.toml"), context.as_deref(), &home);
+    let environment = environment.with_context(&usual_file(), context.as_deref(), &home);
     let colours = variable("NO_COLOR").is_none() && variable("TERM").is_none_or(|term| term != "dumb");
     let (stdin, mut stdout, mut stderr) = (std::io::stdin(), std::io::stdout(), std::io::stderr());
     let asks = stdin.is_terminal() && stderr.is_terminal();

@@ -1,6 +1,8 @@
 //! What a host with a node knows about it: where it listens, and a certificate for people who look at it there.
 
 use crate::environment::Environment;
+use arbiter_config::{Config, TlsFiles};
+use arbiter_tls::{Files, Holder, wall_seconds};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -8,7 +10,8 @@ use std::path::{Path, PathBuf};
 const FOLDER: &str = "/etc/arbiter";
 
 impl Environment {
-    /// Adds the node of this host as the default endpoint, and the certificate `viewer.crt` beside its configuration.
+    /// Adds the node of this host as the default endpoint, and the certificate `viewer.crt` beside its configuration. Without a
+    /// valid one, root uses the node's own.
     ///
     /// Whatever the user has named counts instead. Without a node on this host, nothing changes.
     #[must_use]
@@ -17,14 +20,14 @@ impl Environment {
     }
 
     fn with_node_of(mut self, folder: &Path) -> Self {
-        if self.endpoint.is_none()
-            && let Some(address) = listens_at(folder)
-        {
-            self.endpoint = Some(address.to_string());
-        }
+        let node = read_node(folder);
+        self.endpoint = self.endpoint.or_else(|| node.as_ref().map(|node| listens_at(node).to_string()));
+        self.own_node = node.and_then(readable_certificate);
+
         let own = ["ca.crt", "viewer.crt", "viewer.key"].map(|file| folder.join(file));
         if [&self.ca, &self.certificate, &self.key].iter().all(|given| given.is_none())
             && own.iter().all(|file| std::fs::File::open(file).is_ok())
+            && !(self.own_node.is_some() && has_expired(&own[1]))
         {
             let [ca, certificate, key] = own.map(Some::<PathBuf>);
             (self.ca, self.certificate, self.key) = (ca, certificate, key);
@@ -33,18 +36,33 @@ impl Environment {
     }
 }
 
-/// The address at which this host reaches its own node.
-fn listens_at(folder: &Path) -> Option<SocketAddr> {
+fn read_node(folder: &Path) -> Option<Config> {
     let variables = std::fs::read_to_string(folder.join("node.env")).ok()?;
     let node = variables.lines().find_map(|line| line.trim().strip_prefix("ARBITER_NODE="))?;
     let node = node.trim_matches(['"', '\'', ' ']);
-    let mut address = arbiter_config::load(&folder.join("cluster.toml"), node).ok()?.config.local.listen;
+    Some(arbiter_config::load(&folder.join("cluster.toml"), node).ok()?.config)
+}
+
+fn readable_certificate(node: Config) -> Option<(Files, Holder)> {
+    let TlsFiles { ca, certificate, key } = node.local.tls.files?;
+    std::fs::File::open(&key).ok()?;
+    Some((Files { ca, certificate, key }, Holder::Node { cluster: node.policy.cluster, id: node.local.id }))
+}
+
+fn has_expired(certificate: &Path) -> bool {
+    let seen = std::fs::read(certificate).ok().and_then(|pem| arbiter_tls::certificate(&pem).ok());
+    seen.is_some_and(|seen| seen.not_after < wall_seconds())
+}
+
+/// The address at which this host reaches its own node.
+fn listens_at(node: &Config) -> SocketAddr {
+    let mut address = node.local.listen;
     match address.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => address.set_ip(Ipv4Addr::LOCALHOST.into()),
         IpAddr::V6(ip) if ip.is_unspecified() => address.set_ip(Ipv6Addr::LOCALHOST.into()),
         _ => {}
     }
-    Some(address)
+    address
 }
 
 #[cfg(test)]

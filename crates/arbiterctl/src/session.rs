@@ -1,13 +1,15 @@
 //! What all commands share: the client, the deadline, and the terminal.
 
-use crate::cli::{Cli, Command, HistoryArgs, Output, PolicyCommand};
+use crate::cli::{Cli, Command, Output};
 use crate::client::{Admin, CallError, Client, Kind, endpoints};
 use crate::environment::Environment;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::known_nodes::KnownNodes;
 use crate::render::{self, Readable};
 use crate::trust;
 use crate::view::who;
+use arbiter_access::prompt;
 use arbiter_core::time::HumanMs;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
@@ -64,6 +66,7 @@ pub struct Terminal<'a> {
 /// One run of a command.
 pub(crate) struct Session<'a, 't> {
     client: Client,
+    known_nodes: Option<KnownNodes>,
     timeout: Duration,
     deadline: Instant,
     output: Output,
@@ -87,21 +90,19 @@ impl<'a, 't> Session<'a, 't> {
         }
         let addresses =
             endpoints::choose(&global.endpoint, global.config.as_deref(), environment.endpoint.as_deref())?;
-        let credentials = match cli.command {
-            // These commands connect to no node.
-            Command::Pki(_) | Command::Completions(_) | Command::Man(_) | Command::Version => None,
-            Command::History(HistoryArgs { backup: Some(_), .. })
-            | Command::Policy(PolicyCommand::Write(_)) => None,
-            _ => {
-                let credentials = trust::credentials(global, environment)?;
-                if credentials.is_none() && !global.insecure_without_tls {
-                    trust::require_loopback(&addresses)?;
-                }
-                credentials
+        let mut credentials = None;
+        if cli.command.needs_credentials() {
+            credentials = trust::credentials(global, environment)?;
+            if credentials.is_none() && !global.insecure_without_tls {
+                trust::require_loopback(&addresses)?;
             }
-        };
+        }
+        let known_nodes = credentials.as_ref().and_then(|own| trust::known_nodes(global, environment, own));
+        let warning = credentials.as_ref().and_then(trust::expiry_warning);
+
         let timeout = global.timeout.unwrap_or_else(|| cli.command.patience());
-        Ok(Self {
+        let mut session = Self {
+            known_nodes,
             client: Client::new(addresses, credentials),
             timeout,
             deadline: Instant::now() + timeout,
@@ -111,7 +112,54 @@ impl<'a, 't> Session<'a, 't> {
             environment: environment.clone(),
             drawn: false,
             terminal,
-        })
+        };
+        if let Some(warning) = warning.filter(|_| !matches!(cli.command, Command::Names(_))) {
+            session.progress(&warning);
+        }
+        Ok(session)
+    }
+
+    pub(crate) async fn load_known_nodes(&mut self) -> Result<(), Failure> {
+        if let Some(known) = &self.known_nodes {
+            known.load(self.client.addresses()).await?;
+            self.reset_deadline();
+        }
+        Ok(())
+    }
+
+    /// The command has ended by now, and its result does not depend on this.
+    pub(crate) async fn update_known_nodes(&mut self) {
+        let Some(known) = &self.known_nodes else { return };
+        if let Some(Err(failure)) = self.client.access_list().await.map(|list| known.update(list)) {
+            self.progress(&format!("warning: new nodes stay unknown to this host: {}", failure.what));
+        }
+    }
+
+    /// Reads it from the standard input. The time limit does not run meanwhile.
+    pub(crate) fn read_secret(&mut self, what: &str) -> Result<String, Failure> {
+        let Terminal { answers, err, .. } = self.terminal;
+        let read = match answers {
+            Some(answers) => prompt::read_secret(what, answers, err),
+            None => prompt::read_secret(what, &mut std::io::stdin().lock(), err),
+        };
+        self.reset_deadline();
+        read.map_err(Failure::of)
+    }
+
+    /// Shows the result of a command that has succeeded.
+    pub(crate) fn say(&mut self, command: &str, says: Vec<String>) -> Result<Exit, Failure> {
+        self.show(&v1::Written { command: command.to_owned(), says, ..v1::Written::default() })
+            .map(|()| Exit::Ok)
+    }
+
+    /// Writes a view whose lines people copy, so the width of the terminal breaks none.
+    pub(crate) fn show_unbroken<T: Readable>(&mut self, view: &T) -> Result<(), Failure> {
+        match self.output {
+            Output::Json => self.show(view),
+            Output::Table | Output::Wide => {
+                write_out(self.terminal, view.page().text(false).as_bytes()).map(drop)
+            }
+        }
     }
 
     /// How the node is to answer: with the leader's view, or with its own.

@@ -1,5 +1,6 @@
 //! Flags of commands that change the cluster, and the commands of operators.
 
+use super::access::InviteArgs;
 use super::examples;
 use super::values::{duration_ms, name_or_id, reason};
 use clap::{Args, Subcommand, ValueEnum};
@@ -27,6 +28,10 @@ pub enum MemberCommand {
     /// An id can never be used for another node, not even after its node was removed.
     #[command(after_help = examples::MEMBER_ADD)]
     Add(AddArgs),
+    /// Print a token for `arbiterd join` on a new host of a node
+    ///
+    /// This is for clusters that `arbiterd init` has made. An earlier token of the node ends.
+    Invite(InviteArgs),
     /// Make a learner a voter
     ///
     /// The command is refused if the learner has not joined, lags too far behind or is not heard, or if the cluster

@@ -1,4 +1,4 @@
-//! `pki init|issue|renew|show|publish`.
+//! `pki init|issue|renew|keep|show|publish`.
 
 use super::values::name_or_id;
 use clap::{Args, Subcommand};
@@ -20,6 +20,10 @@ pub enum PkiCommand {
     Issue(IssueArgs),
     /// Replace a certificate by a new one for the same holder and key
     Renew(IssueArgs),
+    /// Let the cluster accept the certificates of its nodes at any date
+    ///
+    /// Run it once, before they expire. No file changes, and no node restarts. This is only for certificates from `pki issue`.
+    Keep,
     /// Show the holders of certificates, and when the certificates expire
     Show(ShowArgs),
     /// Store the certificates and secrets of a stack in AWS, where its nodes read them

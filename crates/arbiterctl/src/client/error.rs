@@ -192,7 +192,7 @@ impl CallError {
                 what: format!("`{call}`: the nodes refuse your certificate; nothing was changed"),
                 places,
                 hints: vec![
-                    "the log of the node says why: `journalctl -u arbiterd`".into(),
+                    "an admin may have revoked your access. The log of the node says why: `journalctl -u arbiterd`".into(),
                     "`arbiterctl pki show FILE` shows the holder of a certificate, and when it expires".into(),
                 ],
             },

@@ -7,9 +7,9 @@ mod kind;
 pub use error::{CallError, OwnCertificate};
 pub use kind::Kind;
 
-use arbiter_proto::v1::AskedNode;
 use arbiter_proto::v1::admin_client::AdminClient;
-use arbiter_tls::{Credentials, Dialer, Meant};
+use arbiter_proto::v1::{AccessReply, AskedNode, GetAccessRequest};
+use arbiter_tls::{Credentials, Dialer, Meant, Who};
 use error::{AttemptError, NO_ANSWER, not_connected};
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -61,6 +61,17 @@ impl Client {
     /// How many endpoints there are.
     pub const fn count(&self) -> usize {
         self.addresses.len()
+    }
+
+    pub fn addresses(&self) -> &[String] {
+        &self.addresses
+    }
+
+    /// The access list of the node that has just answered. `None` if none has, or it does not answer at once.
+    pub async fn access_list(&mut self) -> Option<AccessReply> {
+        let (_, admin) = self.connected.as_mut()?;
+        let answer = timeout(CONNECT_TIMEOUT, admin.get_access(GetAccessRequest {})).await;
+        answer.ok()?.ok().map(Response::into_inner)
     }
 
     /// Lets the next call begin with another endpoint.
@@ -168,7 +179,8 @@ impl Client {
 
 /// The own certificate, if the nodes refuse it because of its dates.
 fn invalid(credentials: &Credentials) -> Option<OwnCertificate> {
-    let why = credentials.warning()?;
+    // A node accepts its own certificate at any date.
+    let why = credentials.warning().filter(|_| matches!(credentials.identity().who, Who::Person { .. }))?;
     Some(OwnCertificate { identity: credentials.identity(), not_after: credentials.not_after(), why })
 }
 

@@ -14,6 +14,7 @@ pub(crate) async fn run(command: &MemberCommand, session: &mut Session<'_, '_>) 
     match command {
         MemberCommand::List => members::run(session).await,
         MemberCommand::Add(args) => add(args, session).await,
+        MemberCommand::Invite(args) => super::access::invite_node(args, session).await,
         MemberCommand::Promote(args) => promote(args, session).await,
         MemberCommand::Remove(args) => remove(args, session).await,
         MemberCommand::Replace(args) => replace(args, session).await,

@@ -1,5 +1,6 @@
 //! One file for each command.
 
+pub(crate) mod access;
 mod action;
 pub(crate) mod backup;
 mod backup_file;

@@ -20,7 +20,7 @@ const FILE_BYTES_MAX: u64 = 256 * 1024;
 /// Milliseconds in a second.
 const MS: u64 = 1_000;
 
-pub(crate) fn run(command: &PkiCommand, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
+pub(crate) async fn run(command: &PkiCommand, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let text = match command {
         PkiCommand::Init(args) => {
             // What a copy adds to the name would be in every certificate.
@@ -38,6 +38,7 @@ pub(crate) fn run(command: &PkiCommand, session: &mut Session<'_, '_>) -> Result
         }
         PkiCommand::Issue(args) => issue(args, Folder::issue)?,
         PkiCommand::Renew(args) => issue(args, Folder::renew)?,
+        PkiCommand::Keep => return super::access::keep_nodes(session).await,
         PkiCommand::Publish(args) => publish(args)?,
         PkiCommand::Show(args) => {
             let now = wall_seconds();

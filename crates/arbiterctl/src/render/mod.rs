@@ -1,5 +1,6 @@
 //! Writes documents as text, on a [`Page`], or as JSON.
 
+mod access;
 mod backup;
 mod certificate;
 mod doctor;
