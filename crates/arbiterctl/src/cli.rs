@@ -5,6 +5,7 @@ mod backup;
 mod examples;
 mod looking;
 mod maintenance;
+mod notify;
 mod operator;
 mod pki;
 mod policy;
@@ -16,9 +17,10 @@ pub use access::{AcceptArgs, AccessCommand, GrantArgs, InviteArgs, RevokeArgs, T
 pub use backup::{BackupArgs, RestoreArgs};
 pub use looking::{CompletionsArgs, EventsArgs, ManArgs, NamesArgs, ScreenArgs, WatchArgs};
 pub use maintenance::{DrillArgs, MayGoArgs};
+pub use notify::{NotifyCommand, ReceiverArgs};
 pub use operator::{
-    AddArgs, ChangeArgs, DrainArgs, GatewayCommand, MemberArgs, MemberCommand, Mode, ModeArgs, NotifyCommand,
-    PinArgs, ReplaceArgs, RestartArgs, UndrainArgs, UnpinArgs,
+    AddArgs, ChangeArgs, DrainArgs, GatewayCommand, MemberArgs, MemberCommand, Mode, ModeArgs, PinArgs,
+    ReplaceArgs, RestartArgs, UndrainArgs, UnpinArgs,
 };
 pub use pki::{InitArgs, IssueArgs, PkiCommand, PublishArgs, ShowArgs};
 pub use policy::{ApplyArgs, DiffArgs, PolicyChangeArgs, PolicyCommand, PolicyHistoryArgs, WriteArgs};
@@ -221,7 +223,7 @@ pub enum Command {
     /// List, add, promote, remove and replace nodes
     #[command(subcommand)]
     Member(MemberCommand),
-    /// Test the receivers of notifications
+    /// Add, remove and test the receivers of notifications
     #[command(subcommand)]
     Notify(NotifyCommand),
     /// Give people access, and take it away

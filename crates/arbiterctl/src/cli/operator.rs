@@ -51,18 +51,6 @@ pub enum MemberCommand {
     Replace(MemberArgs),
 }
 
-#[derive(Debug, Subcommand)]
-pub enum NotifyCommand {
-    /// Let the leader send a test message to a receiver, and print what the receiver said
-    ///
-    /// The receivers are those of `[[notify]]` in the policy.
-    Test {
-        /// Name of the receiver
-        #[arg(value_parser = name_or_id)]
-        receiver: String,
-    },
-}
-
 #[derive(Debug, Args)]
 pub struct AddArgs {
     /// Name of the node, as in the policy
