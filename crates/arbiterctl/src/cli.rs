@@ -14,7 +14,7 @@ mod tunnels;
 mod values;
 
 pub use access::{AcceptArgs, AccessCommand, GrantArgs, InviteArgs, RevokeArgs, TokenArgs};
-pub use backup::{BackupArgs, RestoreArgs};
+pub use backup::{BackupArgs, BundleArgs, RestoreArgs};
 pub use looking::{CompletionsArgs, EventsArgs, ManArgs, NamesArgs, ScreenArgs, WatchArgs};
 pub use maintenance::{DrillArgs, MayGoArgs};
 pub use notify::{NotifyCommand, ReceiverArgs};
@@ -220,6 +220,10 @@ pub enum Command {
     /// shows it.
     #[command(after_help = examples::RESTORE)]
     Restore(RestoreArgs),
+    /// Collect the views of all nodes, the findings, the history and the policy in one file, without secrets
+    ///
+    /// With `sudo` on the host of a node, it has that node's view and its log.
+    SupportBundle(BundleArgs),
     /// List, add, promote, remove and replace nodes
     #[command(subcommand)]
     Member(MemberCommand),
@@ -280,6 +284,7 @@ impl Command {
             | Self::Man(_)
             | Self::Backup(_)
             | Self::Tunnels(_)
+            | Self::SupportBundle(_)
             | Self::Report(_)
             | Self::History(_)
             | Self::Explain(_) => false,
@@ -346,7 +351,7 @@ impl Command {
         match self {
             Self::Gateway(GatewayCommand::Restart(args)) if args.wait => TIMEOUT_RESTART,
             Self::MayGo(MayGoArgs { wait: true, .. }) | Self::Drill(_) => TIMEOUT_RESTART,
-            Self::Doctor | Self::Notify(_) | Self::MayGo(_) => TIMEOUT_WAITING,
+            Self::Doctor | Self::SupportBundle(_) | Self::Notify(_) | Self::MayGo(_) => TIMEOUT_WAITING,
             Self::Watch(_) | Self::Names(_) => TIMEOUT_LIVE,
             Self::Policy(_) if self.writes() => TIMEOUT_WAITING,
             _ if self.waits() => TIMEOUT_WAITING,

@@ -86,6 +86,7 @@ async fn dispatch(cli: &Cli, session: &mut Session<'_, '_>) -> Result<Exit, Fail
         Command::Gateway(GatewayCommand::Restart(args)) => command::restart::run(args, session).await,
         Command::Policy(command) => command::policy::run(command, session).await,
         Command::Backup(args) => command::backup::run(args, session).await,
+        Command::SupportBundle(args) => command::support_bundle::run(args, session).await,
         Command::Restore(args) => command::restore::run(args, session).await,
         Command::Pki(command) => command::pki::run(command, session).await,
         Command::Access(command) => command::access::run(command, &cli.global.endpoint, session).await,

@@ -209,6 +209,26 @@ impl<'a, 't> Session<'a, 't> {
         Ok(reply.completed())
     }
 
+    /// What each endpoint says by itself, with its address.
+    pub(crate) async fn own_views(&self, name: &str) -> Vec<(String, Result<v1::StatusReply, Failure>)> {
+        let request = v1::StatusRequest { asking: Some(v1::Asking { stale: true, forwarded: false }) };
+        let send = async |admin: &mut Admin, request| admin.status(request).await;
+
+        let mut views = Vec::new();
+        for address in self.client.addresses() {
+            let view = self
+                .client
+                .only(address)
+                .call(Kind::Read, Instant::now() + STATUS_WITHIN, request, send)
+                .await;
+            views.push((
+                address.clone(),
+                view.map(v1::StatusReply::completed).map_err(|error| error.failure(name, Kind::Read)),
+            ));
+        }
+        views
+    }
+
     async fn status_of_one(&mut self, name: &str) -> Result<v1::StatusReply, Failure> {
         let request = v1::StatusRequest { asking: self.asking() };
         let send = async |admin: &mut Admin, request| admin.status(request).await;

@@ -24,3 +24,10 @@ pub struct RestoreArgs {
     #[arg(long)]
     pub dry_run: bool,
 }
+
+#[derive(Debug, Args)]
+pub struct BundleArgs {
+    /// The new file
+    #[arg(default_value = "support-bundle.json")]
+    pub file: PathBuf,
+}

@@ -74,6 +74,11 @@ impl Client {
         answer.ok()?.ok().map(Response::into_inner)
     }
 
+    /// A client that asks only this endpoint.
+    pub fn only(&self, address: &str) -> Self {
+        Self::new(vec![address.to_owned()], self.credentials.clone())
+    }
+
     /// Lets the next call begin with another endpoint.
     pub fn turn(&mut self) {
         self.first = (self.first + 1) % self.count().max(1);

@@ -8,9 +8,7 @@ use arbiter_core::health::Severity;
 use arbiter_proto::v1;
 
 pub(crate) async fn run(session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
-    let request = v1::DoctorRequest { asking: session.asking(), own: false };
-    let send = async |admin: &mut Admin, request| admin.doctor(request).await;
-    let reply: v1::DoctorReply = session.call("doctor", Kind::Read, request, send).await?;
+    let reply = ask(session).await?;
     // What is only for information is no problem.
     let is_problem = |alarm: &v1::Alarm| alarm.urgency != Severity::Info.name();
     let healthy = !reply.findings.iter().filter_map(|finding| finding.alarm.as_ref()).any(is_problem);
@@ -19,4 +17,10 @@ pub(crate) async fn run(session: &mut Session<'_, '_>) -> Result<Exit, Failure> 
         Exit::Ok if !healthy => Exit::Degraded,
         exit => exit,
     })
+}
+
+pub(super) async fn ask(session: &mut Session<'_, '_>) -> Result<v1::DoctorReply, Failure> {
+    let request = v1::DoctorRequest { asking: session.asking(), own: false };
+    let send = async |admin: &mut Admin, request| admin.doctor(request).await;
+    session.call("doctor", Kind::Read, request, send).await
 }
