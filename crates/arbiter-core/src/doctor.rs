@@ -195,10 +195,16 @@ pub fn while_observing(cluster: &str, findings: Vec<Finding>) -> Vec<Finding> {
         missing_on.entry(said_by).or_default().push(permission(&alarm));
     }
     let finding = |(said_by, missing): (Vec<String>, Vec<String>)| Finding {
-        alarm: Alarm::new(Code::MissingToAct, cluster, missing.join("; ")),
+        alarm: Alarm::new(Code::MissingToAct, cluster, missing.join("; "))
+            .with_remedy(Code::MissingToAct.remedy().replace("NAME", cluster)),
         said_by,
     };
+    let is_script = |finding: &mut Finding| finding.alarm.code == Code::ScriptCompetes;
+    let mut scripts: Vec<Finding> = findings.extract_if(.., is_script).collect();
+    scripts.iter_mut().for_each(|finding| finding.alarm.code = Code::ScriptRuns);
+
     // They are the least urgent.
+    findings.append(&mut scripts);
     findings.extend(missing_on.into_iter().map(finding));
     findings
 }

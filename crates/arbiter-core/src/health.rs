@@ -23,6 +23,8 @@ impl Code {
             self,
             Self::NotPermitted
                 | Self::MissingToAct
+| Self::ScriptRuns
+| Self::ScriptCompetes
                 | Self::PermissionUnclear
                 | Self::DryRunIgnored
                 | Self::TargetRefused

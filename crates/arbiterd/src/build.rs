@@ -46,7 +46,7 @@ use arbiter_control::upstream::{NoUpstream, Upstream};
 use arbiter_control::{Control, Ports, RaftConsensus};
 use arbiter_core::command::Mode;
 use arbiter_core::doctor;
-use arbiter_core::health::Severity;
+use arbiter_core::health::{Alarm, Code, Severity};
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
@@ -458,7 +458,10 @@ async fn preflight(
     let found = examination.of_this_node(&policy).await;
     let state = Arc::clone(&states.borrow());
     let only_reads = if state.cluster_id.is_some() { state.only_reads() } else { seed == Mode::Observe };
-    for finding in found.iter().filter(|finding| !(only_reads && doctor::is_for_changes(finding))) {
+    let is_normal = |finding: &Alarm| {
+        only_reads && (doctor::is_for_changes(finding) || finding.code == Code::ScriptCompetes)
+    };
+    for finding in found.iter().filter(|finding| !is_normal(finding)) {
         let (code, subject, remedy) = (finding.code.name(), &finding.subject, finding.remedy());
         let (title, detail) = (finding.code.title(), &finding.detail);
         if finding.code.urgency() == Severity::Critical {

@@ -28,6 +28,7 @@ pub mod logging;
 mod logind;
 mod node_addresses;
 mod notify;
+mod old_script;
 mod options;
 mod own_alarms;
 mod peer_addresses;

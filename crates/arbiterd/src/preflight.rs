@@ -3,6 +3,7 @@
 use crate::admin::forward::{self, Peers};
 use crate::backend::Backend;
 use crate::disk_space;
+use crate::old_script;
 use crate::policy_file::PolicyFile;
 use crate::tasks::Tasks;
 use crate::trust::Trust;
@@ -97,6 +98,10 @@ impl Preflight {
         alarms.extend(shared_tunnels::examine(self.me, policy).await);
         if self.is_reachable {
             alarms.extend(not_forwarding(self.me, policy, forwarding_preflight));
+        }
+        // Nodes that are set up by hand may share a host with anything.
+        if self.trust.has_joined() && policy.gateway_of_node(self.me).is_some() {
+            alarms.extend(old_script::alarm(&policy.node_name(self.me)));
         }
         let differs = |detail| Alarm::new(Code::PolicyDiffers, policy.node_name(self.me), detail);
         alarms.extend(self.file.difference(policy).map(differs));

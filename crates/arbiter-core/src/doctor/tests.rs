@@ -154,7 +154,8 @@ fn a_cluster_that_observes_lacks_only_permissions_to_read() {
     let findings = gather([said("one", &all), said("two", &all), said("core", &[host])], said("one", &[]));
     let shown = while_observing("vpn", findings);
     let lines: Vec<_> = shown.iter().map(|it| (it.alarm.clone(), it.said_by.join("+"))).collect();
-    let missing = |what: &str| alarm(Code::MissingToAct, "vpn", what);
+    let remedy = Code::MissingToAct.remedy().replace("--cluster NAME", "--cluster vpn");
+    let missing = |what: &str| alarm(Code::MissingToAct, "vpn", what).with_remedy(remedy.clone());
     assert_eq!(
         lines,
         [
@@ -186,4 +187,11 @@ fn routes_that_point_at_a_gateway_and_would_not_move_are_named() {
     assert_eq!(found.code, Code::UnmanagedRoutes);
     assert_eq!(found.detail, format!("pl-0a1b in {managed}, 10.10.0.0/16 in rtb-other"));
     assert_eq!(judge_unmanaged_routes(&policy, &policy.gateways[1], &tables), None);
+}
+
+#[test]
+fn the_old_script_is_no_problem_while_the_cluster_observes() {
+    let findings =
+        gather([said("one", &[alarm(Code::ScriptCompetes, "one", "process 7")])], said("one", &[]));
+    assert_eq!(while_observing("vpn", findings)[0].alarm, alarm(Code::ScriptRuns, "one", "process 7"));
 }

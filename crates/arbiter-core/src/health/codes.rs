@@ -374,7 +374,13 @@ codes! {
     /// them.
     MissingToAct = "missing-to-act", Info,
         "the nodes lack permissions that they need when the cluster acts",
-        "grant them before `arbiterctl mode act`: `arbiterd iam-policy` prints the whole policy";
+        "grant them before `arbiterctl mode act`: `arbiterd iam-policy --cluster NAME` prints the whole policy";
+    /// Only in observe mode, where it is normal.
+    ScriptRuns = "script-runs", Info, "the old failover script still runs",
+        "stop it before `arbiterctl mode act`, and make sure that no boot starts it again";
+    /// A node that has joined by a token looks for `vpn_monitor.sh` and `nat_monitor.sh` on its host.
+    ScriptCompetes = "script-competes", Warning, "the old failover script runs beside the cluster",
+        "stop it, and make sure that no boot starts it again. The two undo each other's moves, and it can stop a healthy gateway";
     PermissionUnclear = "permission-unclear", Warning, "a permission of a node could not be tested",
         "run `arbiterctl doctor` again a little later. If the alarm stays, read the answer of EC2 in it";
     /// Only `arbiterctl doctor` shows it. Each dry run takes a token that a failover may need, so all nodes together use half of EC2's rate

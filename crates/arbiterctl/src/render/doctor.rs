@@ -28,7 +28,16 @@ fn lay_out(reply: &DoctorReply, wide: bool) -> Page {
         reply.failed_drill.iter().map(|why| Span::new(Style::Bad, format!("the last one has failed: {why}")));
     let by_hand = reply.admitted_by_hand.iter().map(|why| Span::plain(format!("a new instance of {why}")));
     let proved: Vec<Span> = reply.paths.iter().map(proof).collect();
-    for (label, lines) in [("PROVED", proved), ("DRILL", failed.collect()), ("BY HAND", by_hand.collect())] {
+    let missing = reply
+        .missing
+        .iter()
+        .map(|it| Span::plain(format!("{}: {}. To add it: {}", it.name, it.costs, it.remedy)));
+    for (label, lines) in [
+        ("PROVED", proved),
+        ("DRILL", failed.collect()),
+        ("BY HAND", by_hand.collect()),
+        ("MISSING", missing.collect()),
+    ] {
         for (number, line) in lines.into_iter().enumerate() {
             page.field(if number == 0 { label } else { "" }, [line]);
         }

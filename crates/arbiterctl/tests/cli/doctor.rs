@@ -4,7 +4,7 @@ use crate::fake::{Fake, Play, Say};
 use crate::run::against;
 use crate::{golden, scenes};
 use arbiter_core::health::Code;
-use arbiter_proto::v1::{Alarm, DoctorReply, Examination, Finding, PathProof};
+use arbiter_proto::v1::{Alarm, DoctorReply, Examination, Finding, MissingFeature, PathProof};
 use tonic::Status;
 
 fn nodes() -> Vec<String> {
@@ -55,6 +55,11 @@ fn ill() -> DoctorReply {
         })
         .to_vec(),
         admitted_by_hand: vec!["witness: the policy names no `interface` for this node".to_owned()],
+        missing: vec![MissingFeature {
+            name: "receiver".into(),
+            costs: "nobody is told".into(),
+            remedy: "`arbiterctl notify add slack`".into(),
+        }],
         failed_drill: Some("no traffic was seen on tunnel-2 after 3.4s".to_owned()),
         findings: vec![
             found(denied, &["witness"]),

@@ -63,7 +63,7 @@ impl Access {
     }
 
     /// The policy in force, or the one with which the cluster will form.
-    fn policy(&self) -> Arc<Policy> {
+    pub fn policy(&self) -> Arc<Policy> {
         let state = self.state();
         if state.cluster_id.is_some() { Arc::clone(&state.policy) } else { self.file.policy() }
     }

@@ -1,7 +1,7 @@
 //! The call `Doctor`: the leader asks every node to examine itself. Without a leader, or if only this node is asked, it
 //! examines itself.
 
-use super::{AdminService, drill, forwarded, status, unavailable};
+use super::{AdminService, drill, forwarded, missing, status, unavailable};
 use crate::admin::forward;
 use arbiter_control::{AskError, PreflightResult};
 use arbiter_core::doctor::{self, Finding};
@@ -39,6 +39,7 @@ impl AdminService {
             paths: drill::proofs(&snapshot),
             failed_drill: snapshot.state.drill.as_ref().and_then(|drill| drill.failure.clone()),
             admitted_by_hand: admitted_by_hand(&snapshot.state),
+            missing: missing::features(&self.access.policy(), self.features, &self.own_alarms.trust),
         })
     }
 

@@ -10,6 +10,7 @@ mod handover;
 mod long_work;
 mod member_change;
 mod members;
+mod missing;
 mod next_failure;
 mod notify;
 pub(crate) mod operation;
@@ -21,6 +22,7 @@ pub(crate) mod status;
 use crate::access::Access;
 use crate::admin::forward::Peers;
 use crate::admin::long_work::LongWork;
+use crate::admin::missing::LocalFeatures;
 use crate::admin::operation::NAME_LIMIT;
 pub(crate) use crate::admin::operation::read as read_operation;
 use crate::compat;
@@ -51,6 +53,7 @@ const SNAPSHOTS_MAX: usize = 16;
 
 pub(crate) struct AdminService {
     me: String,
+    features: LocalFeatures,
     access: Arc<Access>,
     control: Control,
     raft: RaftNode,
@@ -75,6 +78,7 @@ impl AdminService {
     ) -> Self {
         Self {
             me: local.name.clone(),
+            features: LocalFeatures::of(local),
             access,
             control: notifications.control.clone(),
             raft: notifications.raft.clone(),

@@ -1,0 +1,87 @@
+//! What an installation does without, and what that costs. A cluster without any alarm can still be far from the README's figures.
+
+use crate::trust::Trust;
+use arbiter_config::LocalConfig;
+use arbiter_core::policy::{Path, Policy, ProbeKind, Subject};
+use arbiter_proto::v1::MissingFeature;
+
+/// What only the configuration of a node says.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LocalFeatures {
+    has_detour: bool,
+    has_page: bool,
+}
+
+impl LocalFeatures {
+    pub fn of(local: &LocalConfig) -> Self {
+        Self { has_detour: local.detour.is_some(), has_page: local.http.is_some() || !local.pages.is_empty() }
+    }
+}
+
+/// The most important first.
+pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> Vec<MissingFeature> {
+    let tunnels = own_tunnels(policy);
+    let has_bfd =
+        |path: &&Path| policy.probes_of(&Subject::Path(path.id.clone())).any(|it| it.kind == ProbeKind::Bfd);
+    let restarts = policy.remediation.enabled && policy.gateways.iter().any(|gateway| gateway.remediate);
+
+    let all = [
+        (
+            trust.credentials().is_some_and(|it| !it.is_listed() && it.is_of_own_authority()),
+            "lasting-certificates",
+            "all failover ends when the nodes' certificates expire",
+            "`arbiterctl pki keep`",
+        ),
+        (
+            policy.receivers.is_empty(),
+            "receiver",
+            "nobody is told of a failure",
+            "`arbiterctl notify add slack`, or another kind",
+        ),
+        (
+            !tunnels.iter().all(has_bfd),
+            "bfd",
+            "answers take a dead tunnel until the site's router notices by itself: with dead peer detection alone, half a minute or more",
+            "docs/bfd.md",
+        ),
+        (
+            tunnels.len() > 1 && !local.has_detour,
+            "detour",
+            "after a cut, packets are lost until EC2 has moved the route, and for as long as EC2 does not answer",
+            "docs/detour.md",
+        ),
+        (
+            policy.linux.is_none() && !policy.gateways.is_empty() && !restarts,
+            "restarts",
+            "a dead gateway stays dead until somebody restarts it",
+            "`enabled = true` in `[remediation]`, with `arbiterctl policy edit`",
+        ),
+        (!local.has_page, "page", "there is no status page, and no metrics", "docs/monitoring.md"),
+    ];
+
+    let missing = all.into_iter().filter(|(is_missing, ..)| *is_missing);
+    missing
+        .map(|(_, name, costs, remedy)| MissingFeature {
+            name: name.into(),
+            costs: costs.into(),
+            remedy: remedy.into(),
+        })
+        .collect()
+}
+
+/// The paths of gateways to a site, unless they share one tunnel. NAT instances have no router at the far end.
+fn own_tunnels(policy: &Policy) -> Vec<&Path> {
+    let to_site = || {
+        policy
+            .routes
+            .iter()
+            .filter(|route| route.is_in_table() && route.network().is_some_and(|it| !it.is_everything()))
+    };
+    let is_own = |path: &&Path| path.gateway.is_some() && policy.address_of(&path.id).is_none();
+    policy
+        .paths
+        .iter()
+        .filter(is_own)
+        .filter(|path| to_site().any(|route| route.paths.contains(&path.id)))
+        .collect()
+}
