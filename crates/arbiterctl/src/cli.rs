@@ -44,7 +44,7 @@ const TIMEOUT_WAITING: Duration = Duration::from_secs(60);
 const TIMEOUT_LIVE: Duration = Duration::from_secs(3);
 
 /// A gateway may need minutes to stop, and minutes to boot. The drill of an address with many routes takes as long.
-const TIMEOUT_RESTART: Duration = Duration::from_mins(15);
+pub(crate) const TIMEOUT_RESTART: Duration = Duration::from_mins(15);
 
 /// Show and control a Route Arbiter cluster
 ///
@@ -194,7 +194,7 @@ pub enum Command {
     /// Let the cluster act, or only observe
     ///
     /// In observe mode no route is moved and no gateway is stopped. `arbiterctl history --would-have` shows what would
-    /// have been done.
+    /// have been done. `mode act` first examines the nodes as `doctor` does, and then offers a drill.
     Mode(ModeArgs),
     /// Transfer the leadership to another node
     Handover(HandoverArgs),
@@ -353,6 +353,7 @@ impl Command {
             Self::MayGo(MayGoArgs { wait: true, .. }) | Self::Drill(_) => TIMEOUT_RESTART,
             Self::Doctor | Self::SupportBundle(_) | Self::Notify(_) | Self::MayGo(_) => TIMEOUT_WAITING,
             Self::Watch(_) | Self::Names(_) => TIMEOUT_LIVE,
+            Self::Mode(ModeArgs { mode: Mode::Act, .. }) => TIMEOUT_WAITING,
             Self::Policy(_) if self.writes() => TIMEOUT_WAITING,
             _ if self.waits() => TIMEOUT_WAITING,
             _ => TIMEOUT,

@@ -352,6 +352,12 @@ impl<'a, 't> Session<'a, 't> {
         self.deadline = Instant::now() + self.timeout;
     }
 
+    /// Raises the time limit, for a further step that takes long.
+    pub(crate) fn allow(&mut self, timeout: Duration) {
+        self.timeout = self.timeout.max(timeout);
+        self.reset_deadline();
+    }
+
     /// The exit code for a view. A stale view without `--stale` means that there is no quorum.
     pub(crate) fn exit_of(&self, answered: &Option<Answered>) -> Exit {
         if who(answered).linearizable || self.stale { Exit::Ok } else { Exit::NoQuorum }

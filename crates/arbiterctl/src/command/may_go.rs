@@ -144,7 +144,7 @@ impl Wait<'_> {
         if !preview.accepted {
             return Ok(OperateReply { refusal: preview.refusal, ..OperateReply::default() });
         }
-        self.cautions = preview::show_cautions(&preview, session);
+        self.cautions = preview::show_cautions(&preview.cautions, session);
         session.offer(self.name, &request_id()?, operation.clone()).await
     }
 

@@ -27,13 +27,25 @@ pub(super) async fn operation(
     operation: Operation,
     session: &mut Session<'_, '_>,
 ) -> Result<Exit, Failure> {
+    let view = of_operation(command, name, does, operation, session).await?;
+    session.show(&view)?;
+    Ok(exit(&view))
+}
+
+/// The preview, with the calls that would follow in its `does`.
+pub(super) async fn of_operation(
+    command: &'static str,
+    name: &str,
+    does: String,
+    operation: Operation,
+    session: &mut Session<'_, '_>,
+) -> Result<PreviewReply, Failure> {
     let mut view = ask(command, name, does, change(operation, session), session).await?;
     let calls: Vec<&str> = view.follows.iter().map(|step| step.action.as_str()).collect();
     if !calls.is_empty() {
         view.does = format!("{}: {}", view.does, calls.join("; "));
     }
-    session.show(&view)?;
-    Ok(exit(&view))
+    Ok(view)
 }
 
 /// Asks for confirmation, below what the leader says would follow. If there is no such answer, `does` alone is the question.
@@ -73,14 +85,14 @@ pub(super) async fn caution(
     let asked = timeout(CAUTION_WAITS, ask(command, name, String::new(), change, session)).await;
     session.reset_deadline();
     match asked {
-        Ok(Ok(view)) => show_cautions(&view, session),
+        Ok(Ok(view)) => show_cautions(&view.cautions, session),
         _ => Vec::new(),
     }
 }
 
 /// Shows the cautions at once. With JSON, it returns them instead: they become lines of the result.
-pub(super) fn show_cautions(view: &PreviewReply, session: &mut Session<'_, '_>) -> Vec<String> {
-    let lines = view.cautions.iter().map(|caution| format!("caution: {caution}"));
+pub(super) fn show_cautions(cautions: &[String], session: &mut Session<'_, '_>) -> Vec<String> {
+    let lines = cautions.iter().map(|caution| format!("caution: {caution}"));
     if matches!(session.output(), Output::Json) {
         return lines.collect();
     }
