@@ -77,7 +77,7 @@ const TABLE: &[Allowed] = &[
     // It writes files from the `[[tunnel]]` sections that `config` reads, and from what EC2 shows.
     Allowed {
         name: "arbiter-setup",
-        uses: &["arbiter-core", "arbiter-config", "arbiter-control", "arbiter-ec2"],
+        uses: &["arbiter-access", "arbiter-core", "arbiter-config", "arbiter-control", "arbiter-ec2"],
         tests_use: &["arbiter-isolation"],
     },
     // It shows snapshots of the control loop, and the answers that `arbiterctl` gets.

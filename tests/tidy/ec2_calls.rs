@@ -13,6 +13,9 @@ use std::collections::BTreeSet;
 const CRATE: &str = "crates/arbiter-ec2/src/";
 const POLICY: &str = "deploy/iam-policy-addresses.json";
 
+/// The read that only `arbiterd init` makes, with the credentials of a person, and its file.
+const FOR_INIT: (&str, &str) = ("DescribeSubnets", "crates/arbiter-ec2/src/subnets.rs");
+
 /// The first words of EC2's action names.
 const VERBS: &str = "accept allocate apply assign associate attach authorize bundle cancel confirm copy create \
     deallocate delete deprovision deregister describe detach disable disassociate enable export get import list lock \
@@ -88,7 +91,7 @@ fn findings(files: &[TextFile], policy: &str) -> Vec<String> {
     for file in files.iter().filter(|file| file.path.ends_with(".rs")) {
         if file.path.starts_with(CRATE) {
             for (action, line) in calls(&file.text) {
-                if !allowed.contains(&action) {
+                if !allowed.contains(&action) && (action.as_str(), file.path.as_str()) != FOR_INIT {
                     findings.push(format!(
                         "{}:{line}: {action} is called, but is missing in `Api::ALL` and so in {POLICY}",
                         file.path

@@ -2,7 +2,7 @@
 
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::route_table::TableRoute;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 /// A route table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,6 +16,14 @@ pub struct VpcTable {
     pub subnets: Vec<String>,
     /// All subnets without an association use it.
     pub is_main: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VpcSubnet {
+    pub id: String,
+    pub zone: String,
+    /// Its first address, and the length of its prefix.
+    pub network: (Ipv4Addr, u8),
 }
 
 /// A network interface that is attached to an instance.

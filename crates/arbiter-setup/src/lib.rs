@@ -2,4 +2,6 @@
 
 #[cfg(feature = "discover")]
 pub mod discover;
+#[cfg(feature = "discover")]
+pub mod init;
 pub mod tunnels;

@@ -1,18 +1,56 @@
-//! `arbiterd discover`.
+//! `arbiterd discover` and `arbiterd init`.
 
-use crate::options::DiscoverOptions;
-use anyhow::Context;
-use arbiter_setup::discover::Request;
+use crate::options::{DiscoverOptions, InitOptions, SearchOptions};
+use anyhow::{Context, ensure};
+use arbiter_setup::discover::{Request, for_new_cluster};
+use arbiter_setup::init::{Init, check_name};
 use std::io::Write;
+use std::path::PathBuf;
+use tokio::runtime::Runtime;
 
 /// Reads a VPC and writes its configuration to the file in the options, or to `out`. The summary goes to `notes`.
 ///
 /// # Errors
 /// EC2 can't be read, it is not clear which gateways are meant, or the file exists. The error says what to do.
 pub fn discover(options: &DiscoverOptions, out: &mut dyn Write, notes: &mut dyn Write) -> anyhow::Result<()> {
-    let DiscoverOptions { vpc, destinations, gateways, address, scripts, out: file } = options.clone();
-    let request = Request { vpc, destinations, gateways, address, scripts, out: file };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.context("can't start the async runtime")?;
-    runtime.block_on(arbiter_setup::discover::discover(&request, out, notes))
+    let request = request(&options.search, options.out.clone());
+    runtime()?.block_on(arbiter_setup::discover::discover(&request, out, notes))
+}
+
+/// Writes the files of a new cluster. What it has found, and what comes next, goes to `notes`.
+///
+/// # Errors
+/// As [`discover`], or the configuration is not complete.
+pub fn init(options: &InitOptions, notes: &mut dyn Write) -> anyhow::Result<()> {
+    check_name(&options.name)?;
+    ensure!(
+        !options.admin.is_empty() && !options.admin.contains(char::is_control),
+        "give your name with `--admin`"
+    );
+    let init = Init {
+        out: options.out.clone(),
+        admin: options.admin.clone(),
+        contexts: arbiter_access::context::usual_file(),
+        tokens_valid_ms: options.valid_ms,
+    };
+    init.check_folder(options.from.is_none())?;
+
+    if let Some(file) = &options.from {
+        return init.run(file, notes);
+    }
+    let request = request(&options.search, None);
+    let discovered = runtime()?.block_on(for_new_cluster(&request, options.witness.as_deref(), notes))?;
+    init.run(&init.write_configuration(&discovered, &options.name, !options.no_detour)?, notes)
+}
+
+fn request(search: &SearchOptions, out: Option<PathBuf>) -> Request {
+    let SearchOptions { vpc, destinations, gateways, address, scripts } = search.clone();
+    Request { vpc, destinations, gateways, address, scripts, out }
+}
+
+fn runtime() -> anyhow::Result<Runtime> {
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("can't start the async runtime")
 }

@@ -51,7 +51,7 @@ mod unmanaged_routes;
 
 pub use backend::withdraw_routes;
 pub use check::check;
-pub use discover::discover;
+pub use discover::{discover, init};
 pub use options::{CheckOptions, DiscoverOptions, IamPolicyOptions, LogFormat, Options, Subcommand};
 pub use privileges::drop_unneeded_privileges;
 pub use recover::{RecoverOptions, Recovered, recover};

@@ -70,6 +70,9 @@ fn start(options: &Options) -> anyhow::Result<ExitCode> {
     if let Some(Subcommand::Discover(options)) = &options.subcommand {
         return discover(options, &mut std::io::stdout(), &mut std::io::stderr()).map(|()| ExitCode::SUCCESS);
     }
+    if let Some(Subcommand::Init(options)) = &options.subcommand {
+        return arbiterd::init(options, &mut std::io::stdout()).map(|()| ExitCode::SUCCESS);
+    }
     if let Some(Subcommand::Bfd { data_dir }) = &options.subcommand {
         return arbiterd::bfd::run(options.log_format, data_dir.clone()).map(|()| ExitCode::SUCCESS);
     }

@@ -77,6 +77,11 @@ fn name(text: &str) -> Result<String, Infallible> {
 /// The subcommands. None of them runs the node.
 #[derive(Debug, Clone, clap::Subcommand)]
 pub enum Subcommand {
+    /// Prepare a new cluster, on your own machine. Changes nothing in AWS.
+    ///
+    /// Finds the gateways as `discover` does. Writes cluster.toml, aws.sh with the commands for AWS, a token for each node, and your own key
+    /// with a context for arbiterctl. For a new witness, it also needs the permission `ec2:DescribeSubnets`.
+    Init(InitOptions),
     /// Make this node a new cluster of one node. Only for a cluster that has lost the majority of its nodes FOR GOOD.
     ///
     /// Stop the node first. The command shows what it finds and what the recovery changes. It continues only if EC2 shows
@@ -132,6 +137,51 @@ pub struct CheckOptions {
 /// Options of `arbiterd discover`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct DiscoverOptions {
+    #[command(flatten)]
+    pub search: SearchOptions,
+    /// Write to this new file. An existing file is never overwritten [default: standard output]
+    #[arg(long, value_name = "FILE")]
+    pub out: Option<PathBuf>,
+}
+
+/// Options of `arbiterd init`.
+#[derive(Debug, Clone, clap::Args)]
+pub struct InitOptions {
+    #[command(flatten)]
+    pub search: SearchOptions,
+    /// The name of the cluster. Give each cluster its own.
+    #[arg(long, default_value = "vpn", value_parser = name)]
+    pub name: String,
+    /// The running instance that becomes the witness [default: one with `witness` in its name, or else a new one]
+    #[arg(long, value_name = "INSTANCE", value_parser = name)]
+    pub witness: Option<String>,
+    /// Give the gateways no link for detours.
+    #[arg(long)]
+    pub no_detour: bool,
+    /// Take this configuration, and don't read EC2.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["SearchOptions", "name", "witness", "no_detour"])]
+    pub from: Option<PathBuf>,
+    /// Your name in the cluster's history.
+    #[arg(long, value_name = "NAME", env = "USER", default_value = "admin", value_parser = name)]
+    pub admin: String,
+    /// The tokens must be used within this time, 30d at most.
+    #[arg(long = "valid-for", value_name = "DURATION", default_value = "24h", value_parser = token_life_ms)]
+    pub valid_ms: u64,
+    /// The folder for the new files. None is ever overwritten.
+    #[arg(long, value_name = "FOLDER", default_value = ".")]
+    pub out: PathBuf,
+}
+
+fn token_life_ms(text: &str) -> Result<u64, String> {
+    match arbiter_config::duration_ms(text).map_err(|wrong| wrong.to_string())? {
+        ms @ 1..=arbiter_access::VALID_MS_MAX => Ok(ms),
+        _ => Err("it must be longer than 0, and 30d at most".to_owned()),
+    }
+}
+
+/// What to look for in EC2.
+#[derive(Debug, Clone, clap::Args)]
+pub struct SearchOptions {
     /// The VPC to read. Needed only if several have routes to instances.
     #[arg(long, value_name = "VPC")]
     pub vpc: Option<String>,
@@ -149,9 +199,6 @@ pub struct DiscoverOptions {
     /// The monitor scripts that run on the gateways (`vpn_monitor.sh`, `nat_monitor.sh`). Their settings are used.
     #[arg(long = "script", value_name = "FILE", num_args = 1..)]
     pub scripts: Vec<PathBuf>,
-    /// Write to this new file. An existing file is never overwritten [default: standard output]
-    #[arg(long, value_name = "FILE")]
-    pub out: Option<PathBuf>,
 }
 
 /// Options of `arbiterd iam-policy`.

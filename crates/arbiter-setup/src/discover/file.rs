@@ -27,7 +27,7 @@ mode = "observe"        # A new cluster records what it would do, and changes no
 "#;
 
 const TLS: &str = r#"
-# --- Certificates: docs/operating.md, step 6, makes them. ---
+# --- Certificates: docs/installing.md, step 6, makes them. ---
 
 [tls]
 ca = "/etc/arbiter/ca.crt"
@@ -152,6 +152,12 @@ fn missing(found: &Found) -> Vec<String> {
 
 /// The summary for the terminal. `file` is where the configuration was written.
 pub(super) fn summary(found: &Found, file: Option<&Path>) -> String {
+    let file = file.map_or_else(|| "FILE".to_owned(), |file| file.display().to_string());
+    findings(found) + &format!("next: arbiterd check {file}\n")
+}
+
+/// What was found, assumed and not found, one line each.
+pub(super) fn findings(found: &Found) -> String {
     let mut text = format!("found in {}:\n", found.vpc);
     for Gateway { name, instance, zone, address, .. } in &found.gateways {
         text += &format!("  gateway  {name}: {instance}, {address}, {zone}\n");
@@ -167,8 +173,7 @@ pub(super) fn summary(found: &Found, file: Option<&Path>) -> String {
     {
         items.iter().for_each(|item| text += &format!("{title}: {}\n", one_line(item)));
     }
-    let file = file.map_or_else(|| "FILE".to_owned(), |file| file.display().to_string());
-    text + &format!("next: arbiterd check {file}\n")
+    text
 }
 
 fn node(id: usize, name: &str, zone: &str, address: &str) -> String {

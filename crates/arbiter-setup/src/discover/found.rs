@@ -1,7 +1,7 @@
 //! From what EC2 shows to a description of the cluster: names, nodes, routes, and what is not known.
 
 use super::gateways::{Gateways, NO_INSTANCE, list};
-use super::wanted::Wanted;
+use super::wanted::{Wanted, WantedWitness};
 use arbiter_core::destination::Destination;
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::policy::AddressId;
@@ -113,7 +113,8 @@ pub(super) fn describe(
     let routes = routes((tables, interfaces), &gateways, &homes, wanted, &mut assumed);
     // Two nodes survive no failure, and four only one, as three do.
     let is_even = gateways.len().is_multiple_of(2);
-    let witness = is_even.then(|| witness(interfaces, instances, &gateways, &mut names, &mut assumed));
+    let witness =
+        is_even.then(|| witness(interfaces, instances, &gateways, &wanted.witness, &mut names, &mut assumed));
     let mut destinations = routes.iter().flat_map(|route| &route.destinations);
     Found {
         vpc: tables.first().map(|table| table.vpc.clone()).unwrap_or_default(),
@@ -244,6 +245,7 @@ fn witness(
     interfaces: &[VpcInterface],
     instances: &[VpcInstance],
     gateways: &[Gateway],
+    wanted: &WantedWitness,
     names: &mut Names,
     assumed: &mut Vec<String>,
 ) -> Witness {
@@ -257,10 +259,13 @@ fn witness(
             .map(|it| it.id.clone())
     };
     let lasts = |instance: &VpcInstance| !instance.is_temporary || kept(instance).is_some();
-    let mut suitable: Vec<_> = instances
-        .iter()
-        .filter(|it| it.state == InstanceState::Running && lasts(it) && is_third(&it.zone))
-        .collect();
+    let is_wanted = |it: &VpcInstance| match wanted {
+        WantedWitness::Any => lasts(it) && is_third(&it.zone),
+        WantedWitness::Called => lasts(it) && is_third(&it.zone) && called(it),
+        WantedWitness::Instance(id) => it.id == *id,
+    };
+    let mut suitable: Vec<_> =
+        instances.iter().filter(|it| it.state == InstanceState::Running && is_wanted(it)).collect();
     suitable.sort_by_key(|it| (!called(it), it.name.is_none(), &it.name, &it.id));
     let Some(first) = suitable.first() else {
         let zones: BTreeSet<&str> = interfaces.iter().map(|it| it.zone.as_str()).collect();
@@ -268,7 +273,7 @@ fn witness(
         return Witness { name: names.new_name("witness", "witness"), zone, address: None, interface: None };
     };
     let name = names.new_name(first.name.as_deref().unwrap_or_default(), "witness");
-    if !called(first) {
+    if !called(first) && *wanted == WantedWitness::Any {
         let others = suitable.iter().skip(1).map(|it| it.name.as_deref().unwrap_or(&it.id));
         let others = list(others);
         let others = if others.is_empty() { String::new() } else { format!(". Others there: {others}") };

@@ -12,21 +12,22 @@ mod address;
 mod file;
 mod found;
 mod gateways;
+mod new_witness;
 mod output;
 mod scripts;
 #[cfg(test)]
 mod tests;
 mod wanted;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
 use arbiter_core::destination::Destination;
 use arbiter_ec2::{Ec2, Settings};
-use found::Found;
+use found::{Found, Witness};
 use scripts::Script;
 use std::io::Write;
 use std::path::PathBuf;
-use wanted::Wanted;
+use wanted::{Wanted, WantedWitness};
 
 /// The timeout of one read with all its pages. A VPC with 25,000 interfaces has fifty pages, and each takes about a second.
 const READ_TIMEOUT_MS: u64 = 90_000;
@@ -54,17 +55,45 @@ pub async fn discover(request: &Request, out: &mut dyn Write, notes: &mut dyn Wr
     if let Some(file) = &request.out {
         output::must_be_new(file)?;
     }
+    let found = look(&wanted(request, WantedWitness::Any)?, request.address.as_deref()).await?;
+    output::write(&file::cluster_toml(&found), request.out.as_deref(), out)?;
+    let summary = file::summary(&found, request.out.as_deref());
+    notes.write_all(summary.as_bytes()).context("can't write the summary")
+}
+
+/// The configuration for `arbiterd init`. Its witness is the named instance, one that is called so, or a new one.
+///
+/// # Errors
+/// As [`discover`].
+pub async fn for_new_cluster(
+    request: &Request,
+    witness: Option<&str>,
+    notes: &mut dyn Write,
+) -> anyhow::Result<String> {
+    let wanted =
+        wanted(request, witness.map_or(WantedWitness::Called, |id| WantedWitness::Instance(id.to_owned())))?;
+    let found = look(&wanted, request.address.as_deref()).await?;
+    if let Some(id) = witness {
+        ensure!(
+            found.witness.as_ref().is_none_or(|it| it.address.is_some()),
+            "{id} is no running instance of {}",
+            found.vpc
+        );
+    }
+
+    notes.write_all(file::findings(&found).as_bytes()).context("can't write the summary")?;
+    Ok(file::cluster_toml(&found))
+}
+
+fn wanted(request: &Request, witness: WantedWitness) -> anyhow::Result<Wanted> {
     let scripts = request.scripts.iter().map(|file| Script::open(file)).collect::<anyhow::Result<_>>()?;
-    let wanted = Wanted {
+    Ok(Wanted {
         vpc: request.vpc.clone(),
         destinations: request.destinations.iter().cloned().collect(),
         gateways: request.gateways.iter().cloned().collect(),
         scripts,
-    };
-    let found = look(&wanted, request.address.as_deref()).await?;
-    output::write(&file::cluster_toml(&found), request.out.as_deref(), out)?;
-    let summary = file::summary(&found, request.out.as_deref());
-    notes.write_all(summary.as_bytes()).context("can't write the summary")
+        witness,
+    })
 }
 
 async fn look(wanted: &Wanted, address: Option<&str>) -> anyhow::Result<Found> {
@@ -79,6 +108,20 @@ async fn look(wanted: &Wanted, address: Option<&str>) -> anyhow::Result<Found> {
     let instances = ec2.instances_in(&vpc, &ids).await.map_err(unreadable)?;
     let mut found = found::describe(&tables, &interfaces, &instances, chosen, wanted);
     address::add(&mut found, &interfaces, address)?;
+
+    let is_missing =
+        |witness: &&mut Witness| witness.address.is_none() && wanted.witness == WantedWitness::Called;
+    if let Some(witness) = found.witness.as_mut().filter(is_missing) {
+        let placed = new_witness::place(witness, &ec2, &vpc, &tables, &found.gateways).await;
+        placed.map_err(|why| {
+            anyhow::anyhow!(
+                "can't read the subnets for a new witness: {why}. `--witness` names an instance that runs"
+            )
+        })?;
+        found.assumed.extend(witness.address.map(|address| {
+            format!("aws.sh launches a new witness at {address}. `--witness` names an instance instead")
+        }));
+    }
     Ok(found)
 }
 

@@ -17,6 +17,19 @@ pub(super) struct Wanted {
     /// Instances that are gateways, whether routes point to them or not.
     pub gateways: BTreeSet<String>,
     pub scripts: Vec<Script>,
+    pub witness: WantedWitness,
+}
+
+/// Which running instance may become the witness.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) enum WantedWitness {
+    /// Any in a third zone. It is a suggestion in a file.
+    #[default]
+    Any,
+    /// Only one with `witness` in its name. It gets permissions and a port, so nothing is guessed.
+    Called,
+    /// The one with this id, in any zone.
+    Instance(String),
 }
 
 /// A route that points to a network interface.
