@@ -16,8 +16,7 @@ if [ -f "$own_unit" ]; then
     echo "route-arbiter: next step: sudo rm $own_unit && sudo systemctl reenable arbiterd && sudo systemctl restart arbiterd"
 elif [ ! -e /etc/arbiter/cluster.toml ] || [ ! -e /etc/arbiter/node.env ]; then
     echo "route-arbiter: no node was started, because this host has no configuration."
-    echo "route-arbiter: next step: \"5. Configuration\" in /usr/share/doc/route-arbiter/docs/operating.md"
-    echo "route-arbiter: on a gateway, first turn on IP forwarding, as step 4 there says"
+    echo "route-arbiter: next step: sudo arbiterd join. See /usr/share/doc/route-arbiter/docs/quick-start.md"
 else
     case $(systemctl is-active arbiterd) in
         active | activating)

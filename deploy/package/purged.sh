@@ -10,6 +10,7 @@ delete_data() {
 }
 
 delete_data /var/lib/route-arbiter
+delete_data /var/lib/route-arbiter-identity
 # A drop-in can hold AWS keys, and has no unit any more.
 rm -rf /etc/systemd/system/arbiterd.service.d /etc/systemd/system/arbiterd-bfd.service.d /etc/systemd/system/arbiterd-policy.*
 for secrets in /etc/swanctl/conf.d/*-secret.conf; do

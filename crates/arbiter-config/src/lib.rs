@@ -64,6 +64,13 @@ pub fn load(path: &Path, node_name: &str) -> Result<Loaded, LoadError> {
     Ok(parse(path, &read(path)?, node_name)?)
 }
 
+/// The name of this host's node: `node.env` beside its configuration has it for the systemd unit.
+pub fn node_of_host(configuration: &Path) -> Option<String> {
+    let variables = std::fs::read_to_string(configuration.with_file_name("node.env")).ok()?;
+    let node = variables.lines().find_map(|line| line.trim().strip_prefix("ARBITER_NODE="))?;
+    Some(node.trim_matches(['"', '\'', ' ']).to_owned())
+}
+
 /// Reads the text of a configuration, for callers that parse it more than once.
 ///
 /// # Errors

@@ -65,6 +65,11 @@ fn show_usage(mut error: clap::Error) -> ExitCode {
         error.remove(ContextKind::SuggestedSubcommand);
         hints.push(inner.iter().map(|command| format!("`{command}`")).collect::<Vec<_>>().join(" or "));
     }
+    if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand)
+        && matches!(name.as_str(), "init" | "join")
+    {
+        hints.insert(0, format!("`arbiterd {name}` for a new cluster"));
+    }
     let arguments = std::env::args_os().skip(1);
     for flag in arguments.filter_map(|argument| arbiter_config::meant_flag(argument.to_str()?)) {
         hints.push(format!("`{flag}`: its hyphens became a dash in a web page or a word processor"));

@@ -37,10 +37,8 @@ impl Environment {
 }
 
 fn read_node(folder: &Path) -> Option<Config> {
-    let variables = std::fs::read_to_string(folder.join("node.env")).ok()?;
-    let node = variables.lines().find_map(|line| line.trim().strip_prefix("ARBITER_NODE="))?;
-    let node = node.trim_matches(['"', '\'', ' ']);
-    Some(arbiter_config::load(&folder.join("cluster.toml"), node).ok()?.config)
+    let file = folder.join("cluster.toml");
+    Some(arbiter_config::load(&file, &arbiter_config::node_of_host(&file)?).ok()?.config)
 }
 
 fn readable_certificate(node: Config) -> Option<(Files, Holder)> {

@@ -18,6 +18,7 @@ mod following;
 #[doc(hidden)]
 pub mod foreign;
 mod hosts;
+mod join;
 mod joining;
 pub mod journal;
 mod kernel;
@@ -52,6 +53,7 @@ mod unmanaged_routes;
 pub use backend::withdraw_routes;
 pub use check::check;
 pub use discover::{discover, init};
+pub use join::{install_link, join};
 pub use options::{CheckOptions, DiscoverOptions, IamPolicyOptions, LogFormat, Options, Subcommand};
 pub use privileges::drop_unneeded_privileges;
 pub use recover::{RecoverOptions, Recovered, recover};

@@ -3,8 +3,8 @@
 use anyhow::Context;
 use arbiter_config::LocalConfig;
 use arbiterd::{
-    IamPolicyOptions, Options, Subcommand, check, discover, drop_unneeded_privileges, iam_policy, recover,
-    run, withdraw_routes,
+    Options, Subcommand, check, discover, drop_unneeded_privileges, iam_policy, init, install_link, join,
+    recover, run, withdraw_routes,
 };
 use std::io::{BufRead, IsTerminal, Write};
 use std::process::ExitCode;
@@ -55,30 +55,26 @@ fn withdraw(runtime: &tokio::runtime::Runtime, local: &LocalConfig) -> anyhow::R
     Ok(())
 }
 
-fn print_iam_policy(options: &IamPolicyOptions) -> anyhow::Result<ExitCode> {
-    std::io::stdout().write_all(iam_policy(options)?.as_bytes()).context("can't write the IAM policy")?;
-    Ok(ExitCode::SUCCESS)
+fn start(options: &Options) -> anyhow::Result<ExitCode> {
+    let out = &mut std::io::stdout();
+    let done = match &options.subcommand {
+        Some(Subcommand::IamPolicy(asked)) => {
+            out.write_all(iam_policy(asked)?.as_bytes()).context("can't write the IAM policy")
+        }
+        Some(Subcommand::Check(asked)) => check(asked, out),
+        Some(Subcommand::Discover(asked)) => discover(asked, out, &mut std::io::stderr()),
+        Some(Subcommand::Init(asked)) => init(asked, out),
+        Some(Subcommand::Join(asked)) => join(asked, &options.config, out),
+        Some(Subcommand::InstallLink) => install_link(&options.config, options.node.as_deref(), out),
+        Some(Subcommand::Bfd { data_dir }) => arbiterd::bfd::run(options.log_format, data_dir.clone()),
+        Some(Subcommand::GuardDetours) => arbiter_linux::guard_detours().context("can't end the detours"),
+        Some(Subcommand::Recover(_)) | None => return start_as_node(options),
+    };
+    done.map(|()| ExitCode::SUCCESS)
 }
 
-fn start(options: &Options) -> anyhow::Result<ExitCode> {
-    if let Some(Subcommand::IamPolicy(options)) = &options.subcommand {
-        return print_iam_policy(options);
-    }
-    if let Some(Subcommand::Check(options)) = &options.subcommand {
-        return check(options, &mut std::io::stdout()).map(|()| ExitCode::SUCCESS);
-    }
-    if let Some(Subcommand::Discover(options)) = &options.subcommand {
-        return discover(options, &mut std::io::stdout(), &mut std::io::stderr()).map(|()| ExitCode::SUCCESS);
-    }
-    if let Some(Subcommand::Init(options)) = &options.subcommand {
-        return arbiterd::init(options, &mut std::io::stdout()).map(|()| ExitCode::SUCCESS);
-    }
-    if let Some(Subcommand::Bfd { data_dir }) = &options.subcommand {
-        return arbiterd::bfd::run(options.log_format, data_dir.clone()).map(|()| ExitCode::SUCCESS);
-    }
-    if let Some(Subcommand::GuardDetours) = &options.subcommand {
-        return arbiter_linux::guard_detours().map(|()| ExitCode::SUCCESS).context("can't end the detours");
-    }
+/// The node itself, and the commands that need its configuration and its log.
+fn start_as_node(options: &Options) -> anyhow::Result<ExitCode> {
     let node = options
         .node
         .as_deref()

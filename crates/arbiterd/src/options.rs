@@ -1,5 +1,6 @@
 //! The command line.
 
+use crate::join::JoinOptions;
 use crate::recover::RecoverOptions;
 use arbiter_core::destination::Destination;
 use arbiter_core::policy::{Role, region_of_topic};
@@ -82,6 +83,15 @@ pub enum Subcommand {
     /// Finds the gateways as `discover` does. Writes cluster.toml, aws.sh with the commands for AWS, a token for each node, and your own key
     /// with a context for arbiterctl. For a new witness, it also needs the permission `ec2:DescribeSubnets`.
     Init(InitOptions),
+    /// Make this host a node, with a token from `init` or from `arbiterctl member invite`. Needs root.
+    ///
+    /// Asks for the token, or reads it from the standard input. Makes the node's key, gets the configuration from the cluster, and starts the
+    /// service. After an error, run it again with the same token.
+    Join(JoinOptions),
+    /// Install this gateway's link for detours, for the tunnels that are up now. Needs root, and restarts the node.
+    ///
+    /// `join` does this, too. Run it again on each gateway when the policy has a new destination or gateway.
+    InstallLink,
     /// Make this node a new cluster of one node. Only for a cluster that has lost the majority of its nodes FOR GOOD.
     ///
     /// Stop the node first. The command shows what it finds and what the recovery changes. It continues only if EC2 shows
