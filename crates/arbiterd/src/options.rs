@@ -325,8 +325,8 @@ mod tests {
             "arbiterd discover --script 1.sh 2.sh --destination 10.10.0.0/16 --destination pl-1 --out x.toml";
         let options = Options::parse_from(words.split(' '));
         let Some(Subcommand::Discover(options)) = options.subcommand else { panic!("{options:?}") };
-        assert_eq!(options.scripts, [PathBuf::from("1.sh"), PathBuf::from("2.sh")]);
-        assert_eq!(options.destinations.len(), 2);
+        assert_eq!(options.search.scripts, [PathBuf::from("1.sh"), PathBuf::from("2.sh")]);
+        assert_eq!(options.search.destinations.len(), 2);
         assert_eq!(options.out, Some(PathBuf::from("x.toml")));
         assert!(Options::try_parse_from(["arbiterd", "discover", "--destination", "10.10.0.0"]).is_err());
     }

@@ -4,17 +4,18 @@
 //! second `Form`. They are in the log as well.
 
 use crate::world::{self, dead, healthy, route, set, start, stop, tunnel};
+use arbiter_core::access::AccessChange;
 use arbiter_core::check;
 use arbiter_core::command::{
     Action, Applied, Cause, Command, DrillMove, DrillStep, HostFact, Incident, IncidentRecord, Intent,
-    IntentBatch, MemberStep, Mode, NotSentCause, Note, Notice, Operation, Outcome, Proposal, Record,
-    RestartEnding, Stamp,
+    IntentBatch, MemberStep, Mode, NewPolicy, NotSentCause, Note, Notice, Operation, Outcome, PolicyRollback,
+    Proposal, Record, RestartEnding, Stamp,
 };
 use arbiter_core::evidence::{Evidence, InstanceState};
 use arbiter_core::follow::{FollowedRoute, Preference};
 use arbiter_core::health::Severity;
 use arbiter_core::ids::{ClusterId, Epoch, Incarnation, IntentId, LogIndex, NodeId, PolicyVersion};
-use arbiter_core::policy::Policy;
+use arbiter_core::policy::{Policy, Subject};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::UnixMs;
 use arbiter_raft::types::{Entry, LogId, entry_id};
@@ -58,6 +59,7 @@ pub fn entries() -> Vec<Entry> {
     script.bookkeeping();
     script.maintenance();
     script.trials();
+    script.edits();
     script.entries
 }
 
@@ -403,6 +405,21 @@ impl Script {
             request: "repair".to_owned(),
             by: "ops".to_owned(),
             operation,
+        });
+    }
+
+    fn edits(&mut self) {
+        self.accept(Command::Access { change: Box::new(AccessChange::KeepNodes), by: "ops".to_owned() });
+
+        let version = PolicyVersion(self.state.policy_version.0 + 1);
+        let on_trial = BTreeSet::from([Subject::Path(tunnel(1))]);
+        let new = NewPolicy { version, policy: self.policy(), origin: "an export".to_owned(), on_trial };
+        self.operator_command(Operation::EditPolicy(Box::new(new)));
+
+        let rollback = PolicyRollback { policy: self.policy(), why: "a probe gets no answer".to_owned() };
+        self.operator_command(Operation::EndPolicyTrial {
+            judged: version,
+            rollback: Some(Box::new(rollback)),
         });
     }
 }

@@ -79,6 +79,7 @@ fn collect(command: &Command, found: &mut BTreeSet<Variant>) {
         Command::Readmit { .. }
         | Command::InstanceReplaced { .. }
         | Command::HandOver { .. }
+        | Command::Access { .. }
         | Command::Admit { .. }
         | Command::BeginEpoch { .. }
         | Command::Settle { .. }

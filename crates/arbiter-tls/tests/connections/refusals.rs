@@ -76,7 +76,7 @@ async fn other_callers_are_refused_with_one_log_line_that_names_them_and_the_rea
         let identity: arbiter_tls::Identity = claims.parse().unwrap();
         let holder = match identity.who {
             arbiter_tls::Who::Node(id) => Holder::Node { cluster: identity.cluster, id },
-            arbiter_tls::Who::Person { .. } => Holder::Person,
+            arbiter_tls::Who::Person { .. } | arbiter_tls::Who::Guest => Holder::Person,
         };
         let caller = Credentials::open(files, holder, Vec::new()).unwrap();
         let error = ask(server, Some(&caller), None).await.expect_err(claims);

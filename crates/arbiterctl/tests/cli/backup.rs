@@ -40,6 +40,7 @@ fn play(status: StatusReply, text: &str) -> Play {
         answered: status.answered.clone(),
         version: status.policy_version,
         toml: toml(text),
+        ..Default::default()
     };
     let done = |index| {
         Say::This(OperateReply {
@@ -238,6 +239,9 @@ fn each_field_of_the_state_is_in_the_file_or_the_manual_says_why_not() {
         incidents | told | owed => Err("open problems"),
         notices => Err("which node is about to go"),
         drill | proved | verified | distrusted | not_forwarded => Err("drills"),
+        policy_edit => Err("the previous policy"),
+        availability => Err("the figures of"),
+        access => Err("the access list"),
     });
     let of_overrides = places!(Overrides {
         mode => Ok("/mode"),

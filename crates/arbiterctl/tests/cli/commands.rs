@@ -19,6 +19,7 @@ pub fn accepted(quiet: bool, start_to_come: &str) -> Say<OperateReply> {
         quiet,
         start_to_come: start_to_come.into(),
         pause: None,
+        ..Default::default()
     })
 }
 

@@ -47,7 +47,12 @@ fn fake() -> Fake {
         ..OperateReply::default()
     };
     Fake::start(Play {
-        get_policy: vec![Say::This(GetPolicyReply { answered: scenes::linearizable(), version: 4, toml })],
+        get_policy: vec![Say::This(GetPolicyReply {
+            answered: scenes::linearizable(),
+            version: 4,
+            toml,
+            ..Default::default()
+        })],
         operate: vec![Say::This(applied)],
         history: vec![Say::This(history)],
         preview: vec![Say::This(PreviewReply {

@@ -78,7 +78,7 @@ fn apply(status: Vec<StatusReply>, more: &[&str]) -> Ran {
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../cluster.example.toml")).unwrap();
     let (policy, _) = arbiter_config::parse_policy(Path::new("example"), &example).unwrap();
     let toml = arbiter_config::render_policy(&policy);
-    let policy = GetPolicyReply { answered: scenes::linearizable(), version: 4, toml };
+    let policy = GetPolicyReply { answered: scenes::linearizable(), version: 4, toml, ..Default::default() };
     let fake = Fake::start(Play {
         status: status.into_iter().map(Say::This).collect(),
         operate: accepted(),

@@ -55,6 +55,7 @@ fn report(node: u64) -> Report {
         stalled_ms: Some(1_500),
         denied: Denied::Restarts,
         rules_supported: 1,
+        version: "0.2.0".to_owned(),
         file_differs: true,
         applied: LogIndex(42),
         last_log: LogEnd { term: Term(4), leader: NodeId(3), index: LogIndex(43) },
@@ -122,6 +123,7 @@ pub fn samples() -> Vec<Sample> {
         answered: scenes::linearizable(),
         version: 3,
         toml: "version = 1\n\n[cluster]\nname = \"vpn\"\n".to_owned(),
+        ..Default::default()
     };
     let preview = v1::PreviewReply { answered: scenes::linearizable(), ..v1::PreviewReply::default() };
     let status = scenes::healthy();

@@ -93,7 +93,7 @@ impl Cluster {
     }
 
     pub async fn policy(&self, member: Member) -> (u64, String) {
-        let request = v1::GetPolicyRequest { asking: reading(false) };
+        let request = v1::GetPolicyRequest { asking: reading(false), ..Default::default() };
         let ask = async || Ok(self.client(member).get_policy(request).await?.into_inner());
         let reply = confirmed(ask, |reply| reply.answered.as_ref()).await.unwrap();
         assert!(reply.answered.unwrap().linearizable);
