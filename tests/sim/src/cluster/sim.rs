@@ -186,7 +186,7 @@ impl Sim {
             let Some(raft) = self.raft(*node) else { return false };
             let view = raft.view().borrow().clone();
             let votes = view.standing == Standing::Member && view.voters.contains(node);
-            votes && Some(view.committed) >= newest
+            votes && view.joint.is_none() && Some(view.committed) >= newest
         })
     }
 
