@@ -1,6 +1,6 @@
 //! Lets processes stand still, and injects faults between the commit of an entry and the leader's next step.
 
-use super::net::Net;
+use super::net::{Halt, Net};
 use super::notify::{Notifier, Subscription};
 use super::planted::{Port, port};
 use super::trace::{Proposed, Trace};
@@ -22,13 +22,19 @@ use tokio::time::Instant;
 pub struct Freezable {
     node: NodeId,
     net: Net,
+    halt: Halt,
     running: Pin<Box<dyn Future<Output = ()> + Send>>,
     thaw: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
 impl Freezable {
     pub fn new(node: NodeId, net: Net, running: impl Future<Output = ()> + Send + 'static) -> Self {
-        Self { node, net, running: Box::pin(running), thaw: None }
+        Self { node, net, halt: Net::frozen_until, running: Box::pin(running), thaw: None }
+    }
+
+    /// It can also hang by itself.
+    pub fn control_loop(node: NodeId, net: Net, running: impl Future<Output = ()> + Send + 'static) -> Self {
+        Self { halt: Net::loop_stands_until, ..Self::new(node, net, running) }
     }
 }
 
@@ -36,9 +42,9 @@ impl Future for Freezable {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        if self.net.frozen_until(self.node).is_some() {
-            let (net, node) = (self.net.clone(), self.node);
-            let thaw = self.thaw.insert(Box::pin(async move { net.thawed(node).await }));
+        if (self.halt)(&self.net, self.node).is_some() {
+            let (net, node, halt) = (self.net.clone(), self.node, self.halt);
+            let thaw = self.thaw.insert(Box::pin(async move { net.wait_out(node, halt).await }));
             if thaw.as_mut().poll(context).is_pending() {
                 return Poll::Pending;
             }

@@ -42,11 +42,16 @@ struct Process {
     control: Control,
 }
 
+/// Until when a task of a node stands still, if it does.
+pub type Halt = fn(&Net, NodeId) -> Option<Instant>;
+
 struct Inner {
     random: Random,
     lines: BTreeMap<(NodeId, NodeId), Connection>,
     processes: BTreeMap<NodeId, Process>,
     frozen: BTreeMap<NodeId, Instant>,
+    /// Until when only the control loop of each node stands still.
+    hung: BTreeMap<NodeId, Instant>,
     dead_hosts: BTreeSet<NodeId>,
     /// Nodes whose disk was lost and that were not admitted since.
     unadmitted: BTreeSet<NodeId>,
@@ -69,6 +74,7 @@ impl Net {
             lines: BTreeMap::new(),
             processes: BTreeMap::new(),
             frozen: BTreeMap::new(),
+            hung: BTreeMap::new(),
             dead_hosts: BTreeSet::new(),
             unadmitted: BTreeSet::new(),
         };
@@ -101,9 +107,9 @@ impl Net {
         self.granted.subscribe()
     }
 
-    /// Repairs all connections.
+    /// Repairs all connections and control loops.
     pub fn heal(&self) {
-        self.with(|inner| inner.lines.clear());
+        self.with(|inner| (inner.lines.clear(), inner.hung.clear()));
     }
 
     /// Replaces the process of this node.
@@ -135,10 +141,25 @@ impl Net {
 
     /// The process of this node stands still until then.
     pub fn freeze(&self, node: NodeId, until: Instant) {
+        self.with(|inner| inner.frozen.insert(node, until));
+        self.note_halt(node, until);
+    }
+
+    /// The control loop of this node stands still until then. Its Raft and its probes go on.
+    pub fn hang(&self, node: NodeId, until: Instant) {
+        self.with(|inner| inner.hung.insert(node, until));
+        self.note_halt(node, until);
+    }
+
+    fn note_halt(&self, node: NodeId, until: Instant) {
         let (from_ms, for_ms) = (self.trace.now_ms(), millis(until - Instant::now()));
         self.trace.with(|record| record.halts.push((node, from_ms, from_ms + for_ms)));
-        self.with(|inner| inner.frozen.insert(node, until));
         self.rescheduled.notify_waiters();
+    }
+
+    pub fn loop_stands_until(&self, node: NodeId) -> Option<Instant> {
+        let hung = self.with(|inner| inner.hung.get(&node).copied().filter(|until| *until > Instant::now()));
+        hung.max(self.frozen_until(node))
     }
 
     pub fn frozen_until(&self, node: NodeId) -> Option<Instant> {
@@ -147,7 +168,11 @@ impl Net {
 
     /// Waits until the process of this node runs again.
     pub async fn thawed(&self, node: NodeId) {
-        while let Some(until) = self.frozen_until(node) {
+        self.wait_out(node, Self::frozen_until).await;
+    }
+
+    pub async fn wait_out(&self, node: NodeId, halt: Halt) {
+        while let Some(until) = halt(self, node) {
             tokio::select! {
                 biased;
                 () = tokio::time::sleep_until(until) => {}

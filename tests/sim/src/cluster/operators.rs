@@ -21,6 +21,7 @@ impl Sim {
         let number = self.trace.with(|record| record.lines.len());
         let what = match &operation {
             Operation::ApplyPolicy { version, .. } => format!("policy {version}"),
+            Operation::EditPolicy(new) => format!("policy {}, on trial for {:?}", new.version, new.on_trial),
             other => format!("{other:?}"),
         };
         let request = format!("request-{number}");

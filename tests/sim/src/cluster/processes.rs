@@ -5,6 +5,7 @@ use super::commit_faults::{FaultyConsensus, Freezable};
 use super::fleet::Reader;
 use super::members::address;
 use super::net::{SimTransport, SimWire};
+use super::planted::{Port, port};
 use super::prober::SimProber;
 use super::random::Random;
 use super::receivers::SimHost;
@@ -16,13 +17,13 @@ use arbiter_control::clock::Clock;
 use arbiter_control::examiner::PreflightCheck;
 use arbiter_control::prober::Prober;
 use arbiter_control::upstream::NoUpstream;
-use arbiter_control::{Ports, RaftConsensus, prepare};
+use arbiter_control::{Control, Ports, RaftConsensus, prepare, watchdog};
 use arbiter_core::command::Mode;
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::health::Alarm;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Gateway, Policy};
-use arbiter_maintenance::{drill, replacement};
+use arbiter_maintenance::{drill, policy_trial, replacement};
 use arbiter_raft::store::{FailPoint, MemStore};
 use arbiter_raft::{Environment, LogBounds, MemberSettings, RaftNode, Settings, Timings};
 use async_trait::async_trait;
@@ -259,7 +260,7 @@ impl Sim {
         let settings =
             arbiter_control::Settings { me: node, boot: run, lease_ms, vote_lease_ms, file: file.clone() };
         let (control, running) = prepare(settings, ports);
-        let control_loop = tokio::spawn(Freezable::new(node, self.net.clone(), running));
+        let control_loop = tokio::spawn(Freezable::control_loop(node, self.net.clone(), running));
         let (instances, obstacles) =
             (Arc::new(Reader { sim: Arc::clone(self), me: node }), Default::default());
         let replacements =
@@ -273,6 +274,7 @@ impl Sim {
                 drill::run(node, control.clone(), provider, raft.state()),
             )),
         ];
+        beside.extend(self.guards(node, &control, &raft));
         if !self.policy.selections.is_empty() {
             beside.push(tokio::spawn(tags::follow(Arc::clone(self), node, raft.clone(), control.clone())));
         }
@@ -298,6 +300,20 @@ impl Sim {
         self.trace.say(format!("node {node} starts, for the {boot}. time"));
         let process = Process { started_ms: self.trace.now_ms(), raft, control_loop, beside };
         self.with(node, |host| (host.process, host.starting) = (Some(process), false));
+    }
+
+    /// The tasks that watch the control loop, and each new policy.
+    fn guards(&self, node: NodeId, control: &Control, raft: &RaftNode) -> Vec<JoinHandle<()>> {
+        let mut tasks = Vec::new();
+        if !port(Port::NoWatchdog) {
+            let watchdog = watchdog::run(node, control.clone(), Arc::new(RaftConsensus::new(raft.clone())));
+            tasks.push(tokio::spawn(Freezable::new(node, self.net.clone(), watchdog)));
+        }
+        if !port(Port::NoPolicyTrial) {
+            let trials = policy_trial::run(node, control.clone(), raft.state());
+            tasks.push(tokio::spawn(Freezable::new(node, self.net.clone(), trials)));
+        }
+        tasks
     }
 
     fn tasks_of_gateway(

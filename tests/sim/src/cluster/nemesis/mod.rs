@@ -222,6 +222,10 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "drops-in-use" if second::any => second::trials::drops_in_use,
     "unannounced" if second::has_bfd => second::trials::unannounced,
     "route-target-dead" if second::has_route_probe => second::trials::target_dead,
+    "loop-hangs" if second::any => second::leaders::loop_hangs,
+    "policy-typo" if second::has_two_tunnels => second::admins::policy_typo,
+    "token-race" if second::any => second::admins::token_race,
+    "outage-reported" if second::has_two_tunnels => second::admins::outage_reported,
     ;
     "backup" if second::any => second::everyday::backup,
     "flood" if second::any => second::everyday::flood,

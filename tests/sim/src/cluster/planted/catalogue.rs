@@ -611,4 +611,22 @@ pub const PLANTED: &[Planted] = &[
         &[Acting(Act::SkippedPolicyTrusted)],
         0,
     ),
+    with_second_event(
+        "loop-hangs",
+        bug(
+            "no-watchdog",
+            "a leader whose control loop hangs keeps the leadership",
+            &[Switch::Port(Port::NoWatchdog)],
+            3,
+        ),
+    ),
+    with_second_event(
+        "policy-typo",
+        bug(
+            "no-policy-trial",
+            "a policy stays although its probes get no answer",
+            &[Switch::Port(Port::NoPolicyTrial)],
+            5,
+        ),
+    ),
 ];

@@ -47,7 +47,7 @@ pub enum Switch {
     Port(Port),
 }
 
-/// Bugs of the simulated EC2 client, transport and log.
+/// Bugs of the simulated EC2 client, transport, log and process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Port {
     /// The client repeats a call that got no answer.
@@ -64,6 +64,10 @@ pub enum Port {
     AcceptsBeforeCommit,
     /// The log time follows the leader's wall clock.
     WallClockCounts,
+    /// Nothing watches the control loop.
+    NoWatchdog,
+    /// Nothing judges a policy that is on trial.
+    NoPolicyTrial,
 }
 
 thread_local! {

@@ -1,14 +1,18 @@
 //! The leader does not get its work done, and then a tunnel fails.
 
-use super::{Scene, wait};
+use super::{LASTS_MS, Scene, wait};
 use crate::cluster::accounts::{Outage, Trouble};
 use crate::cluster::installation::role;
-use crate::cluster::nemesis::others;
+use crate::cluster::nemesis::{others, until};
 use arbiter_core::policy::Target;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// So many routes are moved by hand at most.
 const EDITS: usize = 40;
+
+/// Four looks of the watchdog, and a transfer.
+const REPLACED_WITHIN_S: u32 = 6;
 
 /// Each write takes 100 ms on all nodes, and somebody moves many routes.
 pub async fn slow_disks(mut scene: Scene) -> Option<()> {
@@ -38,6 +42,21 @@ pub async fn deaf(mut scene: Scene) -> Option<()> {
     wait(500).await;
     let cut = scene.cut_in_use(&route).await;
     drop_them(false);
+    cut
+}
+
+/// The leader's control loop hangs, and its heartbeats go on.
+pub async fn loop_hangs(mut scene: Scene) -> Option<()> {
+    let (route, leader) = (scene.route(|_| true)?, scene.sim.leader()?);
+    let sim = &scene.sim;
+    scene.say(&format!("the control loop of node {leader} hangs"));
+    sim.net.hang(leader, Instant::now() + Duration::from_millis(LASTS_MS));
+
+    let is_replaced = until(REPLACED_WITHIN_S, 1_000, || sim.leader().is_some_and(|new| new != leader));
+    let (cut, is_replaced) = tokio::join!(scene.cut_in_use(&route), is_replaced);
+    if scene.is_alone() && !is_replaced {
+        sim.trace.violation("L1", format!("node {leader} hangs, and leads after {REPLACED_WITHIN_S} s"));
+    }
     cut
 }
 

@@ -3,6 +3,7 @@
 //! They occur in drawn installations, among all other faults and once more alone. Alone, some are held to shorter bounds.
 
 pub(super) mod address;
+pub(super) mod admins;
 pub(super) mod choices;
 pub(super) mod everyday;
 pub(super) mod leaders;
