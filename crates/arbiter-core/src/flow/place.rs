@@ -5,10 +5,10 @@ use crate::command::Outcome;
 use crate::evidence::{READ_STALENESS_MS, RouteFacts, Verdict};
 use crate::ids::IntentId;
 use crate::policy::{Route, Subject, Target};
-use crate::state::{Assignment, OwnIntent};
+use crate::state::{Assignment, ClusterState, OwnIntent};
 use crate::time::MonoMs;
 
-/// A call, and when this process first saw it in its present state. `None` if it has been there since the first look.
+/// A call, and when it has come into its present state at the latest. `None` if it has been there since the first look.
 type Sighted = Option<(IntentId, Option<MonoMs>)>;
 
 /// The calls on a route that say something about its place.
@@ -22,11 +22,14 @@ pub(super) struct Calls {
 
 impl Calls {
     /// `before`: those of the last look, if the route was there.
-    pub fn of(assignment: Option<&Assignment>, before: Option<&Self>, now: MonoMs) -> Self {
+    pub fn of(state: &ClusterState, route: &Route, before: Option<&Self>, now: MonoMs) -> Self {
+        let assignment = state.assignments.get(&route.id);
         let sighted = |own: Option<&OwnIntent>, known: fn(&Self) -> Sighted| {
-            let id = own?.id;
+            let OwnIntent { id, at, .. } = *own?;
+            // A node that catches up with the log learns of calls that have ended long ago.
+            let over_ms = state.log_now().since_ms(at.plus_ms(state.policy.timing.takeover_wait_ms()));
             let same = before.and_then(known).filter(|(known, _)| *known == id);
-            Some(same.unwrap_or((id, before.map(|_| now))))
+            Some(same.unwrap_or((id, before.map(|_| MonoMs(now.0.saturating_sub(over_ms))))))
         };
         let done = assignment.and_then(|it| it.own.iter().rfind(is_done));
         Self { done: sighted(done, |it| it.done), stray: sighted(strays(assignment).next(), |it| it.stray) }

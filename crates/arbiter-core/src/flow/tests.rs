@@ -94,6 +94,15 @@ fn an_acknowledged_call_counts_until_a_read_must_show_it() {
 }
 
 #[test]
+fn a_node_that_catches_up_takes_no_old_call_for_a_new_one() {
+    let (mut node, healthy) = Node::new();
+    node.has_called(Outcome::Done);
+    node.cluster.state.tenure.elapsed_ms += LONG_MS;
+    node.now = node.now.plus_ms(LONG_MS);
+    assert_eq!(node.sees(&healthy.tunnel_down(1, 500).points_at(1, 1))[0], Stopped);
+}
+
+#[test]
 fn an_old_call_does_not_count_again_when_routes_exchange_their_names() {
     let (mut node, healthy) = Node::new();
     node.has_called(Outcome::Done);

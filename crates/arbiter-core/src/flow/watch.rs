@@ -45,7 +45,7 @@ impl Watch {
         for route in policy.addresses().map(|(route, _)| route).chain(others) {
             let before = before.remove(&route.id);
             let known = before.as_ref().map(|it| &it.calls);
-            let calls = Calls::of(inputs.state.assignments.get(&route.id), known, now);
+            let calls = Calls::of(inputs.state, route, known, now);
             let place = Place::of(inputs, route, &calls, now);
             if let (Some(_), Some(Some(target))) = (route.address(), place.target) {
                 places.insert(&route.id, target);
