@@ -135,7 +135,7 @@ fn lost_ms(sim: &Sim, sight: &Sight, site: usize, is_chosen: impl Fn(usize) -> b
 }
 
 /// Whether the counters of a tunnel tell its packets from probes.
-fn shows_traffic(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> bool {
+pub(super) fn shows_traffic(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> bool {
     let sent = sim.counters.as_ref().map(|counters| counters.rates_at(sight.now_ms)[gateway][site][0]);
     sent.is_some_and(|packets| packets >= u64::from(STEADY_PACKETS))
 }
