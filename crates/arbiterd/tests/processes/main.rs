@@ -29,6 +29,8 @@ mod found_alone;
 #[cfg(test)]
 mod identity;
 #[cfg(test)]
+mod joining;
+#[cfg(test)]
 mod journal;
 #[cfg(test)]
 mod majority;

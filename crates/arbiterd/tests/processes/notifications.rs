@@ -27,7 +27,7 @@ pub async fn start(receivers: impl Fn(&str) -> String) -> Cluster {
         cluster.start_node(member);
     }
     cluster.until_well().await;
-    cluster.until_status(WITNESS, "the newest rules", |status| status.rules_version >= 7).await;
+    cluster.until_newest_rules().await;
     cluster
 }
 

@@ -45,13 +45,15 @@ async fn call(mut channel: Channel, path: &str) -> Status {
 fn may(who: &str, path: &str) -> bool {
     let changes = ["/Operate", "/HandOver", "/TestNotification"].iter().any(|call| path.ends_with(call));
     match path.split(['.', '/']).nth(3).unwrap() {
+        "Admin" if path.ends_with("/ChangeAccess") => who == "admin",
         "Admin" => match who {
             "viewer" => !changes,
             "operator" | "admin" => true,
             _ => false,
         },
         "Assignments" => who == "node" || who == "follower",
-        "RaftPeer" | "Reports" | "ReportDeltas" | "Hand" | "Notify" => who == "node",
+        "Join" => who != "node" && who != "follower",
+        "AccessPeer" | "RaftPeer" | "Reports" | "ReportDeltas" | "Hand" | "Notify" => who == "node",
         other => panic!("say here who may call {other}"),
     }
 }
@@ -82,7 +84,7 @@ async fn every_call_is_refused_without_the_right_role() {
             }
         }
     }
-    assert_eq!(refused, 80, "as many pairs as there are");
+    assert_eq!(refused, 100, "as many pairs as there are");
 
     // These clients can't even connect.
     let (other, _) = Authority::found("test", Validity::days(2)).unwrap();

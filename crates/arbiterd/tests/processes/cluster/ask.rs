@@ -1,6 +1,6 @@
 //! Sends requests to the nodes, as `arbiterctl` does.
 
-use super::{ALL, Cluster, LOOK_EVERY, Member, PATIENCE, WITNESS};
+use super::{ALL, Cluster, LOOK_EVERY, Member, PATIENCE, Person, WITNESS};
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -218,6 +218,27 @@ impl Cluster {
             history.into_iter().find(|event| event.kind == "advised")
         })
         .await
+    }
+
+    pub async fn until_newest_rules(&mut self) {
+        self.until_status(WITNESS, "the newest rules", |status| status.rules_version >= 8).await;
+    }
+
+    /// Admits the new disk of a node, and waits until it has the log.
+    pub async fn replace_disk(&mut self, admin: &Person, member: Member) {
+        let line = format!("member replace {member} --yes");
+        self.until("the command is accepted", async |_| {
+            admin.ctl(&line).await.code.filter(|code| *code == 0)
+        })
+        .await;
+        let has_log = |it: &v1::MemberStatus| it.disk == "recorded" && it.applied > 0 && it.fresh;
+        self.until_status(ALL[0], "all disks", |status| status.members.iter().all(has_log)).await;
+    }
+
+    /// Cuts the first tunnel, and waits until its route has left it.
+    pub async fn fails_over(&mut self) {
+        self.tunnels[0].fall_silent().await;
+        self.until_on(ALL[1], "private-1", "tunnel-2").await;
     }
 
     /// Waits until all three nodes are heard.

@@ -4,6 +4,7 @@ mod ask;
 mod faulty_host;
 mod file;
 mod links;
+mod person;
 mod probe_target;
 mod process;
 mod rights;
@@ -15,6 +16,7 @@ pub use ask::{confirmed, has_alarm, is_linearizable, route_of};
 pub use faulty_host::{FaultyHost, HostFault};
 pub use file::{Addresses, Plan, cluster_toml, node_address, probe};
 pub use links::Links;
+pub use person::{Person, Ran};
 pub use probe_target::ProbeTarget;
 pub use process::{arbiterd, last_error, output, started_by};
 pub use rights::without;
@@ -31,7 +33,7 @@ use arbiter_lab::launcher::Launcher;
 pub use arbiter_lab::process::Process;
 use arbiter_lab::programs;
 use arbiter_proto::v1::admin_client::AdminClient;
-use arbiter_tls::{Dialer, Meant};
+use arbiter_tls::{Credentials, Dialer, Meant};
 use rustix::process::{Pid, Signal};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -127,6 +129,16 @@ fn roles_of_nodes() -> Roles {
     Roles::of_callers(keys.iter().map(String::as_str), &IamPolicy::of_nodes().unwrap())
 }
 
+fn clients(addresses: &Addresses, who: Option<&Credentials>) -> BTreeMap<Member, AdminClient<Channel>> {
+    let client = |member: Member| {
+        let peer = Peer::from_shared(format!("http://{}", addresses.nodes[member.index()])).unwrap();
+        let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(member.number().into())) };
+        let line = Dialer::new(peer.timeout(ANSWER_WITHIN), PATIENCE, who, meant);
+        (member, AdminClient::new(line.connect_lazy()))
+    };
+    ALL.into_iter().map(client).collect()
+}
+
 impl Cluster {
     /// Prepares everything except the processes.
     pub async fn prepare(plan: &Plan) -> Self {
@@ -146,13 +158,7 @@ impl Cluster {
         std::fs::write(folder.path().join("cluster.toml"), &text).unwrap();
         let pki = plan.tls.then(|| Pki::found(folder.path(), &text));
         let admin = pki.as_ref().map(|pki| pki.person("arbiter://test/admin/anna"));
-        let client = |member: Member| {
-            let peer = Peer::from_shared(format!("http://{}", addresses.nodes[member.index()])).unwrap();
-            let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(member.number().into())) };
-            let line = Dialer::new(peer.timeout(ANSWER_WITHIN), PATIENCE, admin.as_ref(), meant);
-            (member, AdminClient::new(line.connect_lazy()))
-        };
-        let clients = ALL.into_iter().map(client).collect();
+        let clients = clients(&addresses, admin.as_ref());
         let programs = Path::new(env!("CARGO_BIN_EXE_arbiterd")).parent().unwrap();
         let launcher = Launcher::new(programs, folder.path(), ec2.url()).unwrap();
         Self { ec2, tunnels, hosts, addresses, launcher, clients, pki, folder, _room: room }
@@ -166,6 +172,11 @@ impl Cluster {
         }
         cluster.until_well().await;
         cluster
+    }
+
+    /// From now on, the test asks the nodes with these credentials.
+    pub fn ask_as(&mut self, credentials: &Credentials) {
+        self.clients = clients(&self.addresses, Some(credentials));
     }
 
     pub fn folder(&self) -> &Path {

@@ -1,0 +1,136 @@
+//! A cluster from `arbiterd init` and `arbiterd join`, and people who come and go by tokens.
+
+use crate::cluster::{ALL, Cluster, Member, ONE, Person, Plan, Ran, TWO, WITNESS};
+use arbiter_access::ListFile;
+use arbiter_tls::{Credentials, Files, Holder};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+const ACCEPT: &str = "arbiterctl --timeout 60s access accept";
+
+async fn init(cluster: &Cluster, name: &str) -> Person {
+    let admin = cluster.newcomer(name);
+    admin.run("arbiterd init --from ../../cluster.toml").await.says(0, "arbiterd join");
+    admin
+}
+
+fn token(admin: &Person, member: Member) -> String {
+    std::fs::read_to_string(admin.home.join(format!("tokens/{member}.token"))).unwrap()
+}
+
+async fn join(host: &Person, token: &str) -> Ran {
+    host.paste("arbiterd --config cluster.toml join --files-only --folder identity", token).await
+}
+
+fn start(cluster: &mut Cluster, member: Member, host: &str) {
+    cluster.start_node_with(member, &cluster.newcomer(host).home.join("cluster.toml"));
+}
+
+/// The test asks with the files of this person's context.
+fn ask_as(cluster: &mut Cluster, person: &Person) {
+    let contexts = std::fs::read_to_string(person.home.join(".config/arbiterctl.toml")).unwrap();
+    let file = |key: &str| -> PathBuf {
+        let line = contexts.lines().find(|line| line.starts_with(&format!("{key} = "))).unwrap();
+        person.home.join(".config").join(line.split('"').nth(1).unwrap())
+    };
+    let files = Files { ca: file("ca"), certificate: file("certificate"), key: file("key") };
+    let known = ListFile::read(files.key.parent().unwrap()).unwrap().unwrap();
+
+    let credentials = Credentials::open(files, Holder::Person, Vec::new()).unwrap();
+    credentials.access().send_replace(Arc::new(known.list));
+    cluster.ask_as(&credentials);
+}
+
+async fn until_all_heard(cluster: &mut Cluster, admin: &Person) {
+    cluster
+        .until("three voters", async |_| (admin.json("status").await["quorum"]["heard"] == 3).then_some(()))
+        .await;
+    ask_as(cluster, admin);
+}
+
+async fn joined() -> (Cluster, Person) {
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    let admin = init(&cluster, "admin").await;
+    for member in [WITNESS, ONE, TWO] {
+        join(&cluster.newcomer(member.name()), &token(&admin, member)).await.says(0, "has its key");
+        start(&mut cluster, member, member.name());
+    }
+
+    until_all_heard(&mut cluster, &admin).await;
+    cluster.until_well().await;
+    (cluster, admin)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_join_by_tokens_and_each_token_that_does_not_fit_is_refused() {
+    let (mut cluster, admin) = joined().await;
+    let foreign = token(&init(&cluster, "stranger").await, ONE);
+    let expired = admin.ctl("member invite strongswan-2 --valid-for 1ms").await.says(0, "arbiter1_");
+    let of_person = admin.ctl("access grant on-call").await.says(0, "arbiter1_");
+    let used = token(&admin, ONE);
+
+    let cases = [
+        (used.as_str(), "used already"),
+        (&token(&admin, WITNESS), "used already"),
+        (&expired, "expired"),
+        (&foreign, "another cluster"),
+        (&of_person, "access accept"),
+        (&used[..used.len() - 9], "copy"),
+    ];
+    for (number, (token, why)) in cases.into_iter().enumerate() {
+        let host = cluster.newcomer(&format!("host-{number}"));
+        join(&host, token).await.says(1, why);
+        assert!(!host.home.join("cluster.toml").exists());
+    }
+
+    join(&cluster.newcomer(ONE.name()), &used).await.says(0, "this host has used the token already");
+    cluster.fails_over().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_colleague_is_refused_on_open_connections_and_after_a_restart() {
+    let (mut cluster, admin) = joined().await;
+    let token = admin.ctl("access grant on-call --role operator").await.says(0, "arbiter1_");
+    let colleague = cluster.newcomer("on-call");
+    colleague.paste(ACCEPT, &token).await.says(0, "has the role `operator`");
+    cluster.newcomer("second").paste(ACCEPT, &token).await.says(1, "used already");
+    ask_as(&mut cluster, &colleague);
+    for member in ALL {
+        cluster.until_all_heard(member).await;
+    }
+    colleague.ctl("access grant friend").await.says(1, "admin");
+
+    let leader = cluster.leader().await;
+    admin.ctl("access revoke on-call").await.says(0, "no access any more");
+    assert!(cluster.status(leader, true).await.is_err(), "the very next request");
+    for member in ALL {
+        cluster.until("a refusal", async |cluster| cluster.status(member, true).await.err()).await;
+    }
+
+    for member in ALL {
+        cluster.kill(member).await;
+    }
+    ALL.into_iter().for_each(|member| start(&mut cluster, member, member.name()));
+    until_all_heard(&mut cluster, &admin).await;
+    colleague.run("arbiterctl status").await.says(1, "revoked");
+    colleague.paste(ACCEPT, &token).await.says(1, "revoked");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_was_away_accepts_the_new_host_of_another_one() {
+    let (mut cluster, admin) = joined().await;
+    cluster.kill(ONE).await;
+    cluster.until_led_by(TWO, WITNESS).await;
+    let token = admin.ctl("member invite strongswan-2").await.says(0, "member replace");
+    join(&cluster.newcomer("new-host"), &token).await.says(0, "has its key");
+    cluster.kill(TWO).await;
+
+    start(&mut cluster, TWO, "new-host");
+    start(&mut cluster, ONE, ONE.name());
+    cluster.replace_disk(&admin, TWO).await;
+    until_all_heard(&mut cluster, &admin).await;
+    cluster.until_well().await;
+
+    cluster.kill(WITNESS).await;
+    cluster.fails_over().await;
+}
