@@ -18,6 +18,8 @@ mod doctor;
 mod drill;
 mod ec2;
 mod endings;
+#[cfg(test)]
+mod expiry;
 mod flood;
 #[cfg(test)]
 mod folders;
