@@ -49,6 +49,8 @@ mod outlook;
 #[cfg(test)]
 mod pairs;
 mod policy;
+#[cfg(test)]
+mod policy_edits;
 mod preview;
 #[cfg(test)]
 mod prometheus;
