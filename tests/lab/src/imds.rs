@@ -38,7 +38,15 @@ impl Imds {
         });
         let service = Self { url, items, task };
         service.set("placement/region", region);
+        service.set_role("role", "AKIAIMDS");
         Ok(service)
+    }
+
+    /// Gives the instance this role, in place of the one that it has.
+    pub fn set_role(&self, role: &str, access_key: &str) {
+        self.items.send_modify(|items| items.retain(|path, _| !path.contains("/iam/")));
+        self.set(&format!("iam/security-credentials/{role}"), &CREDENTIALS.replace("{key}", access_key));
+        self.set("iam/security-credentials", role);
     }
 
     /// Sets an item below `meta-data`, such as `spot/instance-action`.
@@ -64,8 +72,6 @@ async fn serve(mut stream: TcpStream, items: watch::Receiver<Items>, with_creden
             credentials if credentials.starts_with("/latest/meta-data/iam") && !with_credentials => {
                 return std::future::pending().await;
             }
-            "/latest/meta-data/iam/security-credentials" => (200, "role".to_owned()),
-            "/latest/meta-data/iam/security-credentials/role" => (200, CREDENTIALS.to_owned()),
             other => items.borrow().get(other).map_or((404, String::new()), |value| (200, value.clone())),
         };
         let answer = format!(
@@ -80,6 +86,6 @@ async fn serve(mut stream: TcpStream, items: watch::Receiver<Items>, with_creden
 
 const CREDENTIALS: &str = r#"{
   "Code": "Success", "LastUpdated": "2026-01-01T00:00:00Z", "Type": "AWS-HMAC",
-  "AccessKeyId": "AKIAIMDS", "SecretAccessKey": "not a secret", "Token": "token",
+  "AccessKeyId": "{key}", "SecretAccessKey": "not a secret", "Token": "token",
   "Expiration": "2099-01-01T00:00:00Z"
 }"#;

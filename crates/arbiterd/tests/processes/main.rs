@@ -81,3 +81,5 @@ mod trials;
 mod upgrade;
 #[cfg(test)]
 mod work_done;
+#[cfg(test)]
+mod years;

@@ -4,7 +4,7 @@ use crate::cluster::{ALL, Cluster, Member, ONE, PATIENCE, Plan, TWO, WITNESS};
 use arbiter_pki::Validity;
 
 /// The status code and the body of one answer. `None` if nothing listens there.
-async fn asked(cluster: &Cluster, member: Member, path: &str) -> Option<(u16, String)> {
+pub async fn asked(cluster: &Cluster, member: Member, path: &str) -> Option<(u16, String)> {
     let ask = arbiter_lab::status_port::get(cluster.addresses.status_port(member), path);
     tokio::time::timeout(PATIENCE, ask).await.expect("an answer, or none").ok()
 }
