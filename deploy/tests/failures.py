@@ -1,5 +1,6 @@
 """The steps of `production.py` in which something fails."""
 
+import contextlib
 import ipaddress
 import statistics
 
@@ -36,17 +37,25 @@ def route_returns_to_the_repaired_tunnel(site: Installation):
     site.all_is_at_home()
 
 
-def outage_of_a_cut_line(site: Installation) -> float:
-    """Drops all packets of the first router. Returns the longest time without an answer, in seconds."""
+@contextlib.contextmanager
+def cut_line(site: Installation):
+    """Drops all packets of the first router. The block runs after the failover, and gets what the private host has seen of it."""
     address = ROUTERS["router-1"]
     chain = f"type filter hook forward priority 0; ip saddr {address} drop; ip daddr {address} drop;"
     with site.packets() as seen:
         run("nft", f"table ip cut {{ chain forward {{ {chain} }}; }}")
         until(30, lambda: site.way() == "router-2")
         until(30, lambda: site.target() == site.nodes["gateway-2"]["private"])
+    yield seen
     run("nft", "delete table ip cut")
+
+
+def outage_of_a_cut_line(site: Installation) -> float:
+    """The longest time without an answer, in seconds."""
+    with cut_line(site) as seen:
+        outage_s = seen.gap
     site.bring_home()
-    return seen.gap
+    return outage_s
 
 
 def benchmark_of_a_cut_line_there_and_back(site: Installation):

@@ -53,10 +53,8 @@ class Installation:
             "AWS_ACCESS_KEY_ID": "of-the-test",
             "AWS_SECRET_ACCESS_KEY": "of-the-test",
             "AWS_CA_BUNDLE": str(self.aws.certificate),
+            "SSL_CERT_FILE": str(self.aws.certificate),
             "AWS_EC2_METADATA_DISABLED": "true",
-            "ARBITER_CA": "pki/ca.crt",
-            "ARBITER_CERTIFICATE": "pki/admin-anna.crt",
-            "ARBITER_KEY": "pki/admin-anna.key",
         }
         for name in ("deploy", "scripts"):
             (folder / name).symlink_to(systems.REPOSITORY / name)
@@ -85,6 +83,10 @@ class Installation:
         self.ever.append(made)
         made.switch_on()
         return made
+
+    def booted(self, name: str) -> systems.System:
+        until(systems.BOOT_S, lambda: on(name, "ip", "route", "show", "default"))
+        return self.systems[name]
 
     def routes(self) -> list:
         return self.ec2.describe_route_tables(RouteTableIds=[self.table])["RouteTables"][0]["Routes"]

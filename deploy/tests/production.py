@@ -1,4 +1,4 @@
-"""Takes the steps of docs/deploying.md. `scripts/production-test` starts this, and says what is real here.
+"""Takes the steps of docs/deploying.md or docs/quick-start.md. `scripts/production-test` starts this, and says what is real here.
 
     python deploy/tests/production.py [--json] [--bench] FORM IMAGE PROGRAMS
 
@@ -13,14 +13,16 @@ from pathlib import Path
 import drills
 import failures
 import new_instances
+import old_gateways
+import quick_start
 import setting_up
 import steps
 from installation import Installation
 from systems import run
 
 # The steps of each form, in this order: each builds on those before. Their names say what they show.
-FIRST = [setting_up.package_is_made_and_secrets_are_in_aws]
-FORMS = {
+FIRST = [setting_up.package_is_made]
+STACKS = {
     "empty-vpc": [
         setting_up.stack_is_created,
         setting_up.routers_are_configured_and_both_tunnels_come_up,
@@ -61,7 +63,24 @@ FORMS = {
         drills.drill_fails_with_a_standby_whose_key_is_wrong_and_puts_the_address_back,
     ],
 }
-LAST = [setting_up.nothing_is_left_in_aws, setting_up.nothing_asked_the_real_metadata_service]
+FORMS = {form: [setting_up.secrets_are_in_aws, *own, setting_up.nothing_is_left_in_aws] for form, own in STACKS.items()}
+FORMS["quick-start"] = [
+    quick_start.page_is_short,
+    old_gateways.vpc_has_two_gateways,
+    old_gateways.laptop_reaches_the_private_addresses,
+    old_gateways.gateways_have_tunnels_and_run_the_script,
+    quick_start.aws_is_prepared_and_a_second_run_changes_nothing,
+    quick_start.nodes_join_and_no_packet_is_lost,
+    quick_start.receiver_gets_a_message,
+    quick_start.cluster_acts_and_passes_its_drill,
+    setting_up.gateways_are_ready_for_detours,
+    quick_start.cut_line_fails_over,
+    quick_start.routers_get_bfd_and_restarts_are_turned_on,
+    failures.benchmark_of_a_cut_line_there_and_back,
+    quick_start.nodes_start_eleven_years_later,
+    quick_start.cut_line_fails_over,
+]
+LAST = [setting_up.nothing_asked_the_real_metadata_service]
 
 
 def main() -> int:

@@ -14,13 +14,17 @@ from systems import on, run, until
 from vpc import NETWORK, PRIVATE_NETWORK, PROBE_NETWORK
 
 
-def package_is_made_and_secrets_are_in_aws(site: Installation):
+def package_is_made(site: Installation):
     # Programs without symbols are a third as large.
     (site.folder / "bin").mkdir()
     run("install", "--strip", "-t", f"{site.folder}/bin", f"{site.programs}/arbiterd", f"{site.programs}/arbiterctl")
     make = ["scripts/package", "--built", "--bin-dir", f"{site.folder}/bin", "--out", str(site.folder)]
     package = run(*make, cwd=systems.REPOSITORY, env=os.environ | {"DPKG_DEB_COMPRESSOR_TYPE": "none"}).strip()
     Path(package).rename(site.folder / "route-arbiter.deb")
+
+
+def secrets_are_in_aws(site: Installation):
+    site.environment |= {"ARBITER_CA": "pki/ca.crt", "ARBITER_CERTIFICATE": "pki/admin-anna.crt", "ARBITER_KEY": "pki/admin-anna.key"}
     site.operator(f"aws s3 mb s3://{simulated_aws.BUCKET}")
     site.follow("1. Secrets")
 

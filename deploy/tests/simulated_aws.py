@@ -1,6 +1,6 @@
 """Simulates AWS and a Debian mirror for `production.py`, with the names and the TLS of the real ones.
 
-This module adds what only real programs need: the metadata service, and the URL to which the first boots report.
+This module adds what only real programs need: the metadata service, the URL to which the first boots report, and a webhook of Slack.
 """
 
 import json
@@ -9,6 +9,8 @@ import subprocess
 from pathlib import Path
 
 import simulated_ec2
+from moto.core import DEFAULT_ACCOUNT_ID
+from moto.ssm.models import ssm_backends
 from simulated_cloudformation import CloudFormation, serve
 from simulated_ec2 import REGION
 from stack_resources import WAIT_CONDITION
@@ -17,7 +19,10 @@ from werkzeug.wrappers import Request, Response
 
 BUCKET = "my-releases"
 HOSTS = [f"{service}.{REGION}.amazonaws.com" for service in ("cloudformation", "ec2", "logs", "s3", "ssm", f"{BUCKET}.s3")]
-HOSTS.append(WAIT_CONDITION)
+IAM, SLACK = "iam.amazonaws.com", "hooks.slack.com"
+HOSTS += [WAIT_CONDITION, IAM, SLACK]
+WEBHOOK = f"https://{SLACK}/services/of/the/test"
+DEBIAN_IMAGE = "/aws/service/debian/release/12/latest/amd64"
 TOKEN_LIFETIME = "x-aws-ec2-metadata-token-ttl-seconds"
 
 # Without `basicConstraints`: the certificate is no authority, so clients accept it as that of a server.
@@ -29,8 +34,14 @@ prompt = no
 [name]
 CN = AWS of the test
 [extensions]
-subjectAltName = DNS:*.{REGION}.amazonaws.com, DNS:*.s3.{REGION}.amazonaws.com
+subjectAltName = DNS:*.{REGION}.amazonaws.com, DNS:*.s3.{REGION}.amazonaws.com, DNS:{IAM}, DNS:{SLACK}
 """
+
+
+def publish_image():
+    """moto lacks Debian's public parameter, and no call may write below /aws."""
+    ssm = ssm_backends[DEFAULT_ACCOUNT_ID][REGION]
+    ssm._parameters[DEBIAN_IMAGE] = ssm._parameters["/aws/service/ami-amazon-linux-latest/amzn2-ami-hvm-x86_64-gp2"]
 
 
 class Aws:
@@ -43,8 +54,10 @@ class Aws:
         self.signals = self.services.resources.signals = []
         # The Spot notice of each instance that has one.
         self.notices = {}
+        self.messages = []
+        publish_image()
         (folder / "aws.cnf").write_text(CERTIFICATE)
-        make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -config aws.cnf"
+        make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 5000 -config aws.cnf"
         subprocess.run([*make.split(), "-keyout", "aws.key", "-out", "aws.crt"], cwd=folder, check=True, capture_output=True)
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(self.certificate, folder / "aws.key")
@@ -60,6 +73,9 @@ class Aws:
         if host == WAIT_CONDITION:
             self.signals.append(json.loads(environ["wsgi.input"].read(int(environ["CONTENT_LENGTH"]))))
             return Response()(environ, start_response)
+        if f"https://{host}{path}" == WEBHOOK:
+            self.messages.append(Request(environ).get_json()["text"])
+            return Response("ok")(environ, start_response)
         if (self.mirror / host).is_dir():
             file = self.mirror / host / path.lstrip("/")
             answer = send_file(file, environ, "application/octet-stream") if file.is_file() else Response(status=404)

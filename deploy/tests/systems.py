@@ -198,8 +198,12 @@ class System:
     def first_process(self) -> str:
         return run("bash", "-c", 'source scripts/container.bash; first_process "$1"', "-", str(self.parent.pid), cwd=REPOSITORY).strip()
 
+    def entrance(self) -> list[str]:
+        """The words before a command that is to run in the system."""
+        return ["nsenter", "--target", self.first_process(), "--all", "/srv/inside"]
+
     def inside(self, *words: str) -> str:
-        return run("nsenter", "--target", self.first_process(), "--all", "/srv/inside", *words)
+        return run(*self.entrance(), *words)
 
     def plug_in(self, address: str):
         """Gives the system its link while it boots. It configures the link itself."""

@@ -96,11 +96,12 @@ class Vpc:
 
     def machine(self, instance):
         """The life of an instance. Its container would end with this thread."""
-        name = systems.until(30, lambda: [it["value"] for it in instance.get_tags() if it["key"] == "Name"])[0].split()[1]
+        name = systems.until(30, lambda: [it["value"] for it in instance.get_tags() if it["key"] == "Name"])[0].split()[-1]
         system = self.new_system(name, instance.id)
-        system.write("srv/user-data", base64.b64decode(str(instance.user_data)).decode()).chmod(0o700)
         system.wait_and_connect(instance.private_ip)
-        system.inside("systemd-run", "--quiet", "--unit=user-data", "/srv/user-data")
+        if instance.user_data:
+            system.write("srv/user-data", base64.b64decode(str(instance.user_data)).decode()).chmod(0o700)
+            system.inside("systemd-run", "--quiet", "--unit=user-data", "/srv/user-data")
         probes = False
         while instance.state != "shutting-down":
             time.sleep(0.1)

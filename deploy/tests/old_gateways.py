@@ -1,0 +1,133 @@
+"""What a reader of docs/quick-start.md has: two gateways with tunnels and a script, and routers that ping through the tunnels."""
+
+import shutil
+import subprocess
+import threading
+
+import systems
+from installation import DATA_CENTRE, OPERATOR, ROUTERS, Installation
+from setting_up import install_router
+from systems import on, until
+from vpc import NETWORK
+
+ADDRESSES = {1: "172.16.1.157", 2: "172.16.2.126"}
+LAPTOP = "172.16.30.10"
+
+# The tunnels are rendered, because that is the shortest way to real ones. The cluster never sees this file.
+TUNNEL = """
+[[tunnel]]
+path = "tunnel-{number}"
+public = "{public}"
+inside = "169.254.{number}00.2/30"
+networks = ["{network}"]
+peer = "{peer}"
+peer_inside = "169.254.{number}00.1"
+peer_networks = ["{site}"]
+secret = "tunnel.psk"
+policy_based = {policy_based}
+"""
+
+SESSION = """
+[[probe]]
+name = "bfd-{number}"
+path = "tunnel-{number}"
+kind = "bfd"
+target = "169.254.{number}00.1"
+source = "169.254.{number}00.2"
+"""
+
+# It has the settings and the name of the real one. It only waits, so each move in the test is the cluster's.
+SCRIPT = """#!/bin/sh
+VPN_ID={other}
+VPN_RT_ID={other_table}
+My_RT_ID={table}
+Remote_IP=169.254.{number}00.1
+while sleep 2; do :; done
+"""
+UNIT = "[Service]\nExecStart=/opt/vpn_monitor.sh\n[Install]\nWantedBy=multi-user.target\n"
+
+# Set when the routers choose the return path by BFD.
+has_bfd = threading.Event()
+
+
+def launch(site: Installation, number: int) -> dict:
+    ec2, address = site.ec2, ADDRESSES[number]
+    made = ec2.create_network_interface(SubnetId=site.parameters[f"Gateway{number}Subnet"], PrivateIpAddress=address)
+    interface = {"NetworkInterfaceId": made["NetworkInterface"]["NetworkInterfaceId"]}
+    name = {"ResourceType": "instance", "Tags": [{"Key": "Name", "Value": f"gateway-{number}"}]}
+    [instance] = ec2.run_instances(
+        ImageId="ami-12345678", MinCount=1, MaxCount=1, NetworkInterfaces=[interface | {"DeviceIndex": 0}], TagSpecifications=[name]
+    )["Instances"]
+
+    elastic = ec2.allocate_address()
+    ec2.associate_address(AllocationId=elastic["AllocationId"], **interface)
+    ec2.modify_network_interface_attribute(SourceDestCheck={"Value": False}, **interface)
+    ec2.create_route(RouteTableId=site.parameters[f"RouteTable{number}"], DestinationCidrBlock=DATA_CENTRE, **interface)
+    return {"instance": instance["InstanceId"], "private": address, "public": elastic["PublicIp"]}
+
+
+def vpc_has_two_gateways(site: Installation):
+    ec2, vpc = site.ec2, site.parameters["Vpc"]
+    internet = ec2.create_internet_gateway()["InternetGateway"]["InternetGatewayId"]
+    ec2.attach_internet_gateway(InternetGatewayId=internet, VpcId=vpc)
+    public = ec2.create_route_table(VpcId=vpc)["RouteTable"]["RouteTableId"]
+    ec2.create_route(RouteTableId=public, DestinationCidrBlock="0.0.0.0/0", GatewayId=internet)
+    for subnet in ("Gateway1Subnet", "Gateway2Subnet", "WitnessSubnet"):
+        ec2.associate_route_table(RouteTableId=public, SubnetId=site.parameters[subnet])
+
+    for number, zone in zip(ADDRESSES, "ab", strict=True):
+        table = site.parameters[f"RouteTable{number}"]
+        private = ec2.create_subnet(VpcId=vpc, CidrBlock=f"172.16.{number}0.0/24", AvailabilityZone=f"eu-west-1{zone}")
+        ec2.associate_route_table(RouteTableId=table, SubnetId=private["Subnet"]["SubnetId"])
+        ec2.create_tags(Resources=[table], Tags=[{"Key": "Name", "Value": f"private-{number}"}])
+        site.nodes[f"gateway-{number}"] = launch(site, number)
+
+
+def laptop_reaches_the_private_addresses(site: Installation):
+    on("operator", "ip", "address", "add", LAPTOP, "dev", "eth0")
+    on("operator", "ip", "route", "add", NETWORK, "via", f"{OPERATOR.rpartition('.')[0]}.1", "src", LAPTOP)
+    systems.run("ip", "route", "add", LAPTOP, "via", OPERATOR)
+
+
+def render_tunnels(site: Installation):
+    text = (systems.REPOSITORY / "cluster.example.toml").read_text()
+    for number in ADDRESSES:
+        ends = {"public": site.nodes[f"gateway-{number}"]["public"], "peer": ROUTERS[f"router-{number}"]}
+        text += TUNNEL.format(number=number, network=NETWORK, site=DATA_CENTRE, policy_based=str(site.userland).lower(), **ends)
+        text += SESSION.format(number=number)
+        text = text.replace(f"172.16.{number + 2}.0/24", f"172.16.{number}0.0/24")
+    (site.folder / "tunnels.toml").write_text(text)
+    (site.folder / "tunnel.psk").write_text(systems.run("openssl", "rand", "-hex", "32"))
+    (site.folder / "tunnel.psk").chmod(0o600)
+    site.operator("arbiterctl tunnels render --out routers tunnels.toml")
+
+
+def start_script(site: Installation, gateway: systems.System, number: int):
+    tables = {"table": site.parameters[f"RouteTable{number}"], "other_table": site.parameters[f"RouteTable{3 - number}"]}
+    script = SCRIPT.format(number=number, other=site.nodes[f"gateway-{3 - number}"]["instance"], **tables)
+    (site.folder / f"gw{number}.sh").write_text(script)
+    gateway.write("opt/vpn_monitor.sh", script).chmod(0o700)
+    gateway.write("etc/systemd/system/vpn-monitor.service", UNIT)
+    gateway.inside("systemctl", "enable", "--now", "vpn-monitor")
+
+
+def choose_return_path():
+    """As routers with IP SLA do."""
+    ping = ["nsenter", "--net=/run/netns/router-1", "ping", "-c", "1", "-W", "1", "169.254.100.2"]
+    while not has_bfd.wait(1):
+        router = 2 if subprocess.run(ping, capture_output=True).returncode else 1
+        on("data-centre", "ip", "route", "replace", NETWORK, "via", f"10.10.1.{router}", "proto", "boot")
+    on("data-centre", "ip", "route", "delete", NETWORK, "proto", "boot")
+
+
+def gateways_have_tunnels_and_run_the_script(site: Installation):
+    render_tunnels(site)
+    for number in ADDRESSES:
+        install_router(site, number)
+        gateway = site.booted(f"gateway-{number}")
+        shutil.copytree(site.folder / "routers" / f"tunnel-{number}" / "gateway", gateway.root / "srv/tunnel")
+        gateway.inside("sh", "tunnel/install.sh")
+        start_script(site, gateway, number)
+
+    site.vpc.start(choose_return_path)
+    until(90, lambda: site.way() == "router-1")
