@@ -53,10 +53,11 @@ PROGRAM
 
 # --- For scripts/installed-test, which has `inside`, `until_true` and more ---
 
-# take HOST HEADING NUMBER [CHANGE...]: takes a step of docs/operating.md.
+# take HOST HEADING NUMBER [CHANGE...]: takes a step of docs/installing.md or docs/operating.md.
 take() {
-    local commands
-    commands=$(step docs/operating.md "${@:2}") || return
+    local commands page=operating
+    [[ $2 != [0-9]* ]] || page=installing
+    commands=$(step "docs/$page.md" "${@:2}") || return
     inside on-host "$1" "$commands"
 }
 
