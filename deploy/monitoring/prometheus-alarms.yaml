@@ -455,7 +455,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a certificate has expired, or expires within 3 days"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a certificate has expired, or is about to"
           description: "renew it now: `arbiterctl pki renew`. Nodes refuse an expired certificate"
       - alert: RouteArbiterPolicyDiffers
         expr: max by (job, subject) (arbiter_alarm_active{code="policy-differs"})
@@ -485,6 +485,13 @@ groups:
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node lacks a permission that failover or a gateway restart needs"
           description: "grant the action to the node's role. Then check with `arbiterctl doctor`"
+      - alert: RouteArbiterScriptCompetes
+        expr: max by (job, subject) (arbiter_alarm_active{code="script-competes"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the old failover script runs beside the cluster"
+          description: "stop it, and make sure that no boot starts it again. The two undo each other's moves, and it can stop a healthy gateway"
       - alert: RouteArbiterPermissionUnclear
         expr: max by (job, subject) (arbiter_alarm_active{code="permission-unclear"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m

@@ -11,7 +11,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use tempfile::TempDir;
 
-fn example() -> String {
+pub fn example() -> String {
     std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../cluster.example.toml")).unwrap()
 }
 
@@ -35,7 +35,7 @@ fn overridden() -> StatusReply {
     status
 }
 
-fn play(status: StatusReply, text: &str) -> Play {
+pub fn play(status: StatusReply, text: &str) -> Play {
     let policy = GetPolicyReply {
         answered: status.answered.clone(),
         version: status.policy_version,

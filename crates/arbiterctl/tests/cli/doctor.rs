@@ -15,7 +15,7 @@ fn node(reply: DoctorReply) -> Fake {
     Fake::start(Play { doctor: vec![Say::This(reply)], ..Play::default() })
 }
 
-fn sound() -> DoctorReply {
+pub fn sound() -> DoctorReply {
     DoctorReply { answered: scenes::linearizable(), nodes: nodes(), ..DoctorReply::default() }
 }
 

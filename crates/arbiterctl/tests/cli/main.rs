@@ -3,6 +3,7 @@
 
 #![expect(clippy::unwrap_used, reason = "what helps a test may panic as the test may")]
 
+mod access;
 mod backup;
 mod commands;
 mod doctor;
@@ -21,6 +22,7 @@ mod pki;
 mod policy;
 mod pty;
 mod publish;
+mod report;
 mod restart;
 mod run;
 mod scenes;

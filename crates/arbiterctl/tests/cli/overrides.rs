@@ -2,7 +2,7 @@
 
 use crate::fake::{Fake, Play, Say};
 use crate::run::against;
-use crate::{golden, scenes};
+use crate::{backup, doctor, golden, scenes};
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{
     AddMember, CancelRestart, Drain, OperateReply, Pin, PromoteMember, Readmit, RemoveMember, ReplaceGateway,
@@ -16,7 +16,12 @@ fn fake(status: StatusReply) -> Fake {
         accepted: true,
         ..OperateReply::default()
     };
-    Fake::start(Play { status: vec![Say::This(status)], operate: vec![Say::This(reply)], ..Play::default() })
+    Fake::start(Play {
+        status: vec![Say::This(status)],
+        operate: vec![Say::This(reply)],
+        doctor: vec![Say::This(doctor::sound())],
+        ..backup::play(scenes::healthy(), &backup::example())
+    })
 }
 
 const REPLACE: [&str; 7] =

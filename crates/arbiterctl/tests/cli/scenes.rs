@@ -125,6 +125,7 @@ fn member(id: u64) -> MemberStatus {
         name: node.name.clone(),
         zone: node.zone.clone(),
         role: if id == 3 { "leader".into() } else { "follower".into() },
+        version: "0.2.0".into(),
         witness: id == 3,
         report_age_ms: Some(if id == 3 { 0 } else { 80 + id }),
         fresh: true,
