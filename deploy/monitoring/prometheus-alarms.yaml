@@ -63,7 +63,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the way back is broken: the path is Up, and nothing returns to the subnet"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the return path is broken: the path is Up, and nothing returns to the subnet"
           description: "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up"
       - alert: RouteArbiterPathAvoided
         expr: max by (job, subject) (arbiter_alarm_active{code="path-avoided"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))

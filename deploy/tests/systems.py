@@ -105,7 +105,7 @@ def counted(counter: str, host: str = "") -> int:
 
 
 def settings(*sysctl: str):
-    """Forwarding, and no filter that drops a packet because the way back is another one. Later interfaces get the default."""
+    """Forwarding, and no filter that drops a packet because the return path is another one. Later interfaces get the default."""
     run(*sysctl, "-qw", "net.ipv4.ip_forward=1", "net.ipv4.conf.all.rp_filter=0", "net.ipv4.conf.default.rp_filter=0")
 
 

@@ -158,7 +158,7 @@ fn tunnels_of_one_route_have_the_same_networks_or_answers_get_lost() {
     for (said, path) in
         [(warnings(TUNNEL, &smaller(second)), "tunnel-2"), (warnings(&smaller(TUNNEL), second), "tunnel-1")]
     {
-        let expected = format!("no way back to `172.16.0.0/16` through the tunnel of `{path}`");
+        let expected = format!("no return path to `172.16.0.0/16` through the tunnel of `{path}`");
         assert!(said.contains(&expected), "{said}");
     }
 }

@@ -43,7 +43,7 @@ pub fn costs(policy: &Policy, id: &RouteId) -> Vec<String> {
                 "each of the {moves} moves interrupts the traffic of all routes of {id}, until it flows through the other gateway"
             ),
             format!(
-                "if the standby does not work, the traffic stops for {}, and then for the way back",
+                "if the standby does not work, the traffic stops for {}, and then for the move back",
                 HumanMs(address.opens_within_ms)
             ),
             "AWS may charge for each move of an Elastic IP".to_owned(),
@@ -58,7 +58,7 @@ pub fn costs(policy: &Policy, id: &RouteId) -> Vec<String> {
     };
     if stopwatch::own_probes(policy, route).next().is_none() {
         costs.push(format!(
-            "{id} has no probe of its own: no lost packets are counted, and a broken way back is not noticed"
+            "{id} has no probe of its own: no lost packets are counted, and a broken return path is not noticed"
         ));
     }
     costs

@@ -80,7 +80,7 @@ pub fn way_back_unchecked(routes: &[v1::RouteStatus]) -> Option<String> {
     let (checked, unchecked): (Vec<_>, Vec<_>) = passing.partition(|route| route.packets().way_back_checked);
     let names = name_list(unchecked.iter().map(|route| route.id.as_str()), NAMED);
     let of = if checked.is_empty() { String::new() } else { format!(" to {names}") };
-    (!unchecked.is_empty()).then(|| format!("The way back{of} is not checked."))
+    (!unchecked.is_empty()).then(|| format!("The return path{of} is not checked."))
 }
 
 /// What the traffic of these routes does, in one word. `confirmed`: a majority has confirmed the view.

@@ -28,7 +28,7 @@ pub enum Right {
     Token,
 }
 
-/// Root on a node may make this call, too. That is the way back in when the last admin has lost their key.
+/// Root on a node may make this call, too. That helps when the last admin has lost their key.
 const CHANGE_ACCESS: &str = "/arbiter.v1.Admin/ChangeAccess";
 
 /// Every call that there is, and who may make it.

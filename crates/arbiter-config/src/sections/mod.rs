@@ -67,7 +67,7 @@ keys! {
     /// time for that to you: `arbiterctl switchover`. Failovers go on.
     FAILBACK = Key::flag("failback", true);
     /// One tunnel for the whole site: each route that lists this path prefers it to its other tunnels. Each `[[site]]` prefers the same
-    /// gateway ([tunnels.md](tunnels.md#the-way-back)).
+    /// gateway ([tunnels.md](tunnels.md#the-return-path)).
     ACTIVE_TUNNEL = active_tunnel::KEY;
 }
 

@@ -1,4 +1,4 @@
-//! The way back: which networks of the VPC a site reaches through which tunnel, and in which order it prefers the tunnels.
+//! The return path: which networks of the VPC a site reaches through which tunnel, and in which order it prefers the tunnels.
 //!
 //! Only the rendered files of the site's routers need this, so the policy does not contain it.
 
@@ -78,7 +78,7 @@ impl Subnets {
             routes.push(Outbound { route: &selection.route, place: format!("selections[{i}]"), subnets });
         }
 
-        // A shared tunnel is the only way back, whichever gateway has it.
+        // A shared tunnel is the only return path, whichever gateway has it.
         routes.retain(|outbound| {
             tunnels
                 .iter()

@@ -64,7 +64,7 @@ pub fn no_person_stopped(
 }
 
 /// Whether the evidence lets a frozen route fail over to a path: that path has been steady for a while, the route's gateway is dead, or the
-/// move is the way back from a try.
+/// move is the move back from a try.
 pub fn outweighs_freeze(state: &ClusterState, evidence: &Evidence, route: &RouteId, to: &PathId) -> bool {
     let (policy, observed) = (&state.policy, observed::Observed::new(state, evidence));
     let must_leave = state.assignments.get(route).is_some_and(|assigned| {

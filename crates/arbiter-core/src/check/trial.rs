@@ -1,4 +1,4 @@
-//! The conditions for the way back from a trial, and for a rescue. Since rules version 8.
+//! The conditions for the move back from a trial, and for a rescue. Since rules version 8.
 
 use super::observed::{Observed, require};
 use crate::command::Cause;

@@ -129,7 +129,7 @@ pub enum Cause {
 
 impl Cause {
     /// Whether the limit on the moves of a route applies. An operator's move says nothing about the network, and for a route that moves
-    /// with an address, the limit of the address counts. Nothing holds back the way back from a try.
+    /// with an address, the limit of the address counts. Nothing holds back the move back from a try.
     pub const fn can_be_frozen(self) -> bool {
         !self.is_asked_for() && !matches!(self, Self::PolicyChange | Self::WithAddress | Self::TakenBack)
     }

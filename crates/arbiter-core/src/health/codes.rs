@@ -80,9 +80,9 @@ codes! {
     /// packets. A stateful firewall drops such answers. If the hosts only send, for example logs over UDP, all is well.
     AsymmetricRouting = "asymmetric-routing", Warning, "the site's answers seem to return through another tunnel",
         "give the site a return route for each subnet: add `subnets` to the routes, and install the files of `arbiterctl tunnels render`";
-    /// The path of the route is `Up`, and a [probe of the route](way-back.md#check-the-whole-way) gets no answer. No move would help. If only the
+    /// The path of the route is `Up`, and a [probe of the route](return-path.md#check-the-whole-way) gets no answer. No move would help. If only the
     /// probed host is dead, other packets still pass: give the probe several `targets`.
-    WayBackBroken = "way-back-broken", Warning, "the way back is broken: the path is Up, and nothing returns to the subnet",
+    WayBackBroken = "way-back-broken", Warning, "the return path is broken: the path is Up, and nothing returns to the subnet",
         "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up";
     /// A [trial](trials.md) has failed on this path, or its gateway forwards no pings, so routes have left it. Only a failover takes it
     /// meanwhile.
@@ -211,7 +211,7 @@ codes! {
          `aws ec2 modify-network-interface-attribute --network-interface-id ENI --no-source-dest-check`";
     /// Without the file, the setting is lost at the next boot. An examination finds this: once an hour, or by `arbiterctl doctor`. A
     /// [probe](configuration.md#probe) of kind `forwarding` checks all the time, and takes the path down. Neither sees the rules of the
-    /// [firewall](operating.md#1-hosts).
+    /// [firewall](installing.md#1-hosts).
     NotForwarding = "not-forwarding", Critical, "a gateway's host does not forward packets",
         "turn on the setting that the alarm names, as in `sysctl -w net.ipv4.ip_forward=1`. Write it into a \
          file in /etc/sysctl.d, too";
@@ -317,7 +317,7 @@ codes! {
     /// If that tunnel fails, the path stays `Up` and nothing moves. [sites.md](sites.md) shows how to write a further site.
     SiteUnprobed = "site-unprobed", Warning, "no probe of a path takes the tunnel to one of its destinations",
         "give that destination a `[[site]]` of its own. If it is behind the same tunnel, add a probe of a host in it";
-    /// The other probes decide alone, and failover works. But the router notices a failure later, or never: see [way-back.md](way-back.md).
+    /// The other probes decide alone, and failover works. But the router notices a failure later, or never: see [return-path.md](return-path.md).
     WithoutBfd = "without-bfd", Info, "a BFD session has never been up",
         "configure BFD at the router, or remove the probe if the router has no BFD";
     /// `chronyc tracking` shows how far a clock is off. Certificates are checked against the clock, too. Failover decisions do not compare

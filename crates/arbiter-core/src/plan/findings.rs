@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 /// A probe that is lost for this long after a move ends its trial. A stateful firewall drops packets for less, until the answers follow.
 const LOST_MS: u64 = 2_000;
 
-/// Answers count from this long after a move. Until then they may come from before it, or by the old way back.
+/// Answers count from this long after a move. Until then they may come from before it, or by the old return path.
 const SETTLES_MS: u64 = 3_000;
 
 /// The pings of another gateway show a new fault within this time. So do the counters of a node that learns of the move late.

@@ -114,7 +114,7 @@ pub(super) const WAIT_MAX_MS: u64 = 86_400_000;
 pub struct Tries {
     /// The time of the first move since the address was last seen to carry traffic. `None` if it has done so since its last move.
     pub unproved_since: Option<LogMs>,
-    /// The last move was a try, and it has not succeeded yet. The next move is its way back.
+    /// The last move was a try, and it has not succeeded yet. The next move is its move back.
     pub on_trial: bool,
     /// A planned move that was no trial, and had to be taken back.
     pub failed: Option<FailedTry>,

@@ -61,7 +61,7 @@ impl ClusterState {
         Ok(())
     }
 
-    /// After a step that has failed, only the way back is left.
+    /// After a step that has failed, only the move back is left.
     pub(super) fn apply_drill_step(
         &mut self,
         at: EntryId,

@@ -169,7 +169,7 @@ fn is_ready(rules: &[Rule], destination: Net, own: Option<Ipv4Addr>) -> Result<O
     let refuses = |rule: &&Rule, network: Net| {
         rule.refuses && rule.from_interface.as_deref() == Some(LINK) && rule.covers(network)
     };
-    // Before a packet leaves over the link, the reverse path filter looks up the way back to its sender, as if the answer came over the link.
+    // Before a packet leaves over the link, the reverse path filter looks up the return path to its sender, as if the answer came over the link.
     if own.is_some_and(|own| rules.iter().any(|rule| refuses(&rule, (own, 32)))) {
         let why = "a routing rule also refuses packets for the VPC that come over the link, and so the kernel drops each detour. \
                    Let it name the site's networks";

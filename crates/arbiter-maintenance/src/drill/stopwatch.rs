@@ -92,7 +92,7 @@ impl Stopwatch {
         Some(DrillStep { began: drill.step_began, made, failure })
     }
 
-    /// Why the move is given up before it has begun. The way back waits for the end of a pause.
+    /// Why the move is given up before it has begun. The move back waits for the end of a pause.
     fn not_moved(
         &mut self,
         snapshot: &Snapshot,
@@ -228,7 +228,7 @@ fn losses(snapshot: &Snapshot, route: &Route) -> Losses {
     counted.collect()
 }
 
-/// A probe of these routes for which no node that is heard gets answers. Without its word, a broken way back would pass.
+/// A probe of these routes for which no node that is heard gets answers. Without its word, a broken return path would pass.
 fn unanswered(snapshot: &Snapshot, route: &Route) -> Option<String> {
     let mut required = own_probes(&snapshot.state.policy, route).filter(|it| it.role == ProbeRole::Required);
     let silent = required.find(|probe| {

@@ -112,7 +112,7 @@ nft list table ip {LINK} >/dev/null 2>&1 || nft 'table ip {LINK} {{
 if [ ! -e /sys/class/net/{LINK} ]; then
     ip link add {LINK} type vxlan id {NETWORK_ID} dstport {PORT} local {own} nolearning
 {peers}    ip address add {inside} dev {LINK}
-    # The way back of these packets does not lead over the link.
+    # The return path of these packets does not lead over the link.
     echo 2 >/proc/sys/net/ipv4/conf/{LINK}/rp_filter
     # IPsec policies must not select packets that leave over the link: the other gateway encrypts them.
     echo 1 >/proc/sys/net/ipv4/conf/{LINK}/disable_xfrm

@@ -34,7 +34,7 @@ fn kernel_settings() -> String {
         "\
 # {MARK}. The same for all tunnels of this host.
 net.ipv4.ip_forward = 1
-# A packet may come from the tunnel although the way back leads elsewhere, for example during a failover. The strict filter (1)
+# A packet may come from the tunnel although the return path leads elsewhere, for example during a failover. The strict filter (1)
 # would drop it.
 net.ipv4.conf.all.rp_filter = 2
 # The host forwards packets out of the interface on which they came. It must not tell their senders to avoid it.

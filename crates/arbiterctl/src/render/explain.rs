@@ -169,7 +169,7 @@ fn flow(route: &RouteStatus) -> Span {
     let traffic = route.packets();
     let (evidence, lasts) = (&traffic.evidence, HumanMs(traffic.for_ms));
     let back =
-        if traffic.way_back_checked || route.is_address() { "" } else { " (the way back is not checked)" };
+        if traffic.way_back_checked || route.is_address() { "" } else { " (the return path is not checked)" };
     match traffic.flow() {
         Flow::Flows if traffic.path == route.committed => {
             Span::new(Style::Good, format!("traffic flows{back}"))

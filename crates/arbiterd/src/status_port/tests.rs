@@ -109,7 +109,7 @@ fn a_silent_witness_is_named_in_the_banner_and_a_dead_leader_is_none() {
     let status = data(&snapshot).status;
     let Story { headline, happened, .. } = Story::of(&status);
     assert_eq!(headline.style, Style::Warn);
-    assert_eq!(happened, ["witness is not heard.", "The way back is not checked."]);
+    assert_eq!(happened, ["witness is not heard.", "The return path is not checked."]);
     assert!(status.leader.is_empty() && status.members.iter().all(|member| member.role != "leader"));
 }
 

@@ -130,7 +130,7 @@ fn of_router(side: &Side, interface: &str, interval_ms: u16, settings: &Settings
     let Side { router_address, inner_gateway, behind, .. } = side;
     let route = |to: &str| format!("    route {to} via {inner_gateway} bfd;\n");
     let routes: String = match settings.site {
-        // More specific routes than that of the line would take the way back from it.
+        // More specific routes than that of the line would take the return path from it.
         SiteSide::DirectConnect => route(VPC_NET),
         _ => SIDES.iter().map(|to| route(to.private_net)).collect(),
     };

@@ -99,13 +99,13 @@ exemptions! {
     "T2" EverydayAway "everyday-away"
         "So may a route that stays away from home: with `failback = false`, or because no probe but `forwarding` tests its home path",
     "T3" Unseen "unseen"
-        "The probes of the path in use are answered, and the route has no [probe of its own](way-back.md#check-the-whole-way). If a path has only an `ipsec` probe, strongSwan's word counts",
+        "The probes of the path in use are answered, and the route has no [probe of its own](return-path.md#check-the-whole-way). If a path has only an `ipsec` probe, strongSwan's word counts",
     "T3" Unread "unread"
         "The route has moved, and the node may not have read that yet. Each reads once in a `reconcile_interval`. If nobody can read, the leader goes by its last read",
     "T3" Stale "stale"
         "No majority works, or its members change. `status` says `STALE` on a node outside it, and the 5 s begin anew. When a gateway's node starts, stopped traffic may be `unknown` for a moment",
     "T3" OtherDirection "other-direction"
-        "The loss has moved between the way there and the way back. The 5 s begin anew",
+        "The loss has moved between the packets and their answers. The 5 s begin anew",
     "T3" JustMoved "just-moved"
         "The route has come to a path that failed within the same second. Probes need that time",
     "T4" Unknown "unknown"

@@ -205,7 +205,7 @@ fn way_back(found: &mut Found, place: &str, earlier: &TunnelConfig, tunnel: &Tun
     let has_both = |route: &&Route| [earlier, tunnel].iter().all(|it| route.paths.contains(&it.path));
     if let Some(route) = policy.routes.iter().find(has_both) {
         let message = format!(
-            "after a failover of the route `{}`, there is no way back to `{network}` through the tunnel of `{path}`",
+            "after a failover of the route `{}`, there is no return path to `{network}` through the tunnel of `{path}`",
             route.id
         );
         let help = "list the same networks for both tunnels".to_owned();

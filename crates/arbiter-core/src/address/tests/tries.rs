@@ -83,7 +83,7 @@ fn a_drain_tries_a_broken_standby_once_for_each_command() {
     drain(&mut cluster);
     assert_eq!(moves_within(&mut cluster, 12, &[1]), [0, 10]);
     drain(&mut cluster);
-    assert_eq!(moves_within(&mut cluster, 600, &[1, 2]), [58], "twice `retry_after` after the way back");
+    assert_eq!(moves_within(&mut cluster, 600, &[1, 2]), [58], "twice `retry_after` after the move back");
     assert!(!has_alarm(&cluster, &seen(&cluster, 2, &[1]), Code::AddressStays));
 }
 

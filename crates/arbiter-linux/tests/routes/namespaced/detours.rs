@@ -143,7 +143,7 @@ fn packets_take_at_most_one_detour() {
             set_detours(&sparing, &over_link(3)).await.unwrap();
             ip("rule delete pref 220");
 
-            // The reverse path filter asks for the way back to the private host.
+            // The reverse path filter asks for the return path to the private host.
             std::fs::write("/proc/sys/net/ipv4/conf/vpc/rp_filter", "2").unwrap();
             assert_eq!(ways(), [some(LINK), some("tunnel")]);
             ip(&format!("rule add pref 93 iif {LINK} unreachable"));

@@ -111,7 +111,7 @@ pub(super) async fn line_is_lossy(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     check_moves(run, 2)
 }
 
-/// The line loses many packets, and the routes leave it. Only BGP decides about the way back.
+/// The line loses many packets, and the routes leave it. Only BGP decides about the return path.
 pub(super) async fn line_is_bad(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.inject_fault().await?;
     until_alarm(run, BAD_LINE).await?;
@@ -177,7 +177,7 @@ async fn routes_use(run: &mut CaseRun<'_>, paths: [&str; 2]) -> anyhow::Result<(
 /// Waits until all packets arrive over these paths, and return over this router. Then measures.
 async fn traffic_uses(run: &mut CaseRun<'_>, paths: [&str; 2], back: Host) -> anyhow::Result<()> {
     routes_use(run, paths).await?;
-    let what = format!("the way back uses {back}");
+    let what = format!("the return path uses {back}");
     run.until(&what, |lab, _| {
         let routers: Vec<_> =
             lab.return_routes.borrow().values().map(|letter| site::router(letter)).collect();

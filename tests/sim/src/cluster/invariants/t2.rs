@@ -1,4 +1,4 @@
-//! T2: nothing that the cluster does stops traffic that flowed, except for one try and its way back.
+//! T2: nothing that the cluster does stops traffic that flowed, except for one try and its move back.
 //!
 //! If traffic stops, and would still flow with the routes and the address of a moment ago, a call has stopped it. So has a stop of the
 //! gateway that carried it. Each case is a violation, or has an exemption.
@@ -188,7 +188,7 @@ impl Harm {
 
         let (since_ms, moves) = self.tries.get_or_insert((now_ms, 0));
         *moves += 1;
-        // Each try has its way back, and the waits double.
+        // Each try has its move back, and the waits double.
         let allowed = 2 * (1 + (1 + (now_ms - *since_ms) / address.retry_after_ms).ilog2());
         let lasted_ms = now_ms - *since_ms;
         Some(first_of([(Exemption::AddressTried, *moves <= allowed)]).ok_or_else(|| {

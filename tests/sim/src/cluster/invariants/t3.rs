@@ -35,7 +35,7 @@ const UNDER_WAY_MS: u64 = 2_000;
 #[derive(Default)]
 pub(super) struct Claims {
     /// Since when the loss of each route has been shown, while the same nodes have worked together. Each direction has its own time:
-    /// the repair of the tunnels can be the beginning of a loss on the way back, and probes need time to show that.
+    /// the repair of the tunnels can be the beginning of a loss on the return path, and probes need time to show that.
     since_ms: BTreeMap<(usize, bool), u64>,
     /// The same since the loss is certain.
     certain_since_ms: BTreeMap<usize, u64>,

@@ -30,7 +30,7 @@ pub(super) async fn examine(sim: &Sim, route: &Route, address: &Address) {
     sim.gateways().iter().for_each(|&node| sim.truth.set_router_dead(node, true));
     tokio::time::sleep(Duration::from_millis(RETRIES * address.retry_after_ms - BOUND_MS)).await;
     let moves = check.moves() - before;
-    // Two tries, each with its way back.
+    // Two tries, each with its move back.
     if moves > 4 {
         sim.trace.violation("S4", format!("the address has moved {moves} times while its peer was dead"));
     }

@@ -18,7 +18,7 @@ use arbiter_notify::State;
 /// What the cluster may lose, in percent of what static routes lose.
 const ALLOWED_PERCENT: u64 = 130;
 
-/// This comes on top: a move and its way back each part a route from its answers for a moment.
+/// This comes on top: a move and its move back each part a route from its answers for a moment.
 const ALLOWED_US: u64 = 1_500_000;
 
 /// After an event, the count goes on for this long. The longest hold-down is over then.

@@ -15,7 +15,7 @@ if [ ! -e /sys/class/net/detour ]; then
     ip link add detour type vxlan id 7400 dstport 4789 local 172.16.1.157 nolearning
     bridge fdb append 00:00:00:00:00:00 dev detour dst 172.16.2.126
     ip address add 169.254.74.1/24 dev detour
-    # The way back of these packets does not lead over the link.
+    # The return path of these packets does not lead over the link.
     echo 2 >/proc/sys/net/ipv4/conf/detour/rp_filter
     # IPsec policies must not select packets that leave over the link: the other gateway encrypts them.
     echo 1 >/proc/sys/net/ipv4/conf/detour/disable_xfrm
