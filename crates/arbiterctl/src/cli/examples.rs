@@ -10,8 +10,8 @@ In an incident:
 
 Confirmation:
   On a terminal, every command that changes the cluster says what it will do, and asks.
-  --yes skips the question. Scripts need it, except for `pause`, `resume`, `handover` and
-  `policy apply`.
+  --yes skips the question. Scripts need it, except for `pause`, `resume`, `handover`,
+  `policy`, `notify` and `access`.
 
 Exit codes:
   0  ok: the command has done its work
@@ -78,7 +78,9 @@ Examples:
   arbiterctl unpin private-1";
 
 pub(super) const POLICY: &str = "\
-Example:
+Examples:
+  arbiterctl policy edit
+  arbiterctl policy rollback
   arbiterctl policy show > policy.toml             # line 1 has the version
   arbiterctl policy diff policy.toml               # after your changes
   arbiterctl policy apply policy.toml --version 5  # the next version";
@@ -113,6 +115,7 @@ Examples:
   arbiterctl pki init --cluster vpn  # the name in [cluster] of cluster.toml
   arbiterctl pki issue node/1        # for the node with the id 1
   arbiterctl pki issue admin/anna    # for a person
+  arbiterctl pki keep                # when the cluster runs
   arbiterctl pki show pki/ca.crt pki/node-1.crt
   arbiterctl pki publish vpn         # for the nodes of a stack in AWS";
 
