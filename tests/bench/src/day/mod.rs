@@ -123,7 +123,7 @@ mod tests {
     #[test]
     fn the_published_table_is_that_of_the_published_results() {
         let docs = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs"));
-        let results = Results::read(&docs.join("internals/day.jsonl")).unwrap();
+        let results = Results::read(&docs.join("../tests/bench/results/day.jsonl")).unwrap();
         let page = std::fs::read_to_string(docs.join("benchmarks.md")).unwrap();
 
         assert_eq!(results.0.len(), Row::value_variants().len() * Column::value_variants().len());

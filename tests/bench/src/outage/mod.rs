@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn the_documents_match_the_published_runs() {
         let top = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
-        let results = Results::read(&top.join("docs/internals/outage.jsonl")).unwrap();
+        let results = Results::read(&top.join("tests/bench/results/outage.jsonl")).unwrap();
         let report = table::Report::of(&results, &cells::chosen(&[], &[], &[]), RUNS as usize, true);
         let folder = tempfile::tempdir().unwrap();
         let again = folder.path().join("page.md");

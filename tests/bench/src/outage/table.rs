@@ -126,8 +126,12 @@ impl Line {
         }
         let least = self.least_ms.map_or(String::new(), |least| format!(", floor {least}"));
         let most = |most: Option<u64>| most.map_or(String::new(), |most| format!(", at most {most}"));
+        let wrong_moves = match self.wrong_moves {
+            0 => "0".to_owned(),
+            count => format!("{count} in {} runs", self.runs_with_wrong_moves),
+        };
         format!(
-            "| {} | {} | {}{} | {}{open}{least}{} | {} | {} | {} in {} runs | {} | {} |\n",
+            "| {} | {} | {}{} | {}{open}{least}{} | {} | {} | {wrong_moves} | {} | {} |\n",
             self.cell.title(),
             self.runs,
             spread(self.round_trip_ms),
@@ -136,8 +140,6 @@ impl Line {
             most(self.most_ms),
             ms(self.called_after_ms),
             ms(self.moved_after_ms),
-            self.wrong_moves,
-            self.runs_with_wrong_moves,
             self.healthy_stopped,
             self.writers_at_once,
         )

@@ -107,7 +107,7 @@ impl CallRecord {
         }
     }
 
-    /// The call in one line: time, caller, action, change, intent and outcome. docs/internals/outage.jsonl has lines in this format.
+    /// The call in one line: time, caller, action, change, intent and outcome. tests/bench/results/outage.jsonl has lines in this format.
     pub(crate) fn line(&self) -> String {
         let tag = self.tag.as_ref().map_or("no tag".to_owned(), |tag| format!("intent {}", tag.intent_id()));
         let outcome = match &self.outcome {
