@@ -152,8 +152,9 @@ impl Progress {
 
     fn overdue(&self, snapshot: &Snapshot, probe: &Probe) -> Option<String> {
         let Probe { id, subject, target, .. } = probe;
+        let way = if matches!(subject, Subject::Path(_)) { " through that path" } else { "" };
         let (spare_ms, what) = match verdict(snapshot, probe, self.began) {
-            Some(_) => (SPARE_MS, format!("gets no answer from {target}")),
+            Some(_) => (SPARE_MS, format!("gets no answer from {target}{way}")),
             None => (SPARE_UNHEARD_MS, "has no observer that is heard".to_owned()),
         };
         let limit_ms = ProbeTiming::from(probe).decides_within_ms().saturating_add(spare_ms);

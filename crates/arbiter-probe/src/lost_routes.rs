@@ -11,7 +11,7 @@ use arbiter_core::destination::Destination;
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
 use arbiter_core::policy::{Policy, Probe, ProbeKind, ProbeRole};
 use arbiter_core::state::ClusterState;
-use arbiter_linux::{Arrival, Net, Way, WayChanges};
+use arbiter_linux::{Arrival, Net, Way, WayChanges, own_way};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
@@ -108,12 +108,14 @@ impl Memory {
         if paths.is_empty() {
             return Ok(reasons);
         }
-        let Some(from_vpc) = Arrival::from_vpc()? else { return Ok(reasons) };
+        let from_vpc = Arrival::from_vpc()?;
 
         for (path, mut probes) in paths {
             // That one speaks for all paths of the gateway.
             probes.retain(|probe| probe.role == ProbeRole::Required && probe.kind != ProbeKind::Forwarding);
-            let Some(tunnel) = Tunnel::of(&probes, &from_vpc)? else { continue };
+            reasons.extend(answered_by_this_host(&probes)?);
+            let Some(from_vpc) = &from_vpc else { continue };
+            let Some(tunnel) = Tunnel::of(&probes, from_vpc)? else { continue };
 
             let entered = self.0.entry(path.clone()).or_default();
             if let Some(network) = tunnel.lost_among(&networks_of(policy, path), entered)? {
@@ -123,6 +125,26 @@ impl Memory {
         }
         Ok(reasons)
     }
+}
+
+/// The pings of a path, if each has a target on this host. Then no cut could end their answers. Loopback is for demonstrations.
+fn answered_by_this_host(probes: &[&Probe]) -> io::Result<Reasons> {
+    let mut reasons = Reasons::new();
+    for probe in probes.iter().filter(|probe| probe.kind.sends_packets()) {
+        let is_ping = matches!(probe.kind, ProbeKind::Icmp { .. });
+        for target in probe.targets().filter(|target| is_ping && !target.is_loopback()) {
+            if matches!(own_way(target, None)?, Way::Stays) {
+                let why = format!(
+                    "{target} is an address of this gateway itself, so no ping takes the tunnel. Name the far end"
+                );
+                reasons.insert(probe.id.clone(), why);
+            }
+        }
+        if !reasons.contains_key(&probe.id) {
+            return Ok(Reasons::new());
+        }
+    }
+    Ok(reasons)
 }
 
 /// The IPv4 destinations of the routes that can take a path.

@@ -231,3 +231,17 @@ async fn a_destination_that_the_probes_do_not_speak_for_is_named() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn a_ping_of_the_near_end_of_the_tunnel_does_not_count() {
+    in_namespaces_async(async {
+        gateway();
+        ip("link set lo up
+            route add 10.10.0.0/16 dev ipsec1");
+        let mut policy = policy();
+        policy.probes[0].target = "169.254.100.2".parse().unwrap();
+
+        Node::start(policy).is_down_although_answered("an address of this gateway itself").await;
+    })
+    .await;
+}
