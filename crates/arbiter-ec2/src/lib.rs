@@ -12,6 +12,7 @@ mod addresses;
 mod assumed_role;
 mod by_hand;
 mod canned;
+mod changed_ids;
 mod clock;
 mod connect;
 mod credentials;

@@ -291,6 +291,7 @@ impl Admin for AdminService {
         operation::check_cluster_name(&operation, self.raft.cluster_name())?;
         let (operation, _) = self.own_alarms.tables.complete(operation, &state).await;
         self.check_replacement(&operation).await?;
+        operation::check_ids(&operation, terms.as_ref(), &state, self.examination.ec2().as_deref()).await?;
         // A request that is repeated has been judged already.
         let is_judged = terms.is_some() || arbiter_maintenance::is_judged(&operation);
         let operation = if is_judged && !state.requests.contains(&id) {

@@ -7,6 +7,7 @@ use arbiter_core::ids::{GatewayId, InstanceId, NodeId, PathId, PolicyVersion, Ro
 use arbiter_core::policy::Level;
 use arbiter_core::state::ClusterState;
 use arbiter_core::words::name_list;
+use arbiter_ec2::Ec2;
 use arbiter_maintenance::policy_trial::{self, Terms};
 use arbiter_maintenance::replacement::with_successors;
 use arbiter_proto::v1;
@@ -110,6 +111,25 @@ pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<
 pub(super) fn terms(operation: Option<&v1::operate_request::Operation>) -> Option<Terms> {
     let v1::operate_request::Operation::ApplyPolicy(asked) = operation? else { return None };
     Some(Terms { force: asked.force, origin: asked.origin.chars().take(NAME_LIMIT).collect() })
+}
+
+/// Refuses a policy in which a gateway or a route has got an id that does not fit what EC2 shows.
+pub(super) async fn check_ids(
+    operation: &Operation,
+    terms: Option<&Terms>,
+    state: &ClusterState,
+    ec2: Option<&Ec2>,
+) -> Result<(), Status> {
+    let is_forced = terms.is_some_and(|terms| terms.force);
+    let (Operation::ApplyPolicy { policy, .. }, Some(ec2), false) = (operation, ec2, is_forced) else {
+        return Ok(());
+    };
+    match ec2.mistake_in_change(&state.policy, policy).await {
+        Some(what) => Err(Status::failed_precondition(format!(
+            "{what}: correct it, or insist with `--force`; nothing was changed"
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// The operation as the leader proposes it, or why it does not.

@@ -46,6 +46,7 @@ pub(super) async fn reply(
             let operation = operation::fitted_to(operation, &snapshot.state);
             let operation = compat::for_rules(operation, snapshot.state.rules_version)?;
             operation::check_cluster_name(&operation, raft.cluster_name())?;
+            operation::check_ids(&operation, terms.as_ref(), &snapshot.state, ec2.as_deref()).await?;
             if let Err(refusal) = operation::judged(&snapshot, operation.clone(), terms) {
                 return Ok(v1::PreviewReply { refusal: refusal.to_string(), ..v1::PreviewReply::default() });
             }

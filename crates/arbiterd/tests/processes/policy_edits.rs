@@ -3,7 +3,7 @@
 use crate::cluster::{ALL, Cluster, ONE, Plan, WITNESS, has_alarm};
 use crate::notifications::start;
 use arbiter_lab::iam::{IamPolicy, Role};
-use arbiter_lab::world::TABLE_1;
+use arbiter_lab::world::{INSTANCE_1, INTERFACE_1, INTERFACE_2, TABLE_1};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_typing_error_in_the_probes_is_rolled_back_unless_the_admin_insists() {
@@ -96,4 +96,26 @@ async fn a_route_that_is_added_before_it_exists_has_no_stopped_traffic() {
         .await;
     assert!(status.alarms.iter().all(|alarm| alarm.code != "traffic-stopped"), "{status:#?}");
     assert!(admin.ctl("status -o json").await.out.contains("not created yet"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_mistyped_id_or_destination_is_refused() {
+    let cluster = start(|_| String::new()).await;
+    let (admin, right) = (cluster.admin("admin"), cluster.policy(ONE).await.1);
+    let swapped =
+        right.replace(INTERFACE_1, "first?").replace(INTERFACE_2, INTERFACE_1).replace("first?", INTERFACE_2);
+
+    for wrong in [
+        right.replace(INTERFACE_2, "eni-2d75e607"),
+        right.replace(INSTANCE_1, "i-0f1e2d3c4b5a69789"),
+        right.replace(TABLE_1, "rtb-468f5223"),
+        right.replace("10.10.0.0/16", "10.1.0.0/16"),
+        right.replace("10.10.0.0/16", "10.1.0.0/16").replace("private-", "renamed-"),
+        right.replace("10.10.0.0/16", "172.16.0.0/16"),
+        swapped,
+    ] {
+        std::fs::write(admin.home.join("wrong.toml"), wrong).unwrap();
+        admin.ctl("policy apply wrong.toml --version 2").await.says(1, "insist with `--force`");
+    }
+    admin.ctl("policy apply wrong.toml --version 2 --force").await.says(0, "policy version 2");
 }
