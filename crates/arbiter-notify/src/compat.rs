@@ -20,6 +20,9 @@ pub(crate) fn records_episodes(state: &ClusterState) -> bool {
 
 /// Takes out of a record what the log can't hold.
 pub(crate) fn fit(record: &mut IncidentRecord, state: &ClusterState) {
+    if !state.has(Feature::Availability) {
+        record.flowed.clear();
+    }
     if state.has(Feature::Outages) {
         return;
     }

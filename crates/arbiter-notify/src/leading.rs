@@ -208,6 +208,7 @@ impl Leading {
                 record.began.push(*incident);
             }
             Some(OutageNews::Over(at)) => {
+                record.flowed = outages.flowed_since(known.and_then(|it| it.since_wall_ms).unwrap_or(at));
                 record.ended_wall_ms.insert(TRAFFIC.to_owned(), at);
                 record.ended.push((TRAFFIC.to_owned(), incidents::effect(snapshot)));
             }

@@ -1,5 +1,6 @@
 //! When stopped traffic is worth waking somebody, and when that is over. Every node keeps track, so that it can take over at any time.
 
+use arbiter_core::availability::Period;
 use arbiter_core::command::Incident;
 use arbiter_core::flow::{Flow, Flows, Traffic};
 use arbiter_core::ids::RouteId;
@@ -17,6 +18,9 @@ const WINDOW_MS: u64 = 60_000;
 const CALM_MS: u64 = 5_000;
 const CALM_MAX_MS: u64 = 20_000;
 
+/// The most times between two stops that are kept, each counted once for each of its routes. One entry of the log must take them all.
+const FLOWED_MAX: usize = 2_000;
+
 #[derive(Debug, Default)]
 pub(crate) struct Outages {
     /// The routes whose traffic has been stopped within the window.
@@ -25,6 +29,8 @@ pub(crate) struct Outages {
     recorded: BTreeSet<RouteId>,
     /// When the traffic of the last outage came back.
     ended: UnixMs,
+    /// The newest times in which traffic has flowed between two stops.
+    flowed: VecDeque<(Period, RouteId)>,
 }
 
 #[derive(Debug, Default)]
@@ -40,6 +46,8 @@ struct Track {
     out_since: Option<UnixMs>,
     /// Since when its traffic is back.
     back_since: Option<(MonoMs, UnixMs)>,
+    /// Since when it was seen to flow after its last stop.
+    flows_since: Option<UnixMs>,
 }
 
 /// The outage of one route.
@@ -64,9 +72,19 @@ impl Outages {
                 self.ended = wall;
                 return false;
             };
+            self.flowed.extend(track.end_of_flow(traffic, wall).map(|period| (period, route.clone())));
             self.ended = track.look(traffic, now, wall).unwrap_or(self.ended);
             track.out_since.is_some() || !track.looks.is_empty() || !track.stops.is_empty()
         });
+        self.flowed.drain(..self.flowed.len().saturating_sub(FLOWED_MAX));
+    }
+
+    pub fn flowed_since(&self, since: UnixMs) -> Vec<(Period, BTreeSet<RouteId>)> {
+        let mut routes: BTreeMap<Period, BTreeSet<RouteId>> = BTreeMap::new();
+        for (period, route) in self.flowed.iter().filter(|(period, _)| period.from >= since) {
+            routes.entry(*period).or_default().insert(route.clone());
+        }
+        routes.into_iter().collect()
     }
 
     /// Takes over the changes of a record. The leader may have seen more, or this process has only just started.
@@ -106,6 +124,15 @@ impl Outages {
 }
 
 impl Track {
+    /// If the traffic has just stopped again, returns the time in which it has flowed.
+    fn end_of_flow(&mut self, traffic: &Traffic, wall: UnixMs) -> Option<Period> {
+        let changed = UnixMs(wall.0.saturating_sub(traffic.for_ms));
+        if traffic.flow.passes() {
+            self.flows_since.get_or_insert(changed);
+        }
+        Some(Period { from: self.flows_since.take_if(|_| traffic.flow == Flow::Stopped)?, to: changed })
+    }
+
     /// If the outage ends now, returns when the traffic came back.
     fn look(&mut self, traffic: &Traffic, now: MonoMs, wall: UnixMs) -> Option<UnixMs> {
         self.looks.retain(|(at, _)| now.since_ms(*at) < WINDOW_MS);
@@ -209,5 +236,16 @@ mod tests {
         let blind = Traffic { is_blind: true, ..Traffic::default() };
         let at = |second| if second >= 12 { blind.clone() } else { stopped_if(second < 10) };
         assert_eq!(changes(200, at), [5, 15]);
+    }
+
+    #[test]
+    fn the_time_between_two_stops_is_known() {
+        let mut outages = Outages::default();
+        for second in 0..80 {
+            let flows = Flows::from([("private-1".into(), stopped_if(second % 43 < 3))]);
+            outages.look(&flows, &BTreeMap::new(), MonoMs(second * 1_000), UnixMs(second * 1_000));
+        }
+        let between = Period { from: UnixMs(3_000), to: UnixMs(43_000) };
+        assert_eq!(outages.flowed_since(UnixMs(0)), [(between, ["private-1".into()].into())]);
     }
 }

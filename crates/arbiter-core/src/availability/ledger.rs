@@ -123,6 +123,27 @@ impl Ledger {
         open.retain(|outage| !outage.routes.is_empty());
     }
 
+    /// A line that comes and goes is told as one outage. This takes a time in which it has worked out of the outages that are over.
+    pub fn take_out(&mut self, flowed: Period, routes: &BTreeSet<RouteId>) {
+        let outages = &mut self.records().outages;
+        let is_hit = |it: &Disruption| it.period.within(flowed).is_some() && !it.routes.is_disjoint(routes);
+        let hit: VecDeque<Disruption>;
+        (hit, outages.records) = std::mem::take(&mut outages.records).into_iter().partition(is_hit);
+
+        for Disruption { period, routes: stopped, cause } in hit {
+            let parts = [
+                (Period { to: flowed.from, ..period }, &stopped & routes),
+                (period, &stopped - routes),
+                (Period { from: flowed.to, ..period }, &stopped & routes),
+            ];
+            for (period, routes) in
+                parts.into_iter().filter(|(part, routes)| part.ms() > 0 && !routes.is_empty())
+            {
+                outages.push(Disruption::new(period, routes, &cause));
+            }
+        }
+    }
+
     pub fn has_open_outage(&self) -> bool {
         !self.records.open.is_empty()
     }

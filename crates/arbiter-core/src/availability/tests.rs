@@ -90,3 +90,11 @@ fn a_full_ledger_claims_nothing_about_what_it_has_forgotten() {
 
     assert_eq!(all(&ledger, &policy()).recorded, Some(period(120, 200)));
 }
+
+#[test]
+fn a_line_that_comes_and_goes_is_available_in_between() {
+    let mut ledger = ledger(100..=200);
+    ledger.add_outage(period(110, 150), &routes(&["private-1", "private-2"]), "it flaps");
+    ledger.take_out(period(112, 147), &routes(&["private-1"]));
+    assert_eq!(figures(&all(&ledger, &policy())), [(2, 5, 100), (1, 40, 100)]);
+}

@@ -1,5 +1,6 @@
 //! What the leader records about problems. No decision reads it.
 
+use crate::availability::Period;
 use crate::health::{Code, Severity};
 use crate::ids::{LogIndex, RouteId};
 use crate::policy::Receiver;
@@ -98,4 +99,7 @@ pub struct IncidentRecord {
     /// What happened while nothing could be recorded. Since rules version 7.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub past: Vec<Episode>,
+    /// When the traffic of which routes has flowed within the outage that ends. Since rules version 8.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub flowed: Vec<(Period, BTreeSet<RouteId>)>,
 }

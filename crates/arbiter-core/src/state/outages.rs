@@ -24,6 +24,8 @@ impl ClusterState {
             ledger.set_stopped(&BTreeSet::new(), ended, "");
         }
 
+        record.flowed.iter().for_each(|(period, routes)| ledger.take_out(*period, routes));
+
         for episode in record.past.iter().filter(|episode| episode.incident.key == TRAFFIC) {
             let from = episode.incident.since_wall_ms.unwrap_or(wall_ms);
             let period = Period { from, to: episode.ended_wall_ms.unwrap_or(wall_ms) };

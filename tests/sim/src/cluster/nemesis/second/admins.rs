@@ -134,7 +134,7 @@ async fn change_access(sim: &Sim, change: AccessChange) -> Option<bool> {
     Some(applied == Applied::Accepted)
 }
 
-/// All tunnels to a site are cut, and later the leader crashes. The report must have the time for which the status has said `stopped`.
+/// All tunnels to a site are cut twice, and later the leader crashes. The report must have the time for which the status has said `stopped`.
 pub async fn outage_reported(scene: Scene) -> Option<()> {
     let (sim, wanted) = (&scene.sim, scene.sim.wanted());
     let route = over_two_tunnels(&wanted)?;
@@ -143,15 +143,18 @@ pub async fn outage_reported(scene: Scene) -> Option<()> {
         |is_cut| sim.gateways().iter().for_each(|node| sim.truth.set_cut(*node, site_of(route), is_cut));
 
     scene.say(&format!("{} has no tunnel", route.id));
-    set_cut(true);
-    let mut said_ms = said_stopped_ms(sim, route).await;
+    let mut said_ms = 0;
+    for (is_cut, seconds) in [(true, 3), (false, OUTAGE_S), (true, OUTAGE_S)] {
+        set_cut(is_cut);
+        said_ms += said_stopped_ms(sim, route, seconds).await;
+    }
     set_cut(false);
     // The report counts by the wall clock.
     if !scene.is_alone() || sim.trace.with(|record| record.landed.contains_key("wall-jump")) {
         return Some(());
     }
 
-    said_ms += said_stopped_ms(sim, route).await;
+    said_ms += said_stopped_ms(sim, route, OUTAGE_S).await;
     wait(RECORDED_WITHIN_MS - OUTAGE_S * 1_000).await;
     crash_leader(sim);
     wait(5_000).await;
@@ -165,9 +168,9 @@ pub async fn outage_reported(scene: Scene) -> Option<()> {
     Some(())
 }
 
-async fn said_stopped_ms(sim: &Sim, route: &Route) -> u64 {
+async fn said_stopped_ms(sim: &Sim, route: &Route, seconds: u64) -> u64 {
     let mut stopped_ms = 0;
-    for _ in 0..OUTAGE_S {
+    for _ in 0..seconds {
         wait(1_000).await;
         let flow = snapshot(sim).await.and_then(|it| Some(it.flows.get(&route.id)?.flow));
         stopped_ms += if flow == Some(Flow::Stopped) { 1_000 } else { 0 };
