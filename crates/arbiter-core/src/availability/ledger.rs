@@ -165,20 +165,22 @@ impl Ledger {
         }
     }
 
-    /// A route that gets another name keeps its past.
+    /// A route that gets another name, or another table or destination, keeps its past.
     pub fn follow_policy(&mut self, old: &Policy, new: &Policy, now: UnixMs) {
         if old.routes == new.routes {
             return;
         }
         let old_names: BTreeMap<RouteKey, &RouteId> =
             old.routes.iter().map(|it| (it.key(), &it.id)).collect();
+        let known: BTreeSet<&RouteId> = old.routes.iter().map(|it| &it.id).collect();
         let records = self.records();
         let was_added = std::mem::take(&mut records.added);
 
         let mut new_names = BTreeMap::new();
         for route in &new.routes {
             let old_name = old_names.get(&route.key()).copied();
-            let added = old_name.map_or(Some(now), |name| was_added.get(name).copied());
+            let same_name = known.get(&route.id).copied();
+            let added = old_name.or(same_name).map_or(Some(now), |name| was_added.get(name).copied());
             records.added.extend(added.map(|at| (route.id.clone(), at)));
             new_names.extend(old_name.map(|name| (name, &route.id)));
         }

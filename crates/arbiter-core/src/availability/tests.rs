@@ -74,6 +74,7 @@ fn a_renamed_route_keeps_its_outages_and_a_new_one_has_no_past() {
 
     let mut new = policy();
     new.routes[0].id = "office".into();
+    new.routes[1].id = "branch".into();
     new.routes[1].set_table("rtb-0000000a");
     ledger.follow_policy(&policy(), &new, at(150));
 
@@ -97,4 +98,12 @@ fn a_line_that_comes_and_goes_is_available_in_between() {
     ledger.add_outage(period(110, 150), &routes(&["private-1", "private-2"]), "it flaps");
     ledger.take_out(period(112, 147), &routes(&["private-1"]));
     assert_eq!(figures(&all(&ledger, &policy())), [(2, 5, 100), (1, 40, 100)]);
+}
+
+#[test]
+fn a_route_keeps_its_past_through_a_typo_and_its_rollback() {
+    let (mut ledger, right, mut wrong) = (ledger(100..=200), policy(), policy());
+    wrong.routes[0].set_table("rtb-0000000a");
+    ledger.follow_policy(&wrong, &right, at(150));
+    assert_eq!(figures(&all(&ledger, &right))[0], (0, 0, 100));
 }
