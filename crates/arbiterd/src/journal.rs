@@ -28,7 +28,10 @@ const FLUSH_WITHIN: Duration = Duration::from_secs(2);
 static QUEUE: OnceLock<Arc<LogQueue>> = OnceLock::new();
 
 /// From now on, nothing waits for the reader of the log. This starts a thread, so a node calls it after it has dropped its privileges.
-pub(crate) fn write_in_background() -> Result<()> {
+///
+/// # Errors
+/// The thread does not start.
+pub fn write_in_background() -> Result<()> {
     let on_dropped = |lines| tracing::warn!(lines, "log lines were dropped, because nobody read the log");
     let queue = LogQueue::start(write_now, on_dropped)?;
     QUEUE.get_or_init(|| queue);

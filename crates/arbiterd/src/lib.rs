@@ -90,7 +90,6 @@ pub fn iam_policy(options: &IamPolicyOptions) -> anyhow::Result<String> {
 /// # Errors
 /// The node can't start or can't continue. The error says why, and what to do.
 pub fn run(config: Config, file: &Path, runtime: &Runtime) -> anyhow::Result<()> {
-    journal::write_in_background().context("can't start the thread that writes the log")?;
     runtime.block_on(run_node(config, file))
 }
 

@@ -81,13 +81,14 @@ fn start_as_node(options: &Options) -> anyhow::Result<ExitCode> {
         .context("`--node` is missing: give the name that this node has in the configuration file")?;
     let loaded = arbiter_config::load(&options.config, node)?;
     arbiterd::logging::start(&loaded.config.local.log, options.log_format)?;
-    for warning in &loaded.warnings {
-        tracing::warn!("{warning}");
-    }
     // Commands run with the privileges of the user who starts them; only the node drops some.
     if options.subcommand.is_none() && !options.withdraw_routes {
         drop_unneeded_privileges(&loaded.config)
             .context("can't drop the privileges that a node doesn't need")?;
+        arbiterd::journal::write_in_background().context("can't start the thread that writes the log")?;
+    }
+    for warning in &loaded.warnings {
+        tracing::warn!("{warning}");
     }
     // Two threads: the control loop must not wait for a task that keeps the other thread busy.
     let runtime = tokio::runtime::Builder::new_multi_thread()
