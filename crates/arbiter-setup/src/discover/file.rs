@@ -20,8 +20,9 @@ const UNKNOWN_ZONE: &str = "?";
 const CLUSTER: &str = r#"
 [cluster]
 name = "vpn"            # Give each cluster its own name. Its certificates, and the tag `route-arbiter` in EC2, have the same.
-mode = "observe"        # A new cluster records what it would do, and changes nothing. Later run `arbiterctl mode act`, and write
-                        # "act" here on all nodes: a cluster that is built anew begins in this mode.
+# A new cluster records what it would do, and changes nothing. Later run `arbiterctl mode act`, and write "act" here on all nodes: a
+# cluster that is built anew begins in this mode.
+mode = "observe"
 
 # --- Nodes: install `arbiterd` on each of these hosts, with this file. ---
 "#;

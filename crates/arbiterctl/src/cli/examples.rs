@@ -11,7 +11,7 @@ In an incident:
 Confirmation:
   On a terminal, every command that changes the cluster says what it will do, and asks.
   --yes skips the question. Scripts need it, except for `pause`, `resume`, `handover`,
-  `policy`, `notify` and `access`.
+  `policy`, `notify`, `access` and `pki`.
 
 Exit codes:
   0  ok: the command has done its work

@@ -31,7 +31,8 @@ async fn add(args: &AddArgs, session: &mut Session<'_, '_>) -> Result<Exit, Fail
              can never be used for another node"
         ),
         then: format!(
-            "next: start arbiterd on {node} with a cluster.toml that lists all nodes; when `arbiterctl \
+            "next: `arbiterctl member invite {node}`, or with an authority, start arbiterd there with a cluster.toml that lists all \
+             nodes; when `arbiterctl \
              member list` shows a small LAG, run `arbiterctl member promote {node}`"
         ),
         operation: Operation::AddMember(v1::AddMember {

@@ -45,7 +45,7 @@ async fn add(args: &ReceiverArgs, session: &mut Session<'_, '_>) -> Result<Writt
 
     let name = &receiver.name;
     let tested = test(name, session).await.map_err(|failure| Failure {
-        what: format!("the receiver `{name}` is added, but its test has failed: {}", failure.what),
+        what: format!("the receiver `{name}` now has these values, in place of any earlier ones, but its test has failed: {}", failure.what),
         hints: vec![format!(
             "run the command again with the right values, or `arbiterctl notify remove {name}`"
         )],

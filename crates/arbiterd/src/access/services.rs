@@ -1,7 +1,6 @@
 //! The gRPC services `Join`, for holders of tokens, and `AccessPeer`, for other nodes.
 
 use super::{Access, from_json, hash, to_json};
-use anyhow::Context;
 use arbiter_access::{configuration, proof, token_id};
 use arbiter_core::access::{AccessChange, AccessList, AccessRefusal, Grantee, Invitation};
 use arbiter_core::ids::{Fingerprint, InstanceId, NodeId, TokenId};
@@ -33,10 +32,17 @@ impl Access {
             }
         }
 
+        let addresses = self.addresses();
+        if let Some(absent) = policy.nodes.iter().find(|it| !addresses.contains_key(&it.id)) {
+            anyhow::bail!(
+                "{0} is in the policy, and has no address: run `arbiterctl member add {0}` first",
+                absent.name
+            );
+        }
+
         let own = arbiter_config::read(self.file.path())?;
-        let text = configuration::for_newcomer(&own, &policy, &self.addresses())?;
-        arbiter_config::parse(Path::new("cluster.toml"), &text, &policy.node_name(node))
-            .context("each node of the policy needs `arbiterctl member add` first")?;
+        let text = configuration::for_newcomer(&own, &policy, &addresses)?;
+        arbiter_config::parse(Path::new("cluster.toml"), &text, &policy.node_name(node))?;
         Ok(text)
     }
 }

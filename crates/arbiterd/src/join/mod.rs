@@ -128,7 +128,7 @@ async fn use_token(
     redeem(token, &certificate, None, patience, waits).await.map_err(|error| match error {
         RedeemError::Refused(why) => anyhow!("{why}. `{}` makes a new one", token.renewal()),
         RedeemError::Unanswered(why) => {
-            anyhow!("{why}. Check that the nodes reach each other's ports, and try again with the same token")
+            anyhow!("{why}. The token is still good: remove the cause, and try again")
         }
     })
 }
