@@ -53,8 +53,11 @@ crypto ikev2 proposal {name}
  encryption aes-gcm-256
  prf sha384
  group 20
+! Only one policy counts for each local address, and any policy displaces the default one. So this one keeps the default proposal for
+! other VPNs. If `show crypto ikev2 policy` has one of your own, leave out these three lines, and add `proposal {name}` there.
 crypto ikev2 policy {name}
  proposal {name}
+ proposal default
 crypto ikev2 keyring {name}
  peer gateway
   address {gateway}
@@ -92,6 +95,7 @@ fn isakmp(tunnel: &Tunnel, secret: &Secret) -> String {
     format!(
         "\
 ! WARNING: {LEGACY_WARNING}
+! Any policy displaces the default ones. If other VPNs use these, first write them out, with other numbers than {priority}.
 crypto isakmp policy {priority}
  encryption aes
  hash sha
