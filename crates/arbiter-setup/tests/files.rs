@@ -175,6 +175,11 @@ fn a_shared_tunnel_has_two_gateways_that_do_not_open_it_and_one_peer() {
     let files: Vec<_> = tunnels.iter().map(|it| rendered(&it.into())).collect();
     let peers: Vec<_> = files.iter().map(|it| it.contains_key("peer-strongswan/install.sh")).collect();
     assert_eq!(peers, [true, false]);
+    let [(_, cisco)] = Vec::from_iter(files[0].iter().filter(|(path, _)| path.starts_with("peer-cisco")))[..]
+    else {
+        panic!("a file for BFD")
+    };
+    assert!(!cisco.text.contains("delay") && !cisco.text.contains(" track 1"), "{}", cisco.text);
     for (files, own) in files.iter().zip(["172.16.1.50", "172.16.2.50"]) {
         let connection = &files["gateway/etc/swanctl/conf.d/site.conf"].text;
         for line in [&format!("local_addrs = {own}"), "id = 54.223.192.238", "start_action = none"] {

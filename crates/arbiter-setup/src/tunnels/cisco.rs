@@ -147,16 +147,7 @@ interface Tunnel{if_id}
 
 /// The tracked routes exist while the gateway answers pings through the tunnel. Without them, those of another router count, then the
 /// last resorts, and then `Null0`.
-///
-/// These are the shortest times that lose no route to a single lost ping, as long as a round trip takes less than 400 ms. IOS XE sends at
-/// most one ping a second, and reads the result at most every 500 ms. By default, it reads it every 5 s. A lost ping counts until the next
-/// answer, which is less than the delay of a second. The order of the SLA's times matters: none may be longer than the next one at any
-/// moment.
 fn routes(tunnel: &Tunnel) -> String {
-    let id = tunnel.if_id;
-    let target = tunnel.gateway.inside.address;
-    let source = tunnel.peer.inside.address;
-
     let working = announcement::of(tunnel, When::TunnelWorks);
     let last_resorts = announcement::of(tunnel, When::Always);
     let tracked: String = working.iter().map(|route| tracked(tunnel, *route)).collect();
@@ -165,6 +156,32 @@ fn routes(tunnel: &Tunnel) -> String {
     let metrics: BTreeMap<usize, usize> =
         working.iter().chain(&last_resorts).map(|route| (tag(*route), route.metric())).collect();
     let route_map: String = metrics.into_iter().map(|(tag, metric)| route_map_entry(tag, metric)).collect();
+
+    format!(
+        "\
+{}{tracked}! While no tunnel of the site is known to work.
+{always}! Without a tunnel, packets are dropped. They would leave unencrypted by the default route.
+{dropped}!
+{route_map}router ospf 1
+ redistribute static subnets route-map route-arbiter
+",
+        if is_tracked(tunnel) { pings(tunnel) } else { String::new() }
+    )
+}
+
+/// A shared tunnel has no other beside it. Its routes would only return late after each move of the address.
+pub(super) const fn is_tracked(tunnel: &Tunnel) -> bool {
+    tunnel.shared.is_none()
+}
+
+/// These are the shortest times that lose no route to a single lost ping, as long as a round trip takes less than 400 ms. IOS XE sends at
+/// most one ping a second, and reads the result at most every 500 ms. By default, it reads it every 5 s. A lost ping counts until the next
+/// answer, which is less than the delay of a second. The order of the SLA's times matters: none may be longer than the next one at any
+/// moment.
+fn pings(tunnel: &Tunnel) -> String {
+    let id = tunnel.if_id;
+    let target = tunnel.gateway.inside.address;
+    let source = tunnel.peer.inside.address;
 
     format!(
         "\
@@ -179,17 +196,13 @@ track timer ip sla msec 500
 track {id} ip sla {id} reachability
  delay down 1 up 30
 ! While the tunnel works. A subnet is two halves here, so that these routes win against each last resort.
-{tracked}! While no tunnel of the site is known to work.
-{always}! Without a tunnel, packets are dropped. They would leave unencrypted by the default route.
-{dropped}!
-{route_map}router ospf 1
- redistribute static subnets route-map route-arbiter
 "
     )
 }
 
 fn tracked(tunnel: &Tunnel, route: Announcement) -> String {
-    static_route(tunnel, route, &format!(" track {}", tunnel.if_id))
+    let track = if is_tracked(tunnel) { format!(" track {}", tunnel.if_id) } else { String::new() };
+    static_route(tunnel, route, &track)
 }
 
 /// BFD watches the routes that name the gateway, so a last resort names only the interface.

@@ -42,6 +42,7 @@ pub fn render(tunnel: &Tunnel, end: End, secret: &Secret) -> Vec<RenderedFile> {
             files.extend(watch::files(&host));
             files
         }
-        End::Cisco => vec![cisco::file(tunnel, secret), cisco::bfd(tunnel)],
+        End::Cisco if cisco::is_tracked(tunnel) => vec![cisco::file(tunnel, secret), cisco::bfd(tunnel)],
+        End::Cisco => vec![cisco::file(tunnel, secret)],
     }
 }
