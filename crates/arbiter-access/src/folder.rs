@@ -1,11 +1,13 @@
-//! The folder with the key that a node or person has made for a token.
+//! The folder with the key that a node or person has made for the access list.
 
 use crate::list_file::ListFile;
 use crate::redeem::Welcome;
 use crate::token::Token;
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use arbiter_config::{TlsFiles, replace_file};
+use arbiter_core::access::{AccessList, Person};
 use arbiter_core::ids::Fingerprint;
+use arbiter_tls::{Identity, Who};
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -24,10 +26,11 @@ impl IdentityFolder {
         Self(path.into())
     }
 
-    /// The folder to which a certificate belongs, if it was made for a token.
+    /// The folder to which a certificate belongs, if no authority has issued it.
     pub fn of_certificate(certificate: &Path) -> Option<Self> {
         let folder = Self::at(certificate.parent()?);
-        (folder.files().certificate == certificate && folder.0.join(TOKEN_ID).exists()).then_some(folder)
+        let is_ours = || folder.0.join(TOKEN_ID).exists() || matches!(ListFile::read(&folder.0), Ok(Some(_)));
+        (folder.files().certificate == certificate && is_ours()).then_some(folder)
     }
 
     pub fn path(&self) -> &Path {
@@ -48,21 +51,65 @@ impl IdentityFolder {
     /// # Errors
     /// The folder can't be written.
     pub fn make_key(&self, token: &Token) -> anyhow::Result<Fingerprint> {
-        let files = self.files();
         if !self.is_for(token) {
-            let made = DirBuilder::new().recursive(true).mode(0o700).create(&self.0);
-            made.with_context(|| format!("can't create {}", self.0.display()))?;
-
-            let issued = arbiter_pki::self_signed(&token.identity())?;
-            write(&self.0.join(TOKEN_ID), "")?;
-            write(&files.key, &issued.key)?;
-            write(&files.certificate, &issued.certificate)?;
-            write(&files.ca, &issued.certificate)?;
+            self.replace_key(&token.identity())?;
             write(&self.0.join(TOKEN_ID), token.id().as_str())?;
         }
 
-        let seen = arbiter_tls::certificate(read(&files.certificate)?.as_bytes());
-        Ok(seen.map_err(|why| anyhow::anyhow!("{}: {why}", files.certificate.display()))?.fingerprint)
+        holder(&self.files().certificate).map(|(_, fingerprint)| fingerprint)
+    }
+
+    /// Makes a key, and a certificate that it signs itself.
+    ///
+    /// # Errors
+    /// The folder has a key, or can't be written.
+    pub fn make_first_key(&self, identity: &Identity) -> anyhow::Result<()> {
+        let key = self.files().key;
+        ensure!(!key.exists(), "{} exists already: name another folder", key.display());
+        self.replace_key(identity)
+    }
+
+    fn replace_key(&self, identity: &Identity) -> anyhow::Result<()> {
+        let made = DirBuilder::new().recursive(true).mode(0o700).create(&self.0);
+        made.with_context(|| format!("can't create {}", self.0.display()))?;
+
+        let (files, issued) = (self.files(), arbiter_pki::self_signed(identity)?);
+        write(&self.0.join(TOKEN_ID), "")?;
+        write(&files.key, &issued.key)?;
+        write(&files.certificate, &issued.certificate)?;
+        write(&files.ca, &issued.certificate)
+    }
+
+    /// Writes the first access list, from certificates that have come by a trusted way. Each later list of the cluster replaces it.
+    ///
+    /// # Errors
+    /// The folder has a list, or a certificate does not fit.
+    pub fn trust(&self, certificates: &[PathBuf]) -> anyhow::Result<()> {
+        ensure!(
+            ListFile::read(&self.0)?.is_none(),
+            "{} has an access list already, which only the cluster changes",
+            self.0.display()
+        );
+        let (own, _) = holder(&self.files().certificate)?;
+
+        let mut access = AccessList { serial: 1, ..AccessList::default() };
+        for file in certificates {
+            let (identity, certificate) = holder(file)?;
+            let is_new = match identity.who.clone() {
+                Who::Node(node) => access.nodes.insert(node, certificate).is_none(),
+                Who::Person { role, name } => {
+                    access.people.insert(name, Person { role, certificate }).is_none()
+                }
+                Who::Guest => false,
+            };
+            ensure!(
+                is_new && identity.cluster == own.cluster,
+                "{} is for {identity}: give one certificate for each node and person of {}",
+                file.display(),
+                own.cluster
+            );
+        }
+        self.store(&Welcome { access, ..Welcome::default() }, false)
     }
 
     /// Stores whom to trust.
@@ -89,6 +136,15 @@ impl IdentityFolder {
         let path = self.0.join(WAITING_TOKEN);
         read(&path)?.parse().with_context(|| path.display().to_string())
     }
+}
+
+fn holder(file: &Path) -> anyhow::Result<(Identity, Fingerprint)> {
+    let seen = arbiter_tls::certificate(read(file)?.as_bytes())
+        .map_err(|why| anyhow::anyhow!("{}: {why}", file.display()))?;
+    Ok((
+        seen.identity.with_context(|| format!("{} names no node and no person", file.display()))?,
+        seen.fingerprint,
+    ))
 }
 
 fn read(path: &Path) -> anyhow::Result<String> {

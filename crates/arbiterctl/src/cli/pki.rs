@@ -1,4 +1,4 @@
-//! `pki init|issue|renew|keep|show|publish`.
+//! `pki init|issue|renew|keep|self-sign|trust|show|publish`.
 
 use super::values::name_or_id;
 use clap::{Args, Subcommand};
@@ -24,6 +24,14 @@ pub enum PkiCommand {
     ///
     /// Run it once, before they expire. No file changes, and no node restarts. This is only for certificates from `pki issue`.
     Keep,
+    /// Create a key and a certificate that need no authority, and never expire
+    ///
+    /// With `pki trust`, this replaces tokens where hosts can exchange their certificates by a trusted way. The stack does so through SSM.
+    SelfSign(SelfSignArgs),
+    /// Write the first access list into a folder of `pki self-sign`
+    ///
+    /// Name the same certificates on all nodes: those of all nodes, and of an admin. Then set `folder` in `[tls]`.
+    Trust(TrustArgs),
     /// Show the holders of certificates, and when the certificates expire
     Show(ShowArgs),
     /// Store the certificates and secrets of a stack in AWS, where its nodes read them
@@ -76,4 +84,26 @@ pub struct ShowArgs {
     /// Files with certificates in PEM
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub struct SelfSignArgs {
+    /// The holder: node/ID, viewer/NAME, operator/NAME or admin/NAME
+    pub who: String,
+    /// The name of the cluster
+    #[arg(long, value_name = "NAME", value_parser = name_or_id)]
+    pub cluster: String,
+    /// The folder for own.key and own.crt
+    #[arg(long, value_name = "DIR")]
+    pub folder: PathBuf,
+}
+
+#[derive(Debug, Args)]
+pub struct TrustArgs {
+    /// The own.crt of each node and person
+    #[arg(required = true, value_name = "FILE")]
+    pub certificates: Vec<PathBuf>,
+    /// The folder with this holder's own.crt
+    #[arg(long, value_name = "DIR")]
+    pub folder: PathBuf,
 }

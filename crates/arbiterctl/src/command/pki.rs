@@ -5,8 +5,9 @@ use crate::cli::{IssueArgs, PkiCommand};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::{Session, write_out};
+use arbiter_access::IdentityFolder;
 use arbiter_config::{trimmed, typed, visible};
-use arbiter_pki::{Authority, Folder, Paths, PkiError, Validity};
+use arbiter_pki::{Folder, Paths, PkiError, Validity};
 use arbiter_proto::v1::{Certificate, Certificates};
 use arbiter_tls::{Files, Identity, Role, Seen, certificates, days, days_left, wall_seconds};
 use std::path::Path;
@@ -39,6 +40,15 @@ pub(crate) async fn run(command: &PkiCommand, session: &mut Session<'_, '_>) -> 
         PkiCommand::Issue(args) => issue(args, Folder::issue)?,
         PkiCommand::Renew(args) => issue(args, Folder::renew)?,
         PkiCommand::Keep => return super::access::keep_nodes(session).await,
+        PkiCommand::SelfSign(args) => {
+            let (folder, identity) = (IdentityFolder::at(&args.folder), identity(&args.cluster, &args.who)?);
+            folder.make_first_key(&identity).map_err(Failure::of)?;
+            format!("{identity}\ncertificate  {}\n", folder.files().certificate.display())
+        }
+        PkiCommand::Trust(args) => {
+            IdentityFolder::at(&args.folder).trust(&args.certificates).map_err(Failure::of)?;
+            format!("{} has its first access list\n", args.folder.display())
+        }
         PkiCommand::Publish(args) => publish(args)?,
         PkiCommand::Show(args) => {
             let now = wall_seconds();
@@ -60,7 +70,7 @@ fn issue(
         failed(error)
             .hint("`arbiterctl pki init --cluster NAME` creates one; `--folder DIR` selects an existing one")
     })?;
-    let identity = identity(&authority, &args.who)?;
+    let identity = identity(authority.cluster(), &args.who)?;
     let wanted = Validity::days(args.days);
     let validity = authority.shorten(wanted).map_err(failed)?;
     let paths = make(&folder, &identity, validity).map_err(failed)?;
@@ -76,7 +86,7 @@ fn issue(
     Ok(text)
 }
 
-fn identity(authority: &Authority, who: &str) -> Result<Identity, Failure> {
+fn identity(cluster: &str, who: &str) -> Result<Identity, Failure> {
     let who = trimmed(who);
     let wrong = || {
         let what = format!("`{}` is not a valid holder of a certificate", visible(who));
@@ -92,13 +102,13 @@ fn identity(authority: &Authority, who: &str) -> Result<Identity, Failure> {
         // Written as in cluster.toml: without a sign and without leading zeros.
         let id: u64 =
             name.parse().ok().filter(|id: &u64| *id > 0 && id.to_string() == name).ok_or_else(wrong)?;
-        return Ok(Identity::node(authority.cluster(), arbiter_core::ids::NodeId(id)));
+        return Ok(Identity::node(cluster, arbiter_core::ids::NodeId(id)));
     }
     let role = Role::ALL.into_iter().find(|role| role.name() == kind).ok_or_else(wrong)?;
     if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
         return Err(wrong());
     }
-    Ok(Identity::person(authority.cluster(), role, name))
+    Ok(Identity::person(cluster, role, name))
 }
 
 fn show(file: &Path, now: u64) -> Result<Vec<Certificate>, Failure> {

@@ -134,3 +134,38 @@ async fn a_node_that_was_away_accepts_the_new_host_of_another_one() {
     cluster.kill(WITNESS).await;
     cluster.fails_over().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_that_have_exchanged_their_certificates_need_no_token() {
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    let admin = cluster.admin("admin");
+    let holders = ["node/1", "node/2", "node/3", "admin/aws"];
+    for who in holders {
+        admin.ctl(&format!("pki self-sign {who} --cluster test --folder {who}")).await.says(0, "own.crt");
+    }
+    admin.ctl("pki self-sign node/1 --cluster test --folder node/1").await.says(1, "exists already");
+
+    let all = holders.map(|who| format!("{who}/own.crt")).join(" ");
+    admin
+        .ctl(&format!("pki trust --folder node/1 {all} node/2/own.crt"))
+        .await
+        .says(1, "one certificate for each");
+    for who in holders {
+        admin.ctl(&format!("pki trust --folder {who} {all}")).await.says(0, "first access list");
+    }
+    let text = std::fs::read_to_string(cluster.folder().join("cluster.toml")).unwrap();
+    for member in ALL {
+        let own = format!("{text}\n[tls]\nfolder = \"home/admin/node/{}\"\n", member.number());
+        std::fs::write(cluster.folder().join(format!("{member}.toml")), own).unwrap();
+        cluster.start_node(member);
+    }
+
+    let as_aws = "--ca admin/aws/ca.crt --certificate admin/aws/own.crt --key admin/aws/own.key";
+    let granted = async |_: &mut Cluster| {
+        Some(admin.ctl(&format!("{as_aws} access grant admin")).await).filter(|it| it.code == Some(0))
+    };
+    let token = cluster.until("a token", granted).await.out;
+    let admin = cluster.newcomer("admin");
+    admin.paste(ACCEPT, &token).await.says(0, "has the role");
+    until_all_heard(&mut cluster, &admin).await;
+}
