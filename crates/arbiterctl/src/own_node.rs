@@ -2,7 +2,7 @@
 
 use crate::environment::Environment;
 use arbiter_config::{Config, TlsFiles};
-use arbiter_tls::{Files, Holder, wall_seconds};
+use arbiter_tls::{Files, Holder};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
@@ -10,8 +10,7 @@ use std::path::{Path, PathBuf};
 const FOLDER: &str = "/etc/arbiter";
 
 impl Environment {
-    /// Adds the node of this host as the default endpoint, and the certificate `viewer.crt` beside its configuration. Without a
-    /// valid one, root uses the node's own.
+    /// Adds the node of this host as the default endpoint. Root uses the node's own key, and others `viewer.crt` beside its configuration.
     ///
     /// Whatever the user has named counts instead. Without a node on this host, nothing changes.
     #[must_use]
@@ -27,7 +26,7 @@ impl Environment {
         let own = ["ca.crt", "viewer.crt", "viewer.key"].map(|file| folder.join(file));
         if [&self.ca, &self.certificate, &self.key].iter().all(|given| given.is_none())
             && own.iter().all(|file| std::fs::File::open(file).is_ok())
-            && !(self.own_node.is_some() && has_expired(&own[1]))
+            && self.own_node.is_none()
         {
             let [ca, certificate, key] = own.map(Some::<PathBuf>);
             (self.ca, self.certificate, self.key) = (ca, certificate, key);
@@ -45,11 +44,6 @@ fn readable_certificate(node: Config) -> Option<(Files, Holder)> {
     let TlsFiles { ca, certificate, key } = node.local.tls.files?;
     std::fs::File::open(&key).ok()?;
     Some((Files { ca, certificate, key }, Holder::Node { cluster: node.policy.cluster, id: node.local.id }))
-}
-
-fn has_expired(certificate: &Path) -> bool {
-    let seen = std::fs::read(certificate).ok().and_then(|pem| arbiter_tls::certificate(&pem).ok());
-    seen.is_some_and(|seen| seen.not_after < wall_seconds())
 }
 
 /// The address at which this host reaches its own node.

@@ -28,8 +28,8 @@ pub enum Right {
     Token,
 }
 
-/// Root on a node may make this call, too. That helps when the last admin has lost their key.
-const CHANGE_ACCESS: &str = "/arbiter.v1.Admin/ChangeAccess";
+/// Root on a node may make these calls, too: in case the last admin has lost their key, and to ask before it patches its host.
+const OF_ROOT: [&str; 2] = ["/arbiter.v1.Admin/ChangeAccess", "/arbiter.v1.Admin/Operate"];
 
 /// Every call that there is, and who may make it.
 pub const RIGHTS: &[(&str, Right)] = &[
@@ -45,7 +45,7 @@ pub const RIGHTS: &[(&str, Right)] = &[
     ("/arbiter.v1.Admin/HandOver", Right::Person(Role::Operator)),
     ("/arbiter.v1.Admin/TestNotification", Right::Person(Role::Operator)),
     ("/arbiter.v1.Admin/GetAccess", Right::Person(Role::Viewer)),
-    (CHANGE_ACCESS, Right::Person(Role::Admin)),
+    ("/arbiter.v1.Admin/ChangeAccess", Right::Person(Role::Admin)),
     ("/arbiter.v1.AccessPeer/Fetch", Right::Node),
     ("/arbiter.v1.AccessPeer/Propose", Right::Node),
     ("/arbiter.v1.Join/Prove", Right::Token),
@@ -139,7 +139,7 @@ impl Authorization {
 
     /// Whether `identity` may make the call `path`, which needs this right. The error says why not.
     fn check(&self, path: &str, right: Right, caller: &Caller, identity: &Identity) -> Result<(), String> {
-        if caller.is_root && path == CHANGE_ACCESS {
+        if caller.is_root && OF_ROOT.contains(&path) {
             return Ok(());
         }
         // The connection ends too, but only after some seconds.
@@ -259,6 +259,11 @@ pub(crate) fn author(request: &Request<v1::OperateRequest>) -> Result<String, St
     let Some((role, name)) = person(request) else {
         return Ok(request.get_ref().by.clone());
     };
+    let is_root = request.extensions().get::<Caller>().is_some_and(|caller| caller.is_root);
+    if is_root && matches!(operation, Some(Operation::MayGo(_) | Operation::Back(_))) {
+        return Ok(name.to_owned());
+    }
+
     match operation.as_ref().map(role_for) {
         Some(needed) if role < needed => {
             let message = format!(

@@ -251,3 +251,19 @@ async fn a_node_refuses_to_start_with_wrong_certificate_files() {
         "{text}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn root_on_a_node_may_look_and_ask_whether_a_node_may_go_and_nothing_else() {
+    let mut cluster = Cluster::start(&Plan { tls: true, ..Plan::default() }).await;
+    let pki = cluster.pki.as_ref().unwrap();
+    let (own, ca) = (pki.node(ONE), pki.authority.authority().certificate);
+    let files = arbiter_tls::Files { ca, certificate: own.certificate, key: own.key };
+    let holder = arbiter_tls::Holder::Node { cluster: "test".to_owned(), id: NodeId(1) };
+    cluster.ask_as(&Credentials::open(files, holder, Vec::new()).unwrap());
+    cluster.until_all_heard(ONE).await;
+
+    let refused = cluster.decided(ONE, Operation::Resume(v1::ResumeCluster {})).await.unwrap_err();
+    assert_eq!(refused.code(), tonic::Code::PermissionDenied);
+    let back = v1::Back { node: 1, ..v1::Back::default() };
+    cluster.decided(ONE, Operation::Back(back)).await.unwrap();
+}
