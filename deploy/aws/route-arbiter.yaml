@@ -105,7 +105,10 @@ Parameters:
 Rules:
   Subnets:
     Assertions:
-      - Assert: {"Fn::EachMemberEquals": [{"Fn::ValueOfAll": ["AWS::EC2::Subnet::Id", VpcId]}, !Ref Vpc]}
+      - Assert: !And
+          - !Equals [{"Fn::ValueOf": [Gateway1Subnet, VpcId]}, !Ref Vpc]
+          - !Equals [{"Fn::ValueOf": [Gateway2Subnet, VpcId]}, !Ref Vpc]
+          - !Equals [{"Fn::ValueOf": [WitnessSubnet, VpcId]}, !Ref Vpc]
         AssertDescription: A subnet is not in the VPC
       - Assert: !Not [!Equals [{"Fn::ValueOf": [Gateway1Subnet, AvailabilityZone]}, {"Fn::ValueOf": [Gateway2Subnet, AvailabilityZone]}]]
         AssertDescription: Both gateways are in the same availability zone

@@ -17,16 +17,15 @@ def refusals(body: dict, given: dict, subnets: dict) -> list[str]:
             said.append(f"{name}: {parameter['ConstraintDescription']}")
     if said:
         return said
-    types = {name: parameter["Type"] for name, parameter in body["Parameters"].items()}
     assertions = [it for rule in body["Rules"].values() for it in rule["Assertions"]]
-    return [it["AssertDescription"] for it in assertions if not value_of(it["Assert"], values, types, subnets)]
+    return [it["AssertDescription"] for it in assertions if not value_of(it["Assert"], values, subnets)]
 
 
 def decisions(body: dict, given: dict) -> dict:
     """The value of each parameter and of each condition."""
     values = {name: it.get("Default") for name, it in body["Parameters"].items()} | given
     for name, term in body["Conditions"].items():
-        values[name] = value_of(term, values, {}, {})
+        values[name] = value_of(term, values, {})
     return values
 
 
@@ -49,7 +48,7 @@ def decided(body: dict, given: dict) -> dict:
     return body | {"Resources": decide(body["Resources"])}
 
 
-def value_of(term, values: dict, types: dict, subnets: dict):
+def value_of(term, values: dict, subnets: dict):
     """The functions that the template uses, as the reference of CloudFormation describes them."""
     if not isinstance(term, dict):
         return term
@@ -59,9 +58,10 @@ def value_of(term, values: dict, types: dict, subnets: dict):
             return values[terms]
         case "Fn::ValueOf":
             return subnets[values[terms[0]]][terms[1]]
+        # Released templates have this function and `Fn::EachMemberEquals`.
         case "Fn::ValueOfAll":
-            return [subnets[values[name]][terms[1]] for name in types if types[name] == terms[0]]
-    parts = [value_of(it, values, types, subnets) for it in terms]
+            return [subnets[it][terms[1]] for it in values.values() if it in subnets]
+    parts = [value_of(it, values, subnets) for it in terms]
     match function:
         case "Fn::Not":
             return not parts[0]
