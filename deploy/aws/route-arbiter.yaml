@@ -26,8 +26,8 @@ Parameters:
     ConstraintDescription: 'must be IPv4 networks without spaces, such as 172.16.4.0/24,172.16.7.0/24, or empty'}
   ActiveTunnel: {Type: String, Default: both, AllowedValues: [both, tunnel-1, tunnel-2],
     Description: 'The tunnel that all subnets prefer. With both, each route table prefers its own gateway. Only with two tunnels'}
-  Routes: {Type: String, Default: later, AllowedValues: [later, create, existing],
-    Description: 'The routes to DataCentreNetwork. Change it to create when the tunnels are up. Or existing, if the tables have static ones'}
+  Routes: {Type: String, Default: "", AllowedValues: ["", later, create, existing],
+    Description: 'The routes to DataCentreNetwork. Begin with later, and take create when the tunnels are up. Or existing, for static ones'}
   OwnerRole: {Type: String, Default: "",
     Description: 'If the route tables belong to another account, the ARN of the role there. Their owner creates it after this stack',
     AllowedPattern: '^(arn:[a-z-]+:iam::[0-9]{12}:role/[A-Za-z0-9_+=,.@/-]{1,256})?$',
@@ -149,6 +149,7 @@ Conditions:
   HasSubnets1: !Not [!Equals [!Ref Subnets1, ""]]
   HasSubnets2: !Not [!Equals [!Ref Subnets2, ""]]
   HasActiveTunnel: !And [!Not [!Equals [!Ref ActiveTunnel, both]], !Not [!Condition OneTunnel]]
+  RoutesUnnamed: !Equals [!Ref Routes, ""]
   CreatesRoute1: !Equals [!Ref Routes, create]
   CreatesRoute2: !And [!Condition HasTable2, !Condition CreatesRoute1]
   HasDetours: !And [!Equals [!Ref Detours, "true"], !Not [!Condition OneTunnel]]
@@ -545,6 +546,16 @@ Resources:
     Condition: WitnessProbes
     Properties: {InstanceId: !Ref Witness, NetworkInterfaceId: !Ref ProbeInterface, DeviceIndex: "1", DeleteOnTermination: false}
 
+  # Released templates had the defaults `create` and `later`, and no template can know which one a stack has. So an update that does not
+  # name Routes fails here, before anything is deleted. Only a new stack has the first version of Launch.
+  NameTheParameterRoutes:
+    Type: AWS::SSM::Parameter
+    Condition: RoutesUnnamed
+    Properties:
+      Name: !Sub /route-arbiter/${AWS::StackName}/routes-unnamed
+      Type: String
+      Value: !GetAtt Launch.LatestVersionNumber
+      AllowedPattern: ^1$|this update must name the parameter Routes - create keeps the routes of the stack
   # After a failover, CloudFormation leaves these routes where they are. It deletes them with the stack.
   ToDataCentre1:
     Type: AWS::EC2::Route

@@ -4,6 +4,7 @@ import copy
 import dataclasses
 import functools
 import os
+import re
 import time
 import uuid
 
@@ -77,6 +78,8 @@ class Resources:
                 ec2.create_route(**it)
                 return name
             case "Parameter":
+                if not re.search(it.get("AllowedPattern", ""), it["Value"]):
+                    raise Refusal(f"ParameterPatternMismatchException: {it['AllowedPattern']}")
                 self.ssm.put_parameter(**it | {"Value": self.adapt(it["Value"])}, Overwrite=True)
                 return it["Name"]
             case "WaitConditionHandle":
@@ -116,6 +119,8 @@ class Resources:
                 return ec2.enis[it.id].private_ip_address
             case "SecondaryPrivateIpAddresses":
                 return [one["PrivateIpAddress"] for one in ec2.enis[it.id].private_ip_addresses if not one["Primary"]]
+            case "LatestVersionNumber":
+                return str(ec2.launch_templates[it.id].latest_version_number)
             case "AllocationId":
                 return self.allocation(it)
             case "Data":
@@ -130,7 +135,7 @@ class Resources:
                 self.ec2.create_launch_template_version(LaunchTemplateId=it.id, **it.properties)
             case "Parameter":
                 self.make(it.id, it.kind, it.properties)
-            case "ManagedPolicy":
+            case "ManagedPolicy" | "Role":
                 pass  # moto checks no permissions
             case _:
                 raise Refusal(f"an update of {it.kind} is not simulated")

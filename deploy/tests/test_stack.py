@@ -210,6 +210,20 @@ class Stack(unittest.TestCase):
         changed = {name for name in before | stack.resources if before.get(name) != stack.resources.get(name)}
         self.assertEqual(changed - {"NodePolicy"}, {"Launch", "Configuration"})
 
+    def test_an_update_that_does_not_repeat_the_parameters_deletes_no_route(self):
+        earlier = template.earlier(self.enterContext(tempfile.TemporaryDirectory())) / "aws/route-arbiter.yaml"
+        parameters = self.probing()
+        self.tables = [parameters["RouteTable1"], parameters["RouteTable2"]]
+        moto_stack.create(self.aws, "forgetful", parameters, earlier)
+        stack = self.aws.stacks["forgetful"]
+
+        stack.begin(template.load(), {name: it for name, it in parameters.items() if name != "Routes"}).join()
+        self.assertEqual(len(self.targets(GOOD["DataCentreNetwork"])), 2)
+        self.assertIn("must name the parameter Routes", stack.events[1]["ResourceStatusReason"])
+
+        stack.begin(template.load(), parameters).join()
+        self.assertEqual((stack.status, len(self.targets(GOOD["DataCentreNetwork"]))), ("UPDATE_COMPLETE", 2))
+
     def test_one_update_can_not_replace_an_instance_and_leaves_it_running(self):
         parameters = self.probing()
         made = moto_stack.create(self.aws, "hasty", parameters)
