@@ -78,6 +78,9 @@ Parameters:
   RootDevice: {Type: String, Default: /dev/xvda,
     Description: 'The root device of the image, as its RootDeviceName. Debian''s own images have the default',
     AllowedPattern: '^/dev/[a-z0-9]+$', ConstraintDescription: 'must be the name of a device, such as /dev/xvda'}
+  Alarms: {Type: String, Default: "", Description: 'The e-mail address or the ARN of the SNS topic that gets the alarms',
+    AllowedPattern: '^([^ @:]+@[^ @:]+|arn:[a-z-]+:sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]+)?$',
+    ConstraintDescription: 'must be an e-mail address, the ARN of a topic, or empty'}
   VolumeKey: {Type: String, Default: "",
     Description: The ARN of your own KMS key for the volumes. Necessary if it is the default key of the account. Empty for the key of AWS,
     AllowedPattern: '^(arn:[a-z-]+:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]+)?$',
@@ -164,6 +167,8 @@ Conditions:
   HasType1: !Not [!Equals [!Ref Gateway1Type, ""]]
   HasType2: !Not [!Equals [!Ref Gateway2Type, ""]]
   HasBucket: !Equals [!Select [0, !Split [":", !Ref Package]], s3]
+  HasAlarms: !Not [!Equals [!Ref Alarms, ""]]
+  SendsMail: !And [!Condition HasAlarms, !Not [!Equals [!Select [0, !Split [":", !Ref Alarms]], arn]]]
 
 Resources:
   # What a node may do: the same as `arbiterd iam-policy` prints for this cluster.
@@ -187,6 +192,11 @@ Resources:
             Resource: "*"
             Condition: {StringEquals: {aws:ResourceTag/route-arbiter: !Ref AWS::StackName}}
           - !If [HasOwner, {Sid: UseOtherAccounts, Effect: Allow, Action: [sts:AssumeRole], Resource: [!Ref OwnerRole]}, !Ref AWS::NoValue]
+          - !If
+            - HasAlarms
+            - {Sid: SendNotifications, Effect: Allow, Action: [sns:Publish], Resource: [!If [SendsMail, !Ref Topic, !Ref Alarms]]}
+            - !Ref AWS::NoValue
+  Topic: {Type: AWS::SNS::Topic, Condition: SendsMail, Properties: {Subscription: [{Protocol: email, Endpoint: !Ref Alarms}]}}
   # EC2 refuses to start an instance for a node that may not use the key of its volume.
   VolumeKeyPolicy:
     Type: AWS::IAM::Policy
@@ -680,7 +690,7 @@ Resources:
           legacy = ${LegacyRouters}
 
           ${AddressOrTunnel2}
-          ${Sessions}${WholeWay}${Detour}
+          ${Sessions}${WholeWay}${Receiver}${Detour}
         - Stack: !Ref AWS::StackName
           Active: !If [HasActiveTunnel, !Sub "\nactive_tunnel = \"${ActiveTunnel}\"", ""]
           Subnets: !If
@@ -760,6 +770,16 @@ Resources:
                 source = "${Source}"
               - Source: !GetAtt ProbeInterface.PrimaryPrivateIpAddress
             - ""
+          Receiver: !If
+            - HasAlarms
+            - !Sub
+              - | # alarms.toml.in
+                [[notify]]
+                name = "alarms"
+                kind = "sns"
+                topic = "${Arn}"
+              - Arn: !If [SendsMail, !Ref Topic, !Ref Alarms]
+            - ""
           AddressOrTunnel2: !If
             - OneTunnel
             - !Sub
@@ -817,6 +837,7 @@ Outputs:
     Condition: HasOwner
     Description: The interface of the first gateway, for the routes that the owner of the tables creates
     Value: !Ref Gateway1Interface
+  AlarmTopic: {Condition: SendsMail, Description: The topic that sends the e-mails, Value: !Ref Topic}
   Findings:
     Description: What arbiterctl doctor found on each node at the end of the first boot
     Value: !GetAtt Ready.Data

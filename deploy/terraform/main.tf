@@ -150,6 +150,9 @@ locals {
     Inside1 = var.inside_1
     Inside2 = var.inside_2
   })
+  receiver = templatefile("${path.module}/../aws/alarms.toml.in", {
+    Arn = local.topic
+  })
   whole_way = var.data_centre_host == "" ? "" : templatefile("${path.module}/../aws/whole-way.toml.in", {
     DataCentreHost = var.data_centre_host
     Source         = aws_network_interface.probe[0].private_ip
@@ -190,5 +193,6 @@ resource "aws_ssm_parameter" "configuration" {
     Route2            = local.two_tables ? local.route_2 : ""
     Sessions          = var.bfd && !local.one_tunnel ? local.sessions : ""
     WholeWay          = local.whole_way
+    Receiver          = var.alarms == "" ? "" : local.receiver
   })
 }

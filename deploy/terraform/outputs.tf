@@ -27,3 +27,8 @@ output "log_group" {
   description = "The log of each node's first boot"
   value       = aws_cloudwatch_log_group.boot.name
 }
+
+output "alarm_topic" {
+  description = "The topic that sends the e-mails"
+  value       = one(aws_sns_topic.alarms[*].arn)
+}

@@ -259,6 +259,16 @@ variable "image" {
   description = "The SSM parameter with the id of an image of Debian 12 or 13. It must fit the package and the instance types"
 }
 
+variable "alarms" {
+  type        = string
+  default     = ""
+  description = "The e-mail address or the ARN of the SNS topic that gets the alarms"
+  validation {
+    condition     = can(regex("^([^ @:]+@[^ @:]+|arn:[a-z-]+:sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]+)?$", var.alarms))
+    error_message = "It must be an e-mail address, the ARN of a topic, or empty."
+  }
+}
+
 variable "volume_key" {
   type        = string
   default     = null

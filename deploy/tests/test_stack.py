@@ -154,6 +154,12 @@ class Stack(unittest.TestCase):
         resource = template.load()["Resources"]["NodeGroup"]["Properties"]["SecurityGroupIngress"]
         self.assertIn((3, 4), [(rule["FromPort"], rule["ToPort"]) for rule in resource], "fragmentation needed")
 
+    def test_an_address_gets_the_alarms_by_a_topic_of_the_stack(self):
+        made = moto_stack.create(self.aws, "telling", self.parameters | {"Routes": "existing", "Alarms": "network@example.org"})
+        [receiver] = self.configuration(made)["notify"]
+        [subscription] = self.client("sns").list_subscriptions_by_topic(TopicArn=receiver["topic"])["Subscriptions"]
+        self.assertEqual((subscription["Protocol"], subscription["Endpoint"]), ("email", "network@example.org"))
+
     def test_the_log_group_exists(self):
         groups = self.client("logs").describe_log_groups(logGroupNamePrefix="/route-arbiter/vpn")["logGroups"]
         self.assertEqual([(it["logGroupName"], it["retentionInDays"]) for it in groups], [("/route-arbiter/vpn", 30)])

@@ -62,12 +62,14 @@ class Template(unittest.TestCase):
 
     def test_the_copied_texts_are_those_of_the_files(self):
         text = template.FILE.read_text()
-        self.assertEqual(len([line for line in text.splitlines() if template.COPY.match(line)]), 7)
+        self.assertEqual(len([line for line in text.splitlines() if template.COPY.match(line)]), 8)
         self.assertEqual(text, template.with_copies(text), "run `scripts/templates --write`")
 
     def test_a_node_may_do_what_the_program_calls_and_no_more(self):
         self.assertEqual(node_policy(GOOD), json.loads((DEPLOY / "iam-policy.json").read_text()))
         self.assertEqual(node_policy(GOOD | {"Router2": ""}), programs.iam_policy("--cluster vpn --addresses elastic"))
+        topic = "arn:aws-cn:sns:cn-north-1:111122223333:network"
+        self.assertEqual(node_policy(GOOD | {"Alarms": topic}), programs.iam_policy(f"--cluster vpn --topic {topic}"))
 
         roles = [it for it in self.body["Resources"].values() if it["Type"] == "AWS::IAM::Role"]
         both = [{"Ref": "NodePolicy"}, {"Ref": "BootPolicy"}]

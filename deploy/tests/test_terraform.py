@@ -109,7 +109,8 @@ class Plan(WithTofu):
         self.assertEqual(json.loads(policy), programs.iam_policy("--cluster shop"))
 
     def test_one_table_and_one_tunnel_and_no_route_by_default(self):
-        planned = self.planned("")
+        planned = self.planned('alarms = "network@example.org"')
+        self.assertEqual(planned["module.vpn.aws_sns_topic_subscription.mail[0]"]["endpoint"], "network@example.org")
         self.assertEqual([it for it in planned if "aws_route.to_data_centre" in it], [])
         policies = {"elastic": 'module.vpn.aws_iam_role_policy.node["witness"]', "private": "module.owner.aws_iam_role_policy.owner"}
         for kind, address in policies.items():
