@@ -57,12 +57,19 @@ fetch_configuration() {
     install_configuration
 }
 
+# with_configuration ARGUMENT...: runs the Python on the standard input, with cluster.toml as `cluster`. Python reads TOML since 3.11.
+with_configuration() {
+    "$(command -v python3.11 || echo python3)" -c "
+import sys
+toml = __import__('tomllib' if sys.version_info >= (3, 11) else 'tomli')
+with open('$etc/cluster.toml', 'rb') as file:
+    cluster = toml.load(file)
+$(cat)" "$@"
+}
+
 # who_am_i ADDRESS...: prints the id, the name and the address of the node that has one of these addresses, and its tunnels.
 who_am_i() {
-    python3 - "$@" <<'PYTHON'
-import sys, tomllib
-with open("/etc/arbiter/cluster.toml", "rb") as file:
-    cluster = tomllib.load(file)
+    with_configuration "$@" <<'PYTHON'
 mine = next((node for node in cluster["node"] if node["address"].rpartition(":")[0] in sys.argv[1:]), None)
 if not mine:
     sys.exit(f"error: no node in cluster.toml has an address of this host: {' '.join(sys.argv[1:])}")
@@ -74,19 +81,15 @@ PYTHON
 
 # setting SECTION KEY: prints this key of the first such section in cluster.toml, if there is one.
 setting() {
-    python3 - "$@" <<'PYTHON'
-import sys, tomllib
-with open("/etc/arbiter/cluster.toml", "rb") as file:
-    print(tomllib.load(file).get(sys.argv[1], [{}])[0].get(sys.argv[2], ""))
+    with_configuration "$@" <<'PYTHON'
+print(cluster.get(sys.argv[1], [{}])[0].get(sys.argv[2], ""))
 PYTHON
 }
 
 # probe_with KEY: prints the `source` of the first probe that has this key, or has it as its kind.
 probe_with() {
-    python3 - "$1" <<'PYTHON'
-import sys, tomllib
-with open("/etc/arbiter/cluster.toml", "rb") as file:
-    probes = tomllib.load(file).get("probe", [])
+    with_configuration "$1" <<'PYTHON'
+probes = cluster.get("probe", [])
 print(next((it.get("source", "") for it in probes if sys.argv[1] in (*it, it.get("kind"))), ""))
 PYTHON
 }
@@ -126,13 +129,18 @@ NETWORK
 
 # start_tunnels NAME...
 start_tunnels() {
-    local tunnel secret shared=
+    local tunnel secret shared='' strongswan=/etc
+    if command -v dnf >/dev/null; then
+        echo "== installing strongSwan"
+        dnf -y install nftables strongswan
+        strongswan=/etc/strongswan
+    fi
     if [[ -n $(setting address connection) ]]; then
         shared=$(setting tunnel path)
         # The node opens and closes a shared tunnel. strongSwan reads this file when install.sh starts it.
         echo "== letting the node use strongSwan's socket"
         printf 'charon {\n    group = arbiter\n}\n' >"$work/socket.conf"
-        install -D -m 644 "$work/socket.conf" /etc/strongswan.d/route-arbiter.conf
+        install -D -m 644 "$work/socket.conf" "$strongswan/strongswan.d/route-arbiter.conf"
     fi
     for tunnel in "$@"; do
         secret=${shared:-$tunnel}.psk

@@ -68,19 +68,22 @@ Parameters:
   SpokeNetwork3: {Type: String, Default: "", Description: 'A third one. For more, name a network that contains several',
     AllowedPattern: '^(([0-9]{1,3}\.){3}[0-9]{1,3}/[0-9]{1,2})?$',
     ConstraintDescription: 'must be an IPv4 network, such as 172.17.0.0/16, or empty'}
-  Package: {Type: String, Description: The address of the Debian package of Route Arbiter,
+  Package: {Type: String, Description: The address of the .deb or .rpm of Route Arbiter,
     AllowedPattern: '^(https|s3)://[A-Za-z0-9._~:/?=&%+@-]+$',
     ConstraintDescription: 'must begin with https:// or s3://, and have no spaces'}
   PackageSha256: {Type: String, Description: 'The SHA-256 of the package, as sha256sum prints it',
     AllowedPattern: '^[0-9a-f]{64}$', ConstraintDescription: 'must have 64 digits from 0 to f, in lower case'}
-  Image: {Type: AWS::SSM::Parameter::Value<AWS::EC2::Image::Id>, Default: /aws/service/debian/release/12/latest/amd64,
-    Description: The SSM parameter with the id of an image of Debian 12 or 13. It must fit the package and the instance types}
+  Image: {Type: String, Default: /aws/service/debian/release/12/latest/amd64,
+    Description: The SSM parameter with the id of the image. In China the default stands for Amazon Linux 2023}
   RootDevice: {Type: String, Default: /dev/xvda,
-    Description: 'The root device of the image, as its RootDeviceName. Debian''s own images have the default',
+    Description: 'The root device of the image, as its RootDeviceName. Ubuntu has /dev/sda1',
     AllowedPattern: '^/dev/[a-z0-9]+$', ConstraintDescription: 'must be the name of a device, such as /dev/xvda'}
   Alarms: {Type: String, Default: "", Description: 'The e-mail address or the ARN of the SNS topic that gets the alarms',
     AllowedPattern: '^([^ @:]+@[^ @:]+|arn:[a-z-]+:sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]+)?$',
     ConstraintDescription: 'must be an e-mail address, the ARN of a topic, or empty'}
+  Mirror: {Type: String, Default: "", Description: 'A mirror with the folders debian and debian-security, or ubuntu. Empty for that of the image',
+    AllowedPattern: '^(https?://[A-Za-z0-9._~:/%-]+)?$',
+    ConstraintDescription: 'must begin with http:// or https://, or be empty'}
   VolumeKey: {Type: String, Default: "",
     Description: The ARN of your own KMS key for the volumes. Necessary if it is the default key of the account. Empty for the key of AWS,
     AllowedPattern: '^(arn:[a-z-]+:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]+)?$',
@@ -169,6 +172,8 @@ Conditions:
   HasBucket: !Equals [!Select [0, !Split [":", !Ref Package]], s3]
   HasAlarms: !Not [!Equals [!Ref Alarms, ""]]
   SendsMail: !And [!Condition HasAlarms, !Not [!Equals [!Select [0, !Split [":", !Ref Alarms]], arn]]]
+  # Debian publishes no parameter in China.
+  LacksDebian: !And [!Equals [!Ref AWS::Partition, aws-cn], !Equals [!Ref Image, /aws/service/debian/release/12/latest/amd64]]
 
 Resources:
   # What a node may do: the same as `arbiterd iam-policy` prints for this cluster.
@@ -298,7 +303,9 @@ Resources:
     Type: AWS::EC2::LaunchTemplate
     Properties:
       LaunchTemplateData:
-        ImageId: !Ref Image
+        ImageId: !Sub
+          - "{{resolve:ssm:${Name}}}"
+          - Name: !If [LacksDebian, /aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64, !Ref Image]
         KeyName: !If [HasKey, !Ref KeyName, !Ref AWS::NoValue]
         MetadataOptions: {HttpTokens: required, HttpPutResponseHopLimit: 1}
         BlockDeviceMappings:
@@ -314,58 +321,105 @@ Resources:
                   STACK='${AWS::StackName}' REGION='${AWS::Region}' LOG_GROUP='${Log}'
                   PACKAGE='${Package}'
                   PACKAGE_SHA256='${PackageSha256}'
+                  MIRROR='${Mirror}'
                   TABLES='${RouteTable1} ${RouteTable2}'
                   SIGNAL_URL='${Signal}'
                 - | # user-data.sh
-                  # Installs the package of Route Arbiter on a new Debian 12 or 13, runs the boot script in it, and reports the result. An instance
-                  # runs this once, at its first boot. The settings in capitals stand before it; SIGNAL_URL may be empty.
                   set -euo pipefail
                   log=/var/log/route-arbiter-boot.log
                   umask 077
                   work=$(mktemp -d)
                   trap 'rm -rf "$work"' EXIT
-                  export DEBIAN_FRONTEND=noninteractive AWS_REGION=$REGION AWS_DEFAULT_REGION=$REGION AWS_PAGER=''
+                  export DEBIAN_FRONTEND=noninteractive AWS_REGION=$REGION AWS_DEFAULT_REGION=$REGION AWS_PAGER='' PATH=$PATH:/snap/bin
 
-                  # Each step begins with a line `== …`. If the step fails, its output says why.
-                  install_and_boot() {
-                      local file=$work/route-arbiter.deb sum architecture
-                      # Another installation may be under way.
-                      local apt=(apt-get -qy -o DPkg::Lock::Timeout=300 -o Acquire::Retries=5)
-                      echo "== checking the image"
-                      . /etc/os-release
-                      [[ $ID-${VERSION_ID:-} == debian-1[23] ]] || { echo "error: this is $PRETTY_NAME, but Debian 12 or 13 is needed"; exit 1; }
-                      echo "== installing tools from Debian"
-                      # That timeout is not for the lock of the lists.
+                  apt=(apt-get -qy -o DPkg::Lock::Timeout=300 -o Acquire::Retries=5)
+
+                  refuse() { echo "error: $1"; exit 1; }
+
+                  use_resolver_of_vpc() {
+                      if systemctl --quiet is-active systemd-resolved; then
+                          printf '[Resolve]\nDNS=169.254.169.253\n' | install -D -m 644 /dev/stdin /etc/systemd/resolved.conf.d/vpc.conf
+                          systemctl restart systemd-resolved
+                      fi
+                  }
+
+                  use_mirror() {
+                      local from="deb ${MIRROR%/}/$ID" suite=$VERSION_CODENAME
+                      case $ID in
+                          debian) printf '%s main\n' "$from $suite" "$from-security $suite-security" ;;
+                          ubuntu) printf '%s main universe\n' "$from $suite"{,-updates,-security} ;;
+                      esac | install -m 644 /dev/stdin /etc/apt/sources.list
+                      rm -f "/etc/apt/sources.list.d/$ID.sources"
+                  }
+
+                  update_lists() {
                       local until=$((SECONDS + ${PATIENCE_S:-300}))
-                      until LC_ALL=C "${apt[@]}" update >"$work/update" 2>&1; do
-                          if ! grep -q 'Could not get lock' "$work/update" || [[ $SECONDS -ge $until ]]; then
-                              cat "$work/update"
-                              exit 1
-                          fi
+                      until LC_ALL=C "${apt[@]}" update >"$work/update" 2>&1 || ! grep -q 'Could not get lock' "$work/update"; do
+                          [[ $SECONDS -lt $until ]] || refuse "$(<"$work/update")"
                           sleep 5
                       done
                       cat "$work/update"
-                      "${apt[@]}" install awscli ca-certificates curl
+                  }
+
+                  tools_deb() {
+                      echo "== reading the lists of packages"
+                      [[ -z $MIRROR ]] || use_mirror
+                      update_lists
+                      echo "== installing tools from ${MIRROR:-the mirror of the image}"
+                      case $VERSION_ID in
+                          22.04) "${apt[@]}" install awscli ca-certificates curl python3-tomli ;;
+                          24.04) command -v aws || snap install aws-cli --classic ;;
+                          *) "${apt[@]}" install awscli ca-certificates curl ;;
+                      esac
+                  }
+
+                  tools_rpm() {
+                      echo "== installing tools from Amazon Linux"
+                      dnf -y install python3.11 spal-release
+                  }
+
+                  install_deb() {
+                      local architecture
+                      architecture=$(dpkg-deb --field "$1" Architecture) || refuse "$PRETTY_NAME needs the .deb"
+                      [[ $architecture == "$(dpkg --print-architecture)" ]] ||
+                          refuse "it is for $architecture, but this instance is $(dpkg --print-architecture)"
+                      echo "== installing $PACKAGE"
+                      chmod a+rX "$work" "$1"
+                      "${apt[@]}" install "$1"
+                  }
+
+                  install_rpm() {
+                      rpm -qp "$1" 2>/dev/null || refuse "$PRETTY_NAME needs the .rpm"
+                      echo "== installing $PACKAGE"
+                      dnf -y install "$1"
+                  }
+
+                  install_and_boot() {
+                      local kind file sum
+                      echo "== checking the image"
+                      use_resolver_of_vpc
+                      . /etc/os-release
+                      case $ID-${VERSION_ID:-} in
+                          debian-1[2-9] | ubuntu-2[2468].04) kind=deb ;;
+                          amzn-2023) kind=rpm ;;
+                          *) refuse "this is $PRETTY_NAME. Take Debian from 12, Ubuntu LTS from 22.04, or Amazon Linux 2023" ;;
+                      esac
+                      "tools_$kind"
+
                       echo "== downloading $PACKAGE"
+                      file=$work/route-arbiter.$kind
                       case $PACKAGE in
                           s3://*) aws s3 cp --no-progress "$PACKAGE" "$file" ;;
                           *) curl -sS --fail --location --retry 5 --output "$file" "$PACKAGE" ;;
                       esac
                       echo "== checking $PACKAGE"
                       sum=$(sha256sum "$file" | cut -d ' ' -f 1)
-                      [[ $sum == "$PACKAGE_SHA256" ]] || { echo "error: its SHA-256 is $sum, not $PACKAGE_SHA256"; exit 1; }
-                      architecture=$(dpkg-deb --field "$file" Architecture)
-                      [[ $architecture == "$(dpkg --print-architecture)" ]] ||
-                          { echo "error: it is for $architecture, but this instance is $(dpkg --print-architecture)"; exit 1; }
-                      echo "== installing $PACKAGE"
-                      # apt has a user of its own, which must be able to read the file.
-                      chmod 755 "$work"
-                      chmod 644 "$file"
-                      "${apt[@]}" install "$file"
+                      [[ $sum == "$PACKAGE_SHA256" ]] || refuse "its SHA-256 is $sum, not $PACKAGE_SHA256"
+                      "install_$kind" "$file"
+
                       /usr/share/route-arbiter/boot.sh "$STACK" "$REGION" $TABLES
                   }
 
-                  # In the background, because `set -e` does not work in a condition.
                   status=SUCCESS
                   install_and_boot >>"$log" 2>&1 </dev/null &
                   wait $! || status=FAILURE
@@ -381,12 +435,10 @@ Resources:
                       why = next((line for line in said if re.search(r"Depends:|^E: |\b[Ee]rror\b", line)), text)
                       text = f"{node} failed while {lines[begin][3:]}: {why}"
                   json.dump({"Status": status, "Reason": text, "UniqueId": node, "Data": text}, open(f"{work}/signal", "w"))
-                  # One call accepts 1 MiB.
                   events = [{"timestamp": int(time.time() * 1000), "message": line} for line in lines[-900:]]
                   json.dump(events, open(f"{work}/events", "w"))
                   PYTHON
                   exec >>"$log" 2>&1
-                  # The URL is signed for a request without a content type.
                   [[ -z $SIGNAL_URL ]] || curl -sS --fail --retry 5 -X PUT -H 'Content-Type:' --data-binary "@$work/signal" "$SIGNAL_URL" || true
                   stream=boot-$node-$(date +%s)
                   aws logs create-log-stream --log-group-name "$LOG_GROUP" --log-stream-name "$stream"

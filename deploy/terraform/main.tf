@@ -38,8 +38,13 @@ locals {
   overlap  = length(distinct([for it in local.networks : cidrhost("${it[0]}/${local.shorter}", 0)])) == 1
 }
 
+locals {
+  # Debian publishes no parameter in China.
+  lacks_debian = data.aws_partition.current.partition == "aws-cn" && var.image == "/aws/service/debian/release/12/latest/amd64"
+}
+
 data "aws_ssm_parameter" "image" {
-  name = var.image
+  name = local.lacks_debian ? "/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64" : var.image
 }
 
 data "aws_subnet" "of" {
@@ -96,6 +101,7 @@ resource "aws_instance" "of" {
     "STACK='${var.name}' REGION='${local.region}' LOG_GROUP='${aws_cloudwatch_log_group.boot.name}'",
     "PACKAGE='${var.package}'",
     "PACKAGE_SHA256='${var.package_sha256}'",
+    "MIRROR='${var.mirror}'",
     "TABLES=''", # they have their tag already
     "SIGNAL_URL=''",
     file("${path.module}/../aws/user-data.sh"),

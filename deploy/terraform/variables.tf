@@ -237,7 +237,7 @@ variable "spoke_network_3" {
 
 variable "package" {
   type        = string
-  description = "The address of the Debian package of Route Arbiter"
+  description = "The address of the .deb or .rpm of Route Arbiter"
   validation {
     condition     = can(regex("^(https|s3)://[A-Za-z0-9._~:/?=&%+@-]+$", var.package))
     error_message = "It must begin with https:// or s3://, and have no spaces."
@@ -256,7 +256,7 @@ variable "package_sha256" {
 variable "image" {
   type        = string
   default     = "/aws/service/debian/release/12/latest/amd64"
-  description = "The SSM parameter with the id of an image of Debian 12 or 13. It must fit the package and the instance types"
+  description = "The SSM parameter with the id of the image. In China the default stands for Amazon Linux 2023"
 }
 
 variable "alarms" {
@@ -266,6 +266,16 @@ variable "alarms" {
   validation {
     condition     = can(regex("^([^ @:]+@[^ @:]+|arn:[a-z-]+:sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]+)?$", var.alarms))
     error_message = "It must be an e-mail address, the ARN of a topic, or empty."
+  }
+}
+
+variable "mirror" {
+  type        = string
+  default     = ""
+  description = "A mirror with the folders debian and debian-security, or ubuntu. Empty for that of the image"
+  validation {
+    condition     = can(regex("^(https?://[A-Za-z0-9._~:/%-]+)?$", var.mirror))
+    error_message = "It must begin with http:// or https://, or be empty."
   }
 }
 

@@ -23,7 +23,7 @@ def refusals(body: dict, given: dict, subnets: dict) -> list[str]:
 
 def decisions(body: dict, given: dict) -> dict:
     """The value of each parameter and of each condition."""
-    values = {name: it.get("Default") for name, it in body["Parameters"].items()} | given
+    values = {name: it.get("Default") for name, it in body["Parameters"].items()} | {"AWS::Partition": "aws"} | given
     for name, term in body["Conditions"].items():
         values[name] = value_of(term, values, {})
     return values

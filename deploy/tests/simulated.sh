@@ -5,6 +5,7 @@
 #   patience       how many seconds the boot waits
 #   package        what PACKAGE names; beside it `architecture` and, if apt refuses it, `apt-says`
 #   lists-locked   the next `apt-get update` finds another one running
+#   suite-gone     each `apt-get update` fails for one suite
 #   doctor         the answer of `arbiterctl doctor`; beside it `status`, if there is a cluster
 #   check-says     what `arbiterd check` prints, if it refuses the configuration
 #   stack          the name of the stack
@@ -40,6 +41,7 @@ case "$program $*" in
     apt-get*.deb) [[ ! -e apt-says ]] || refuse "$(<apt-says)" 100 ;;
     apt-get*update)
         [[ ! -e lists-locked ]] || { rm lists-locked; refuse "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 7" 100; }
+        [[ ! -e suite-gone ]] || refuse "E: The repository bookworm-backports does not have a Release file." 100
         ;;
     dpkg-deb*) cat architecture ;;
     dpkg*) echo amd64 ;;

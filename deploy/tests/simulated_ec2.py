@@ -4,6 +4,7 @@ import contextlib
 import functools
 import ipaddress
 import itertools
+import os
 import threading
 
 from moto.core import DEFAULT_ACCOUNT_ID
@@ -16,7 +17,8 @@ from moto.ec2.responses.elastic_ip_addresses import ElasticIPAddresses
 from moto.ec2.responses.instances import InstanceResponse
 from moto.ec2.responses.route_tables import RouteTables
 
-REGION = "eu-west-1"
+REGION = os.environ.get("ARBITER_TEST_REGION", "eu-west-1")
+PARTITION, DOMAIN = ("aws-cn", "amazonaws.com.cn") if REGION.startswith("cn-") else ("aws", "amazonaws.com")
 
 # moto does not take the size of a volume from its image.
 IMAGE_GIB = 8

@@ -12,13 +12,14 @@ import rules
 import simulated_ec2
 from cfnlint.schema.manager import PROVIDER_SCHEMA_MANAGER
 from moto.core import DEFAULT_ACCOUNT_ID
+from simulated_ec2 import DOMAIN, PARTITION, REGION
 from stack_resources import Refusal, Resource, Resources
 
-PSEUDO = {"Region": simulated_ec2.REGION, "Partition": "aws", "AccountId": DEFAULT_ACCOUNT_ID, "URLSuffix": "amazonaws.com"}
+PSEUDO = {"Region": REGION, "Partition": PARTITION, "AccountId": DEFAULT_ACCOUNT_ID, "URLSuffix": DOMAIN}
 
 
 def needs_replacement(old: Resource, properties: dict) -> bool:
-    schema = PROVIDER_SCHEMA_MANAGER.get_resource_schema(simulated_ec2.REGION, old.kind).schema
+    schema = PROVIDER_SCHEMA_MANAGER.get_resource_schema(REGION, old.kind).schema
     fixed = [path.split("/")[2] for path in schema.get("createOnlyProperties", [])]
     return any(old.properties.get(key) != properties.get(key) for key in fixed)
 
@@ -45,7 +46,8 @@ class Stack:
             raise Refusal("; ".join(refused))
         parameters = {name: it.get("Default") for name, it in body["Parameters"].items()} | given
         values = parameters | {f"AWS::{name}": it for name, it in (PSEUDO | {"StackName": self.name}).items()}
-        values["Image"] = self.aws.ssm.get_parameter(Name=parameters["Image"])["Parameter"]["Value"]
+        of_ssm = [name for name, it in body["Parameters"].items() if it["Type"].startswith("AWS::SSM::Parameter::Value")]
+        values |= {name: self.aws.parameter(parameters[name]) for name in of_ssm}
         change = Change(self, body, values)
         if self.body and change.is_empty():
             raise Refusal("No updates are to be performed.")
@@ -139,7 +141,8 @@ class Change:
                 return self.value({"Fn::Sub": [text, {}]})
             case {"Fn::Sub": [text, own]}:
                 own = self.value(own)
-                return re.sub(r"\$\{([\w:.]+)\}", lambda it: own[it[1]] if it[1] in own else self.named(it[1]), text)
+                text = re.sub(r"\$\{([\w:.]+)\}", lambda it: own[it[1]] if it[1] in own else self.named(it[1]), text)
+                return re.sub(r"\{\{resolve:ssm:(.+?)\}\}", lambda it: self.stack.aws.parameter(it[1]), text)
             case {"Fn::Join": [between, parts]}:
                 return between.join(self.value(parts))
             case {"Fn::Split": [between, text]}:

@@ -12,9 +12,9 @@ import boto3
 import simulated_ec2
 from moto.cloudformation.parsing import resource_class_from_type
 from moto.core import DEFAULT_ACCOUNT_ID
-from simulated_ec2 import REGION
+from simulated_ec2 import DOMAIN, REGION
 
-WAIT_CONDITION = f"cloudformation-waitcondition-{REGION}.s3.{REGION}.amazonaws.com"
+WAIT_CONDITION = f"cloudformation-waitcondition-{REGION}.s3.{REGION}.{DOMAIN}"
 SIGNAL_URL = f"https://{WAIT_CONDITION}/ready?a=1&b=2"
 
 
@@ -97,6 +97,9 @@ class Resources:
         name = getattr(made, "physical_resource_id", name)
         self.of_moto[name] = made
         return name
+
+    def parameter(self, name: str) -> str:
+        return self.ssm.get_parameter(Name=name)["Parameter"]["Value"]
 
     def successes(self) -> int:
         for said in self.signals:

@@ -31,6 +31,9 @@ def with_copies(text: str) -> str:
         if begin := COPY.match(line):
             inside = begin[1] + "  "
             copied = (AWS / begin[2]).read_text().splitlines()
+            if begin[2].endswith(".sh"):
+                # Only a template of 50 KiB can be deployed without a bucket.
+                copied = [it for it in copied if not it.lstrip().startswith("# ")]
             lines += [(inside + it).rstrip() for it in copied]
     return "\n".join(lines) + "\n"
 

@@ -44,6 +44,7 @@ grep -q ^arbiter: /etc/passwd || { echo arbiter:x:990:990::/:/bin/false >>/etc/p
 PATH=$1 PATIENCE_S=$(cat /simulated/patience) /bin/bash /simulated/user-data
 cp /var/log/route-arbiter-boot.log /simulated/log
 [ ! -e /etc/arbiter/cluster.toml ] || cp /etc/arbiter/cluster.toml /simulated
+[ ! -e /etc/apt/sources.list ] || cp /etc/apt/sources.list /simulated
 find /etc -newer /simulated/user-data -type f -printf "%m %u %p\\n" >/simulated/files
 ' - "$3"
 """
@@ -88,6 +89,7 @@ class FirstBoot(unittest.TestCase):
             "PACKAGE": "https://example.org/a.deb",
             "PACKAGE_SHA256": hashlib.sha256(b"a package").hexdigest(),
             "TABLES": "rtb-1 rtb-2",
+            "MIRROR": "",
             "SIGNAL_URL": "https://signal.example/?a=1&b=2",
         }
 
@@ -145,7 +147,27 @@ class FirstBoot(unittest.TestCase):
         self.write({"patience": "60", "lists-locked": ""})
         self.assertEqual(self.boot()["Status"], "SUCCESS")
         self.write({"patience": "0", "lists-locked": ""})
-        self.assertIn("installing tools from Debian: E: Could not get lock", self.boot()["Reason"])
+        self.assertIn("reading the lists of packages: error: E: Could not get lock", self.boot()["Reason"])
+
+    def test_a_suite_that_is_gone_is_no_failure(self):
+        self.write({"suite-gone": ""})
+        self.assertEqual(self.boot()["Status"], "SUCCESS")
+        self.assertIn("bookworm-backports", self.read("log"))
+
+    def test_ubuntu_takes_its_packages_from_the_mirror_and_asks_the_resolver_of_the_vpc(self):
+        self.write({"os-release": "ID=ubuntu\nVERSION_ID=22.04\nVERSION_CODENAME=jammy\n"})
+        self.settings["MIRROR"] = "https://mirror.example/"
+        self.assertEqual(self.boot()["Status"], "SUCCESS")
+        self.assertIn("deb https://mirror.example/ubuntu jammy-security main universe\n", self.read("sources.list"))
+        self.assertIn("644 root /etc/systemd/resolved.conf.d/vpc.conf", self.read("files"))
+
+    def test_amazon_linux_gets_the_rpm_and_strongswan_from_spal(self):
+        self.write({"os-release": "ID=amzn\nVERSION_ID=2023\n"})
+        for name in ("dnf", "rpm"):
+            shutil.copy(HERE / "simulated.sh", self.world / "programs" / name)
+        self.assertEqual(self.boot()["Status"], "SUCCESS")
+        self.assertRegex(self.read("calls"), r"(?s)spal-release\n.*dnf -y install \S+\.rpm\n.* strongswan\n.*install.sh of tunnel-1")
+        self.assertNotIn("apt-get", self.read("calls"))
 
     def test_the_witness_tags_the_tables_and_has_no_tunnel(self):
         self.write({"parameters/cluster.toml": CONFIGURATION.replace("10.0.1.5", "10.0.1.6").replace("10.0.3.5", "10.0.1.5")})
@@ -215,7 +237,7 @@ class FirstBoot(unittest.TestCase):
         no_quorum = json.dumps({"kind": "error", "error": "`doctor`: no node could be reached"})
         url, log = "https://example.org/a.deb", "/route-arbiter/vpn"
         for files, reason in [
-            ({"os-release": 'ID=ubuntu\nPRETTY_NAME="Ubuntu 24.04"\n'}, "checking the image: error: this is Ubuntu 24.04, but Debian"),
+            ({"os-release": 'ID=fedora\nPRETTY_NAME="Fedora 42"\n'}, "checking the image: error: this is Fedora 42. Take Debian"),
             ({"package": None}, f"downloading {url}: curl: (22) The requested URL returned error: 404"),
             ({"package": "other"}, f"checking {url}: error: its SHA-256 is {hashlib.sha256(b'other').hexdigest()}, not "),
             ({"architecture": "arm64"}, f"checking {url}: error: it is for arm64, but this instance is amd64"),

@@ -131,6 +131,15 @@ class Template(unittest.TestCase):
         self.assertEqual(routes(GOOD), [])
         self.assertEqual(len(routes(GOOD | {"Routes": "create", "RouteTable2": "rtb-2"})), 2)
 
+    def test_only_in_china_the_default_image_is_amazon_linux(self):
+        def image(partition: str, **given):
+            launch = decided(self.body, GOOD | given | {"AWS::Partition": partition})["Resources"]["Launch"]
+            return launch["Properties"]["LaunchTemplateData"]["ImageId"]["Fn::Sub"][1]["Name"]
+
+        self.assertEqual([image("aws"), image("aws-cn", Image="/own")], [{"Ref": "Image"}, "/own"])
+        self.assertIn("/al2023-", image("aws-cn"))
+        self.assertIn(f'"{image("aws-cn")}"', (DEPLOY / "terraform/main.tf").read_text())
+
     def test_only_gateways_forward(self):
         for name, forwards in [("Gateway1", True), ("Gateway2", True), ("Witness", False)]:
             interface = self.body["Resources"][f"{name}Interface"]["Properties"]
