@@ -24,17 +24,8 @@ umask 077
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# parameter NAME: prints an SSM parameter of the stack.
-parameter() {
-    aws ssm get-parameter --with-decryption --name "/route-arbiter/$stack/$1" --query Parameter.Value --output text
-}
-
-# fetch NAME FILE MODE [OWNER]: writes an SSM parameter to a file.
-fetch() {
-    echo "== reading the SSM parameter /route-arbiter/$stack/$1, which \`arbiterctl pki publish $stack\` writes"
-    parameter "$1" >"$work/value"
-    install -m "$3" -o "${4:-root}" -g "${4:-root}" "$work/value" "$etc/$2"
-}
+# shellcheck source=deploy/aws/secrets.bash
+source "$(dirname "$0")/secrets.bash"
 
 # A template can be newer than the package, and a node refuses keys that it does not know. So the template writes new keys as comments, and
 # this script, which comes with the package, turns on those that it knows.
@@ -45,15 +36,8 @@ install_configuration() {
 
 # The stack can write the configuration after it has started this instance: it contains the zones of the gateways.
 fetch_configuration() {
-    local until=$((SECONDS + patience_s))
     echo "== reading the SSM parameter /route-arbiter/$stack/cluster.toml, which the stack writes"
-    until parameter cluster.toml >"$work/value" 2>"$work/error"; do
-        if [[ $SECONDS -ge $until ]]; then
-            cat "$work/error"
-            exit 1
-        fi
-        sleep 5
-    done
+    await cluster.toml
     install_configuration
 }
 
@@ -129,7 +113,7 @@ NETWORK
 
 # start_tunnels NAME...
 start_tunnels() {
-    local tunnel secret shared='' strongswan=/etc
+    local tunnel shared='' strongswan=/etc
     if command -v dnf >/dev/null; then
         echo "== installing strongSwan"
         dnf -y install nftables strongswan
@@ -143,8 +127,7 @@ start_tunnels() {
         install -D -m 644 "$work/socket.conf" "$strongswan/strongswan.d/route-arbiter.conf"
     fi
     for tunnel in "$@"; do
-        secret=${shared:-$tunnel}.psk
-        fetch "$secret" "$secret" 600
+        get_tunnel_key "${shared:-$tunnel}.psk"
         echo "== rendering $tunnel"
         arbiterctl tunnels render --tunnel "$tunnel" --out "$work" "$etc/cluster.toml"
         echo "== installing $tunnel"
@@ -162,8 +145,10 @@ start_tunnels() {
 
 # ask ADDRESSES COMMAND: prints the answer of the cluster as JSON. A failure is an answer of the kind `error`.
 ask() {
-    ARBITER_ENDPOINT=$1 ARBITER_CA=$etc/ca.crt ARBITER_CERTIFICATE=$etc/viewer.crt ARBITER_KEY=$etc/viewer.key \
-        arbiterctl "$2" -o json 2>&1 || true
+    local viewer=()
+    # Root has the node's own key, but only its own node takes that.
+    [[ $1 == "$address" ]] || viewer=(--ca "$etc/ca.crt" --certificate "$etc/viewer.crt" --key "$etc/viewer.key")
+    arbiterctl "$2" --endpoint "$1" "${viewer[@]}" -o json 2>&1 || true
 }
 
 # The stack's file says `observe`. If this instance replaces another one, the cluster may act by now, and so must one that is formed anew
@@ -213,12 +198,8 @@ done
 read -r id node address tunnels <<<"$who"
 printf 'ARBITER_NODE=%s\nAWS_REGION=%s\n' "$node" "$AWS_REGION" >"$work/node.env"
 install -m 644 "$work/node.env" "$etc/node.env"
-fetch ca.crt ca.crt 644
-fetch "node-$id.crt" node.crt 644
-fetch "node-$id.key" node.key 600 arbiter
-fetch viewer-boot.crt viewer.crt 644
-fetch viewer-boot.key viewer.key 600
-take_mode
+get_identity "$id"
+[[ ! -e $etc/viewer.crt ]] || take_mode
 echo "== checking the configuration"
 runuser -u arbiter -- arbiterd check
 owner_role=$(setting route role)

@@ -229,6 +229,7 @@ Resources:
               - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/cluster.toml
               - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/ca.crt
               - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/viewer-boot.*
+              - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/*.public
           - {Effect: Allow, Action: [logs:CreateLogStream, logs:PutLogEvents], Resource: !GetAtt Log.Arn}
           - !If
             - HasBucket
@@ -456,7 +457,7 @@ Resources:
             Version: "2012-10-17"
             Statement:
               - Effect: Allow
-                Action: ssm:GetParameter
+                Action: [ssm:GetParameter, ssm:PutParameter]
                 Resource:
                   - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/node-1.*
                   - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/tunnel-1.psk
@@ -503,7 +504,7 @@ Resources:
             Version: "2012-10-17"
             Statement:
               - Effect: Allow
-                Action: ssm:GetParameter
+                Action: [ssm:GetParameter, ssm:PutParameter]
                 Resource:
                   - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/node-2.*
                   - !Sub
@@ -552,9 +553,10 @@ Resources:
             Version: "2012-10-17"
             Statement:
               - Effect: Allow
-                Action: ssm:GetParameter
+                Action: [ssm:GetParameter, ssm:PutParameter]
                 Resource:
                   - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/node-3.*
+                  - !Sub arn:${AWS::Partition}:ssm:${AWS::Region}:${AWS::AccountId}:parameter/route-arbiter/${AWS::StackName}/admin.*
               # The witness tags the tables, so that all nodes may change them.
               - Effect: Allow
                 Action: ec2:CreateTags

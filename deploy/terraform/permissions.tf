@@ -88,12 +88,17 @@ resource "aws_iam_role_policy" "boot" {
     Statement = concat(
       [
         {
+          Effect   = "Allow"
+          Action   = ["ssm:GetParameter"]
+          Resource = [for name in ["cluster.toml", "ca.crt", "viewer-boot.*", "*.public"] : "${local.secrets}/${name}"]
+        },
+        {
           Effect = "Allow"
-          Action = ["ssm:GetParameter"]
-          Resource = concat(
-            [for name in ["cluster.toml", "ca.crt", "viewer-boot.*", "node-${each.value.id}.*"] : "${local.secrets}/${name}"],
-            each.value.router == null ? [] : ["${local.secrets}/tunnel-${local.one_tunnel ? 1 : each.value.id}.psk"],
-          )
+          Action = ["ssm:GetParameter", "ssm:PutParameter"]
+          Resource = [
+            "${local.secrets}/node-${each.value.id}.*",
+            each.key == "witness" ? "${local.secrets}/admin.*" : "${local.secrets}/tunnel-${local.one_tunnel ? 1 : each.value.id}.psk",
+          ]
         },
         {
           Effect   = "Allow"

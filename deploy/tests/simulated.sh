@@ -29,7 +29,7 @@ refuse() { echo "$1" >&2; exit "$2"; }
 if [[ -e real/arbiterd ]]; then
     case "$program $*" in
         runuser*) cd real && exec setpriv --reuid "$2" --regid "$2" --clear-groups "./$4" "${@:5}" ;;
-        "arbiterctl tunnels render"*) exec real/arbiterctl "$@" ;;
+        "arbiterctl tunnels"* | "arbiterctl pki"*) exec real/arbiterctl "$@" ;;
         "sh "*/install.sh) exec cp -r "$(dirname "$1")" /etc/strongswan.d/route-arbiter.conf installed ;;
     esac
 fi
@@ -46,6 +46,11 @@ case "$program $*" in
     dpkg-deb*) cat architecture ;;
     dpkg*) echo amd64 ;;
     "aws s3 cp"*) cp package "$5" ;;
+    "aws ssm put-parameter"*)
+        name=$(after --name "$@") value=$(after --value "$@")
+        [[ ! -e parameters/${name##*/} ]] || refuse "An error occurred (ParameterAlreadyExists) when calling the PutParameter operation" 254
+        cp "${value#file://}" "parameters/${name##*/}"
+        ;;
     "aws ssm"*)
         name=$(after --name "$@")
         [[ -e parameters/${name#/route-arbiter/"$(<stack)"/} ]] ||

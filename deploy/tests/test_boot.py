@@ -32,11 +32,11 @@ mkdir "$1/upper" "$1/work" "$1/all"
 mount -t overlay -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" none "$1/all"
 mkdir -p "$1/all/simulated"
 mount --bind "$2" "$1/all/simulated"
-[ -z "$4" ] || { mkdir "$2/real" "$2/installed"; mount --bind -o ro "$4" "$1/all/simulated/real"; }
+[ -z "$4" ] || { mkdir -p "$2/real" "$2/installed"; mount --bind -o ro "$4" "$1/all/simulated/real"; }
 mount --bind /dev "$1/all/dev"
 mount -t proc proc "$1/all/proc"
 exec chroot "$1/all" /bin/bash -ec '
-rm -rf /etc/arbiter /usr/share/route-arbiter
+rm -rf /etc/arbiter /var/lib/route-arbiter-identity /usr/share/route-arbiter
 mkdir /etc/arbiter
 cp -r /simulated/share /usr/share/route-arbiter
 cp /simulated/os-release /etc/os-release
@@ -76,8 +76,7 @@ class FirstBoot(unittest.TestCase):
         (self.world / "programs").mkdir()
         for name in SIMULATED:
             shutil.copy(HERE / "simulated.sh", self.world / "programs" / name)
-        (self.world / "share").mkdir()
-        shutil.copy(template.AWS / "boot.sh", self.world / "share")
+        shutil.copytree(template.AWS, self.world / "share")
         names = "ca.crt node-1.crt node-1.key node-3.crt node-3.key viewer-boot.crt viewer-boot.key tunnel-1.psk".split()
         self.write({f"parameters/{name}": f"the text of {name}\n" for name in names})
         self.write({"parameters/cluster.toml": CONFIGURATION, "package": "a package", "architecture": "amd64\n", "patience": "0"})
@@ -210,6 +209,28 @@ class FirstBoot(unittest.TestCase):
             self.assertEqual(tomllib.loads(self.read("cluster.toml"))["node"][2]["interface"], made["nodes"]["witness"]["interface"])
         self.assertNotIn("interface", tomllib.loads(made["configuration"])["node"][2], "an older package would refuse it")
 
+    def test_without_a_step_before_the_stack_the_nodes_make_their_keys_once(self):
+        with moto_stack.server() as aws:
+            made = moto_stack.create(aws, "keyless", GOOD | moto_stack.surroundings(aws.url, GOOD["VpcNetwork"]) | {"Router2": ""})
+        self.settings["STACK"] = "keyless"
+        shutil.rmtree(self.world / "parameters")
+        self.write({"parameters/cluster.toml": made["configuration"]})
+
+        def boot(node: str) -> str:
+            self.write({"address": made["nodes"][node]["private"]})
+            return self.boot(programs.FOLDER)["Reason"]
+
+        for node in ("witness", "gateway-1"):
+            self.assertIn(".public, which the first boot of another node writes", boot(node))
+        self.assertEqual(boot("gateway-2"), "no problem")
+        stored = {it.name: it.read_text() for it in (self.world / "parameters").iterdir()}
+
+        self.assertEqual(boot("gateway-1"), "no problem")
+        self.assertEqual({it.name: it.read_text() for it in (self.world / "parameters").iterdir()}, stored)
+        self.assertIn(stored["tunnel-1.psk"].strip(), self.read("installed/gateway/etc/swanctl/conf.d/site-secret.conf"))
+        self.assertEqual(list(tomllib.loads(self.read("cluster.toml"))["tls"]), ["folder"])
+        self.assertNotIn("PRIVATE KEY", self.read("log") + stored["node-1.public"] + stored["admin.public"])
+
     def test_a_new_instance_takes_the_mode_of_its_cluster(self):
         self.write({"parameters/cluster.toml": f'{CONFIGURATION}[cluster]\nmode = "observe"\n'})
         for answer, mode in [({"kind": "error"}, "observe"), ({"mode": "observe"}, "observe"), ({"mode": "act"}, "act")]:
@@ -245,7 +266,6 @@ class FirstBoot(unittest.TestCase):
             ({"parameters/cluster.toml": None}, f"reading the SSM parameter {log}/cluster.toml, which the stack writes: {secret}"),
             ({"parameters/cluster.toml": CONFIGURATION.replace("10.0.1.5", "10.0.1.6")}, "looking for this host in cluster.toml: error: "),
             ({"parameters/node-1.key": None}, f"{log}/node-1.key, which `arbiterctl pki publish vpn` writes: {secret}"),
-            ({"parameters/tunnel-1.psk": None}, f"{log}/tunnel-1.psk, which `arbiterctl pki publish vpn` writes: {secret}"),
             ({"check-says": overlap}, f"checking the configuration: {overlap.splitlines()[0]}"),
             ({"doctor": no_quorum}, "nothing critical: `doctor`: no node could be reached"),
             ({"doctor": doctor(finding("not-permitted", "critical"))}, "nothing critical: not-permitted: private-1: it is so"),

@@ -114,7 +114,7 @@ class Stack(unittest.TestCase):
         self.assertEqual(self.value_of_tag(other), "another")
 
     def test_each_node_can_read_its_own_secrets_and_only_the_witness_can_tag_the_tables(self):
-        own = {"Gateway1": ["node-1.*", "tunnel-1.psk"], "Gateway2": ["node-2.*", "tunnel-2.psk"], "Witness": ["node-3.*"]}
+        own = {"Gateway1": ["node-1.*", "tunnel-1.psk"], "Gateway2": ["node-2.*", "tunnel-2.psk"], "Witness": ["node-3.*", "admin.*"]}
         for name, secrets in own.items():
             role = self.resources[f"{name}Role"]
             policy = str(self.iam.get_role_policy(RoleName=role, PolicyName="first-boot")["PolicyDocument"])
@@ -214,7 +214,7 @@ class Stack(unittest.TestCase):
         stack.begin(template.load(), parameters | {"Image": "/newer"}).join()
         self.assertEqual(stack.status, "UPDATE_COMPLETE")
         changed = {name for name in before | stack.resources if before.get(name) != stack.resources.get(name)}
-        self.assertEqual(changed - {"NodePolicy"}, {"Launch", "Configuration"})
+        self.assertEqual({it for it in changed if not it.endswith(("Policy", "Role"))}, {"Launch", "Configuration"})
 
     def test_an_update_that_does_not_repeat_the_parameters_deletes_no_route(self):
         earlier = template.earlier(self.enterContext(tempfile.TemporaryDirectory())) / "aws/route-arbiter.yaml"
