@@ -212,6 +212,10 @@ elif [[ ${#tables[@]} -gt 0 && -z $owner_role ]]; then
 fi
 source=$(probe_with route)
 [[ -n $tunnels || -z $source ]] || start_probe_interface "$source"
+if [[ -d /etc/apt ]]; then
+    echo "== letting automatic updates ask the cluster"
+    "$(dirname "$0")/guard-updates.sh" install
+fi
 echo "== starting the node"
 systemctl enable --now arbiterd
 echo "== waiting until \`arbiterctl doctor\` finds nothing critical"

@@ -123,6 +123,7 @@ class FirstBoot(unittest.TestCase):
             "600 arbiter /etc/arbiter/node.key",
             "600 root /etc/arbiter/tunnel-1.psk",
             "600 root /etc/arbiter/viewer.key",
+            "644 root /etc/systemd/system/apt-daily-upgrade.service.d/route-arbiter.conf",
         ]:
             self.assertIn(expected, files)
         self.assertNotIn("tunnel-2", files)
