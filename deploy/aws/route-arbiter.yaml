@@ -98,14 +98,14 @@ Parameters:
     ConstraintDescription: 'must be an IPv4 network, such as 198.51.100.7/32'}
   KeyName: {Type: String, Default: "", Description: An EC2 key pair for SSH. Without one nobody can log in}
   Gateway1Launch: {Type: String, Default: "1",
-    Description: 'Leave this to scripts/renew. The version of the launch template for the first gateway, or none for no instance',
+    Description: 'Leave this to arbiter-stack renew. The version of the launch template for the first gateway, or none for no instance',
     AllowedPattern: '^([1-9][0-9]*|none)$', ConstraintDescription: 'must be a number, or none'}
   Gateway2Launch: {Type: String, Default: "1", Description: The same for the second gateway,
     AllowedPattern: '^([1-9][0-9]*|none)$', ConstraintDescription: 'must be a number, or none'}
   WitnessLaunch: {Type: String, Default: "1", Description: The same for the witness,
     AllowedPattern: '^([1-9][0-9]*|none)$', ConstraintDescription: 'must be a number, or none'}
   Zones: {Type: String, Default: ",,",
-    Description: 'Leave this to scripts/renew. The zones of the three nodes, which the stack otherwise learns from their instances',
+    Description: 'Leave this to arbiter-stack renew. The zones of the three nodes, which the stack otherwise learns from their instances',
     AllowedPattern: '^(,,|[a-z0-9-]+,[a-z0-9-]+,[a-z0-9-]+)$', ConstraintDescription: 'must be three zones with commas between them'}
 
 Rules:
@@ -299,7 +299,7 @@ Resources:
     Properties: {Domain: vpc, Tags: [{Key: route-arbiter, Value: !Ref AWS::StackName}]}
 
   # Each instance keeps its version of this template, so a newer image replaces none. CloudFormation could not do that anyway: it creates
-  # the new instance first, while the old one still has the interface. scripts/renew takes two updates for it.
+  # the new instance first, while the old one still has the interface. arbiter-stack renew takes two updates for it.
   Launch:
     Type: AWS::EC2::LaunchTemplate
     Properties:

@@ -124,7 +124,7 @@ resource "aws_instance" "of" {
   # The first boot needs the internet.
   depends_on = [aws_eip_association.of]
   lifecycle {
-    # These are for new instances only: a change would replace all nodes at once. scripts/renew replaces one after the other.
+    # These are for new instances only: a change would replace all nodes at once. arbiter-stack renew replaces one after the other.
     ignore_changes = [ami, key_name, root_block_device, user_data]
   }
 }

@@ -1,4 +1,4 @@
-"""The calls of CloudFormation that the manual and `scripts/renew` make, in front of moto, which answers all others."""
+"""The calls of CloudFormation that the manual and `arbiter-stack renew` make, in front of moto, which answers all others."""
 
 import logging
 import threading

@@ -1,26 +1,20 @@
-"""Runs `scripts/renew` in this process, with the simulated AWS, and with a cluster that only follows the instances."""
+"""Runs `arbiter-stack renew` in this process, with the simulated AWS, and with a cluster that only follows the instances."""
 
 import contextlib
-import importlib.machinery
-import importlib.util
 import io
 import json
 import shlex
-import sys
 import tomllib
 from pathlib import Path
 from unittest import mock
 
 import simulated_ec2
-import template
+from arbiter_stack import cli, note, programs
 from botocore.exceptions import ClientError
 from stack_resources import client
 
-loader = importlib.machinery.SourceFileLoader("renew", str(template.AWS.parent.parent / "scripts/renew"))
-renew = sys.modules["renew"] = importlib.util.module_from_spec(importlib.util.spec_from_loader("renew", loader))
-loader.exec_module(renew)
-renew.POLL_S = 0.02
-renew.SILENCE_S = 0
+programs.POLL_S = 0.02
+note.SILENCE_S = 0
 
 # No node starts on it.
 BAD_IMAGE = "ami-00000bad"
@@ -40,9 +34,13 @@ class Cluster:
         # The script is killed after so many calls that change something.
         self.changes_left = -1
 
-    def renew(self, words: str):
-        with mock.patch.object(renew, "run", self.run), contextlib.redirect_stdout(io.StringIO()):
-            renew.main([*shlex.split(words), "--patience", "1"])
+    def command(self, words: str) -> str:
+        with mock.patch.object(programs, "run", self.run), contextlib.redirect_stdout(io.StringIO()) as said:
+            cli.run(shlex.split(words))
+        return said.getvalue()
+
+    def renew(self, words: str) -> str:
+        return self.command(f"renew {words} --patience 1")
 
     def instance(self, node: str):
         return simulated_ec2.backend().enis[self.interfaces[node]].instance
@@ -75,7 +73,7 @@ class Cluster:
         try:
             return getattr(client(service, self.url), command.replace("-", "_"))(**request)
         except ClientError as error:
-            raise renew.Stop(str(error)) from error
+            raise programs.Stop(str(error)) from error
 
     def interface_of(self, instance: str) -> str:
         return simulated_ec2.backend().get_instance(instance).nics[0].id
@@ -96,7 +94,7 @@ class Cluster:
                 named = {it["name"]: it["interface"] for it in tomllib.loads(self.policy)["node"] if "interface" in it}
                 assert named == {"witness": self.interfaces["witness"]}, named
                 if self.going not in (None, node) or not all(self.works(it) for it in self.interfaces if it != node):
-                    raise renew.Stop("the rest of the cluster is not whole")
+                    raise programs.Stop("the rest of the cluster is not whole")
                 assert not self.going or owner == self.owner, "the permission belongs to another run"
                 self.going, self.owner = node, owner
             case ("may-go", node, "--done", "--owner", owner, *more, "--yes"):

@@ -1,4 +1,4 @@
-"""`scripts/renew` with the real template. `test_terraform.py` tries it with the module, and `production.py` with real nodes."""
+"""`arbiter-stack renew` with the real template. `test_terraform.py` tries it with the module, and `production.py` with real nodes."""
 
 import contextlib
 import io
@@ -10,8 +10,11 @@ from unittest import mock
 import moto_stack
 import simulated_ec2
 import template
+from arbiter_stack import note
+from arbiter_stack.programs import Stop, run
+from arbiter_stack.stack import Stack
 from moto.ec2.exceptions import EC2ClientError
-from simulated_cluster import BAD_IMAGE, Cluster, Killed, renew
+from simulated_cluster import BAD_IMAGE, Cluster, Killed
 from test_template import GOOD
 
 OLD, NEW = "ami-12345678", "ami-87654321"
@@ -35,7 +38,7 @@ class Renew(unittest.TestCase):
         self.cluster.renew(f"--stack {self.name} {words}")
 
     def stops(self, words: str, reason: str) -> str:
-        with self.assertRaisesRegex(renew.Stop, reason) as caught:
+        with self.assertRaisesRegex(Stop, reason) as caught:
             self.renew(words)
         return str(caught.exception)
 
@@ -71,15 +74,15 @@ class Renew(unittest.TestCase):
                 self.assertEqual(self.cluster.terminated, ORDER)
 
     def test_a_second_run_stops_while_the_first_one_works(self):
-        launch = renew.Stack.launch
+        launch = Stack.launch
 
         def launch_after_a_second_run(stack, node):
             self.stops(f"--set Image={NEW}", "another run works on witness")
             launch(stack, node)
 
         with (
-            mock.patch.multiple(renew, ALIVE_EVERY_S=0.2, SILENCE_S=120),
-            mock.patch.object(renew.Stack, "launch", launch_after_a_second_run),
+            mock.patch.multiple(note, ALIVE_EVERY_S=0.2, SILENCE_S=120),
+            mock.patch.object(Stack, "launch", launch_after_a_second_run),
         ):
             self.renew("witness")
         self.assert_at_rest([OLD] * 3)
@@ -89,7 +92,7 @@ class Renew(unittest.TestCase):
         for _ in range(2):
             said = self.stops(f"--set Image={BAD_IMAGE}", "witness has not come back, so no further node is touched: its node has not")
         self.assertEqual(self.cluster.images(), [OLD, OLD, BAD_IMAGE])
-        self.cluster.renew(said.split("To go back: scripts/renew")[1])
+        self.cluster.renew(said.split("To go back: arbiter-stack renew")[1])
         self.assert_at_rest([OLD] * 3)
         self.assertEqual(self.cluster.terminated, ["witness"] * 2)
 
@@ -145,8 +148,8 @@ class Renew(unittest.TestCase):
         self.assertEqual(self.cluster.terminated, [])
 
     def test_a_program_that_fails_or_is_missing_is_named(self):
-        self.assertRaisesRegex(renew.Stop, "ended with 4: no leader", renew.run, "sh", "-c", "echo no leader >&2; exit 4")
-        self.assertRaisesRegex(renew.Stop, "no-such-program can't be started", renew.run, "no-such-program")
+        self.assertRaisesRegex(Stop, "ended with 4: no leader", run, "sh", "-c", "echo no leader >&2; exit 4")
+        self.assertRaisesRegex(Stop, "no-such-program can't be started", run, "no-such-program")
 
 
 if __name__ == "__main__":

@@ -12,7 +12,8 @@ import moto_stack
 import programs
 import simulated_ec2
 import template
-from simulated_cluster import Cluster, renew
+from arbiter_stack.programs import Stop
+from simulated_cluster import Cluster
 
 MODULE = template.AWS.parent / "terraform"
 
@@ -140,7 +141,7 @@ class Apply(WithTofu):
         tags = ec2.describe_tags(Filters=[{"Name": "value", "Values": ["shop *"]}])["Tags"]
         interfaces = {it["Value"].split()[1]: it["ResourceId"] for it in tags if it["ResourceId"].startswith("eni-")}
         cluster = Cluster(self.url, interfaces, self.tofu)
-        with self.assertRaisesRegex(renew.Stop, "also changes .*aws_ssm_parameter.configuration. Run `tofu apply` first"):
+        with self.assertRaisesRegex(Stop, "also changes .*aws_ssm_parameter.configuration. Run `tofu apply` first"):
             cluster.renew("--module module.vpn --terraform tofu")
 
         self.tofu("apply", "plan")

@@ -1,0 +1,87 @@
+"""The command line."""
+
+from __future__ import annotations
+
+import argparse
+import shutil
+import sys
+import tempfile
+from pathlib import Path
+
+from .module import Module
+from .nodes import NODES
+from .programs import Stop, status
+from .renew import Renewal, name_interface_of_witness
+from .stack import SETTINGS, Stack
+
+ABOUT = "Works on a stack of Route Arbiter, with your AWS credentials. Needs the AWS CLI and arbiterctl. docs/deploying.md says more."
+
+RENEW = """Gives the nodes of a stack or of the Terraform module new instances, one after the other.
+
+  --stack vpn                     replace each instance that is terminated, or has an old image or package
+  --stack vpn --set Image=ami-1   the same, with another Image, RootDevice, KeyName, Package or PackageSha256
+  --module module.vpn             the same for Terraform, in the folder of the configuration, after `terraform apply`
+  --stack vpn gateway-1           replace only this instance, even if it is up to date
+
+It stops at the first node that does not come back. Run it again after any interruption: it goes on where it was.
+"""
+
+
+def add_options_of_renew(parser: argparse.ArgumentParser) -> None:
+    owner = parser.add_mutually_exclusive_group(required=True)
+    owner.add_argument("--stack", metavar="NAME", help="the name of the stack")
+    owner.add_argument("--module", metavar="ADDRESS", help="the address of the module")
+    parser.add_argument("--set", action="append", default=[], metavar="NAME=VALUE", help="a parameter of the stack")
+    parser.add_argument("--var-file", action="append", default=[], metavar="FILE", help="variables for the plans of the module")
+    parser.add_argument("--terraform", metavar="PROGRAM", help="default: terraform, or tofu if only that is installed")
+    parser.add_argument("--patience", type=int, default=900, metavar="SECONDS", help="for a node to go, and to come back (default: 900)")
+    parser.add_argument("nodes", nargs="*", metavar="NODE", help=", ".join(NODES))
+
+
+def check_options_of_renew(parser: argparse.ArgumentParser, given: argparse.Namespace) -> None:
+    if set(given.nodes) - set(NODES):
+        parser.error(f"the nodes are {', '.join(NODES)}")
+    if any("=" not in it or it.partition("=")[0] not in SETTINGS for it in given.set):
+        parser.error(f"--set takes NAME=VALUE for {', '.join(SETTINGS)}")
+    if given.module and given.set or given.stack and (given.var_file or given.terraform):
+        parser.error("--set is for a stack. --var-file and --terraform are for a module")
+    if given.patience < 1:
+        parser.error("--patience must be at least 1")
+
+
+def renew(given: argparse.Namespace) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        owner: Stack | Module
+        if given.stack:
+            owner = Stack(given.stack, dict(it.split("=", 1) for it in given.set))
+        else:
+            program = given.terraform or next(filter(shutil.which, ("terraform", "tofu")), "terraform")
+            owner = Module(given.module, program, [f"-var-file={it}" for it in given.var_file], Path(folder))
+        # The permission of another cluster would protect nothing. Its name could be the same.
+        if owner.interfaces["gateway-1"] not in [it["interface"] for it in status()["gateways"]]:
+            raise Stop(f"arbiterctl talks to another cluster: no gateway there has {owner.interfaces['gateway-1']}")
+        name_interface_of_witness(owner.interfaces["witness"], Path(folder))
+        Renewal(owner, given.patience).all(given.nodes)
+
+
+def run(words: list[str]) -> None:
+    parser = argparse.ArgumentParser(prog="arbiter-stack", description=ABOUT)
+    commands = parser.add_subparsers(dest="command", required=True)
+    as_written = argparse.RawDescriptionHelpFormatter
+    of_renew = commands.add_parser("renew", help="give the nodes new instances", description=RENEW, formatter_class=as_written)
+    add_options_of_renew(of_renew)
+    of_renew.set_defaults(run=renew)
+
+    given = parser.parse_args(words)
+    if given.command == "renew":
+        check_options_of_renew(of_renew, given)
+    given.run(given)
+
+
+def main() -> None:
+    try:
+        run(sys.argv[1:])
+    except (Stop, OSError) as stop:
+        sys.exit(f"{sys.argv[1]}: {stop}")
+    except KeyboardInterrupt:
+        sys.exit(f"{sys.argv[1]}: interrupted. Run the same command again to go on")
