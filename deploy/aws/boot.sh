@@ -2,6 +2,7 @@
 # Configures this host as a node of a stack, and starts it. The user data of the instance runs this at the first boot.
 #
 #   /usr/share/route-arbiter/boot.sh STACK REGION [TABLE...]
+#   /usr/share/route-arbiter/boot.sh STACK REGION --trial     only on a spare instance: install a tunnel, and join nothing
 #
 # After a failure, remove the cause and run the same command again. The witness tags these route tables, so that nodes may change them.
 # It does not tag the tables of another account.
@@ -113,26 +114,27 @@ NETWORK
 
 # start_tunnels NAME...
 start_tunnels() {
-    local tunnel shared='' strongswan=/etc
+    local tunnel strongswan=/etc
     if command -v dnf >/dev/null; then
         echo "== installing strongSwan"
         dnf -y install nftables strongswan
         strongswan=/etc/strongswan
     fi
     if [[ -n $(setting address connection) ]]; then
-        shared=$(setting tunnel path)
         # The node opens and closes a shared tunnel. strongSwan reads this file when install.sh starts it.
         echo "== letting the node use strongSwan's socket"
         printf 'charon {\n    group = arbiter\n}\n' >"$work/socket.conf"
         install -D -m 644 "$work/socket.conf" "$strongswan/strongswan.d/route-arbiter.conf"
     fi
     for tunnel in "$@"; do
-        get_tunnel_key "${shared:-$tunnel}.psk"
         echo "== rendering $tunnel"
         arbiterctl tunnels render --tunnel "$tunnel" --out "$work" "$etc/cluster.toml"
         echo "== installing $tunnel"
         sh "$work/$tunnel/gateway/install.sh"
     done
+}
+
+start_link_and_bfd() {
     if [[ -d $work/link ]]; then
         echo "== installing the link to the other gateway"
         sh "$work"/link/*/install.sh
@@ -181,7 +183,22 @@ sys.exit(words) if critical else print(words or "no problem")
 PYTHON
 }
 
+# The first tunnel is installed with a key of its own, and the router gets no packet.
+try_as_gateway() {
+    echo "== checking the configuration"
+    runuser -u arbiter -- arbiterd check
+    ip route replace blackhole "$(setting tunnel peer)"
+    arbiterctl tunnels secret "$etc/$(setting tunnel secret)"
+    start_tunnels "$(setting tunnel path)"
+    echo "== asking strongSwan"
+    swanctl --stats
+}
+
 fetch_configuration
+if [[ ${3:-} == --trial ]]; then
+    try_as_gateway
+    exit
+fi
 echo "== looking for this host in cluster.toml"
 until=$((SECONDS + patience_s))
 # If the stack has replaced this instance, the parameter has the old addresses for a while.
@@ -204,8 +221,13 @@ echo "== checking the configuration"
 runuser -u arbiter -- arbiterd check
 owner_role=$(setting route role)
 if [[ -n $tunnels ]]; then
+    for tunnel in $tunnels; do
+        [[ -z $(setting address connection) ]] || tunnel=$(setting tunnel path)
+        get_tunnel_key "$tunnel.psk"
+    done
     # shellcheck disable=SC2086 # one word for each tunnel
     start_tunnels $tunnels
+    start_link_and_bfd
 elif [[ ${#tables[@]} -gt 0 && -z $owner_role ]]; then
     echo "== tagging the route tables"
     aws ec2 create-tags --resources "${tables[@]}" --tags "Key=route-arbiter,Value=$stack"

@@ -324,6 +324,7 @@ Resources:
                   PACKAGE_SHA256='${PackageSha256}'
                   MIRROR='${Mirror}'
                   TABLES='${RouteTable1} ${RouteTable2}'
+                  TRIAL=''
                   SIGNAL_URL='${Signal}'
                 - | # user-data.sh
                   set -euo pipefail
@@ -418,9 +419,17 @@ Resources:
                       [[ $sum == "$PACKAGE_SHA256" ]] || refuse "its SHA-256 is $sum, not $PACKAGE_SHA256"
                       "install_$kind" "$file"
 
-                      /usr/share/route-arbiter/boot.sh "$STACK" "$REGION" $TABLES
+                      cd /usr/share/route-arbiter
+                      if [[ -z $TRIAL ]]; then
+                          ./boot.sh "$STACK" "$REGION" $TABLES
+                      elif [[ -e secrets.bash ]]; then
+                          ./boot.sh "$STACK" "$REGION" --trial
+                      else
+                          arbiterd --version
+                      fi
                   }
 
+                  [[ -z $TRIAL ]] || { SIGNAL_URL=; systemd-run --quiet --on-active=1h systemctl poweroff; }
                   status=SUCCESS
                   install_and_boot >>"$log" 2>&1 </dev/null &
                   wait $! || status=FAILURE
@@ -435,13 +444,14 @@ Resources:
                   if status == "FAILURE":
                       why = next((line for line in said if re.search(r"Depends:|^E: |\b[Ee]rror\b", line)), text)
                       text = f"{node} failed while {lines[begin][3:]}: {why}"
-                  json.dump({"Status": status, "Reason": text, "UniqueId": node, "Data": text}, open(f"{work}/signal", "w"))
+                  lines.append(json.dumps({"Status": status, "Reason": text, "UniqueId": node, "Data": text}))
+                  open(f"{work}/signal", "w").write(lines[-1])
                   events = [{"timestamp": int(time.time() * 1000), "message": line} for line in lines[-900:]]
                   json.dump(events, open(f"{work}/events", "w"))
                   PYTHON
                   exec >>"$log" 2>&1
                   [[ -z $SIGNAL_URL ]] || curl -sS --fail --retry 5 -X PUT -H 'Content-Type:' --data-binary "@$work/signal" "$SIGNAL_URL" || true
-                  stream=boot-$node-$(date +%s)
+                  stream=${TRIAL:-boot-$node-$(date +%s)}
                   aws logs create-log-stream --log-group-name "$LOG_GROUP" --log-stream-name "$stream"
                   aws logs put-log-events --log-group-name "$LOG_GROUP" --log-stream-name "$stream" --log-events "file://$work/events"
   Gateway1Role:

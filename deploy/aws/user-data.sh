@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # Installs the package of Route Arbiter on a new instance, runs the boot script in it, and reports the result. An instance runs this
 # once, at its first boot. The settings in capitals stand before it; MIRROR and SIGNAL_URL may be empty.
+# TRIAL is empty, except on the spare instance of `arbiter-stack renew`.
 set -euo pipefail
 log=/var/log/route-arbiter-boot.log
 umask 077
@@ -100,9 +101,18 @@ install_and_boot() {
     [[ $sum == "$PACKAGE_SHA256" ]] || refuse "its SHA-256 is $sum, not $PACKAGE_SHA256"
     "install_$kind" "$file"
 
-    /usr/share/route-arbiter/boot.sh "$STACK" "$REGION" $TABLES
+    cd /usr/share/route-arbiter
+    if [[ -z $TRIAL ]]; then
+        ./boot.sh "$STACK" "$REGION" $TABLES
+    elif [[ -e secrets.bash ]]; then
+        ./boot.sh "$STACK" "$REGION" --trial
+    else
+        # The boot script of an older package knows no trial.
+        arbiterd --version
+    fi
 }
 
+[[ -z $TRIAL ]] || { SIGNAL_URL=; systemd-run --quiet --on-active=1h systemctl poweroff; }
 # In the background, because `set -e` does not work in a condition.
 status=SUCCESS
 install_and_boot >>"$log" 2>&1 </dev/null &
@@ -118,7 +128,8 @@ text = said[-1]
 if status == "FAILURE":
     why = next((line for line in said if re.search(r"Depends:|^E: |\b[Ee]rror\b", line)), text)
     text = f"{node} failed while {lines[begin][3:]}: {why}"
-json.dump({"Status": status, "Reason": text, "UniqueId": node, "Data": text}, open(f"{work}/signal", "w"))
+lines.append(json.dumps({"Status": status, "Reason": text, "UniqueId": node, "Data": text}))
+open(f"{work}/signal", "w").write(lines[-1])
 # One call accepts 1 MiB.
 events = [{"timestamp": int(time.time() * 1000), "message": line} for line in lines[-900:]]
 json.dump(events, open(f"{work}/events", "w"))
@@ -126,6 +137,6 @@ PYTHON
 exec >>"$log" 2>&1
 # The URL is signed for a request without a content type.
 [[ -z $SIGNAL_URL ]] || curl -sS --fail --retry 5 -X PUT -H 'Content-Type:' --data-binary "@$work/signal" "$SIGNAL_URL" || true
-stream=boot-$node-$(date +%s)
+stream=${TRIAL:-boot-$node-$(date +%s)}
 aws logs create-log-stream --log-group-name "$LOG_GROUP" --log-stream-name "$stream"
 aws logs put-log-events --log-group-name "$LOG_GROUP" --log-stream-name "$stream" --log-events "file://$work/events"

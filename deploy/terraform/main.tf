@@ -90,12 +90,7 @@ resource "aws_eip_association" "of" {
   network_interface_id = aws_network_interface.of[each.key].id
 }
 
-resource "aws_instance" "of" {
-  for_each             = local.nodes
-  ami                  = data.aws_ssm_parameter.image.value
-  instance_type        = each.value.type
-  key_name             = var.key_name
-  iam_instance_profile = aws_iam_instance_profile.of[each.key].name
+locals {
   user_data = join("\n", [
     "#!/bin/bash",
     "STACK='${var.name}' REGION='${local.region}' LOG_GROUP='${aws_cloudwatch_log_group.boot.name}'",
@@ -103,9 +98,27 @@ resource "aws_instance" "of" {
     "PACKAGE_SHA256='${var.package_sha256}'",
     "MIRROR='${var.mirror}'",
     "TABLES=''", # they have their tag already
+    "TRIAL=''",
     "SIGNAL_URL=''",
     file("${path.module}/../aws/user-data.sh"),
   ])
+}
+
+# `arbiter-stack renew` tries this on a spare instance. Version 5 of the provider shows only a hash of an instance's user data.
+resource "terraform_data" "launch" {
+  input = {
+    user_data = local.user_data
+    request   = { ImageId = nonsensitive(data.aws_ssm_parameter.image.value), MetadataOptions = { HttpTokens = "required" } }
+  }
+}
+
+resource "aws_instance" "of" {
+  for_each             = local.nodes
+  ami                  = data.aws_ssm_parameter.image.value
+  instance_type        = each.value.type
+  key_name             = var.key_name
+  iam_instance_profile = aws_iam_instance_profile.of[each.key].name
+  user_data            = local.user_data
   network_interface {
     device_index         = 0
     network_interface_id = aws_network_interface.of[each.key].id

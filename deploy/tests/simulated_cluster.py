@@ -3,7 +3,9 @@
 import contextlib
 import io
 import json
+import re
 import shlex
+import time
 import tomllib
 from pathlib import Path
 from unittest import mock
@@ -18,6 +20,7 @@ note.SILENCE_S = 0
 
 # No node starts on it.
 BAD_IMAGE = "ami-00000bad"
+BAD_SUM = "b" * 64
 
 
 class Killed(BaseException):
@@ -31,6 +34,7 @@ class Cluster:
         # The node that may go, and those whose instances were terminated.
         self.going, self.terminated = None, []
         self.owner = None
+        self.spares = []
         # The script is killed after so many calls that change something.
         self.changes_left = -1
 
@@ -65,7 +69,9 @@ class Cluster:
 
     def aws(self, service: str, command: str, *words: str) -> dict:
         request = json.loads(words[-1])
-        if command == "terminate-instances":
+        if command == "run-instances":
+            return self.boot_spare(request)
+        if command == "terminate-instances" and not set(request["InstanceIds"]) <= {it.id for it in self.spares}:
             [node] = [it for it in self.interfaces if self.interface_of(*request["InstanceIds"]) == self.interfaces[it]]
             assert node == self.going, f"{node} may not go"
             if self.instance(node) and self.instance(node).state == "running":
@@ -74,6 +80,17 @@ class Cluster:
             return getattr(client(service, self.url), command.replace("-", "_"))(**request)
         except ClientError as error:
             raise programs.Stop(str(error)) from error
+
+    def boot_spare(self, request: dict) -> dict:
+        answer = client("ec2", self.url).run_instances(**request)
+        self.spares.append(simulated_ec2.backend().get_instance(answer["Instances"][0]["InstanceId"]))
+        settings = dict(re.findall(r"(\w+)='(.*?)'", request["UserData"]))
+        if self.spares[-1].image_id != BAD_IMAGE:
+            result = {"Status": "FAILURE" if settings["PACKAGE_SHA256"] == BAD_SUM else "SUCCESS", "Reason": "its SHA-256 is another"}
+            stream, logs = {"logGroupName": settings["LOG_GROUP"], "logStreamName": settings["TRIAL"]}, client("logs", self.url)
+            logs.create_log_stream(**stream)
+            logs.put_log_events(**stream, logEvents=[{"timestamp": int(time.time() * 1000), "message": json.dumps(result)}])
+        return answer
 
     def interface_of(self, instance: str) -> str:
         return simulated_ec2.backend().get_instance(instance).nics[0].id

@@ -107,6 +107,8 @@ def require_free(interface):
 @corrects(InstanceBackend)
 def run_instances(original, ec2, *words, **more):
     for wanted in more["nics"]:
+        if "NetworkInterfaceId" not in wanted:
+            wanted["NetworkInterfaceId"] = ec2.create_network_interface(ec2.get_subnet(wanted["SubnetId"]), None).id
         interface = ec2.get_network_interface(wanted["NetworkInterfaceId"])
         require_free(interface)
         more["placement"] = interface.availability_zone

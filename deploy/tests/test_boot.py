@@ -89,6 +89,7 @@ class FirstBoot(unittest.TestCase):
             "PACKAGE_SHA256": hashlib.sha256(b"a package").hexdigest(),
             "TABLES": "rtb-1 rtb-2",
             "MIRROR": "",
+            "TRIAL": "",
             "SIGNAL_URL": "https://signal.example/?a=1&b=2",
         }
 
@@ -134,7 +135,7 @@ class FirstBoot(unittest.TestCase):
         self.assertNotIn("create-tags", self.read("calls"))
         # CloudWatch gets the log, and no secret is in it.
         log = [event["message"] for event in json.loads(self.read("events"))]
-        self.assertEqual(log[-1], "no problem")
+        self.assertEqual(json.loads(log[-1]), told)
         self.assertNotRegex(self.read("log"), "the text of")
 
     def test_an_instance_that_replaces_another_one_waits_for_its_own_address(self):

@@ -14,7 +14,7 @@ from arbiter_stack import note
 from arbiter_stack.programs import Stop, run
 from arbiter_stack.stack import Stack
 from moto.ec2.exceptions import EC2ClientError
-from simulated_cluster import BAD_IMAGE, Cluster, Killed
+from simulated_cluster import BAD_IMAGE, BAD_SUM, Cluster, Killed
 from test_template import GOOD
 
 OLD, NEW = "ami-12345678", "ami-87654321"
@@ -45,6 +45,7 @@ class Renew(unittest.TestCase):
     def assert_at_rest(self, images: list):
         notes = self.aws.resources.ssm.get_parameters(Names=[f"/route-arbiter/{self.name}/renewing"])["Parameters"]
         self.assertEqual((self.cluster.images(), self.cluster.going, notes), (images, None, []))
+        self.assertNotIn("running", [it.state for it in self.cluster.spares])
 
     def test_a_newer_image_replaces_the_instances_once_and_nothing_else(self):
         self.aws.resources.ssm.put_parameter(Name="/image", Type="String", Value=NEW, Overwrite=True)
@@ -65,7 +66,7 @@ class Renew(unittest.TestCase):
 
     def test_it_goes_on_after_it_was_killed_at_any_change(self):
         # Up to the second node's termination.
-        for changes in range(1, 13):
+        for changes in range(1, 15):
             with self.subTest(changes=changes):
                 image, self.cluster.changes_left, self.cluster.terminated = f"ami-{changes:08}", changes, []
                 self.assertRaises(Killed, self.renew, f"--set Image={image}")
@@ -88,9 +89,16 @@ class Renew(unittest.TestCase):
         self.assert_at_rest([OLD] * 3)
         self.assertEqual(self.cluster.terminated, ["witness"])
 
-    def test_a_bad_image_costs_one_node_and_the_message_has_the_way_back(self):
+    def test_an_image_or_a_package_that_does_not_boot_costs_no_node_and_is_not_kept(self):
+        self.stops(f"--set Image={BAD_IMAGE}", "no working node was touched: the spare instance does not boot")
+        self.stops(f"--set PackageSha256={BAD_SUM}", "no working node was touched: its SHA-256")
+        self.renew()
+        self.assert_at_rest([OLD] * 3)
+        self.assertEqual((self.cluster.terminated, len(self.cluster.spares)), ([], 2))
+
+    def test_without_a_trial_a_bad_image_costs_one_node_and_the_message_has_the_rollback(self):
         for _ in range(2):
-            said = self.stops(f"--set Image={BAD_IMAGE}", "witness has not come back, so no further node is touched: its node has not")
+            said = self.stops(f"--set Image={BAD_IMAGE} --no-trial", "witness has not come back, so no further node is touched")
         self.assertEqual(self.cluster.images(), [OLD, OLD, BAD_IMAGE])
         self.cluster.renew(said.split("To go back: arbiter-stack renew")[1])
         self.assert_at_rest([OLD] * 3)
@@ -105,7 +113,7 @@ class Renew(unittest.TestCase):
 
     def test_a_launch_that_ec2_refuses_is_named_and_can_be_repeated(self):
         with mock.patch.object(simulated_ec2, "require_free", side_effect=EC2ClientError("VcpuLimitExceeded", "too many")):
-            self.stops("gateway-1", "UPDATE_ROLLBACK_COMPLETE: Gateway1: .*VcpuLimitExceeded")
+            self.stops("gateway-1 --no-trial", "UPDATE_ROLLBACK_COMPLETE: Gateway1: .*VcpuLimitExceeded")
         self.renew()
         self.assert_at_rest([OLD] * 3)
 

@@ -137,11 +137,11 @@ class Apply(WithTofu):
 
         ssm.put_parameter(Name="/image", Type="String", Value=new, Overwrite=True)
         changed = [it for it in self.planned(self.MORE) if ".aws_iam_role_policy." not in it]
-        self.assertEqual(changed, ["module.vpn.aws_ssm_parameter.configuration"])
+        self.assertEqual(changed, ["module.vpn.aws_ssm_parameter.configuration", "module.vpn.terraform_data.launch"])
         tags = ec2.describe_tags(Filters=[{"Name": "value", "Values": ["shop *"]}])["Tags"]
         interfaces = {it["Value"].split()[1]: it["ResourceId"] for it in tags if it["ResourceId"].startswith("eni-")}
         cluster = Cluster(self.url, interfaces, self.tofu)
-        with self.assertRaisesRegex(Stop, "also changes .*aws_ssm_parameter.configuration. Run `tofu apply` first"):
+        with self.assertRaisesRegex(Stop, "also changes .*aws_ssm_parameter.configuration.*. Run `tofu apply` first"):
             cluster.renew("--module module.vpn --terraform tofu")
 
         self.tofu("apply", "plan")
@@ -149,6 +149,7 @@ class Apply(WithTofu):
         for _ in range(2):
             cluster.renew("--module module.vpn --terraform tofu")
             self.assertEqual((cluster.images(), cluster.terminated), ([new] * 3, ["witness", "gateway-2"]))
+        self.assertEqual([it.image_id for it in cluster.spares], [new])
         self.assertEqual(self.planned(self.MORE), {})
 
         planned = self.planned(self.MORE + self.WAY_BACK)

@@ -23,7 +23,8 @@ RENEW = """Gives the nodes of a stack or of the Terraform module new instances, 
   --module module.vpn             the same for Terraform, in the folder of the configuration, after `terraform apply`
   --stack vpn gateway-1           replace only this instance, even if it is up to date
 
-It stops at the first node that does not come back. Run it again after any interruption: it goes on where it was.
+First a spare instance tries the image and the package. It stops at the first node that does not come back.
+Run it again after any interruption: it goes on where it was.
 """
 
 
@@ -35,6 +36,7 @@ def add_options_of_renew(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--var-file", action="append", default=[], metavar="FILE", help="variables for the plans of the module")
     parser.add_argument("--terraform", metavar="PROGRAM", help="default: terraform, or tofu if only that is installed")
     parser.add_argument("--patience", type=int, default=900, metavar="SECONDS", help="for a node to go, and to come back (default: 900)")
+    parser.add_argument("--no-trial", action="store_true", help="boot no spare instance first")
     parser.add_argument("nodes", nargs="*", metavar="NODE", help=", ".join(NODES))
 
 
@@ -61,7 +63,7 @@ def renew(given: argparse.Namespace) -> None:
         if owner.interfaces["gateway-1"] not in [it["interface"] for it in status()["gateways"]]:
             raise Stop(f"arbiterctl talks to another cluster: no gateway there has {owner.interfaces['gateway-1']}")
         name_interface_of_witness(owner.interfaces["witness"], Path(folder))
-        Renewal(owner, given.patience).all(given.nodes)
+        Renewal(owner, given.patience, not given.no_trial).all(given.nodes)
 
 
 def run(words: list[str]) -> None:

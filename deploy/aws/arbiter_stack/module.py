@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from . import programs
-from .nodes import NODES, Node
+from .nodes import NODES, Launch, Node
 from .programs import Stop
 
 
@@ -44,6 +44,10 @@ class Module:
             rollback = f"give the module its former package and an SSM parameter with {before.get('ami')}, apply, and run this again"
             found[node] = Node(self.interfaces[node], outdated, rollback if before else "")
         return found
+
+    def next_launch(self) -> Launch | None:
+        change = self.changes.get("terraform_data.launch")
+        return Launch(**change["after"]["input"]) if change else None
 
     def launch(self, node: str) -> None:
         self.plan(node)

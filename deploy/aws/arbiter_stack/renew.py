@@ -8,6 +8,7 @@ import secrets
 from pathlib import Path
 from typing import Any, NoReturn
 
+from . import trial
 from .module import Module
 from .nodes import NODES
 from .note import Note, Turn
@@ -41,7 +42,8 @@ class Untouched(Stop):
 
 
 class Renewal:
-    def __init__(self, owner: Stack | Module, patience_s: int):
+    def __init__(self, owner: Stack | Module, patience_s: int, with_trial: bool):
+        self.needs_trial = with_trial
         self.owner, self.patience_s = owner, patience_s
         self.waiting = ("--wait", "--timeout", f"{patience_s}s", "--yes")
         self.note = Note(owner.name)
@@ -104,9 +106,12 @@ class Renewal:
 
     def terminate(self, turn: Turn) -> None:
         name = turn["node"]
-        say(f"{name}: waiting until it may go")
         instance, lasts = self.instance(name), f"{2 * AWS_PATIENCE_S + self.patience_s}s"
         try:
+            # A node that has failed has nothing to lose.
+            if instance and self.needs_trial and takes_part(name, status()):
+                self.try_out(instance)
+            say(f"{name}: waiting until it may go")
             arbiterctl("may-go", name, "--new-disk", "--reason", "a new instance", "--for", lasts, *as_owner(turn), *self.waiting)
             if instance:
                 say(f"{name}: terminating {instance}")
@@ -114,6 +119,15 @@ class Renewal:
                 aws("ec2 terminate-instances", InstanceIds=[instance])
         except Stop as error:
             raise (Untouched if instance == turn["instance"] else Stop)(f"{name} can't be replaced: {error}") from error
+
+    def try_out(self, like: str) -> None:
+        try:
+            trial.try_out(self.owner.name, self.owner.next_launch(), like, self.patience_s)
+        except Stop as error:
+            if isinstance(self.owner, Stack):
+                self.owner.undo_settings()
+            raise Stop(f"the trial has failed, so no working node was touched: {error}") from error
+        self.needs_trial = False
 
     def give_up(self, turn: Turn, reason: str) -> NoReturn:
         try:

@@ -7,7 +7,7 @@ import re
 import shlex
 from typing import Any
 
-from .nodes import NODES, Node
+from .nodes import NODES, Launch, Node
 from .programs import AWS_PATIENCE_S, Stop, aws, interface, wait
 
 # The parameters that only new instances get. Others could interrupt all nodes at once.
@@ -17,7 +17,8 @@ SETTINGS = ("Image", "RootDevice", "KeyName", "Package", "PackageSha256")
 class Stack:
     def __init__(self, name: str, settings: dict[str, str]):
         self.name, self.settings, self.version = name, settings, ""
-        if "Zones" not in self.parameters():
+        self.before = self.parameters()
+        if "Zones" not in self.before:
             raise Stop(f"the template of {name} is too old. Update the stack with `arbiter-stack update {name}`: that interrupts no node")
         listed = aws("cloudformation describe-stack-resources", StackName=name)["StackResources"]
         self.ids = {it["LogicalResourceId"]: it.get("PhysicalResourceId") for it in listed}
@@ -87,6 +88,14 @@ class Stack:
         device = launch["BlockDeviceMappings"][0]["DeviceName"]
         values = (launch["ImageId"], device, launch.get("KeyName", ""), script["PACKAGE"], script["PACKAGE_SHA256"])
         return shlex.join(["arbiter-stack", "renew", "--stack", self.name, *(f"--set={key}={it}" for key, it in zip(SETTINGS, values))])
+
+    def next_launch(self) -> Launch:
+        user_data = base64.b64decode(self.launch_template(self.version)["LaunchTemplateData"]["UserData"]).decode()
+        return Launch(user_data, {"LaunchTemplate": {"LaunchTemplateId": self.ids["Launch"], "Version": self.version}})
+
+    def undo_settings(self) -> None:
+        """Otherwise the next instance that is lost would be rebuilt with them."""
+        self.update({key: self.before[key] for key in self.settings})
 
     def launch(self, node: str) -> None:
         # CloudFormation does not notice that an instance is gone, so it must forget it first.
