@@ -97,6 +97,8 @@ Parameters:
     AllowedPattern: '^([0-9]{1,3}\.){3}[0-9]{1,3}/[0-9]{1,2}$',
     ConstraintDescription: 'must be an IPv4 network, such as 198.51.100.7/32'}
   KeyName: {Type: String, Default: "", Description: An EC2 key pair for SSH. Without one nobody can log in}
+  WaitForNodes: {Type: String, Default: "true", AllowedValues: ["true", "false"],
+    Description: Leave this to arbiter-stack. With false a stack goes on whose first boots have failed}
   Gateway1Launch: {Type: String, Default: "1",
     Description: 'Leave this to arbiter-stack renew. The version of the launch template for the first gateway, or none for no instance',
     AllowedPattern: '^([1-9][0-9]*|none)$', ConstraintDescription: 'must be a number, or none'}
@@ -144,6 +146,7 @@ Rules:
         AssertDescription: A node without an instance needs Zones
 
 Conditions:
+  WaitsForNodes: !Equals [!Ref WaitForNodes, "true"]
   HasGateway1: !Not [!Equals [!Ref Gateway1Launch, none]]
   HasGateway2: !Not [!Equals [!Ref Gateway2Launch, none]]
   HasWitness: !Not [!Equals [!Ref WitnessLaunch, none]]
@@ -881,6 +884,7 @@ Resources:
   # Each node reports that `arbiterctl doctor` finds nothing critical, or why its boot has failed.
   Ready:
     Type: AWS::CloudFormation::WaitCondition
+    Condition: WaitsForNodes
     # That comes after the instances. They can't be named here, because they have conditions.
     DependsOn: Configuration
     Properties: {Handle: !Ref Signal, Count: 3, Timeout: "900"}
@@ -903,5 +907,6 @@ Outputs:
     Value: !Ref Gateway1Interface
   AlarmTopic: {Condition: SendsMail, Description: The topic that sends the e-mails, Value: !Ref Topic}
   Findings:
+    Condition: WaitsForNodes
     Description: What arbiterctl doctor found on each node at the end of the first boot
     Value: !GetAtt Ready.Data

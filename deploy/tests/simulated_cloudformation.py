@@ -81,7 +81,7 @@ class CloudFormation:
             case "GetTemplateSummary":
                 return {"Parameters": [{"ParameterKey": it} for it in stack.parameters]}
             case "UpdateStack":
-                stack.begin(*wanted(stack, form))
+                stack.begin(*wanted(stack, form), form.get("DisableRollback") == "true")
             case "CreateChangeSet":
                 self.change_sets[form["ChangeSetName"]] = wanted(stack, form)
                 return {"Id": form["ChangeSetName"]}
@@ -89,7 +89,7 @@ class CloudFormation:
                 return {"Status": "CREATE_COMPLETE"}
             case "ExecuteChangeSet":
                 # The AWS CLI asks only every 30 s whether it is complete. It waits 60 s for this answer.
-                stack.begin(*self.change_sets.pop(form["ChangeSetName"])).join(50)
+                stack.begin(*self.change_sets.pop(form["ChangeSetName"]), form.get("DisableRollback") == "true").join(50)
             case "DeleteStack":
                 self.stacks.pop(name).delete()
             case other:

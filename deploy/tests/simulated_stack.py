@@ -36,9 +36,9 @@ class Stack:
         if name == self.name:
             self.status = status
 
-    def begin(self, body: dict, given: dict) -> threading.Thread:
+    def begin(self, body: dict, given: dict, disable_rollback: bool = False) -> threading.Thread:
         """Creates or updates the stack. A parameter that is not given has its default."""
-        if self.body and not self.status.endswith("_COMPLETE"):
+        if self.body and not self.status.endswith(("_COMPLETE", "_FAILED") if disable_rollback else "_COMPLETE"):
             raise Refusal(f"the stack is {self.status}")
         subnets = {it.id: {"VpcId": it.vpc_id, "AvailabilityZone": it.availability_zone}
                    for it in simulated_ec2.backend().describe_subnets()}
@@ -49,7 +49,7 @@ class Stack:
         of_ssm = [name for name, it in body["Parameters"].items() if it["Type"].startswith("AWS::SSM::Parameter::Value")]
         values |= {name: self.aws.parameter(parameters[name]) for name in of_ssm}
         change = Change(self, body, values)
-        if self.body and change.is_empty():
+        if self.status.endswith("_COMPLETE") and change.is_empty():
             raise Refusal("No updates are to be performed.")
         verb = "UPDATE" if self.body else "CREATE"
         self.note(self.name, f"{verb}_IN_PROGRESS")
@@ -67,8 +67,10 @@ class Stack:
             for name, it in self.resources.items():
                 if (now := change.made.get(name)) and now.id == it.id and now != it:
                     self.aws.update(it)
-            self.clean_up(change.made, self.resources if self.body else change.made)
-            self.note(self.name, "UPDATE_ROLLBACK_COMPLETE" if self.body else "CREATE_FAILED")
+            if verb == "CREATE":
+                self.body, self.parameters, self.resources = body, parameters, change.made
+            self.clean_up(change.made, self.resources)
+            self.note(self.name, "CREATE_FAILED" if verb == "CREATE" else "UPDATE_ROLLBACK_COMPLETE")
             return
         self.clean_up(self.resources, change.made)
         self.body, self.parameters, self.resources, self.outputs = body, parameters, change.made, outputs

@@ -146,6 +146,15 @@ class Renew(unittest.TestCase):
         self.renew(f"--set Image={NEW}")
         self.assert_at_rest([NEW] * 3)
 
+    def test_a_stack_whose_first_boot_has_failed_goes_on(self):
+        self.enterContext(mock.patch.object(self.aws.resources, "signals", [{"Status": "FAILURE", "Reason": "no mirror"}]))
+        self.assertRaisesRegex(RuntimeError, "no mirror", self.setUp)
+        nodes = moto_stack.described(self.aws.stacks[self.name])["nodes"]
+        self.cluster = Cluster(self.aws.url, {name: it["interface"] for name, it in nodes.items()})
+
+        self.renew(f"--set Image={NEW}")
+        self.assert_at_rest([NEW] * 3)
+
     def test_mistakes_touch_no_node(self):
         self.stops("--stack other", "other does not exist")
         self.stops("--set PackageSha256=1", "must have 64 digits")

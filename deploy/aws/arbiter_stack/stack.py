@@ -13,6 +13,47 @@ from .programs import AWS_PATIENCE_S, Stop, aws, interface, wait
 # The parameters that only new instances get. Others could interrupt all nodes at once.
 SETTINGS = ("Image", "RootDevice", "KeyName", "Package", "PackageSha256")
 
+# The wait would be repeated, and would find the old failure.
+AFTER_FAILURE = {"WaitForNodes": "false"}
+
+
+def settled(name: str) -> Any:
+    stack: dict[str, Any] = {}
+
+    def rests() -> bool:
+        stack.update(aws("cloudformation describe-stacks", StackName=name)["Stacks"][0])
+        return not stack["StackStatus"].endswith("_IN_PROGRESS")
+
+    # Without patience the first time, because the name may be wrong.
+    if not rests():
+        wait(AWS_PATIENCE_S, "the stack is still busy", rests)
+    return stack
+
+
+def failure(name: str) -> str:
+    """The first failure of the last creation or update. The newest event comes first."""
+    reason = "its events name no reason"
+    for event in aws("cloudformation describe-stack-events", StackName=name)["StackEvents"]:
+        if event["ResourceStatus"].endswith("_FAILED"):
+            reason = f"{event['LogicalResourceId']}: {event.get('ResourceStatusReason')}"
+        if event["LogicalResourceId"] == name and event["ResourceStatus"] in ("CREATE_IN_PROGRESS", "UPDATE_IN_PROGRESS"):
+            break
+    return reason
+
+
+def has_failed(name: str) -> bool:
+    """Such a stack takes only updates that disable the rollback."""
+    return settled(name)["StackStatus"] in ("CREATE_FAILED", "UPDATE_FAILED")
+
+
+def as_parameter(cluster: str, image: str) -> str:
+    """The template takes the name of an SSM parameter, and people may give the id of an image."""
+    if not image.startswith("ami-"):
+        return image
+    name = f"/route-arbiter/{cluster}/{image}"
+    aws("ssm put-parameter", Name=name, Value=image, Type="String", Overwrite=True)
+    return name
+
 
 class Stack:
     def __init__(self, name: str, settings: dict[str, str]):
@@ -24,48 +65,32 @@ class Stack:
         self.ids = {it["LogicalResourceId"]: it.get("PhysicalResourceId") for it in listed}
         self.interfaces = {node: self.ids[f"{it}Interface"] for node, it in NODES.items()}
 
-    def settled(self) -> Any:
-        stack: dict[str, Any] = {}
-
-        def rests() -> bool:
-            stack.update(aws("cloudformation describe-stacks", StackName=self.name)["Stacks"][0])
-            return not stack["StackStatus"].endswith("_IN_PROGRESS")
-
-        # Without patience the first time, because the name may be wrong.
-        if not rests():
-            wait(AWS_PATIENCE_S, "the stack is still busy", rests)
-        return stack
-
     def parameters(self) -> dict[str, str]:
-        return {it["ParameterKey"]: it["ParameterValue"] for it in self.settled()["Parameters"]}
+        return {it["ParameterKey"]: it["ParameterValue"] for it in settled(self.name)["Parameters"]}
 
     def update(self, changed: dict[str, str]) -> None:
+        options = {}
+        if has_failed(self.name):
+            options = {"DisableRollback": True}
+            changed = changed | {key: it for key, it in AFTER_FAILURE.items() if key in self.before}
+        # Without a name the stack has no routes, and the update would fail.
+        changed = changed | {"Routes": self.parameters()["Routes"] or "later"}
+
         kept = [{"ParameterKey": key, "UsePreviousValue": True} for key in self.parameters() if key not in changed]
         parameters = [*kept, *({"ParameterKey": key, "ParameterValue": value} for key, value in changed.items())]
         request = {"UsePreviousTemplate": True, "Parameters": parameters, "Capabilities": ["CAPABILITY_IAM"]}
         try:
-            aws("cloudformation update-stack", StackName=self.name, **request)
+            aws("cloudformation update-stack", StackName=self.name, **request, **options)
         except Stop as error:
             if "No updates are to be performed" in str(error):
                 return
             raise
-        if (state := self.settled()["StackStatus"]) != "UPDATE_COMPLETE":
-            raise Stop(f"the stack is {state}: {self.failure()}")
-
-    def failure(self) -> str:
-        """The first failure of the last update. The newest event comes first."""
-        reason = "its events name no reason"
-        for event in aws("cloudformation describe-stack-events", StackName=self.name)["StackEvents"]:
-            if event["ResourceStatus"].endswith("_FAILED"):
-                reason = f"{event['LogicalResourceId']}: {event.get('ResourceStatusReason')}"
-            if (event["LogicalResourceId"], event["ResourceStatus"]) == (self.name, "UPDATE_IN_PROGRESS"):
-                break
-        return reason
+        if (state := settled(self.name)["StackStatus"]) != "UPDATE_COMPLETE":
+            raise Stop(f"the stack is {state}: {failure(self.name)}")
 
     def survey(self) -> dict[str, Node]:
-        if (image := self.settings.get("Image", "")).startswith("ami-"):
-            self.settings["Image"] = f"/route-arbiter/{self.name}/{image}"
-            aws("ssm put-parameter", Name=self.settings["Image"], Value=image, Type="String", Overwrite=True)
+        if "Image" in self.settings:
+            self.settings["Image"] = as_parameter(self.name, self.settings["Image"])
         self.zones = {"Zones": ",".join(interface(it)["AvailabilityZone"] for it in self.interfaces.values())}
         # Each update looks up the image anew. With the zones, the stack no longer asks instances that may be gone.
         self.update(self.settings | self.zones)
