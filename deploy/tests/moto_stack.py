@@ -8,6 +8,7 @@ from pathlib import Path
 import template
 from rules import decided, decisions
 from simulated_cloudformation import CloudFormation
+from simulated_ec2 import REGION, register_image
 from simulated_stack import Stack
 from stack_resources import client
 
@@ -33,18 +34,26 @@ def server():
 
 
 def surroundings(url: str, network: str) -> dict:
-    """What a stack finds in the account: a VPC with three subnets and two route tables, and an image. Returns their parameters."""
+    """What a stack finds in the account: a VPC with three public subnets and two route tables, and an image. Returns their parameters."""
     ec2 = client("ec2", url)
     vpc = ec2.create_vpc(CidrBlock=network)["Vpc"]["VpcId"]
     found = {"Vpc": vpc, "VpcNetwork": network, "Image": "/image"}
-    client("ssm", url).put_parameter(Name="/image", Type="String", Value="ami-12345678", Overwrite=True)
+    client("ssm", url).put_parameter(Name="/image", Type="String", Value=register_image("ami-12345678"), Overwrite=True)
     subnets = ipaddress.ip_network(network).subnets(new_prefix=24)
+    zones = [it["ZoneName"][-1] for it in ec2.describe_availability_zones()["AvailabilityZones"]] * 2
     next(subnets)
-    for name, subnet, zone in zip(("Gateway1Subnet", "Gateway2Subnet", "WitnessSubnet"), subnets, "abc", strict=False):
-        made = ec2.create_subnet(VpcId=vpc, CidrBlock=str(subnet), AvailabilityZone=f"eu-west-1{zone}")
+    for name, subnet, zone in zip(("Gateway1Subnet", "Gateway2Subnet", "WitnessSubnet"), subnets, zones, strict=False):
+        made = ec2.create_subnet(VpcId=vpc, CidrBlock=str(subnet), AvailabilityZone=f"{REGION}{zone}")
         found[name] = made["Subnet"]["SubnetId"]
     for name in ("RouteTable1", "RouteTable2"):
         found[name] = ec2.create_route_table(VpcId=vpc)["RouteTable"]["RouteTableId"]
+
+    internet = ec2.create_internet_gateway()["InternetGateway"]["InternetGatewayId"]
+    ec2.attach_internet_gateway(InternetGatewayId=internet, VpcId=vpc)
+    public = ec2.create_route_table(VpcId=vpc)["RouteTable"]["RouteTableId"]
+    ec2.create_route(RouteTableId=public, DestinationCidrBlock="0.0.0.0/0", GatewayId=internet)
+    for subnet in ("Gateway1Subnet", "Gateway2Subnet", "WitnessSubnet"):
+        ec2.associate_route_table(RouteTableId=public, SubnetId=found[subnet])
     return found
 
 

@@ -68,13 +68,6 @@ def launch(site: Installation, number: int) -> dict:
 
 def vpc_has_two_gateways(site: Installation):
     ec2, vpc = site.ec2, site.parameters["Vpc"]
-    internet = ec2.create_internet_gateway()["InternetGateway"]["InternetGatewayId"]
-    ec2.attach_internet_gateway(InternetGatewayId=internet, VpcId=vpc)
-    public = ec2.create_route_table(VpcId=vpc)["RouteTable"]["RouteTableId"]
-    ec2.create_route(RouteTableId=public, DestinationCidrBlock="0.0.0.0/0", GatewayId=internet)
-    for subnet in ("Gateway1Subnet", "Gateway2Subnet", "WitnessSubnet"):
-        ec2.associate_route_table(RouteTableId=public, SubnetId=site.parameters[subnet])
-
     for number, zone in zip(ADDRESSES, "ab", strict=True):
         table = site.parameters[f"RouteTable{number}"]
         private = ec2.create_subnet(VpcId=vpc, CidrBlock=f"172.16.{number}0.0/24", AvailabilityZone=f"eu-west-1{zone}")

@@ -66,6 +66,8 @@ class CloudFormation:
         return self.stacks.setdefault(name, Stack(name, self.resources))
 
     def answer(self, form: dict) -> dict:
+        if form["Action"] == "ListStacks":
+            return {"StackSummaries": [{"StackName": name, "StackStatus": it.status} for name, it in self.stacks.items()]}
         name = form["StackName"]
         stack = self.add(name) if form.get("ChangeSetType") == "CREATE" else self.stacks.get(name)
         if not stack:

@@ -61,7 +61,7 @@ class Cluster:
             return self.tofu(*words)
         answer = {"aws": self.aws, "arbiterctl": self.arbiterctl}[program](*words)
         shows_life = "/renewing" in words[-1] and "Overwrite" in words[-1]
-        if not shows_life and not words[1].startswith(("describe-", "get-", "-o", "show")):
+        if not shows_life and not words[1].startswith(("describe-", "get-", "head-", "list-", "-o", "show")):
             self.changes_left -= 1
             if self.changes_left == 0:
                 raise Killed
@@ -77,7 +77,7 @@ class Cluster:
             if self.instance(node) and self.instance(node).state == "running":
                 self.terminated.append(node)
         try:
-            return getattr(client(service, self.url), command.replace("-", "_"))(**request)
+            return getattr(client(service.removesuffix("api"), self.url), command.replace("-", "_"))(**request)
         except ClientError as error:
             raise programs.Stop(str(error)) from error
 

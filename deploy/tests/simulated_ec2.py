@@ -10,6 +10,7 @@ import threading
 from moto.core import DEFAULT_ACCOUNT_ID
 from moto.ec2.exceptions import EC2ClientError
 from moto.ec2.models import ec2_backends, elastic_ip_addresses, elastic_network_interfaces
+from moto.ec2.models.amis import Ami
 from moto.ec2.models.elastic_ip_addresses import ElasticAddress
 from moto.ec2.models.instances import Instance, InstanceBackend, InstanceState
 from moto.ec2.models.route_tables import Route
@@ -35,6 +36,11 @@ stopped = []
 
 def backend():
     return ec2_backends[DEFAULT_ACCOUNT_ID][REGION]
+
+
+def register_image(image: str, name: str = "debian-12-amd64") -> str:
+    backend().amis[image] = Ami(backend(), image, name=name, architecture="x86_64", root_device_name="/dev/xvda")
+    return image
 
 
 def corrects(owner: type):

@@ -3,6 +3,7 @@
     python deploy/tests/template.py --write     copies the texts anew; `scripts/templates --write` does the same
 """
 
+import json
 import re
 import sys
 import tarfile
@@ -14,6 +15,7 @@ import yaml
 AWS = Path(__file__).resolve().parent.parent / "aws"
 FILE = AWS / "route-arbiter.yaml"
 OWNER = AWS / "owner.yaml"
+EXTRACT = AWS / "arbiter_stack/template.json"
 
 # The begin of a copied text: `- | # user-data.sh`.
 COPY = re.compile(r"^( *)- \|-? # (\S+)$")
@@ -63,6 +65,15 @@ def load(file: Path = FILE) -> dict[str, Any]:
     return body
 
 
+def extract() -> str:
+    """What `arbiter-stack` needs to know of the template, with a line for each parameter."""
+    body = load()
+    rules = {name: {key: it[key] for key in it if key not in ("Type", "Description")} for name, it in body["Parameters"].items()}
+    lines = ",\n".join(f'  "{name}": {json.dumps(it)}' for name, it in rules.items())
+    [_, image, _] = body["Resources"]["Launch"]["Properties"]["LaunchTemplateData"]["ImageId"]["Fn::Sub"][1]["Name"]["Fn::If"]
+    return f'{{"ImageInChina": "{image}", "Parameters": {{\n{lines}\n}}}}\n'
+
+
 def earlier(folder: str) -> Path:
     """Unpacks the template and the module as they were before `scripts/renew`. Their installations must take the present ones."""
     with tarfile.open(AWS.parent / "tests/templates-before-renew.tar.xz") as archive:
@@ -74,3 +85,4 @@ if __name__ == "__main__":
     if sys.argv[1:] != ["--write"]:
         sys.exit(__doc__)
     FILE.write_text(with_copies(FILE.read_text()))
+    EXTRACT.write_text(extract())

@@ -64,6 +64,7 @@ class Template(unittest.TestCase):
         text = template.FILE.read_text()
         self.assertEqual(len([line for line in text.splitlines() if template.COPY.match(line)]), 8)
         self.assertEqual(text, template.with_copies(text), "run `scripts/templates --write`")
+        self.assertEqual(template.EXTRACT.read_text(), template.extract(), "run `scripts/templates --write`")
 
     def test_a_node_may_do_what_the_program_calls_and_no_more(self):
         self.assertEqual(node_policy(GOOD), json.loads((DEPLOY / "iam-policy.json").read_text()))

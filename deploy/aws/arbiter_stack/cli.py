@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import argparse
+import getpass
 import shutil
+import socket
 import sys
 import tempfile
 from pathlib import Path
 
+from . import deploy, keys
 from .module import Module
 from .nodes import NODES
 from .programs import Stop, status
@@ -66,9 +69,51 @@ def renew(given: argparse.Namespace) -> None:
         Renewal(owner, given.patience, not given.no_trial).all(given.nodes)
 
 
+def setting(text: str) -> tuple[str, str]:
+    name, sign, value = text.partition("=")
+    if not sign:
+        raise argparse.ArgumentTypeError(f"`{text}` is not NAME=VALUE")
+    return name.strip(), value.strip()
+
+
+def log_in(given: argparse.Namespace) -> None:
+    keys.log_in(given.stack, given.person or f"{getpass.getuser()}@{socket.gethostname()}", given.endpoint)
+
+
+def create(given: argparse.Namespace) -> None:
+    deploy.create(given.stack, dict(given.parameters), not given.no_check)
+    log_in(given)
+
+
+def add_first_steps(commands: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    stack, parameters, person = (argparse.ArgumentParser(add_help=False) for _ in range(3))
+    stack.add_argument("stack", help="the name of the stack, and of its cluster")
+    parameters.add_argument("parameters", nargs="*", type=setting, metavar="NAME=VALUE", help="parameters of the template")
+    person.add_argument("--as", dest="person", metavar="NAME", help="your name in the history (default: user@host)")
+    person.add_argument("--endpoint", metavar="ADDRESSES", help="the nodes, with commas between them (default: their Elastic IPs)")
+
+    command = commands.add_parser("check", parents=[parameters], help="name all that would let a new stack fail; changes nothing")
+    command.set_defaults(run=lambda given: deploy.require_fit(dict(given.parameters)))
+
+    command = commands.add_parser("create", parents=[stack, parameters, person], help="check, create a stack, and log in")
+    command.add_argument("--no-check", action="store_true", help="leave out the check")
+    command.set_defaults(run=create)
+
+    command = commands.add_parser("login", parents=[stack, person], help="become an admin of the cluster, with a context for arbiterctl")
+    command.set_defaults(run=log_in)
+
+    command = commands.add_parser("routers", parents=[stack], help="write the configuration of the routers, with their keys")
+    command.add_argument("--out", default="routers", metavar="FOLDER", help="default: routers")
+    command.set_defaults(run=lambda given: keys.render_routers(given.stack, given.out))
+
+    command = commands.add_parser("update", parents=[stack, parameters], help="take this version's template; keeps all other parameters")
+    command.set_defaults(run=lambda given: deploy.update(given.stack, dict(given.parameters)))
+
+
 def run(words: list[str]) -> None:
     parser = argparse.ArgumentParser(prog="arbiter-stack", description=ABOUT)
     commands = parser.add_subparsers(dest="command", required=True)
+    add_first_steps(commands)
     as_written = argparse.RawDescriptionHelpFormatter
     of_renew = commands.add_parser("renew", help="give the nodes new instances", description=RENEW, formatter_class=as_written)
     add_options_of_renew(of_renew)

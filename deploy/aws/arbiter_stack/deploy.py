@@ -1,0 +1,63 @@
+"""Creates and updates a stack."""
+
+from __future__ import annotations
+
+from . import check, programs, template
+from .programs import Stop, say
+from .stack import AFTER_FAILURE, as_parameter, failure, has_failed, settled
+
+
+def refuse(problems: list[str]) -> None:
+    if problems:
+        raise Stop("\n  ".join(["this would fail, so nothing was changed:", *problems]))
+
+
+def require_fit(given: dict[str, str]) -> None:
+    say("checking the parameters, the image, the addresses and the VPC")
+    refuse(check.problems(given))
+    say("nothing was found that would fail")
+
+
+def exists(name: str) -> bool:
+    stacks = programs.aws("cloudformation list-stacks")["StackSummaries"]
+    return any(it["StackName"] == name and it["StackStatus"] not in ("DELETE_COMPLETE", "REVIEW_IN_PROGRESS") for it in stacks)
+
+
+def deploy(name: str, given: dict[str, str], *options: str) -> None:
+    """Parameters that are not given keep their values."""
+    refuse([f"{key}: {why}" for key, why in template.wrong_values(given).items()])
+    values = [f"{key}={as_parameter(name, it) if key == 'Image' else it}" for key, it in given.items()]
+    stack = ["--stack-name", name, "--template-file", str(template.FILE), "--capabilities", "CAPABILITY_IAM"]
+
+    say(f"waiting for CloudFormation. `aws cloudformation describe-stack-events --stack-name {name}` shows how far it is")
+    try:
+        programs.run("aws", "cloudformation", "deploy", *stack, *options, "--parameter-overrides", *values)
+    except Stop as error:
+        if not exists(name):
+            raise
+        raise Stop(f"{error}\n  The events of the stack: {failure(name)}\n  First boots: aws logs tail /route-arbiter/{name}") from error
+
+
+def create(name: str, given: dict[str, str], with_check: bool) -> None:
+    # As an update, this would delete the routes.
+    if exists(name):
+        raise Stop(f"{name} exists already. `arbiter-stack update {name}` changes it, and `arbiter-stack login {name}` gives you access")
+    if with_check:
+        require_fit(given)
+
+    # The rollback would delete the log of a failed boot.
+    deploy(name, {"Routes": "later"} | given, "--disable-rollback")
+    say(f"{name} is complete. Next: `arbiter-stack routers {name}`")
+
+
+def update(name: str, given: dict[str, str]) -> None:
+    present = {it["ParameterKey"]: it["ParameterValue"] for it in settled(name)["Parameters"]}
+    if "PackageSha256" not in present:
+        raise Stop(f"{name} is no stack of Route Arbiter")
+    given = {"Routes": present["Routes"] or "later"} | given
+
+    if has_failed(name):
+        deploy(name, given | AFTER_FAILURE, "--disable-rollback")
+    else:
+        deploy(name, given)
+    say(f"{name} is updated")
