@@ -16,7 +16,7 @@ def places(site: Installation) -> tuple:
 def drill(site: Installation, subject: str, code: int):
     before = places(site)
     change = f"s/private-1/{subject} --yes -o json >drill.json \\&\\& echo 0 || echo $?/"
-    ended, said = int(site.follow("6. The drill", change)), (site.folder / "drill.json").read_text()
+    ended, said = int(site.follow("5. The drill", change)), (site.folder / "drill.json").read_text()
     expect(f"the exit code after {said}", ended, code)
     answer = json.loads(said)
     expect("passed, and a reason", (answer["passed"], bool(answer["failure"])), (code == 0, code != 0))

@@ -46,7 +46,7 @@ class Installation:
         (folder / "hosts").write_text(f"127.0.0.1 localhost\n{systems.AWS} {' '.join(self.aws.names())}\n")
         run("mount", "--bind", str(folder / "hosts"), "/etc/hosts")
         self.environment = {
-            "PATH": f"{programs}:/usr/sbin:/usr/bin:/sbin:/bin",
+            "PATH": f"{folder}/package/usr/bin:/usr/sbin:/usr/bin:/sbin:/bin",
             "HOME": str(folder),
             "LANG": "C.UTF-8",
             "AWS_REGION": simulated_aws.REGION,

@@ -40,9 +40,8 @@ def surroundings(url: str, network: str) -> dict:
     found = {"Vpc": vpc, "VpcNetwork": network, "Image": "/image"}
     client("ssm", url).put_parameter(Name="/image", Type="String", Value=register_image("ami-12345678"), Overwrite=True)
     subnets = ipaddress.ip_network(network).subnets(new_prefix=24)
-    zones = [it["ZoneName"][-1] for it in ec2.describe_availability_zones()["AvailabilityZones"]] * 2
     next(subnets)
-    for name, subnet, zone in zip(("Gateway1Subnet", "Gateway2Subnet", "WitnessSubnet"), subnets, zones, strict=False):
+    for name, subnet, zone in zip(("Gateway1Subnet", "Gateway2Subnet", "WitnessSubnet"), subnets, "abc", strict=False):
         made = ec2.create_subnet(VpcId=vpc, CidrBlock=str(subnet), AvailabilityZone=f"{REGION}{zone}")
         found[name] = made["Subnet"]["SubnetId"]
     for name in ("RouteTable1", "RouteTable2"):

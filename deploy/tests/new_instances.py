@@ -39,7 +39,8 @@ def cluster_is_whole(site: Installation):
     doctor_finds_nothing_critical(site)
     for name in now:
         file = site.systems[name].root / "etc/arbiter/cluster.toml"
-        expect(f"the mode in the file of {name}", tomllib.loads(file.read_text())["cluster"]["mode"], "act")
+        if "ARBITER_CA" in site.environment:
+            expect(f"the mode in the file of {name}", tomllib.loads(file.read_text())["cluster"]["mode"], "act")
         site.operator(f"arbiterctl policy diff {file}")
 
 
@@ -94,13 +95,29 @@ def gateway_gets_a_spot_notice_loses_its_power_and_is_rebuilt_and_no_packet_is_l
     expect("admitted instances", admissions(site), before + 1)
 
 
-def bad_package_stops_the_renewal_and_the_way_back_loses_no_packet(site: Installation):
+def bad_package_stops_the_renewal_and_the_rollback_loses_no_packet(site: Installation):
     before = instances(site)
     with site.no_loss_in_the_tunnels():
-        said = site.follow("New instances", f"s/scripts.*/! & --set PackageSha256={'0' * 64} --patience 30 gateway-1 2>\\&1/")
+        said = site.follow("New instances", f"s/arbiter.*/! & --no-trial --set PackageSha256={'0' * 64} --patience 30 gateway-1 2>\\&1/")
         expect(said, "gateway-1 has not come back" in said, True)
         until(120, lambda: "its SHA-256 is" in site.operator("aws logs tail /route-arbiter/vpn --since 1h"))
         on("operator", "sh", "-c", said.split("To go back: ")[1], cwd=site.folder, env=site.environment)
         cluster_is_whole(site)
         site.all_is_at_home()
     expect("replaced", [name for name, it in instances(site).items() if it is not before[name]], ["gateway-1"])
+
+
+def image_that_does_not_boot_leaves_all_nodes_running(site: Installation):
+    before = instances(site)
+    said = site.follow("New instances", f"s/arbiter.*/! & --set Image={simulated_ec2.BAD_IMAGE} --patience 10 2>\\&1/")
+    expect(said, "no working node was touched" in said, True)
+    expect("the instances", instances(site), before)
+    expect("the stack's image", site.aws.services.stacks["vpn"].parameters["Image"], "/image")
+    cluster_is_whole(site)
+
+
+def one_gateway_gets_a_new_instance_and_no_packet_is_lost(site: Installation):
+    with site.no_loss_in_the_tunnels():
+        site.follow("New instances", "s/$/ gateway-1/")
+        cluster_is_whole(site)
+    expect("admitted instances", admissions(site), 1)

@@ -4,6 +4,7 @@ import shutil
 import subprocess
 import threading
 
+import simulated_aws
 import systems
 from installation import DATA_CENTRE, OPERATOR, ROUTERS, Installation
 from setting_up import install_router
@@ -67,6 +68,7 @@ def launch(site: Installation, number: int) -> dict:
 
 
 def vpc_has_two_gateways(site: Installation):
+    simulated_aws.publish_image()
     ec2, vpc = site.ec2, site.parameters["Vpc"]
     for number, zone in zip(ADDRESSES, "ab", strict=True):
         table = site.parameters[f"RouteTable{number}"]

@@ -10,6 +10,7 @@ import signal
 import sys
 from pathlib import Path
 
+import china
 import drills
 import failures
 import new_instances
@@ -51,9 +52,22 @@ STACKS = {
         new_instances.policy_is_changed_and_lacks_the_interface_of_the_witness,
         new_instances.all_instances_get_a_new_image_and_no_packet_is_lost,
         new_instances.gateway_gets_a_spot_notice_loses_its_power_and_is_rebuilt_and_no_packet_is_lost,
-        new_instances.bad_package_stops_the_renewal_and_the_way_back_loses_no_packet,
+        new_instances.bad_package_stops_the_renewal_and_the_rollback_loses_no_packet,
+    ],
+    "china": [
+        china.manual_has_few_commands_up_to_the_drill,
+        china.stack_is_created_with_a_name_server_on_premises,
+        setting_up.routers_are_configured_and_both_tunnels_come_up,
+        setting_up.route_is_unchanged_until_the_cluster_acts_and_the_stack_is_updated,
+        setting_up.bfd_is_up_and_the_witness_gets_answers_through_the_route,
+        drills.drill_passes_and_loses_no_packet,
+        new_instances.image_that_does_not_boot_leaves_all_nodes_running,
+        china.both_gateways_update_strongswan_at_once_and_no_packet_is_lost,
+        new_instances.one_gateway_gets_a_new_instance_and_no_packet_is_lost,
+        china.cut_line_fails_over_and_the_alarm_is_sent,
     ],
     "one-tunnel": [
+        setting_up.certificates_of_an_authority_are_in_aws,
         setting_up.stack_is_created_with_one_tunnel,
         setting_up.the_one_router_is_configured,
         setting_up.route_is_unchanged_until_the_cluster_acts_and_the_stack_is_updated,
@@ -63,7 +77,7 @@ STACKS = {
         drills.drill_fails_with_a_standby_whose_key_is_wrong_and_puts_the_address_back,
     ],
 }
-FORMS = {form: [setting_up.secrets_are_in_aws, *own, setting_up.nothing_is_left_in_aws] for form, own in STACKS.items()}
+FORMS = {form: [setting_up.package_is_in_a_bucket, *own, setting_up.nothing_is_left_in_aws] for form, own in STACKS.items()}
 FORMS["quick-start"] = [
     quick_start.page_is_short,
     old_gateways.vpc_has_two_gateways,

@@ -21,12 +21,18 @@ def package_is_made(site: Installation):
     make = ["scripts/package", "--built", "--bin-dir", f"{site.folder}/bin", "--out", str(site.folder)]
     package = run(*make, cwd=systems.REPOSITORY, env=os.environ | {"DPKG_DEB_COMPRESSOR_TYPE": "none"}).strip()
     Path(package).rename(site.folder / "route-arbiter.deb")
+    run("dpkg-deb", "--extract", str(site.folder / "route-arbiter.deb"), str(site.folder / "package"))
 
 
-def secrets_are_in_aws(site: Installation):
-    site.environment |= {"ARBITER_CA": "pki/ca.crt", "ARBITER_CERTIFICATE": "pki/admin-anna.crt", "ARBITER_KEY": "pki/admin-anna.key"}
+def package_is_in_a_bucket(site: Installation):
+    site.ec2.create_key_pair(KeyName="anna")
     site.operator(f"aws s3 mb s3://{simulated_aws.BUCKET}")
-    site.follow("1. Secrets")
+    site.follow("1. The package", f"s/eu-west-1/{simulated_ec2.REGION}/")
+
+
+def certificates_of_an_authority_are_in_aws(site: Installation):
+    site.environment |= {"ARBITER_CA": "pki/ca.crt", "ARBITER_CERTIFICATE": "pki/admin-anna.crt", "ARBITER_KEY": "pki/admin-anna.key"}
+    site.follow("With an authority")
 
 
 def vpc_reaches_the_data_centre_by_an_old_line(site: Installation):
@@ -37,7 +43,7 @@ def vpc_reaches_the_data_centre_by_an_old_line(site: Installation):
     until(10, lambda: site.way() == "old-line")
 
 
-def stack_is_created(site: Installation, **more: str):
+def stack_is_created(site: Installation, *changes: str, **more: str):
     if site.userland:
         site.aws.services.resources.adapt = lambda text: text.replace("[[tunnel]]\n", "[[tunnel]]\npolicy_based = true\n")
         site.notes.append("this kernel has no xfrm interfaces: cluster.toml got `policy_based = true`")
@@ -45,17 +51,19 @@ def stack_is_created(site: Installation, **more: str):
     own |= {"Subnets1": PRIVATE_NETWORK} | more
     words, before = " ".join(f"{name}={value}" for name, value in own.items()), site.routes()
     # Of two values for a parameter, the last one counts.
-    site.follow("2. The stack", "s/^package=.*/package=route-arbiter.deb/", f"s|PackageSha256=|{words} &|")
+    site.follow("2. The stack", f"s|PackageSha256=|{words} &|", *changes)
     made = moto_stack.described(site.aws.services.stacks["vpn"])
-    site.nodes, site.environment["ARBITER_ENDPOINT"] = made["nodes"], made["outputs"]["Endpoint"]
+    site.nodes = made["nodes"]
+    if "ARBITER_CA" in site.environment:
+        site.environment["ARBITER_ENDPOINT"] = made["outputs"]["Endpoint"]
     expect("the routes", site.routes(), before)
 
 
 def stack_is_created_and_the_old_line_loses_no_packet(site: Installation):
     [gateway] = site.ec2.describe_vpn_gateways()["VpnGateways"]
     with site.no_loss(), simulated_ec2.propagating(site.parameters["RouteTable2"], DATA_CENTRE, gateway["VpnGatewayId"]):
-        # A reader can take a wider or a propagated route for an existing one. The other forms have the default.
-        stack_is_created(site, Routes="existing")
+        # A reader can take a wider or a propagated route for an existing one. The check would say so.
+        stack_is_created(site, "s/stack create/& --no-check/", Routes="existing")
     expect("the way", site.way(), "old-line")
 
 
@@ -101,10 +109,10 @@ def route_is_unchanged_until_the_cluster_acts_and_the_stack_is_updated(site: Ins
     before = site.routes()
     # A script needs `--yes`, and `status` and `doctor` end with 3 if they have found a problem.
     for_script = ("s/mode act/& --yes/", "s/^arbiterctl (status|doctor)/& || test $? = 3/")
-    site.follow("4. The routes", *for_script, "/^aws cloudformation deploy/d")
+    site.follow("4. The routes", *for_script, "/^arbiter-stack update/d")
     until(60, lambda: any(path["verdict"] == "up" for route in site.answer("routes")["routes"] for path in route["paths"]))
     expect("the routes", site.routes(), before)
-    site.follow("4. The routes", "/^aws cloudformation deploy/!d")
+    site.follow("4. The routes", "/^arbiter-stack update/!d")
     until(60, lambda: site.way() == "router-1" and site.answer("status")["traffic"]["right"])
 
 
@@ -145,7 +153,7 @@ def nothing_is_left_in_aws(site: Installation):
         "ec2 describe-addresses --query Addresses[].PublicIp",
         "ec2 describe-instances --filters Name=instance-state-name,Values=running --query Reservations[].Instances[].InstanceId",
     )]
-    left += [str(folder) for folder in (site.folder / "pki", site.folder / "routers") if folder.exists()]
+    left += [str(folder) for folder in site.folder.glob("routers")]
     if any(it not in ("", "None") for it in left):
         raise RuntimeError(f"left: {left}")
 

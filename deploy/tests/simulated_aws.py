@@ -12,17 +12,19 @@ import simulated_ec2
 from moto.core import DEFAULT_ACCOUNT_ID
 from moto.ssm.models import ssm_backends
 from simulated_cloudformation import CloudFormation, serve
-from simulated_ec2 import REGION
+from simulated_ec2 import DOMAIN, REGION
 from stack_resources import WAIT_CONDITION
 from werkzeug.utils import send_file
 from werkzeug.wrappers import Request, Response
 
 BUCKET = "my-releases"
-HOSTS = [f"{service}.{REGION}.amazonaws.com" for service in ("cloudformation", "ec2", "logs", "s3", "ssm", f"{BUCKET}.s3")]
+HOSTS = [f"{service}.{REGION}.{DOMAIN}" for service in ("cloudformation", "ec2", "logs", "s3", "sns", "ssm", f"{BUCKET}.s3")]
 IAM, SLACK = "iam.amazonaws.com", "hooks.slack.com"
 HOSTS += [WAIT_CONDITION, IAM, SLACK]
 WEBHOOK = f"https://{SLACK}/services/of/the/test"
 DEBIAN_IMAGE = "/aws/service/debian/release/12/latest/amd64"
+# The same files as Debian's own mirror, within the region.
+MIRROR = f"my-mirror.s3.{REGION}.{DOMAIN}"
 TOKEN_LIFETIME = "x-aws-ec2-metadata-token-ttl-seconds"
 
 # Without `basicConstraints`: the certificate is no authority, so clients accept it as that of a server.
@@ -34,7 +36,7 @@ prompt = no
 [name]
 CN = AWS of the test
 [extensions]
-subjectAltName = DNS:*.{REGION}.amazonaws.com, DNS:*.s3.{REGION}.amazonaws.com, DNS:{IAM}, DNS:{SLACK}
+subjectAltName = DNS:*.{REGION}.{DOMAIN}, DNS:*.s3.{REGION}.{DOMAIN}, DNS:{IAM}, DNS:{SLACK}
 """
 
 
@@ -55,7 +57,6 @@ class Aws:
         # The Spot notice of each instance that has one.
         self.notices = {}
         self.messages = []
-        publish_image()
         (folder / "aws.cnf").write_text(CERTIFICATE)
         make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 5000 -config aws.cnf"
         subprocess.run([*make.split(), "-keyout", "aws.key", "-out", "aws.crt"], cwd=folder, check=True, capture_output=True)
@@ -76,6 +77,8 @@ class Aws:
         if f"https://{host}{path}" == WEBHOOK:
             self.messages.append(Request(environ).get_json()["text"])
             return Response("ok")(environ, start_response)
+        if host == MIRROR:
+            [host] = [it.name for it in self.mirror.iterdir()]
         if (self.mirror / host).is_dir():
             file = self.mirror / host / path.lstrip("/")
             answer = send_file(file, environ, "application/octet-stream") if file.is_file() else Response(status=404)

@@ -13,13 +13,12 @@ from unittest import mock
 import simulated_ec2
 from arbiter_stack import cli, note, programs
 from botocore.exceptions import ClientError
+from simulated_ec2 import BAD_IMAGE
 from stack_resources import client
 
 programs.POLL_S = 0.02
 note.SILENCE_S = 0
 
-# No node starts on it.
-BAD_IMAGE = "ami-00000bad"
 BAD_SUM = "b" * 64
 
 

@@ -11,7 +11,9 @@ from moto.core import DEFAULT_ACCOUNT_ID
 from moto.ec2.exceptions import EC2ClientError
 from moto.ec2.models import ec2_backends, elastic_ip_addresses, elastic_network_interfaces
 from moto.ec2.models.amis import Ami
+from moto.ec2.models.availability_zones_and_regions import Zone
 from moto.ec2.models.elastic_ip_addresses import ElasticAddress
+from moto.ec2.models.instance_types import INSTANCE_TYPE_OFFERINGS
 from moto.ec2.models.instances import Instance, InstanceBackend, InstanceState
 from moto.ec2.models.route_tables import Route
 from moto.ec2.responses.elastic_ip_addresses import ElasticIPAddresses
@@ -23,6 +25,9 @@ PARTITION, DOMAIN = ("aws-cn", "amazonaws.com.cn") if REGION.startswith("cn-") e
 
 # moto does not take the size of a volume from its image.
 IMAGE_GIB = 8
+
+# No node starts on it.
+BAD_IMAGE = "ami-00000bad"
 
 # Set while EC2 moves no route.
 busy = threading.Event()
@@ -52,6 +57,11 @@ def corrects(owner: type):
 
     return replace
 
+
+# moto knows no instance types in China, and only two of Beijing's three zones.
+backend().zones["cn-north-1"][2:] = [Zone("cn-north-1c", "cn-north-1", "cnn1-az4")]
+for offerings in INSTANCE_TYPE_OFFERINGS.values():
+    offerings.setdefault(REGION, [it | {"Location": it["Location"].replace("eu-west-1", REGION)} for it in offerings["eu-west-1"]])
 
 # moto's own addresses are random, and its Elastic IPs are on loopback.
 elastic = itertools.count(238)

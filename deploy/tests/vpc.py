@@ -45,6 +45,8 @@ class Vpc:
     def __init__(self, table: str, new_system):
         """`table`: the route table of the private subnets. `new_system` switches on a system with a name and a disk."""
         self.table, self.new_system = table, new_system
+        # Changes a system before its user data runs.
+        self.prepare = lambda system: None
         self.routes, self.applied, self.addresses, self.ended = {}, None, {}, threading.Event()
         for subnet in ("private-1", "probe"):
             run("ip", "rule", "add", "iif", subnet, "lookup", TABLE)
@@ -67,7 +69,7 @@ class Vpc:
             self.follow_routes([it for it in ec2.route_tables[self.table].routes if not it.local])
             self.follow_addresses({it.private_ip_address: it.public_ip for it in ec2.addresses if it.eni})
             for instance in [it.instance for it in list(ec2.enis.values())]:
-                if instance and instance.id not in simulated_ec2.powered:
+                if instance and instance.id not in simulated_ec2.powered and instance.image_id != simulated_ec2.BAD_IMAGE:
                     simulated_ec2.powered.add(instance.id)
                     self.start(self.machine, instance)
 
@@ -99,6 +101,9 @@ class Vpc:
         name = systems.until(30, lambda: [it["value"] for it in instance.get_tags() if it["key"] == "Name"])[0].split()[-1]
         system = self.new_system(name, instance.id)
         system.wait_and_connect(instance.private_ip)
+        # A spare instance shares its subnet with a node.
+        run("ip", "route", "add", instance.private_ip, "dev", name)
+        self.prepare(system)
         if instance.user_data:
             system.write("srv/user-data", base64.b64decode(str(instance.user_data)).decode()).chmod(0o700)
             system.inside("systemd-run", "--quiet", "--unit=user-data", "/srv/user-data")
