@@ -48,7 +48,8 @@ install_packages() {
         charon-systemd libstrongswan-standard-plugins nftables strongswan-swanctl
 }
 if command -v apt-get >/dev/null; then
-    install_packages || { apt-get -q update && install_packages; }
+    # A suite that is gone, such as old backports, fails the update of all others.
+    install_packages || { apt-get -q update || true; install_packages; }
 fi
 
 # What the files that are now replaced have made.
