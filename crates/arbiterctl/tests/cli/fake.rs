@@ -128,7 +128,8 @@ impl Node {
             Some(Say::This(answer)) => Ok(Response::new(answer.clone())),
             Some(Say::Error(status)) => Err(status.clone()),
             Some(Say::Nothing) => std::future::pending().await,
-            None => panic!("the scene has no answer to this call"),
+            // The connection breaks. A panic would first write a backtrace, for longer than some tests wait.
+            None => std::panic::resume_unwind(Box::new("the scene has no answer to this call")),
         }
     }
 }
