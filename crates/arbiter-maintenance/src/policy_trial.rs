@@ -3,6 +3,7 @@
 //! A probe that has never had an answer says nothing. So a wrong target would end the failover of its path, and nobody would notice.
 
 mod probes;
+mod strays;
 
 use crate::replacement::with_successors;
 use arbiter_control::{Control, Snapshot};
@@ -50,7 +51,7 @@ pub struct Terms {
 /// Makes a trial of a person's `ApplyPolicy`, if the log can have one. Other operations stay as they are.
 ///
 /// # Errors
-/// The policy has no probe at all through a path that works.
+/// The policy has no probe at all through a path that works, or a probe has got the target of another gateway or site.
 pub fn begin(snapshot: &Snapshot, operation: Operation, terms: Terms) -> Result<Operation, Refusal> {
     match operation {
         Operation::ApplyPolicy { version, policy } if snapshot.state.has(Feature::PolicyTrials) => {
@@ -69,6 +70,8 @@ fn at_risk(snapshot: &Snapshot, policy: &Policy) -> Result<BTreeSet<Subject>, Re
     let mut subjects = BTreeSet::new();
 
     for (before, after) in probes::renamed_subjects(&state.policy, policy) {
+        refuse_strays(policy, old.all(&before), new.all(&after))?;
+
         let is_on_trial = state.policy_trial().is_some_and(|trial| trial.subjects.contains(&before));
         let works =
             old.watching(&before).any(|probe| verdict(snapshot, probe, LogIndex(0)) == Some(Verdict::Up));
@@ -85,6 +88,18 @@ fn at_risk(snapshot: &Snapshot, policy: &Policy) -> Result<BTreeSet<Subject>, Re
         }
     }
     Ok(subjects)
+}
+
+fn refuse_strays(policy: &Policy, old: &[&Probe], new: &[&Probe]) -> Result<(), Refusal> {
+    for probe in new.iter().filter(|probe| old.iter().all(|before| before.target != probe.target)) {
+        if let Some(other) = strays::true_subject(policy, probe) {
+            let Probe { id, subject, target, .. } = probe;
+            return Err(Refusal::Other(format!(
+                "probe {id} would not watch {subject}, because {target} belongs to {other}: correct it, or insist with `--force`"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// The best that the observers of a probe say of it, after they have applied the entry `since`. `None` if none of them is heard.
