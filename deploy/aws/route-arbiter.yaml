@@ -306,6 +306,8 @@ Resources:
   Launch:
     Type: AWS::EC2::LaunchTemplate
     Properties:
+      # An update that drops the parameter must make a new version: see NameTheParameterRoutes.
+      VersionDescription: !If [RoutesUnnamed, without Routes, with Routes]
       LaunchTemplateData:
         ImageId: !Sub
           - "{{resolve:ssm:${Name}}}"

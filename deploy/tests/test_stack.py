@@ -230,6 +230,14 @@ class Stack(unittest.TestCase):
         stack.begin(template.load(), parameters).join()
         self.assertEqual((stack.status, len(self.targets(GOOD["DataCentreNetwork"]))), ("UPDATE_COMPLETE", 2))
 
+    def test_the_first_update_of_a_new_stack_deletes_no_route_either(self):
+        parameters = self.probing()
+        self.tables = [parameters["RouteTable1"], parameters["RouteTable2"]]
+        moto_stack.create(self.aws, "young", parameters)
+
+        self.aws.stacks["young"].begin(template.load(), {name: it for name, it in parameters.items() if name != "Routes"}).join()
+        self.assertEqual(len(self.targets(GOOD["DataCentreNetwork"])), 2)
+
     def test_one_update_can_not_replace_an_instance_and_leaves_it_running(self):
         parameters = self.probing()
         made = moto_stack.create(self.aws, "hasty", parameters)
