@@ -58,3 +58,12 @@ class Check(unittest.TestCase):
         moto_stack.create(self.aws, "twice", self.good)
         self.assertRaisesRegex(Stop, "exists already", self.command, "create twice")
         self.assertRaisesRegex(Stop, "Is it Routes", self.command, "update twice", routes="create")
+
+    def test_mistyped_addresses_are_named(self):
+        wrong = {"Router1": "52.50.130.777", "Subnets1": "172.61.3.0/24", "Inside2": "169.254.100"}
+        self.assertEqual(self.found(**wrong), list(wrong))
+
+    def test_no_update_deletes_routes_or_tunnels_unasked(self):
+        moto_stack.create(self.aws, "live", self.good | {"Routes": "create"})
+        for name, value in {"Routes": "existing", "DataCentreNetwork": "10.11.0.0/16", "RouteTable2": "", "Router2": ""}.items():
+            self.assertEqual(self.found("update live", **{name: value}), [name])

@@ -106,8 +106,18 @@ def subnets(values: Values) -> Iterator[str]:
 
 
 def networks(values: Values) -> Iterator[str]:
-    if ipaddress.IPv4Network(values["VpcNetwork"]).overlaps(ipaddress.IPv4Network(values["DataCentreNetwork"])):
+    vpc = ipaddress.IPv4Network(values["VpcNetwork"])
+    if vpc.overlaps(ipaddress.IPv4Network(values["DataCentreNetwork"])):
         yield "DataCentreNetwork: it overlaps VpcNetwork"
+
+    known = [vpc, *(ipaddress.IPv4Network(it) for name, it in values.items() if name.startswith("SpokeNetwork") and it)]
+    for name in ("Subnets1", "Subnets2"):
+        for subnet in filter(None, values[name].split(",")):
+            if not any(map(ipaddress.IPv4Network(subnet).subnet_of, known)):
+                yield f"{name}: {subnet} is not in VpcNetwork"
+
+    if values["Router2"] and values["Inside1"] == values["Inside2"]:
+        yield "Inside2: it is the same as Inside1. Each tunnel needs its own network"
 
 
 def name_servers(values: Values) -> Iterator[str]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from . import check, programs, template
 from .programs import Stop, say
 from .stack import AFTER_FAILURE, as_parameter, failure, has_failed, settled
@@ -50,11 +52,23 @@ def create(name: str, given: dict[str, str], with_check: bool) -> None:
     say(f"{name} is complete. Next: `arbiter-stack routers {name}`")
 
 
+def harms(present: dict[str, str], wanted: dict[str, str]) -> Iterator[str]:
+    """Changes that CloudFormation would make, and that stop the traffic."""
+    if bool(present["Router2"]) != bool(wanted["Router2"]):
+        yield "Router2: the number of tunnels can't change. Create another stack"
+
+    if present["Routes"] == "create" and wanted["Routes"] != "later":
+        for name in ("Routes", "DataCentreNetwork", "RouteTable1", "RouteTable2"):
+            if present[name] not in ("", wanted[name]):
+                yield f"{name}: CloudFormation would delete routes that are in use. If you want that, update with Routes=later first"
+
+
 def update(name: str, given: dict[str, str]) -> None:
     present = {it["ParameterKey"]: it["ParameterValue"] for it in settled(name)["Parameters"]}
     if "PackageSha256" not in present:
         raise Stop(f"{name} is no stack of Route Arbiter")
     given = {"Routes": present["Routes"] or "later"} | given
+    refuse(list(harms(present, present | given)))
 
     if has_failed(name):
         deploy(name, given | AFTER_FAILURE, "--disable-rollback")

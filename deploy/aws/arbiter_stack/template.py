@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import difflib
 import functools
+import ipaddress
 import json
 import re
 from pathlib import Path
@@ -34,7 +35,20 @@ def mistake(name: str, value: str) -> str | None:
     rules = parameters[name]
     if value not in rules.get("AllowedValues", [value]):
         return f"must be one of {', '.join(filter(None, rules['AllowedValues']))}"
-    return None if re.search(rules.get("AllowedPattern", ""), value) else str(rules["ConstraintDescription"])
+    if not re.search(rules.get("AllowedPattern", ""), value):
+        return str(rules["ConstraintDescription"])
+    return wrong_address(value)
+
+
+def wrong_address(value: str) -> str | None:
+    """The patterns of the template only count digits."""
+    try:
+        for part in value.split(","):
+            if re.fullmatch(r"(\d+\.){3}\d+(/\d+)?", part):
+                ipaddress.IPv4Network(part)
+    except ValueError as error:
+        return str(error)
+    return None
 
 
 def wrong_values(given: dict[str, str]) -> dict[str, str]:
