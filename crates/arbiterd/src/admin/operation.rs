@@ -126,7 +126,7 @@ pub(super) async fn check_ids(
     };
     match ec2.mistake_in_change(&state.policy, policy).await {
         Some(what) => Err(Status::failed_precondition(format!(
-            "{what}: correct it, or insist with `--force`; nothing was changed"
+            "{what}. If the policy is right, insist with `--force`; nothing was changed"
         ))),
         None => Ok(()),
     }

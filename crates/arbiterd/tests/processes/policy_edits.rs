@@ -104,6 +104,11 @@ async fn a_mistyped_id_or_destination_is_refused() {
     let (admin, right) = (cluster.admin("admin"), cluster.policy(ONE).await.1);
     let swapped =
         right.replace(INTERFACE_1, "first?").replace(INTERFACE_2, INTERFACE_1).replace("first?", INTERFACE_2);
+    let without_instances: String =
+        swapped.split_inclusive('\n').filter(|it| !it.starts_with("instance =")).collect();
+    let route_of_vpc = format!(
+        "[[route]]\nname = 'vpc'\ntable = '{TABLE_1}'\ndestination = '172.16.0.0/16'\npaths = ['tunnel-1', 'tunnel-2']\n"
+    );
 
     for wrong in [
         right.replace(INTERFACE_2, "eni-2d75e607"),
@@ -112,6 +117,8 @@ async fn a_mistyped_id_or_destination_is_refused() {
         right.replace("10.10.0.0/16", "10.1.0.0/16"),
         right.replace("10.10.0.0/16", "10.1.0.0/16").replace("private-", "renamed-"),
         right.replace("10.10.0.0/16", "172.16.0.0/16"),
+        format!("{right}\n{route_of_vpc}"),
+        without_instances,
         swapped,
     ] {
         std::fs::write(admin.home.join("wrong.toml"), wrong).unwrap();
