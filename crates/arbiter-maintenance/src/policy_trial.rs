@@ -67,14 +67,17 @@ pub fn begin(snapshot: &Snapshot, operation: Operation, terms: Terms) -> Result<
 fn at_risk(snapshot: &Snapshot, policy: &Policy) -> Result<BTreeSet<Subject>, Refusal> {
     let state = &snapshot.state;
     let (old, new) = (RequiredProbes::of(&state.policy), RequiredProbes::of(policy));
+    // Just after a rollback, the restored probes have not decided yet.
+    let is_retry = state.policy_edit.as_ref().is_some_and(|edit| edit.rolled_back.is_some());
     let mut subjects = BTreeSet::new();
 
     for (before, after) in probes::renamed_subjects(&state.policy, policy) {
         refuse_strays(policy, old.all(&before), new.all(&after))?;
 
         let is_on_trial = state.policy_trial().is_some_and(|trial| trial.subjects.contains(&before));
-        let works =
-            old.watching(&before).any(|probe| verdict(snapshot, probe, LogIndex(0)) == Some(Verdict::Up));
+        let works = old
+            .watching(&before)
+            .any(|probe| is_retry || verdict(snapshot, probe, LogIndex(0)) == Some(Verdict::Up));
         if !is_on_trial && (!works || probes::are_alike(old.all(&before), new.all(&after))) {
             continue;
         }

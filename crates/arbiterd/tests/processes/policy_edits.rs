@@ -15,13 +15,14 @@ async fn a_typing_error_in_the_probes_is_rolled_back_unless_the_admin_insists() 
     std::fs::write(admin.home.join("wrong.toml"), &wrong).unwrap();
 
     admin.ctl("policy apply wrong.toml --version 2 --wait").await.says(1, "The old policy is back");
-    assert_eq!(cluster.policy(ONE).await, (3, right.clone()));
+    admin.ctl("policy apply wrong.toml --version 4").await.says(1, "The old policy is back");
+    assert_eq!(cluster.policy(ONE).await, (5, right.clone()));
     cluster.until_well().await;
     cluster.fails_over().await;
 
-    admin.ctl("policy apply wrong.toml --version 4 --force").await.says(0, "policy version 4");
-    assert_eq!(cluster.policy(ONE).await, (4, wrong));
-    admin.ctl("policy rollback").await.says(0, "policy version 5");
+    admin.ctl("policy apply wrong.toml --version 6 --force").await.says(0, "policy version 6");
+    assert_eq!(cluster.policy(ONE).await, (6, wrong));
+    admin.ctl("policy rollback").await.says(0, "policy version 7");
     assert_eq!(cluster.policy(ONE).await.1, right);
 }
 
