@@ -15,6 +15,19 @@ const OUTDATED_MS: u64 = 12_000;
 /// Less than this many bytes a second fill no line that has a tunnel: 400 kbit/s. Sessions and small probes need a tenth of it.
 const BUSY_RATE: u64 = 50_000;
 
+/// A line on which nothing has arrived for this long is silent. A BFD session alone has three packets in this time.
+const SILENT_MS: u64 = 150;
+
+/// Packets that arrive for a shorter time end no interruption. After a blip, a router sends a few to say that its session has ended.
+const RESUMED_MS: u64 = 500;
+
+/// A time in which no packet at all has arrived on a line.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Silence {
+    pub from: MonoMs,
+    pub until: MonoMs,
+}
+
 /// The bytes that a tunnel has carried, since any time.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counters {
@@ -29,6 +42,11 @@ pub(super) struct Rates([u64; 2]);
 impl Rates {
     pub fn is_busy(self) -> bool {
         self.reaches(Self::default(), 0)
+    }
+
+    const fn receives_load(self) -> bool {
+        let [_, received] = self.0;
+        received >= BUSY_RATE
     }
 
     /// Whether a direction is busy, and has at least this share of the other's rate.
@@ -65,11 +83,16 @@ pub(super) struct Load {
     newest: Option<Reading>,
     /// The newest packet arrived between these times.
     arrival: (MonoMs, MonoMs),
+    /// The last silence that has interrupted a load from the site. Between single packets, a pause that has ended means nothing.
+    interruption: Option<Silence>,
 }
 
 impl Load {
     pub fn read(&mut self, now: MonoMs, counters: Counters) {
         let reading = Reading { at: now, counters };
+        if self.rates(now).receives_load() {
+            self.interruption = self.silence();
+        }
         if let Some(before) = self.newest.replace(reading)
             && counters.received > before.counters.received
         {
@@ -86,10 +109,19 @@ impl Load {
 
     /// Zero if it is not known. Counters that have begun anew give zero for one span.
     pub fn rates(&self, now: MonoMs) -> Rates {
-        let newest = self.newest.filter(|newest| now.since_ms(newest.at) < OUTDATED_MS);
-        let Some((oldest, newest)) = self.kept.front().zip(newest) else { return Rates::default() };
+        self.rates_since(self.kept.front(), SPAN_MS, now)
+    }
 
-        let span_ms = newest.at.since_ms(oldest.at).max(SPAN_MS);
+    /// The same for the last moments. A flood can end a BFD session long before it shows in the mean.
+    pub fn newest_rates(&self, now: MonoMs) -> Rates {
+        self.rates_since(self.kept.iter().nth_back(1), KEPT_EVERY_MS, now)
+    }
+
+    fn rates_since(&self, oldest: Option<&Reading>, least_ms: u64, now: MonoMs) -> Rates {
+        let newest = self.newest.filter(|newest| now.since_ms(newest.at) < OUTDATED_MS);
+        let Some((oldest, newest)) = oldest.zip(newest) else { return Rates::default() };
+
+        let span_ms = newest.at.since_ms(oldest.at).max(least_ms);
         let sent = newest.counters.sent.saturating_sub(oldest.counters.sent);
         let received = newest.counters.received.saturating_sub(oldest.counters.received);
         Rates([sent, received].map(|bytes| bytes.saturating_mul(1_000) / span_ms))
@@ -100,8 +132,14 @@ impl Load {
         self.arrival.0 >= since
     }
 
-    /// For how long nothing had arrived at the newest reading, at least.
-    pub fn silent_ms(&self) -> u64 {
-        self.newest.map_or(0, |newest| newest.at.since_ms(self.arrival.1))
+    /// The silence that goes on at the newest reading, or else the last one that has interrupted a load.
+    pub fn silence(&self) -> Option<Silence> {
+        let present = Silence { from: self.arrival.1, until: self.newest?.at };
+        if present.until.since_ms(present.from) < SILENT_MS {
+            return self.interruption;
+        }
+
+        let goes_on = self.interruption.filter(|last| present.from.since_ms(last.until) < RESUMED_MS);
+        Some(Silence { from: goes_on.unwrap_or(present).from, ..present })
     }
 }

@@ -1,7 +1,7 @@
 //! Measures a line by the answers to one probe. A probe is lost if a later one is answered first, so no timeout has a part in this.
 
 use super::facts::{LOSSES_KEPT, LineQuality, Losses, Spell};
-use super::load::Counters;
+use super::load::{Counters, Silence};
 use super::pace::{Blame, Pace};
 use super::sequential::SequentialTest;
 use super::strain::Strain;
@@ -42,9 +42,6 @@ const FALSE_SESSION_END: f64 = 1e-6;
 
 /// Enough for a line that loses half of its packets. One that loses more may count as dead.
 const LOST_FOR_DOWN_MAX: u8 = 30;
-
-/// A busy line on which nothing has arrived for this long is silent. A BFD session alone has three packets in this time.
-const SILENT_MS: u64 = 150;
 
 #[derive(Debug, Clone)]
 pub struct Meter {
@@ -245,8 +242,8 @@ impl Meter {
         self.strain.is_congested(now)
     }
 
-    pub fn is_silent(&self) -> bool {
-        self.strain.load.silent_ms() >= SILENT_MS
+    pub fn silence(&self) -> Option<Silence> {
+        self.strain.load.silence()
     }
 
     /// As of the last answer.

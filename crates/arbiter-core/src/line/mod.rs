@@ -23,6 +23,6 @@ mod tests;
 
 pub use carried::{Carried, Count};
 pub use facts::{LOSSES_KEPT, LineQuality, Losses, Spell};
-pub use load::Counters;
+pub use load::{Counters, Silence};
 pub use meter::Meter;
 pub use passage::{Passage, PassageMeter, Reading, STEADY_PACKETS};

@@ -258,7 +258,7 @@ impl Strain {
     pub fn is_congested(&self, now: MonoMs) -> bool {
         let rates = self.load.rates(now);
         let has_signs = is_within(self.filled.max(self.queued).max(self.dropped), now, FULL_FOR_MS);
-        has_signs && rates.is_busy() || rates.reaches(self.calm.1, RISEN)
+        has_signs && rates.is_busy() || rates.highest(self.load.newest_rates(now)).reaches(self.calm.1, RISEN)
     }
 }
 

@@ -331,7 +331,7 @@ impl ProbeMachine {
             few_answers_since: self.few_answers_since,
             may_be_limited: self.may_be_limited(),
             congested: self.meter.as_ref().is_some_and(|meter| meter.is_congested(self.now)),
-            line_is_silent: self.meter.as_ref().is_some_and(Meter::is_silent),
+            silence: self.meter.as_ref().and_then(Meter::silence),
             withdrawn: false,
         }
     }

@@ -48,7 +48,7 @@ pub use sessions::{have_other_states, read_together};
 pub use timing::{BURST_FACTOR, MIN_LOST, ProbeTiming};
 
 use crate::evidence::Verdict;
-use crate::line::LineQuality;
+use crate::line::{LineQuality, Silence};
 use crate::time::MonoMs;
 use serde::{Deserialize, Serialize};
 
@@ -102,9 +102,9 @@ pub struct ProbeStatus {
     /// The load of its line may hold packets up.
     #[serde(skip)]
     pub congested: bool,
-    /// No packet at all has arrived on its line for a moment.
+    /// The newest silence of its line.
     #[serde(skip)]
-    pub line_is_silent: bool,
+    pub silence: Option<Silence>,
 }
 
 /// A probe that runs is answered within its window, or is `Down`. After so many windows, it can't have been running.

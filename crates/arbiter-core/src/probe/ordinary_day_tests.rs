@@ -211,7 +211,6 @@ fn a_session_that_ends_in_a_queue_says_nothing_while_packets_arrive() {
     assert_eq!(reported(&probed.runs(10_000, BACKUP, &delayed), Down), (Up, Unknown));
     let [ping, _] = corrected(&probed.runs(10, BACKUP, &delayed), Down);
     assert_eq!(ping.trouble_since, ping.last_answer, "the session may have ended by a blip of all lines");
-    assert_eq!(reported(&probed.runs(200, BACKUP_INTO_A_CUT, lose), Down).1, Down);
 }
 
 #[test]
@@ -333,20 +332,25 @@ fn a_limit_on_a_busy_line_raises_no_doubt_between_two_readings_of_the_counters()
 }
 
 #[test]
-fn a_full_line_that_has_answered_since_its_session_ended_is_not_cut() {
+fn a_full_line_is_cut_only_if_it_fell_silent_before_its_session_ended() {
     proves("probe.load-explains-session");
-    let ping = ProbeStatus {
-        state: Up,
-        last_answer: Some(MonoMs(10_000)),
-        congested: true,
-        line_is_silent: true,
-        ..ProbeStatus::default()
-    };
+    let mut probed = Probed::new();
+    let delayed = queue(probed.rig.now, 4, 1_000);
+    let both_ways = Counters { received: BACKUP.sent, ..BACKUP };
+    probed.runs(10_000, both_ways, &delayed);
+    let session = |ping: &ProbeStatus, ended| corrected_since(ping, Down, ended)[1].state;
 
-    for (ended_ms, expected) in [(9_900, Unknown), (10_200, Down)] {
-        let [_, session] = corrected_since(&ping, Down, MonoMs(ended_ms));
-        assert_eq!(session.state, expected, "it has ended at {ended_ms}");
-    }
+    let before = probed.rig.now;
+    let silent = probed.runs(300, BACKUP_INTO_A_CUT, lose);
+    let during = probed.rig.now;
+    assert_eq!(session(&silent, before), Unknown, "the router has taken its traffic away");
+    assert_eq!(session(&silent, during), Down);
+
+    probed.runs(20, ONLY_A_SESSION, &delayed);
+    probed.runs(200, BACKUP_INTO_A_CUT, &delayed);
+    let back = probed.runs(500, both_ways, &delayed);
+    assert_eq!(session(&back, during), Down, "a blip has ended it, and not the load");
+    assert_eq!(session(&back, probed.rig.now), Unknown);
 }
 
 #[test]
@@ -366,4 +370,14 @@ fn the_first_burst_under_a_new_limit_does_not_make_a_busy_line_look_cut() {
 
     probed.rig.run_for(500, lose);
     assert_eq!(reported(&probed.rig.machine.status(), Up), (Unknown, Up));
+}
+
+#[test]
+fn a_flood_explains_the_end_of_a_session_as_soon_as_it_can_cause_that() {
+    proves("probe.load-explains-session");
+    let mut probed = Probed::new();
+    probed.runs(10_000, BACKUP, answer);
+
+    let flood = Counters { sent: 4 * BACKUP.sent, ..BACKUP };
+    assert_eq!(reported(&probed.runs(200, flood, answer), Down), (Up, Unknown));
 }

@@ -19,6 +19,9 @@ const SMALL_BYTES: u16 = 548;
 /// Small pings that have lately lost this share compete with a large one for a limit. Without one, they lose nothing when large packets do.
 const COMPETES_PERMILLE: u32 = 20;
 
+/// If a router has ended its session in a blip, the gateway hears that within this time after it: a round trip of a long line.
+const END_IS_HEARD_MS: u64 = 300;
+
 /// Corrects the states of one node's probes.
 pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus>) {
     for session_probe in policy.probes.iter().filter(|probe| probe.kind == ProbeKind::Bfd) {
@@ -52,8 +55,10 @@ pub fn read_together(policy: &Policy, states: &mut BTreeMap<ProbeId, ProbeStatus
 /// Whether the load that a ping sees explains why a session has ended. One that does not return has another cause.
 fn holds_up(ping: &ProbeStatus, session: &ProbeStatus) -> bool {
     let may_return = ping.last_answer.is_some_and(|at| at.since_ms(session.since) < SESSION_RETURNS_MS);
-    // Without the session, the router sends its traffic elsewhere. So after a newer answer, silence is no sign of a cut.
-    let may_be_cut = ping.line_is_silent && ping.last_answer <= Some(session.since);
+    // Without the session, the router sends its traffic elsewhere. So only a silence that came first shows a cut or a blip.
+    let may_be_cut = ping.silence.is_some_and(|silence| {
+        silence.from < session.since && session.since.since_ms(silence.until) < END_IS_HEARD_MS
+    });
 
     session.state == Verdict::Down && may_return && ping.state == Verdict::Up && ping.congested && !may_be_cut
 }
