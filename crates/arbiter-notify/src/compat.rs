@@ -22,6 +22,7 @@ pub(crate) fn records_episodes(state: &ClusterState) -> bool {
 pub(crate) fn fit(record: &mut IncidentRecord, state: &ClusterState) {
     if !state.has(Feature::Availability) {
         record.flowed.clear();
+        record.changed_wall_ms.clear();
     }
     if state.has(Feature::Outages) {
         return;

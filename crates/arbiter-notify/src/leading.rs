@@ -205,10 +205,13 @@ impl Leading {
         match outage_news::since(known, now.since_ms(self.outage_recorded), snapshot, outages, is_unseen) {
             Some(OutageNews::Lasts(incident)) => {
                 self.outage_recorded = now;
+                record.changed_wall_ms = outages.changes(&incident.routes);
                 record.began.push(*incident);
             }
             Some(OutageNews::Over(at)) => {
-                record.flowed = outages.flowed_since(known.and_then(|it| it.since_wall_ms).unwrap_or(at));
+                record.flowed =
+                    outages.flowed_since(known.and_then(|outage| outage.since_wall_ms).unwrap_or(at));
+                record.changed_wall_ms = outages.changes(&BTreeSet::new());
                 record.ended_wall_ms.insert(TRAFFIC.to_owned(), at);
                 record.ended.push((TRAFFIC.to_owned(), incidents::effect(snapshot)));
             }

@@ -29,6 +29,8 @@ pub(crate) struct Outages {
     recorded: BTreeSet<RouteId>,
     /// When the traffic of the last outage came back.
     ended: UnixMs,
+    /// The same for each route that is still in the record.
+    came_back: BTreeMap<RouteId, UnixMs>,
     /// The newest times in which traffic has flowed between two stops.
     flowed: VecDeque<(Period, RouteId)>,
 }
@@ -73,15 +75,33 @@ impl Outages {
                 return false;
             };
             self.flowed.extend(track.end_of_flow(traffic, wall).map(|period| (period, route.clone())));
-            self.ended = track.look(traffic, now, wall).unwrap_or(self.ended);
+            if let Some(back) = track.look(traffic, now, wall) {
+                self.ended = back;
+                self.came_back.insert(route.clone(), back);
+            }
             track.out_since.is_some() || !track.looks.is_empty() || !track.stops.is_empty()
         });
         self.flowed.drain(..self.flowed.len().saturating_sub(FLOWED_MAX));
     }
 
+    /// For a new record with these routes: when those have stopped that it adds, and those have come back that it drops.
+    pub fn changes(&self, routes: &BTreeSet<RouteId>) -> BTreeMap<RouteId, UnixMs> {
+        let stopped = routes
+            .difference(&self.recorded)
+            .filter_map(|route| Some((route.clone(), self.routes.get(route)?.out_since?)));
+        let back = self
+            .recorded
+            .difference(routes)
+            .filter_map(|route| Some((route.clone(), *self.came_back.get(route)?)));
+        stopped.chain(back).collect()
+    }
+
+    /// `since`: the beginning of an outage. A route that has joined it later can have had its first stop up to a window before.
     pub fn flowed_since(&self, since: UnixMs) -> Vec<(Period, BTreeSet<RouteId>)> {
         let mut routes: BTreeMap<Period, BTreeSet<RouteId>> = BTreeMap::new();
-        for (period, route) in self.flowed.iter().filter(|(period, _)| period.from >= since) {
+        for (period, route) in
+            self.flowed.iter().filter(|(period, _)| period.from.plus_ms(WINDOW_MS) >= since)
+        {
             routes.entry(*period).or_default().insert(route.clone());
         }
         routes.into_iter().collect()
@@ -100,6 +120,7 @@ impl Outages {
             let ended = self.routes.get_mut(route).and_then(Track::end);
             self.ended = ended.unwrap_or(self.ended);
         }
+        self.came_back.retain(|route, _| routes.contains(route));
         self.recorded = routes;
     }
 

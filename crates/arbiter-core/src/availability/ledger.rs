@@ -20,6 +20,9 @@ const CAUSE_CHARS_MAX: usize = 400;
 /// A leader writes an entry each minute. After twice this time without one, there was no leader.
 const GAP_MS: u64 = 120_000;
 
+/// Routes that change within this time share a record. A node looks at the traffic once a second.
+const TOGETHER_MS: u64 = 1_000;
+
 /// An outage, or a failover. The period of a failover is a moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disruption {
@@ -106,21 +109,27 @@ impl Ledger {
         self.written.to = self.written.to.max(now);
     }
 
-    /// From `at` on, the traffic of exactly these routes is stopped.
-    pub fn set_stopped(&mut self, routes: &BTreeSet<RouteId>, at: UnixMs, cause: &str) {
+    /// The traffic of exactly these routes is stopped now. `changed`: when a route has stopped, or has come back.
+    pub fn set_stopped(
+        &mut self,
+        routes: &BTreeSet<RouteId>,
+        changed: impl Fn(&RouteId) -> UnixMs,
+        cause: &str,
+    ) {
         let Records { open, outages, .. } = self.records();
         let mut new = routes.clone();
 
         for outage in open.iter_mut() {
-            let back: BTreeSet<RouteId> = outage.routes.difference(routes).cloned().collect();
-            if !back.is_empty() {
+            for (at, back) in by_time(&outage.routes - routes, &changed) {
                 outages.push(Disruption::new(Period { to: at, ..outage.period }, back, &outage.cause));
             }
             outage.routes.retain(|route| new.remove(route));
         }
-
-        open.push(Disruption::new(Period { from: at, to: at }, new, cause));
         open.retain(|outage| !outage.routes.is_empty());
+
+        for (at, stopped) in by_time(new, &changed) {
+            open.push(Disruption::new(Period { from: at, to: at }, stopped, cause));
+        }
     }
 
     /// A line that comes and goes is told as one outage. This takes a time in which it has worked out of the outages that are over.
@@ -191,4 +200,22 @@ impl Ledger {
             record.routes = renamed.cloned().collect();
         }
     }
+}
+
+/// The routes that have changed together, each group with its first time.
+fn by_time(
+    routes: BTreeSet<RouteId>,
+    changed: impl Fn(&RouteId) -> UnixMs,
+) -> Vec<(UnixMs, BTreeSet<RouteId>)> {
+    let in_order: BTreeSet<(UnixMs, RouteId)> =
+        routes.into_iter().map(|route| (changed(&route), route)).collect();
+
+    let mut groups: Vec<(UnixMs, BTreeSet<RouteId>)> = Vec::new();
+    for (at, route) in in_order {
+        match groups.last_mut() {
+            Some((first, group)) if at <= first.plus_ms(TOGETHER_MS) => group.extend([route]),
+            _ => groups.push((at, BTreeSet::from([route]))),
+        }
+    }
+    groups
 }

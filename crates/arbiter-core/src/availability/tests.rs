@@ -37,15 +37,26 @@ fn all(ledger: &Ledger, policy: &Policy) -> Summary {
 #[test]
 fn each_route_has_its_own_part_of_an_outage() {
     let mut ledger = ledger(100..=200);
-    ledger.set_stopped(&routes(&["private-1"]), at(110), "one tunnel");
-    ledger.set_stopped(&routes(&["private-1", "private-2"]), at(115), "both");
-    ledger.set_stopped(&routes(&["private-2"]), at(120), "the other one");
+    ledger.set_stopped(&routes(&["private-1"]), |_| at(110), "one tunnel");
+    ledger.set_stopped(&routes(&["private-1", "private-2"]), |_| at(115), "both");
+    ledger.set_stopped(&routes(&["private-2"]), |_| at(120), "the other one");
 
     let summary = all(&ledger, &policy());
     assert_eq!(figures(&summary), [(1, 10, 100), (1, 85, 100)]);
     assert_eq!(summary.routes[0].available_ppm(), Some(900_000));
     assert_eq!(figures(&ledger.summary(&policy(), period(118, 130), at(200))), [(1, 2, 12), (1, 12, 12)]);
     assert_eq!(ledger.summary(&policy(), period(0, 100), at(200)), Summary::default());
+}
+
+#[test]
+fn routes_of_one_record_keep_their_own_times() {
+    let first_and_second =
+        |first, second| move |route: &RouteId| at(if route.as_str() == "private-1" { first } else { second });
+    let mut ledger = ledger(100..=200);
+    ledger.set_stopped(&routes(&["private-1", "private-2"]), first_and_second(110, 112), "both");
+    ledger.set_stopped(&routes(&[]), first_and_second(120, 115), "");
+
+    assert_eq!(figures(&all(&ledger, &policy())), [(1, 10, 100), (1, 3, 100)]);
 }
 
 #[test]

@@ -102,4 +102,7 @@ pub struct IncidentRecord {
     /// When the traffic of which routes has flowed within the outage that ends. Since rules version 8.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub flowed: Vec<(Period, BTreeSet<RouteId>)>,
+    /// When the traffic of each route has stopped that joins the outage, or has come back that leaves it. Since rules version 8.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub changed_wall_ms: BTreeMap<RouteId, UnixMs>,
 }

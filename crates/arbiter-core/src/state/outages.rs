@@ -18,10 +18,11 @@ impl ClusterState {
 
     pub(super) fn count_outages(&mut self, wall_ms: UnixMs, record: &IncidentRecord) {
         let Some(ledger) = &mut self.availability else { return };
+        let changed = |route: &RouteId| record.changed_wall_ms.get(route).copied();
 
         if record.ended.iter().any(|(key, _)| key == TRAFFIC) {
             let ended = record.ended_wall_ms.get(TRAFFIC).copied().unwrap_or(wall_ms);
-            ledger.set_stopped(&BTreeSet::new(), ended, "");
+            ledger.set_stopped(&BTreeSet::new(), |route| changed(route).unwrap_or(ended), "");
         }
 
         record.flowed.iter().for_each(|(period, routes)| ledger.take_out(*period, routes));
@@ -35,7 +36,11 @@ impl ClusterState {
         for incident in record.began.iter().filter(|incident| incident.key == TRAFFIC) {
             // A later record of the same outage has the time of its first route.
             let began = incident.since_wall_ms.filter(|_| !ledger.has_open_outage());
-            ledger.set_stopped(&incident.routes, began.unwrap_or(wall_ms), &incident.detail);
+            ledger.set_stopped(
+                &incident.routes,
+                |route| changed(route).or(began).unwrap_or(wall_ms),
+                &incident.detail,
+            );
         }
     }
 
