@@ -18,6 +18,7 @@ use arbiter_core::planted::{Bug, planted};
 use arbiter_core::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject};
 use arbiter_core::return_path::{self, Placement};
 use arbiter_core::state::{ClusterState, Event};
+use arbiter_core::verdict::bgp::{self, BgpState, BgpStatus};
 use arbiter_core::verdict::{self, Freshness, Judgement, STARTS_WITHIN_MS, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -39,9 +40,6 @@ const BEHIND_EVERY: Duration = Duration::from_millis(10);
 
 /// Two probes through one line become `Up` within this time of each other.
 const RISE_TOGETHER_MS: u64 = 2_000;
-
-/// By then a BGP session is back from a blip, or the routes have left it for a path that has one.
-const BGP_STAYS_LOST_MS: u64 = 6_000;
 
 /// How well a path would carry the site's answers, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -91,8 +89,8 @@ impl<'a> WithdrawalInputs<'a> {
     /// Whether a withdrawal exists, or may soon be needed without any change of the log or of this node's probes.
     fn is_busy(&self) -> bool {
         let placement = self.placement();
-        let mut bgp = self.state.policy.paths.iter().filter_map(|path| self.bgp_session(path));
-        bgp.any(|session| session.state != Verdict::Up)
+        let mut bgp = self.state.policy.paths.iter().filter_map(|path| self.bgp_session(&path.id));
+        bgp.any(|session| session.state != BgpState::Established)
             || self.sessions().any(|(session, path)| {
                 self.own_rank(session, path).is_some()
                     || !return_path::successors(&path.id, &placement).is_empty()
@@ -196,7 +194,7 @@ impl<'a> WithdrawalInputs<'a> {
     /// Whether BGP tells the router instead. The router would end that session together with BFD's. So BFD does it only while no
     /// other gateway can ask for the answers.
     fn is_told_by_bgp(&self, path: &Path) -> bool {
-        if self.bgp_session(path).is_none_or(|session| session.unproven) {
+        if self.bgp_session(&path.id).is_none_or(|session| session.state == BgpState::NeverEstablished) {
             return false;
         }
 
@@ -204,19 +202,20 @@ impl<'a> WithdrawalInputs<'a> {
         let routes = policy.routes.iter().filter(|route| route.paths.contains(&path.id));
         let others: BTreeSet<&PathId> =
             routes.flat_map(|route| &route.paths).filter(|id| **id != path.id).collect();
-        !others.into_iter().filter_map(|id| policy.path(id)).all(|other| self.works_without_bgp(other))
+        !others.into_iter().all(|other| self.works_without_bgp(other))
     }
 
-    fn works_without_bgp(&self, path: &Path) -> bool {
-        let Some((judged, session)) = self.paths.get(&path.id).zip(self.bgp_session(path)) else {
+    fn works_without_bgp(&self, path: &PathId) -> bool {
+        let Some((judged, session)) = self.paths.get(path).zip(self.bgp_session(path)) else {
             return false;
         };
-        let is_lost = session.state == Verdict::Unknown && session.trouble_ms.is_none();
-        judged.verdict == Verdict::Up && is_lost && judged.for_ms.min(session.for_ms) >= BGP_STAYS_LOST_MS
+        judged.verdict == Verdict::Up
+            && session.is_missing()
+            && judged.for_ms.min(session.for_ms) >= bgp::STAYS_LOST_MS
     }
 
-    fn bgp_session(&self, path: &Path) -> Option<ProbeFact> {
-        self.facts(path, self.node_of(path)?).find(|(probe, _)| probe.kind.is_bgp()).map(|(_, fact)| fact)
+    fn bgp_session(&self, path: &PathId) -> Option<BgpStatus> {
+        BgpStatus::of(&self.state.policy, self.evidence, path)
     }
 
     /// Whether the path fails or is drained, and each of its routes has a better one.

@@ -7,12 +7,13 @@ use crate::preference::Generation;
 use crate::speaker::Session;
 use crate::status::OtherSessions;
 use arbiter_core::destination::Destination;
-use arbiter_core::evidence::{Evidence, ProbeFact, Verdict};
+use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::flow::Flows;
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
 use arbiter_core::policy::{Bgp, Probe, ProbeKind, Route, Subject};
 use arbiter_core::report::Report;
 use arbiter_core::state::ClusterState;
+use arbiter_core::verdict::bgp::{BgpState, BgpStatus};
 use arbiter_core::verdict::{self, Caveat, Freshness, Grade, Judgement, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -102,7 +103,7 @@ impl<'a> AnnouncementInputs<'a> {
     /// Whether each session of the cluster is established and has its networks.
     pub fn all_sessions_work(&self) -> bool {
         let mut sessions = self.paths.keys().filter_map(|path| self.session(path));
-        sessions.all(|session| session.state == Verdict::Up && session.trouble_ms.is_none())
+        sessions.all(|session| session.state == BgpState::Established)
     }
 
     fn can_wait(&self, own: &PathId) -> bool {
@@ -124,7 +125,7 @@ impl<'a> AnnouncementInputs<'a> {
             .paths
             .get(path)
             .is_some_and(|judged| judged.verdict == Verdict::Down && judged.for_ms >= BLIP_MS);
-        is_cut || self.session(path).is_some_and(|session| session.trouble_ms.is_some())
+        is_cut || self.session(path).is_some_and(|session| session.state == BgpState::SiteWithdrawn)
     }
 
     fn routes(&self, own: &PathId) -> impl Iterator<Item = &'a Route> {
@@ -174,8 +175,7 @@ impl<'a> AnnouncementInputs<'a> {
     /// Whether a home path may work without a session. The router's static route then leads there, and a standby must not beat it.
     fn needs_static_route(&self, home: &PathId, own: &PathId) -> bool {
         let session = self.heard_node(home).and(self.session(home));
-        let is_lost =
-            session.is_some_and(|session| session.state != Verdict::Up && session.trouble_ms.is_none());
+        let is_lost = session.is_some_and(BgpStatus::is_missing);
         // After a blip of both lines, either session may be back first.
         is_lost && (!self.is_down(home) || self.is_down(own))
     }
@@ -224,13 +224,11 @@ impl<'a> AnnouncementInputs<'a> {
     fn session_ms(&self, path: &PathId) -> Option<u64> {
         let judged = self.paths.get(path).filter(|judged| judged.verdict == Verdict::Up)?;
         let session = self.heard_node(path).and(self.session(path))?;
-        (session.state == Verdict::Up).then_some(session.for_ms.min(judged.for_ms))
+        Some(session.established_ms()?.min(judged.for_ms))
     }
 
-    /// As its node has last reported it.
-    fn session(&self, path: &PathId) -> Option<&'a ProbeFact> {
-        let probe = self.state.policy.bgp_session(path)?;
-        self.evidence.nodes.get(probe.observers.first()?)?.probes.get(&probe.id)
+    fn session(&self, path: &PathId) -> Option<BgpStatus> {
+        BgpStatus::of(&self.state.policy, self.evidence, path)
     }
 
     fn is_down(&self, path: &PathId) -> bool {

@@ -13,9 +13,7 @@ use arbiter_core::evidence::Verdict;
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::time::MonoMs;
-
-/// After a blip or a crash of BIRD, a session is back within this time. Both ends wait a second, and TCP may repeat a packet.
-const RETURNS_WITHIN_MS: u64 = 5_000;
+use arbiter_core::verdict::bgp::LEFT_AFTER_MS;
 
 /// A router sends its routes within this time of a session's start (MinRouteAdvertisementInterval, RFC 4271).
 const ANNOUNCES_WITHIN_MS: u64 = 35_000;
@@ -124,8 +122,7 @@ impl SessionWatch {
 
     fn while_lost(&self, now: MonoMs, other_session_ms: Option<u64>) -> Verdict {
         let is_passed_over = other_session_ms.is_some_and(|other_ms| {
-            self.status.state == Verdict::Down
-                || other_ms.min(now.since_ms(self.changed)) >= RETURNS_WITHIN_MS
+            self.status.state == Verdict::Down || other_ms.min(now.since_ms(self.changed)) >= LEFT_AFTER_MS
         });
         if is_passed_over && !planted(Bug::LostSessionIgnored) { Verdict::Down } else { Verdict::Unknown }
     }

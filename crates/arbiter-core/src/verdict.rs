@@ -585,6 +585,7 @@ pub fn failback_blocked(policy: &Policy, evidence: &Evidence, path: &Path, for_m
     line::flaw(policy, evidence, path).map(|(_, why)| why)
 }
 
+pub mod bgp;
 mod fresh;
 pub mod line;
 pub mod route;

@@ -5,6 +5,7 @@ use arbiter_core::evidence::NodeFacts;
 use arbiter_core::flow::Traffic;
 use arbiter_core::ids::IntentId;
 use arbiter_core::line::Passage;
+use arbiter_core::policy::Bgp;
 use arbiter_core::policy::Policy;
 use arbiter_core::rules::proves;
 use arbiter_core::state::{FailedTry, OwnIntent};
@@ -279,6 +280,8 @@ fn a_path_takes_the_answers_again_if_a_silent_gateway_sends_packets_into_it() {
 #[test]
 fn with_bgp_a_session_is_held_down_only_while_the_other_gateway_cannot_claim_the_answers() {
     let mut case = Case::healthy().drained(1);
+    Arc::make_mut(&mut case.state.policy).bgp =
+        Some(Bgp { asn: 64_512, peer_asn: 65_000, networks: Default::default(), secret: None });
     for n in [1, 2] {
         let ping = probe(&format!("bgp-{n}"), Subject::Path(tunnel(n)), &[n], &format!("169.254.{n}.1"));
         Arc::make_mut(&mut case.state.policy)

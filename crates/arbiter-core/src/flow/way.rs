@@ -7,14 +7,12 @@ use crate::line::LineQuality;
 use crate::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
 use crate::report::{Carries, Report};
 use crate::return_path;
+use crate::verdict::bgp::{self, BgpState, BgpStatus};
 use crate::verdict::{self, Caveat, Freshness, Judgement, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A router that pings its gateway, as the rendered Cisco files do, leaves a dead tunnel within this time.
 const ROUTER_NOTICES_MS: u64 = 3_500;
-
-/// Within this time of a blip or of a node's start, a BGP session is back and has its announcements.
-const BGP_RETURNS_MS: u64 = 4_000;
 
 /// After a cut that is shorter than BGP's hold time, TCP repeats an announcement within this time.
 const TCP_REPEATS_MS: u64 = 20_000;
@@ -227,8 +225,14 @@ impl<'a> Ways<'a> {
         Some(format!("answers may return through {taken}, and a stateful firewall would drop them"))
     }
 
+    /// `None` also if its node is not heard.
+    fn bgp_session(&self, id: &PathId) -> Option<BgpStatus> {
+        BgpStatus::of(&self.inputs.state.policy, self.inputs.evidence, id)
+            .filter(|session| self.is_heard(session.node))
+    }
+
     fn speaks_bgp(&self, id: &PathId) -> bool {
-        self.said(id).any(|(probe, fact)| probe.kind.is_bgp() && fact.state == Verdict::Up)
+        self.bgp_session(id).is_some_and(|session| session.state == BgpState::Established)
     }
 
     /// Whether a path's session may be up. Nothing confirms the withdrawal of a node that has fallen silent.
@@ -337,14 +341,14 @@ impl<'a> Ways<'a> {
     /// Without its session, a path can't draw the answers away from a dead one. Nor does it learn whether its router still has the site.
     fn lacks_bgp(&self, route: &Route, used: &PathId) -> Option<String> {
         self.inputs.state.policy.bgp_session(used)?;
-        let session = self.said(used).find(|(probe, _)| probe.kind.is_bgp()).map(|(_, fact)| fact);
-        if session.is_some_and(|fact| fact.trouble_ms.is_some()) {
+        let session = self.bgp_session(used);
+        if session.is_some_and(|session| session.state == BgpState::SiteWithdrawn) {
             return Some(format!("{used} is Up, but its router has withdrawn the site's networks"));
         }
-        let up_ms = session.filter(|fact| fact.state == Verdict::Up).map_or(0, |fact| fact.for_ms);
+        let up_ms = session.and_then(BgpStatus::established_ms).unwrap_or(0);
         let path_ms = self.inputs.paths.get(used)?.for_ms;
-        let has_outlasted_a_cut = up_ms > path_ms.saturating_add(BGP_RETURNS_MS);
-        if up_ms.min(path_ms) >= if has_outlasted_a_cut { TCP_REPEATS_MS } else { BGP_RETURNS_MS } {
+        let has_outlasted_a_cut = up_ms > path_ms.saturating_add(bgp::RETURNS_MS);
+        if up_ms.min(path_ms) >= if has_outlasted_a_cut { TCP_REPEATS_MS } else { bgp::RETURNS_MS } {
             return None;
         }
 
@@ -355,7 +359,7 @@ impl<'a> Ways<'a> {
                 "the site may not have heard of {used} by BGP, and may answer through {other}, which is not Up"
             )),
             None => session
-                .filter(|fact| fact.state != Verdict::Up && !fact.unproven && fact.for_ms >= BGP_RETURNS_MS)
+                .filter(|session| session.state == BgpState::Lost && session.for_ms >= bgp::RETURNS_MS)
                 .map(|_| format!("{used} is Up, but has lost its BGP session")),
         }
     }

@@ -11,6 +11,7 @@ use crate::policy::{Path, Route};
 use crate::return_path;
 use crate::state::{Assignment, ClusterState};
 use crate::time::HumanMs;
+use crate::verdict::bgp::{BgpState, BgpStatus};
 use crate::verdict::{self, Caveat, Freshness, Grade, Judgement, Viability};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,8 +67,9 @@ impl<'a> Chooser<'a> {
     pub fn new(situation: &'a Situation<'a>, plan: &'a Plan, route: &'a Route) -> Self {
         let state = situation.state;
         let followed = state.preferred_path(route).map(|(path, preference)| (&path.id, preference));
-        let has_bgp = |id: &PathId| verdict::route::has_bgp_session(&state.policy, situation.evidence, id);
-        let site_has_bgp = route.paths.iter().any(|id| has_bgp(id) == Some(true) && plan.is_up(id));
+        let bgp = |id: &PathId| Some(BgpStatus::of(&state.policy, situation.evidence, id)?.state);
+        let site_has_bgp =
+            route.paths.iter().any(|id| bgp(id) == Some(BgpState::Established) && plan.is_up(id));
         let option = |(rank, id): (usize, &PathId)| {
             let path = state.policy.path(id)?;
             let gateway = path.gateway.as_ref();
@@ -78,7 +80,7 @@ impl<'a> Chooser<'a> {
                 blocked: gateway.is_some_and(|gateway| state.is_blocked(gateway)),
                 drained: gateway.is_some_and(|gateway| state.is_drained(gateway)),
                 avoided: state.is_avoided(id, situation.now) || plan.trials.not_forwarded.contains(id),
-                lacks_bgp: site_has_bgp && has_bgp(id) == Some(false),
+                lacks_bgp: site_has_bgp && matches!(bgp(id), Some(BgpState::Lost | BgpState::SiteWithdrawn)),
             })
         };
         let options = route.paths.iter().enumerate().filter_map(option).collect();

@@ -50,10 +50,3 @@ pub fn better<'a>(one: Said<'a>, other: Said<'a>) -> Said<'a> {
         Reverse((fact.state, lost_ms))
     })
 }
-
-/// Whether the BGP session of a path is `Up`. `None` if it has never had one.
-pub fn has_bgp_session(policy: &Policy, evidence: &Evidence, path: &PathId) -> Option<bool> {
-    let probe = policy.bgp_session(path)?;
-    let fact = evidence.nodes.get(probe.observers.first()?)?.probes.get(&probe.id)?;
-    (!fact.unproven).then_some(fact.state == Verdict::Up)
-}

@@ -1,0 +1,62 @@
+//! The BGP session of a path, as the node of its gateway has last reported it.
+
+use crate::evidence::{Evidence, ProbeFact, Verdict};
+use crate::ids::{NodeId, PathId};
+use crate::policy::Policy;
+
+/// Within this time of a blip or of a start, a session is back and has its announcements. Both ends wait a second, and TCP may repeat a packet.
+pub const RETURNS_MS: u64 = 4_000;
+
+/// A second later, the routes leave for a path that has a session.
+pub const LEFT_AFTER_MS: u64 = RETURNS_MS + 1_000;
+
+/// If they are still there another second later, no path has one.
+pub const STAYS_LOST_MS: u64 = LEFT_AFTER_MS + 1_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BgpState {
+    /// Its node has said nothing of it yet.
+    Unreported,
+    /// The router may speak no BGP.
+    NeverEstablished,
+    Established,
+    /// The router has withdrawn the site's networks, in this session or in the last one.
+    SiteWithdrawn,
+    Lost,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BgpStatus {
+    /// The node that reports it. Its report may be stale.
+    pub node: NodeId,
+    pub state: BgpState,
+    /// For how long its probe has had its verdict.
+    pub for_ms: u64,
+}
+
+impl BgpStatus {
+    /// `None` if the policy has no session through this path.
+    pub fn of(policy: &Policy, evidence: &Evidence, path: &PathId) -> Option<Self> {
+        let probe = policy.bgp_session(path)?;
+        let node = *probe.observers.first()?;
+        let fact = evidence.nodes.get(&node).and_then(|facts| facts.probes.get(&probe.id));
+
+        let state = match fact {
+            None => BgpState::Unreported,
+            Some(ProbeFact { unproven: true, .. }) => BgpState::NeverEstablished,
+            Some(ProbeFact { trouble_ms: Some(_), .. }) => BgpState::SiteWithdrawn,
+            Some(ProbeFact { state: Verdict::Up, .. }) => BgpState::Established,
+            Some(_) => BgpState::Lost,
+        };
+        Some(Self { node, state, for_ms: fact.map_or(0, |fact| fact.for_ms) })
+    }
+
+    pub fn established_ms(self) -> Option<u64> {
+        (self.state == BgpState::Established).then_some(self.for_ms)
+    }
+
+    /// Whether the router is known to have no route from this session, and may well have its site.
+    pub const fn is_missing(self) -> bool {
+        matches!(self.state, BgpState::NeverEstablished | BgpState::Lost)
+    }
+}
