@@ -202,7 +202,9 @@ impl<'a> WithdrawalInputs<'a> {
         let routes = policy.routes.iter().filter(|route| route.paths.contains(&path.id));
         let others: BTreeSet<&PathId> =
             routes.flat_map(|route| &route.paths).filter(|id| **id != path.id).collect();
-        !others.into_iter().all(|other| self.works_without_bgp(other))
+        let is_down = |id: &PathId| self.paths.get(id).is_some_and(|judged| judged.verdict == Verdict::Down);
+        let mut living = others.into_iter().filter(|id| !is_down(id)).peekable();
+        living.peek().is_none() || !living.all(|other| self.works_without_bgp(other))
     }
 
     fn works_without_bgp(&self, path: &PathId) -> bool {
