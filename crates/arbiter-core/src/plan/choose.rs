@@ -342,16 +342,22 @@ impl<'a> Chooser<'a> {
         Some(Choice::Move { to: followed.clone(), cause: Cause::Follow, reasons })
     }
 
+    fn why_none_is_open(&self, here: &Candidate<'a>) -> String {
+        let others = || self.options.iter().filter(|other| other.path.id != here.path.id);
+        if let Some(avoided) = others().find(|other| other.avoided) {
+            return format!("traffic has lately stopped on {}", avoided.path.id);
+        }
+        match others().find(|other| other.lacks_bgp && other.judgement.verdict == Verdict::Up) {
+            Some(other) => format!("{} has no BGP session", other.path.id),
+            None => "no other path is Up".to_owned(),
+        }
+    }
+
     fn drain(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         let gateway = here.path.gateway.as_ref()?;
         let request = self.situation.state.request_to_avoid(gateway)?;
         let Some(to) = self.best(Candidate::is_open) else {
-            why.push(match self.options.iter().find(|it| it.avoided && it.path.id != here.path.id) {
-                Some(avoided) => {
-                    format!("its gateway is drained, but traffic has lately stopped on {}", avoided.path.id)
-                }
-                None => "its gateway is drained, but no other path is Up".to_owned(),
-            });
+            why.push(format!("its gateway is drained, but {}", self.why_none_is_open(here)));
             return None;
         };
         let mut reasons = vec![request.say(gateway, self.situation.now)];
