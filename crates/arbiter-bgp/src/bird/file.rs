@@ -1,13 +1,11 @@
 //! The gateway's `bird.conf`. It has no protocol `kernel`, so nothing that a router announces can change a route of the gateway.
 
 use crate::speaker::{Configuration, Session};
+use arbiter_core::verdict::bgp::HOLD_S;
 use std::net::IpAddr;
 
 /// BIRD must listen somewhere, although the gateway opens each session. Port 179 stays free for another routing daemon.
 pub(super) const PORT: u16 = 1_179;
-
-/// A session ends after so many seconds of silence. No failover waits for that, so it is long enough for a full line.
-const HOLD_S: u32 = 30;
 
 /// The filter accepts each expected network, and those that contain it.
 const ROUTES_PER_NETWORK: usize = 32;

@@ -14,9 +14,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A router that pings its gateway, as the rendered Cisco files do, leaves a dead tunnel within this time.
 const ROUTER_NOTICES_MS: u64 = 3_500;
 
-/// After a cut that is shorter than BGP's hold time, TCP repeats an announcement within this time.
-const TCP_REPEATS_MS: u64 = 20_000;
-
 pub(super) fn decides_by_packets(probe: &Probe) -> bool {
     probe.role == ProbeRole::Required && probe.kind.sends_packets()
 }
@@ -348,7 +345,7 @@ impl<'a> Ways<'a> {
         let up_ms = session.and_then(BgpStatus::established_ms).unwrap_or(0);
         let path_ms = self.inputs.paths.get(used)?.for_ms;
         let has_outlasted_a_cut = up_ms > path_ms.saturating_add(bgp::RETURNS_MS);
-        if up_ms.min(path_ms) >= if has_outlasted_a_cut { TCP_REPEATS_MS } else { bgp::RETURNS_MS } {
+        if up_ms.min(path_ms) >= if has_outlasted_a_cut { bgp::TCP_REPEATS_MS } else { bgp::RETURNS_MS } {
             return None;
         }
 

@@ -4,6 +4,13 @@ use crate::evidence::{Evidence, ProbeFact, Verdict};
 use crate::ids::{NodeId, PathId};
 use crate::policy::Policy;
 
+/// A session ends after so many seconds of silence. With fewer, a flood would often end it. With more, it would outlast longer cuts, after
+/// which TCP holds its announcements back for as long again.
+pub const HOLD_S: u64 = 15;
+
+/// Within this time of a cut's end, TCP has repeated an announcement, or a new session has brought it.
+pub const TCP_REPEATS_MS: u64 = (HOLD_S * 1_000 + RETURNS_MS) / 2;
+
 /// Within this time of a blip or of a start, a session is back and has its announcements. Both ends wait a second, and TCP may repeat a packet.
 pub const RETURNS_MS: u64 = 4_000;
 

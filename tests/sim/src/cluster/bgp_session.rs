@@ -4,14 +4,17 @@
 use super::random::Random;
 use arbiter_bgp::{Failure, SessionState, SiteNetworks};
 use arbiter_core::destination::Destination;
+use arbiter_core::verdict::bgp::HOLD_S;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Each network with its MED.
 pub type Announced = Arc<BTreeMap<Destination, u32>>;
 
-/// The hold time of the gateway's BIRD.
-const HOLD_MS: u64 = 30_000;
+const HOLD_MS: u64 = HOLD_S * 1_000;
+
+/// A session without news sends a keepalive after this time. While TCP repeats that, an update waits behind it.
+const KEEPALIVE_MS: u64 = HOLD_MS / 3;
 
 /// BIRD waits a second after an error, and then up to two for its next attempt or TCP's.
 const CONNECTS_AFTER_MS: (u64, u64) = (1_000, 3_000);
@@ -45,6 +48,7 @@ pub struct BgpSession {
     pub at_router: Option<Announced>,
     /// `None` while the gateway has no session.
     at_gateway: Option<SiteNetworks>,
+    /// The time since a message last arrived.
     silent_ms: u64,
     /// When the next segment or connection gets its chance, and how many have been lost in a row.
     due_in_ms: Option<u64>,
@@ -75,9 +79,7 @@ impl BgpSession {
                 random.between(least_ms, most_ms) + 4 * step.one_way_ms
             }
             (None, None) => return,
-            (Some(_), Some(known)) if self.at_router == self.configured && known == self.networks(step) => {
-                return;
-            }
+            (Some(_), Some(known)) if known == self.networks(step) && !self.has_message() => return,
             _ => step.one_way_ms,
         };
 
@@ -92,9 +94,13 @@ impl BgpSession {
         }
     }
 
+    fn has_message(&self) -> bool {
+        self.at_router != self.configured || self.silent_ms >= KEEPALIVE_MS || self.due_in_ms.is_some()
+    }
+
     /// What ends the session without any packet.
     fn follow_ends(&mut self, step: Step) {
-        self.silent_ms = if step.passes { 0 } else { self.silent_ms + step.lasts_ms };
+        self.silent_ms += step.lasts_ms;
         let has_expired = self.silent_ms >= HOLD_MS;
         self.configured.take_if(|_| !step.host_runs);
         self.at_router.take_if(|_| has_expired || step.bfd_has_ended);
@@ -107,6 +113,7 @@ impl BgpSession {
 
     /// An end without the session resets the connection of the other one.
     fn deliver(&mut self, step: Step) {
+        self.silent_ms = 0;
         self.retransmissions = 0;
         (self.at_router, self.at_gateway) = if self.at_router.is_some() == self.at_gateway.is_some() {
             (self.configured.clone(), Some(self.networks(step)))
