@@ -62,8 +62,6 @@ exemptions! {
         "No probe through an address was ever answered on the other gateway, and the holder is only silent or unanswered",
     "T1" UnknownGrace "unknown-grace"
         "`unknown_grace` comes on top if no node can tell that the path in use has failed: its gateway's node is silent, or no probe through it was ever answered. A dead gateway is only silent unless two other voters probe it",
-    "T1" Freeze "freeze"
-        "`freeze_for` comes on top if the route is frozen, its gateway lives, and nothing shows that the other path works",
     "T1" Opening "opening"
         "`opens_within` comes on top if the route moves with an address, whose tunnel must open",
     "T1" NextTry "next-try"

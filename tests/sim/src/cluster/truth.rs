@@ -7,6 +7,7 @@ use super::trace::Trace;
 use arbiter_bgp::SiteNetworks;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Probe, ProbeKind};
+use arbiter_core::verdict::bgp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -264,9 +265,12 @@ impl Truth {
         self.look(|inner| inner.bgp_sessions.get(&(node, site)).copied())
     }
 
-    /// Whether the site speaks BGP, and this gateway does not hear its network.
+    /// Whether the site speaks BGP, and this gateway does not hear its network. A session that may still return does not count.
     pub fn lacks_bgp(&self, node: NodeId, site: usize) -> bool {
-        self.bgp_session(node, site).is_some_and(|(shown, _)| shown != Some(SiteNetworks::Announced))
+        self.bgp_session(node, site).is_some_and(|(shown, since_ms)| match shown {
+            Some(networks) => networks != SiteNetworks::Announced,
+            None => self.1.now_ms() - since_ms >= bgp::RETURNS_MS || !self.has_lan(node, site),
+        })
     }
 
     /// From now on the gateways share the address of the first site's tunnel. This one has it, and its tunnel is open.

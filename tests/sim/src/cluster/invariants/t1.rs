@@ -148,7 +148,6 @@ impl Returns {
         let address = sim.policy.addresses().next().map_or(Address::default(), |(_, it)| it.clone());
         match wait {
             Exemption::UnknownGrace => timing.unknown_grace_ms,
-            Exemption::Freeze => timing.freeze_for_ms,
             Exemption::Opening => address.opens_within_ms,
             // It is at most as long as the tries have lasted.
             Exemption::NextTry => {
@@ -229,8 +228,7 @@ impl<'a> Case<'a> {
         let best = others.max_by_key(|signs| (*signs == Signs::Works, *signs == Signs::Mute));
         let best = best.ok_or_else(|| self.why_no_target().unwrap_or(Exemption::AnswersLost))?;
         match (signs(here), best) {
-            (Signs::Dead, _) | (Signs::Fails, Signs::Works) => Ok(&[]),
-            (Signs::Fails, Signs::Mute) => Ok(&[Exemption::Freeze]),
+            (Signs::Dead, _) | (Signs::Fails, Signs::Works | Signs::Mute) => Ok(&[]),
             (Signs::Works, Signs::Works) if drops.is_shown(self.sim, self.sight, self.route, here) => Ok(&[]),
             (Signs::Works, Signs::Works) => Err(self.why_unseen(here, drops)),
             // A node that does not work with the others may still be heard, and its probes are answered.
