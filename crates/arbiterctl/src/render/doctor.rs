@@ -3,7 +3,7 @@
 use super::page::{Page, Span, Style};
 use super::{Readable, view_footer};
 use arbiter_core::time::{HumanMs, Utc};
-use arbiter_proto::v1::{DoctorReply, Finding, PathProof};
+use arbiter_proto::v1::{BgpSession, BgpState, DoctorReply, Finding, PathProof};
 use arbiter_proto::words::severity_style;
 
 /// The urgencies by which findings are counted, most urgent first. Each has a singular and a plural.
@@ -34,6 +34,7 @@ fn lay_out(reply: &DoctorReply, wide: bool) -> Page {
         .map(|it| Span::plain(format!("{}: {}. To add it: {}", it.name, it.costs, it.remedy)));
     for (label, lines) in [
         ("PROVED", proved),
+        ("BGP", reply.bgp_sessions.iter().map(bgp_session).collect()),
         ("DRILL", failed.collect()),
         ("BY HAND", by_hand.collect()),
         ("MISSING", missing.collect()),
@@ -61,6 +62,17 @@ fn proof(PathProof { path, up, proved_wall_ms, unverified }: &PathProof) -> Span
             Span::new(Style::Warn, format!("{path}: not now, and not by a drill (`arbiterctl drill`)"))
         }
     }
+}
+
+fn bgp_session(session: &BgpSession) -> Span {
+    let (style, words) = match session.state() {
+        BgpState::Established => (Style::Good, "established"),
+        BgpState::Unknown => (Style::Warn, "unknown, because its node is not heard"),
+        BgpState::NeverEstablished => (Style::Warn, "never established"),
+        BgpState::Lost => (Style::Bad, "lost"),
+        BgpState::SiteWithdrawn => (Style::Bad, "the router has withdrawn the site's networks"),
+    };
+    Span::new(style, format!("{} with {}: {words}", session.path, session.router))
 }
 
 fn count(reply: &DoctorReply) -> Span {

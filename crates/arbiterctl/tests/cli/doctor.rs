@@ -4,7 +4,9 @@ use crate::fake::{Fake, Play, Say};
 use crate::run::against;
 use crate::{golden, scenes};
 use arbiter_core::health::Code;
-use arbiter_proto::v1::{Alarm, DoctorReply, Examination, Finding, MissingFeature, PathProof};
+use arbiter_proto::v1::{
+    Alarm, BgpSession, BgpState, DoctorReply, Examination, Finding, MissingFeature, PathProof,
+};
 use tonic::Status;
 
 fn nodes() -> Vec<String> {
@@ -54,6 +56,13 @@ fn ill() -> DoctorReply {
             unverified: false,
         })
         .to_vec(),
+        bgp_sessions: [(1, BgpState::Established), (2, BgpState::Lost)]
+            .map(|(number, state)| BgpSession {
+                path: format!("tunnel-{number}"),
+                router: format!("169.254.{number}00.1"),
+                state: state.into(),
+            })
+            .to_vec(),
         admitted_by_hand: vec!["witness: the policy names no `interface` for this node".to_owned()],
         missing: vec![MissingFeature {
             name: "receiver".into(),

@@ -3,10 +3,12 @@
 
 use super::{AdminService, drill, forwarded, missing, status, unavailable};
 use crate::admin::forward;
-use arbiter_control::{AskError, PreflightResult};
+use arbiter_control::{AskError, PreflightResult, Snapshot};
 use arbiter_core::doctor::{self, Finding};
+use arbiter_core::ids::PathId;
 use arbiter_core::report::Report;
 use arbiter_core::state::ClusterState;
+use arbiter_core::verdict::bgp::{BgpState, BgpStatus};
 use arbiter_proto::v1;
 use tonic::Status;
 
@@ -37,6 +39,12 @@ impl AdminService {
             age_ms: examined.age_ms,
             findings: examined.findings.iter().map(finding).collect(),
             paths: drill::proofs(&snapshot),
+            bgp_sessions: snapshot
+                .plan
+                .paths
+                .keys()
+                .filter_map(|path| bgp_session(&snapshot, path))
+                .collect(),
             failed_drill: snapshot.state.drill.as_ref().and_then(|drill| drill.failure.clone()),
             admitted_by_hand: admitted_by_hand(&snapshot.state),
             missing: missing::features(&self.access.policy(), self.features, &self.own_alarms.trust),
@@ -74,4 +82,20 @@ const fn not_leader() -> Result<PreflightResult, AskError> {
 
 fn finding(finding: &Finding) -> v1::Finding {
     v1::Finding { alarm: Some(status::alarm(&finding.alarm)), said_by: finding.said_by.clone() }
+}
+
+fn bgp_session(snapshot: &Snapshot, path: &PathId) -> Option<v1::BgpSession> {
+    let policy = &snapshot.state.policy;
+    let router = policy.bgp_session(path)?.target;
+    let heard =
+        BgpStatus::of(policy, &snapshot.evidence, path).filter(|session| snapshot.is_fresh(session.node));
+
+    let state = match heard.map(|session| session.state) {
+        None | Some(BgpState::Unreported) => v1::BgpState::Unknown,
+        Some(BgpState::Established) => v1::BgpState::Established,
+        Some(BgpState::NeverEstablished) => v1::BgpState::NeverEstablished,
+        Some(BgpState::Lost) => v1::BgpState::Lost,
+        Some(BgpState::SiteWithdrawn) => v1::BgpState::SiteWithdrawn,
+    };
+    Some(v1::BgpSession { path: path.to_string(), router: router.to_string(), state: state.into() })
 }
