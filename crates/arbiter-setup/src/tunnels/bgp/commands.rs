@@ -20,6 +20,7 @@ enum Dialect {
 }
 
 pub(in crate::tunnels) fn frr(router: &Router<'_>) -> RenderedFile {
+    let receive_ms = Bgp::BFD_INTERVAL_MS;
     let text = format!(
         "\
 ! {MARK}. For a router with FRR instead of BIRD: turn on bgpd and bfdd in /etc/frr/daemons, and run
@@ -27,7 +28,7 @@ pub(in crate::tunnels) fn frr(router: &Router<'_>) -> RenderedFile {
 bfd
  profile route-arbiter
   detect-multiplier {BFD_MULTIPLIER}
-  receive-interval {BFD_INTERVAL_MS}
+  receive-interval {receive_ms}
   transmit-interval {BFD_INTERVAL_MS}
  exit
 exit
