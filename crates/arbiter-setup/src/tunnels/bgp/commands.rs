@@ -21,6 +21,14 @@ enum Dialect {
 
 pub(in crate::tunnels) fn frr(router: &Router<'_>) -> RenderedFile {
     let receive_ms = Bgp::BFD_INTERVAL_MS;
+    // Otherwise FRR makes its BFD session anew when BGP first comes up, and the gateway sees a failure of a second.
+    let with_bfd = router.sessions.iter().filter(|(_, peering)| peering.session.has_bfd);
+    let peers: String = with_bfd
+        .map(|(tunnel, _)| {
+            format!(" peer {}\n  profile route-arbiter\n exit\n", tunnel.gateway.inside.address)
+        })
+        .collect();
+
     let text = format!(
         "\
 ! {MARK}. For a router with FRR instead of BIRD: turn on bgpd and bfdd in /etc/frr/daemons, and run
@@ -31,7 +39,7 @@ bfd
   receive-interval {receive_ms}
   transmit-interval {BFD_INTERVAL_MS}
  exit
-exit
+{peers}exit
 {}",
         Dialect::Frr.commands(router)
     );
