@@ -90,6 +90,8 @@ pub enum Feature {
     PolicyTrials,
     /// The state keeps outages and failovers for years.
     Availability,
+    /// The end of a BFD session counts on a line that has lost its probes only in blips.
+    Blips,
     /// The state has an access list.
     AccessList,
     /// A policy may have BGP sessions.
@@ -134,6 +136,7 @@ impl Feature {
             | Self::ManualFailback
             | Self::PolicyTrials
             | Self::Availability
+            | Self::Blips
             | Self::AccessList
             | Self::Bgp
             | Self::TypedCauses => 8,

@@ -140,13 +140,22 @@ fn write_line(line: &LineQuality) -> v1::MeasuredLine {
         lost: losses.iter().flat_map(|it| &it.lost).map(|it| u32::from(*it)).collect(),
         full: line.full,
         few_answers: line.few_answers,
+        blips: line.blips,
     }
 }
 
 /// Losses beyond the bounds of this version count as unknown. A part of them would make the line look better.
 fn read_line(line: &v1::MeasuredLine) -> LineQuality {
     let v1::MeasuredLine {
-        loss_permille, round_trip_us, slow, times_bad, good_for_s, full, few_answers, ..
+        loss_permille,
+        round_trip_us,
+        slow,
+        times_bad,
+        good_for_s,
+        full,
+        few_answers,
+        blips,
+        ..
     } = *line;
     let losses = line.probes.filter(|_| line.lost.len() <= LOSSES_KEPT).and_then(|probes| {
         let lost = line.lost.iter().map(|it| u16::try_from(*it).ok()).collect::<Option<_>>()?;
@@ -163,6 +172,7 @@ fn read_line(line: &v1::MeasuredLine) -> LineQuality {
         losses,
         full,
         few_answers,
+        blips,
     }
 }
 
@@ -384,6 +394,7 @@ mod tests {
                 losses: Some(Losses { probes: 300, lost: vec![7, 2] }),
                 full: true,
                 few_answers: true,
+                blips: true,
             }),
             trouble_ms: Some(130),
             state: Verdict::Down,

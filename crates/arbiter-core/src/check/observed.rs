@@ -48,10 +48,11 @@ impl<'a> Observed<'a> {
         let none_sends = !probes.iter().any(|probe| probe.kind.sends_packets());
         let is_kernel = |probe: &Probe| strict && probe.kind == ProbeKind::Forwarding;
         let shows = |probe: &Probe| !strict || probe.kind.sends_packets() || none_sends && !is_kernel(probe);
-        // On a line that loses 3 % of its pings, a session that has just ended may only have lost its packets.
+        // On a line that loses 3 % of its pings one by one, a session that has just ended may only have lost its packets.
         let fact = |probe: &Probe| self.evidence.nodes.get(&observer)?.probes.get(&probe.id);
         let mut answered = probes.iter().filter_map(|probe| fact(probe)).filter(|it| it.state == Verdict::Up);
-        let is_lossy = answered.any(|it| it.line.as_ref().is_some_and(|line| line.loss_permille >= 30));
+        let is_lossy =
+            answered.any(|it| it.line.as_ref().is_some_and(|line| line.loss_permille >= 30 && !line.blips));
         let is_chance = |probe: &Probe| {
             probe.kind == ProbeKind::Bfd
                 && is_lossy

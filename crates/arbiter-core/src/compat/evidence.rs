@@ -10,6 +10,10 @@ impl Evidence {
         if !Feature::Trials.is_in(rules_version) {
             self.nodes.values_mut().for_each(|facts| facts.passages.clear());
         }
+        if !Feature::Blips.is_in(rules_version) {
+            let probes = self.nodes.values_mut().flat_map(|facts| facts.probes.values_mut());
+            probes.filter_map(|fact| fact.line.as_mut()).for_each(|line| line.blips = false);
+        }
         if !Feature::BadLines.is_in(rules_version) {
             self.nodes
                 .values_mut()

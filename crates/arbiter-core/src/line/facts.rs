@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 /// The most losses that are remembered. With so many on each of two lines, twice the loss is no chance.
 pub const LOSSES_KEPT: usize = 128;
 
+/// From this loss on, five packets of a BFD session in a row are lost more than once a year.
+pub(super) const BREAKS_SESSIONS_PERMILLE: u32 = 30;
+
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LineQuality {
@@ -19,6 +22,9 @@ pub struct LineQuality {
     /// Most of its answers take longer than `max_round_trip`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub slow: bool,
+    /// It has lost its probes in a few blips, and not one by one. Set since rules version 8.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub blips: bool,
     /// How often it has turned bad without some good hours in between.
     pub times_bad: u32,
     /// For how many seconds it has been good since then.
@@ -37,6 +43,11 @@ pub struct LineQuality {
 impl LineQuality {
     pub const fn is_bad(&self) -> bool {
         self.lossy.is_some() || self.slow
+    }
+
+    /// Whether a BFD session ends by chance on this line.
+    pub const fn breaks_sessions(&self) -> bool {
+        self.loss_permille >= BREAKS_SESSIONS_PERMILLE && !self.blips
     }
 }
 

@@ -1,6 +1,6 @@
 //! Measures a line by the answers to one probe. A probe is lost if a later one is answered first, so no timeout has a part in this.
 
-use super::facts::{LOSSES_KEPT, LineQuality, Losses, Spell};
+use super::facts::{BREAKS_SESSIONS_PERMILLE, LOSSES_KEPT, LineQuality, Losses, Spell};
 use super::load::{Counters, Silence};
 use super::pace::{Blame, Pace};
 use super::sequential::SequentialTest;
@@ -289,7 +289,8 @@ impl Meter {
         self.loss.as_ref().is_some_and(is_undecided) || self.strain.tests_relief(self.answered)
     }
 
-    fn loss_permille(&self) -> u32 {
+    /// The count after which losses are shown.
+    fn shown_from(&self) -> u64 {
         let began = if self.is_lossy() {
             self.clear.1
         } else if self.may_be_full() {
@@ -297,9 +298,30 @@ impl Meter {
         } else {
             0
         };
-        let since = began.max(self.kept_from).max(self.counted.saturating_sub(SHOWN_PROBES));
-        let lost = self.lost.len() - self.lost.partition_point(|(count, _)| *count <= since);
-        u32::try_from(lost as u64 * 1_000 / (self.counted - since).max(1)).unwrap_or(1_000)
+        began.max(self.kept_from).max(self.counted.saturating_sub(SHOWN_PROBES))
+    }
+
+    /// The counts of the lost probes among those that are shown.
+    fn shown_losses(&self) -> impl ExactSizeIterator<Item = u64> {
+        let since = self.shown_from();
+        self.lost.range(self.lost.partition_point(|(count, _)| *count <= since)..).map(|(count, _)| *count)
+    }
+
+    fn permille_of_shown(&self, probes: usize) -> u32 {
+        u32::try_from(probes as u64 * 1_000 / (self.counted - self.shown_from()).max(1)).unwrap_or(1_000)
+    }
+
+    fn loss_permille(&self) -> u32 {
+        self.permille_of_shown(self.shown_losses().len())
+    }
+
+    /// Whether the losses lie in a few gaps, each of several probes. Chance makes many gaps, and mostly of one.
+    fn has_only_blips(&self) -> bool {
+        let lost = self.shown_losses().len();
+        let pairs = self.shown_losses().zip(self.shown_losses().skip(1));
+        let gaps = lost - pairs.filter(|(one, next)| one + 1 == *next).count();
+
+        gaps > 0 && lost >= 2 * gaps && self.permille_of_shown(gaps) < BREAKS_SESSIONS_PERMILLE
     }
 
     /// So many losses in a row are no chance on this line. Zero if its loss has no limit, unless its load may cause them: only `Down` takes
@@ -343,6 +365,7 @@ impl Meter {
             round_trip_us: round_trip_us.saturating_add(last_digit / 2) / last_digit * last_digit,
             lossy: self.is_lossy().then_some(spell),
             slow: self.slowness.is_proved(),
+            blips: self.has_only_blips(),
             times_bad: self.times_bad,
             good_for_s: if self.times_bad > 0 { self.answered.since_ms(self.last_bad) / 1_000 } else { 0 },
             losses: Some(Losses {

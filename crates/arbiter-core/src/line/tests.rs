@@ -102,3 +102,15 @@ fn after_a_long_interruption_a_bad_line_is_only_on_probation() {
     assert_eq!(after(10), (true, true, 1, 0));
     assert_eq!(after(90), (false, false, 1, 0));
 }
+
+#[test]
+fn the_same_loss_ends_sessions_by_chance_only_if_it_is_scattered() {
+    proves("line.chance-is-no-fault");
+    for (in_a_row, every, is_chance) in [(1, 20, true), (3, 60, false), (3, 6, true)] {
+        let line =
+            Probed::new(LineLimits::default()).sends(300, |seq| (seq % every >= in_a_row).then_some(20));
+
+        assert!(line.loss_permille > 40, "{line:?}");
+        assert_eq!(line.breaks_sessions(), is_chance, "{in_a_row} of {every}");
+    }
+}

@@ -11,9 +11,6 @@ use crate::probe::TROUBLE_LINGERS_MS;
 use crate::time::HumanMs;
 use crate::words::{percent, round_trip};
 
-/// From this loss on, five packets of a BFD session in a row are lost more than once a year.
-const BREAKS_SESSIONS_PERMILLE: u32 = 30;
-
 /// Such a session is back within this time. Its handshake has a packet each second, and these are lost as well.
 pub(crate) const SESSION_RETURNS_MS: u64 = 30_000;
 
@@ -73,8 +70,7 @@ impl Caveat {
 
 /// Whether a probe shows a line that works, and on which a BFD session ends by chance.
 pub(super) fn breaks_sessions(fact: &ProbeFact) -> bool {
-    fact.state == Verdict::Up
-        && fact.line.as_ref().is_some_and(|it| it.loss_permille >= BREAKS_SESSIONS_PERMILLE)
+    fact.state == Verdict::Up && fact.line.as_ref().is_some_and(LineQuality::breaks_sessions)
 }
 
 /// The measurements of one path.

@@ -137,7 +137,9 @@ fn a_session_that_a_lossy_line_has_ended_causes_no_failover() {
     let session =
         Probe { kind: ProbeKind::Bfd, ..probe("bfd", Subject::Path(tunnel(1)), &[1], "169.254.100.1") };
     let cluster = Cluster::formed(&policy_with(|it| it.probes.push(session)));
-    for (first, for_ms, fails_over) in [(good(), 0, true), (lossy(), 29_999, false), (lossy(), 30_000, true)]
+    let blips = LineQuality { loss_permille: 40, blips: true, ..good() };
+    for (first, for_ms, fails_over) in
+        [(good(), 0, true), (blips, 0, true), (lossy(), 29_999, false), (lossy(), 30_000, true)]
     {
         let evidence = with(&cluster, first, lossy()).says(1, "bfd", Verdict::Down, for_ms);
         assert_eq!(moves(&cluster, &evidence, 2, Cause::Failover), fails_over, "{for_ms}");
