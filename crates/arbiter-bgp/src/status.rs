@@ -8,7 +8,7 @@
 //! | is lost, and another tunnel has one | `Down`: the site answers there, so the routes must follow |
 //! | is lost otherwise | `Unknown`: the router has its last resort, and the other probes decide |
 
-use crate::speaker::{SessionState, SiteNetworks};
+use crate::speaker::{Failure, SessionState, SiteNetworks};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::probe::ProbeStatus;
@@ -98,7 +98,7 @@ impl SessionWatch {
             (true, Some(_)) => self.status.state,
             (true, None) => Verdict::Unknown,
             (false, _) if self.is_established => Verdict::Up,
-            (false, _) => self.while_lost(now, others.up_ms),
+            (false, _) => self.while_lost(now, session, others.up_ms),
         };
         if state != self.status.state {
             (self.status.state, self.status.since) = (state, now);
@@ -120,9 +120,14 @@ impl SessionWatch {
         };
     }
 
-    fn while_lost(&self, now: MonoMs, other_session_ms: Option<u64>) -> Verdict {
+    fn while_lost(&self, now: MonoMs, session: &SessionState, other_session_ms: Option<u64>) -> Verdict {
+        // A fault of the site can end for all sessions at once. One of this gateway does not end because another session is back.
+        let may_return_too = matches!(session, Err(Failure::NotEstablished(_) | Failure::OtherSpeaker(_)));
+        let lost_ms = now.since_ms(self.changed);
+
         let is_passed_over = other_session_ms.is_some_and(|other_ms| {
-            self.status.state == Verdict::Down || other_ms.min(now.since_ms(self.changed)) >= LEFT_AFTER_MS
+            let waited_ms = if may_return_too { lost_ms.min(other_ms) } else { lost_ms };
+            self.status.state == Verdict::Down || waited_ms >= LEFT_AFTER_MS
         });
         if is_passed_over && !planted(Bug::LostSessionIgnored) { Verdict::Down } else { Verdict::Unknown }
     }
@@ -131,11 +136,10 @@ impl SessionWatch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::speaker::Failure;
     use SiteNetworks::{Announced, NotYetAnnounced, Withdrawn};
     use Verdict::{Down, Unknown, Up};
 
-    const LOST: SessionState = Err(Failure::NotRunning);
+    const LOST: SessionState = Err(Failure::NotEstablished(String::new()));
 
     /// Each step has its time, the session, the age of another session, and the expected state. Times are seconds.
     fn play(steps: &[(u64, SessionState, Option<u64>, Verdict)]) {
@@ -193,5 +197,16 @@ mod tests {
             watch.look(MonoMs(at_ms), &Ok(networks), OtherSessions { up_ms: None, none_is_better });
             assert_eq!(watch.status().state, expected, "at {at_ms} ms");
         }
+    }
+
+    #[test]
+    fn a_bird_that_has_long_been_dead_gets_no_new_wait_when_another_session_returns() {
+        const DEAD: SessionState = Err(Failure::NotRunning);
+        play(&[
+            (0, Ok(Announced), Some(60), Up),
+            (1, DEAD, Some(61), Unknown),
+            (20, DEAD, None, Unknown),
+            (21, DEAD, Some(0), Down),
+        ]);
     }
 }
