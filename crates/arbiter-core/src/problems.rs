@@ -105,6 +105,7 @@ const OF_GATEWAYS: &[Code] = &[
     Code::BadLine,
     Code::NoBetterPath,
     Code::AddressMoved,
+    Code::SiteUntold,
     Code::HeldByPause,
     Code::Detour,
     Code::Withdrawn,

@@ -324,6 +324,11 @@ codes! {
     /// answers through the other gateway.
     BgpSession = "bgp-session", Warning, "a BGP session does not work",
         "read the reason in the alarm. The router's log and `journalctl -u arbiterd-bgp` have more";
+    /// Only the router's static routes decide now. Unless BFD or pings watch them, the answers take the dead tunnel. A
+    /// [probe of the route](return-path.md#check-the-whole-way) shows whether they do.
+    SiteUntold = "site-untold", Critical,
+        "a route has failed over to a path without its BGP session: its answers may be lost",
+        "repair that session: the alarm `bgp-session` says how. Or remove the router's static route into the dead tunnel";
     /// `chronyc tracking` shows how far a clock is off. Certificates are checked against the clock, too. Failover decisions do not compare
     /// clocks.
     ClocksDiffer = "clocks-differ", Warning, "the clocks of two nodes differ by more than a second",

@@ -17,6 +17,7 @@ use crate::policy::{DriftAction, Path, Route, Target};
 use crate::route_table::say_missing;
 use crate::state::Assignment;
 use crate::time::HumanMs;
+use crate::verdict::bgp::{self, BgpState, BgpStatus};
 use crate::verdict::{Judgement, Viability};
 
 /// This many counted failovers raise an alarm. One is a failure, and two may have the same cause.
@@ -261,10 +262,27 @@ impl Case<'_, '_> {
             Some(Verdict::Down) if self.address_wants_to_move() || self.waits_a_moment(assignment) => {}
             Some(Verdict::Down) => self.alarm(Code::NoBetterPath, assignment.path.to_string()),
             Some(Verdict::Unknown) => self.alarm(Code::PathUnknown, assignment.path.to_string()),
-            _ => {}
+            Some(Verdict::Up) => self.tell_of_lost_session(&assignment.path),
         }
         self.tell_of_last_move(assignment);
         self.away_from_home(assignment);
+    }
+
+    /// A router without any session answers through the route's first path, and may not know that this one is dead.
+    fn tell_of_lost_session(&mut self, used: &PathId) {
+        let Situation { state, evidence, .. } = *self.situation;
+        let has_failed = |id: &&PathId| self.plan.path_verdict(id) == Some(Verdict::Down);
+        let Some(first) = self.route.paths.first().filter(has_failed) else { return };
+
+        let session = BgpStatus::of(&state.policy, evidence, used);
+        if session
+            .is_some_and(|session| session.state == BgpState::Lost && session.for_ms >= bgp::STAYS_LOST_MS)
+        {
+            self.alarm(
+                Code::SiteUntold,
+                format!("it uses {used}, and the site may still answer through {first}"),
+            );
+        }
     }
 
     /// Whether another path is `Up`, and the route is about to move there unless its own path returns.

@@ -5,6 +5,7 @@ mod alarms;
 mod bad_choices;
 mod bad_lines;
 mod bad_targets;
+mod bgp;
 mod blips;
 mod choosing;
 mod drift;
