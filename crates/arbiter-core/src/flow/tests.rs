@@ -130,6 +130,17 @@ fn a_call_from_before_the_start_of_a_node_does_not_replace_a_read() {
 }
 
 #[test]
+fn a_node_that_cannot_read_a_route_learns_from_the_log_that_its_failover_has_not_succeeded() {
+    for (outcome, expected) in [(no_answer(), Stopped), (Outcome::Done, Unknown)] {
+        let (mut node, healthy) = Node::new();
+        node.has_called(outcome);
+        node.cluster.state.assignments.get_mut(&route(1)).unwrap().target = eni(2);
+        node.watch = Watch::default();
+        assert_eq!(node.sees(&healthy.unread(1).tunnel_down(1, 500))[0], expected);
+    }
+}
+
+#[test]
 fn each_call_without_an_answer_may_be_the_one_that_took_effect() {
     let (mut node, healthy) = Node::new();
     node.has_called(no_answer());

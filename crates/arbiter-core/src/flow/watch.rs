@@ -9,6 +9,7 @@ use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route, Target};
 use crate::route_table::say_missing;
+use crate::state::Assignment;
 use crate::time::{HumanMs, MonoMs};
 use crate::verdict::Judgement;
 use std::collections::BTreeMap;
@@ -104,7 +105,8 @@ fn of_route(
     addresses: &BTreeMap<&RouteId, &Target>,
 ) -> Traffic {
     let policy = &inputs.state.policy;
-    let committed = inputs.state.assignments.get(&route.id).map(|assignment| &assignment.target);
+    let assignment = inputs.state.assignments.get(&route.id);
+    let committed = assignment.map(|assignment| &assignment.target);
     let to = |target: &Target| match policy.path_by_target(route, target) {
         Some(path) => ways.of(route, path, addresses),
         None if *target != Target::nowhere() => {
@@ -121,10 +123,7 @@ fn of_route(
         }
         Some(Some(target)) => to(target),
         Some(None) => of_missing(inputs, route, place, to),
-        None => {
-            let stopped = committed.map(to).filter(|it| it.flow == Flow::Stopped);
-            stopped.unwrap_or_else(|| Traffic::blind("it was not read yet".to_owned()))
-        }
+        None => of_unread(assignment, to),
     };
     let path = traffic.path.clone();
     let instead = |other: Traffic| Traffic { path: path.clone(), ..other };
@@ -149,6 +148,16 @@ fn of_route(
         Some(other) => instead(Traffic::new(Flow::Impaired, format!("another route takes a part: {other}"))),
         None => traffic,
     }
+}
+
+/// The log can't show that traffic flows. But it has stopped if the committed path is dead, or the one that no call is known to have left.
+fn of_unread(assignment: Option<&Assignment>, to: impl Fn(&Target) -> Traffic) -> Traffic {
+    let if_stopped = |target: &Target| Some(to(target)).filter(|traffic| traffic.flow == Flow::Stopped);
+    let on_committed = assignment.and_then(|assignment| if_stopped(&assignment.target));
+
+    // Nothing may take that path for the route's place: a call may have moved it after all.
+    let on_old = || Some(Traffic { path: None, ..if_stopped(assignment?.seen_before_vain_calls()?)? });
+    on_committed.or_else(on_old).unwrap_or_else(|| Traffic::blind("it was not read yet".to_owned()))
 }
 
 /// The traffic of a missing route goes where the other routes of its table send it.

@@ -71,6 +71,12 @@ impl Assignment {
         self.own.back().is_none_or(|own| own.outcome == Some(Outcome::Done))
     }
 
+    /// Where a leader has last seen the route, if no call has succeeded since.
+    pub(crate) fn seen_before_vain_calls(&self) -> Option<&Target> {
+        let mut in_vain = self.own.iter().rev().take_while(|own| own.outcome != Some(Outcome::Done));
+        in_vain.find_map(|own| own.before.as_ref())
+    }
+
     pub(super) fn call_ended(&mut self, id: IntentId, outcome: Option<&Outcome>, now: LogMs) {
         let Some(own) = self.own.iter_mut().find(|own| own.id == id) else { return };
         own.outcome = outcome.cloned();
