@@ -117,10 +117,6 @@ impl<'c, 'd> Table<'c, 'd> {
         self.value(key).is_some()
     }
 
-    pub(crate) fn has_table(&self, key: &str) -> bool {
-        self.table.is_some_and(|table| table.contains_key(key))
-    }
-
     /// The value of a key that is read. If a required one is missing, this is an error.
     fn expect(&mut self, key: Key) -> Option<&'d DeValue<'d>> {
         let value = self.value(key);

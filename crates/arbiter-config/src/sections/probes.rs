@@ -7,7 +7,7 @@ use crate::reader::Table;
 use crate::writer::Page;
 use arbiter_core::choice;
 use arbiter_core::ids::{NodeId, ProbeId};
-use arbiter_core::policy::{Bgp, Choice, PING_BYTES_MAX, Policy, Probe, ProbeKind, ProbeRole, Subject};
+use arbiter_core::policy::{Choice, PING_BYTES_MAX, Policy, Probe, ProbeKind, ProbeRole, Subject};
 use std::net::{IpAddr, Ipv4Addr};
 
 keys! {
@@ -54,32 +54,21 @@ keys! {
     ROLE = Key::word::<ProbeRole>("role");
 }
 
-/// By the name of the field.
-type BfdDefaults = [(&'static str, u64); 2];
-
 /// The defaults of a BFD session, where they differ. `arbiter_bfd` has the reasons.
-const fn of_bfd(profile: Profile, has_bgp: bool) -> BfdDefaults {
-    let interval_ms = if has_bgp { Bgp::BFD_INTERVAL_MS } else { 50 };
-    [("interval_ms", interval_ms), ("fall", if matches!(profile, Profile::Fast) { 4 } else { 5 })]
+const fn of_bfd(profile: Profile) -> [(&'static str, u64); 2] {
+    [("interval_ms", 50), ("fall", if matches!(profile, Profile::Fast) { 4 } else { 5 })]
 }
 
 pub(super) fn read(root: &mut Table<'_, '_>, names: &Names, policy: &Policy, profile: Profile) -> Vec<Probe> {
     let (section, mut probes) = (section(), Vec::new());
-    let bfd = of_bfd(profile, root.has_table("bgp"));
     for (i, raw) in root.tables("probe").into_iter().enumerate() {
         let mut table = Table::open(root.context, raw, &section, &format!("probes[{i}]"));
-        probes.push(probe(&mut table, names, policy, profile, bfd));
+        probes.push(probe(&mut table, names, policy, profile));
     }
     probes
 }
 
-fn probe(
-    table: &mut Table<'_, '_>,
-    names: &Names,
-    policy: &Policy,
-    profile: Profile,
-    bfd: BfdDefaults,
-) -> Probe {
+fn probe(table: &mut Table<'_, '_>, names: &Names, policy: &Policy, profile: Profile) -> Probe {
     let id = table.name(NAME);
     let subject = subject(table);
     let observers = observers(table, names, policy, subject.as_ref());
@@ -111,7 +100,7 @@ fn probe(
     table.numbers(Probe::NUMBERS, profile, &mut probe);
     if probe.kind == ProbeKind::Bfd {
         for number in Probe::NUMBERS {
-            let own = bfd.into_iter().find(|(field, _)| *field == number.field);
+            let own = of_bfd(profile).into_iter().find(|(field, _)| *field == number.field);
             if let Some((_, default)) = own.filter(|_| !table.has(Key::of(number))) {
                 (number.set)(&mut probe, default);
             }
@@ -236,7 +225,7 @@ choice! {
         /// gateway.
         Forwarding = "forwarding",
         /// A BFD session with the router at the far end of the tunnel, which notices a failure at the same moment. `interval` (50 ms by
-        /// default, 30 ms with `[bgp]`) and `fall` (5 by default, 4 with `profile = "fast"`) are the times that the gateway offers to the router; `rise`
+        /// default) and `fall` (5 by default, 4 with `profile = "fast"`) are the times that the gateway offers to the router; `rise`
         /// and the timeouts have no effect. Needs the service `arbiterd-bfd`. Only for paths.
         Bfd = "bfd",
         /// A BGP session with the router at the far end of the tunnel. Its times have no effect. Needs `[bgp]`, and the service

@@ -66,17 +66,3 @@ fn each_mistake_is_named() {
         assert!(said.contains(message), "{more}\n{said}");
     }
 }
-
-#[test]
-fn with_bgp_a_gateway_offers_faster_bfd_unless_the_file_says_otherwise() {
-    let bfd = SESSION.replace("bgp", "bfd");
-    for (own, section, expected_ms) in
-        [("", "", 50), ("", SECTION, 30), ("interval = \"50ms\"\n", SECTION, 50)]
-    {
-        let policy = read(&format!("{WITHOUT}{bfd}{own}{section}")).unwrap();
-        let session = policy.probes.iter().find(|probe| probe.id.as_str() == "bfd").unwrap();
-
-        assert_eq!(session.interval_ms, expected_ms);
-        assert_eq!(read(&render_policy(&policy)).unwrap(), policy);
-    }
-}

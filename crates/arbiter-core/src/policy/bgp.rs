@@ -17,9 +17,6 @@ pub struct Bgp {
 }
 
 impl Bgp {
-    /// The interval of BFD that a gateway offers. FRR asks for it, because its BGP takes a tenth of a second to act on a cut.
-    pub const BFD_INTERVAL_MS: u64 = 30;
-
     /// A gateway announces a lower MED than this if it carries the traffic, and at least this if it does not.
     pub const MED_OF_STANDBY: u32 = 1_000_000_000;
 

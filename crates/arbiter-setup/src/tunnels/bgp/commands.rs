@@ -20,8 +20,7 @@ enum Dialect {
 }
 
 pub(in crate::tunnels) fn frr(router: &Router<'_>) -> RenderedFile {
-    let receive_ms = Bgp::BFD_INTERVAL_MS;
-    // Otherwise FRR makes its BFD session anew when BGP first comes up, and the gateway sees a failure of a second.
+    // FRR ends BFD when BGP first comes up. With a peer of its own, the session is back at once, and not after a second.
     let with_bfd = router.sessions.iter().filter(|(_, peering)| peering.session.has_bfd);
     let peers: String = with_bfd
         .map(|(tunnel, _)| {
@@ -36,7 +35,7 @@ pub(in crate::tunnels) fn frr(router: &Router<'_>) -> RenderedFile {
 bfd
  profile route-arbiter
   detect-multiplier {BFD_MULTIPLIER}
-  receive-interval {receive_ms}
+  receive-interval {BFD_INTERVAL_MS}
   transmit-interval {BFD_INTERVAL_MS}
  exit
 {peers}exit
