@@ -138,13 +138,16 @@ impl Session {
         if self.peer.is_none() {
             self.heard_since = Some(now);
         }
+        // FRR announces a shorter interval, and keeps to it only when its poll is answered. On a full line, the session would end before.
+        let is_negotiating = packet.poll || packet.is_final;
+        let earlier_tx_ms = self.peer.filter(|_| is_negotiating).map_or(0, |peer| peer.min_tx_ms);
         self.peer = Some(Peer {
             heard: now,
             state: packet.state,
             diagnostic: packet.diagnostic,
             discriminator: packet.my_discriminator,
             multiplier: packet.multiplier,
-            min_tx_ms: ms(packet.min_tx_us),
+            min_tx_ms: ms(packet.min_tx_us).max(earlier_tx_ms),
             min_rx_ms: Some(ms(packet.min_rx_us)).filter(|ms| *ms > 0),
         });
         if packet.is_final && self.polling {

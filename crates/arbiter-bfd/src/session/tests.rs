@@ -385,3 +385,15 @@ fn one_end_can_keep_a_session_up_on_a_flooded_line_and_both_still_notice_a_cut()
         assert!((600..=700).contains(&line.until_down(end)));
     }
 }
+
+#[test]
+fn a_peer_is_held_to_a_shorter_interval_only_after_its_poll() {
+    for (poll, is_final, expected) in [(true, false, Up), (false, true, Up), (false, false, Down)] {
+        let Line { now, ends: [mut own, peer], .. } = Line::up(USUAL, USUAL);
+        own.receive(now, &Packet { min_tx_us: 1_000_000, ..peer.packet() });
+        own.receive(now, &Packet { poll, is_final, ..peer.packet() });
+
+        own.due(now.plus_ms(1_000));
+        assert_eq!(own.status().state, expected, "poll: {poll}, final: {is_final}");
+    }
+}
