@@ -65,6 +65,14 @@ impl Scene {
         probed_route(&self.sim.wanted()).map(|(route, _)| route.clone()).filter(|route| self.flows(route))
     }
 
+    /// Whether that probe can show anything. A change of members may have removed its only sender.
+    fn has_route_probe(&self) -> bool {
+        let members = self.sim.nodes();
+        let is_sent = probed_route(&self.sim.wanted())
+            .is_some_and(|(_, probe)| probe.observers.iter().any(|node| members.contains(node)));
+        is_sent && self.probed().is_some()
+    }
+
     /// Waits until the counters have seen enough traffic. The node of an earlier event may still hang.
     async fn until_steady(&self) {
         for node in self.sim.gateways() {
@@ -228,7 +236,7 @@ async fn move_to_bad_target(mut scene: Scene, second: Second) -> Option<()> {
     // The node that hangs is the one that pings through the target.
     let is_pinged =
         is_pinged_through(&sim, number_of(target)?, site_of(&route)) && !matches!(second, Second::NodeHangs);
-    let has_evidence = scene.probed().is_some() || is_pinged || scene.is_counted(&route, trigger);
+    let has_evidence = scene.has_route_probe() || is_pinged || scene.is_counted(&route, trigger);
 
     let began_ms = sim.trace.now_ms();
     sim.truth.set_dropping(target, true);
@@ -279,7 +287,7 @@ pub async fn drops_in_use(mut scene: Scene) -> Option<()> {
     // If the counters must show the way of the answers, T1's usual bound applies.
     let pings_suffice = is_pinged_through(&scene.sim, gateway, site_of(&route))
         && !should_keep_answers(&scene.sim.wanted(), gateway, &route);
-    let has_evidence = scene.probed().is_some() || pings_suffice;
+    let has_evidence = scene.has_route_probe() || pings_suffice;
     scene.say(&format!("node {node} drops the packets of {}", route.id));
     scene.sim.truth.set_dropping(node, true);
 
