@@ -8,6 +8,7 @@ mod alarm_page;
 mod alarms;
 mod bad_days;
 mod claims;
+mod compat;
 mod configuration;
 mod conventions;
 mod dependencies;
@@ -26,7 +27,6 @@ mod named_files;
 mod names;
 mod repository;
 mod rules;
-mod sentences;
 mod sources;
 mod tokens;
 

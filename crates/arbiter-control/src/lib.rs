@@ -13,6 +13,7 @@
 
 mod arbiter;
 mod calls;
+mod compat;
 mod control;
 mod counters;
 mod digest;

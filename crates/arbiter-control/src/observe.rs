@@ -1,5 +1,6 @@
 //! What this node knows: the replicated state, the state of Raft, the reports of all nodes, what the provider shows, and its permissions.
 
+use crate::compat;
 use crate::digest::Digest;
 use crate::permissions::Permissions;
 use crate::planted::{Bug, arrival, arrived, planted};
@@ -10,7 +11,6 @@ use crate::provider_view::{ProviderView, Reads};
 use crate::tasks::Tasks;
 use arbiter_core::command::{Note, Notice};
 use arbiter_core::evidence::{Ending, Evidence};
-use arbiter_core::feature::Feature;
 use arbiter_core::follow;
 use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId, ResourceId};
 use arbiter_core::majority::{is_majority, majority_of};
@@ -352,9 +352,9 @@ impl Observed {
         }
     }
 
-    /// The detours that gateways report, as notes for the history. Older nodes could not read them.
+    /// The detours that gateways report, as notes for the history.
     pub fn detours(&self, now: MonoMs) -> Vec<(NodeId, Note)> {
-        let gateways = self.policy().gateways.iter().filter(|_| self.state.has(Feature::DetourEvents));
+        let gateways = self.policy().gateways.iter().filter(|_| compat::records_detours(&self.state));
         let detours = gateways.filter_map(|gateway| {
             let through = self.report_table.report(gateway.node)?.detour.say()?;
             self.hears(gateway.node, now)

@@ -3,15 +3,15 @@
 //! Of each [`EntryKind`], only one proposal is in progress at a time, and one without effect is not repeated at once. There is always an
 //! answer, because the task that proposes has a time limit. A new tenure does not wait for the answers to the old one.
 
+use crate::compat;
 use crate::lead::Tenure;
 use crate::planted::{Bug, planted};
 use crate::tasks::{AnswerTo, EntryKind, Proposed, Tasks};
 use arbiter_core::command::{Applied, Command, Note, Record, Stamp};
 use arbiter_core::evidence::Evidence;
-use arbiter_core::feature::Feature;
 use arbiter_core::ids::{NodeId, ResourceId, RouteId};
 use arbiter_core::plan::{Adoption, Plan, PlannedAction};
-use arbiter_core::state::{BATCH_LIMIT, ClusterState};
+use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -179,7 +179,7 @@ impl Proposals {
         if !self.is_free(EntryKind::Records, by.now) {
             return;
         }
-        let most = if by.state.has(Feature::BatchedBookkeeping) { BATCH_LIMIT } else { 1 };
+        let most = compat::records_per_entry(by.state);
         let mut records: Vec<Record> = plan.trials.results.iter().take(most).cloned().collect();
         for Adoption { route, path, reason } in plan.adoptions.iter().take(most - records.len()).cloned() {
             tracing::info!(%route, %path, %reason, "adopting the observed path");

@@ -19,7 +19,6 @@ pub mod destination;
 pub mod detour;
 pub mod doctor;
 pub mod evidence;
-pub mod feature;
 #[cfg(test)]
 pub(crate) mod fixture;
 pub mod flow;

@@ -4,7 +4,6 @@
 
 use crate::command::{Notice, Record};
 use crate::evidence::Evidence;
-use crate::feature::Feature;
 use crate::ids::NodeId;
 use crate::state::ClusterState;
 use crate::time::UnixMs;
@@ -40,6 +39,6 @@ pub fn news(
             .or_else(|| policy.gateway_of_node(node).is_some_and(is_due).then_some(Notice::ScheduledEvent));
         (notice != recorded).then_some(Record::Notice { node, notice })
     };
-    let nodes = policy.nodes.iter().filter(|_| state.has(Feature::Maintenance));
+    let nodes = policy.nodes.iter().filter(|_| state.records_notices());
     nodes.filter_map(|node| of_node(node.id)).collect()
 }

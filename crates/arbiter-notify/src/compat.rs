@@ -1,7 +1,7 @@
 //! What differs while the log follows the rules of an earlier release. Its nodes would ignore what is newer, and their states would differ.
 
 use arbiter_core::command::IncidentRecord;
-use arbiter_core::feature::Feature;
+use arbiter_core::compat::feature::Feature;
 use arbiter_core::state::ClusterState;
 
 pub(crate) fn records_problems(state: &ClusterState) -> bool {

@@ -2,6 +2,8 @@
 
 use crate::node::Inner;
 use crate::types::{TypeConfig, Vote};
+use arbiter_core::command::Command;
+use arbiter_core::compat::feature::Feature;
 use arbiter_core::ids::NodeId;
 use openraft::raft::{AppendEntriesRequest, VoteRequest};
 
@@ -24,6 +26,18 @@ pub(crate) fn check_no_gap(request: &AppendEntriesRequest<TypeConfig>) -> Result
         expected = entry.log_id.index.checked_add(1);
     }
     Ok(())
+}
+
+/// The first command of a cluster, as all its founders can read it. With an older one among them, the log begins with the first rules.
+pub(crate) fn for_rules(command: Command) -> Command {
+    match command {
+        Command::FormByRules { rules_version, cluster_id, policy, members, mode }
+            if !Feature::FormedByRules.is_in(rules_version) =>
+        {
+            Command::Form { cluster_id, policy, members, mode }
+        }
+        other => other,
+    }
 }
 
 #[cfg(test)]

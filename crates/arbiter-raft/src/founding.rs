@@ -14,6 +14,7 @@ pub(crate) use new_disks::NewDisks;
 use obstacles::Progress;
 pub(crate) use obstacles::{has_been_led, several_clusters, wait_for, wait_for_leader};
 
+use crate::compat;
 use crate::disk_query::{query_disk, query_peers};
 use crate::identity::Identity;
 use crate::intervals::{ASK_EVERY, MEMBER_CHECK_EVERY, NO_LEADER_TIMEOUT, REFUSED_EVERY};
@@ -23,7 +24,7 @@ use crate::propose::propose_on;
 use crate::settings::{MemberSettings, QUESTION_TIMEOUT};
 use crate::view::Standing;
 use arbiter_core::command::{Command, Proposal};
-use arbiter_core::feature::{Feature, RULES_VERSION};
+use arbiter_core::compat::feature::RULES_VERSION;
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use arbiter_proto::v1::{FoundRequest, Founder};
 use futures::future::join_all;
@@ -140,11 +141,8 @@ async fn commit_record(node: &Inner, founders: &BTreeMap<NodeId, Incarnation>) {
     let (policy, mode) = (Box::new(node.settings.seed_policy.clone()), node.settings.seed_mode);
     let members = founders.iter().map(|(id, disk)| (*id, *disk)).collect();
     let rules_version = common_rules(node, founders).await;
-    let command = if Feature::FormedByRules.is_in(rules_version) {
-        Command::FormByRules { rules_version, cluster_id, policy, members, mode }
-    } else {
-        Command::Form { cluster_id, policy, members, mode }
-    };
+    let command =
+        compat::for_rules(Command::FormByRules { rules_version, cluster_id, policy, members, mode });
     let proposal = Proposal { wall_ms: (node.wall_ms)(), command };
     match propose_on(&node.raft, &node.proposals, proposal, FORM_TIMEOUT).await {
         Ok((at, _)) => tracing::info!(index = at.index.0, "the cluster is formed"),

@@ -1,6 +1,6 @@
 //! What the client must do itself for a cluster of an earlier release, which has no trials.
 
-use arbiter_core::feature::Feature;
+use arbiter_core::compat::feature::Feature;
 use arbiter_core::flow::Flow;
 use arbiter_proto::v1::{RouteStatus, StatusReply};
 

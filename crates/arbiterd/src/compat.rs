@@ -1,8 +1,24 @@
-//! Operators' commands while the log follows the rules of an earlier release.
+//! What differs while the log follows the rules of an earlier release.
 
 use arbiter_core::command::Operation;
-use arbiter_core::feature::{Feature, too_new};
+use arbiter_core::compat::feature::{Feature, too_new};
+use arbiter_core::state::ClusterState;
 use tonic::Status;
+
+/// Older nodes accept each certificate of the cluster.
+pub(crate) const fn has_access_list(state: &ClusterState) -> bool {
+    state.has(Feature::AccessList)
+}
+
+/// Older nodes would not know which routes are selected by tags.
+pub(crate) const fn has_selected_tables(state: &ClusterState) -> bool {
+    state.has(Feature::AddressesAndAccounts)
+}
+
+/// Older nodes do not record whether traffic has followed a drill.
+pub(crate) const fn verifies_drills(state: &ClusterState) -> bool {
+    state.has(Feature::Trials)
+}
 
 /// The operation as all nodes can store it. A log whose permissions have no owner gets none.
 pub(crate) fn for_rules(operation: Operation, rules_version: u32) -> Result<Operation, Status> {

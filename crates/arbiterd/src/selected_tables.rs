@@ -1,8 +1,8 @@
 //! Lists the route tables that the policy selects by their tags, and applies what [`arbiter_core::selection`] makes of the lists.
 
+use crate::compat;
 use arbiter_control::{Control, Snapshot};
 use arbiter_core::command::{Applied, Operation};
-use arbiter_core::feature::Feature;
 use arbiter_core::health::{self, Alarm, Code};
 use arbiter_core::ids::PolicyVersion;
 use arbiter_core::policy::{Policy, Selection};
@@ -44,8 +44,7 @@ impl SelectedTables {
         let (mut states, mut follower, mut logged) = (raft.state(), Follower::default(), None);
         loop {
             let state = Arc::clone(&states.borrow());
-            // Older nodes would not know which routes are selected.
-            if state.has(Feature::AddressesAndAccounts)
+            if compat::has_selected_tables(&state)
                 && !state.policy.selections.is_empty()
                 && raft.view().borrow().leads()
             {

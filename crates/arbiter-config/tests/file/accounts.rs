@@ -1,7 +1,7 @@
 //! Roles in other accounts, further interfaces, and tables by their tags.
 
 use crate::notify::{EXAMPLE, read};
-use arbiter_core::feature::too_new;
+use arbiter_core::compat::feature::too_new;
 use std::collections::BTreeSet;
 
 fn with_route(keys: &str) -> String {

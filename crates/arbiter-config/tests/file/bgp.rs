@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "what helps a test may panic as the test may")]
 
 use arbiter_config::{Refused, parse_policy, render_policy, with_policy};
-use arbiter_core::feature::too_new;
+use arbiter_core::compat::feature::too_new;
 use arbiter_core::policy::Policy;
 use std::path::Path;
 

@@ -1,7 +1,7 @@
 //! `[[site]]`, and the probes that go with several sites.
 
 use arbiter_config::{parse_policy, render_policy};
-use arbiter_core::feature::too_new;
+use arbiter_core::compat::feature::too_new;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use std::path::Path;

@@ -1,8 +1,7 @@
 //! What the probes of the two paths of an address prove, before and after its move.
 
-use crate::command::{Cause, Outcome};
+use crate::command::Outcome;
 use crate::evidence::{Evidence, ProbeFact, READ_STALENESS_MS, RouteFacts, Verdict};
-use crate::feature::Feature;
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Address, Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
@@ -19,7 +18,7 @@ pub const SHOWN_LATE_MS: u64 = 60_000;
 pub fn has_arrived(state: &ClusterState, evidence: &Evidence, now: LogMs, route: &Route) -> bool {
     let Some(assignment) = state.assignments.get(&route.id) else { return false };
     let is_newer = |facts: &&RouteFacts| {
-        facts.age_ms <= now.since_ms(assignment.since) || !state.has(Feature::AddressTries)
+        facts.age_ms <= now.since_ms(assignment.since) || !state.records_address_tries()
     };
     let seen = evidence.routes.get(&route.id).filter(is_newer).and_then(|facts| facts.target.as_ref());
     let call = assignment.own.back().filter(|own| own.after == assignment.target);
@@ -141,7 +140,8 @@ impl Held<'_> {
         let arrived = has_arrived(self.state, self.evidence, self.now, self.route);
         if let Some(seen) = self.read_elsewhere().filter(|_| arrived && holder.says.verdict != Verdict::Up) {
             if other.says.verdict == Verdict::Up {
-                if self.state.has(Feature::AddressTries) || can_record_by_rules_6(holder) {
+                let is_reported = holder.heard_ms.is_some() && !holder.facts.is_empty();
+                if is_reported || self.state.records_address_tries() {
                     holder.fails("has lost the address");
                 }
                 return;
@@ -191,10 +191,8 @@ impl Held<'_> {
     }
 
     fn rests_for_ms(&self, holder: &Side<'_>) -> u64 {
-        match self.state.has(Feature::AddressTries) {
-            true => self.assignment.rests_for_ms(self.address),
-            false => rests_by_rules_6_ms(self, holder),
-        }
+        let facts = holder.facts.iter().map(|(_, fact)| *fact);
+        self.state.address_rests_for_ms(self.address, self.assignment, facts, self.now)
     }
 
     /// A gateway that never had the address never had an answer. Its losses count if the same target has answered the other gateway.
@@ -206,16 +204,4 @@ impl Held<'_> {
         let waited = |fact: &ProbeFact| fact.unproven && fact.for_ms >= self.address.opens_within_ms;
         holder.facts.iter().any(|(probe, fact)| waited(fact) && has_answered(probe))
     }
-}
-
-/// The log of rules version 6 does not remember tries. After a failover that has not helped, the address stays for `retry_after`.
-fn rests_by_rules_6_ms(held: &Held<'_>, holder: &Side<'_>) -> u64 {
-    let held_ms = held.now.since_ms(held.assignment.since);
-    let in_vain = holder.facts.iter().any(|(_, fact)| fact.not_up_ms >= Some(held_ms));
-    if in_vain && held.assignment.cause == Some(Cause::Failover) { held.address.retry_after_ms } else { 0 }
-}
-
-/// Whether a conclusion about this path can be recorded as a fresh result of its probes.
-fn can_record_by_rules_6(side: &Side<'_>) -> bool {
-    side.heard_ms.is_some() && !side.facts.is_empty()
 }

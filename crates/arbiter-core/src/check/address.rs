@@ -3,7 +3,6 @@
 use super::observed::Observed;
 use crate::command::Outcome;
 use crate::evidence::{ProbeFact, READ_STALENESS_MS};
-use crate::feature::Feature;
 use crate::planted::{Bug, planted};
 use crate::policy::{Address, Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
 use crate::state::{Assignment, OwnIntent};
@@ -22,7 +21,7 @@ pub(super) struct Shared<'a> {
 impl<'a> Observed<'a> {
     /// `None` if the path needs no address, or if its address has no assignment.
     pub fn shared(&'a self, path: &Path) -> Option<Shared<'a>> {
-        let route = self.policy.address_of(&path.id).filter(|_| self.state.has(Feature::AddressTries))?;
+        let route = self.policy.address_of(&path.id).filter(|_| self.state.records_address_tries())?;
         let assigned = self.state.assignments.get(&route.id).filter(|it| route.paths.contains(&it.path))?;
         let other = self.policy.path(route.paths.iter().find(|id| **id != assigned.path)?)?;
         let (address, holder) = (route.address()?, self.policy.path(&assigned.path)?);
@@ -31,8 +30,7 @@ impl<'a> Observed<'a> {
 
     /// Whether the path has lacked nothing but its address for at least this long, as far as anybody can know.
     pub fn stands_by(&self, path: &Path, at_least_ms: u64) -> bool {
-        let Some(address) =
-            self.policy.address_of(&path.id).filter(|_| self.state.has(Feature::AddressTries))
+        let Some(address) = self.policy.address_of(&path.id).filter(|_| self.state.records_address_tries())
         else {
             return false;
         };
@@ -50,7 +48,7 @@ impl<'a> Observed<'a> {
         let since_ms = self.state.log_now().since_ms(assigned.since);
         let is_shown = self.evidence.routes.get(&address.id).is_some_and(|read| {
             read.target.as_ref() == Some(&assigned.target)
-                && (read.age_ms <= since_ms || !self.state.has(Feature::AddressTries))
+                && (read.age_ms <= since_ms || !self.state.records_address_tries())
         });
         assigned.own.back().is_some_and(is_open) && !is_shown
     }

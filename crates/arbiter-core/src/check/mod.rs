@@ -20,7 +20,6 @@ mod tests;
 
 use crate::command::{Action, Cause, Intent, RestartEnding};
 use crate::evidence::Evidence;
-use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::state::{ClusterState, Counted, RestartLock};
@@ -70,7 +69,7 @@ pub fn outweighs_freeze(state: &ClusterState, evidence: &Evidence, route: &Route
     let must_leave = state.assignments.get(route).is_some_and(|assigned| {
         assigned.tries.on_trial || policy.path(&assigned.path).is_some_and(|from| observed.path_is_dead(from))
     });
-    state.has(Feature::LeavesDeadGateway) && must_leave
+    state.leaves_dead_gateways() && must_leave
         || policy
             .path(to)
             .is_some_and(|to| observed.path_can_take(to, policy.timing.frozen_leaves_after_ms()))

@@ -1,7 +1,6 @@
 //! The conditions on gateways and paths that an intent may need, each as a yes-or-no question.
 
 use crate::evidence::{Ending, Evidence, InstanceFacts, InstanceState, RouteFacts, Verdict};
-use crate::feature::Feature;
 use crate::ids::NodeId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Path, Policy, Probe, ProbeKind, ProbeRole, Route, Subject};
@@ -44,7 +43,7 @@ impl<'a> Observed<'a> {
         };
         let mut probes: Vec<_> = self.policy.probes.iter().filter(decides).collect();
         // A probe without a single answer is no evidence, unless there is nothing else that can show that the subject works.
-        let strict = self.state.has(Feature::ProofThroughPath);
+        let strict = self.state.needs_proof_through_path();
         let none_sends = !probes.iter().any(|probe| probe.kind.sends_packets());
         let is_kernel = |probe: &Probe| strict && probe.kind == ProbeKind::Forwarding;
         let shows = |probe: &Probe| !strict || probe.kind.sends_packets() || none_sends && !is_kernel(probe);
@@ -74,7 +73,7 @@ impl<'a> Observed<'a> {
     fn checks_only_the_kernel(&self, observer: NodeId, probe: &Probe) -> bool {
         let is_kernel =
             |probe: &Probe| probe.kind == ProbeKind::Forwarding && probe.role == ProbeRole::Required;
-        self.state.has(Feature::ProofThroughPath)
+        self.state.needs_proof_through_path()
             && is_kernel(probe)
             && self.required(&probe.subject, observer).into_iter().all(is_kernel)
     }
@@ -235,10 +234,8 @@ impl<'a> Observed<'a> {
         let kernel_drops = |probe: &Probe| {
             probe.kind == ProbeKind::Forwarding && self.state(owner.node, probe).0 == Verdict::Down
         };
-        let beside = self
-            .policy
-            .forwarding_probes_beside(path)
-            .filter(|_| self.state.has(Feature::ForwardingOfGateway));
+        let beside =
+            self.policy.forwarding_probes_beside(path).filter(|_| self.state.shares_forwarding_probes());
         self.gateway_is_down(owner, 0)
             || self.provider(owner).is_some_and(cannot_forward)
             || self.hears(owner.node)
@@ -351,8 +348,7 @@ impl<'a> Observed<'a> {
     pub fn all_have_had_answers(&self, path: &Path) -> bool {
         let subject = Subject::Path(path.id.clone());
         let decides = |probe: &&Probe| probe.subject == subject && probe.role == ProbeRole::Required;
-        let is_optional =
-            |probe: &Probe| self.state.has(Feature::ProofThroughPath) && probe.kind.is_session();
+        let is_optional = |probe: &Probe| self.state.needs_proof_through_path() && probe.kind.is_session();
         let mut required = self.policy.probes.iter().filter(decides).filter(|probe| !is_optional(probe));
         required.all(|probe| !probe.observers.iter().any(|node| self.is_unproven(*node, probe)))
     }

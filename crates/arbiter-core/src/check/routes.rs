@@ -3,7 +3,6 @@
 use super::observed::{Observed, require};
 use crate::command::{Cause, Outcome};
 use crate::evidence::{Evidence, READ_STALENESS_MS, RouteFacts};
-use crate::feature::Feature;
 use crate::follow::Preference;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
@@ -85,7 +84,7 @@ impl<'a> Case<'a> {
         let is_last =
             self.is_led() || !is_free && !self.open().any(|path| self.observed.path_can_take(path, 0));
         let is_up = self.observed.gateway_is_up(gateway) && !self.state.is_about_to_stop(&gateway.id);
-        require(self.state.has(Feature::LeavesDeadGateway) && is_last && is_up, || {
+        require(self.state.leaves_dead_gateways() && is_last && is_up, || {
             format!("gateway {} is being stopped and started", gateway.id)
         })
     }
@@ -103,13 +102,13 @@ impl<'a> Case<'a> {
 
     /// The route may leave its assigned path, or the one to which somebody else has moved it.
     fn leaves(&self, may_leave: impl Fn(&Path) -> Result<(), String>) -> Result<(), String> {
-        let found_on = self.found_on().filter(|_| self.state.has(Feature::LeavesFoundPath));
+        let found_on = self.found_on().filter(|_| self.state.leaves_found_paths());
         self.moves().and_then(&may_leave).or_else(|why| found_on.map_or(Err(why), &may_leave))
     }
 
     /// A path whose probes are lost is better than a dead one.
     fn is_better_than_dead(&self, from: &Path) -> bool {
-        self.state.has(Feature::LeavesDeadGateway)
+        self.state.leaves_dead_gateways()
             && self.observed.path_is_dead(from)
             && !self.observed.path_is_dead(self.to)
     }
@@ -156,8 +155,7 @@ impl<'a> Case<'a> {
 
     fn rescue(&self) -> Result<(), String> {
         self.moves()?;
-        let assigned =
-            self.assigned.filter(|_| self.state.has(Feature::Trials)).ok_or("the log has no trials")?;
+        let assigned = self.assigned.filter(|_| self.state.has_trials()).ok_or("the log has no trials")?;
         self.observed.may_rescue(&self.route.id, assigned, self.to, self.now)?;
         self.can_take()
     }
@@ -177,7 +175,7 @@ impl<'a> Case<'a> {
     /// A call that only brings the route to its assigned path needs no more than that this path is no worse than where the route is.
     fn is_worth_a_call(&self) -> Result<(), String> {
         let has_address =
-            self.state.has(Feature::AddressTries) && self.observed.policy.address_of(&self.to.id).is_some();
+            self.state.records_address_tries() && self.observed.policy.address_of(&self.to.id).is_some();
         let is_better = has_address && !self.observed.path_is_dead(self.to)
             || self.found_on().is_some_and(|from| self.is_better_than_dead(from));
         require(is_better || !self.observed.path_is_down(self.to), || format!("path {} is Down", self.to.id))
@@ -187,7 +185,7 @@ impl<'a> Case<'a> {
     fn is_last_alive(&self, assigned: &Assignment) -> bool {
         let paths = || self.route.paths.iter().filter_map(|id| self.observed.policy.path(id));
         let before = assigned.own.back().and_then(|own| own.before.as_ref());
-        self.state.has(Feature::LeavesDeadGateway)
+        self.state.leaves_dead_gateways()
             && paths().any(|path| Some(&path.target) == before)
             && paths().all(|path| self.observed.path_is_dead(path) != (path.id == self.to.id))
     }
@@ -262,7 +260,7 @@ impl<'a> Case<'a> {
                 self.restores(seen)?;
                 self.changed_by_others(seen)
             }
-            Cause::Reissue if self.state.has(Feature::RepeatsUnread) && self.seen().is_err() => {
+            Cause::Reissue if self.state.repeats_unread_calls() && self.seen().is_err() => {
                 let assigned = self.assigned.ok_or("the route has no assignment")?;
                 require(assigned.path == self.to.id, || {
                     format!("the route is assigned to {}", assigned.path)
@@ -344,7 +342,7 @@ impl<'a> Case<'a> {
                 has_waited && !self.observed.path_is_up(from, self.failback_wait_ms() + RETURNS_TO_ANSWERS_MS)
             }
         };
-        is_taken && self.state.has(Feature::Trials) && return_path::shares_way_back(policy, self.route)
+        is_taken && self.state.has_trials() && return_path::shares_way_back(policy, self.route)
     }
 
     fn failback_wait_ms(&self) -> u64 {
@@ -362,8 +360,7 @@ impl<'a> Case<'a> {
         require(!self.is_followed(from), || format!("the followed cluster uses {}", from.id))?;
         self.not_drained()?;
         self.can_take()?;
-        let is_worse =
-            self.state.has(Feature::BadLines) && self.observed.line_is_clearly_worse(from, self.to);
+        let is_worse = self.state.leaves_bad_lines() && self.observed.line_is_clearly_worse(from, self.to);
         require(is_worse, || {
             format!("the line of {} is not clearly worse than that of {}", from.id, self.to.id)
         })
@@ -422,8 +419,7 @@ impl<'a> Case<'a> {
         require(!self.observed.line_was_bad_lately(self.to), || {
             format!("the line of {} was bad lately", self.to.id)
         })?;
-        let proven =
-            !self.state.has(Feature::AnsweredBeforeReturn) || self.observed.all_have_had_answers(self.to);
+        let proven = !self.state.needs_answers_to_return() || self.observed.all_have_had_answers(self.to);
         require(proven, || format!("a required probe of {} has never had an answer", self.to.id))
     }
 
@@ -461,7 +457,7 @@ impl<'a> Case<'a> {
             .evidence
             .routes
             .get(&self.route.id)
-            .filter(|_| self.state.has(Feature::RepairsUnread))?;
+            .filter(|_| self.state.repairs_unread_routes())?;
         let mut paths = self.route.paths.iter().filter_map(|id| self.observed.policy.path(id));
         let is_there = |path: &Path| Some(&path.target) == facts.target.as_ref();
         paths.any(|path| is_there(path) && !self.observed.path_is_up(path, 0)).then_some(facts)

@@ -1,7 +1,7 @@
 //! The evidence in a cluster whose log follows earlier rules.
 
+use super::feature::Feature;
 use crate::evidence::Evidence;
-use crate::feature::Feature;
 
 impl Evidence {
     /// Without the facts that older versions of the rules don't have. All nodes must decide alike while one of them is older.

@@ -1,9 +1,27 @@
-//! What only nodes and logs of earlier releases need. Those have sentences where this program has types.
+//! What only nodes and logs of earlier releases need: their rules, and their sentences where this program has types.
 //!
-//! The words in this folder are a format, and must never change. No other code reads a sentence.
+//! `apply` replays each entry by the rules of its time, so that all nodes compute the same state. What this folder does for a released
+//! version is therefore a format, and must never change. No other code of the crate names a feature, or reads a sentence.
 
 mod addresses;
 pub mod denials;
 pub mod detours;
 mod evidence;
+pub mod feature;
+mod first_rules;
+pub(crate) mod history;
+mod operations;
 mod outcomes;
+mod records;
+mod restarts;
+mod routes;
+
+use crate::state::ClusterState;
+use feature::Feature;
+
+impl ClusterState {
+    /// Whether the log has this feature yet.
+    pub const fn has(&self, feature: Feature) -> bool {
+        feature.is_in(self.rules_version)
+    }
+}

@@ -1,7 +1,7 @@
 //! Before rules version 8, only its reason says why a call was not sent.
 
+use super::feature::Feature;
 use crate::command::{NotSent, NotSentCause, Outcome};
-use crate::feature::Feature;
 use serde::{Deserialize, Deserializer};
 
 /// How the reason begins for a call that the client's own rate limit has held back. `apply` of those versions reads this.

@@ -3,7 +3,6 @@
 use super::{Choice, Plan, Situation};
 use crate::command::Cause;
 use crate::evidence::Verdict;
-use crate::feature::Feature;
 use crate::follow::Preference;
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
@@ -194,7 +193,7 @@ impl<'a> Chooser<'a> {
         let to = self.best(|it| match it.judgement.viability {
             viability if viability <= here.judgement.viability || viability == Viability::Opening => false,
             _ if self.is_known_to_be_worse(it, here) => false,
-            Viability::Failing => state.has(Feature::LeavesDeadGateway) && !planted(Bug::DeadIsNoWorse),
+            Viability::Failing => state.leaves_dead_gateways() && !planted(Bug::DeadIsNoWorse),
             Viability::Unsure if self.could_not_open(it, here) => false,
             Viability::Unsure => {
                 let because = verdict::undecided(&state.policy, evidence, it.path);
@@ -442,7 +441,7 @@ impl<'a> Chooser<'a> {
     /// have sat out the fault there. Or the router can't be told, and only a fault of both paths has begun the wait anew.
     fn waits_in_vain(&self, here: &Candidate<'a>, to: &Candidate<'a>) -> bool {
         let Situation { state, now, .. } = *self.situation;
-        let applies = state.has(Feature::Trials) && return_path::shares_way_back(&state.policy, self.route);
+        let applies = state.has_trials() && return_path::shares_way_back(&state.policy, self.route);
         let Some(assignment) =
             state.assignments.get(&self.route.id).filter(|_| applies && self.failed_over())
         else {
@@ -560,7 +559,7 @@ pub(super) fn may_use(
             .and_then(|id| plan.gateways.get(id))
             .is_some_and(|it| it.verdict == Verdict::Up);
         let is_last = state.policy.moves_with(route).is_some() || !any_open(Plan::can_take);
-        if !(state.has(Feature::LeavesDeadGateway) && is_up && is_last) {
+        if !(state.leaves_dead_gateways() && is_up && is_last) {
             return Err(format!("the gateway of {} is being stopped and started", to.id));
         }
     }

@@ -117,7 +117,7 @@ impl Plan {
         self.paths.get(path).map(|judgement| judgement.verdict)
     }
 
-    pub(super) fn is_up(&self, path: &PathId) -> bool {
+    pub(crate) fn is_up(&self, path: &PathId) -> bool {
         self.path_verdict(path) == Some(Verdict::Up)
     }
 

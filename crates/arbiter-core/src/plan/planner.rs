@@ -4,7 +4,6 @@ use super::alarms::standing_alarms;
 use super::{Plan, Situation, blips, blocker, choose, following, remediate, routes, trials};
 use crate::address;
 use crate::command::{Action, Cause};
-use crate::feature::Feature;
 use crate::follow;
 use crate::ids::{IntentId, RouteId};
 use crate::policy::{Policy, Route};
@@ -22,7 +21,7 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     for path in &policy.paths {
         let own = verdict::path(policy, situation.evidence, path);
         let of_kernel = verdict::dropped_by_kernel(policy, situation.evidence, path)
-            .filter(|it| it.viability < own.viability && situation.state.has(Feature::ForwardingOfGateway));
+            .filter(|it| it.viability < own.viability && situation.state.shares_forwarding_probes());
         plan.paths.insert(path.id.clone(), of_kernel.unwrap_or(own));
     }
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);

@@ -10,7 +10,6 @@ use crate::command::{
     Stamp,
 };
 use crate::evidence::Evidence;
-use crate::feature::Feature;
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::return_path::{self, Asymmetry};
 use crate::state::{BATCH_LIMIT, ClusterState, refuse_errors};
@@ -78,7 +77,7 @@ pub fn objection(situation: &Situation<'_>, at: EntryId, proposal: &Proposal) ->
 pub fn completed(situation: &Situation<'_>, mut command: Command) -> Command {
     let Situation { state, evidence, .. } = *situation;
     if let Command::Operator { operation: Operation::MayGo { node, is_down, .. }, .. } = &mut command {
-        *is_down = state.has(Feature::OwnedPermission) && verdict::is_down(&state.policy, evidence, *node);
+        *is_down = state.has_owned_permissions() && verdict::is_down(&state.policy, evidence, *node);
     }
     command
 }

@@ -6,12 +6,10 @@ use super::stops::{costs_majority, no_other_gateway, owes_start, still_boots, st
 use super::{Act, Plan, Situation, restart};
 use crate::command::{Cause, Mode, RestartEnding};
 use crate::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, Verdict};
-use crate::feature::Feature;
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, NodeId, ResourceId, RouteId};
-use crate::planted::{Bug, planted};
 use crate::policy::Gateway;
-use crate::state::{ClusterState, RestartLock, StopEnd, stop_guards};
+use crate::state::{RestartLock, StopEnd, stop_guards};
 use crate::time::{HumanMs, LogMs};
 use crate::verdict;
 
@@ -155,11 +153,6 @@ fn held_route(situation: &Situation<'_>, gateway: &Gateway, plan: &Plan) -> Opti
     situation.state.assignments.iter().find(held).map(|(id, _)| id.clone())
 }
 
-/// Whether the slot stays open until EC2 has acknowledged a start, even if no stop happened. This is so under rules version 1.
-fn only_a_start_closes(state: &ClusterState) -> bool {
-    planted(Bug::RefusedStopHolds) || !state.has(Feature::StopOutcomes)
-}
-
 /// Continues an open slot, also one that an earlier leader has opened.
 fn carry_on(situation: &Situation<'_>, slot: &RestartLock, plan: &mut Plan) {
     let state = situation.state;
@@ -185,7 +178,7 @@ fn carry_on(situation: &Situation<'_>, slot: &RestartLock, plan: &mut Plan) {
         return;
     }
     let Some((end, ended)) = slot.stop_end else { return };
-    if end == StopEnd::DidNotHappen && slot.start.is_none() && !only_a_start_closes(state) {
+    if end == StopEnd::DidNotHappen && slot.start.is_none() && !state.only_a_start_unlocks() {
         if unanswered_grace_ms(situation, slot) == 0 {
             plan.close = Some((slot.gateway.clone(), RestartEnding::NotStopped));
         }
@@ -276,7 +269,7 @@ fn await_stop(
     let up = plan.gateways.get(&gateway.id).is_some_and(|judgement| judgement.verdict == Verdict::Up);
     // The gateway is healthy, so no start is needed, which the role may not permit.
     let enough = runs && up && over && unanswered_grace_ms(situation, slot) == 0;
-    if enough && !only_a_start_closes(situation.state) {
+    if enough && !situation.state.only_a_start_unlocks() {
         plan.close = closes_as_healthy(situation, slot, facts);
         return;
     }

@@ -9,7 +9,6 @@ use super::with_address::Together;
 use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
 use crate::command::{Action, Cause, Mode, Refusal};
 use crate::evidence::{RouteFacts, Verdict};
-use crate::feature::Feature;
 use crate::health::{Alarm, Code};
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
@@ -244,10 +243,9 @@ impl Case<'_, '_> {
         let must_leave =
             assignment.tries.on_trial || self.plan.viability(&assignment.path) == Viability::Dead;
         let fails = matches!(cause, Cause::Failover | Cause::UnknownGrace);
-        let leaves = state.has(Feature::FrozenLeavesDown) && fails && !planted(Bug::FrozenOnDeadPath);
+        let leaves = fails && state.fails_over_while_frozen();
         leaves
-            && (self.plan.paths.get(to).is_some_and(is_steady)
-                || state.has(Feature::LeavesDeadGateway) && must_leave)
+            && (self.plan.paths.get(to).is_some_and(is_steady) || state.leaves_dead_gateways() && must_leave)
     }
 
     /// Alarms of a route that stays.

@@ -5,7 +5,6 @@ use super::stops::IMPORTANCE;
 use super::{Act, Plan, PlannedAction, Situation};
 use crate::command::{Action, Cause};
 use crate::evidence::{FAILED_STARTS, InstanceFacts, InstanceState, READ_STALENESS_MS, SCHEDULED_STOP};
-use crate::feature::Feature;
 use crate::health::{Alarm, Code};
 use crate::ids::ResourceId;
 use crate::policy::Gateway;
@@ -38,7 +37,7 @@ fn was_started_lately(situation: &Situation<'_>, gateway: &Gateway) -> bool {
 /// Whether an instance may be started that the cluster has not stopped.
 fn may_start(situation: &Situation<'_>, gateway: &Gateway) -> bool {
     let state = situation.state;
-    state.has(Feature::CountedStarts)
+    state.starts_without_own_stop()
         && state.policy.remediation.enabled
         && gateway.remediate
         && !state.is_worked_on(&gateway.id)

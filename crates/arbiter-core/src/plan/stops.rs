@@ -3,7 +3,6 @@
 use super::{PlannedAction, Situation};
 use crate::command::{Action, Cause};
 use crate::evidence::{InstanceFacts, InstanceState};
-use crate::feature::Feature;
 use crate::ids::NodeId;
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
@@ -39,11 +38,11 @@ pub(super) fn no_other_gateway(situation: &Situation<'_>, gateway: &Gateway) -> 
         verdict::Freshness::NotYet => Some(0),
     };
     let gateway_ms = silent_ms(gateway.node).unwrap_or(0);
-    let by_newer_rules = situation.state.has(Feature::CarefulStops);
     let failed_with_it = |node: &&crate::policy::NodePolicy| {
         let same = node.zone == gateway.zone && node.id != gateway.node;
         let silent_ms = silent_ms(node.id).filter(|_| same);
-        silent_ms.is_some_and(|ms| !by_newer_rules || zone_may_have_failed(ms, gateway_ms))
+        silent_ms
+            .is_some_and(|ms| !situation.state.compares_silences() || zone_may_have_failed(ms, gateway_ms))
     };
     let node = policy.nodes.iter().find(failed_with_it)?;
     Some(format!("{} in the same zone is silent too: the whole zone may have failed", node.name))
@@ -64,7 +63,7 @@ pub(super) fn costs_majority(situation: &Situation<'_>, gateway: &Gateway) -> Op
     let others = evidence.voters.iter().copied().filter(|voter| *voter != gateway.node);
     let (working, missing): (Vec<NodeId>, Vec<NodeId>) = others.partition(helps);
     let enough = working.len() >= majority_of(evidence.voters.len()) || planted(Bug::MajoritySpent);
-    if !state.has(Feature::CarefulStops) || enough {
+    if !state.spares_majority() || enough {
         return None;
     }
     let names: Vec<_> = missing.into_iter().map(|voter| state.policy.node_name(voter)).collect();
@@ -76,8 +75,7 @@ pub(super) fn costs_majority(situation: &Situation<'_>, gateway: &Gateway) -> Op
 
 /// Why a gateway that EC2 has started gets more time.
 pub(super) fn still_boots(state: &ClusterState, facts: &InstanceFacts) -> Option<String> {
-    let boots = facts.initializing && state.has(Feature::CarefulStops);
-    boots.then(|| "it still boots: EC2's status checks have not ended".to_owned())
+    state.waits_for_boot(facts).then(|| "it still boots: EC2's status checks have not ended".to_owned())
 }
 
 /// Why this instance could not be stopped and started, or would not work afterwards.

@@ -10,7 +10,6 @@ use super::findings::{Finding, Judge};
 use super::with_address::Together;
 use super::{Choice, Plan, Situation, Trials, forwarding, rescue};
 use crate::command::{Cause, Record};
-use crate::feature::Feature;
 use crate::health::{Alarm, Code};
 use crate::ids::PathId;
 use crate::policy::Route;
@@ -23,7 +22,7 @@ pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
     let state = situation.state;
     let judge = Judge::new(situation, plan);
     let mut trials = Trials::default();
-    if state.has(Feature::Trials) {
+    if state.has_trials() {
         forwarding::plan(situation, plan, &judge.probes, &mut trials);
         state.policy.routes.iter().for_each(|route| decide(&judge, route, &mut trials));
         rescue::plan(situation, plan, &judge.probes, &mut trials);

@@ -7,14 +7,13 @@ use super::{
 use crate::access::AccessList;
 use crate::availability::Ledger;
 use crate::command::{Cause, EntryId, Incident, Intent, Mode, Notice, Refusal};
-use crate::feature::Feature;
 use crate::follow::Preference;
 use crate::ids::{
     ClusterId, Epoch, GatewayId, Incarnation, InstanceId, IntentId, LogIndex, NodeId, PathId, PolicyVersion,
-    ResourceId, RouteId, RouteKey, Term,
+    ResourceId, RouteId, Term,
 };
 use crate::planted::{Bug, planted};
-use crate::policy::{Policy, Route, Timing};
+use crate::policy::{Policy, Timing};
 use crate::shared;
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -143,30 +142,6 @@ impl ClusterState {
         self.tenure.began.plus_ms(self.tenure.elapsed_ms.max(elapsed_ms))
     }
 
-    /// Whether calls, assignments and slots belong to a table, destination or instance, and not to a name.
-    pub(crate) fn by_identity(&self) -> bool {
-        self.has(Feature::ResourceIdentity) && !planted(Bug::KnownByName)
-    }
-
-    /// Whether the log has this feature yet.
-    pub const fn has(&self, feature: Feature) -> bool {
-        feature.is_in(self.rules_version)
-    }
-
-    /// The key for an intent on this route, which identifies the route whatever name a later policy gives it.
-    pub fn key_for(&self, route: &Route) -> Option<RouteKey> {
-        (self.has(Feature::ResourceIdentity)).then(|| route.key())
-    }
-
-    /// The resource that a call on this route changes.
-    pub fn resource_of(&self, route: &Route) -> ResourceId {
-        if self.by_identity() {
-            ResourceId::Route(route.key())
-        } else {
-            ResourceId::NamedRoute(route.id.clone())
-        }
-    }
-
     /// The unsettled intents on a resource.
     pub fn unsettled_on<'a>(
         &'a self,
@@ -210,7 +185,7 @@ impl ClusterState {
 
     /// The end of the freeze, if it applies to a move by this rule. Moves that operators ask for are never frozen.
     pub fn frozen_for(&self, cause: Cause, route: &RouteId, now: LogMs) -> Option<LogMs> {
-        self.frozen_until(route, now).filter(|_| !self.has(Feature::ExactBudgets) || cause.can_be_frozen())
+        self.frozen_until(route, now).filter(|_| self.freezes(cause))
     }
 
     /// The failovers of a route that are still remembered at `now`.

@@ -2,7 +2,6 @@
 
 use super::{ClusterState, Drill, Event};
 use crate::command::{Applied, Cause, DrillStep, EntryId, Intent, Operation, Refusal};
-use crate::feature::Feature;
 use crate::ids::{PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::Policy;
@@ -91,8 +90,7 @@ impl ClusterState {
     /// Called when a route has left `from`.
     pub(super) fn note_failure_in_drill(&mut self, route: &RouteId, from: &PathId, intent: &Intent) {
         let cause = intent.cause;
-        let finding =
-            intent.reasons.first().filter(|_| cause == Cause::TakenBack && self.has(Feature::Trials));
+        let finding = intent.reasons.first().filter(|_| cause == Cause::TakenBack && self.has_trials());
         let finding = finding.map(|reason| format!(": {reason}")).unwrap_or_default();
 
         let is_its_path = |drill: &&mut Drill| drill.route == *route && drill.wants() == Some(from);

@@ -5,8 +5,8 @@ use crate::access::AccessEvent;
 use crate::command::{
     Action, Cause, Incident, MemberStep, Mode, Notice, Operation, Outcome, Refusal, RestartEnding,
 };
+use crate::compat::history::{merges_attempts, spares_rare_events};
 use crate::evidence::Evidence;
-use crate::feature::Feature;
 use crate::follow::Preference;
 use crate::ids::{
     ClusterId, Epoch, GatewayId, Incarnation, InstanceId, IntentId, LogIndex, NodeId, PathId, PolicyVersion,
@@ -417,12 +417,12 @@ pub(super) fn push(history: &mut VecDeque<Arc<Entry>>, mut entry: Entry, rules_v
     if counted(history, &entry.event) {
         return;
     }
-    if Feature::RefusedTargets.is_in(rules_version) && history.len() >= HISTORY_LIMIT {
+    if merges_attempts(rules_version) && history.len() >= HISTORY_LIMIT {
         replace_attempt_before(history, &mut entry);
     }
     history.push_back(Arc::new(entry));
     if history.len() > HISTORY_LIMIT {
-        let oldest = if Feature::Problems.is_in(rules_version) { oldest_to_drop(history) } else { 0 };
+        let oldest = if spares_rare_events(rules_version) { oldest_to_drop(history) } else { 0 };
         history.remove(oldest);
     }
     // Entries arrive one by one, so at most one at a time becomes too old for its evidence.

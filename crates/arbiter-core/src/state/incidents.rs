@@ -2,7 +2,6 @@
 
 use super::{ClusterState, Event, OpenIncident};
 use crate::command::{Applied, EntryId, Episode, Incident, IncidentRecord, Refusal};
-use crate::feature::Feature;
 use crate::ids::LogIndex;
 use crate::policy::{Policy, Receiver};
 use crate::problems::TRAFFIC;
@@ -29,9 +28,7 @@ impl ClusterState {
         wall_ms: UnixMs,
         record: &IncidentRecord,
     ) -> Result<Applied, Refusal> {
-        if !self.has(Feature::Problems) {
-            return Err(Refusal::Other("problems are recorded since rules version 5".to_owned()));
-        }
+        self.accepts_problems()?;
         for (key, effect) in &record.ended {
             let Some(OpenIncident { incident, began, since }) = self.incidents.remove(key) else { continue };
             // Each change of the leader loses some log time.
@@ -53,14 +50,16 @@ impl ClusterState {
     }
 
     fn open_incident(&mut self, at: EntryId, wall_ms: UnixMs, incident: &Incident) {
-        let (is_new_rule, since) = (self.has(Feature::Outages), self.log_now());
-        let has_room = self.incidents.len() < OPEN_INCIDENTS_MAX || is_new_rule && incident.key == TRAFFIC;
+        let since = self.log_now();
+        let records_outages = self.records_outages();
+        let has_room =
+            self.incidents.len() < OPEN_INCIDENTS_MAX || records_outages && incident.key == TRAFFIC;
         match self.incidents.get_mut(&incident.key) {
             Some(OpenIncident { incident: known, .. }) => {
                 let differs = (&known.what, &known.affects, &known.routes)
                     != (&incident.what, &incident.affects, &incident.routes);
                 // A leader that did not know of its own entry yet has proposed it twice.
-                if known.urgency >= incident.urgency && !(is_new_rule && differs) {
+                if known.urgency >= incident.urgency && !(records_outages && differs) {
                     return;
                 }
                 *known = Incident { heard_by: std::mem::take(&mut known.heard_by), ..incident.clone() };
@@ -134,7 +133,7 @@ impl ClusterState {
 
     /// A receiver that is new, or has another address, is told of all problems that are open.
     pub(super) fn greet_receivers(&mut self, at: EntryId, before: &Policy) {
-        if !self.has(Feature::Outages) {
+        if !self.records_outages() {
             return;
         }
         let policy = Arc::clone(&self.policy);

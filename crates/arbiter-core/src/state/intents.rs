@@ -10,7 +10,6 @@ use crate::command::{
     Action, Applied, Cause, EntryId, Intent, IntentBatch, Mode, Note, Outcome, Record, Refusal, RestartEnding,
 };
 use crate::evidence::Evidence;
-use crate::feature::Feature;
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Route, Target};
@@ -140,9 +139,7 @@ impl ClusterState {
 
     /// Whether even a frozen route may fail over to this path.
     fn leaves_while_frozen(&self, route: &RouteId, path: &PathId, evidence: &Evidence) -> bool {
-        self.has(Feature::FrozenLeavesDown)
-            && !planted(Bug::FrozenOnDeadPath)
-            && check::outweighs_freeze(self, evidence, route, path)
+        self.fails_over_while_frozen() && check::outweighs_freeze(self, evidence, route, path)
     }
 
     fn accept(&mut self, at: EntryId, wall_ms: UnixMs, intent: &Intent, evidence: &Evidence) {
@@ -203,8 +200,7 @@ impl ClusterState {
         let old = self.assignments.get(route);
         let counted = |most: u32| {
             let most = usize::try_from(most).unwrap_or(usize::MAX);
-            let all = self.has(Feature::ExactBudgets) && !planted(Bug::ShortMemory);
-            if all { most.max(REMEMBERED_LIMIT) } else { REMEMBERED_LIMIT }
+            if self.remembers_whole_budget() { most.max(REMEMBERED_LIMIT) } else { REMEMBERED_LIMIT }
         };
         let moves = |path_changed: bool| {
             let recent = old.map(|a| a.moves.clone()).unwrap_or_default();
@@ -223,10 +219,10 @@ impl ClusterState {
         let ends_rescue = reversed.is_some_and(Trial::is_rescue);
         let flap = failed && reversed.is_none() && !old.is_some_and(Assignment::tries_a_plan);
         let is_try = changed
-            && self.has(Feature::AddressTries)
+            && self.records_address_tries()
             && self.policy.address_of(path).is_some_and(|it| it.id == *route);
         let tries = old.map(|old| if is_try { old.tries_after_move(cause, now) } else { old.tries.clone() });
-        let is_counted = !self.has(Feature::ExactBudgets) || cause.can_be_frozen();
+        let is_counted = self.freezes(cause);
         let assignment = Assignment {
             path: path.clone(),
             target: target.clone(),
@@ -267,7 +263,8 @@ impl ClusterState {
     }
 
     fn remember_own(&mut self, route: &RouteId, id: IntentId, before: Option<&Target>, after: &Target) {
-        let (now, by) = (self.log_now(), self.has(Feature::CallsNameTheirNode).then_some(self.tenure.node));
+        let now = self.log_now();
+        let by = self.caller_to_record();
         if let Some(assignment) = self.assignments.get_mut(route) {
             assignment.own.retain(|own| now.since_ms(own.at) < OWN_INTENTS_REMEMBERED_MS);
             let own =

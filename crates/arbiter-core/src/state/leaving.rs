@@ -2,7 +2,6 @@
 
 use super::{ClusterState, Event, Leave};
 use crate::command::{Applied, EntryId, Notice, Operation, Refusal};
-use crate::feature::Feature;
 use crate::ids::{GatewayId, NodeId};
 use crate::planted::{Bug, planted};
 use crate::time::{HumanMs, UnixMs};
@@ -49,7 +48,7 @@ impl ClusterState {
         };
         let announced = policy.gateways.iter().filter(|gateway| self.notices.contains_key(&gateway.node));
         let wanted: Vec<NodeId> = announced.filter(|it| is_wanted(&it.id)).map(|it| it.node).collect();
-        if self.has(Feature::OverruledNotices) {
+        if self.overrules_notices() {
             self.overrides.overruled.extend(wanted);
         }
     }
@@ -66,7 +65,7 @@ impl ClusterState {
             return self.no_other_has_leave(node);
         }
         self.has_its_turn(node)?;
-        let is_new = self.has(Feature::OwnedPermission) && self.leave_of(node).is_none();
+        let is_new = self.has_owned_permissions() && self.leave_of(node).is_none();
         if is_new { self.no_other_is_drained(node) } else { Ok(()) }
     }
 
@@ -111,7 +110,7 @@ impl ClusterState {
 
     /// The owner of a permission for which `by` asks, if the log has owners.
     pub(super) fn owner(&self, named: &str, by: &str) -> Option<String> {
-        self.has(Feature::OwnedPermission).then(|| if named.is_empty() { by } else { named }.to_owned())
+        self.has_owned_permissions().then(|| if named.is_empty() { by } else { named }.to_owned())
     }
 
     /// Refuses one owner the permission of another.
@@ -127,7 +126,7 @@ impl ClusterState {
 
         // A host may say that it is back before the probes of the others show it.
         let gateway = self.policy.gateway_of_node(node).filter(|_| had_leave);
-        if let Some(gateway) = gateway.filter(|_| self.has(Feature::OwnedPermission)) {
+        if let Some(gateway) = gateway.filter(|_| self.has_owned_permissions()) {
             let now = self.log_now();
             self.instances.entry(gateway.instance.clone()).or_default().returned = Some(now);
         }
@@ -153,7 +152,7 @@ impl ClusterState {
         }
         // A job that asks again must not shorten the time of another one.
         let until = self.leave_of(node).map_or(leave.until, |old| old.until.max(leave.until));
-        let longest = self.has(Feature::OwnedPermission).then(|| self.log_now().plus_ms(LEAVE_MAX_MS));
+        let longest = self.has_owned_permissions().then(|| self.log_now().plus_ms(LEAVE_MAX_MS));
         let until = longest.map_or(until, |longest| until.min(longest));
         self.overrides.leave = Some(Leave { until, ..leave });
         Ok(())

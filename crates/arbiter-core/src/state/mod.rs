@@ -36,7 +36,7 @@ mod trial;
 mod trials;
 mod tries;
 
-pub use crate::feature::RULES_VERSION;
+pub use crate::compat::feature::RULES_VERSION;
 pub use assignment::{Assignment, FailedTry, OWN_INTENTS_REMEMBERED_MS, OwnIntent, Retired, Tries};
 pub use cluster::{ClusterState, Member, Membership, OpenIncident, Tenure, Unsettled};
 pub use drill::Drill;

@@ -3,7 +3,6 @@
 use super::restart::Asked;
 use super::{ClusterState, DrainTime, Event, Leave, Pause};
 use crate::command::{Applied, EntryId, Mode, Operation, Refusal};
-use crate::feature::Feature;
 use crate::ids::{GatewayId, PathId, ResourceId, RouteId};
 use crate::policy::{Policy, Route};
 use crate::time::{LogMs, UnixMs};
@@ -160,7 +159,7 @@ impl ClusterState {
             (Some(old), Some(new)) => old > new,
         };
         let longer = self.overrides.pause.as_ref().is_some_and(outlasts);
-        if !(longer && self.has(Feature::FirmPauses)) {
+        if !(longer && self.has_firm_pauses()) {
             self.overrides.pause = Some(asked);
         }
     }
@@ -169,7 +168,7 @@ impl ClusterState {
         self.known_gateway(gateway)?;
         let reason = shortened(reason);
         self.overrides.drains.insert(gateway.clone(), reason);
-        if self.has(Feature::TimedDrains) {
+        if self.records_drain_times() {
             let time = DrainTime { since: self.log_now(), until };
             self.overrides.drain_times.insert(gateway.clone(), time);
         }
@@ -206,11 +205,7 @@ impl ClusterState {
                 "gateway {waits} waits for its restart by hand: `arbiterctl gateway restart {waits} --cancel` first"
             )));
         }
-        let is_leaving = |gateway: &&GatewayId| match self.has(Feature::OverruledNotices) {
-            true => self.is_worked_on(gateway),
-            false => self.is_drained(gateway),
-        };
-        if let Some(leaving) = gateway.filter(is_leaving) {
+        if let Some(leaving) = gateway.filter(|gateway| self.refuses_moves_to(gateway)) {
             return Err(Refusal::Other(format!("gateway {leaving} is about to go")));
         }
         let home = self.policy.route(route).and_then(|route| self.home(route)) == Some(path);

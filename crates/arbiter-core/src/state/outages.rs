@@ -3,7 +3,6 @@
 use super::ClusterState;
 use crate::availability::{Ledger, Period};
 use crate::command::{Cause, IncidentRecord, Intent};
-use crate::feature::Feature;
 use crate::ids::{PathId, RouteId};
 use crate::problems::TRAFFIC;
 use crate::time::UnixMs;
@@ -11,7 +10,7 @@ use std::collections::BTreeSet;
 
 impl ClusterState {
     pub(super) fn advance_ledger(&mut self, wall_ms: UnixMs) {
-        if self.has(Feature::Availability) {
+        if self.records_availability() {
             self.availability.get_or_insert_with(|| Ledger::new(wall_ms)).advance(wall_ms);
         }
     }

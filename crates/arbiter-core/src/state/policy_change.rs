@@ -1,11 +1,10 @@
 //! How the remembered state changes with the policy.
 //!
-//! Since rules version 2, an assignment belongs to a route table and a destination. A slot, a restart and a drain belong to an
+//! An assignment belongs to a route table and a destination. A slot, a restart and a drain belong to an
 //! instance. So a policy can rename a route or gateway, drop it, and add it again while calls are under way. Names are only for people.
 
 use super::{ClusterState, Retired, Trial};
 use crate::command::{Action, Refusal, RestartEnding};
-use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, PathId, PolicyVersion, ResourceId, RouteId, RouteKey};
 use crate::planted::{Bug, planted};
 use crate::policy::{Gateway, Level, Path, Policy, Problem, Route, Target};
@@ -19,7 +18,7 @@ impl ClusterState {
         if version != next {
             return Err(Refusal::NotNextVersion { named: version, next });
         }
-        self.refuse_errors(policy)?;
+        refuse(&self.problems_at_apply(policy))?;
         if let Some(gateway) = policy.gateways.iter().find(|gateway| self.was_removed(gateway.node)) {
             return Err(Refusal::Removed { node: gateway.node });
         }
@@ -107,14 +106,12 @@ impl ClusterState {
         let taken = |other: &&Gateway| {
             other.id != *id && (other.instance == *instance || other.interface == interface)
         };
-        if let Some(other) =
-            self.policy.gateways.iter().find(taken).filter(|_| self.has(Feature::ResourceIdentity))
-        {
+        if let Some(other) = self.policy.gateways.iter().find(taken).filter(|_| self.knows_resources()) {
             let other = &other.id;
             return Err(Refusal::Other(format!("{instance} or {interface} is already gateway {other}'s")));
         }
         // An instance that the cluster has stopped must be started again, whatever interface it has now.
-        let same = self.has(Feature::ResourceIdentity)
+        let same = self.knows_resources()
             && !planted(Bug::SlotLostWithInterface)
             && slot.is_some_and(|slot| slot.instance == *instance);
         gateway.instance = instance.clone();
@@ -123,40 +120,17 @@ impl ClusterState {
         for path in policy.paths.iter_mut().filter(|path| path.gateway.as_ref() == Some(id) && has_it(path)) {
             path.target = Target::Interface(interface.to_owned());
         }
-        self.refuse_errors(&policy)?;
+        refuse(&self.problems_at_apply(&policy))?;
         if !same && self.slot.as_ref().is_some_and(|slot| slot.gateway == *id) {
             self.close_slot(RestartEnding::Gone);
         }
         let old = std::mem::replace(&mut self.policy, Arc::new(policy));
         self.policy_version.0 = self.policy_version.0.saturating_add(1);
-        if self.has(Feature::ResourceIdentity) {
+        if self.knows_resources() {
             self.note_installed(&old);
         }
         self.forget_restart();
         Ok(())
-    }
-
-    /// Under rules version 1, each node validates a policy itself. So the error checks can never change for a cluster
-    /// that still follows these rules. Since rules version 2, the node that proposes a policy validates it once.
-    fn refuse_errors(&self, policy: &Policy) -> Result<(), Refusal> {
-        if self.has(Feature::ValidatedOnce) {
-            return Ok(());
-        }
-        refuse(&policy.problems_by_first_rules())
-    }
-
-    /// Under rules version 1, assignments belong to the name of a route, unless the name now means another route.
-    fn keep_by_name(&mut self, old: &Policy) {
-        let policy = Arc::clone(&self.policy);
-        let doubted: Vec<ResourceId> =
-            self.unsettled.values().map(|doubt| doubt.intent.action.resource()).collect();
-        let same = |id: &RouteId| {
-            old.route(id).zip(policy.route(id)).is_some_and(|(old, new)| {
-                (old.table(), old.destination(), old.host()) == (new.table(), new.destination(), new.host())
-            })
-        };
-        self.assignments
-            .retain(|route, _| same(route) || doubted.contains(&ResourceId::NamedRoute(route.clone())));
     }
 
     /// Moves everything that is remembered about a route to the name that the route has now.

@@ -4,7 +4,6 @@ use super::{ClusterState, MissedStop, RestartLock, START_SERIES_MS, StopEnd};
 use crate::check;
 use crate::command::{Action, Cause, Outcome, Refusal, RestartEnding};
 use crate::evidence::Evidence;
-use crate::feature::Feature;
 use crate::ids::{GatewayId, InstanceId, IntentId};
 use crate::planted::{Bug, planted};
 use crate::time::{HumanMs, LogMs};
@@ -176,14 +175,14 @@ impl ClusterState {
         cause: Cause,
     ) {
         let now = self.log_now();
+        let knows_outcomes = self.knows_stop_outcomes();
         self.forget_instances(now);
         let record = self.instances.entry(instance.clone()).or_default();
-        let before =
-            record.last_stop.replace(now).filter(|_| Feature::StopOutcomes.is_in(self.rules_version));
+        let before = record.last_stop.replace(now).filter(|_| knows_outcomes);
         let forced = cause == Cause::ForceStop;
         if !forced {
             // Only an instance that runs is stopped without force.
-            if Feature::StopOutcomes.is_in(self.rules_version) {
+            if knows_outcomes {
                 record.end_series();
             }
             if record.stops.len() >= STOPS_REMEMBERED {
@@ -205,7 +204,7 @@ impl ClusterState {
             before,
         });
         // A stop is forced only if it takes too long, so an acknowledged start has not ended it.
-        let stands = slot.start_acked.is_none() || forced && Feature::StopOutcomes.is_in(self.rules_version);
+        let stands = slot.start_acked.is_none() || forced && knows_outcomes;
         slot.earlier = slot.stop_end.filter(|(end, _)| stands && *end != StopEnd::DidNotHappen);
         slot.stop = (id, now);
         slot.stop_end = None;
@@ -231,10 +230,10 @@ impl ClusterState {
     /// Records an accepted start. All stops are settled, or it would have been refused.
     pub(super) fn start_accepted(&mut self, id: IntentId, instance: &InstanceId) {
         let now = self.log_now();
-        let by_newer_rules = self.has(Feature::CountedStarts);
+        let counts_starts = self.counts_starts();
         let record = self.instances.entry(instance.clone()).or_default();
         let last = record.last_start.replace(now);
-        if by_newer_rules && last.is_none_or(|at| now.since_ms(at) >= START_SERIES_MS) {
+        if counts_starts && last.is_none_or(|at| now.since_ms(at) >= START_SERIES_MS) {
             record.end_series();
         }
         record.start_tries = record.start_tries.saturating_add(1);
@@ -255,10 +254,10 @@ impl ClusterState {
                     Some(Outcome::Failed { .. } | Outcome::NotSent { .. }) => StopEnd::DidNotHappen,
                     Some(Outcome::NoAnswer { .. }) | None => StopEnd::Unanswered,
                 };
-                let rules_version = self.rules_version;
+                let knows_outcomes = self.knows_stop_outcomes();
                 if let Some(record) = self.instances.get_mut(instance) {
                     record.last_stop = Some(now);
-                    if Feature::StopOutcomes.is_in(rules_version) {
+                    if knows_outcomes {
                         record.missed = missed(record.missed.take(), end, outcome, now);
                     }
                 }
@@ -273,9 +272,9 @@ impl ClusterState {
                 }
             }
             Action::Start { instance, .. } => {
-                let by_newer_rules = self.has(Feature::CountedStarts);
+                let counts_starts = self.counts_starts();
                 if let Some(Outcome::Failed { code, message }) = outcome.filter(|it| !it.is_throttled())
-                    && let Some(record) = self.instances.get_mut(instance).filter(|_| by_newer_rules)
+                    && let Some(record) = self.instances.get_mut(instance).filter(|_| counts_starts)
                 {
                     record.start_refused = Some(format!("{code}: {message}"));
                 }
@@ -286,7 +285,7 @@ impl ClusterState {
                 record.started = Some(now);
                 record.start_refused = None;
                 // An acknowledged start may still fail: the instance then falls back to `stopped`.
-                if !by_newer_rules {
+                if !counts_starts {
                     record.start_tries = 0;
                 }
                 if let Some(slot) = self.slot.as_mut().filter(|slot| slot.start == Some(id)) {
@@ -309,10 +308,11 @@ impl ClusterState {
 
     pub(super) fn close_slot(&mut self, ending: RestartEnding) {
         let now = self.log_now();
+        let ends_series = ending == RestartEnding::Healthy && self.counts_starts();
         if let Some(slot) = self.slot.take() {
             let record = self.instances.entry(slot.instance).or_default();
             record.closed = Some(now);
-            if ending == RestartEnding::Healthy && Feature::CountedStarts.is_in(self.rules_version) {
+            if ends_series {
                 record.end_series();
             }
         }

@@ -6,7 +6,6 @@
 use super::remediation::blocking_slot;
 use super::{ClusterState, Event, Restart};
 use crate::command::{EntryId, Refusal};
-use crate::feature::Feature;
 use crate::ids::GatewayId;
 use crate::time::UnixMs;
 
@@ -34,7 +33,7 @@ impl ClusterState {
             return refuse(format!("the policy forbids to stop {id}"));
         }
         // Otherwise the restart would begin when somebody resumes the cluster, and nobody expects it any more.
-        if let Some(halted) = self.halted(self.log_now()).filter(|_| self.has(Feature::FirmPauses)) {
+        if let Some(halted) = self.halted(self.log_now()).filter(|_| self.has_firm_pauses()) {
             return refuse(format!("{halted}: ask again when the cluster acts"));
         }
         if let Some(slot) = blocking_slot(self) {

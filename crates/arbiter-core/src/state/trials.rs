@@ -10,7 +10,6 @@ use super::{Assignment, ClusterState, Event, FailedTry, Trial};
 use crate::check;
 use crate::command::{Applied, Cause, EntryId, Operation, Refusal, TrialResult};
 use crate::evidence::Evidence;
-use crate::feature::Feature;
 use crate::ids::{GatewayId, LogIndex, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::Path;
@@ -93,7 +92,7 @@ impl ClusterState {
         cause: Cause,
         evidence: &Evidence,
     ) {
-        let Some(assignment) = self.assignments.get(route).filter(|_| self.has(Feature::Trials)) else {
+        let Some(assignment) = self.assignments.get(route).filter(|_| self.has_trials()) else {
             return;
         };
         let to = assignment.path.clone();

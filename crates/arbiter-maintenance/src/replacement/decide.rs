@@ -1,8 +1,8 @@
 //! What follows from one look at a node's interface and address.
 
+use crate::compat;
 use arbiter_core::command::{HostFact, Operation, Record};
 use arbiter_core::evidence::InstanceState;
-use arbiter_core::feature::Feature;
 use arbiter_core::ids::{Incarnation, InstanceId, NodeId};
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
@@ -31,7 +31,7 @@ impl Look {
 
 /// News about the instance of the recorded disk.
 pub(super) fn host(state: &ClusterState, node: NodeId, look: &Look) -> Option<Record> {
-    let disk = state.recorded_disk(node).filter(|_| state.has(Feature::Maintenance))?;
+    let disk = state.recorded_disk(node).filter(|_| compat::records_hosts(state))?;
     let known = state.host_of(node);
     let fact = match known.filter(|it| !it.is_terminated() && look.shows_terminated(&it.instance)) {
         Some(ended) => HostFact::Terminated(ended.instance.clone()),
@@ -64,7 +64,7 @@ pub(super) fn successor(
             Err("its data folder is an old one, or a copy: move that away, and start with an empty one"
                 .to_owned())
         }
-        ShownDisk::Empty if !state.has(Feature::Maintenance) => {
+        ShownDisk::Empty if !compat::records_hosts(state) => {
             Err("some nodes run an older version".to_owned())
         }
         ShownDisk::Empty => {
@@ -84,8 +84,7 @@ pub(super) fn gateway(
     look: &Look,
     is_followed: bool,
 ) -> Option<Operation> {
-    // Older nodes would refuse a policy that lacks an instance.
-    let gateway = state.policy.gateway_of_node(node).filter(|_| state.has(Feature::ValidatedOnce))?;
+    let gateway = state.policy.gateway_of_node(node).filter(|_| compat::allows_missing_instances(state))?;
     let has_ended = |it: &InstanceId| {
         look.shows_terminated(it) || state.host_of(node).is_some_and(|host| host.terminated.contains(it))
     };

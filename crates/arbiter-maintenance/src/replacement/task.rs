@@ -2,11 +2,11 @@
 
 use super::decide::{self, Look};
 use super::schedule::{LOOK_EVERY, Schedule};
+use crate::compat;
 use arbiter_control::provider::ProviderError;
 use arbiter_control::{Answer, AskError, Control};
 use arbiter_core::command::Applied;
 use arbiter_core::evidence::InstanceState;
-use arbiter_core::feature::Feature;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{InstanceId, NodeId};
 use arbiter_core::policy::{Gateway, Policy, Role};
@@ -123,7 +123,7 @@ impl Task {
 
     fn is_in_doubt(&self, state: &ClusterState, node: NodeId) -> bool {
         let (host, gateway) = (state.host_of(node), state.policy.gateway_of_node(node));
-        let can_be_known = state.has(Feature::Maintenance) && state.policy.interface_of(node).is_some();
+        let can_be_known = compat::records_hosts(state) && state.policy.interface_of(node).is_some();
         let is_outdated = |it: &Gateway| {
             !it.has_instance() || host.is_some_and(|host| host.terminated.contains(&it.instance))
         };

@@ -14,7 +14,7 @@ use crate::settings::QUESTION_TIMEOUT;
 use crate::types::{TypeConfig, Vote, log_id_from_wire, log_id_to_wire};
 use crate::view::Standing;
 use arbiter_core::command::{Applied, Command, Proposal, Refusal};
-use arbiter_core::feature::RULES_VERSION;
+use arbiter_core::compat::feature::RULES_VERSION;
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use arbiter_proto::v1::{
     Admission, AdmitReply, AdmitRequest, CallElectionReply, CallElectionRequest, FormationReply,

@@ -2,7 +2,7 @@
 
 use crate::found_alone::found_alone;
 use crate::harness::Cluster;
-use arbiter_core::feature::RULES_VERSION;
+use arbiter_core::compat::feature::RULES_VERSION;
 use arbiter_core::ids::{Incarnation, NodeId};
 use arbiter_raft::{OpenError, RaftNode, Standing};
 use std::collections::BTreeMap;

@@ -13,13 +13,13 @@ mod upkeep;
 pub(crate) use services::GUEST_REQUEST_BYTES;
 
 use crate::admin::forward::{Peers, write_error};
+use crate::compat;
 use crate::policy_file::PolicyFile;
 use crate::trust::Trust;
 use arbiter_access::ListFile;
 use arbiter_control::clock::Clock;
 use arbiter_core::access::{AccessChange, AccessList};
 use arbiter_core::command::{Applied, Command, Proposal};
-use arbiter_core::feature::Feature;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
@@ -127,7 +127,7 @@ impl Access {
         let confirmed = self.raft.confirm_leadership(COMMIT_TIMEOUT).await;
         confirmed.map_err(|error| Status::unavailable(error.to_string()))?;
         let state = self.state();
-        if !state.has(Feature::AccessList) {
+        if !compat::has_access_list(&state) {
             return Err(self.too_old());
         }
 

@@ -1,9 +1,9 @@
 //! Converts the newest drill, and what has been proved, to gRPC messages.
 
+use crate::compat;
 use arbiter_control::Snapshot;
 use arbiter_core::command::DrillMove;
 use arbiter_core::evidence::Verdict;
-use arbiter_core::feature::Feature;
 use arbiter_maintenance::drill::{Setting, settings};
 use arbiter_proto::v1::{self, SettingVerdict};
 
@@ -53,7 +53,7 @@ pub(super) fn proofs(snapshot: &Snapshot) -> Vec<v1::PathProof> {
         path: path.to_string(),
         up: judgement.verdict == Verdict::Up,
         proved_wall_ms: state.proved.get(path).map(|at| at.0),
-        unverified: state.has(Feature::Trials)
+        unverified: compat::verifies_drills(state)
             && state.proved.contains_key(path)
             && !state.verified.contains(path),
     });

@@ -1,4 +1,4 @@
-//! What each version of the rules of `apply` has added. All other code asks for a feature, and knows no version.
+//! What each version of the rules of `apply` has added. The `compat` module of each crate asks for a feature, and knows no version.
 //!
 //! A log follows one version at a time, so that old and new nodes compute the same state. The leader raises it when all nodes know the next.
 

@@ -1,6 +1,6 @@
-//! No code of the product reads a sentence of ours. So rewording a message can change no decision.
+//! Only `compat` modules know earlier releases: their rules, and their sentences where this one has types.
 //!
-//! Only `compat` modules may, because earlier releases have sentences where this one has types.
+//! No other code of the product reads a sentence of ours. So rewording a message can change no decision.
 
 use crate::repository;
 use crate::tokens;
@@ -26,7 +26,7 @@ const SEARCHES: &[&str] = &[
     "strip_suffix",
 ];
 
-fn findings(path: &str, text: &str) -> Vec<String> {
+fn read_sentences(path: &str, text: &str) -> Vec<String> {
     let mut findings = Vec::new();
     tokens::walk(tokens::of(without_tests(text)), &mut |_, here| {
         let [TokenTree::Ident(name), dot, TokenTree::Ident(method), arguments, ..] = here else { return };
@@ -54,8 +54,21 @@ fn without_tests(text: &str) -> &str {
     text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or(text)
 }
 
-#[test]
-fn the_product_reads_no_sentence() {
+fn named_features(path: &str, text: &str) -> Vec<String> {
+    let mut findings = Vec::new();
+    tokens::walk(tokens::of(without_tests(text)), &mut |_, here| {
+        if let [TokenTree::Ident(name), colon, ..] = here
+            && name == "Feature"
+            && tokens::is_sign(colon, ':')
+        {
+            let line = tokens::line(&here[0]);
+            findings.push(format!("{path}:{line}: ask for the feature in the crate's `compat` module"));
+        }
+    });
+    findings
+}
+
+fn outside_compat(findings: fn(&str, &str) -> Vec<String>) -> Vec<String> {
     let files = repository::text_files();
     let of_product = files.iter().filter(|file| {
         let path = &file.path;
@@ -63,8 +76,23 @@ fn the_product_reads_no_sentence() {
         path.starts_with("crates/") && path.ends_with(".rs") && !is_exempt
     });
 
-    let found: Vec<String> = of_product.flat_map(|file| findings(&file.path, &file.text)).collect();
-    crate::expect_none("sentences that code reads", &found);
+    of_product.flat_map(|file| findings(&file.path, &file.text)).collect()
+}
+
+#[test]
+fn the_product_reads_no_sentence() {
+    crate::expect_none("sentences that code reads", &outside_compat(read_sentences));
+}
+
+#[test]
+fn the_product_names_no_feature_of_the_rules() {
+    crate::expect_none("features outside `compat`", &outside_compat(named_features));
+}
+
+#[test]
+fn a_named_feature_is_found() {
+    let code = "fn is_new(state: &State) -> bool { state.has(Feature::Bgp) && state.has_trials() }";
+    assert_eq!(named_features("a.rs", code).len(), 1);
 }
 
 #[test]
@@ -72,5 +100,5 @@ fn a_search_in_a_sentence_is_found() {
     let code = r#"fn is_late(outcome: &Outcome) -> bool {
         outcome.reason.contains("proposal") || place.why.starts_with(BROKE) || held.contains(&table)
     }"#;
-    assert_eq!(findings("a.rs", code).len(), 2);
+    assert_eq!(read_sentences("a.rs", code).len(), 2);
 }
