@@ -7,10 +7,12 @@ use super::trace::Trace;
 use arbiter_bgp::SiteNetworks;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Probe, ProbeKind};
-use arbiter_core::verdict::bgp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
+
+/// The manual lets a route leave a session that has been lost for 5 s. The checker must have seen the loss before that.
+const SESSION_MISSED_MS: u64 = 4_000;
 
 /// The tunnel of the first site, if the gateways share its address.
 #[derive(Debug, Clone, Default)]
@@ -269,7 +271,7 @@ impl Truth {
     pub fn lacks_bgp(&self, node: NodeId, site: usize) -> bool {
         self.bgp_session(node, site).is_some_and(|(shown, since_ms)| match shown {
             Some(networks) => networks != SiteNetworks::Announced,
-            None => self.1.now_ms() - since_ms >= bgp::RETURNS_MS || !self.has_lan(node, site),
+            None => self.1.now_ms() - since_ms >= SESSION_MISSED_MS || !self.has_lan(node, site),
         })
     }
 
