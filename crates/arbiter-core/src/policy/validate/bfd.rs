@@ -72,4 +72,13 @@ mod tests {
         let twice = said(|probe, others| others.push(Probe { id: "bfd-2".into(), ..probe.clone() }));
         assert!(has(twice, "has a BFD session with"));
     }
+
+    #[test]
+    fn a_short_interval_needs_no_shorter_timeout() {
+        let warnings = said(|probe, _| {
+            probe.interval_ms = 25;
+            probe.timeout_max_ms = 2_000;
+        });
+        assert_eq!(warnings, Vec::<String>::new());
+    }
 }

@@ -27,7 +27,8 @@ pub(super) fn each<T>(place: &str, numbers: &[Number<T>], of: &T, findings: &mut
 /// With a longer timeout, too many probes wait for an answer, and the machine skips some. Then a burst detects a failure late.
 fn timeout_fits_interval(i: usize, probe: &Probe, findings: &mut Findings) {
     let bearable_ms = (probe.interval_ms / BURST_FACTOR).saturating_mul(MAX_PENDING as u64);
-    if probe.timeout_max_ms > bearable_ms && probe.interval_ms >= INTERVAL_MIN_MS {
+    let has_timeout = !probe.kind.is_session();
+    if has_timeout && probe.timeout_max_ms > bearable_ms && probe.interval_ms >= INTERVAL_MIN_MS {
         findings.warning(
             format!("probes[{i}].timeout_max_ms"),
             format!(
