@@ -15,7 +15,7 @@ use crate::net::meter::socket_in;
 use crate::net::shared_address::{NAME, OPENS_WITHIN_MS, holder, move_action};
 use crate::net::topology::Host;
 use crate::world::ELASTIC_IP_1;
-use arbiter_proto::v1::Verdict;
+use arbiter_proto::v1::{TrialResult, Verdict};
 use std::time::Duration;
 
 /// Longer than a new holder has to open the tunnel, and than the lab's routes wait before they return home.
@@ -44,6 +44,13 @@ fn check_held_by(snapshot: &Snapshot, node: Node) -> Result<(), Unmet> {
     require(there == Some(node), || "EC2 does not show that".to_owned())
 }
 
+/// A fault during the trial of a switchover would take that move back, and cause no failover.
+fn check_no_open_trial(snapshot: &Snapshot) -> Result<(), Unmet> {
+    let (_, status) = snapshot.leader_status()?;
+    let mut trials = status.routes.iter().filter_map(|route| route.trial.as_ref());
+    require(trials.all(|trial| trial.result() != TrialResult::Open), || "its move is on trial".to_owned())
+}
+
 impl CaseRun<'_> {
     /// Switches the address over to the first gateway, because it does not return by itself. Waits until lost probes count again.
     pub(super) async fn bring_address_home(&self) -> anyhow::Result<()> {
@@ -54,6 +61,7 @@ impl CaseRun<'_> {
             let calls = lab.endpoint.calls().mutations_since(0).calls;
             let due_ms = calls.last().map_or(0, |call| call.arrived_ms) + OPENS_WITHIN_MS;
             require(lab.endpoint.now_ms() > due_ms, || "it has just moved".to_owned())?;
+            check_no_open_trial(snapshot)?;
             check_healthy(snapshot).map(drop)
         })
         .await
