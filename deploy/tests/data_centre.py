@@ -98,7 +98,13 @@ class DataCentre:
         announced = json.loads(shown)["asExternalLinkStates"]
         working = [it for it in announced if it["metric"] < LAST_RESORT and it["lsaAge"] < MAX_AGE]
         unsettled = {it["advertisingRouter"] for it in working if it["lsaAge"] < SETTLED_AGE}
-        return len({it["advertisingRouter"] for it in working} - unsettled)
+        return len({it["advertisingRouter"] for it in working} & (self.adjacent_routers() - unsettled))
+
+    def adjacent_routers(self) -> set[str]:
+        """Only their announcements count. That of a stopped router can stay in the database for an hour."""
+        shown = on(HOST, "vtysh", "-d", "ospfd", "-c", "show ip ospf neighbor json")
+        neighbors = json.loads(shown).get("neighbors", {})
+        return {router for router, links in neighbors.items() if any(link["converged"] == "Full" for link in links)}
 
     def switch_off(self):
         for program in self.programs:
