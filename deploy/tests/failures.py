@@ -75,7 +75,7 @@ def gateway_that_forwards_nothing_tells_its_router(site: Installation):
     site.bring_home()
 
 
-def broken_way_back_is_noticed(site: Installation):
+def broken_way_back_is_noticed_and_a_rescue_in_vain_is_taken_back(site: Installation):
     def alarms() -> set:
         return {alarm["code"] for alarm in site.answer("status")["alarms"]}
 
@@ -86,8 +86,14 @@ def broken_way_back_is_noticed(site: Installation):
 
     blackholes("add")
     until(30, lambda: {"traffic-stopped", "way-back-broken"} <= alarms())
+
+    # A repair during the rescue would look like its success, and the route would stay away.
+    until(30, lambda: site.target() == site.nodes["gateway-2"]["private"])
+    until(30, lambda: site.target() == site.nodes["gateway-1"]["private"])
+
     blackholes("delete")
     until(30, lambda: "traffic-stopped" not in alarms())
+    site.all_is_at_home()
 
 
 def speaker_that_hangs_is_restarted_and_no_route_moves(site: Installation):

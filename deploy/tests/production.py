@@ -40,7 +40,7 @@ STACKS = {
         failures.route_returns_to_the_repaired_tunnel,
         failures.benchmark_of_a_cut_line_there_and_back,
         failures.gateway_that_forwards_nothing_tells_its_router,
-        failures.broken_way_back_is_noticed,
+        failures.broken_way_back_is_noticed_and_a_rescue_in_vain_is_taken_back,
         failures.speaker_that_hangs_is_restarted_and_no_route_moves,
         failures.reboot_of_the_gateway_loses_no_packet,
         drills.drill_fails_if_the_second_tunnel_has_a_wrong_key,
