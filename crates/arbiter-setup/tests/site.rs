@@ -21,6 +21,16 @@ const CLUSTER: &str = concat!(
     include_str!("../../../tests/reference/tunnel-2.toml"),
 );
 
+/// The routers are each other's neighbours, and can't pass packets on.
+const CLUSTER_WITH_BGP: &str = concat!(
+    include_str!("../../../cluster.example.toml"),
+    include_str!("../../../tests/reference/tunnel-1.toml"),
+    "policy_based = true\npeer_neighbors = [\"10.10.1.2\"]\n",
+    include_str!("../../../tests/reference/tunnel-2.toml"),
+    "policy_based = true\npeer_neighbors = [\"10.10.1.1\"]\n",
+    "[bgp]\nasn = 64512\npeer_asn = 65000\n",
+);
+
 /// A host in each private subnet, the second gateway, and the witness.
 const HOSTS: [&str; 4] = ["172.16.3.10", "172.16.4.200", "172.16.2.126", "172.16.5.10"];
 
@@ -62,17 +72,34 @@ protocol kernel { ipv4 { export all; }; }
 protocol ospf v2 { area 0 { interface \"lan\" { retransmit 2; }; }; }
 ";
 
+/// Each gateway announces the second subnet with its MED. The other hosts are left to the routers' last resorts.
+fn gateways_with_bgp(meds: [u32; 2]) -> String {
+    let mut text =
+        "protocol device {}\nprotocol static { ipv4; route 172.16.4.0/24 blackhole; }\n".to_owned();
+    for (line, med) in [100, 200].into_iter().zip(meds) {
+        text += &format!(
+            "protocol bgp {{
+                local 169.254.{line}.2 as 64512;
+                neighbor 169.254.{line}.1 as 65000;
+                connect delay time 1;
+                ipv4 {{ import none; export filter {{ bgp_med = {med}; accept; }}; }};
+            }}\n"
+        );
+    }
+    text
+}
+
 /// The programs of the site. They end with this value.
 struct Site(Vec<Child>);
 
 impl Site {
-    fn start() -> Self {
+    fn start(cluster: &str, gateways: &str) -> Self {
         require_programs(&["/usr/sbin/bird", "/usr/sbin/nft"]);
         execute("sh", &["-ec", NETWORK]);
 
-        let (tunnels, _) = parse_tunnels(Path::new("cluster.toml"), CLUSTER).unwrap();
+        let (tunnels, _) = parse_tunnels(Path::new("cluster.toml"), cluster).unwrap();
         let tunnels: Vec<Tunnel> = tunnels.iter().map(Tunnel::from).collect();
-        let mut site = Self(vec![bird("gateways", GATEWAYS), bird("core", CORE)]);
+        let mut site = Self(vec![bird("gateways", gateways), bird("core", CORE)]);
         for (router, tunnel) in ["router-1", "router-2"].into_iter().zip(&tunnels) {
             site.0.push(bird(
                 router,
@@ -95,6 +122,8 @@ impl Drop for Site {
 fn bird(host: &str, config: &str) -> Child {
     // With the usual times, OSPF would listen for 40 s before it begins.
     let config = config.replace("retransmit 2;", "retransmit 2; hello 1; wait 2; dead 30;");
+    // A busy machine must not end a session of BGP.
+    let config = config.replace("\n    bfd;\n", "\n");
     let file = format!("/run/{host}.conf");
     std::fs::write(&file, config).unwrap();
 
@@ -129,11 +158,22 @@ async fn until_next_hops(router: &str, wanted: [&str; 4]) {
     }
 }
 
-/// Waits until the core has this announcement, although it has a better one.
-async fn until_core_knows(announcement: &str) {
+fn ask(host: &str, command: &str) -> String {
+    execute("birdc", &["-s", &format!("/run/{host}.ctl"), command])
+}
+
+/// How many changes this router has given to OSPF, whether it has sent them or still holds them back.
+fn changes_for_ospf(router: &str) -> u32 {
+    let said = ask(router, "show protocols all site");
+    let counters = said.lines().find(|line| line.contains("Export updates:")).unwrap();
+    counters.split_whitespace().last().unwrap().parse().unwrap()
+}
+
+/// Waits until a host has this announcement, although it may have a better one.
+async fn until_known(host: &str, command: &str, announcement: &str) {
     let deadline = tokio::time::Instant::now() + PATIENCE;
     loop {
-        let known = execute("birdc", &["-s", "/run/core.ctl", "show", "ospf", "state"]);
+        let known = ask(host, command);
         if known.contains(announcement) {
             return;
         }
@@ -148,7 +188,7 @@ mod namespaced {
     #[tokio::test]
     async fn each_subnet_is_answered_through_its_first_tunnel_that_works_or_else_through_its_first_one() {
         in_namespaces_async(async {
-            let _site = Site::start();
+            let _site = Site::start(CLUSTER, GATEWAYS);
             until_next_hops("core", [ROUTER_1, ROUTER_2, ROUTER_2, ROUTER_1]).await;
             // What another router passes on does not go back to it.
             until_next_hops("router-2", [GATEWAY_2; 4]).await;
@@ -157,7 +197,7 @@ mod namespaced {
             until_next_hops("core", [ROUTER_2; 4]).await;
             until_next_hops("router-1", [ROUTER_2; 4]).await;
             // So the site has a route at once if the other session ends, too.
-            until_core_knows("external 172.16.0.0/16 metric2 10000").await;
+            until_known("core", "show ospf state", "external 172.16.0.0/16 metric2 10000").await;
 
             silence(&["line-1", "line-2"]);
             until_next_hops("core", [ROUTER_1, ROUTER_2, ROUTER_1, ROUTER_1]).await;
@@ -167,6 +207,26 @@ mod namespaced {
             silence(&["line-2"]);
             until_next_hops("core", [ROUTER_1; 4]).await;
             until_next_hops("router-2", [ROUTER_1; 4]).await;
+        })
+        .await;
+    }
+
+    #[tokio::test]
+    async fn a_router_whose_gateway_gives_way_before_the_other_one_claims_needs_no_correction_in_ospf() {
+        const CLAIM: u32 = 399_999_000;
+        const STANDBY: u32 = 1_000_001_000;
+
+        in_namespaces_async(async {
+            let _site = Site::start(CLUSTER_WITH_BGP, &gateways_with_bgp([CLAIM, STANDBY]));
+            until_next_hops("core", [ROUTER_1; 4]).await;
+            until_known("router-1", "show route all", &format!("med: {STANDBY}")).await;
+            let before = changes_for_ospf("router-1");
+
+            std::fs::write("/run/gateways.conf", gateways_with_bgp([STANDBY + 1, STANDBY])).unwrap();
+            ask("gateways", "configure");
+
+            until_next_hops("core", [ROUTER_1, ROUTER_2, ROUTER_1, ROUTER_1]).await;
+            assert_eq!(changes_for_ospf("router-1") - before, 1);
         })
         .await;
     }

@@ -25,8 +25,7 @@ pub(in crate::tunnels) fn protocols(router: &Router<'_>) -> String {
         .iter()
         .map(|(tunnel, peering)| last_resort(tunnel) + &by_bfd(tunnel, peering) + &session(tunnel, peering))
         .collect();
-    let neighbors: String =
-        router.neighbors().into_iter().map(|address| neighbor(router.asn, address)).collect();
+    let neighbors: String = router.neighbors().into_iter().map(|address| neighbor(router, address)).collect();
 
     format!(
         "\
@@ -122,8 +121,23 @@ protocol bgp '{name}' {{
     )
 }
 
-fn neighbor(asn: u32, address: IpAddr) -> String {
+/// With policy-based tunnels only OSPF moves the answers, and it holds a second change back for 5 s. So a router must know the other one's
+/// standby before its own gateway gives way. Otherwise both announce a standby for a moment, and OSPF keeps that tie.
+///
+/// Other routers pass packets on, so a tie does no harm. With all paths, each would point at the other one for a moment.
+fn all_paths(router: &Router<'_>) -> &'static str {
+    if router.sessions.iter().any(|(tunnel, _)| tunnel.policy_based) {
+        "        # The neighbour needs the standby's route before a move, because OSPF holds a correction back.\n        add paths;\n"
+    } else {
+        ""
+    }
+}
+
+fn neighbor(router: &Router<'_>, address: IpAddr) -> String {
+    let asn = router.asn;
     let name = address.to_string().replace('.', "_");
+    let all_paths = all_paths(router);
+
     format!(
         "\
 protocol bgp neighbor_{name} {{
@@ -147,7 +161,7 @@ protocol bgp neighbor_{name} {{
             accept;
         }};
         next hop self;
-    }};
+{all_paths}    }};
 }}
 "
     )
