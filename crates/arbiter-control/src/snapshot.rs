@@ -296,13 +296,18 @@ fn leaving(state: &ClusterState) -> impl Iterator<Item = Alarm> + '_ {
 }
 
 /// Whether a BGP session fails although its tunnel has worked for a while. A router also ends it at each cut and blip.
-fn fails_by_itself(policy: &Policy, report: &Report, session: &Probe) -> bool {
+fn fails_by_itself(snapshot: &Snapshot, report: &Report, session: &Probe) -> bool {
     let Some(status) = report.probes.get(&session.id) else { return false };
-    let of_tunnel = policy.probes_of(&session.subject).filter(|probe| probe.kind.sends_packets());
+    let of_tunnel =
+        snapshot.state.policy.probes_of(&session.subject).filter(|probe| probe.kind.sends_packets());
     let tunnel_works = of_tunnel
         .filter_map(|probe| report.probes.get(&probe.id))
         .any(|other| other.state == Verdict::Up && other.for_ms >= FIRST_ANSWER_WITHIN_MS);
-    tunnel_works && (status.state == Verdict::Down || status.for_ms >= FIRST_ANSWER_WITHIN_MS)
+
+    // A lost session changes between `Down` and `Unknown` with the other tunnels.
+    let facts = snapshot.evidence.nodes.get(&report.node);
+    let not_up_ms = facts.and_then(|facts| facts.probes.get(&session.id)?.not_up_ms).unwrap_or(0);
+    tunnel_works && (status.state == Verdict::Down || status.for_ms.max(not_up_ms) >= FIRST_ANSWER_WITHIN_MS)
 }
 
 /// Alarms for the probes of one node that say nothing.
@@ -313,7 +318,8 @@ fn of_probes(snapshot: &Snapshot, report: &Report) -> Vec<Alarm> {
         report.probes.iter().filter(|(id, it)| it.state != Verdict::Up && !snapshot.is_excused(id))
     {
         if let Some(session) = policy.probes.iter().find(|probe| probe.id == *id && probe.kind.is_bgp()) {
-            let why = status.error.as_ref().filter(|_| is_fresh && fails_by_itself(policy, report, session));
+            let why =
+                status.error.as_ref().filter(|_| is_fresh && fails_by_itself(snapshot, report, session));
             alarms.extend(why.map(|why| Alarm::new(Code::BgpSession, id, format!("from {node}: {why}"))));
             continue;
         }

@@ -209,6 +209,10 @@ async fn a_bgp_session_is_named_with_its_reason_unless_its_tunnel_is_cut() {
     world.pass(11_000).await;
     assert_eq!(said().await.as_deref(), Some("from strongswan-1: wrong AS number"));
 
+    world.probers[&ONE].set("bgp-1", Verdict::Unknown);
+    world.pass(1_000).await;
+    assert!(said().await.is_some(), "a new verdict does not end the alarm");
+
     world.probers[&ONE].set("tunnel-1", Verdict::Down);
     world.pass(1_000).await;
     assert_eq!(said().await, None);
