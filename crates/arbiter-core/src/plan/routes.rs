@@ -16,7 +16,7 @@ use crate::policy::{DriftAction, Path, Route, Target};
 use crate::route_table::say_missing;
 use crate::state::Assignment;
 use crate::time::HumanMs;
-use crate::verdict::bgp::{self, BgpState, BgpStatus};
+use crate::verdict::bgp::{self, BgpStatus};
 use crate::verdict::{Judgement, Viability};
 
 /// This many counted failovers raise an alarm. One is a failure, and two may have the same cause.
@@ -272,10 +272,10 @@ impl Case<'_, '_> {
         let has_failed = |id: &&PathId| self.plan.path_verdict(id) == Some(Verdict::Down);
         let Some(first) = self.route.paths.first().filter(has_failed) else { return };
 
-        let session = BgpStatus::of(&state.policy, evidence, used);
-        if session
-            .is_some_and(|session| session.state == BgpState::Lost && session.for_ms >= bgp::STAYS_LOST_MS)
-        {
+        let session = |path| BgpStatus::of(&state.policy, evidence, path);
+        let speaks_bgp = [first, used].into_iter().filter_map(session).any(BgpStatus::was_established);
+        let stays_missing = |session: BgpStatus| session.is_missing() && session.for_ms >= bgp::STAYS_LOST_MS;
+        if speaks_bgp && session(used).is_some_and(stays_missing) {
             self.alarm(
                 Code::SiteUntold,
                 format!("it uses {used}, and the site may still answer through {first}"),

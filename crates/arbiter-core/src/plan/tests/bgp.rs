@@ -43,3 +43,16 @@ fn a_failover_of_which_the_site_cannot_be_told_is_critical() {
         assert_eq!(cluster.plan(&evidence).alarms(Code::SiteUntold), is_raised, "{lost_ms} ms");
     }
 }
+
+#[test]
+fn a_session_that_was_never_established_leaves_the_site_untold_only_if_the_site_speaks_bgp() {
+    let mut cluster = with_bgp();
+    cluster.does(&lost_for(&cluster, 0).tunnel_down(1, 500));
+    let mut evidence = lost_for(&cluster, 60_000).tunnel_down(1, 6_000).points_at(1, 2);
+
+    evidence.node(2).probes.get_mut(&"bgp-2".into()).unwrap().unproven = true;
+    assert!(cluster.plan(&evidence).alarms(Code::SiteUntold));
+
+    evidence.node(1).probes.get_mut(&"bgp-1".into()).unwrap().unproven = true;
+    assert!(!cluster.plan(&evidence).alarms(Code::SiteUntold));
+}
