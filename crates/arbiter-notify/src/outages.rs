@@ -48,7 +48,7 @@ struct Track {
     out_since: Option<UnixMs>,
     /// Since when its traffic is back.
     back_since: Option<(MonoMs, UnixMs)>,
-    /// Since when it was seen to flow after its last stop.
+    /// When its last stop has ended.
     flows_since: Option<UnixMs>,
 }
 
@@ -144,11 +144,16 @@ impl Outages {
     }
 }
 
+/// Also if nothing proves yet that the packets arrive, as in the trial of a move. But who can't see the traffic goes by what was seen last.
+fn ends_a_stop(traffic: &Traffic) -> bool {
+    traffic.flow != Flow::Stopped && !traffic.is_blind
+}
+
 impl Track {
     /// If the traffic has just stopped again, returns the time in which it has flowed.
     fn end_of_flow(&mut self, traffic: &Traffic, wall: UnixMs) -> Option<Period> {
         let changed = UnixMs(wall.0.saturating_sub(traffic.for_ms));
-        if traffic.flow.passes() {
+        if ends_a_stop(traffic) {
             self.flows_since.get_or_insert(changed);
         }
         Some(Period { from: self.flows_since.take_if(|_| traffic.flow == Flow::Stopped)?, to: changed })
@@ -168,8 +173,8 @@ impl Track {
             let first = self.looks.front().filter(|_| self.looks.len() >= LOOKS);
             self.out_since = self.out_since.or(first.map(|(_, began)| *began));
         }
-        // Who can't see the traffic goes by what was seen last.
-        let may_be_stopped = self.is_stopped || traffic.is_blind && self.back_since.is_none();
+
+        let may_be_stopped = self.is_stopped || self.back_since.is_none() && !ends_a_stop(traffic);
         if may_be_stopped || self.out_since.is_none() {
             self.back_since = None;
             return None;
@@ -260,13 +265,21 @@ mod tests {
     }
 
     #[test]
-    fn the_time_between_two_stops_is_known() {
-        let mut outages = Outages::default();
-        for second in 0..80 {
-            let flows = Flows::from([("private-1".into(), stopped_if(second % 43 < 3))]);
-            outages.look(&flows, &BTreeMap::new(), MonoMs(second * 1_000), UnixMs(second * 1_000));
+    fn the_time_between_two_stops_is_known_unless_this_node_is_blind() {
+        let unknown = Traffic::default();
+        let blind = Traffic { is_blind: true, ..Traffic::default() };
+
+        for (between, is_known) in [(stopped_if(false), true), (unknown, true), (blind, false)] {
+            let mut outages = Outages::default();
+            for second in 0..80 {
+                let traffic = if second % 43 < 3 { stopped_if(true) } else { between.clone() };
+                let flows = Flows::from([("private-1".into(), traffic)]);
+                outages.look(&flows, &BTreeMap::new(), MonoMs(second * 1_000), UnixMs(second * 1_000));
+            }
+
+            let period = Period { from: UnixMs(3_000), to: UnixMs(43_000) };
+            let expected = is_known.then(|| (period, ["private-1".into()].into()));
+            assert_eq!(outages.flowed_since(UnixMs(0)), Vec::from_iter(expected), "{between:?}");
         }
-        let between = Period { from: UnixMs(3_000), to: UnixMs(43_000) };
-        assert_eq!(outages.flowed_since(UnixMs(0)), [(between, ["private-1".into()].into())]);
     }
 }
