@@ -72,6 +72,8 @@ pub(crate) struct PreflightSchedule {
     /// When to look whether its alarms are over.
     again: Option<MonoMs>,
     under_way: bool,
+    /// The nodes that were not heard when the last examination began.
+    unheard: Vec<NodeId>,
     waiting: Vec<Reply<PreflightResult>>,
     newest: Option<(MonoMs, PreflightResult)>,
 }
@@ -116,8 +118,22 @@ impl PreflightSchedule {
         }
     }
 
-    pub fn begin(&mut self, now: MonoMs) {
+    /// A node that was only away, as in a restart, is no problem when it is back. The repeated examination will reach it.
+    pub fn excuse_returned(&mut self, policy: &Policy, hears: impl Fn(NodeId) -> bool) {
+        let Some((_, newest)) = self.newest.as_mut().filter(|_| !self.under_way) else { return };
+
+        for node in self.unheard.extract_if(.., |node| hears(*node)) {
+            let name = policy.node_name(node);
+            newest
+                .findings
+                .retain(|Finding { alarm, .. }| alarm.code != Code::NotExamined || alarm.subject != name);
+        }
+    }
+
+    /// `nodes` says for each whether it is heard.
+    pub fn begin(&mut self, nodes: &[(NodeId, bool)], now: MonoMs) {
         self.under_way = true;
+        self.unheard = nodes.iter().filter(|(_, is_heard)| !is_heard).map(|(node, _)| *node).collect();
         self.due = Some(now.plus_ms(EVERY_MS));
     }
 

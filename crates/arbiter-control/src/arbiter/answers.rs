@@ -200,6 +200,8 @@ impl Arbiter {
 
     /// Starts the hourly examination if it is due and nothing is being changed.
     pub(super) fn examine_when_due(&mut self, now: MonoMs) {
+        self.examinations.excuse_returned(self.observed.policy(), |node| self.observed.hears(node, now));
+
         let hears_all = || self.observed.policy().nodes.iter().all(|node| self.observed.hears(node.id, now));
         if self.leadership.tenure.is_none() {
             self.examinations.end_tenure();
@@ -215,11 +217,12 @@ impl Arbiter {
     }
 
     fn examine_cluster(&mut self, now: MonoMs) {
-        self.examinations.begin(now);
         // The result also has the alarms of this loop, which must be as new as the examination.
         self.observed.reads.request(now);
         let policy = Arc::clone(&self.observed.state.policy);
-        let nodes = policy.nodes.iter().map(|node| (node.id, self.observed.hears(node.id, now))).collect();
+        let nodes: Vec<_> =
+            policy.nodes.iter().map(|node| (node.id, self.observed.hears(node.id, now))).collect();
+        self.examinations.begin(&nodes, now);
         self.tasks.examine_cluster(nodes, policy);
     }
 

@@ -210,3 +210,18 @@ async fn a_new_leader_examines_anew_and_the_old_one_forgets() {
     assert_eq!(examined(&snapshot.alarms).len(), 1, "{:?}", snapshot.alarms);
     assert!(world.examiners.runs()[3..].iter().all(|visit| visit.by == TWO));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_has_missed_an_examination_raises_no_alarm_when_it_is_back_and_is_examined_later() {
+    let mut world = World::settled(reference(), TWO).await;
+    world.kill(WITNESS);
+    world.pass(FIRST_MS).await;
+    assert_eq!(examined(&world.snapshot(TWO).await.alarms).len(), 1);
+
+    world.start(WITNESS);
+    world.pass(1_000).await;
+    assert_eq!(examined(&world.snapshot(TWO).await.alarms).len(), 0);
+
+    world.pass(FIRST_MS).await;
+    assert!(world.examiners.runs().iter().any(|visit| visit.by == TWO && visit.of == WITNESS));
+}
