@@ -25,6 +25,9 @@ use std::sync::Arc;
 /// A probe that gets answers has had one after this time, also at the start of all nodes.
 const FIRST_ANSWER_WITHIN_MS: u64 = 10_000;
 
+/// A node that returns is heard before the leader has connected to it again, and has sent the entries that it has missed.
+const CATCHES_UP_MS: u64 = 2_000;
+
 /// Wall clocks that differ by more than this raise an alarm, because the logs of two nodes can no longer be compared.
 const CLOCKS_DIFFER_MS: u64 = 1_000;
 
@@ -406,7 +409,12 @@ fn points_at(snapshot: &Snapshot, route: &Route, gateway: &GatewayId) -> bool {
 fn not_storing(snapshot: &Snapshot) -> Vec<Alarm> {
     let (policy, view) = (&snapshot.state.policy, &snapshot.view);
     let lagging = view.lagging_voters();
-    let stuck: Vec<_> = lagging.iter().filter(|voter| snapshot.is_fresh(**voter)).collect();
+    let has_had_time = |voter: &NodeId| {
+        snapshot.evidence.nodes.get(voter).is_some_and(|facts| facts.heard_for_ms >= CATCHES_UP_MS)
+    };
+    let stuck: Vec<_> =
+        lagging.iter().filter(|voter| snapshot.is_fresh(**voter) && has_had_time(voter)).collect();
+
     let leader = policy.node_name(snapshot.me);
     let alarm = |voter: &&NodeId| {
         let member = view.members.get(voter);

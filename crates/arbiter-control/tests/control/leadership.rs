@@ -105,6 +105,21 @@ async fn a_voter_that_is_heard_and_stores_nothing_is_named_and_does_not_count() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_voter_that_returns_gets_time_to_store_what_it_has_missed() {
+    let mut world = World::settled(reference(), TWO).await;
+    world.kill(WITNESS);
+    world.log.store_nothing(WITNESS);
+    world.pass(5_000).await;
+    world.start(WITNESS);
+
+    for (after_ms, is_named) in [(1_000, false), (2_000, true)] {
+        world.pass(after_ms).await;
+        let alarms = world.snapshot(TWO).await.alarms;
+        assert_eq!(alarms.iter().any(|alarm| alarm.code == Code::NotStoring), is_named, "{alarms:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_leader_with_a_slow_disk_transfers_the_leadership_and_all_nodes_name_it() {
     proves("lead.slow-disk-last");
     let world = World::settled(reference(), WITNESS).await;
