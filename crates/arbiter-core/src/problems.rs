@@ -54,7 +54,7 @@ enum GroupedBy {
     Cluster,
 }
 
-/// The codes of each kind of fault, with its name in the key. The cause is the alarm whose code comes first.
+/// The codes of each kind of fault, with its name in the key. Causes come before what follows from them.
 const FAULTS: &[(&str, GroupedBy, &[Code])] = &[
     (TRAFFIC, GroupedBy::Cluster, &[Code::TrafficStopped]),
     ("gateway", GroupedBy::Gateway, OF_GATEWAYS),
@@ -160,12 +160,18 @@ pub fn problems(state: &ClusterState, alarms: &[Alarm]) -> Vec<Problem> {
     }
     let problem = |(key, mut alarms): (String, Vec<&Alarm>)| {
         alarms.sort_by_key(|alarm| rank(alarm.code));
-        let mut alarms = alarms.into_iter().cloned();
-        Some(Problem { key, cause: alarms.next()?, follows: alarms.collect() })
+        let cause = alarms.remove(position_of_cause(&alarms)?).clone();
+        Some(Problem { key, cause, follows: alarms.into_iter().cloned().collect() })
     };
     let mut problems: Vec<Problem> = by_key.into_iter().filter_map(problem).collect();
     problems.sort_by_key(|problem| (Reverse(problem.urgency()), problem.key != TRAFFIC));
     problems
+}
+
+/// The first alarm that says that something is wrong, or else the first of all. A warning is never named after mere information.
+fn position_of_cause(ranked: &[&Alarm]) -> Option<usize> {
+    let only_informs = |alarm: &Alarm| alarm.code.urgency() < Severity::Warning;
+    ranked.iter().enumerate().min_by_key(|(_, alarm)| only_informs(alarm)).map(|(position, _)| position)
 }
 
 /// A call that was refused for a missing permission is about the permission.

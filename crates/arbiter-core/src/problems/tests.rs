@@ -58,6 +58,17 @@ fn the_key_stays_while_the_cause_gets_worse_and_until_the_route_is_home() {
 }
 
 #[test]
+fn a_warning_is_named_after_an_alarm_that_warns() {
+    let cluster = Cluster::reference();
+    let warning = alarm(Code::ProbeBroken, "tunnel-1");
+    for information in [alarm(Code::AwayFromHome, "private-1"), alarm(Code::RestartWaits, "strongswan-1")] {
+        let found = problems(&cluster.state, &[information.clone(), warning.clone()]);
+        let key = "gateway strongswan-1".to_owned();
+        assert_eq!(found, [Problem { key, cause: warning.clone(), follows: vec![information] }]);
+    }
+}
+
+#[test]
 fn two_faults_are_two_problems_and_the_route_without_a_way_out_comes_first() {
     let mut cluster = Cluster::reference();
     let healthy = Evidence::healthy(&cluster.state.policy);
