@@ -29,6 +29,8 @@ impl Case {
             Self::BadLine | Self::BothLinesBad | Self::PrivateLineBad => return None,
             // The path is Down for a moment only if the queue fills at once.
             Self::PrivateLineCongested => return None,
+            // A gateway of the lab can be back before its absence is told.
+            Self::PlannedRestart => return None,
             // These labs have no receiver.
             _ if self.site().is_some_and(SiteSide::shares_address) => 0,
             // No route and no gateway is worse off.
@@ -60,6 +62,12 @@ fn told(received: &[Received]) -> Told {
     told
 }
 
+/// The keys of the problems whose last message is no all-clear.
+fn open_problems(received: &[Received]) -> impl Iterator<Item = &str> {
+    let last: BTreeMap<_, _> = received.iter().map(|it| (it.text("key"), it.text("state"))).collect();
+    last.into_iter().filter(|(_, state)| *state != "over").map(|(key, _)| key)
+}
+
 impl CaseRun<'_> {
     /// The notifications since the case began. A new leader may repeat one from before, and a problem from before may end now. Those about
     /// routes that move often are left out, because the lab lets them do that. So are those about long round trips: only an
@@ -70,11 +78,9 @@ impl CaseRun<'_> {
         let is_repeated = |message: &Received| before.iter().any(|old| old.text("id") == message.text("id"));
         let is_left_out = |key: &str| key.starts_with("moves ") || key.starts_with("rtt-high ");
         received.retain(|message| !is_repeated(message) && !is_left_out(message.text("key")));
-        for (key, [_, over]) in told(&before) {
+        for key in open_problems(&before) {
             let ends = |message: &Received| message.text("key") == key && message.text("state") == "over";
-            if over.is_empty()
-                && let Some(at) = received.iter().position(ends)
-            {
+            if let Some(at) = received.iter().position(ends) {
                 received.remove(at);
             }
         }
@@ -123,6 +129,25 @@ impl CaseRun<'_> {
         }
         let count = told(&received).len();
         anyhow::ensure!(count == problems, "people were told of {count} problems: {texts:#?}");
+        for text in texts {
+            self.note(format!("people are told: {text}"));
+        }
+        Ok(())
+    }
+
+    /// Fails if people were told of more than one warning with this key. Waits for its all-clear.
+    pub async fn check_at_most_one_warning(&mut self, key: &str) -> anyhow::Result<()> {
+        self.check_told().await?;
+
+        let received = self.received();
+        let texts: Vec<&str> = received.iter().map(|message| message.text("title")).collect();
+        let is_expected = |it: &Received| it.text("key") == key && it.text("urgency") == "warning";
+        let is_told_once = told(&received).values().all(|[began, _]| began.len() <= 1);
+        anyhow::ensure!(
+            received.iter().all(is_expected) && is_told_once,
+            "people were told of more than one warning about {key}: {texts:#?}"
+        );
+
         for text in texts {
             self.note(format!("people are told: {text}"));
         }

@@ -56,6 +56,7 @@ pub(super) async fn gateway_is_restarted(run: &mut CaseRun<'_>) -> anyhow::Resul
     gateway_restarts(run, zone).await?;
     run.until_healthy().await?;
     run.measure_no_loss().await?;
+    run.check_at_most_one_warning(&format!("gateway {}", gateway.node)).await?;
     run.check_calls(&restart_changes(zone))
 }
 
