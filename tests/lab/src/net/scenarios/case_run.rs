@@ -5,7 +5,7 @@ use super::direct_connect;
 use super::one_tunnel;
 use crate::calllog::{CallRecord, Outcome};
 use crate::demo::cluster::{GATEWAYS, Gateway, Node};
-use crate::demo::snapshot::{Snapshot, Unmet};
+use crate::demo::snapshot::{Snapshot, Unmet, require};
 use crate::judge;
 use crate::net::faults::Zone;
 use crate::net::holders::Holders;
@@ -15,6 +15,7 @@ use crate::net::site::{self, SiteSide};
 use crate::net::topology::{Host, SIDES};
 use crate::waiting::{self, LOOK_EVERY, WaitLimits};
 use arbiter_guarantees::Change;
+use arbiter_proto::v1::TrialResult;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -414,6 +415,13 @@ fn check_cluster(lab: &Lab, snapshot: &Snapshot) -> Result<Node, Unmet> {
         .iter()
         .find(|alarm| [NEW_CLUSTER, BAD_LINE].contains(&alarm.code.as_str()));
     waits.map_or(Ok(leader), |alarm| Err(format!("{}: {}", alarm.title, alarm.detail).into()))
+}
+
+/// A fault during the trial of a planned move takes that move back. It then causes no failover, or a move where none is expected.
+pub(super) fn check_no_open_trial(snapshot: &Snapshot) -> Result<(), Unmet> {
+    let (_, status) = snapshot.leader_status()?;
+    let mut trials = status.routes.iter().filter_map(|route| route.trial.as_ref());
+    require(trials.all(|trial| trial.result() != TrialResult::Open), || "a move is on trial".to_owned())
 }
 
 /// The zone's gateway and the other one.

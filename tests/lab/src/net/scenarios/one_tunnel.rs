@@ -1,7 +1,7 @@
 //! Two gateways with one address. Each case begins with the address on the first one.
 
 use super::case::Case;
-use super::case_run::CaseRun;
+use super::case_run::{CaseRun, check_no_open_trial};
 use super::detours::until_alarm;
 use super::direct_connect::check_moves;
 use super::planned::switchover;
@@ -15,7 +15,7 @@ use crate::net::meter::socket_in;
 use crate::net::shared_address::{NAME, OPENS_WITHIN_MS, holder, move_action};
 use crate::net::topology::Host;
 use crate::world::ELASTIC_IP_1;
-use arbiter_proto::v1::{TrialResult, Verdict};
+use arbiter_proto::v1::Verdict;
 use std::time::Duration;
 
 /// Longer than a new holder has to open the tunnel, and than the lab's routes wait before they return home.
@@ -42,13 +42,6 @@ pub(super) fn check_healthy(snapshot: &Snapshot) -> Result<Node, Unmet> {
 fn check_held_by(snapshot: &Snapshot, node: Node) -> Result<(), Unmet> {
     let there = holder(&snapshot.world).map(|it| it.node);
     require(there == Some(node), || "EC2 does not show that".to_owned())
-}
-
-/// A fault during the trial of a switchover would take that move back, and cause no failover.
-fn check_no_open_trial(snapshot: &Snapshot) -> Result<(), Unmet> {
-    let (_, status) = snapshot.leader_status()?;
-    let mut trials = status.routes.iter().filter_map(|route| route.trial.as_ref());
-    require(trials.all(|trial| trial.result() != TrialResult::Open), || "its move is on trial".to_owned())
 }
 
 impl CaseRun<'_> {
