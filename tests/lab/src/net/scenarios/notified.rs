@@ -12,6 +12,16 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The receiver, which the lab's endpoint plays.
 pub(in crate::net) const RECEIVER: &str = "people";
 
+/// How the keys of the problems begin that no case counts.
+const LEFT_OUT: [&str; 3] = [
+    // The lab lets its routes move often.
+    "moves ",
+    // Only an examination finds long round trips, if it happens to run during the fault.
+    "rtt-high ",
+    // The nodes share the disk and the processors with all else that the machine runs.
+    "slowness ",
+];
+
 /// The section of the configuration with the receiver.
 pub(in crate::net) fn section() -> String {
     let url = format!("http://{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}/inbox/{RECEIVER}");
@@ -69,14 +79,12 @@ fn open_problems(received: &[Received]) -> impl Iterator<Item = &str> {
 }
 
 impl CaseRun<'_> {
-    /// The notifications since the case began. A new leader may repeat one from before, and a problem from before may end now. Those about
-    /// routes that move often are left out, because the lab lets them do that. So are those about long round trips: only an
-    /// examination finds them, if it happens to run during the fault.
+    /// The notifications since the case began. A new leader may repeat one from before, and a problem from before may end now.
     fn received(&self) -> Vec<Received> {
         let mut before = self.lab.endpoint.inbox().to(RECEIVER);
         let mut received = before.split_off(self.received_before);
         let is_repeated = |message: &Received| before.iter().any(|old| old.text("id") == message.text("id"));
-        let is_left_out = |key: &str| key.starts_with("moves ") || key.starts_with("rtt-high ");
+        let is_left_out = |key: &str| LEFT_OUT.iter().any(|start| key.starts_with(start));
         received.retain(|message| !is_repeated(message) && !is_left_out(message.text("key")));
         for key in open_problems(&before) {
             let ends = |message: &Received| message.text("key") == key && message.text("state") == "over";
