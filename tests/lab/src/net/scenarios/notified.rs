@@ -78,6 +78,16 @@ fn open_problems(received: &[Received]) -> impl Iterator<Item = &str> {
     last.into_iter().filter(|(_, state)| *state != "over").map(|(key, _)| key)
 }
 
+/// Removes the first all-clear with this key, and the messages that have told its problem again, for example with another cause.
+fn remove_ended_problem(received: &mut Vec<Received>, key: &str) {
+    let ends = |message: &Received| message.text("key") == key && message.text("state") == "over";
+    let Some(all_clear) = received.iter().position(ends) else { return };
+
+    let later = received.split_off(all_clear + 1);
+    received.retain(|message| message.text("key") != key);
+    received.extend(later);
+}
+
 impl CaseRun<'_> {
     /// The notifications since the case began. A new leader may repeat one from before, and a problem from before may end now.
     fn received(&self) -> Vec<Received> {
@@ -87,10 +97,7 @@ impl CaseRun<'_> {
         let is_left_out = |key: &str| LEFT_OUT.iter().any(|start| key.starts_with(start));
         received.retain(|message| !is_repeated(message) && !is_left_out(message.text("key")));
         for key in open_problems(&before) {
-            let ends = |message: &Received| message.text("key") == key && message.text("state") == "over";
-            if let Some(at) = received.iter().position(ends) {
-                received.remove(at);
-            }
+            remove_ended_problem(&mut received, key);
         }
         received
     }
