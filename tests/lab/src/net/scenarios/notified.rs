@@ -94,12 +94,19 @@ impl CaseRun<'_> {
         let mut before = self.lab.endpoint.inbox().to(RECEIVER);
         let mut received = before.split_off(self.received_before);
         let is_repeated = |message: &Received| before.iter().any(|old| old.text("id") == message.text("id"));
-        let is_left_out = |key: &str| LEFT_OUT.iter().any(|start| key.starts_with(start));
-        received.retain(|message| !is_repeated(message) && !is_left_out(message.text("key")));
+        received.retain(|message| !is_repeated(message) && !self.is_left_out(message.text("key")));
         for key in open_problems(&before) {
             remove_ended_problem(&mut received, key);
         }
         received
+    }
+
+    /// With Direct Connect, the answers use the line or one router, whichever tunnel sends. The warning about that is judged over two
+    /// minutes, so it belongs to no single case.
+    fn is_left_out(&self, key: &str) -> bool {
+        let is_asymmetric = matches!(self.lab.settings.site, SiteSide::DirectConnect);
+        let is_expected = is_asymmetric && key.starts_with("nothing-returns ");
+        is_expected || LEFT_OUT.iter().any(|start| key.starts_with(start))
     }
 
     /// The number of notifications that were ever received.
