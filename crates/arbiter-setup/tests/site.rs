@@ -69,7 +69,7 @@ protocol bfd {
 const CORE: &str = "
 protocol device {}
 protocol kernel { ipv4 { export all; }; }
-protocol ospf v2 { area 0 { interface \"lan\" { retransmit 2; }; }; }
+protocol ospf v2 { area 0 { stubnet 10.10.9.0/24; interface \"lan\" { retransmit 2; }; }; }
 ";
 
 /// Each gateway announces the second subnet with its MED. The other hosts are left to the routers' last resorts.
@@ -227,6 +227,25 @@ mod namespaced {
 
             until_next_hops("core", [ROUTER_1, ROUTER_2, ROUTER_1, ROUTER_1]).await;
             assert_eq!(changes_for_ospf("router-1") - before, 1);
+        })
+        .await;
+    }
+
+    #[tokio::test]
+    async fn ospf_keeps_no_copy_of_a_connected_network_that_would_outlast_its_link() {
+        in_namespaces_async(async {
+            let cluster = CLUSTER_WITH_BGP.replace(
+                r#"peer_networks = ["10.10.0.0/16"]"#,
+                r#"peer_networks = ["10.10.0.0/16", "10.10.1.0/24", "10.10.9.0/24"]"#,
+            );
+            let _site = Site::start(&cluster, &gateways_with_bgp([1, 2]));
+            until_next_hops("core", [ROUTER_1; 4]).await;
+            for network in ["10.10.1.0/24", "10.10.9.0/24"] {
+                until_known("router-1", "show route export 'tunnel-1'", network).await;
+            }
+
+            let by_ospf = ask("router-1", "show route protocol site");
+            assert!(by_ospf.contains("10.10.9.0/24") && !by_ospf.contains("10.10.1.0/24"), "{by_ospf}");
         })
         .await;
     }

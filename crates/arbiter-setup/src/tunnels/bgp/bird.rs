@@ -173,7 +173,8 @@ fn ospf(site: &str) -> String {
 # For the routers of the site that speak no BGP. Adapt the area, the times and the authentication.
 protocol ospf v2 site {{
     ipv4 {{
-        import where net ~ SITE;
+        # Not the router's own networks: OSPF would keep them for a second or two after their link is lost.
+        import where net ~ SITE && gw.is_v4;
         export where net ~ VPC;
     }};
     area 0 {{
