@@ -164,6 +164,8 @@ pub enum Bug {
     StaleClaimCounts,
     /// A route stays on a gateway that has lost its BGP session.
     LostSessionIgnored,
+    /// A site without a BGP session is believed to follow a move.
+    SiteBelievedToFollow,
     /// An empty disk replaces one whose instance is not known to be terminated.
     ReplacedUnterminated,
     /// Routes stay on a gateway whose end is announced.

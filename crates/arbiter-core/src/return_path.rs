@@ -7,8 +7,11 @@
 //!
 //! By BGP, the gateways tell the routers the same for each subnet alone.
 
+use crate::evidence::Evidence;
 use crate::ids::{PathId, RouteId};
+use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Probe, ProbeKind, Route, Subject};
+use crate::verdict::bgp::BgpStatus;
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -39,6 +42,8 @@ pub enum Untold {
     ProbesNeedRoute,
     /// Other routes use the path.
     StillUsed,
+    /// The BGP session of the route's new path is not established.
+    NoBgpSession,
 }
 
 impl fmt::Display for Untold {
@@ -47,6 +52,7 @@ impl fmt::Display for Untold {
             Self::NoSession => "that path has no BFD session by which to tell the router",
             Self::ProbesNeedRoute => "the required probes of that path need the router's route",
             Self::StillUsed => "other routes use that path, and the router can't tell their answers apart",
+            Self::NoBgpSession => "the new path has no BGP session by which to tell the router",
         })
     }
 }
@@ -71,6 +77,15 @@ pub fn can_tell(policy: &Policy, path: &PathId) -> Result<(), Untold> {
     Ok(())
 }
 
+/// Whether a route is away from its first path, and lacks the BGP session that would draw its answers there. BFD is no substitute: the
+/// static routes of many routers ignore it.
+pub(crate) fn is_unannounced(policy: &Policy, evidence: &Evidence, route: &Route, used: &PathId) -> bool {
+    !preferred_to(route, used).is_empty()
+        && BgpStatus::of(policy, evidence, used).is_some_and(BgpStatus::is_missing)
+        && has_way_back(policy, route)
+        && !planted(Bug::SiteBelievedToFollow)
+}
+
 /// A route whose answers would take another path than its packets.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Asymmetry {
@@ -83,6 +98,7 @@ pub struct Asymmetry {
 /// The routes whose answers can't be made to follow them. `works`: whether the site could answer through a path.
 pub fn asymmetries(
     policy: &Policy,
+    evidence: &Evidence,
     placement: &Placement<'_>,
     works: impl Fn(&PathId) -> bool,
 ) -> Vec<Asymmetry> {
@@ -90,11 +106,12 @@ pub fn asymmetries(
         placement.iter().map(|(route, used)| (*used, policy.announced_subnets(route))).collect();
     let mut found = Vec::new();
     for (route, used) in placement.iter().filter(|(route, _)| has_way_back(policy, route)) {
+        let unannounced = is_unannounced(policy, evidence, route, used).then_some(Untold::NoBgpSession);
         let rivals = preferred_to(route, used).iter().filter(|path| works(path));
         let mut untold = rivals.filter_map(|path| {
             let still_used =
                 in_use.contains(&(path, policy.announced_subnets(route))).then_some(Untold::StillUsed);
-            let why = can_tell(policy, path).err().or(still_used)?;
+            let why = can_tell(policy, path).err().or(still_used).or(unannounced)?;
             Some(Asymmetry {
                 route: route.id.clone(),
                 used: (*used).clone(),

@@ -9,6 +9,7 @@ use arbiter_core::policy::{Path, Probe, Route, Subject};
 use arbiter_core::report::Denied;
 use arbiter_core::time::HumanMs;
 use arbiter_core::verdict;
+use arbiter_core::verdict::bgp::BgpStatus;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What is missing to a whole cluster. Empty if every voter works, no traffic is stopped, and every path of every route could take it.
@@ -117,6 +118,9 @@ fn doubt_about(snapshot: &Snapshot, path: &Path) -> Option<String> {
     }
     if let Some(gateway) = path.gateway.as_ref().filter(|gateway| state.is_worked_on(gateway)) {
         return Some(format!("{gateway} is drained"));
+    }
+    if BgpStatus::of(&state.policy, &snapshot.evidence, id).is_some_and(BgpStatus::is_missing) {
+        return Some(format!("{id} has no BGP session"));
     }
     let mut stopped =
         snapshot.flows.iter().filter(|(_, it)| it.flow == Flow::Stopped && it.path.as_ref() == Some(id));

@@ -3,7 +3,7 @@ use crate::command::Outcome;
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{
-    Cluster, LONG_MS, eni, line, no_answer, policy_with, probe, route, share_address, tunnel,
+    Cluster, LONG_MS, eni, line, no_answer, policy_with, probe, route, share_address, speak_bgp, tunnel,
 };
 use crate::health::Code;
 use crate::ids::{IntentId, NodeId};
@@ -403,4 +403,14 @@ fn a_route_that_stays_where_a_move_has_failed_flows_only_if_the_counters_show_it
         evidence.node(2).passages.insert(tunnel(2), crate::line::Passage { sent, ..Default::default() });
         assert_eq!(node.sees(&evidence), [Passes, flow]);
     }
+}
+
+#[test]
+fn without_a_bgp_session_the_answers_may_stay_at_home() {
+    let (mut node, _) = Node::new();
+    node.cluster = Cluster::formed(&policy_with(speak_bgp));
+    let evidence = Evidence::healthy(&node.cluster.state.policy).never_had_bgp();
+
+    assert_eq!(node.sees(&evidence), [Passes; 2]);
+    assert_eq!(node.sees(&evidence.points_at(1, 2)), [Impaired, Passes]);
 }

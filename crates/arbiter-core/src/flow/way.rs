@@ -204,7 +204,7 @@ impl<'a> Ways<'a> {
     }
 
     /// Another path through which the site would rather answer: the only one with a BGP session, or one that it prefers for this route, and
-    /// that is not withdrawn although the route has left it.
+    /// that it may not have been told to leave.
     fn other_way_back(&self, route: &Route, used: &PathId) -> Option<String> {
         let policy = &self.inputs.state.policy;
         let mut preferred = return_path::preferred_to(route, used).iter();
@@ -215,7 +215,9 @@ impl<'a> Ways<'a> {
         } else {
             let by_bgp =
                 route.paths.iter().find(|id| policy.bgp_session(used).is_some() && self.speaks_bgp(id));
-            by_bgp.or_else(|| {
+            let is_unannounced = return_path::is_unannounced(policy, self.inputs.evidence, route, used);
+            let by_static_route = route.paths.first().filter(|_| is_unannounced);
+            by_bgp.or(by_static_route).or_else(|| {
                 preferred.find(|id| return_path::has_way_back(policy, route) && self.has_session(id))
             })
         }?;

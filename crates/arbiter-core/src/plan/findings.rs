@@ -10,6 +10,7 @@ use crate::ids::{NodeId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Probe, Route, Subject};
 use crate::probe::ProbeTiming;
+use crate::return_path;
 use crate::state::{Assignment, Drill, Trial};
 use crate::time::LogMs;
 use crate::verdict::route::{SITE_FOLLOWS_MS, Said, is_forwarded, passage, probed};
@@ -294,11 +295,14 @@ impl<'a> Judge<'a> {
 
         let counted_ms = self.counted_ms(case);
         let may_fail = counted_ms >= Some(LOST_MS) && !is_probed_there && !planted(Bug::CountersIgnored);
+        // The answers in the new tunnel may all belong to the routes that are at home there.
+        let Situation { state, evidence, .. } = *self.situation;
+        let may_verify = counted_ms >= Some(SETTLES_MS)
+            && !return_path::is_unannounced(&state.policy, evidence, route, &trial.to);
+
         match counters.why_stopped(route) {
             Some(why) if may_fail => Finding::Failed(why),
-            _ if self.shows_its_traffic(trial, counters) && counted_ms >= Some(SETTLES_MS) => {
-                Finding::Verified
-            }
+            _ if may_verify && self.shows_its_traffic(trial, counters) => Finding::Verified,
             _ => Finding::open_while(counted_ms < Some(self.wait_without_probe_ms(trial))),
         }
     }

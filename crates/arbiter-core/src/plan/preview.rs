@@ -172,7 +172,8 @@ impl Sketch {
             .filter_map(|route| Some((route, &self.state.assignments.get(&route.id)?.path)));
         let placement: Vec<_> = assigned.collect();
 
-        let mut found = return_path::asymmetries(policy, &placement, |path| plan.may_work(path));
+        let mut found =
+            return_path::asymmetries(policy, &self.evidence, &placement, |path| plan.may_work(path));
         found.sort();
         found
     }

@@ -272,10 +272,8 @@ impl Case<'_, '_> {
         let has_failed = |id: &&PathId| self.plan.path_verdict(id) == Some(Verdict::Down);
         let Some(first) = self.route.paths.first().filter(has_failed) else { return };
 
-        let session = |path| BgpStatus::of(&state.policy, evidence, path);
-        let speaks_bgp = [first, used].into_iter().filter_map(session).any(BgpStatus::was_established);
         let stays_missing = |session: BgpStatus| session.is_missing() && session.for_ms >= bgp::STAYS_LOST_MS;
-        if speaks_bgp && session(used).is_some_and(stays_missing) {
+        if BgpStatus::of(&state.policy, evidence, used).is_some_and(stays_missing) {
             self.alarm(
                 Code::SiteUntold,
                 format!("it uses {used}, and the site may still answer through {first}"),

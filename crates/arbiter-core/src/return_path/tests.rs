@@ -15,7 +15,8 @@ fn with_sessions() -> Policy {
 fn untold(policy: &Policy, tunnels: [u64; 2]) -> Vec<Untold> {
     let used = tunnels.map(tunnel);
     let placement: Vec<_> = policy.routes.iter().zip(&used).collect();
-    asymmetries(policy, &placement, |_| true).into_iter().map(|asymmetry| asymmetry.why).collect()
+    let found = asymmetries(policy, &Evidence::healthy(policy), &placement, |_| true);
+    found.into_iter().map(|asymmetry| asymmetry.why).collect()
 }
 
 #[test]
@@ -42,5 +43,5 @@ fn no_site_answers_through_a_path_that_is_down() {
     let policy = policy();
     let second = tunnel(2);
     let placement: Vec<_> = policy.routes.iter().map(|route| (route, &second)).collect();
-    assert_eq!(asymmetries(&policy, &placement, |path| *path == second), []);
+    assert_eq!(asymmetries(&policy, &Evidence::healthy(&policy), &placement, |path| *path == second), []);
 }

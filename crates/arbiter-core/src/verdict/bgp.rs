@@ -62,10 +62,6 @@ impl BgpStatus {
         (self.state == BgpState::Established).then_some(self.for_ms)
     }
 
-    pub const fn was_established(self) -> bool {
-        !matches!(self.state, BgpState::Unreported | BgpState::NeverEstablished)
-    }
-
     /// Whether the router is known to have no route from this session, and may well have its site.
     pub const fn is_missing(self) -> bool {
         matches!(self.state, BgpState::NeverEstablished | BgpState::Lost)

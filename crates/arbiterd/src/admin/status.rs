@@ -398,28 +398,54 @@ pub(super) fn policy_edit(edit: &PolicyEdit) -> v1::PolicyEdit {
 #[cfg(test)]
 mod tests {
     use crate::status_port::canned;
+    use arbiter_control::Snapshot;
+    use arbiter_core::command::Operation;
     use arbiter_core::evidence::{ProbeFact, Verdict};
+    use arbiter_core::ids::NodeId;
     use arbiter_core::policy::{Probe, ProbeKind};
     use arbiter_core::report::ReportedProbe;
     use arbiter_maintenance::readiness::missing;
     use std::sync::Arc;
 
+    /// A healthy cluster whose first gateway has a session through its tunnel.
+    fn with_session(kind: ProbeKind, fact: ProbeFact, said: ReportedProbe) -> Snapshot {
+        let mut snapshot = canned::well();
+        let policy = Arc::make_mut(&mut Arc::make_mut(&mut snapshot.state).policy);
+        let ping = policy.probes.iter().find(|probe| probe.measures().is_some()).unwrap().clone();
+        let (node, session) = (ping.observers[0], Probe { id: "session-1".into(), kind, ..ping });
+        policy.bgp = session.kind.is_bgp().then(Default::default);
+        policy.probes.push(session.clone());
+
+        snapshot.evidence.nodes.get_mut(&node).unwrap().probes.insert(session.id.clone(), fact);
+        let (report, _) = snapshot.reports.iter_mut().find(|(report, _)| report.node == node).unwrap();
+        report.probes.insert(session.id, said);
+        snapshot
+    }
+
     #[test]
     fn a_session_that_its_gateway_holds_down_is_not_missing_to_a_whole_cluster() {
         for (withdrawn, count) in [(false, 1), (true, 0)] {
-            let mut snapshot = canned::well();
-            let policy = Arc::make_mut(&mut Arc::make_mut(&mut snapshot.state).policy);
-            let ping = policy.probes.iter().find(|probe| probe.measures().is_some()).unwrap().clone();
-            let (node, session) =
-                (ping.observers[0], Probe { id: "bfd-1".into(), kind: ProbeKind::Bfd, ..ping });
-            policy.probes.push(session.clone());
-
-            let facts = snapshot.evidence.nodes.get_mut(&node).unwrap();
-            facts.probes.insert(session.id.clone(), ProbeFact::new(Verdict::Down, 60_000));
-            let (report, _) = snapshot.reports.iter_mut().find(|(report, _)| report.node == node).unwrap();
-            report.probes.insert(session.id, ReportedProbe { withdrawn, ..ReportedProbe::default() });
+            let said = ReportedProbe { withdrawn, ..ReportedProbe::default() };
+            let snapshot = with_session(ProbeKind::Bfd, ProbeFact::new(Verdict::Down, 60_000), said);
 
             assert_eq!(missing(&snapshot).len(), count, "{:?}", missing(&snapshot));
         }
+    }
+
+    #[test]
+    fn no_gateway_may_go_while_the_other_one_has_never_had_its_bgp_session() {
+        let never = ProbeFact { unproven: true, ..ProbeFact::new(Verdict::Unknown, 60_000) };
+        let snapshot = with_session(ProbeKind::Bgp { peer_asn: None }, never, ReportedProbe::default());
+        let may_go = Operation::MayGo {
+            node: NodeId(2),
+            reason: String::new(),
+            for_ms: 60_000,
+            new_disk: false,
+            owner: String::new(),
+            is_down: false,
+        };
+
+        let refusal = arbiter_maintenance::objection(&snapshot, &may_go).unwrap().to_string();
+        assert!(refusal.contains("tunnel-1 has no BGP session"), "{refusal}");
     }
 }

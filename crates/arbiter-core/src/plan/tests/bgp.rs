@@ -1,21 +1,17 @@
-//! The second gateway has lost its BGP session.
+//! BGP sessions that are lost, or were never established.
 
-use crate::command::Operation;
+use super::preview::asks;
+use super::trials::{acts, drain, result};
+use super::unprobed::{BUSY, SILENT, counted};
+use crate::command::{Operation, TrialResult};
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{Cluster, gateway, policy_with, probe, tunnel};
+use crate::fixture::{Cluster, LONG_MS, gateway, policy_with, speak_bgp};
 use crate::health::Code;
-use crate::policy::{Bgp, Probe, ProbeKind, Subject};
+use crate::line::Passage;
+use crate::return_path::Untold;
 
 fn with_bgp() -> Cluster {
-    Cluster::formed(&policy_with(|policy| {
-        let networks = vec!["172.16.0.0/16".to_owned().try_into().unwrap()];
-        policy.bgp = Some(Bgp { asn: 64_512, peer_asn: 65_000, networks, secret: None });
-        for n in [1, 2] {
-            let ping =
-                probe(&format!("bgp-{n}"), Subject::Path(tunnel(n)), &[n], &format!("169.254.{n}00.1"));
-            policy.probes.push(Probe { kind: ProbeKind::Bgp { peer_asn: None }, ..ping });
-        }
-    }))
+    Cluster::formed(&policy_with(speak_bgp))
 }
 
 fn lost_for(cluster: &Cluster, for_ms: u64) -> Evidence {
@@ -45,14 +41,40 @@ fn a_failover_of_which_the_site_cannot_be_told_is_critical() {
 }
 
 #[test]
-fn a_session_that_was_never_established_leaves_the_site_untold_only_if_the_site_speaks_bgp() {
+fn a_failover_is_also_critical_if_no_session_was_ever_established() {
     let mut cluster = with_bgp();
-    cluster.does(&lost_for(&cluster, 0).tunnel_down(1, 500));
-    let mut evidence = lost_for(&cluster, 60_000).tunnel_down(1, 6_000).points_at(1, 2);
+    let cut = Evidence::healthy(&cluster.state.policy).never_had_bgp().tunnel_down(1, 6_000);
+    cluster.does(&cut);
 
-    evidence.node(2).probes.get_mut(&"bgp-2".into()).unwrap().unproven = true;
-    assert!(cluster.plan(&evidence).alarms(Code::SiteUntold));
+    assert!(cluster.plan(&cut.points_at(1, 2)).alarms(Code::SiteUntold));
+}
 
-    evidence.node(1).probes.get_mut(&"bgp-1".into()).unwrap().unproven = true;
-    assert!(!cluster.plan(&evidence).alarms(Code::SiteUntold));
+#[test]
+fn a_dry_run_warns_if_the_site_has_no_session() {
+    let cluster = with_bgp();
+    let warnings = |evidence: Evidence| -> Vec<Untold> {
+        asks(&cluster, &evidence, drain()).asymmetric.iter().map(|asymmetry| asymmetry.why).collect()
+    };
+    let healthy = Evidence::healthy(&cluster.state.policy);
+    let both_lost = lost_for(&cluster, LONG_MS).says(1, "bgp-1", Verdict::Unknown, LONG_MS);
+
+    assert_eq!(warnings(healthy.clone()), []);
+    assert_eq!(warnings(healthy.never_had_bgp()), [Untold::NoBgpSession]);
+    assert_eq!(warnings(both_lost), [Untold::NoBgpSession]);
+}
+
+#[test]
+fn the_counters_verify_no_move_of_which_the_site_cannot_be_told() {
+    for (has_sessions, expected) in [(true, TrialResult::Verified), (false, TrialResult::Unverified)] {
+        let seen = |cluster: &Cluster, passages| match has_sessions {
+            true => counted(cluster, passages),
+            false => counted(cluster, passages).never_had_bgp(),
+        };
+        let mut cluster = with_bgp();
+        cluster.told(drain());
+        cluster.does(&seen(&cluster, [BUSY, BUSY]));
+
+        acts(cluster.after(5_000), |cluster| seen(cluster, [SILENT, Passage { sent: 1_000, ..BUSY }]));
+        assert_eq!(result(&cluster, 1), Some(expected));
+    }
 }

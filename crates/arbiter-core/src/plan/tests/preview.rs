@@ -11,7 +11,7 @@ use crate::rules::proves;
 use crate::time::UnixMs;
 use proptest::prelude::*;
 
-fn asks(cluster: &Cluster, evidence: &Evidence, operation: Operation) -> Preview {
+pub(super) fn asks(cluster: &Cluster, evidence: &Evidence, operation: Operation) -> Preview {
     let before = cluster.state.clone();
     let mut at = cluster.at;
     at.index.0 += 1;
