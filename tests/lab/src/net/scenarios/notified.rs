@@ -72,9 +72,14 @@ fn told(received: &[Received]) -> Told {
     told
 }
 
+fn titles(received: &[Received]) -> Vec<&str> {
+    received.iter().map(|message| message.text("title")).collect()
+}
+
 /// The keys of the problems whose last message is no all-clear.
 fn open_problems(received: &[Received]) -> impl Iterator<Item = &str> {
-    let last: BTreeMap<_, _> = received.iter().map(|it| (it.text("key"), it.text("state"))).collect();
+    let last: BTreeMap<_, _> =
+        received.iter().map(|message| (message.text("key"), message.text("state"))).collect();
     last.into_iter().filter(|(_, state)| *state != "over").map(|(key, _)| key)
 }
 
@@ -140,7 +145,7 @@ impl CaseRun<'_> {
         .await?;
         let Some(problems) = self.case.problems() else { return Ok(()) };
         let received = self.received();
-        let texts: Vec<&str> = received.iter().map(|message| message.text("title")).collect();
+        let texts = titles(&received);
         for (key, [began, over]) in told(&received) {
             anyhow::ensure!(
                 (began.len(), over.len()) == (1, 1),
@@ -151,9 +156,7 @@ impl CaseRun<'_> {
         }
         let count = told(&received).len();
         anyhow::ensure!(count == problems, "people were told of {count} problems: {texts:#?}");
-        for text in texts {
-            self.note(format!("people are told: {text}"));
-        }
+        self.note_told(&texts);
         Ok(())
     }
 
@@ -162,18 +165,23 @@ impl CaseRun<'_> {
         self.check_told().await?;
 
         let received = self.received();
-        let texts: Vec<&str> = received.iter().map(|message| message.text("title")).collect();
-        let is_expected = |it: &Received| it.text("key") == key && it.text("urgency") == "warning";
+        let texts = titles(&received);
+        let is_expected =
+            |message: &Received| message.text("key") == key && message.text("urgency") == "warning";
         let is_told_once = told(&received).values().all(|[began, _]| began.len() <= 1);
         anyhow::ensure!(
             received.iter().all(is_expected) && is_told_once,
             "people were told of more than one warning about {key}: {texts:#?}"
         );
 
-        for text in texts {
-            self.note(format!("people are told: {text}"));
-        }
+        self.note_told(&texts);
         Ok(())
+    }
+
+    fn note_told(&mut self, titles: &[&str]) {
+        for title in titles {
+            self.note(format!("people are told: {title}"));
+        }
     }
 }
 
