@@ -385,6 +385,10 @@ impl Truth {
         self.look(|inner| inner.answered.contains(&(node, address)))
     }
 
+    pub fn forget_answer(&self, node: NodeId, address: IpAddr) {
+        self.look(|inner| inner.answered.remove(&(node, address)));
+    }
+
     /// The node has lost its disk.
     pub fn forget_answers(&self, node: NodeId) {
         self.look(|inner| inner.answered.retain(|(of, _)| *of != node));

@@ -223,6 +223,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "unannounced" if second::has_bfd => second::trials::unannounced,
     "route-target-dead" if second::has_route_probe => second::trials::target_dead,
     "bird-dead" if second::has_bgp => second::bgp::bird_dead,
+    "bgp-never-up" if second::has_bgp => second::bgp::never_up,
     "lan-lost" if second::has_bgp => second::bgp::lan_lost,
     "stale-claim" if second::has_bgp => second::bgp::stale_claim,
     "loop-hangs" if second::any => second::leaders::loop_hangs,

@@ -614,6 +614,15 @@ pub const PLANTED: &[Planted] = &[
             30,
         ),
     ),
+    with_bgp(
+        "bgp-never-up",
+        bug(
+            "site-believed-to-follow",
+            "a site without a BGP session is believed to follow a move",
+            &[Guard(Bug::SiteBelievedToFollow)],
+            30,
+        ),
+    ),
     bug("flows-unsaid", "traffic that flows is called `unknown`", &[Guard(Bug::FlowsUnsaid)], 3),
     bug("stops-unsaid", "traffic that has stopped is called `unknown`", &[Guard(Bug::StopsUnsaid)], 10),
     bug(
