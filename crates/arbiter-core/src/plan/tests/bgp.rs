@@ -50,6 +50,16 @@ fn a_failover_is_also_critical_if_no_session_was_ever_established() {
 }
 
 #[test]
+fn a_failover_is_also_critical_if_only_the_standby_never_had_its_session() {
+    let mut cluster = with_bgp();
+    let mut cut = lost_for(&cluster, LONG_MS).tunnel_down(1, 6_000);
+    cut.node(2).probes.get_mut(&"bgp-2".into()).unwrap().unproven = true;
+    cluster.does(&cut);
+
+    assert!(cluster.plan(&cut.points_at(1, 2)).alarms(Code::SiteUntold));
+}
+
+#[test]
 fn a_dry_run_warns_if_the_site_has_no_session() {
     let cluster = with_bgp();
     let warnings = |evidence: Evidence| -> Vec<Untold> {
