@@ -119,6 +119,7 @@ fn doubt_about(snapshot: &Snapshot, path: &Path) -> Option<String> {
     if let Some(gateway) = path.gateway.as_ref().filter(|gateway| state.is_worked_on(gateway)) {
         return Some(format!("{gateway} is drained"));
     }
+    // A session that was never established is no flaw of the path: `may-go --done` would wait for it in vain.
     if BgpStatus::of(&state.policy, &snapshot.evidence, id).is_some_and(BgpStatus::is_missing) {
         return Some(format!("{id} has no BGP session"));
     }
