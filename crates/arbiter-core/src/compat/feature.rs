@@ -5,7 +5,7 @@
 use crate::policy::{Policy, Probe, ProbeKind, Subject};
 
 /// The highest version that this program knows. It is raised when a change would make old and new nodes compute different states.
-pub const RULES_VERSION: u32 = 8;
+pub const RULES_VERSION: u32 = 9;
 
 /// Something that a log has from some version of the rules on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -96,6 +96,9 @@ pub enum Feature {
     AccessList,
     /// A policy may have BGP sessions.
     Bgp,
+    /// A member's record has its address and its vote. One entry replaces its disk and key, or ends all trust in it. No file replaces the
+    /// access list.
+    MemberRecords,
 }
 
 impl Feature {
@@ -140,6 +143,7 @@ impl Feature {
             | Self::AccessList
             | Self::Bgp
             | Self::TypedCauses => 8,
+            Self::MemberRecords => 9,
         }
     }
 }
