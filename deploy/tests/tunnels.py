@@ -44,8 +44,17 @@ table ip uplink {
 }
 """
 
-# The gateway's uplink belongs to systemd-networkd. On the peer it runs too, but another program configures the uplink.
-NETWORKD = "[Match]\nName=eth0\n[Network]\nAddress={address}/24\nGateway={router}\n"
+# The gateway's uplink belongs to netplan and systemd-networkd. On the peer that runs too, but another program configures the uplink.
+NETPLAN = """
+network:
+  version: 2
+  ethernets:
+    eth0:
+      addresses: [{address}/24]
+      routes:
+        - to: default
+          via: {router}
+"""
 OTHER = """
 [Unit]
 DefaultDependencies=no
@@ -97,7 +106,7 @@ class Tunnel:
             values = {"address": address, "router": f"{address.rpartition('.')[0]}.1"}
             units = ["systemd-networkd"]
             if end == "gateway":
-                system.write("etc/systemd/network/uplink.network", NETWORKD.format(**values))
+                system.write("etc/netplan/uplink.yaml", NETPLAN.format(**values)).chmod(0o600)
             else:
                 system.write("etc/systemd/system/uplink.service", OTHER.format(**values))
                 units.append("uplink")
@@ -247,9 +256,21 @@ class Tunnel:
         rules = on("gateway", "ip", "rule")
         return all(f"\n{number}:\t" in rules for number in (4, 5, 6, 7)) and ",UP," in on("gateway", "ip", "link", "show", "detour")
 
+    def installation_keeps_the_rules_and_routes_of_others(self):
+        gateway = self.systems["gateway"]
+        on("gateway", "ip", "rule", "add", "priority", "10", "lookup", "10")
+        on("gateway", "ip", "route", "add", "198.51.100.0/24", "dev", "eth0", "table", "10")
+
+        for folder in ("link", "tunnel"):
+            gateway.inside("sh", f"{folder}/install.sh")
+            gateway.inside("/lib/systemd/systemd-networkd-wait-online", "--interface=eth0")
+            for kind in ("rule", "route"):
+                if not on("gateway", "ip", kind, "show", "table", "10"):
+                    raise RuntimeError(f"{folder}/install.sh has deleted the {kind}")
+            until(60, self.is_up)
+
     def link_to_other_gateways_survives_a_restart_of_networkd(self):
         gateway = self.systems["gateway"]
-        gateway.inside("sh", "link/install.sh")
         until(30, self.has_link)
         # It would restore what is missing.
         gateway.inside("systemctl", "stop", "detour")
@@ -292,6 +313,7 @@ STEPS = [
     Tunnel.nothing_leaves_unencrypted_while_an_end_is_stopped,
     Tunnel.limit_of_segments_survives_changes_of_nftables,
     Tunnel.tunnel_survives_changes_of_interfaces,
+    Tunnel.installation_keeps_the_rules_and_routes_of_others,
     Tunnel.link_to_other_gateways_survives_a_restart_of_networkd,
     Tunnel.tunnel_returns_after_both_ends_booted_together,
 ]

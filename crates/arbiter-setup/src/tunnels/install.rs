@@ -69,8 +69,7 @@ fi
 if systemctl --quiet is-active {interface}; then
     systemctl stop {interface}
 fi
-# Earlier versions made the interface with systemd-networkd, and had another unit for the rules of nftables.
-rm -f /etc/systemd/network/50-{interface}.netdev
+# Earlier versions had another unit for the rules of nftables.
 if [ -e /etc/systemd/system/{interface}-mss.service ]; then
     systemctl --quiet disable --now {interface}-mss
     rm /etc/systemd/system/{interface}-mss.service
@@ -83,10 +82,13 @@ for file in $files; do
     case $file in *-secret.conf) mode=600 ;; esac
     install -D -m $mode \"$file\" \"$(place \"$file\")\"
 done
-systemctl daemon-reload
-if systemctl --quiet is-active systemd-networkd; then
-    networkctl reload
+# Earlier versions made the interface with systemd-networkd, which would go on configuring it.
+if [ -e /etc/systemd/network/50-{interface}.netdev ]; then
+    rm /etc/systemd/network/50-{interface}.netdev
+    ! systemctl --quiet is-active systemd-networkd || networkctl reload
 fi
+# No `networkctl reload` follows: with netplan, it would reconfigure the uplink, and delete the routing rules and routes of other programs.
+systemctl daemon-reload
 systemctl --quiet enable strongswan {interface} {interface}-watch
 systemctl restart {interface}
 # The `sysctl` of Ubuntu 22.04 does not accept the `*` in these names.

@@ -194,10 +194,8 @@ done
 for file in $files; do
     install -D -m 644 \"$file\" \"/$file\"
 done
+# No `networkctl reload` follows: with netplan, it would reconfigure the uplink, and delete the routing rules and routes of other programs.
 systemctl daemon-reload
-if systemctl --quiet is-active systemd-networkd; then
-    networkctl reload
-fi
 systemctl --quiet enable {LINK}
 systemctl restart {LINK}
 # On a new host, it is installed or started later.

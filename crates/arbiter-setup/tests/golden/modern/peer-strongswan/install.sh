@@ -56,8 +56,7 @@ fi
 if systemctl --quiet is-active ipsec1; then
     systemctl stop ipsec1
 fi
-# Earlier versions made the interface with systemd-networkd, and had another unit for the rules of nftables.
-rm -f /etc/systemd/network/50-ipsec1.netdev
+# Earlier versions had another unit for the rules of nftables.
 if [ -e /etc/systemd/system/ipsec1-mss.service ]; then
     systemctl --quiet disable --now ipsec1-mss
     rm /etc/systemd/system/ipsec1-mss.service
@@ -70,10 +69,13 @@ for file in $files; do
     case $file in *-secret.conf) mode=600 ;; esac
     install -D -m $mode "$file" "$(place "$file")"
 done
-systemctl daemon-reload
-if systemctl --quiet is-active systemd-networkd; then
-    networkctl reload
+# Earlier versions made the interface with systemd-networkd, which would go on configuring it.
+if [ -e /etc/systemd/network/50-ipsec1.netdev ]; then
+    rm /etc/systemd/network/50-ipsec1.netdev
+    ! systemctl --quiet is-active systemd-networkd || networkctl reload
 fi
+# No `networkctl reload` follows: with netplan, it would reconfigure the uplink, and delete the routing rules and routes of other programs.
+systemctl daemon-reload
 systemctl --quiet enable strongswan ipsec1 ipsec1-watch
 systemctl restart ipsec1
 # The `sysctl` of Ubuntu 22.04 does not accept the `*` in these names.
