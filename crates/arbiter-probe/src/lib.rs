@@ -34,6 +34,7 @@ mod overruled;
 mod permission;
 mod prober;
 mod reauthentication;
+pub mod replies;
 mod shared;
 pub mod shared_tunnels;
 mod strongswan;

@@ -1,5 +1,6 @@
 //! Counts what the tunnels of this node's gateway carry, for its reports.
 
+use crate::replies::{ForwardedProbes, ReplyMeter};
 use crate::{Interfaces, TrafficMeter, TrafficSource};
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
@@ -21,24 +22,12 @@ use tokio::time::sleep;
 /// The rates are means of this time. The kernel is asked as often which interfaces the tunnels have.
 const RATES_EVERY_MS: u64 = 5_000;
 
-/// Whether answers come back is judged over this time, so that a few lost packets make no difference.
-const WINDOW_MS: u64 = 60_000;
-
-/// So many windows in a row without answers are reported: connections are tried for about two minutes.
-const WINDOWS: u32 = 2;
-
-/// The fewest packets in a window that count as traffic. With less, nobody waits for an answer.
-const PACKETS_MIN: u64 = 30;
-
 /// So many packets of a probe can be under way, or be counted between two readings: a burst of a round trip.
 const UNDER_WAY: u64 = 10;
 
 /// Nothing counts the packets of a BGP session. In each direction it has so many in a minute at rest, and so many for a move.
 const BGP_AT_REST: u64 = 20;
 const BGP_FOR_MOVE: u64 = 4;
-
-/// The receiver of a large transfer acknowledges at least one of so many packets.
-const PACKETS_PER_ANSWER: u64 = 50;
 
 /// A reading that comes so long after the last one follows a stall. They are due each second.
 const STALL_MS: u64 = 3_000;
@@ -48,22 +37,23 @@ const STALL_MS: u64 = 3_000;
 struct Tunnel {
     meter: TrafficMeter,
     newest: Option<(MonoMs, Carried)>,
-    answers: Answers,
+    replies: ReplyMeter,
     rates: Option<Carries>,
     passage: PassageMeter,
     /// The time of the last reading, and how many probes had a count then.
     last_read: Option<(MonoMs, usize)>,
 }
 
-/// Sends the rates to the control loop, until the node ends.
+/// Sends the rates to the control loop, until the node ends. `has_link`: the gateways have the link for detours.
 pub async fn count(
     me: NodeId,
+    has_link: bool,
     control: Control,
     prober: Arc<dyn Prober>,
     clock: Arc<dyn Clock>,
     states: watch::Receiver<Arc<ClusterState>>,
 ) {
-    let mut counting = Counting { control, prober, clock, states, tunnels: BTreeMap::new() };
+    let mut counting = Counting { me, has_link, control, prober, clock, states, tunnels: BTreeMap::new() };
     while counting.states.has_changed().is_ok() {
         let policy = Arc::clone(&counting.states.borrow().policy);
         let interfaces = Interfaces::read();
@@ -84,6 +74,8 @@ pub async fn count(
 type Sources<'a> = BTreeMap<TrafficSource, (Vec<&'a PathId>, Vec<&'a Probe>)>;
 
 struct Counting {
+    me: NodeId,
+    has_link: bool,
     control: Control,
     prober: Arc<dyn Prober>,
     clock: Arc<dyn Clock>,
@@ -100,19 +92,22 @@ impl Counting {
             let Some(total) = tunnel.meter.read(source).await else { continue };
             let (states, now) = (self.prober.snapshot(), self.clock.now());
             let own = OwnPackets::of(probes, &states);
-
-            if let Some(loads) = &mut loads {
-                tunnel.rates = tunnel.carries(total, own, now);
-                if let [path] = paths[..] {
-                    loads.entry(path.clone()).or_insert(Counted::Totals(total.bytes()));
-                }
-            }
             let reading = Reading {
                 packets: [total.sent.packets, total.received.packets],
                 own: own.total,
                 slack: own.lag,
                 is_withdrawn: probes.iter().any(|probe| states.get(&probe.id).is_some_and(|it| it.withdrawn)),
             };
+
+            if let Some(loads) = &mut loads {
+                let policy = Arc::clone(&self.states.borrow().policy);
+                let forwarded = ForwardedProbes::of(self.me, &policy, paths, self.has_link);
+                tunnel.replies.read(now, Reading { slack: own.slack, ..reading }, forwarded);
+                tunnel.rates = tunnel.carries(total, now);
+                if let [path] = paths[..] {
+                    loads.entry(path.clone()).or_insert(Counted::Totals(total.bytes()));
+                }
+            }
             let passage = tunnel.read_passage(reading, own.probes, now);
             traffic.extend(
                 tunnel.rates.into_iter().flat_map(|rates| booked(paths, Carries { passage, ..rates })),
@@ -242,52 +237,19 @@ impl Tunnel {
     }
 
     /// The rates since the last count. `None` the first time.
-    fn carries(&mut self, total: Carried, own: OwnPackets, now: MonoMs) -> Option<Carries> {
+    fn carries(&mut self, total: Carried, now: MonoMs) -> Option<Carries> {
         let (before, old) = self.newest.replace((now, total))?;
         let ms = now.since_ms(before).max(1);
         let rate = |new: u64, old: u64| new.saturating_sub(old).saturating_mul(1_000) / ms;
         Some(Carries {
             received: rate(total.received.bytes, old.received.bytes),
             sent: rate(total.sent.bytes, old.sent.bytes),
-            unanswered: self.answers.are_missing(total, own, now),
-            receives: self.answers.receives,
+            unanswered: self.replies.is_unanswered(),
+            receives: self.replies.receives(),
             passage: None,
             received_total: total.received.bytes,
             sent_total: total.sent.bytes,
         })
-    }
-}
-
-/// Whether anything but answers to probes comes back.
-#[derive(Debug, Default)]
-struct Answers {
-    /// The start of the window, and the counters then.
-    window: Option<(MonoMs, Carried, OwnPackets)>,
-    /// The windows in a row without answers.
-    missing: u32,
-    /// In the last window, traffic has arrived.
-    receives: bool,
-}
-
-impl Answers {
-    fn are_missing(&mut self, total: Carried, own: OwnPackets, now: MonoMs) -> bool {
-        let (began, old, old_own) = *self.window.get_or_insert((now, total, own));
-        if now.since_ms(began) >= WINDOW_MS {
-            let all = [
-                total.sent.packets.saturating_sub(old.sent.packets),
-                total.received.packets.saturating_sub(old.received.packets),
-            ];
-            let [sent, received] = [0, 1].map(|way| {
-                let of_probes = own.total[way].saturating_sub(old_own.total[way]);
-                all[way].saturating_sub(of_probes + own.slack)
-            });
-
-            let silent = sent >= PACKETS_MIN.saturating_add(received.saturating_mul(PACKETS_PER_ANSWER));
-            self.missing = if silent { self.missing.saturating_add(1) } else { 0 };
-            self.receives = received >= PACKETS_MIN;
-            self.window = Some((now, total, own));
-        }
-        self.missing >= WINDOWS
     }
 }
 
@@ -301,8 +263,6 @@ mod tests {
         let count = |packets| Count { bytes: packets * 100, packets };
         Carried { received: count(received), sent: count(sent) }
     }
-
-    const PINGS: OwnPackets = OwnPackets { total: [0; 2], slack: 20, lag: 0, probes: 1 };
 
     #[test]
     fn an_interface_of_several_paths_is_booked_on_none_and_has_the_probes_of_all() {
@@ -347,34 +307,8 @@ mod tests {
     #[test]
     fn rates_are_bytes_per_second() {
         let mut tunnel = Tunnel::default();
-        assert_eq!(tunnel.carries(after(0, 0), PINGS, MonoMs(1_000)), None);
-        let carries = tunnel.carries(after(50, 100), PINGS, MonoMs(6_000)).unwrap();
+        assert_eq!(tunnel.carries(after(0, 0), MonoMs(1_000)), None);
+        let carries = tunnel.carries(after(50, 100), MonoMs(6_000)).unwrap();
         assert_eq!((carries.received, carries.sent, carries.sent_total), (1_000, 2_000, 10_000));
-    }
-
-    #[test]
-    fn packets_without_answers_are_noticed_after_two_minutes() {
-        let judged = |received: u64, sent: u64| {
-            let mut answers = Answers::default();
-            let each = |minute: u64| {
-                let own = OwnPackets { total: [minute * (600 + 1_600), minute * (600 + 1_300)], ..PINGS };
-                answers.are_missing(
-                    after(minute * (received + 1_300), minute * (sent + 1_600)),
-                    own,
-                    MonoMs(minute * 60_000),
-                )
-            };
-            (0..4).map(each).collect::<Vec<_>>()
-        };
-        assert_eq!(judged(600, 700), [false, false, true, true], "only the 600 probes are answered");
-        for (received, sent, why) in [
-            (600, 600, "there are only probes"),
-            (580, 620, "some probes are lost"),
-            (650, 750, "a little traffic has answers"),
-            (3_600, 90_000, "a transfer with few acknowledgements"),
-            (90_000, 3_600, "a transfer in the other direction"),
-        ] {
-            assert_eq!(judged(received, sent), [false; 4], "{why}");
-        }
     }
 }

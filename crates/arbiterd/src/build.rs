@@ -295,8 +295,9 @@ fn start_followers(tasks: &Tasks, local: &LocalConfig, parts: &Parts) {
     tasks.keep("BFD withdrawals", parts.clone(), |it| {
         arbiter_bfd::withdrawal::follow(it.me, it.control, it.prober, it.states)
     });
-    tasks.keep("traffic counters", parts.clone(), |it| {
-        traffic_reports::count(it.me, it.control, it.prober, it.clock, it.states)
+    let has_link = local.detour.is_some();
+    tasks.keep("traffic counters", parts.clone(), move |node| {
+        traffic_reports::count(node.me, has_link, node.control, node.prober, node.clock, node.states)
     });
     tasks.keep("event log", parts.states.clone(), event_log::write_events);
     if local.log.cloudwatch {

@@ -8,10 +8,12 @@ use super::shared_tunnel::Process;
 use super::sim::Sim;
 use super::sites::subnets;
 use super::truth::number_of;
-use arbiter_core::ids::PathId;
+use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::line::{PassageMeter, Reading};
 use arbiter_core::policy::Policy;
 use arbiter_core::report::Carries;
+use arbiter_core::time::MonoMs;
+use arbiter_probe::replies::{ForwardedProbes, ReplyMeter};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -35,6 +37,8 @@ struct Inner {
     totals: Packets,
     /// The packets of each second in this world.
     rates: (World, Packets),
+    /// Those of the stray packets that are pings of another gateway.
+    link_pings: Packets,
     looked_ms: u64,
     is_healed: bool,
 }
@@ -78,6 +82,12 @@ impl Counters {
         self.inner().rates_at(now_ms)
     }
 
+    pub fn count_link_ping(&self, gateway: usize, site: usize, is_answered: bool) {
+        let [sent, received] = &mut self.inner().link_pings[gateway][site];
+        *sent += 1;
+        *received += u64::from(is_answered);
+    }
+
     /// Counts the packets since the last look.
     pub fn look(&self, sim: &Sim, world: &World) {
         let (mut inner, now_ms) = (self.inner(), sim.trace.now_ms());
@@ -116,6 +126,7 @@ pub(super) async fn report(sim: Arc<Sim>, process: Process) -> Option<()> {
     let Process { node, control, clock, mut states, prober } = process;
     let (counters, gateway) = (sim.counters.as_ref()?, number_of(node)?);
     let mut meters: [PassageMeter; SITES] = Default::default();
+    let mut replies: [ReplyMeter; SITES] = Default::default();
 
     loop {
         sim.net.thawed(node).await;
@@ -135,6 +146,10 @@ pub(super) async fn report(sim: Arc<Sim>, process: Process) -> Option<()> {
             )
         });
 
+        if counters.per_subnet == 0 {
+            check_idle_tunnels(&sim, node, &state.policy, clock.now(), &mut replies);
+        }
+
         let own = own_paths(&state.policy, gateway).into_iter();
         control.report_traffic(
             own.map(|(path, site)| (path, Carries { passage: passages[site], ..Carries::default() }))
@@ -148,6 +163,32 @@ pub(super) async fn report(sim: Arc<Sim>, process: Process) -> Option<()> {
             timeout(Duration::from_millis(PassageMeter::every_ms(has_open_trial)), trial_begins).await
         {
             changed.ok()?;
+        }
+    }
+}
+
+/// A tunnel that carries only the pings of another gateway lacks no replies, whether the router answers these or not.
+fn check_idle_tunnels(
+    sim: &Sim,
+    node: NodeId,
+    policy: &Policy,
+    now: MonoMs,
+    meters: &mut [ReplyMeter; SITES],
+) {
+    let Some((counters, gateway)) = sim.counters.as_ref().zip(number_of(node)) else { return };
+    let own = own_paths(policy, gateway);
+
+    for (site, meter) in meters.iter_mut().enumerate() {
+        let paths: Vec<&PathId> = own.keys().filter(|path| own[*path] == site).collect();
+        let packets = counters.inner().link_pings[gateway][site];
+        let forwarded = ForwardedProbes::of(node, policy, &paths, sim.link.is_some());
+        meter.read(now, Reading { packets, slack: SLACK, ..Reading::default() }, forwarded);
+
+        if let Some(path) = paths.first()
+            && meter.is_unanswered()
+        {
+            sim.trace.violation("T4", format!("{path} is idle, and node {node} finds that nothing returns"));
+            *meter = ReplyMeter::default();
         }
     }
 }
