@@ -1,7 +1,7 @@
 //! What all commands share: the client, the deadline, and the terminal.
 
 use crate::cli::{Cli, Command, Output};
-use crate::client::{Admin, CallError, Client, Kind, endpoints};
+use crate::client::{Admin, CallError, Client, Confirmation, Kind, Reply, STATUS_WITHIN, View, endpoints};
 use crate::environment::Environment;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -22,9 +22,6 @@ use tonic::{Request, Response, Status};
 
 /// Time between two requests while a command waits. Neither people nor nodes notice it.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-
-/// A node waits 2 s for the leader's word, and then answers by itself. One that needs longer than this has probably stalled.
-const STATUS_WITHIN: Duration = Duration::from_secs(4);
 
 /// `status` shows the operator's name to everyone, so a longer name is cut.
 const NAME_CHARS_MAX: usize = 100;
@@ -70,7 +67,9 @@ pub(crate) struct Session<'a, 't> {
     timeout: Duration,
     deadline: Instant,
     output: Output,
-    stale: bool,
+    confirmation: Confirmation,
+    /// Whether a change was sent. From then on, a failure must not say that nothing was changed.
+    has_written: bool,
     by: String,
     environment: Environment,
     drawn: bool,
@@ -84,10 +83,7 @@ impl<'a, 't> Session<'a, 't> {
         terminal: &'a mut Terminal<'t>,
     ) -> Result<Self, Failure> {
         let global = &cli.global;
-        if cli.command.writes() && global.stale {
-            let what = "`--stale` works only with commands that change nothing: a change needs the leader";
-            return Err(Failure::new(Exit::Usage, what).hint("run the command without `--stale`"));
-        }
+        let confirmation = confirmation(cli)?;
         let addresses =
             endpoints::choose(&global.endpoint, global.config.as_deref(), environment.endpoint.as_deref())?;
         let mut credentials = None;
@@ -107,7 +103,8 @@ impl<'a, 't> Session<'a, 't> {
             timeout,
             deadline: Instant::now() + timeout,
             output: global.output,
-            stale: global.stale,
+            confirmation,
+            has_written: false,
             by: operator_name(environment),
             environment: environment.clone(),
             drawn: false,
@@ -164,7 +161,7 @@ impl<'a, 't> Session<'a, 't> {
 
     /// How the node is to answer: with the leader's view, or with its own.
     pub(crate) fn asking(&self) -> Option<v1::Asking> {
-        Some(v1::Asking { stale: self.stale, forwarded: false })
+        Some(v1::Asking { stale: self.confirmation == Confirmation::Waived, forwarded: false })
     }
 
     pub(crate) const fn environment(&self) -> &Environment {
@@ -176,7 +173,7 @@ impl<'a, 't> Session<'a, 't> {
         &self.by
     }
 
-    /// Makes one call. `name` is the command, for the message of a failure.
+    /// Sends one change. `name` is the command, for the message of a failure.
     pub(crate) async fn call<Q, A, F>(
         &mut self,
         name: &str,
@@ -188,25 +185,35 @@ impl<'a, 't> Session<'a, 't> {
         Q: Clone,
         F: AsyncFn(&mut Admin, Request<Q>) -> Result<Response<A>, Status>,
     {
+        self.has_written = true;
         let answer = self.client.call(kind, self.deadline, request, send).await;
         answer.map_err(|error: CallError| error.failure(name, kind))
     }
 
-    /// Asks for the status. A node that has lost its disk knows no members until the cluster admits it: then another node is asked, too.
-    pub(crate) async fn status(&mut self, name: &str) -> Result<v1::StatusReply, Failure> {
-        let mut reply = self.status_of_one(name).await?;
-        for _ in 1..self.client.count() {
-            if self.stale || !reply.members.is_empty() {
-                break;
+    /// Reads a view that a majority has confirmed. If no endpoint has one, only a command that changes nothing gets a stale one.
+    pub(crate) async fn read<Q, A, F>(&mut self, name: &str, request: Q, send: F) -> Result<A, Failure>
+    where
+        Q: Clone,
+        A: Reply,
+        F: AsyncFn(&mut Admin, Request<Q>) -> Result<Response<A>, Status>,
+    {
+        let view = self.client.read(self.confirmation, self.deadline, &request, &send).await;
+
+        match view.map_err(|error| error.failure(name, Kind::Read))? {
+            View::Stale(reply, error)
+                if self.confirmation == Confirmation::Required && reply.needs_majority() =>
+            {
+                let prevents_write = !self.has_written && matches!(error, CallError::NoQuorum(_));
+                Err(error.failure(name, if prevents_write { Kind::Write } else { Kind::Read }))
             }
-            self.client.turn();
-            match self.status_of_one(name).await {
-                Ok(other) if who(&other.answered).by != who(&reply.answered).by => reply = other,
-                // No other node answers.
-                _ => break,
-            }
+            View::Accepted(reply) | View::Stale(reply, _) => Ok(reply),
         }
-        Ok(reply.completed())
+    }
+
+    pub(crate) async fn status(&mut self, name: &str) -> Result<v1::StatusReply, Failure> {
+        let request = v1::StatusRequest { asking: self.asking() };
+        let send = async |admin: &mut Admin, request| admin.status(request).await;
+        self.read(name, request, send).await.map(v1::StatusReply::completed)
     }
 
     /// What each endpoint says by itself, with its address.
@@ -227,22 +234,6 @@ impl<'a, 't> Session<'a, 't> {
             ));
         }
         views
-    }
-
-    async fn status_of_one(&mut self, name: &str) -> Result<v1::StatusReply, Failure> {
-        let request = v1::StatusRequest { asking: self.asking() };
-        let send = async |admin: &mut Admin, request| admin.status(request).await;
-
-        // A node that stalls must not get its share of a long wait while others can answer.
-        let count = u32::try_from(self.client.count()).unwrap_or(1);
-        let soon = Instant::now() + STATUS_WITHIN * count;
-        if count > 1 && soon < self.deadline {
-            match self.client.call(Kind::Read, soon, request, send).await {
-                Err(CallError::Unknown(_) | CallError::Broken(_)) => {}
-                answer => return answer.map_err(|error| error.failure(name, Kind::Read)),
-            }
-        }
-        self.call(name, Kind::Read, request, send).await
     }
 
     /// Asks the leader to commit an operation. It may be sent again with the same `request_id`, and takes effect once.
@@ -360,7 +351,11 @@ impl<'a, 't> Session<'a, 't> {
 
     /// The exit code for a view. A stale view without `--stale` means that there is no quorum.
     pub(crate) fn exit_of(&self, answered: &Option<Answered>) -> Exit {
-        if who(answered).linearizable || self.stale { Exit::Ok } else { Exit::NoQuorum }
+        if who(answered).linearizable || self.confirmation == Confirmation::Waived {
+            Exit::Ok
+        } else {
+            Exit::NoQuorum
+        }
     }
 
     /// Whether an operator can be asked.
@@ -408,6 +403,18 @@ impl<'a, 't> Session<'a, 't> {
     /// The time limit, for the message when it is over.
     pub(crate) fn timeout(&self) -> HumanMs {
         HumanMs(u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX))
+    }
+}
+
+fn confirmation(cli: &Cli) -> Result<Confirmation, Failure> {
+    match (cli.command.writes(), cli.global.stale) {
+        (false, false) => Ok(Confirmation::Preferred),
+        (false, true) => Ok(Confirmation::Waived),
+        (true, false) => Ok(Confirmation::Required),
+        (true, true) => {
+            let what = "`--stale` works only with commands that change nothing: a change needs the leader";
+            Err(Failure::new(Exit::Usage, what).hint("run the command without `--stale`"))
+        }
     }
 }
 

@@ -1,16 +1,20 @@
-//! The gRPC client. Every node can answer, so the endpoints are tried in turn until one does.
+//! The gRPC client. Every node can answer, so the endpoints are tried in turn until one does. A read goes on until a majority has
+//! confirmed an answer.
 
 pub mod endpoints;
 mod error;
 mod kind;
+mod read;
 
 pub use error::{CallError, OwnCertificate};
 pub use kind::Kind;
+pub use read::{Confirmation, Reply, STATUS_WITHIN, View};
 
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::{AccessReply, AskedNode, GetAccessRequest};
 use arbiter_tls::{Credentials, Dialer, Meant, Who};
 use error::{AttemptError, NO_ANSWER, not_connected};
+use read::Fallback;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
 use tonic::transport::{Channel, Endpoint};
@@ -79,11 +83,6 @@ impl Client {
         Self::new(vec![address.to_owned()], self.credentials.clone())
     }
 
-    /// Lets the next call begin with another endpoint.
-    pub fn turn(&mut self) {
-        self.first = (self.first + 1) % self.count().max(1);
-    }
-
     /// Makes one call before `deadline`, to the first endpoint that answers.
     ///
     /// # Errors
@@ -99,10 +98,9 @@ impl Client {
         Q: Clone,
         F: AsyncFn(&mut Admin, Request<Q>) -> Result<Response<A>, Status>,
     {
-        let began = Instant::now();
-        let until = began + NEW_LEADER_WAIT.min(deadline.saturating_duration_since(began) / 4);
+        let until = new_leader_deadline(deadline);
         loop {
-            match self.ask_in_turn(kind, deadline, &request, &send).await {
+            match self.ask_in_turn(kind, deadline, &request, &send, |_, answer| Ok(answer)).await {
                 // Nothing was done, so it is safe to ask again.
                 Err(CallError::NoQuorum(_)) if kind != Kind::Read && Instant::now() < until => {
                     tokio::time::sleep(NEW_LEADER_PAUSE).await;
@@ -112,12 +110,83 @@ impl Client {
         }
     }
 
+    /// Reads from the first endpoint whose answer a majority has confirmed.
+    ///
+    /// # Errors
+    /// No endpoint has answered, or one has refused the request.
+    pub async fn read<Q, A, F>(
+        &mut self,
+        confirmation: Confirmation,
+        deadline: Instant,
+        request: &Q,
+        send: &F,
+    ) -> Result<View<A>, CallError>
+    where
+        Q: Clone,
+        A: Reply,
+        F: AsyncFn(&mut Admin, Request<Q>) -> Result<Response<A>, Status>,
+    {
+        let until = new_leader_deadline(deadline);
+        let mut round_ends = self.first_round_deadline(A::EXPECTED_WITHIN, deadline);
+        loop {
+            match self.read_in_turn(confirmation, round_ends, request, send).await {
+                Err(CallError::Unknown(_) | CallError::Broken(_)) if round_ends < deadline => {
+                    round_ends = deadline
+                }
+                Ok(View::Stale(..)) if confirmation == Confirmation::Required && Instant::now() < until => {
+                    tokio::time::sleep(NEW_LEADER_PAUSE).await
+                }
+                ended => return ended,
+            }
+        }
+    }
+
+    /// A node that stalls must not get its share of a long wait while others can answer.
+    fn first_round_deadline(&self, for_each: Option<Duration>, deadline: Instant) -> Instant {
+        let count = u32::try_from(self.count()).unwrap_or(1);
+        match for_each {
+            Some(for_each) if count > 1 => deadline.min(Instant::now() + for_each * count),
+            _ => deadline,
+        }
+    }
+
+    async fn read_in_turn<Q, A, F>(
+        &mut self,
+        confirmation: Confirmation,
+        deadline: Instant,
+        request: &Q,
+        send: &F,
+    ) -> Result<View<A>, CallError>
+    where
+        Q: Clone,
+        A: Reply,
+        F: AsyncFn(&mut Admin, Request<Q>) -> Result<Response<A>, Status>,
+    {
+        let mut fallback = Fallback(None);
+        let asked =
+            self.ask_in_turn(Kind::Read, deadline, request, send, |endpoint, reply| match confirmation {
+                Confirmation::Waived => Ok(reply),
+                Confirmation::Preferred | Confirmation::Required => fallback.sift(endpoint, reply),
+            });
+
+        match (asked.await, fallback.0) {
+            (Ok(reply), _) => Ok(View::Accepted(reply)),
+            (Err(error @ CallError::Refused(..)), _) | (Err(error), None) => Err(error),
+            (Err(error), Some((endpoint, reply))) => {
+                self.first = endpoint;
+                Ok(View::Stale(reply, error))
+            }
+        }
+    }
+
+    /// `accept` gets each answer with the index of its endpoint. It can say why that is stale, and then the next one is asked.
     async fn ask_in_turn<Q, A, F>(
         &mut self,
         kind: Kind,
         deadline: Instant,
         request: &Q,
         send: &F,
+        mut accept: impl FnMut(usize, A) -> Result<A, String>,
     ) -> Result<A, CallError>
     where
         Q: Clone,
@@ -131,7 +200,9 @@ impl Client {
             let left = deadline.saturating_duration_since(Instant::now());
             let shares = u32::try_from(count - tried).unwrap_or(u32::MAX);
             let share = (left / shares).max(ATTEMPT_LEAST);
-            let error = match self.attempt(index, share, request.clone(), send).await {
+            let answer = self.attempt(index, share, request.clone(), send).await;
+            let error = match answer.and_then(|answer| accept(index, answer).map_err(AttemptError::NoQuorum))
+            {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
@@ -180,6 +251,11 @@ impl Client {
             Err(_) => Err(AttemptError::Lost(NO_ANSWER.to_owned())),
         }
     }
+}
+
+fn new_leader_deadline(deadline: Instant) -> Instant {
+    let now = Instant::now();
+    now + NEW_LEADER_WAIT.min(deadline.saturating_duration_since(now) / 4)
 }
 
 /// The own certificate, if the nodes refuse it because of its dates.

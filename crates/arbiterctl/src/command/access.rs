@@ -1,5 +1,6 @@
 //! The commands that read or change the access list: `access`, `member invite` and `pki keep`.
 
+use super::access_list;
 use super::action::unknown;
 use crate::cli::{AcceptArgs, AccessCommand, GrantArgs, InviteArgs, RevokeArgs, TokenArgs};
 use crate::client::{Admin, Kind, endpoints};
@@ -21,10 +22,7 @@ pub(crate) async fn run(
     session: &mut Session<'_, '_>,
 ) -> Result<Exit, Failure> {
     match command {
-        AccessCommand::List => {
-            let list = list("access list", session).await?;
-            session.show(&list).map(|()| Exit::Ok)
-        }
+        AccessCommand::List => access_list::show(session).await,
         AccessCommand::Grant(args) => grant(args, session).await,
         AccessCommand::Accept(args) => accept(args, endpoints, session).await,
         AccessCommand::Revoke(args) => revoke(args, session).await,
@@ -32,8 +30,7 @@ pub(crate) async fn run(
 }
 
 async fn list(name: &str, session: &mut Session<'_, '_>) -> Result<AccessReply, Failure> {
-    let send = async |admin: &mut Admin, request| admin.get_access(request).await;
-    session.call(name, Kind::Read, v1::GetAccessRequest {}, send).await
+    access_list::read(name, session).await.map(|view| view.list)
 }
 
 pub(super) async fn change(
@@ -177,6 +174,10 @@ pub(super) async fn keep_nodes(session: &mut Session<'_, '_>) -> Result<Exit, Fa
             return Err(Failure::new(Exit::Unknown, what)
                 .hint("each does so when it runs with a valid certificate from `arbiterctl pki`; `arbiterctl access list` shows it"));
         }
-        now = list(name, session).await?;
+        match list(name, session).await {
+            // An election is no reason to give up.
+            Err(failure) if failure.exit == Exit::NoQuorum => {}
+            read => now = read?,
+        }
     }
 }

@@ -5,11 +5,8 @@ use crate::cli::ChangeArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::{Session, request_id};
-use crate::view::who;
 use arbiter_proto::v1::operate_request::Operation;
-use arbiter_proto::v1::{
-    GatewayStatus, MemberStatus, PathStatus, Pause, Quorum, RouteStatus, StatusReply, Written,
-};
+use arbiter_proto::v1::{GatewayStatus, MemberStatus, PathStatus, Pause, RouteStatus, StatusReply, Written};
 use std::time::Duration;
 
 /// A change that is ready to be confirmed and sent.
@@ -39,6 +36,16 @@ pub(super) enum Setback {
     Held(String),
     /// The cluster has tried the change, and has taken it back.
     Undone(String),
+}
+
+impl Setback {
+    fn failure(self, name: &str, index: u64, pending: &str) -> Failure {
+        let (exit, why) = match self {
+            Self::Held(why) => (Exit::Unknown, format!("can't finish now: {pending}{why}")),
+            Self::Undone(why) => (Exit::Failed, format!("has failed: {why}")),
+        };
+        Failure::new(exit, format!("`{name}` is committed at log index {index}, but {why}"))
+    }
 }
 
 /// The result that a command waits for, as `status` shows it.
@@ -102,30 +109,31 @@ impl Goal {
         index: u64,
         session: &mut Session<'_, '_>,
     ) -> Result<Vec<String>, Failure> {
-        let (mut pending, mut still) = ("no node has answered".to_owned(), String::new());
+        let (mut pending, mut still) = ("no leader has answered".to_owned(), String::new());
         let mut moves_from = index;
         loop {
-            // During an election there may be no answer. That is no reason to give up early.
-            if let Ok(status) = session.status(name).await {
-                // A command that is repeated waits for the trials of the first one.
-                moves_from = trials::first_open(&status).map_or(moves_from, |first| first.min(moves_from));
-                match (self.pending)(&status, index) {
-                    None if who(&status.answered).linearizable => {
-                        return Ok(trials::kept(&status, moves_from).chain([self.says]).collect());
+            match session.status(name).await {
+                Ok(status) => {
+                    // A command that is repeated waits for the trials of the first one.
+                    moves_from =
+                        trials::first_open(&status).map_or(moves_from, |first| first.min(moves_from));
+                    match (self.pending)(&status, index) {
+                        None => return Ok(trials::kept(&status, moves_from).chain([self.says]).collect()),
+                        Some(words) => pending = words,
                     }
-                    None => pending = "only a stale view shows the result".to_owned(),
-                    Some(words) => pending = words,
+
+                    still = why_nothing_moves(&status);
+                    if let Some(setback) = (self.obstacle)(&status, session.left()) {
+                        return Err(setback.failure(name, index, &pending).hint(self.hint));
+                    }
                 }
-                still = why_nothing_moves(&status);
-                if let Some(setback) = (self.obstacle)(&status, session.left()) {
-                    let (exit, why) = match setback {
-                        Setback::Held(why) => (Exit::Unknown, format!("can't finish now: {pending}{why}")),
-                        Setback::Undone(why) => (Exit::Failed, format!("has failed: {why}")),
-                    };
-                    let what = format!("`{name}` is committed at log index {index}, but {why}");
-                    return Err(Failure::new(exit, what).hint(self.hint));
+                // During an election there may be no answer. That is no reason to give up early.
+                Err(failure) if failure.exit == Exit::NoQuorum => {
+                    still = "; the nodes that answer have no majority, so their views are stale".to_owned();
                 }
+                Err(_) => {}
             }
+
             if !session.next_poll().await {
                 let within = session.timeout();
                 let what = format!(
@@ -138,11 +146,10 @@ impl Goal {
     }
 }
 
-/// A note if nothing will move within this time: the cluster is paused for longer, only observes, or has lost its majority.
+/// A note if nothing will move within this time: the cluster is paused for longer, or only observes.
 pub(super) fn no_moves(status: &StatusReply, within: Duration) -> Option<String> {
     let is_longer = |pause: &Pause| pause.left_ms.is_none_or(|left| Duration::from_millis(left) > within);
-    let alone = !who(&status.answered).linearizable && !Quorum::of(status).reached;
-    let is_held = status.pause.as_ref().is_some_and(is_longer) || status.mode == "observe" || alone;
+    let is_held = status.pause.as_ref().is_some_and(is_longer) || status.mode == "observe";
     is_held.then(|| why_nothing_moves(status))
 }
 

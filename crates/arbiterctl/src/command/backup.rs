@@ -12,12 +12,6 @@ use std::path::Path;
 
 pub(crate) async fn run(args: &BackupArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let backup = collect(session).await?;
-    let exit = session.exit_of(&backup.answered);
-    if exit != Exit::Ok {
-        let why = stale_reason(&backup.answered);
-        return Err(Failure::new(exit, format!("no file was written, because the view is stale: {why}"))
-            .hint("`--stale` saves the view of the node that answers, which can lack the newest changes"));
-    }
     let text = render::json(&backup).map_err(json_failure)?;
     if args.file == Path::new("-") {
         return write_out(session.terminal(), text.as_bytes()).map(|_| Exit::Ok);
@@ -42,6 +36,17 @@ pub(crate) async fn run(args: &BackupArgs, session: &mut Session<'_, '_>) -> Res
     Ok(Exit::Ok)
 }
 
+fn refuse_stale(answered: &Option<Answered>, session: &Session<'_, '_>) -> Result<(), Failure> {
+    let exit = session.exit_of(answered);
+    if exit == Exit::Ok {
+        return Ok(());
+    }
+
+    let why = stale_reason(answered);
+    Err(Failure::new(exit, format!("no file was written, because the view is stale: {why}"))
+        .hint("`--stale` saves the view of the node that answers, which can lack the newest changes"))
+}
+
 fn stale_reason(answered: &Option<Answered>) -> &str {
     match &*who(answered).stale_because {
         "" => "no majority confirms the leader",
@@ -57,14 +62,18 @@ async fn collect(session: &mut Session<'_, '_>) -> Result<Backup, Failure> {
     let mut found = backup(&session.status(name).await?);
     loop {
         let policy = policy_file::in_force(name, session).await?;
-        let events = history::ask(&all, name, session).await?.events;
+        let history = history::ask(&all, name, session).await?;
         let after = backup(&session.status(name).await?);
         if policy.version == 0 {
             let what = "there is no policy, because the cluster is not formed yet; no file was written";
             return Err(Failure::new(Exit::NoQuorum, what).hint("`arbiterctl status` says what it waits for"));
         }
+        for answered in [&after.answered, &policy.answered, &history.answered] {
+            refuse_stale(answered, session)?;
+        }
+
         if agree(&after, &found) && policy.version == after.policy_version {
-            return Ok(Backup { toml: policy.toml, events, ..after });
+            return Ok(Backup { toml: policy.toml, events: history.events, ..after });
         }
         found = after;
         if !session.next_poll().await {

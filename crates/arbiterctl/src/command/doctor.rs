@@ -1,6 +1,6 @@
 //! `doctor`: examines all nodes for problems that could prevent a failover or a restart.
 
-use crate::client::{Admin, Kind};
+use crate::client::Admin;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
@@ -22,5 +22,5 @@ pub(crate) async fn run(session: &mut Session<'_, '_>) -> Result<Exit, Failure> 
 pub(super) async fn ask(session: &mut Session<'_, '_>) -> Result<v1::DoctorReply, Failure> {
     let request = v1::DoctorRequest { asking: session.asking(), own: false };
     let send = async |admin: &mut Admin, request| admin.doctor(request).await;
-    session.call("doctor", Kind::Read, request, send).await
+    session.read("doctor", request, send).await
 }

@@ -1,7 +1,7 @@
 //! `explain NAME`: why a route is on its path, why a path is Down, or why a gateway is not restarted.
 
 use crate::cli::{ExplainArgs, Output};
-use crate::client::{Admin, Kind};
+use crate::client::Admin;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
@@ -22,7 +22,7 @@ pub(crate) async fn run(args: &ExplainArgs, session: &mut Session<'_, '_>) -> Re
     let name = format!("explain {}", args.route);
     let request = v1::ExplainRequest { asking: session.asking(), route: args.route.clone() };
     let send = async |admin: &mut Admin, request| admin.explain(request).await;
-    let mut reply: v1::ExplainReply = session.call(&name, Kind::Read, request, send).await?;
+    let mut reply: v1::ExplainReply = session.read(&name, request, send).await?;
     let shown = match session.output() {
         Output::Table => {
             keep_outcomes(&mut reply.events);

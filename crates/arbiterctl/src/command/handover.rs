@@ -44,11 +44,7 @@ pub(crate) async fn run(args: &HandoverArgs, session: &mut Session<'_, '_>) -> R
 
 async fn wait(args: &HandoverArgs, name: &str, session: &mut Session<'_, '_>) -> Result<(), Failure> {
     loop {
-        let leads = |status: &v1::StatusReply| {
-            let confirmed = status.answered.as_ref().is_some_and(|answered| answered.linearizable);
-            confirmed && status.leader == args.node
-        };
-        if session.status(name).await.is_ok_and(|status| leads(&status)) {
+        if session.status(name).await.is_ok_and(|status| status.leader == args.node) {
             return Ok(());
         }
         if !session.next_poll().await {

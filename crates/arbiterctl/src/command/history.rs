@@ -1,7 +1,7 @@
 //! `history`: shows past events.
 
 use crate::cli::HistoryArgs;
-use crate::client::{Admin, Kind};
+use crate::client::Admin;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
@@ -73,5 +73,5 @@ pub(crate) async fn ask(
         subject: args.subject.clone().unwrap_or_default(),
     };
     let send = async |admin: &mut Admin, request| admin.history(request).await;
-    session.call(name, Kind::Read, request, send).await.map(HistoryReply::completed)
+    session.read(name, request, send).await.map(HistoryReply::completed)
 }

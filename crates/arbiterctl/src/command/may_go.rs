@@ -8,7 +8,6 @@ use crate::compat;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::{Session, refused, request_id};
-use crate::view::who;
 use arbiter_core::time::HumanMs;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{self, OperateReply, StatusReply, Written};
@@ -107,12 +106,10 @@ struct Wait<'a> {
 impl Wait<'_> {
     async fn for_cluster(&mut self, session: &mut Session<'_, '_>) -> Result<StatusReply, Failure> {
         loop {
-            let failure = match session.status(self.name).await {
-                Ok(status) if !status.members.is_empty() => return Ok(status),
-                Ok(status) => Failure::new(Exit::NoQuorum, who(&status.answered).stale_because.clone()),
-                Err(failure) => failure,
-            };
-            self.after(failure, session).await?;
+            match session.status(self.name).await {
+                Ok(status) => return Ok(status),
+                Err(failure) => self.after(failure, session).await?,
+            }
         }
     }
 
@@ -151,10 +148,10 @@ impl Wait<'_> {
     async fn until_whole(&mut self, index: u64, session: &mut Session<'_, '_>) -> Result<String, Failure> {
         loop {
             let status = self.for_cluster(session).await?;
-            let missing = match who(&status.answered) {
-                answered if !answered.linearizable => Some(answered.stale_because.clone()),
-                _ if status.missing.is_empty() => unconfirmed(&status, index, None),
-                _ => Some(status.missing.join("; ")),
+            let missing = if status.missing.is_empty() {
+                unconfirmed(&status, index, None)
+            } else {
+                Some(status.missing.join("; "))
             };
             let Some(missing) = missing else {
                 return Ok(
@@ -239,8 +236,7 @@ fn until_free(status: &StatusReply, name: &str, owner: Option<&str>) -> Goal {
         let stopped = gateway.as_ref().and_then(|gateway| compat::stopped_route(status, gateway));
         stopped_since = stopped.as_ref().map(|_| stopped_since.unwrap_or_else(Instant::now));
         let lasts = stopped.filter(|_| stopped_since.is_some_and(|since| since.elapsed() >= SITE_FOLLOWS));
-        let lost =
-            has_lost_it(status).or(lasts).filter(|_| who(&status.answered).linearizable).map(Setback::Undone);
+        let lost = has_lost_it(status).or(lasts).map(Setback::Undone);
         // A pause or a drain does not matter once the routes are elsewhere.
         lost.or_else(|| stuck.as_mut()?(status, within).filter(|it| matches!(it, Setback::Undone(_))))
     };

@@ -1,6 +1,7 @@
 //! One file for each command.
 
 pub(crate) mod access;
+mod access_list;
 mod action;
 pub(crate) mod backup;
 mod backup_file;

@@ -2,7 +2,6 @@
 
 use super::action::{Goal, Setback, all_drained, no_moves, route};
 use super::trials;
-use crate::view::who;
 use arbiter_core::health::Code;
 use arbiter_core::words::name_list;
 use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply, Verdict};
@@ -30,7 +29,7 @@ pub(super) fn until_route_on(id: &str, path: &str) -> Goal {
     let obstacle = move |status: &StatusReply, within| {
         let seen = route(status, &route_id).ok()?;
         let wanted = seen.paths.iter().filter(|path| path.id == to && seen.committed != to);
-        let undone = trips.came_back(status, seen, |path| path.id == to).map(Setback::Undone);
+        let undone = trips.came_back(seen, |path| path.id == to).map(Setback::Undone);
         undone.or_else(|| no_moves(status, within).or_else(|| all_drained(status, wanted)).map(Setback::Held))
     };
     Goal {
@@ -136,17 +135,11 @@ pub(super) struct Trips(BTreeSet<String>);
 impl Trips {
     /// A note if a route has left this gateway, and is on it again.
     pub fn came_back_to(&mut self, status: &StatusReply, gateway: &str) -> Option<String> {
-        status.routes.iter().find_map(|route| self.came_back(status, route, |path| path.gateway != gateway))
+        status.routes.iter().find_map(|route| self.came_back(route, |path| path.gateway != gateway))
     }
 
-    fn came_back(
-        &mut self,
-        status: &StatusReply,
-        route: &RouteStatus,
-        is_wanted: impl Fn(&PathStatus) -> bool,
-    ) -> Option<String> {
-        // A stale view may be from before the move.
-        let path = committed(route).filter(|_| who(&status.answered).linearizable)?;
+    fn came_back(&mut self, route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -> bool) -> Option<String> {
+        let path = committed(route)?;
         if let Some(note) = trials::rolled_back(route, &is_wanted) {
             return Some(note);
         }

@@ -31,7 +31,7 @@ pub(crate) async fn run(args: &PauseArgs, session: &mut Session<'_, '_>) -> Resu
         }
         // The status costs nothing. The pause is sent again only to learn whether it is quiet, and costs a log entry.
         let Ok(status) = session.status("pause").await else { continue };
-        if status.answered.as_ref().is_some_and(|answered| answered.linearizable) && status.pause.is_none() {
+        if status.pause.is_none() {
             let what = format!("somebody has ended the pause (log index {index}) meanwhile");
             return Err(Failure::new(Exit::Failed, what).hint("`arbiterctl history --limit 5` shows who"));
         }

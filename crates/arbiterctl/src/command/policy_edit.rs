@@ -3,7 +3,7 @@
 use super::policy_apply::NextPolicy;
 use super::policy_file::{File, in_force, parsed};
 use crate::cli::PolicyChangeArgs;
-use crate::client::{Admin, Kind};
+use crate::client::Admin;
 use crate::exit::Exit;
 use crate::export::Export;
 use crate::failure::Failure;
@@ -84,7 +84,7 @@ pub(super) async fn roll_back(how: PolicyChangeArgs, session: &mut Session<'_, '
     let command = "policy rollback";
     let request = GetPolicyRequest { asking: session.asking(), with_previous: true };
     let send = async |admin: &mut Admin, request| admin.get_policy(request).await;
-    let mut active: GetPolicyReply = session.call(command, Kind::Read, request, send).await?;
+    let mut active: GetPolicyReply = session.read(command, request, send).await?;
 
     let Some((edit, toml)) = active.edit.take().zip(active.previous_toml.take()) else {
         return Err(Failure::new(Exit::Failed, "the cluster knows no earlier policy; nothing was changed")

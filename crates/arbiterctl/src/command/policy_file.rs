@@ -1,7 +1,7 @@
 //! The policy in a file, and the active one with which it is compared.
 
 use super::file;
-use crate::client::{Admin, Kind};
+use crate::client::Admin;
 use crate::difference;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -17,7 +17,7 @@ const FILE_BYTES_MAX: u64 = 3 * 1024 * 1024;
 pub(super) async fn in_force(name: &str, session: &mut Session<'_, '_>) -> Result<GetPolicyReply, Failure> {
     let request = v1::GetPolicyRequest { asking: session.asking(), with_previous: false };
     let send = async |admin: &mut Admin, request| admin.get_policy(request).await;
-    session.call(name, Kind::Read, request, send).await
+    session.read(name, request, send).await
 }
 
 pub(super) fn parsed(current: &GetPolicyReply) -> Result<Policy, Failure> {

@@ -2,7 +2,7 @@
 //! question whether to make the change.
 
 use crate::cli::Output;
-use crate::client::{Admin, Kind};
+use crate::client::Admin;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::render::{self, Page};
@@ -117,7 +117,7 @@ pub(super) async fn ask(
 ) -> Result<PreviewReply, Failure> {
     let request = v1::PreviewRequest { asking: session.asking(), change: Some(change) };
     let send = async |admin: &mut Admin, request| admin.preview(request).await;
-    let reply: PreviewReply = session.call(name, Kind::Read, request, send).await?;
+    let reply: PreviewReply = session.read(name, request, send).await?;
     // Only a pause can be quiet.
     let quiet = (command == "pause" && reply.accepted).then(|| reply.quiet());
     Ok(PreviewReply { command: command.to_owned(), does, quiet, ..reply })

@@ -1,7 +1,7 @@
 //! `report`: the availability of each route, with its outages and their causes.
 
 use crate::cli::ReportArgs;
-use crate::client::{Admin, Kind};
+use crate::client::Admin;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
@@ -23,5 +23,5 @@ pub(super) async fn ask(
 
     let request = AvailabilityRequest { asking: session.asking(), from_wall_ms, to_wall_ms };
     let send = async |admin: &mut Admin, request| admin.availability(request).await;
-    session.call("report", Kind::Read, request, send).await
+    session.read("report", request, send).await
 }

@@ -7,7 +7,6 @@ use crate::cli::{ChangeArgs, HistoryArgs, RestartArgs};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
-use crate::view::who;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{self, Event, GatewayStatus, HistoryReply};
 
@@ -115,10 +114,7 @@ async fn wait(
             }
         }
         // After the stop, an address may come back for good reasons.
-        if is_requested
-            && let Ok(status) = session.status(name).await
-            && who(&status.answered).linearizable
-        {
+        if is_requested && let Ok(status) = session.status(name).await {
             is_requested = status.gateways.iter().any(|it| it.id == id && it.restart.is_some());
             if let Some(why) = trips.came_back_to(&status, id).filter(|_| is_requested) {
                 let what =

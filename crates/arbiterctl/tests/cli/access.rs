@@ -1,8 +1,8 @@
 //! The views of `access`.
 
 use crate::fake::{Fake, Play, Say};
-use crate::golden;
 use crate::run::against;
+use crate::{golden, scenes};
 use arbiter_proto::v1::{AccessReply, NodeAccess, PersonAccess};
 
 const NOW_MS: u64 = 1_769_850_000_000;
@@ -35,7 +35,8 @@ fn node() -> Fake {
         has_authority: false,
         wall_ms: NOW_MS,
     })];
-    Fake::start(Play { get_access: list.clone(), change_access: list, ..Play::default() })
+    let status = vec![Say::This(scenes::healthy())];
+    Fake::start(Play { status, get_access: list.clone(), change_access: list, ..Play::default() })
 }
 
 #[test]

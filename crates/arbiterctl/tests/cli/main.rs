@@ -27,6 +27,7 @@ mod restart;
 mod run;
 mod scenes;
 mod site;
+mod stale;
 mod terminal;
 mod tunnels;
 mod views;

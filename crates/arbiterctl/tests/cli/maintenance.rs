@@ -9,9 +9,17 @@ use arbiter_proto::v1::{
 
 /// A node that refuses so many previews, and then accepts the command.
 fn node(statuses: Vec<StatusReply>, refusals: usize) -> Fake {
-    let refused = PreviewReply { refusal: "strongswan-2 is not heard".to_owned(), ..PreviewReply::default() };
-    let accepted =
-        PreviewReply { accepted: true, cautions: vec!["it may cost".to_owned()], ..PreviewReply::default() };
+    let refused = PreviewReply {
+        answered: scenes::linearizable(),
+        refusal: "strongswan-2 is not heard".to_owned(),
+        ..PreviewReply::default()
+    };
+    let accepted = PreviewReply {
+        answered: scenes::linearizable(),
+        accepted: true,
+        cautions: vec!["it may cost".to_owned()],
+        ..PreviewReply::default()
+    };
     let reply = OperateReply {
         answered: scenes::linearizable(),
         index: 1,

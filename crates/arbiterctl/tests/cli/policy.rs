@@ -4,7 +4,7 @@ use crate::fake::{Fake, Play, Say};
 use crate::run::{Ran, against, bare, command, ran};
 use crate::{golden, scenes};
 use arbiter_proto::v1::operate_request::Operation;
-use arbiter_proto::v1::{Event, GetPolicyReply, OperateReply, PreviewReply, PreviewStep};
+use arbiter_proto::v1::{Answered, Event, GetPolicyReply, OperateReply, PreviewReply, PreviewStep};
 use std::path::Path;
 use tempfile::TempDir;
 use tonic::Status;
@@ -134,8 +134,9 @@ fn a_failed_diff_never_ends_with_1() {
 
 #[test]
 fn a_cluster_that_is_not_formed_has_no_policy() {
-    let fake =
-        Fake::start(Play { get_policy: vec![Say::This(GetPolicyReply::default())], ..Play::default() });
+    let answered = Answered { stale_because: "the cluster is not formed yet".into(), ..Answered::default() };
+    let reply = GetPolicyReply { answered: Some(answered), ..GetPolicyReply::default() };
+    let fake = Fake::start(Play { get_policy: vec![Say::This(reply)], ..Play::default() });
     let ran = with(&fake, &example(), &["policy", "apply", "new.toml", "--version", "1"]);
     assert_eq!(ran.code, 4, "{ran:?}");
     assert!(ran.err.contains("the cluster is not formed yet"), "{ran:?}");

@@ -91,7 +91,10 @@ fn without_a_preview_the_question_is_the_change_alone() {
 #[test]
 fn a_command_that_the_leader_would_refuse_is_not_confirmed() {
     let refusal = "route private-1 would lose tunnel-1, which is Up".to_owned();
-    let fake = accepting(scenes::healthy(), Say::This(PreviewReply { refusal, ..PreviewReply::default() }));
+    let fake = accepting(
+        scenes::healthy(),
+        Say::This(PreviewReply { answered: scenes::linearizable(), refusal, ..PreviewReply::default() }),
+    );
     let (exit, _, err) = answered(&fake, &DRAIN, "y\n");
     assert_eq!(exit, Exit::Failed);
     assert!(err.contains("was refused: route private-1 would lose") && !err.contains("[y/N]"), "{err}");
@@ -126,7 +129,12 @@ fn commands_that_run_in_scripts_without_yes_ask_on_a_terminal_too() {
     let play = Play {
         operate: vec![Say::This(OperateReply { index: 432, accepted: true, ..OperateReply::default() })],
         hand_over: vec![Say::This(HandOverReply::default())],
-        get_policy: vec![Say::This(GetPolicyReply { version: 4, toml, ..GetPolicyReply::default() })],
+        get_policy: vec![Say::This(GetPolicyReply {
+            answered: scenes::linearizable(),
+            version: 4,
+            toml,
+            ..GetPolicyReply::default()
+        })],
         ..Play::default()
     };
     let commands: [&[&str]; 4] = [

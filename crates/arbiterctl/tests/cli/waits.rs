@@ -70,7 +70,7 @@ fn a_stale_view_does_not_end_the_wait() {
     let ran =
         against(&[&fake(vec![scenes::healthy(), stale])], &[&DRAIN[..], &["--timeout", "700ms"]].concat());
     assert_eq!(ran.code, 5, "{ran:?}");
-    assert!(ran.err.contains("only a stale view shows the result"), "{ran:?}");
+    assert!(ran.err.contains("their views are stale"), "{ran:?}");
 }
 
 fn apply(status: Vec<StatusReply>, more: &[&str]) -> Ran {

@@ -23,7 +23,6 @@ impl AdminService {
         by: String,
     ) -> Result<(), Status> {
         let name = snapshot.state.policy.node_name(to);
-        self.require_majority().await?;
         if to != snapshot.me && !self.is_followed_by(to).await {
             let says = format!("{name} does not answer the leader {}; nothing was changed", self.me);
             return Err(Status::failed_precondition(says));

@@ -424,7 +424,7 @@ impl Admin for AdminService {
             return sent.map_err(forward::write_error);
         }
         let (snapshot, answered) = self.snapshot(&asking, None).await?;
-        if snapshot.epoch.is_none() {
+        if snapshot.epoch.is_none() || !answered.linearizable {
             return Err(self.no_leader());
         }
         let reply = self.test_receiver(&snapshot, &request.receiver).await?;
@@ -445,6 +445,7 @@ impl Admin for AdminService {
             let message = v1::HandOverRequest { asking: forwarded(request.asking), ..request };
             return self.peers.client(leader)?.hand_over(message).await.map_err(forward::write_error);
         }
+        self.require_majority().await?;
         let snapshot = self.control.snapshot().await.map_err(unavailable)?;
         let policy = &snapshot.state.policy;
         let to = member_change::node_of(policy, &request.to)?;

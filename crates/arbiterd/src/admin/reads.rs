@@ -57,7 +57,13 @@ impl AdminService {
         }
 
         let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
-        own(&snapshot, answered)
+        if answered.linearizable || asking.stale {
+            return own(&snapshot, answered);
+        }
+
+        // A stale view may only lack the name that it does not know. The client then asks another node.
+        let stale = format!("But this view is stale: {}", answered.stale_because);
+        own(&snapshot, answered).map_err(|error| Status::unavailable(format!("{}. {stale}", error.message())))
     }
 
     pub(super) async fn read_status(&self, request: v1::StatusRequest) -> Result<v1::StatusReply, Status> {

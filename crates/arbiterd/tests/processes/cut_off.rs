@@ -1,4 +1,4 @@
-//! A leader is cut off until the others have dropped the log entries that it misses.
+//! A node is cut off from a healthy majority.
 
 use crate::cluster::{Cluster, Links, ONE, Plan, TWO, WITNESS};
 use arbiter_proto::v1;
@@ -56,4 +56,28 @@ async fn a_leader_whose_log_was_replaced_by_a_snapshot_leads_again_and_acts() {
     cluster.tunnels[0].fall_silent().await;
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
     cluster.check_safety().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_whose_first_endpoint_is_cut_off_works_with_the_majority() {
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    let links = Links::around(ONE, &cluster).await;
+    for member in [WITNESS, ONE, TWO] {
+        cluster.start_node(member);
+    }
+    cluster.until_well().await;
+    cluster.until_led_by(TWO, WITNESS).await;
+
+    let admin = cluster.admin("admin").with("EDITOR", "sed -i s/private-1/private-9/");
+    let first = cluster.policy(WITNESS).await.1;
+    std::fs::write(admin.home.join("first.toml"), &first).unwrap();
+
+    links.cut();
+    admin.ctl("policy edit").await.says(0, "policy version 2");
+    assert_eq!(admin.json("status").await["answered"]["linearizable"], true);
+    admin.ctl("explain private-9").await.says(0, "private-9");
+
+    admin.ctl("policy apply first.toml --version 2").await.says(1, "--version 3");
+    admin.ctl("policy apply first.toml --version 3").await.says(0, "policy version 3");
+    assert_eq!(cluster.policy(WITNESS).await, (3, first));
 }
