@@ -104,6 +104,12 @@ impl Channels {
         }
     }
 
+    /// # Errors
+    /// The receiver names a secret that this node lacks, or can't use.
+    pub fn check_secret(&self, receiver: &Receiver) -> Result<(), String> {
+        receiver.secret.as_ref().map_or(Ok(()), |name| self.secret(name, receiver.kind).map(drop))
+    }
+
     fn program(&self, receiver: &Receiver) -> PathBuf {
         self.folder.join(receiver.command.first().map_or("", String::as_str))
     }

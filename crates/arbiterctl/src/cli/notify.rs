@@ -13,7 +13,9 @@ pub enum NotifyCommand {
     /// The secret of a chat or of PagerDuty is read from the standard input, and the cluster keeps it for all nodes. For a receiver that
     /// exists, this replaces the secret and what the flags name.
     Add(ReceiverArgs),
-    /// Remove a receiver, and the secret that the cluster keeps for it
+    /// Remove a receiver
+    ///
+    /// Its secret stays until the next change of the policy, for `policy rollback`.
     Remove {
         /// Name of the receiver
         #[arg(value_parser = name_or_id)]

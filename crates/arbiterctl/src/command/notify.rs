@@ -151,18 +151,10 @@ async fn remove(name: &str, session: &mut Session<'_, '_>) -> Result<Written, Fa
     let Some(place) = policy.receivers.iter().position(|it| it.name == name) else {
         return Err(unknown("receiver", name, policy.receivers.iter().map(|it| it.name.as_str())));
     };
-    let removed = policy.receivers.remove(place);
+    policy.receivers.remove(place);
 
     session.confirm_on_terminal(&format!("remove the receiver `{name}`"))?;
-    let written = next_policy(REMOVE, &policy, active)?.commit(PolicyChangeArgs::default(), session).await?;
-
-    let is_shared = policy.receivers.iter().any(|other| other.secret == removed.secret);
-    if let Some(name) = removed.secret.filter(|_| !is_shared) {
-        let deleted =
-            access::change(REMOVE, Change::SetSecret(SetSecret { name, secret: None }), session).await;
-        deleted.map_err(|failure| failure.hint("the receiver itself is removed"))?;
-    }
-    Ok(written)
+    next_policy(REMOVE, &policy, active)?.commit(PolicyChangeArgs::default(), session).await
 }
 
 async fn test(receiver: &str, session: &mut Session<'_, '_>) -> Result<Written, Failure> {

@@ -1,10 +1,10 @@
 //! `restore FILE`: restores the policy and the overrides from a backup, step by step.
 
-use super::{backup_file, policy_file};
+use super::{backup_file, policy_file, preview};
 use crate::cli::RestoreArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::session::{Session, request_id};
+use crate::session::{Session, refused, request_id};
 use crate::view::{self, who};
 use arbiter_core::policy::Policy;
 use arbiter_core::time::{HumanMs, Utc};
@@ -36,6 +36,8 @@ pub(crate) async fn run(args: &RestoreArgs, session: &mut Session<'_, '_>) -> Re
     let difference = policy_file.against(policy_file::in_force(name, session).await?)?;
     let applied = (!difference.same).then(|| difference.policy_version.saturating_add(1));
     let steps = steps(&backup, &now, applied);
+    check_policy(name, &steps, session).await?;
+
     let mut view = Restored {
         answered: now.answered.clone(),
         file: file.clone(),
@@ -72,6 +74,24 @@ pub(crate) async fn run(args: &RestoreArgs, session: &mut Session<'_, '_>) -> Re
     }
     session.show(&view)?;
     Ok(Exit::Ok)
+}
+
+/// Asks the leader before the first step. Otherwise a refused policy would leave the cluster paused, and a dry run would not show it.
+async fn check_policy(
+    name: &'static str,
+    steps: &[Step],
+    session: &mut Session<'_, '_>,
+) -> Result<(), Failure> {
+    let Some(step) = steps.iter().find(|step| matches!(step.operation, Operation::ApplyPolicy(_))) else {
+        return Ok(());
+    };
+
+    let change = preview::change(step.operation.clone(), session);
+    match preview::ask(name, name, String::new(), change, session).await {
+        Ok(view) if !view.accepted => Err(refused(name, &view.refusal)),
+        // Without a preview, the step itself reports what is wrong.
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 /// The policy with the name of this cluster: its certificates and data folders have it, too.

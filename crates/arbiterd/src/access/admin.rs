@@ -59,6 +59,16 @@ impl Access {
         Ok(self.reply())
     }
 
+    /// The change that has made them needless is committed, whatever happens here.
+    pub async fn delete_secrets(&self, names: Vec<&String>, by: &str) {
+        for name in names {
+            let deletion = AccessChange::SetSecret { name: name.clone(), secret: None };
+            if let Err(error) = self.commit(deletion, by).await {
+                tracing::warn!(secret = %name, error = error.message(), "a secret that no receiver needs was not deleted");
+            }
+        }
+    }
+
     fn require_tls(&self) -> Result<&Credentials, Status> {
         self.trust.credentials().ok_or_else(|| {
             Status::failed_precondition("this cluster has no `[tls]`, so it can't tell who connects")

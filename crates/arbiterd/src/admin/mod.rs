@@ -17,6 +17,7 @@ pub(crate) mod operation;
 mod pauses;
 mod preview;
 mod reads;
+mod secrets;
 pub(crate) mod status;
 
 use crate::access::Access;
@@ -297,7 +298,7 @@ impl Admin for AdminService {
         let operation = if is_judged && !state.requests.contains(&id) {
             let snapshot = self.snapshot_at_least(state.applied.index).await?;
             let (wall_ms, known) = (snapshot.wall_ms.0, snapshot.state.applied.index.0);
-            match operation::judged(&snapshot, operation, terms.clone()) {
+            match operation::judged(&snapshot, operation, terms.clone(), &self.notifications.channels) {
                 Ok(operation) => operation,
                 Err(refusal) => {
                     return Ok(Response::new(self.operate_reply(
@@ -326,6 +327,11 @@ impl Admin for AdminService {
             Err(other) => return Err(unavailable(other)),
         };
         let snapshot = self.control.snapshot().await.ok();
+        if let Some(after) = &snapshot
+            && terms.is_some()
+        {
+            self.access.delete_secrets(secrets::needless(&state, &after.state), &self.me).await;
+        }
         let index = answer.entry.map_or(0, |entry| entry.index.0);
         let concerned = snapshot.as_ref().filter(|_| pauses).or(ended.as_ref());
         let pause = concerned.and_then(|snapshot| pauses::in_force(&snapshot.state));
@@ -370,7 +376,10 @@ impl Admin for AdminService {
         }
         let (snapshot, answered) = self.snapshot(&asking, None).await?;
         let (tables, ec2) = (&self.own_alarms.tables, self.examination.ec2());
-        let reply = preview::reply(snapshot, &self.raft, request.change, &self.previews, tables, ec2).await?;
+        let channels = &self.notifications.channels;
+        let reply =
+            preview::reply(snapshot, &self.raft, request.change, &self.previews, tables, ec2, channels)
+                .await?;
         Ok(Response::new(v1::PreviewReply { answered: Some(answered), ..reply }))
     }
 

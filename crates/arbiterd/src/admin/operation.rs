@@ -1,5 +1,6 @@
 //! Parses and checks the operations that operators request.
 
+use super::secrets;
 use arbiter_config::Refused;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Mode, Operation, Refusal};
@@ -10,6 +11,7 @@ use arbiter_core::words::name_list;
 use arbiter_ec2::Ec2;
 use arbiter_maintenance::policy_trial::{self, Terms};
 use arbiter_maintenance::replacement::with_successors;
+use arbiter_notify::channel::Channels;
 use arbiter_proto::v1;
 use std::path::Path;
 use tonic::Status;
@@ -137,7 +139,9 @@ pub(super) fn judged(
     snapshot: &Snapshot,
     operation: Operation,
     terms: Option<Terms>,
+    channels: &Channels,
 ) -> Result<Operation, Refusal> {
+    secrets::require(&operation, &snapshot.state.policy, channels)?;
     match arbiter_maintenance::objection(snapshot, &operation) {
         Some(refusal) => Err(refusal),
         None => policy_trial::begin(snapshot, operation, terms.unwrap_or_default()),

@@ -15,6 +15,7 @@ use arbiter_core::return_path::Asymmetry;
 use arbiter_core::time::HumanMs;
 use arbiter_core::words::name_list;
 use arbiter_ec2::Ec2;
+use arbiter_notify::channel::Channels;
 use arbiter_proto::v1;
 use arbiter_proto::v1::preview_request::Change;
 use arbiter_raft::RaftNode;
@@ -34,6 +35,7 @@ pub(super) async fn reply(
     work: &LongWork,
     tables: &SelectedTables,
     ec2: Option<Arc<Ec2>>,
+    channels: &Channels,
 ) -> Result<v1::PreviewReply, Status> {
     match change {
         Some(Change::HandOver(request)) => hand_over(&snapshot, &request.to),
@@ -47,7 +49,7 @@ pub(super) async fn reply(
             let operation = compat::for_rules(operation, snapshot.state.rules_version)?;
             operation::check_cluster_name(&operation, raft.cluster_name())?;
             operation::check_ids(&operation, terms.as_ref(), &snapshot.state, ec2.as_deref()).await?;
-            if let Err(refusal) = operation::judged(&snapshot, operation.clone(), terms) {
+            if let Err(refusal) = operation::judged(&snapshot, operation.clone(), terms, channels) {
                 return Ok(v1::PreviewReply { refusal: refusal.to_string(), ..v1::PreviewReply::default() });
             }
             let costs = match &operation {

@@ -56,6 +56,36 @@ async fn an_old_export_deletes_no_receiver_and_no_output_has_its_secret() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removed_receiver_returns_with_its_secret_or_not_at_all() {
+    let cluster = start(|_| String::new()).await;
+    let admin = cluster.admin("admin").with("EDITOR", "sed -i 's/^freeze_moves = .*/freeze_moves = 77/'");
+    let url = format!("{}/inbox/chat", cluster.ec2.url());
+    admin.paste("arbiterctl notify add slack", &url).await.says(0, "is added");
+    admin.ctl("backup backup.json").await.says(0, "backup.json");
+    std::fs::write(admin.home.join("old.toml"), cluster.policy(ONE).await.1).unwrap();
+
+    admin.ctl("notify remove slack").await.says(0, "policy version 3");
+    admin.ctl("policy rollback --wait").await.says(0, "policy version 4");
+    admin.ctl("notify test slack").await.says(0, "has sent a test message");
+
+    // After one more change, no rollback needs the secret.
+    admin.ctl("notify remove slack").await.says(0, "policy version 5");
+    admin.ctl("policy edit").await.says(0, "policy version 6");
+    for line in [
+        "policy apply old.toml --version 7 --dry-run",
+        "policy apply old.toml --version 7 --force",
+        "restore backup.json --dry-run",
+        "restore backup.json --yes",
+    ] {
+        admin.ctl(line).await.says(1, "notify add slack --name slack");
+    }
+    assert_eq!(cluster.policy(ONE).await.0, 6);
+
+    admin.paste("arbiterctl notify add slack --name slack", &url).await.says(0, "is added");
+    admin.ctl("restore backup.json --yes").await.says(0, "policy version 8");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn mode_act_names_the_missing_permission_and_says_whether_restarts_are_on() {
     let mut cluster = Cluster::prepare(&Plan { mode: "observe", ..Plan::default() }).await;
     let less = IamPolicy::of_nodes().unwrap().without("ec2:ReplaceRoute");
