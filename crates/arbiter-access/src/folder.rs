@@ -15,8 +15,8 @@ use std::path::{Path, PathBuf};
 /// The id of the token for which the key was made.
 const TOKEN_ID: &str = "token-id";
 
-/// The token of the first admin, until its cluster runs.
-const WAITING_TOKEN: &str = "token";
+/// A person's used token. It lets nobody else in.
+const KEPT_TOKEN: &str = "token";
 
 #[derive(Debug, Clone)]
 pub struct IdentityFolder(PathBuf);
@@ -122,18 +122,23 @@ impl IdentityFolder {
         ListFile { is_founding, list: welcome.access.clone() }.write(&self.0)
     }
 
-    /// Keeps a token for the first contact with its cluster.
+    /// Keeps a token by which nodes that this folder does not know can prove themselves.
     ///
     /// # Errors
     /// The folder can't be written.
     pub fn keep_token(&self, token: &Token) -> anyhow::Result<()> {
-        write(&self.0.join(WAITING_TOKEN), &token.to_string())
+        write(&self.0.join(KEPT_TOKEN), &token.to_string())
+    }
+
+    /// `pki self-sign` uses no token, and earlier versions of `access accept` kept none.
+    pub fn has_kept_token(&self) -> bool {
+        self.0.join(KEPT_TOKEN).exists()
     }
 
     /// # Errors
     /// The folder has none.
     pub fn kept_token(&self) -> anyhow::Result<Token> {
-        let path = self.0.join(WAITING_TOKEN);
+        let path = self.0.join(KEPT_TOKEN);
         read(&path)?.parse().with_context(|| path.display().to_string())
     }
 }

@@ -17,5 +17,5 @@ mod token;
 
 pub use folder::IdentityFolder;
 pub use list_file::ListFile;
-pub use redeem::{RedeemError, Welcome, is_known_to_cluster, redeem};
+pub use redeem::{RedeemError, Welcome, is_known_to_cluster, proved_certificate, redeem};
 pub use token::{BadToken, Founding, Token, VALID_MS_MAX, proof, token_id, wall_clock};

@@ -98,6 +98,11 @@ pub async fn is_known_to_cluster(token: &Token) -> Result<bool, RedeemError> {
     Ok(false)
 }
 
+/// The certificate of the node at this address, if it proves that it knows the token. The cluster also keeps a used one.
+pub async fn proved_certificate(token: &Token, address: &str, own: &Credentials) -> Option<Fingerprint> {
+    verify_node(token, address, own).await.ok()
+}
+
 fn guest(token: &Token) -> Result<Credentials, RedeemError> {
     let failed =
         |error: &dyn Error| RedeemError::Unanswered(format!("can't make a key for the connection: {error}"));

@@ -143,7 +143,7 @@ pub struct RefusedByPeer(rustls::AlertDescription);
 /// Replaces an error by a readable reason. For a TLS alert only the log of the other side has the reason.
 fn with_reason(error: io::Error) -> io::Error {
     if let Some(refused) = find_source::<Refused>(&error) {
-        return io::Error::new(io::ErrorKind::PermissionDenied, refused.to_string());
+        return io::Error::new(io::ErrorKind::PermissionDenied, refused.clone());
     }
     match find_source::<rustls::Error>(&error) {
         Some(rustls::Error::AlertReceived(alert)) => {

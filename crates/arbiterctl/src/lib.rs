@@ -55,6 +55,9 @@ pub async fn run(cli: &Cli, environment: &Environment, terminal: &mut Terminal<'
 async fn run_in(cli: &Cli, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     session.load_known_nodes().await?;
     let ended = dispatch(cli, session).await;
+    if matches!(ended, Ok(Exit::NoQuorum) | Err(Failure { exit: Exit::NoQuorum, .. })) {
+        session.name_unknown_nodes();
+    }
     session.update_known_nodes().await;
     ended
 }

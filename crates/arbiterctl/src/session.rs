@@ -128,8 +128,55 @@ impl<'a, 't> Session<'a, 't> {
     pub(crate) async fn update_known_nodes(&mut self) {
         let Some(known) = &self.known_nodes else { return };
         if let Some(Err(failure)) = self.client.access_list().await.map(|list| known.update(list)) {
-            self.progress(&format!("warning: new nodes stay unknown to this host: {}", failure.what));
+            self.warn_of_unstored_nodes(&failure.what);
         }
+    }
+
+    /// For a command that has found no majority: the nodes that this host does not know may be one.
+    pub(crate) fn name_unknown_nodes(&mut self) {
+        let unknown = self.client.unknown_nodes().join(",");
+        if !unknown.is_empty() {
+            self.progress(&format!(
+                "warning: the nodes at {unknown} were not asked, because this host does not know their keys. If their hosts were \
+                 replaced, run `arbiterctl status --endpoint {unknown}`"
+            ));
+        }
+    }
+
+    fn warn_of_unstored_nodes(&mut self, why: &str) {
+        self.progress(&format!("warning: new nodes stay unknown to this host: {why}"));
+    }
+
+    /// Lets unknown nodes prove themselves, after no known one has answered. Returns whether any are accepted now.
+    async fn accept_new_nodes(&mut self) -> Result<bool, Failure> {
+        let Some(known) = self.known_nodes.clone() else { return Ok(false) };
+        let began = Instant::now();
+        let Some(proved) = known.ask_for_proof(self.client.addresses()).await? else { return Ok(false) };
+        self.deadline += began.elapsed();
+
+        let addresses = proved.addresses.join(",");
+        if proved.addresses.len() > self.client.count() / 2 {
+            self.progress(&format!(
+                "note: the nodes at {addresses} have new keys, and have proved themselves by your token"
+            ));
+            if let Err(failure) = known.store(proved.list.clone()) {
+                self.warn_of_unstored_nodes(&failure.what);
+            }
+        } else {
+            let doubt =
+                format!("the key at {addresses} is new, and no majority of the endpoints confirms it");
+            if self.confirmation == Confirmation::Required {
+                let hint = format!(
+                    "if you know that its host was replaced, trust it: `arbiterctl status --endpoint {addresses}`"
+                );
+                return Err(Failure::of(doubt).hint(hint));
+            }
+            self.warn_of_unstored_nodes(&doubt);
+            self.known_nodes = None;
+        }
+
+        known.accept(proved.list);
+        Ok(true)
     }
 
     /// Reads it from the standard input. The time limit does not run meanwhile.
@@ -186,7 +233,10 @@ impl<'a, 't> Session<'a, 't> {
         F: AsyncFn(&mut Admin, Request<Q>) -> Result<Response<A>, Status>,
     {
         self.has_written = true;
-        let answer = self.client.call(kind, self.deadline, request, send).await;
+        let mut answer = self.client.call(kind, self.deadline, request.clone(), &send).await;
+        if matches!(answer, Err(CallError::UnknownNodes(_))) && self.accept_new_nodes().await? {
+            answer = self.client.call(kind, self.deadline, request, &send).await;
+        }
         answer.map_err(|error: CallError| error.failure(name, kind))
     }
 
@@ -197,7 +247,10 @@ impl<'a, 't> Session<'a, 't> {
         A: Reply,
         F: AsyncFn(&mut Admin, Request<Q>) -> Result<Response<A>, Status>,
     {
-        let view = self.client.read(self.confirmation, self.deadline, &request, &send).await;
+        let mut view = self.client.read(self.confirmation, self.deadline, &request, &send).await;
+        if matches!(view, Err(CallError::UnknownNodes(_))) && self.accept_new_nodes().await? {
+            view = self.client.read(self.confirmation, self.deadline, &request, &send).await;
+        }
 
         match view.map_err(|error| error.failure(name, Kind::Read))? {
             View::Stale(reply, error)

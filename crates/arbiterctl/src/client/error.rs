@@ -5,7 +5,7 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use arbiter_core::time::Utc;
 use arbiter_proto::v1::AskedNode;
-use arbiter_tls::{Identity, RefusedByPeer, days, wall_seconds};
+use arbiter_tls::{Identity, RefusalReason, Refused, RefusedByPeer, days, wall_seconds};
 use std::error::Error;
 use tonic::{Code, Status};
 
@@ -15,6 +15,9 @@ pub enum CallError {
     /// No endpoint accepted a connection: the call was not sent.
     #[error("no node could be reached")]
     Unreachable(Vec<AskedNode>),
+    /// The same, but nodes answer whose certificates this side does not know.
+    #[error("this host knows none of the nodes that answer")]
+    UnknownNodes(Vec<AskedNode>),
     /// All nodes refuse this side's certificate. Only their logs have the reason.
     #[error("the nodes refuse this certificate")]
     CertificateRefused(Vec<AskedNode>),
@@ -81,6 +84,8 @@ pub(super) enum AttemptError {
     HungUp(String),
     /// The node refuses this side's certificate. The call was not sent.
     CertificateRefused(String),
+    /// The node's certificate is not on this side's list. The call was not sent.
+    UnknownNode,
     /// The node does not know the call: the call was not done.
     TooOld(String),
     /// The node answered that there is no leader or no quorum: the call was not done.
@@ -117,6 +122,7 @@ impl AttemptError {
             | Self::Lost(why)
             | Self::Broken(why)
             | Self::Refused(why, _) => why,
+            Self::UnknownNode => "a node answers there, with a key that this host does not know",
         }
     }
 
@@ -178,6 +184,8 @@ impl CallError {
             Self::OwnCertificate(places, own)
         } else if errors().all(|error| matches!(error, AttemptError::CertificateRefused(_))) {
             Self::CertificateRefused(places)
+        } else if errors().any(|error| matches!(error, AttemptError::UnknownNode)) {
+            Self::UnknownNodes(places)
         } else {
             Self::Unreachable(places)
         }
@@ -203,6 +211,17 @@ impl CallError {
                 hints: vec![
                     "start the node on its host: `systemctl start arbiterd`, or `arbiterd --config cluster.toml --node NAME`".into(),
                     "or ask other nodes: `--endpoint host:port` or `--config cluster.toml`".into(),
+                ],
+            },
+            Self::UnknownNodes(places) => Failure {
+                exit: Exit::Failed,
+                what: format!(
+                    "`{call}`: this host knows none of the nodes that answer: their hosts were replaced since its last command, or they \
+                     belong to another cluster; nothing was changed"
+                ),
+                places,
+                hints: vec![
+                    "run `arbiterctl access accept` with a new token. An admin makes it: `arbiterctl access grant NAME --role ROLE`".into(),
                 ],
             },
             Self::TooOld(places) => Failure {
@@ -263,6 +282,11 @@ pub(super) fn not_connected(error: &(dyn Error + 'static)) -> AttemptError {
         if cause.get_ref().is_some_and(|inner| inner.is::<RefusedByPeer>()) {
             return AttemptError::CertificateRefused(why);
         }
+
+        let refused = cause.get_ref().and_then(|inner| inner.downcast_ref::<Refused>());
+        if refused.is_some_and(|refused| refused.why == RefusalReason::NotListed) {
+            return AttemptError::UnknownNode;
+        }
     }
     AttemptError::NotSent(why)
 }
@@ -298,9 +322,10 @@ mod tests {
         ];
         for (code, expected) in cases {
             let found = match AttemptError::from_status(&Status::new(code, "words")) {
-                AttemptError::NotSent(_) | AttemptError::HungUp(_) | AttemptError::CertificateRefused(_) => {
-                    "not-sent"
-                }
+                AttemptError::NotSent(_)
+                | AttemptError::UnknownNode
+                | AttemptError::HungUp(_)
+                | AttemptError::CertificateRefused(_) => "not-sent",
                 AttemptError::TooOld(_) => "too-old",
                 AttemptError::NoQuorum(_) => "no-quorum",
                 AttemptError::Lost(_) | AttemptError::Broken(_) => "lost",

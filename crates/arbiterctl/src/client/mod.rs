@@ -53,13 +53,15 @@ pub struct Client {
     first: usize,
     /// The connection to the endpoint that answered last, with its index.
     connected: Option<(usize, Admin)>,
+    /// The endpoints whose certificates were unknown in the last round.
+    unknown: Vec<String>,
 }
 
 impl Client {
     /// Tries these addresses (`host:port`) in this order, and does not connect yet. With credentials, it accepts only
     /// nodes of the cluster in the certificate.
     pub fn new(addresses: Vec<String>, credentials: Option<Credentials>) -> Self {
-        Self { addresses, credentials, first: 0, connected: None }
+        Self { addresses, credentials, first: 0, connected: None, unknown: Vec::new() }
     }
 
     /// How many endpoints there are.
@@ -69,6 +71,10 @@ impl Client {
 
     pub fn addresses(&self) -> &[String] {
         &self.addresses
+    }
+
+    pub fn unknown_nodes(&self) -> &[String] {
+        &self.unknown
     }
 
     /// The access list of the node that has just answered. `None` if none has, or it does not answer at once.
@@ -195,6 +201,8 @@ impl Client {
         let count = self.addresses.len();
         let first = self.first;
         let mut attempts = Vec::new();
+        self.unknown.clear();
+
         for tried in 0..count {
             let index = (first + tried) % count;
             let left = deadline.saturating_duration_since(Instant::now());
@@ -209,6 +217,10 @@ impl Client {
             let address = self.addresses[index].clone();
             if let AttemptError::Refused(why, code) = error {
                 return Err(CallError::Refused(AskedNode { address, why }, code));
+            }
+
+            if matches!(error, AttemptError::UnknownNode) {
+                self.unknown.push(address.clone());
             }
 
             let may_be_done = error.is_lost() && kind == Kind::Write;

@@ -129,6 +129,7 @@ async fn accept(args: &AcceptArgs, named: &[String], session: &mut Session<'_, '
             .hint("run the command again with the same token, from a host that reaches the nodes"),
     })?;
 
+    context.folder.keep_token(&token).map_err(Failure::of)?;
     context.folder.store(&welcome, false).map_err(Failure::of)?;
     let has_role = format!("{} has the role `{}` in the cluster {}", token.name, role.name(), token.cluster);
     session.say("access accept", vec![has_role, context.write().map_err(Failure::of)?])

@@ -169,3 +169,52 @@ async fn nodes_that_have_exchanged_their_certificates_need_no_token() {
     admin.paste(ACCEPT, &token).await.says(0, "has the role");
     until_all_heard(&mut cluster, &admin).await;
 }
+
+async fn new_colleague(cluster: &Cluster, admin: &Person, name: &str) -> Person {
+    let token = admin.ctl(&format!("access grant {name} --role operator")).await.says(0, "arbiter1_");
+    let colleague = cluster.newcomer(name);
+    colleague.paste(ACCEPT, &token).await.says(0, "has the role");
+    colleague
+}
+
+async fn replace_host(cluster: &mut Cluster, admin: &Person, member: Member) {
+    let host = format!("new-{member}");
+    cluster.until_led_by(member, WITNESS).await;
+    cluster.kill(member).await;
+
+    let token = admin.ctl(&format!("member invite {member}")).await.says(0, "arbiter1_");
+    join(&cluster.newcomer(&host), &token).await.says(0, "has its key");
+    start(cluster, member, &host);
+    admin.ctl(&format!("member replace {member} --yes")).await.says(0, "");
+
+    until_all_heard(cluster, admin).await;
+    cluster.until_well().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_colleague_who_knows_no_living_node_is_not_locked_out() {
+    let (mut cluster, admin) = joined().await;
+    let colleague = new_colleague(&cluster, &admin, "on-call").await;
+    let latecomer = new_colleague(&cluster, &admin, "latecomer").await;
+    let upgraded = new_colleague(&cluster, &admin, "upgraded").await;
+
+    replace_host(&mut cluster, &admin, ONE).await;
+    replace_host(&mut cluster, &admin, TWO).await;
+    cluster.until_led_by(WITNESS, ONE).await;
+    cluster.kill(WITNESS).await;
+
+    colleague.ctl("pause --reason test").await.says(0, "have proved themselves");
+    assert_eq!(colleague.ctl("resume").await.err, "", "the new keys are stored");
+
+    // An earlier version has kept no token.
+    for folder in std::fs::read_dir(upgraded.home.join(".config/arbiterctl")).unwrap() {
+        std::fs::remove_file(folder.unwrap().path().join("token")).unwrap();
+    }
+    upgraded.ctl("routes").await.says(1, "their hosts were replaced");
+    new_colleague(&cluster, &admin, "upgraded").await.ctl("routes").await.says(0, "private-1");
+
+    // One endpoint of three could be a former host.
+    cluster.kill(TWO).await;
+    latecomer.ctl("routes").await.says(4, "private-1");
+    latecomer.ctl("pause --reason test").await.says(1, "no majority of the endpoints");
+}
