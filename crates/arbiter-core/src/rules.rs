@@ -343,6 +343,10 @@ rules! {
     "intent.new-cluster-waits":
         "A new cluster waits for the settling time W before its first change."
 
+    // Members and access.
+    "members.new-disk-has-no-past":
+        "A new disk votes only for a log that has its admission, also if that log is its own."
+
     // Recovery after the loss of the majority.
     "recovery.doubts-stay":
         "A recovery leaves every unsettled intent unsettled, under its own epoch."

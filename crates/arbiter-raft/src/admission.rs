@@ -10,10 +10,9 @@
 //!
 //! Until then all Raft messages are blocked in both directions.
 //!
-//! An admitted disk may vote although its log is empty. A majority without this disk committed its admission, after the
-//! old disk had sent its last message. The log has no gaps, so this majority holds everything that was committed
-//! before. A candidate that got the vote of the old disk can't win either: every member of this majority has a longer
-//! log than the candidate's vote request states.
+//! An admitted disk may vote although its log is empty, but only for a log that has its admission
+//! ([`Identity::is_admitted_in`]). A majority without the old disk committed that entry, so such a log holds everything that the old disk
+//! helped to commit.
 
 mod protocol;
 mod refused;

@@ -26,9 +26,8 @@ pub(crate) fn exclude(node: &Inner, why: &Refused) -> Duration {
     );
     let reason = match why {
         Refused::Diverged { .. } => format!(
-            "{why}. The other nodes have lost committed entries, for example because a data folder was restored \
-             from a copy. To keep the data of this node, stop `arbiterd` on all nodes, and run \
-             `arbiterd recover` on this one. To keep the data of the other nodes, {anew}"
+            "{why}. A majority follows that log, and the cluster goes on with it. To join it, {anew}. Before that, compare \
+             `arbiterctl history --stale` on both nodes, and repeat the commands that only this one has"
         ),
         _ => format!("{why}. This node must not vote: {anew}"),
     };

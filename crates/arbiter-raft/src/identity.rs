@@ -1,8 +1,10 @@
 //! The identity in a data folder: which node, disk and cluster it belongs to.
 
 use crate::disk::Disk;
+use crate::planted::{Bug, planted};
 use crate::record::{self, meta_key};
 use crate::store::{Batch, Store, StoreError};
+use crate::types::LogId;
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -82,6 +84,20 @@ impl Identity {
         Ok(new)
     }
 
+    /// Whether a log that ends at `last` has the entry that admitted this disk. The disk votes only for such a log, also if it is its own.
+    ///
+    /// A shorter log has an earlier membership, in which this node's id means the old disk. That may be a majority by itself, or with one
+    /// node that was away.
+    pub(crate) fn is_admitted_in(&self, last: Option<LogId>) -> bool {
+        if self.admitted_at == 0 || planted(Bug::OldMembershipCounts) {
+            return true;
+        }
+        let Some(last) = last else { return false };
+
+        let leader = (last.leader_id.term, NodeId(last.leader_id.node_id));
+        last.index >= self.admitted_at && self.admitted_by.is_none_or(|admitted_by| leader >= admitted_by)
+    }
+
     pub(crate) fn check_owner(&self, node: NodeId, cluster_name: &str) -> Result<(), IdentityError> {
         if self.node != node {
             return Err(IdentityError::OtherNode { found: self.node, configured: node });
@@ -130,6 +146,22 @@ mod tests {
         assert!(error.to_string().contains("belongs to node 1, this is node 2"), "{error}");
         let error = Identity::open(&disk, NodeId(1), "green", || 19).await.unwrap_err();
         assert!(error.to_string().contains("`blue`") && error.to_string().contains("`green`"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_log_has_the_admission_only_if_it_is_as_long_and_as_new() {
+        let disk = Disk::start(Arc::new(MemStore::new())).unwrap();
+        let founder = Identity::open(&disk, NodeId(1), "blue", || 17).await.unwrap();
+        assert!(founder.is_admitted_in(None));
+
+        let joined = Identity { admitted_at: 20, admitted_by: Some((5, NodeId(2))), ..founder };
+        assert!(!joined.is_admitted_in(None));
+        for (term, leader, index, has_it) in
+            [(5, 2, 20, true), (6, 1, 21, true), (5, 2, 19, false), (9, 1, 19, false), (5, 1, 30, false)]
+        {
+            let last = crate::types::log_id(term, leader, index);
+            assert_eq!(joined.is_admitted_in(Some(last)), has_it, "{last}");
+        }
     }
 
     #[tokio::test]

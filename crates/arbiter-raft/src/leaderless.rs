@@ -34,7 +34,7 @@ pub(crate) fn hears_no_leader(node: &Inner) -> bool {
 
 /// Starts an election if a majority of the voters has heard no leader either. It does not wait for the result.
 pub(crate) async fn start_election_if_no_leader(node: &Inner) {
-    if !is_our_turn(node) {
+    if !node.may_campaign() || !is_our_turn(node) {
         return;
     }
     for _ in 0..2 {

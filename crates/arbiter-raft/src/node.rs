@@ -100,6 +100,12 @@ impl Inner {
         *self.leader_heard.lock().unwrap_or_else(PoisonError::into_inner) = Some(tokio::time::Instant::now());
     }
 
+    /// Every way to an election asks this first. The gate can't stop the only voter of an old membership, which needs no message to win.
+    pub(crate) fn may_campaign(&self) -> bool {
+        let last = self.disk().ok().and_then(|(_, log)| log.last());
+        !self.admission.is_excluded() && self.admission.identity().is_admitted_in(last)
+    }
+
     /// Elections are on if the control loop allows them. While the cluster is being formed there is no control loop yet. Then only
     /// the founder calls elections: the others may not hear it while they read and store a large policy.
     pub(crate) fn switch_elections(&self) {
@@ -107,7 +113,7 @@ impl Inner {
             || self.admission.identity().founder.is_none_or(|founder| founder == self.settings.node);
         let founding = matches!(*self.standing.borrow(), Standing::Founding { .. }) && is_founder();
         let on = founding || self.elections.load(Ordering::Acquire);
-        self.raft.runtime_config().elect(on && !self.admission.is_excluded());
+        self.raft.runtime_config().elect(on && self.may_campaign());
     }
 
     /// Changes the status of this disk, and logs a change once.
@@ -198,15 +204,15 @@ impl RaftNode {
         self.inner.switch_elections();
     }
 
-    /// Starts an election at once, even if [`RaftNode::elections`] is off. On a leader, a learner and an excluded node
-    /// this does nothing. A healthy leader steps down when it learns of the new term, although the voters that hold
+    /// Starts an election at once, even if [`RaftNode::elections`] is off. On a leader, a learner, an excluded node and a new disk
+    /// that lacks its admission this does nothing. A healthy leader steps down when it learns of the new term, although the voters that hold
     /// its lease elect no other node.
     ///
     /// # Errors
     /// The node has stopped.
     pub fn trigger_election(&self) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
-            if self.inner.admission.is_excluded() {
+            if !self.inner.may_campaign() {
                 return Ok(());
             }
             self.inner.raft.trigger().elect(false).await.map_err(|_| StoreError::Stopped)

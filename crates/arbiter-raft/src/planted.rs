@@ -14,6 +14,8 @@ pub enum Bug {
     AppliedApart,
     /// A disk other than the recorded one is admitted.
     OtherDiskAdmitted,
+    /// A new disk votes by a membership from before its admission.
+    OldMembershipCounts,
     /// A membership change that a crashed leader left unfinished is not completed.
     HalfChangeLeft,
     /// A voter gets no more time for its vote than openraft allows.

@@ -152,9 +152,11 @@ impl Survivor {
         if self.state.was_removed(node) {
             return Err(RecoverError::Removed(node));
         }
-        let recorded = self.state.recorded_disk(node);
-        // A disk that was admitted recently may not have the entry that says so yet.
-        if recorded != Some(identity.incarnation) && self.last.index >= identity.admitted_at {
+        // What an earlier log says of this node is about its old disk.
+        if !identity.is_admitted_in(Some(self.last)) {
+            return Ok(());
+        }
+        if self.state.recorded_disk(node) != Some(identity.incarnation) {
             return Err(RecoverError::OtherDisk(node));
         }
         if self.voters == BTreeSet::from([node]) {

@@ -24,7 +24,7 @@ use arbiter_proto::v1::{
 use futures::future::BoxFuture;
 use openraft::ServerState;
 use openraft::errors::{Fatal, RaftError};
-use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest, VoteResponse};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -132,6 +132,10 @@ async fn append_entries(node: &Inner, request: &PeerRequest) -> Result<Answer, W
 async fn vote(node: &Inner, request: &PeerRequest) -> Result<Answer, WireError> {
     let (from, mut message): (_, VoteRequest<TypeConfig>) = decode_request(node, request)?;
     check_not_deposed(node, &message.vote)?;
+    if !node.admission.identity().is_admitted_in(message.last_log_id) {
+        let denied = VoteResponse::<TypeConfig>::new(node.raft.status().vote, None, false);
+        return encode_reply(node, from, &denied);
+    }
     compat::mark_request_of_successor(node, &mut message);
 
     let term = message.vote.leader_id.term;
@@ -214,7 +218,7 @@ async fn call_election(node: &Inner, request: &CallElectionRequest) -> Result<An
     let refusal = if term != request.term || leader != Some(sender.0) {
         let theirs = request.term;
         Some(format!("node {sender} in term {theirs} is not the leader that this node knows in term {term}"))
-    } else if state == ServerState::Follower {
+    } else if state == ServerState::Follower && node.may_campaign() {
         let (from, last) = (Vote::new_committed(term, sender.0), request.last.map(log_id_from_wire));
         let transfer = TransferLeaderRequest::new(from, node.settings.node.0, last);
         let called = node.raft.handle_transfer_leader(transfer).await.map_err(|fatal| stopped(&fatal))?;

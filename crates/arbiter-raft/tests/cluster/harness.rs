@@ -35,11 +35,14 @@ pub const DEADLINE: Duration = Duration::from_secs(30);
 pub struct Links {
     cut: Arc<Mutex<BTreeSet<(u64, u64)>>>,
     queries: Arc<Mutex<BTreeMap<u64, u64>>>,
+    admissions: Arc<Mutex<BTreeMap<u64, u64>>>,
     no_votes: Arc<AtomicBool>,
     no_transfers: Arc<AtomicBool>,
     as_released: Arc<AtomicBool>,
     /// The node that gets no entries and no snapshots; 0 for none.
     no_log_for: Arc<AtomicU64>,
+    /// The node that gets nothing after its next snapshot; 0 for none.
+    cut_after_snapshot: Arc<AtomicU64>,
     /// Messages with entries that contain this text are lost.
     lost_word: Arc<Mutex<Option<&'static str>>>,
     /// How many messages with entries or heartbeats are still to be lost.
@@ -76,6 +79,17 @@ impl Links {
         self.no_log_for.store(node, Ordering::SeqCst);
     }
 
+    /// After its next snapshot, nothing more of the log reaches this node until [`Links::heal`].
+    pub fn lose_log_after_snapshot(&self, node: u64) {
+        self.cut_after_snapshot.store(node, Ordering::SeqCst);
+    }
+
+    fn note_snapshot_for(&self, node: u64) {
+        if self.cut_after_snapshot.compare_exchange(node, 0, Ordering::SeqCst, Ordering::SeqCst).is_ok() {
+            self.lose_log_for(node);
+        }
+    }
+
     /// Drops all entries that contain this text until [`Links::heal`].
     pub fn lose_entries_with(&self, word: Option<&'static str>) {
         *self.lost_word.lock().unwrap() = word;
@@ -100,6 +114,11 @@ impl Links {
         self.no_log_for.store(0, Ordering::SeqCst);
         *self.lost_word.lock().unwrap() = None;
         self.cut.lock().unwrap().clear();
+    }
+
+    /// How often the node has asked whether its disk is admitted.
+    pub fn admissions(&self, node: u64) -> u64 {
+        self.admissions.lock().unwrap().get(&node).copied().unwrap_or(0)
     }
 
     pub fn queries(&self, node: u64) -> u64 {
@@ -129,6 +148,9 @@ impl Wire for TestNetwork {
             message.as_object_mut().unwrap().remove("leadership_transfer_from").unwrap();
             request.payload = message.to_string().into_bytes();
         }
+        if matches!(call, Call::Admit(_)) {
+            *self.links.admissions.lock().unwrap().entry(self.me).or_default() += 1;
+        }
         let asks = matches!(call, Call::Formation(_));
         let lost = match &call {
             Call::Vote(_) => self.links.no_votes.load(Ordering::SeqCst),
@@ -140,6 +162,9 @@ impl Wire for TestNetwork {
             }
             _ => false,
         };
+        if matches!(call, Call::InstallSnapshot(_)) {
+            self.links.note_snapshot_for(to.0);
+        }
         let answer = if lost || self.links.cut.lock().unwrap().contains(&(self.me, to.0)) {
             tokio::time::sleep(deadline).await;
             Err(WireError::Timeout(deadline))

@@ -51,6 +51,25 @@ async fn asks_for_vote(cluster: &Cluster, from: u64, to: u64) -> String {
     }
 }
 
+/// The other nodes join again with their old ids and empty disks, and get entry number 2.
+async fn add_the_others(cluster: &mut Cluster) {
+    for id in [2, 3] {
+        cluster.wipe(id);
+        let address = cluster.address(id);
+        cluster.node(1).add_learner(NodeId(id), &address, "anna").await.unwrap();
+        cluster.start(id).await;
+        cluster.until("it is admitted", |cluster| cluster.is_member(id) && cluster.remembers(id, 2)).await;
+        until_accepted("the promotion", async || {
+            cluster.node(1).promote(NodeId(id), "anna").await.inspect_err(|error| {
+                let waits = matches!(error, MemberError::Behind { .. } | MemberError::Silent(_));
+                assert!(waits || matches!(error, MemberError::NoDisk(_)), "{error}");
+            })
+        })
+        .await;
+    }
+    cluster.until("three vote", |cluster| cluster.view(3).voters.len() == 3).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_recovered_node_keeps_the_committed_state_and_accepts_new_members() {
     proves("recovery.new-cluster");
@@ -68,22 +87,7 @@ async fn a_recovered_node_keeps_the_committed_state_and_accepts_new_members() {
     cluster.until_leader().await;
     cluster.until("it has it", |cluster| cluster.remembers(1, 2)).await;
 
-    // The other nodes join again with their old ids and empty disks.
-    for id in [2, 3] {
-        cluster.wipe(id);
-        let address = cluster.address(id);
-        cluster.node(1).add_learner(NodeId(id), &address, "anna").await.unwrap();
-        cluster.start(id).await;
-        cluster.until("it is admitted", |cluster| cluster.is_member(id) && cluster.remembers(id, 2)).await;
-        until_accepted("the promotion", async || {
-            cluster.node(1).promote(NodeId(id), "anna").await.inspect_err(|error| {
-                let waits = matches!(error, MemberError::Behind { .. } | MemberError::Silent(_));
-                assert!(waits || matches!(error, MemberError::NoDisk(_)), "{error}");
-            })
-        })
-        .await;
-    }
-    cluster.until("three vote", |cluster| cluster.view(3).voters.len() == 3).await;
+    add_the_others(&mut cluster).await;
     // The two new nodes are a majority without the recovered one.
     cluster.stop(1).await;
     cluster.elections(true);
@@ -152,4 +156,37 @@ async fn an_old_majority_with_a_leader_stops_when_it_learns_of_the_recovery() {
         .await;
     cluster.until("the survivor leads", |cluster| cluster.view(1).leads()).await;
     cluster.remember(1, 2).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn s7_the_survivors_next_disk_does_not_lead_by_the_snapshot_of_the_recovery() {
+    proves("members.new-disk-has-no-past");
+    let (mut cluster, _) = recovered().await;
+    cluster.start(1).await;
+    cluster.until_leader().await;
+    cluster.remember(1, 2).await.unwrap();
+    add_the_others(&mut cluster).await;
+    cluster.stop(1).await;
+    cluster.wipe(1);
+    cluster.elections(true);
+    let leader = cluster.until_leader().await;
+
+    cluster.links.lose_log_after_snapshot(1);
+    until_accepted("the new disk", async || cluster.node(leader).replace_disk(NodeId(1), "anna").await).await;
+    cluster.start(1).await;
+    cluster
+        .until("the snapshot names it as the only voter", |cluster| cluster.view(1).voters.len() == 1)
+        .await;
+
+    cluster.node(1).elections(true);
+    cluster.node(1).trigger_election().await.unwrap();
+    // A node asks about its disk when it has had no entry for seconds. That is longer than all timers of elections.
+    let asked = cluster.links.admissions(1);
+    let has_waited = |cluster: &Cluster| cluster.links.admissions(1) > asked + 2 || cluster.view(1).leads();
+    cluster.until("its timers have expired", has_waited).await;
+    assert!(!cluster.view(1).leads());
+
+    cluster.links.heal();
+    cluster.remember(leader, 3).await.unwrap();
+    cluster.until("it has caught up", |cluster| cluster.remembers(1, 3)).await;
 }

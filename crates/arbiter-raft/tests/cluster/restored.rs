@@ -186,7 +186,7 @@ async fn a_leader_without_committed_entries_is_refused_with_the_reason() {
         cluster.until("the restored node is refused", |cluster| is_refused_as_a_copy(cluster, victim)).await;
         cluster.until("the good disk refuses the others' log", diverged).await;
         let reason = refused(&cluster, leader).unwrap();
-        assert!(reason.contains("arbiterd recover"), "{reason}");
+        assert!(reason.contains("member replace") && !reason.contains("arbiterd recover"), "{reason}");
         assert!(is_paused(&cluster, leader), "the committed pause is kept");
         nobody_has_panicked(&cluster);
         cluster.stop(leader).await;
