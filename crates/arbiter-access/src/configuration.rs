@@ -3,7 +3,9 @@
 use anyhow::Context;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
+use arbiter_core::state::ClusterState;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::path::Path;
 use toml_edit::{DocumentMut, Item, Table, value};
 
@@ -50,6 +52,33 @@ pub fn for_newcomer(
         new.insert(name, Item::Table(section.iter().map(|(key, item)| (key, item.clone())).collect()));
     }
     Ok(new.to_string())
+}
+
+/// The configuration with the addresses that members have got with a replacement.
+///
+/// # Errors
+/// It is no TOML.
+pub fn with_recorded_addresses(text: &str, state: &ClusterState) -> anyhow::Result<String> {
+    let mut document: DocumentMut = text.parse()?;
+    let nodes = document.get_mut("node").and_then(Item::as_array_of_tables_mut).context("it has no nodes")?;
+    for node in nodes.iter_mut() {
+        let Some(new) = id_of(node).and_then(|id| state.recorded_address(id)) else { continue };
+        let old = node.insert("address", value(new));
+        let old = old.as_ref().and_then(Item::as_str).unwrap_or_default();
+        if old == new {
+            continue;
+        }
+
+        // The new host can't listen at an address of the old one.
+        node.remove("listen");
+        let page = node.get("http").and_then(Item::as_str).and_then(|page| page.parse::<SocketAddr>().ok());
+        if let (Some(page), Ok(old), Ok(new)) = (page, old.parse::<SocketAddr>(), new.parse::<SocketAddr>())
+            && page.ip() == old.ip()
+        {
+            node.insert("http", value(SocketAddr::new(new.ip(), page.port()).to_string()));
+        }
+    }
+    Ok(document.to_string())
 }
 
 fn id_of(node: &Table) -> Option<NodeId> {

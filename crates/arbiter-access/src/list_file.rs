@@ -13,6 +13,9 @@ const VERSION: u32 = 1;
 pub struct ListFile {
     /// This node is the founder, and has not seen its cluster form yet. Until then it changes the list alone.
     pub is_founding: bool,
+    /// This node has used a token of a formed cluster, and has not got its log yet. Until then it helps to form no other cluster.
+    #[serde(default)]
+    pub is_joining: bool,
     pub list: AccessList,
 }
 

@@ -29,6 +29,8 @@ const REPLY_BYTES_MAX: usize = 12 * 1024 * 1024;
 #[derive(Debug, Clone, Default)]
 pub struct Welcome {
     pub access: AccessList,
+    /// The list is from the log of a cluster, and not from a founder that is still alone.
+    pub is_formed: bool,
     pub authorities: String,
     /// Empty for a person.
     pub configuration: String,
@@ -152,9 +154,11 @@ async fn redeem_at(
     });
     let reply = reply?.into_inner();
 
-    let access = serde_json::from_slice(&reply.access.unwrap_or_default().json);
+    let stored = reply.access.unwrap_or_default();
+    let is_formed = !stored.cluster_id.is_empty();
+    let access = serde_json::from_slice(&stored.json);
     let access = access.map_err(|error| Miss::Busy(format!("its answer can't be read: {error}")))?;
-    Ok(Welcome { access, authorities: reply.authorities, configuration: reply.configuration })
+    Ok(Welcome { access, is_formed, authorities: reply.authorities, configuration: reply.configuration })
 }
 
 /// Returns the certificate that belongs to the token's cluster. The one on this connection may be another.

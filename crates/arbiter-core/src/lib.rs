@@ -9,6 +9,7 @@
 extern crate self as arbiter_core;
 
 pub mod access;
+pub mod access_copy;
 pub mod address;
 pub mod availability;
 pub mod bad_days;

@@ -104,6 +104,8 @@ pub enum Bug {
     /// A recovered cluster waits for its own settling time, and not for the longest one that the lost nodes may have
     /// had.
     RecoveryKnowsAll,
+    /// Of a node's file and the log, the access list with the higher serial counts.
+    FileOverrulesLog,
     /// Only the newest 32 moves and repairs of a route are remembered, however many are allowed.
     ShortMemory,
     /// A leader whose host is `Down` gets as much time as one that is only silent.

@@ -29,9 +29,15 @@ pub(crate) fn check_no_gap(request: &AppendEntriesRequest<TypeConfig>) -> Result
 }
 
 /// The first command of a cluster, as all its founders can read it. With an older one among them, the log begins with the first rules.
-pub(crate) fn for_rules(command: Command) -> Command {
+pub(crate) fn for_rules(mut command: Command) -> Command {
+    if let Command::FormByRules { rules_version, access, .. } = &mut command
+        && !Feature::MemberRecords.is_in(*rules_version)
+    {
+        *access = None;
+    }
+
     match command {
-        Command::FormByRules { rules_version, cluster_id, policy, members, mode }
+        Command::FormByRules { rules_version, cluster_id, policy, members, mode, .. }
             if !Feature::FormedByRules.is_in(rules_version) =>
         {
             Command::Form { cluster_id, policy, members, mode }

@@ -22,11 +22,11 @@ use crate::excluded::{exclude, exclude_removed};
 use crate::founding::{self, NewDisks};
 use crate::intervals::{ASK_EVERY, MEMBER_CHECK_EVERY, NO_LEADER_TIMEOUT, REFUSED_EVERY};
 use crate::leaderless::start_election_if_no_leader;
-use crate::members::complete_unfinished_change;
+use crate::members::follow_records;
 use crate::network::{Answer, Call};
 use crate::node::Inner;
 use crate::settings::QUESTION_TIMEOUT;
-use crate::superseded::{find_successor, leave_superseded_cluster, refuse_superseded};
+use crate::superseded::{find_successor, leave_superseded_cluster, wait_to_be_replaced};
 use crate::view::Standing;
 use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_core::state::ClusterState;
@@ -34,7 +34,6 @@ use arbiter_proto::v1::{Admission, AdmitReply, AdmitRequest, FormationReply, For
 use openraft::ServerState;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Weak;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -97,8 +96,7 @@ async fn step(node: &Inner, watch: &mut ApplyWatch) -> Duration {
         return discover_cluster(node).await;
     }
     if let Some(successor) = &identity.succeeded_by {
-        refuse_superseded(node, successor);
-        return MEMBER_CHECK_EVERY;
+        return wait_to_be_replaced(node, successor).await;
     }
     if let Some(why) = node.admission.exclusion() {
         return exclude(node, &why);
@@ -119,8 +117,7 @@ async fn step(node: &Inner, watch: &mut ApplyWatch) -> Duration {
         exclude_removed(node);
         return MEMBER_CHECK_EVERY;
     }
-    let committed = identity.admitted_at.max(node.announced_commit.load(Ordering::Relaxed));
-    if watch.has_stalled(applied) && applied < committed {
+    if watch.has_stalled(applied) && applied < node.known_commit() {
         return check_recorded_disk(node).await;
     }
     if formed && recorded.is_none() && applied >= identity.admitted_at {
@@ -136,7 +133,7 @@ async fn step(node: &Inner, watch: &mut ApplyWatch) -> Duration {
         });
     } else {
         node.set_standing(Standing::Member);
-        complete_unfinished_change(node).await;
+        follow_records(node).await;
         if leader_says_removed(node).await {
             exclude_removed(node);
         } else {
@@ -153,9 +150,12 @@ async fn step(node: &Inner, watch: &mut ApplyWatch) -> Duration {
 /// than an empty disk has.
 async fn request_readmission(node: &Inner) -> Duration {
     let name = node.settings.name_of(node.settings.node);
-    let reason = format!(
-        "the cluster waits for a new disk of node {name}: this node asks to be admitted with this one"
-    );
+    let reason = match node.state.borrow().has_say(node.settings.node) {
+        Ok(()) => format!(
+            "the cluster waits for a new disk of node {name}: this node asks to be admitted with this one"
+        ),
+        Err(refusal) => refusal.to_string(),
+    };
     node.set_standing(Standing::Refused { reason });
     match ask_members(node).await {
         Some(reply) if reply.admission() == Admission::Admitted => store_admission(node, &reply).await,
@@ -233,6 +233,12 @@ async fn discover_cluster(node: &Inner) -> Duration {
     if matches!(*node.standing.borrow(), Standing::Refused { .. }) {
         return REFUSED_EVERY;
     }
+    if !settings.may_found {
+        node.set_standing(waiting(
+            "this host has joined a cluster, and none of its nodes answers".to_owned(),
+        ));
+        return ASK_EVERY;
+    }
     let knows_of_one = replies().any(|(_, reply)| reply.state() == FormationState::Refused);
     if disks.founder(needed) == Some(settings.node) && !knows_of_one {
         return founding::create_record(node, &disks).await;
@@ -293,6 +299,10 @@ async fn ask_admission(node: &Inner, peer: NodeId) -> Option<AdmitReply> {
     match node.wire.call(peer, address.as_deref(), Call::Admit(request), QUESTION_TIMEOUT).await {
         Ok(Answer::Admit(reply)) => {
             let header = node.admission.check_header(reply.header.as_ref()).ok()?;
+            if node.admission.cluster().is_ok_and(|ours| ours.0 != header.cluster_id) {
+                // It may have been recovered from ours. A node without a leader sends nothing else that it could refuse.
+                node.admission.refused(&reply.reason);
+            }
             (header.sender == peer.0).then_some(reply)
         }
         _ => None,

@@ -14,6 +14,7 @@ pub(crate) use new_disks::NewDisks;
 use obstacles::Progress;
 pub(crate) use obstacles::{has_been_led, several_clusters, wait_for, wait_for_leader};
 
+use crate::access::first_list;
 use crate::compat;
 use crate::disk_query::{query_disk, query_peers};
 use crate::identity::Identity;
@@ -141,8 +142,9 @@ async fn commit_record(node: &Inner, founders: &BTreeMap<NodeId, Incarnation>) {
     let (policy, mode) = (Box::new(node.settings.seed_policy.clone()), node.settings.seed_mode);
     let members = founders.iter().map(|(id, disk)| (*id, *disk)).collect();
     let rules_version = common_rules(node, founders).await;
+    let access = first_list(node).await;
     let command =
-        compat::for_rules(Command::FormByRules { rules_version, cluster_id, policy, members, mode });
+        compat::for_rules(Command::FormByRules { rules_version, cluster_id, policy, members, mode, access });
     let proposal = Proposal { wall_ms: (node.wall_ms)(), command };
     match propose_on(&node.raft, &node.proposals, proposal, FORM_TIMEOUT).await {
         Ok((at, _)) => tracing::info!(index = at.index.0, "the cluster is formed"),

@@ -13,6 +13,8 @@
 //! * [`recovery`], `superseded`: how a surviving node becomes a new cluster after the majority is lost for good, and
 //!   how the nodes that were left out learn of it.
 
+mod access;
+mod addresses;
 pub mod admission;
 mod backlog;
 mod compat;
@@ -45,6 +47,7 @@ mod superseded;
 pub mod types;
 mod view;
 
+pub use addresses::Addresses;
 pub use confirm::NotConfirmed;
 pub use disk_query::ShownDisk;
 pub use handover::HandoverError;

@@ -5,6 +5,7 @@ mod tasks;
 
 pub use lifecycle::OpenError;
 
+use crate::addresses::Addresses;
 use crate::admission::AdmissionControl;
 use crate::disk::Disk;
 use crate::divergence::{GuardedRaft, OpenDisk};
@@ -13,20 +14,27 @@ use crate::network::{IncomingSnapshot, LastContact, VoteQueue, Wire};
 use crate::settings::Settings;
 use crate::store::StoreError;
 use crate::view::{RaftView, Standing};
+use arbiter_core::access::AccessList;
 use arbiter_core::ids::{LogIndex, NodeId, Term};
 use arbiter_core::report::LogEnd;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::UnixMs;
 use futures::future::BoxFuture;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 use tasks::Tasks;
 use tokio::sync::{Semaphore, watch};
 
+type ListSource = Box<dyn Fn() -> BoxFuture<'static, AccessList> + Send + Sync>;
+
 /// The parts of a node.
 pub(crate) struct Inner {
     pub(crate) settings: Settings,
+    addresses: Addresses,
+    pub(crate) first_list: OnceLock<ListSource>,
+    /// The cluster that was recovered without this node waits for its new disk.
+    pub(crate) is_called_back: watch::Sender<bool>,
     pub(crate) wire: Arc<dyn Wire>,
     pub(crate) draw: Arc<dyn Fn() -> u64 + Send + Sync>,
     pub(crate) wall_ms: Arc<dyn Fn() -> UnixMs + Send + Sync>,
@@ -90,10 +98,14 @@ impl Inner {
         self.disk().ok()?.1.voted()
     }
 
-    /// The address of a peer: from the configuration, or else from the membership.
     pub(crate) fn address_of(&self, peer: NodeId) -> Option<String> {
-        let configured = self.settings.member(peer).map(|member| member.address.clone());
-        configured.or_else(|| self.view.borrow().addresses.get(&peer).cloned())
+        let in_membership = self.view.borrow().addresses.get(&peer).cloned();
+        self.addresses.of(peer, in_membership.as_deref())
+    }
+
+    /// The newest index that this node knows to be committed. It may lack that entry.
+    pub(crate) fn known_commit(&self) -> u64 {
+        self.admission.identity().admitted_at.max(self.announced_commit.load(Ordering::Relaxed))
     }
 
     pub(crate) fn note_leader_contact(&self) {
@@ -165,6 +177,10 @@ impl RaftNode {
     /// their answers.
     pub fn state(&self) -> watch::Receiver<Arc<ClusterState>> {
         self.inner.state.clone()
+    }
+
+    pub fn addresses(&self) -> &Addresses {
+        &self.inner.addresses
     }
 
     /// This node's role in Raft.

@@ -16,7 +16,7 @@ use crate::record::{self, LOG, meta_key};
 use crate::settings::system_random;
 use crate::store::{Store, StoreError};
 use crate::types::{LogId, SnapshotMeta, StoredMembership, Vote, entry_id, log_id};
-use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
+use arbiter_core::ids::{ClusterId, Fingerprint, Incarnation, NodeId};
 use arbiter_core::state::{ClusterState, Recovery};
 use arbiter_core::time::UnixMs;
 use openraft::{BasicNode, Membership};
@@ -44,8 +44,7 @@ pub enum RecoverError {
     OtherDisk(NodeId),
     /// The cluster was recovered on another node.
     #[error(
-        "the cluster {old} was recovered on another node, as {new}: move this folder away, start with an empty one, and \
-         run `arbiterctl member add` there"
+        "the cluster {old} was recovered on another node, as {new}: start this node, and run `arbiterctl member replace` for it"
     )]
     Superseded {
         old: ClusterId,
@@ -87,6 +86,8 @@ pub struct Decision {
     pub incarnation: Incarnation,
     /// The address of the surviving node: `host:port`.
     pub address: String,
+    /// Its key, if it has got one by a token.
+    pub key: Option<Fingerprint>,
 }
 
 impl Decision {
@@ -102,6 +103,7 @@ impl Decision {
             cluster_id,
             incarnation: Incarnation(system_random()?),
             address: address.to_owned(),
+            key: None,
         })
     }
 }
@@ -176,7 +178,7 @@ impl Survivor {
     /// # Errors
     /// The disk failed.
     pub fn recover(self, store: &dyn Store, decision: &Decision) -> Result<ClusterState, StoreError> {
-        let Self { mut identity, mut state, last, vote, pointer, .. } = self;
+        let Self { mut identity, mut state, last, vote, pointer, addresses, .. } = self;
         let node = identity.node;
         // The position is that of an entry that this node could have committed as the only voter, after it won an
         // election in the next term.
@@ -186,6 +188,8 @@ impl Survivor {
             node,
             incarnation: decision.incarnation,
             cluster_id: decision.cluster_id.clone(),
+            key: decision.key.clone(),
+            addresses,
             by: decision.by.clone(),
             wall_ms: decision.wall_ms,
         };

@@ -81,6 +81,8 @@ pub struct Settings {
     pub seed_policy: Policy,
     /// The initial mode of a new cluster.
     pub seed_mode: Mode,
+    /// Whether a new disk may help to form a cluster. If not, the host knows that one exists, and waits for it.
+    pub may_found: bool,
     pub timings: Timings,
     pub bounds: LogBounds,
     /// Whether elections are on at the start. Later the control loop switches them. While the cluster is being formed

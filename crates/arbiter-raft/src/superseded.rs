@@ -5,7 +5,7 @@
 //! node asks all nodes that it knows whether the cluster of its disk still exists: at each start, before it takes part
 //! in anything, and again when a peer refuses its messages. Every node of the new cluster knows from which cluster it
 //! was recovered ([`ClusterState::succeeds`](arbiter_core::state::ClusterState::succeeds)). A node that gets this
-//! answer stores it on its disk and never takes part again.
+//! answer stores it on its disk and that disk never takes part again.
 //!
 //! A start waits for the answers only as long as one question may take, because an unreachable peer must not keep a
 //! cluster from starting. So a majority of the old cluster that reaches *no* node of the new one continues as before:
@@ -16,28 +16,48 @@ use crate::intervals::MEMBER_CHECK_EVERY;
 use crate::node::{Inner, RaftNode};
 use crate::view::Standing;
 use arbiter_core::ids::{ClusterId, NodeId};
+use arbiter_proto::v1::FormationReply;
 use futures::future::join_all;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tokio::sync::watch;
 
 impl RaftNode {
     /// Whether this node's cluster was recovered without it. If this node was the leader, it leads no cluster any more.
     pub fn is_left_behind(&self) -> bool {
         self.inner().admission.identity().succeeded_by.is_some()
     }
+
+    /// Turns true when an operator has replaced this node in the recovered cluster. Its disk can never take part again, so the process
+    /// should set it aside, and start with an empty one.
+    pub fn called_back(&self) -> watch::Receiver<bool> {
+        self.inner().is_called_back.subscribe()
+    }
 }
 
-/// Asks all known nodes whether they belong to a cluster that was recovered from this one.
-pub(crate) async fn find_successor(node: &Inner) -> Option<ClusterId> {
+/// The answers of all known nodes that belong to a cluster that was recovered from this one. A removed node can't end a cluster.
+async fn ask_successors(node: &Inner) -> impl Iterator<Item = FormationReply> {
     let mut peers: BTreeSet<NodeId> = node.settings.members.iter().map(|member| member.id).collect();
     peers.extend(node.view().borrow().addresses.keys());
-    peers.remove(&node.settings.node);
-    let questions = peers.into_iter().map(|peer| async move {
-        let reply = query_disk(node, peer).await.ok()??;
-        let cluster = ClusterId(reply.header?.cluster_id);
-        (reply.succeeds && !cluster.0.is_empty()).then_some(cluster)
-    });
-    join_all(questions).await.into_iter().flatten().next()
+    peers.retain(|peer| *peer != node.settings.node && !node.state.borrow().was_removed(*peer));
+
+    let answers = join_all(peers.into_iter().map(|peer| query_disk(node, peer))).await;
+    answers.into_iter().filter_map(|answer| answer.ok()?).filter(|reply| reply.succeeds)
+}
+
+/// The cluster that was recovered from this one, if a node of it answers.
+pub(crate) async fn find_successor(node: &Inner) -> Option<ClusterId> {
+    let mut clusters = ask_successors(node).await.filter_map(|reply| Some(reply.header?.cluster_id));
+    clusters.find(|cluster| !cluster.is_empty()).map(ClusterId)
+}
+
+/// One step of a node that was left behind.
+pub(crate) async fn wait_to_be_replaced(node: &Inner, successor: &ClusterId) -> Duration {
+    refuse_superseded(node, successor);
+    if ask_successors(node).await.any(|reply| reply.awaits_disk) {
+        node.is_called_back.send_replace(true);
+    }
+    MEMBER_CHECK_EVERY
 }
 
 /// This node's cluster was recovered without it. All messages are blocked from now on, also after a restart.
@@ -59,12 +79,11 @@ pub(crate) async fn leave_superseded_cluster(node: &Inner, successor: ClusterId)
 }
 
 /// Reports that the cluster was recovered without this node, and what to do.
-pub(crate) fn refuse_superseded(node: &Inner, successor: &ClusterId) {
+fn refuse_superseded(node: &Inner, successor: &ClusterId) {
     let name = node.settings.name_of(node.settings.node);
     let old = node.admission.identity().cluster.unwrap_or_default();
     let reason = format!(
-        "the cluster {old} was recovered without node {name}, as {successor}: stop `arbiterd` here, move this data folder \
-         away, start with an empty one, and run `arbiterctl member add {name}` on a node of the new cluster"
+        "the cluster {old} was recovered without node {name}, as {successor}: `arbiterctl member replace {name}` brings it back"
     );
     node.set_standing(Standing::Refused { reason });
 }

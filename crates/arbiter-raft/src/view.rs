@@ -6,10 +6,12 @@ use crate::machine::Raft;
 use crate::store::StoreError;
 use crate::types::{LogId, TypeConfig};
 use arbiter_core::ids::{Incarnation, LogIndex, NodeId, Term};
+use arbiter_core::state::ClusterState;
 use openraft::rt::WatchReceiver;
 use openraft::{Instant as _, RaftMetrics, ServerState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -73,7 +75,7 @@ pub struct RaftView {
     pub snapshot: LogIndex,
     pub voters: BTreeSet<NodeId>,
     pub learners: BTreeSet<NodeId>,
-    /// The address of each member in the membership: `host:port`.
+    /// The address of each member according to the log: `host:port`.
     pub addresses: BTreeMap<NodeId, String>,
     /// The old and the new voters, while a change of them is in progress. Then a majority of both is needed.
     pub joint: Option<[BTreeSet<NodeId>; 2]>,
@@ -180,6 +182,7 @@ pub(crate) fn watch_view(
     mut standings: watch::Receiver<Standing>,
     mut failures: Failures,
     mut committed: watch::Receiver<LogIndex>,
+    state: watch::Receiver<Arc<ClusterState>>,
 ) -> (watch::Receiver<RaftView>, impl Future<Output = ()> + use<>) {
     let incarnation = admission.identity().incarnation;
     let mut metrics = raft.metrics();
@@ -196,6 +199,11 @@ pub(crate) fn watch_view(
                 standing,
                 failures.first(),
             );
+            for (node, address) in &mut view.addresses {
+                if let Some(recorded) = state.borrow().recorded_address(*node) {
+                    address.clone_from(recorded);
+                }
+            }
             view.lacking = backlog.update(view.last_log.0, &view.lag, Instant::now());
             view
         }

@@ -12,6 +12,7 @@ use crate::refusal::{RefusalReason, Refused, find_source};
 use crate::trusted::Shown;
 use crate::verify;
 use arbiter_core::access::Role;
+use arbiter_core::access::root_on;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -189,7 +190,7 @@ impl Acceptor {
             && is_local
             && certificate.map(verify::fingerprint) == Some(credentials.fingerprint())
         {
-            let root = Identity::person(&identity.cluster, Role::Viewer, &format!("root@node-{node}"));
+            let root = Identity::person(&identity.cluster, Role::Viewer, &root_on(node));
             return Caller { identity: Some(Arc::new(root)), is_root: true, ..anybody };
         }
 

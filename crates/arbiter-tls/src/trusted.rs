@@ -48,10 +48,14 @@ impl Shown {
         }
     }
 
-    /// Whether its holder was removed after it was made, and has not used a token for it since.
+    /// Whether its holder, who belongs to the list's cluster, was removed after it was made, and has not used a token for it since.
     pub fn is_revoked(&self, who: &Who, list: &AccessList) -> bool {
-        let Who::Person { name, .. } = who else { return false };
-        list.revoked.get(name).is_some_and(|at| self.valid_from <= *at) && !self.is_listed(who, list)
+        let revoked = match who {
+            Who::Person { name, .. } => list.revoked.get(name),
+            Who::Node(node) => list.revoked_nodes.get(node),
+            Who::Guest => None,
+        };
+        revoked.is_some_and(|at| self.valid_from <= *at) && !self.is_listed(who, list)
     }
 }
 
@@ -68,12 +72,12 @@ pub(crate) struct Trusted {
 
 impl Trusted {
     pub fn client(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<Identity, Refused> {
-        self.judge(chain, TlsSide::Client, now, |identity, shown, list| {
+        self.judge(chain, TlsSide::Client, now, |identity, _, list| {
             if identity.who == Who::Guest {
                 let is_expected = list.expects_guests(UnixMs(now.as_secs().saturating_mul(1_000)));
                 return Some(is_expected.then_some(()).ok_or(RefusalReason::NoToken));
             }
-            shown.is_revoked(&identity.who, list).then_some(Err(RefusalReason::Revoked))
+            None
         })
     }
 
@@ -107,6 +111,12 @@ impl Trusted {
             .map_err(|why| Refused { claims: None, why: by_authority().err().unwrap_or(why) })?;
 
         let (shown, list) = (Shown::of(certificate), Arc::clone(&self.access.borrow()));
+        // Root on a revoked node may still ask it why it takes no part.
+        let is_other_of_cluster = identity.cluster == self.cluster && shown.fingerprint != self.own;
+        if is_other_of_cluster && shown.is_revoked(&identity.who, &list) {
+            return Err(Refused { claims: Some(identity), why: RefusalReason::Revoked });
+        }
+
         let is_known = shown.fingerprint == self.own
             || identity.cluster == self.cluster && shown.is_listed(&identity.who, &list);
         let verdict =

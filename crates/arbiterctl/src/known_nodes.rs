@@ -94,7 +94,7 @@ impl KnownNodes {
     }
 
     pub fn store(&self, list: AccessList) -> Result<(), Failure> {
-        ListFile { is_founding: false, list }.write(self.folder.path()).map_err(Failure::of)
+        ListFile { list, ..ListFile::default() }.write(self.folder.path()).map_err(Failure::of)
     }
 
     fn newer_list(&self, reply: AccessReply) -> Option<AccessList> {

@@ -314,6 +314,7 @@ impl<'a, 't> Session<'a, 't> {
         // second empty disk, and a change of members could be refused because it is made already.
         let kind = match operation {
             Operation::Readmit(_)
+            | Operation::ReadmitAt(_)
             | Operation::AddMember(_)
             | Operation::PromoteMember(_)
             | Operation::RemoveMember(_) => Kind::Write,

@@ -105,6 +105,13 @@ pub(crate) struct Node {
     tasks: Tasks,
 }
 
+/// Why a node has ended without an error.
+pub(crate) enum Ended {
+    BySignal,
+    /// It was replaced in the cluster that was recovered without it.
+    CalledBack,
+}
+
 /// Builds a node and starts it.
 ///
 /// # Errors
@@ -139,10 +146,11 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     );
     let examination = Arc::new(examination);
     let mode = seed.mode;
-    let raft = RaftNode::open_dialing(raft_settings(&local, &timing, &policy, seed), trust.dial()).await?;
+    let settings = raft_settings(&local, &timing, &policy, seed, !stored.is_joining);
+    let raft = RaftNode::open_dialing(settings, trust.dial()).await?;
     let parts = (Arc::clone(&examination), policy, raft.state());
     tasks.finish("first examination", parts, move |(it, policy, states)| preflight(it, policy, mode, states));
-    addresses.follow(raft.view());
+    addresses.follow(&raft);
     let access = Arc::new(Access {
         me: local.id,
         trust: trust.clone(),
@@ -151,7 +159,6 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
         expired_peers: Peers::new(&addresses, &trust.accepting_expired())?,
         file: Arc::clone(&file),
         clock: Arc::clone(&clock),
-        configured: local.peers.clone().into_iter().chain([(local.id, local.address.clone())]).collect(),
         folder: list_folder(&local).to_owned(),
         stored: stored.into(),
     });
@@ -394,15 +401,17 @@ impl Node {
     ///
     /// # Errors
     /// The node ended without a signal.
-    pub(crate) async fn until_ended(mut self, mut signals: Signals) -> anyhow::Result<()> {
+    pub(crate) async fn until_ended(mut self, mut signals: Signals) -> anyhow::Result<Ended> {
         // In a task, because it looks at each new view of Raft. Here, every heartbeat would wake the main thread for that.
         let raft = self.raft.clone();
         let mut raft_fails = tokio::spawn(async move { raft.fatal().await });
+        let mut called_back = self.raft.called_back();
         let result = tokio::select! {
             reason = signals.reason(|| self.leaving.host_ends_soon()) => {
                 self.leaving.prepare(reason).await;
-                Ok(())
+                Ok(Ended::BySignal)
             }
+            Ok(_) = called_back.wait_for(|is_called| *is_called) => Ok(Ended::CalledBack),
             fatal = &mut raft_fails => Err(fatal_error(&fatal.unwrap_or_else(|died| died.to_string()))),
             // The loop ends when Raft ends, sometimes a moment before Raft's error is known.
             ended = &mut self.control_loop => Err(match tokio::time::timeout(FATAL_TIMEOUT, self.raft.fatal()).await {
@@ -431,6 +440,7 @@ fn raft_settings(
     timing: &arbiter_config::RaftTiming,
     policy: &Policy,
     seed: arbiter_config::Seed,
+    may_found: bool,
 ) -> arbiter_raft::Settings {
     let address = |id: NodeId| {
         if id == local.id { local.address.clone() } else { local.peers.get(&id).cloned().unwrap_or_default() }
@@ -447,6 +457,7 @@ fn raft_settings(
         members: policy.nodes.iter().map(member).collect(),
         seed_policy: policy.clone(),
         seed_mode: seed.mode,
+        may_found,
         timings: arbiter_raft::Timings {
             heartbeat_interval_ms: timing.heartbeat_interval_ms,
             vote_lease_ms: timing.vote_lease_ms(),

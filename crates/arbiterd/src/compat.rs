@@ -5,9 +5,20 @@ use arbiter_core::compat::feature::{Feature, too_new};
 use arbiter_core::state::ClusterState;
 use tonic::Status;
 
+const NEEDS_UPGRADE: &str =
+    "this command needs a newer version of `arbiterd` on every node: upgrade them first; nothing was changed";
+
 /// Older nodes accept each certificate of the cluster.
 pub(crate) const fn has_access_list(state: &ClusterState) -> bool {
     state.has(Feature::AccessList)
+}
+
+/// Older nodes would go on trusting a revoked node, and look for a moved one at its old address.
+pub(crate) fn require_member_records(state: &ClusterState) -> Result<(), Status> {
+    if state.has_member_records() {
+        return Ok(());
+    }
+    Err(Status::failed_precondition(NEEDS_UPGRADE))
 }
 
 /// Older nodes would not know which routes are selected by tags.
@@ -59,7 +70,7 @@ fn check_rules(operation: &Operation, rules_version: u32) -> Result<(), Status> 
         Operation::MayGo { .. } | Operation::Back { .. } | Operation::Drill { .. }
             if !Feature::Maintenance.is_in(rules_version) =>
         {
-            "this command needs a newer version of `arbiterd` on every node: upgrade them first; nothing was changed"
+            NEEDS_UPGRADE
         }
         _ => return Ok(()),
     };

@@ -61,7 +61,7 @@ pub use recover::{RecoverOptions, Recovered, recover};
 use anyhow::Context;
 use arbiter_config::Config;
 use arbiter_ec2::iam;
-use build::build;
+use build::{Ended, build};
 use std::path::Path;
 use tokio::runtime::Runtime;
 
@@ -119,5 +119,15 @@ async fn run_node(config: Config, file: &Path) -> anyhow::Result<()> {
         let delay = |leaving| logind::delay_shutdowns(logind::system_bus, leaving, logind::Times::USUAL);
         node.tasks().keep("delay of shutdowns", node.leaving(), delay);
     }
-    node.until_ended(signals).await
+    match node.until_ended(signals).await? {
+        Ended::BySignal => Ok(()),
+        Ended::CalledBack => {
+            let aside = recover::set_old_data_aside(&data_folder)?;
+            anyhow::bail!(
+                "node {name} was replaced in the recovered cluster, and joins it at its next start, which systemd makes by itself. Its \
+                 old data are in {}",
+                aside.display()
+            )
+        }
+    }
 }

@@ -1,8 +1,7 @@
-//! The addresses of the peers. This node's own file comes first, then Raft's membership. So the existing nodes need no new
-//! file when a node joins.
+//! The addresses of the peers: those of this node's file until Raft runs, and then those that Raft uses.
 
 use arbiter_core::ids::NodeId;
-use arbiter_raft::RaftView;
+use arbiter_raft::{Addresses, RaftNode, RaftView};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
@@ -11,7 +10,7 @@ use tokio::sync::watch;
 #[derive(Clone, Default)]
 pub(crate) struct PeerAddresses {
     own: Arc<BTreeMap<NodeId, String>>,
-    members: Arc<OnceLock<watch::Receiver<RaftView>>>,
+    members: Arc<OnceLock<(Addresses, watch::Receiver<RaftView>)>>,
 }
 
 impl PeerAddresses {
@@ -19,10 +18,10 @@ impl PeerAddresses {
         Self { own: Arc::new(own.clone()), members: Arc::default() }
     }
 
-    /// Also uses the addresses of Raft's membership from now on.
-    pub fn follow(&self, view: watch::Receiver<RaftView>) {
+    /// Uses Raft's addresses from now on.
+    pub fn follow(&self, raft: &RaftNode) {
         // Only `build` calls this, and only once.
-        let _ = self.members.set(view);
+        let _ = self.members.set((raft.addresses().clone(), raft.view()));
     }
 
     pub fn own(&self) -> &BTreeMap<NodeId, String> {
@@ -31,7 +30,8 @@ impl PeerAddresses {
 
     /// The address of a node, `host:port`.
     pub fn address(&self, node: NodeId) -> Option<String> {
-        let member = || self.members.get()?.borrow().addresses.get(&node).cloned();
-        self.own.get(&node).cloned().or_else(member)
+        let Some((addresses, view)) = self.members.get() else { return self.own.get(&node).cloned() };
+        let in_membership = view.borrow().addresses.get(&node).cloned();
+        addresses.of(node, in_membership.as_deref())
     }
 }

@@ -73,6 +73,7 @@ pub const fn role_for(operation: &Operation) -> Role {
         Operation::SetMode(_)
         | Operation::ReplaceGateway(_)
         | Operation::Readmit(_)
+        | Operation::ReadmitAt(_)
         | Operation::AddMember(_)
         | Operation::PromoteMember(_)
         | Operation::RemoveMember(_)
@@ -142,6 +143,10 @@ impl Authorization {
         if caller.is_root && OF_ROOT.contains(&path) {
             return Ok(());
         }
+        if identity.cluster != self.cluster {
+            return authorize(right, identity, &self.cluster);
+        }
+
         // The connection ends too, but only after some seconds.
         if caller
             .certificate
@@ -151,15 +156,11 @@ impl Authorization {
             return Err("its access was revoked".to_owned());
         }
 
-        // Raft itself refuses a removed node, and its answer tells the node that it was removed.
+        // Raft itself refuses a node without a say, and its answer tells the node why.
         if !path.starts_with("/arbiter.v1.RaftPeer/")
             && let Who::Node(node) = identity.who
-            && identity.cluster == self.cluster
-            && self.state.borrow().was_removed(node)
         {
-            return Err(format!(
-                "node {node} was removed from the cluster, so its certificate has no rights"
-            ));
+            self.state.borrow().has_say(node).map_err(|refusal| refusal.to_string())?;
         }
         authorize(right, identity, &self.cluster)
     }

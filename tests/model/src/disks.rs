@@ -117,9 +117,12 @@ impl Replacement {
         Some(match kind {
             Kind::Other => return None,
             Kind::Terminated => about_old_disk(HostFact::Terminated(instance(1))),
-            Kind::Replaced if self.shortcut == Some(Shortcut::OneEntry) => {
-                Command::Readmit { node: NODE, incarnation: Some(disk(NEW)), by: String::new() }
-            }
+            Kind::Replaced if self.shortcut == Some(Shortcut::OneEntry) => Command::Readmit {
+                node: NODE,
+                incarnation: Some(disk(NEW)),
+                address: None,
+                by: String::new(),
+            },
             Kind::Replaced => {
                 Command::InstanceReplaced { node: NODE, disk: disk(OLD), instance: instance(5) }
             }

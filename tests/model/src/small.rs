@@ -22,7 +22,14 @@ pub(crate) fn apply(state: &mut ClusterState, command: Command) -> bool {
 pub(crate) fn formed(rules_version: u32, members: Vec<(NodeId, Incarnation)>) -> ClusterState {
     let (mut state, policy) = (ClusterState::default(), Box::new(without_probes()));
     for command in [
-        Command::FormByRules { rules_version, cluster_id: "model".into(), policy, members, mode: Mode::Act },
+        Command::FormByRules {
+            rules_version,
+            cluster_id: "model".into(),
+            policy,
+            members,
+            mode: Mode::Act,
+            access: None,
+        },
         Command::BeginEpoch { node: LEADER },
     ] {
         assert!(apply(&mut state, command));

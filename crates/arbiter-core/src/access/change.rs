@@ -1,6 +1,6 @@
 //! Every change of the access list, and why one is refused.
 
-use super::{AccessList, Grantee, Invitation, Person, SecretText};
+use super::{AccessList, Grantee, Invitation, Person, SecretText, root_on};
 use crate::ids::{Fingerprint, NodeId, TokenId};
 use crate::time::{UnixMs, Utc};
 use serde::{Deserialize, Serialize};
@@ -25,6 +25,10 @@ pub enum AccessChange {
     Revoke {
         name: String,
     },
+    /// Ends the node's key and its disk, its token, and the unused tokens that root has made there. Since rules version 9.
+    RevokeNode {
+        node: NodeId,
+    },
     KeepNodes,
     /// A node has another certificate now. `None`: one of a foreign authority.
     Keep {
@@ -35,7 +39,7 @@ pub enum AccessChange {
         name: String,
         secret: Option<SecretText>,
     },
-    /// A node has a newer list than the log: the cluster is new, or was recovered.
+    /// The first list, for a log that was formed without one. Before rules version 9, it replaces any list with a lower serial.
     Restore(AccessList),
 }
 
@@ -46,6 +50,7 @@ pub enum AccessEvent {
     Invited(Grantee),
     Joined(Grantee),
     Revoked { name: String },
+    NodeRevoked { node: NodeId },
     KeepsNodes,
     NewCertificate { node: NodeId },
     SecretChanged { name: String },
@@ -80,6 +85,11 @@ impl AccessList {
             AccessChange::Invite(invitation) => self.invite(invitation)?,
             AccessChange::Redeem { token, certificate } => self.redeem(token, certificate, now)?,
             AccessChange::Revoke { name } => Some(self.revoke(name, now)?),
+            AccessChange::RevokeNode { node } => {
+                self.end_key(*node, now);
+                self.dismiss(*node);
+                return Ok(Some(AccessEvent::NodeRevoked { node: *node }));
+            }
             AccessChange::KeepNodes => {
                 (!std::mem::replace(&mut self.keeps_nodes, true)).then_some(AccessEvent::KeepsNodes)
             }
@@ -147,6 +157,35 @@ impl AccessList {
         self.invitations.retain(|invitation| !is_theirs(invitation));
         self.people.remove(name);
         Ok(AccessEvent::Revoked { name: name.to_owned() })
+    }
+
+    /// Refuses every certificate that the node has until now.
+    pub(crate) fn end_key(&mut self, node: NodeId, now: UnixMs) {
+        self.nodes.remove(&node);
+        self.distrust_earlier_hosts(node, now);
+        self.serial = self.serial.saturating_add(1);
+    }
+
+    /// Refuses the node's certificates except the listed one, and the unused tokens that root has made with them.
+    pub(crate) fn distrust_earlier_hosts(&mut self, node: NodeId, now: UnixMs) {
+        let since = self.revoked_nodes.entry(node).or_default();
+        *since = now.max(*since);
+        self.end_tokens_of_root(node);
+    }
+
+    /// Ends the tokens for and by a node that leaves.
+    pub(crate) fn dismiss(&mut self, node: NodeId) {
+        if self.is_unused() {
+            return;
+        }
+        self.invitations.retain(|invitation| invitation.grantee != Grantee::Node(node));
+        self.end_tokens_of_root(node);
+        self.serial = self.serial.saturating_add(1);
+    }
+
+    fn end_tokens_of_root(&mut self, node: NodeId) {
+        let root = root_on(node);
+        self.invitations.retain(|invitation| invitation.by != root || invitation.used_by.is_some());
     }
 
     fn keep(&mut self, node: NodeId, certificate: Option<&Fingerprint>) -> Option<AccessEvent> {

@@ -32,6 +32,11 @@ impl Role {
     }
 }
 
+/// The name under which root on a node appears.
+pub fn root_on(node: NodeId) -> String {
+    format!("root@node-{node}")
+}
+
 /// A text that no log may show.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -88,7 +93,7 @@ pub struct Person {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AccessList {
-    /// Counts the changes. Of two copies, the one with the higher number is newer.
+    /// Grows with each change. Of two copies from one log, the one with the higher number is newer.
     pub serial: u64,
     pub nodes: BTreeMap<NodeId, Fingerprint>,
     pub people: BTreeMap<String, Person>,
@@ -96,6 +101,9 @@ pub struct AccessList {
     pub invitations: Vec<Invitation>,
     /// When each person was removed. Certificates of an authority from before then are refused.
     pub revoked: BTreeMap<String, UnixMs>,
+    /// The same for nodes, when they were revoked or got a new host.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub revoked_nodes: BTreeMap<NodeId, UnixMs>,
     /// Nodes put their certificates from the cluster's own authority on the list.
     pub keeps_nodes: bool,
     /// The secrets of receivers, by the names that the policy uses.
@@ -114,6 +122,17 @@ impl AccessList {
     /// Whether any token has yet to expire. A used one counts, so that its next holder is told why it is refused.
     pub fn expects_guests(&self, now: UnixMs) -> bool {
         self.invitations.iter().any(|invitation| now <= invitation.expires)
+    }
+
+    /// Whether a token waits for a new host of this node.
+    pub fn expects_host(&self, node: NodeId, now: UnixMs) -> bool {
+        let mut unused = self.invitations.iter().filter(|invitation| invitation.used_by.is_none());
+        unused.any(|invitation| invitation.grantee == Grantee::Node(node) && now <= invitation.expires)
+    }
+
+    /// Whether the person was removed, and has used no token since.
+    pub fn has_revoked(&self, name: &str) -> bool {
+        self.revoked.contains_key(name) && !self.people.contains_key(name)
     }
 
     pub fn has_person(&self, name: &str, role: Role, certificate: &Fingerprint) -> bool {

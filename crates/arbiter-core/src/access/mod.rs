@@ -8,4 +8,4 @@ mod list;
 mod tests;
 
 pub use change::{AccessChange, AccessEvent, AccessRefusal};
-pub use list::{AccessList, Grantee, Invitation, Person, Role, SecretText};
+pub use list::{AccessList, Grantee, Invitation, Person, Role, SecretText, root_on};

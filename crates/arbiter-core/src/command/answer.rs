@@ -67,6 +67,10 @@ pub enum Refusal {
          same machine"
     )]
     Removed { node: NodeId },
+    #[error(
+        "{name} was revoked, or the cluster was recovered without it. It has no say until it is replaced: `arbiterctl member replace {name}`"
+    )]
+    Vacant { name: String },
     #[error("{0}")]
     Other(String),
 }

@@ -14,7 +14,7 @@ pub use maintenance::{DrillMove, DrillStep, HostFact, Notice, TrialResult};
 pub use not_sent::{NotSent, NotSentCause};
 pub use policy_edit::{NewPolicy, PolicyRollback};
 
-use crate::access::AccessChange;
+use crate::access::{AccessChange, AccessList};
 use crate::choice;
 use crate::evidence::Evidence;
 use crate::follow::Preference;
@@ -85,12 +85,18 @@ pub enum Command {
         policy: Box<Policy>,
         members: Vec<(NodeId, Incarnation)>,
         mode: Mode,
+        /// The first access list. So a node that knows its cluster also knows the keys of all others. Since rules version 9.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        access: Option<Box<AccessList>>,
     },
     /// An operator admits a node's new disk, after its old one was lost.
     Readmit {
         node: NodeId,
         /// The incarnation to accept; `None`: the next one that the node shows.
         incarnation: Option<Incarnation>,
+        /// Its new address. Since rules version 9.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        address: Option<String>,
         by: String,
     },
     /// As `Readmit`, without an operator: the instance that held `disk` is terminated, and `instance` has its interface. Since rules version 7.
@@ -171,16 +177,14 @@ pub enum Command {
 
 /// A step of a membership change.
 ///
-/// Raft's own membership says which nodes vote. [`crate::state::Member`] says which disk belongs to each node, and
-/// which ids were removed. Separate log entries change the two, so a leader can fail between them. The order makes
-/// every intermediate state safe, and repeating the command completes the change:
+/// The step is recorded in [`crate::state::Member`] first, and Raft's own membership follows in entries of its own. A leader can fail
+/// between them. The order makes every intermediate state safe. The next leader completes a promotion or a removal, and `Add` is repeated:
 ///
 /// * `Add` is recorded, then Raft adds the node as a learner. In between, the node is no member: Raft sends it nothing, and its
 ///   disk is not admitted.
 /// * `Promote` is recorded, then Raft lets the node vote. In between, it is still a learner.
 /// * `Remove` is recorded, then Raft removes the node, then `Removed` excludes its disk. So no disk is excluded that Raft still
-///   counts as a voter. Between the last two, the disk can still send messages, but nobody counts them. The leader completes this
-///   step on its own.
+///   counts as a voter. Between the last two, the disk can still send messages, but nobody counts them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberStep {

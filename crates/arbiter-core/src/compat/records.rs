@@ -26,6 +26,11 @@ impl ClusterState {
         self.has(Feature::Availability)
     }
 
+    /// Whether a member's key, disk, vote and address change together.
+    pub const fn has_member_records(&self) -> bool {
+        self.has(Feature::MemberRecords)
+    }
+
     /// The node that makes a call now.
     pub(crate) fn caller_to_record(&self) -> Option<NodeId> {
         self.has(Feature::CallsNameTheirNode).then_some(self.tenure.node)

@@ -1,7 +1,6 @@
 //! `apply` processes one committed entry at a time. It is deterministic, and it never fails: it refuses.
 
 use super::{ClusterState, Event, Member, Pause, Tenure};
-use crate::access::AccessChange;
 use crate::command::{Applied, Command, EntryId, Mode, Proposal, Refusal, Stamp};
 use crate::ids::{ClusterId, Incarnation, LogIndex, NodeId};
 use crate::planted::{Bug, planted};
@@ -32,15 +31,16 @@ impl ClusterState {
             Command::Form { cluster_id, policy, members, mode } => {
                 self.form(at, wall_ms, cluster_id, policy, members, *mode)
             }
-            Command::FormByRules { rules_version, cluster_id, policy, members, mode } => {
+            Command::FormByRules { rules_version, cluster_id, policy, members, mode, access } => {
                 self.form(at, wall_ms, cluster_id, policy, members, *mode)?;
                 self.rules_version = *rules_version;
+                self.access = Arc::new(access.as_deref().cloned().unwrap_or_default());
                 Ok(Applied::Accepted)
             }
             _ if self.cluster_id.is_none() => Err(Refusal::NotFormed),
             Command::Admit { node, incarnation } => self.admit(at, wall_ms, *node, *incarnation),
-            Command::Readmit { node, incarnation, by } => {
-                self.readmit(*node, *incarnation)?;
+            Command::Readmit { node, incarnation, address, by } => {
+                self.readmit(*node, *incarnation, address.as_ref(), wall_ms)?;
                 self.remember(at, wall_ms, Event::Readmitted { by: by.clone(), node: *node });
                 Ok(Applied::Accepted)
             }
@@ -176,15 +176,6 @@ impl ClusterState {
         self.expire_drains(at, wall_ms);
         self.expire_leave(at, wall_ms);
         Ok(())
-    }
-
-    fn change_access(&mut self, at: EntryId, wall_ms: UnixMs, change: &AccessChange, by: &str) -> Answer {
-        let changed = Arc::make_mut(&mut self.access).change(change, wall_ms);
-        let Some(change) = changed.map_err(|refusal| Refusal::Other(refusal.to_string()))? else {
-            return Ok(Applied::Repeated);
-        };
-        self.remember(at, wall_ms, Event::AccessChanged { by: by.to_owned(), change });
-        Ok(Applied::Accepted)
     }
 
     fn raise_rules(&mut self, at: EntryId, wall_ms: UnixMs, version: u32, supported_by: &[NodeId]) -> Answer {

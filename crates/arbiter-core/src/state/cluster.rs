@@ -1,7 +1,7 @@
 //! What the replicated state contains, and the questions that it answers.
 
 use super::{
-    Assignment, Drill, Entry, Event, FailedTry, Host, InstanceRecord, Overrides, PolicyEdit, Restart,
+    Assignment, Drill, Entry, Event, FailedTry, InstanceRecord, Member, Overrides, PolicyEdit, Restart,
     RestartLock, Retired, history,
 };
 use crate::access::AccessList;
@@ -9,8 +9,8 @@ use crate::availability::Ledger;
 use crate::command::{Cause, EntryId, Incident, Intent, Mode, Notice, Refusal};
 use crate::follow::Preference;
 use crate::ids::{
-    ClusterId, Epoch, GatewayId, Incarnation, InstanceId, IntentId, LogIndex, NodeId, PathId, PolicyVersion,
-    ResourceId, RouteId, Term,
+    ClusterId, Epoch, GatewayId, InstanceId, IntentId, LogIndex, NodeId, PathId, PolicyVersion, ResourceId,
+    RouteId, Term,
 };
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Timing};
@@ -38,7 +38,7 @@ pub struct ClusterState {
     /// The last policy that a person has applied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub policy_edit: Option<PolicyEdit>,
-    /// The recorded disk of each node, and the ids of removed nodes.
+    /// The record of each node, also of those that were removed.
     pub members: BTreeMap<NodeId, Member>,
     #[serde(default, with = "shared::one", skip_serializing_if = "AccessList::is_unused")]
     pub access: Arc<AccessList>,
@@ -269,35 +269,6 @@ impl ClusterState {
     pub(super) const fn epoch_of(index: LogIndex) -> Epoch {
         Epoch(index.0)
     }
-}
-
-/// The disk of a node, and whether the node is a member.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
-    /// The recorded disk. Messages from another disk of this node are refused.
-    pub incarnation: Option<Incarnation>,
-    #[serde(default)]
-    pub place: Membership,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub host: Option<Host>,
-}
-
-impl Member {
-    pub const fn with(incarnation: Incarnation) -> Self {
-        Self { incarnation: Some(incarnation), place: Membership::In, host: None }
-    }
-}
-
-/// Whether a node is a member of the cluster.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Membership {
-    #[default]
-    In,
-    /// Its removal has begun.
-    Leaving,
-    /// Its id is never given to another node, so this entry stays.
-    Removed,
 }
 
 /// A recorded problem that is not over.

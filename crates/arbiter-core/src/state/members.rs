@@ -1,9 +1,10 @@
-//! The nodes of the cluster according to the log: the disk of each, and the ids that were removed.
+//! The nodes of the cluster according to the log: how their records change, and who has a say.
 
 use super::{ClusterState, Event, Member, Membership};
 use crate::command::{Applied, EntryId, MemberStep, Refusal};
 use crate::ids::{Incarnation, NodeId};
 use crate::time::UnixMs;
+use std::sync::Arc;
 
 type Answer = Result<Applied, Refusal>;
 
@@ -17,10 +18,40 @@ impl ClusterState {
         self.members.get(&node)?.incarnation
     }
 
-    /// The recorded nodes that were not removed.
+    /// The address that the node has got with a replacement.
+    pub fn recorded_address(&self, node: NodeId) -> Option<&String> {
+        self.members.get(&node)?.address.as_ref()
+    }
+
+    /// A node of a new cluster has no record until it joins. In a recovered cluster every member has one.
+    pub fn place_of(&self, node: NodeId) -> Membership {
+        match self.members.get(&node) {
+            Some(member) => member.place,
+            None if self.recovered_at.is_some() => Membership::Vacant,
+            None => Membership::In,
+        }
+    }
+
+    /// Whether the reports and requests of this node count.
+    ///
+    /// # Errors
+    /// Why they don't.
+    pub fn has_say(&self, node: NodeId) -> Result<(), Refusal> {
+        match self.place_of(node) {
+            Membership::In | Membership::Leaving => Ok(()),
+            Membership::Vacant => Err(Refusal::Vacant { name: self.policy.node_name(node) }),
+            Membership::Removed => Err(Refusal::Removed { node }),
+        }
+    }
+
+    /// Whether the next disk that the node shows is admitted.
+    pub fn awaits_disk(&self, node: NodeId) -> bool {
+        self.place_of(node) == Membership::In && self.recorded_disk(node).is_none()
+    }
+
+    /// The recorded nodes that have a say.
     pub fn remaining(&self) -> impl Iterator<Item = NodeId> + '_ {
-        let remains = |(_, member): &(&NodeId, &Member)| member.place != Membership::Removed;
-        self.members.iter().filter(remains).map(|(node, _)| *node)
+        self.members.keys().copied().filter(|node| self.has_say(*node).is_ok())
     }
 
     /// One step of a membership change.
@@ -47,11 +78,21 @@ impl ClusterState {
             MemberStep::Removed => Membership::Removed,
             MemberStep::Add | MemberStep::Promote => self.is_not_leaving(node)?,
         };
+
+        let has_records = self.has_member_records();
         let member = self.members.entry(node).or_default();
         member.place = place;
+        member.gets_vote = has_records && step == MemberStep::Promote;
+        if step == MemberStep::Add {
+            member.address = None;
+        }
+
         if place == Membership::Removed {
-            (member.incarnation, member.host) = (None, None);
+            member.vacate(place);
             self.end_leaving(node);
+            if has_records {
+                Arc::make_mut(&mut self.access).dismiss(node);
+            }
         }
         self.remember(at, wall_ms, Event::MemberChanged { by: by.to_owned(), node, step });
         Ok(Applied::Accepted)
@@ -70,18 +111,41 @@ impl ClusterState {
         let (gateway, name) = (&gateway.id, self.policy.node_name(node));
         Err(Refusal::Other(format!(
             "node {name} speaks for gateway {gateway}: apply a policy without this gateway first (`arbiterctl policy \
-             apply`)"
+             apply`). To end the trust in its host, run `arbiterctl access revoke {name}`"
         )))
     }
 
-    /// Admits the next disk that the node shows.
-    pub(super) fn readmit(&mut self, node: NodeId, incarnation: Option<Incarnation>) -> Result<(), Refusal> {
+    /// An operator replaces the node's disk. If a token waits for a new host, the old host also loses its key: it could otherwise take the
+    /// place again.
+    pub(super) fn readmit(
+        &mut self,
+        node: NodeId,
+        incarnation: Option<Incarnation>,
+        address: Option<&String>,
+        wall_ms: UnixMs,
+    ) -> Result<(), Refusal> {
+        let member = self.make_way(node)?;
+        member.incarnation = incarnation;
+        if address.is_some() {
+            member.address = address.cloned();
+        }
+
+        if self.has_member_records() && self.access.expects_host(node, wall_ms) {
+            Arc::make_mut(&mut self.access).end_key(node, wall_ms);
+        }
+        Ok(())
+    }
+
+    /// Excludes the node's disk, and admits the next one that it shows. A node that is no member becomes a voter.
+    pub(super) fn make_way(&mut self, node: NodeId) -> Result<&mut Member, Refusal> {
         if self.was_removed(node) {
             return Err(Refusal::Removed { node });
         }
-        let member = self.members.entry(node).or_default();
-        (member.incarnation, member.host) = (incarnation, None);
-        Ok(())
+
+        let gets_vote = self.has_member_records();
+        let member = self.members.entry(node).or_insert_with(|| Member { gets_vote, ..Member::default() });
+        member.vacate(if member.place == Membership::Vacant { Membership::In } else { member.place });
+        Ok(member)
     }
 
     /// A disk is admitted only if none is recorded for its node. A node with a wiped disk has forgotten its votes, and
@@ -93,8 +157,8 @@ impl ClusterState {
         node: NodeId,
         incarnation: Incarnation,
     ) -> Answer {
-        if self.was_removed(node) {
-            return Err(Refusal::Removed { node });
+        if self.members.contains_key(&node) {
+            self.has_say(node)?;
         }
         let member = self.members.entry(node).or_default();
         match member.incarnation {

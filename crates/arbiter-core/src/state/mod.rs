@@ -6,6 +6,7 @@
 //! The data is in `cluster`, with its parts in `assignment`, `drill`, `instances`, `overrides`, `trial` and `history`. The code that
 //! changes it begins in `apply`.
 
+mod access;
 mod apply;
 mod assignment;
 mod cluster;
@@ -18,6 +19,7 @@ mod incidents;
 mod instances;
 mod intents;
 mod leaving;
+mod member;
 mod members;
 mod operations;
 mod outages;
@@ -38,12 +40,13 @@ mod tries;
 
 pub use crate::compat::feature::RULES_VERSION;
 pub use assignment::{Assignment, FailedTry, OWN_INTENTS_REMEMBERED_MS, OwnIntent, Retired, Tries};
-pub use cluster::{ClusterState, Member, Membership, OpenIncident, Tenure, Unsettled};
+pub use cluster::{ClusterState, OpenIncident, Tenure, Unsettled};
 pub use drill::Drill;
 pub use history::{Entry, Event, HISTORY_LIMIT, complete_since};
 pub use incidents::OPEN_INCIDENTS_MAX;
 pub use instances::{Host, InstanceRecord, MissedStop, RestartLock, START_SERIES_MS, StopEnd};
 pub use intents::BATCH_LIMIT;
+pub use member::{Member, Membership};
 pub use overrides::{DrainTime, Leave, Overrides, Pause, Restart};
 pub use policy_change::refuse_errors;
 pub use policy_record::{PolicyEdit, PolicyTrial};

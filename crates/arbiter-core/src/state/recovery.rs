@@ -5,8 +5,11 @@
 
 use super::{ClusterState, Event, Member, Membership};
 use crate::command::EntryId;
-use crate::ids::{ClusterId, Incarnation, LogIndex, NodeId};
+use crate::ids::{ClusterId, Fingerprint, Incarnation, LogIndex, NodeId};
+use crate::planted::{Bug, planted};
 use crate::time::UnixMs;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// How many earlier cluster ids are remembered. No cluster is recovered more often, and the state stays small.
 const PREDECESSORS_LIMIT: usize = 16;
@@ -25,6 +28,10 @@ pub struct Recovery {
     pub incarnation: Incarnation,
     /// The id of the new cluster.
     pub cluster_id: ClusterId,
+    /// Its key, if it has got one by a token. Its log may end before that.
+    pub key: Option<Fingerprint>,
+    /// The addresses in Raft's membership.
+    pub addresses: BTreeMap<NodeId, String>,
     pub by: String,
     /// The wall clock, for people.
     pub wall_ms: UnixMs,
@@ -34,7 +41,7 @@ impl ClusterState {
     /// Turns this state into that of a new cluster, as entry `at`, which comes after everything that was applied.
     ///
     /// The policy, assignments, overrides, the slot and every unsettled intent with its epoch stay. The other members
-    /// are no longer recorded, so they can be added again with new disks. Their old disks belong to the old cluster.
+    /// are vacant until they are replaced. Their old disks belong to the old cluster.
     /// Ids that had been removed stay unusable.
     ///
     /// Every new cluster waits before its first change. This one waits for the longest W that any policy can have. The
@@ -46,8 +53,9 @@ impl ClusterState {
             member.place != Membership::Removed && member.incarnation.is_some() && **node != recovery.node
         };
         let without: Vec<NodeId> = self.members.iter().filter(gone).map(|(node, _)| *node).collect();
-        self.members.retain(|_, member| member.place == Membership::Removed);
-        self.members.insert(recovery.node, Member::with(recovery.incarnation));
+        self.leave_others_behind(recovery);
+        self.renumber_access(recovery);
+
         if let Some(old) = self.cluster_id.replace(recovery.cluster_id.clone()) {
             self.predecessors.push(old);
         }
@@ -65,6 +73,31 @@ impl ClusterState {
             without,
         };
         self.remember(at, recovery.wall_ms, event);
+    }
+
+    fn leave_others_behind(&mut self, recovery: &Recovery) {
+        for (node, address) in &recovery.addresses {
+            self.members.entry(*node).or_default().last_address = Some(address.clone());
+        }
+        for member in self.members.values_mut().filter(|member| member.place != Membership::Removed) {
+            member.vacate(Membership::Vacant);
+            member.gets_vote = true;
+        }
+
+        let address = self.recorded_address(recovery.node).cloned();
+        self.members.insert(recovery.node, Member { address, ..Member::with(recovery.incarnation) });
+    }
+
+    /// Nodes and clients may have copies with changes that the survivor has missed. The serial skips them, as the log's index does.
+    fn renumber_access(&mut self, recovery: &Recovery) {
+        if self.access.is_unused() {
+            return;
+        }
+        let list = Arc::make_mut(&mut self.access);
+        list.nodes.extend(recovery.key.clone().map(|key| (recovery.node, key)));
+        if !planted(Bug::FileOverrulesLog) {
+            list.serial = list.serial.saturating_add(RECOVERY_GAP);
+        }
     }
 
     /// Whether this cluster was recovered from that one. Disks of the old cluster can't take part any more.

@@ -30,8 +30,8 @@ pub enum Refused {
     OtherCluster { sender: NodeId, theirs: String, ours: String },
     /// The sender belongs to the cluster from which this one was recovered.
     #[error(
-        "node {sender} still belongs to the cluster {theirs}, which was recovered without it as {ours}: stop `arbiterd` \
-         there, move its data folder away, and add the node again with an empty one (`arbiterctl member add`)"
+        "node {sender} still belongs to the cluster {theirs}, which was recovered without it as {ours}: \
+         `arbiterctl member replace` brings it back"
     )]
     LeftBehind { sender: NodeId, theirs: String, ours: String },
     /// This node's cluster was recovered without this node.

@@ -99,7 +99,7 @@ async fn a_long_entry_can_be_read_while_another_leader_replaces_it() {
     let mut log = LogStore::open(Disk::start(store).unwrap()).unwrap();
     let by = "x".repeat(2 * RECENT_BYTES);
     for term in 1..=20 {
-        let command = Command::Readmit { node: NodeId(1), incarnation: None, by: by.clone() };
+        let command = Command::Readmit { node: NodeId(1), incarnation: None, address: None, by: by.clone() };
         let payload = EntryPayload::Normal(Proposal { wall_ms: UnixMs(1), command });
         let long = Entry { payload, ..blank(term, 0) };
         log.blocking_append([long]).await.unwrap();

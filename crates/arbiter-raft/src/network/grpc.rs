@@ -43,7 +43,6 @@ pub struct CertifiedNode(pub NodeId);
 
 /// Calls peers over gRPC. Connections are opened when they are first needed, and kept.
 pub struct GrpcWire {
-    addresses: BTreeMap<NodeId, String>,
     dial: Dial,
     /// Each peer has two connections. The second one is for long messages: on the same connection they would delay the
     /// heartbeats, and the peer would start an election.
@@ -57,9 +56,8 @@ struct Connection {
 }
 
 impl GrpcWire {
-    /// `addresses`: where this node reaches its peers, as `host:port`.
-    pub fn new(addresses: BTreeMap<NodeId, String>, dial: Dial) -> Self {
-        Self { addresses, dial, channels: Mutex::new(BTreeMap::new()) }
+    pub fn new(dial: Dial) -> Self {
+        Self { dial, channels: Mutex::new(BTreeMap::new()) }
     }
 
     fn connection(
@@ -68,7 +66,7 @@ impl GrpcWire {
         address: Option<&str>,
         long: bool,
     ) -> Result<Arc<Connection>, WireError> {
-        let address = self.addresses.get(&to).map(String::as_str).or(address).unwrap_or_default();
+        let address = address.unwrap_or_default();
         // Each change of the map is one step, so a panic elsewhere can't leave it half-done.
         let mut channels = self.channels.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = channels.get(&(to, long)).filter(|known| known.address == address) {

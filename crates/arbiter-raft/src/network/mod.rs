@@ -85,7 +85,7 @@ pub enum WireError {
 /// Sends calls to peers. Every call ends by its deadline.
 #[async_trait]
 pub trait Wire: Send + Sync + 'static {
-    /// Calls one peer. `address` is its address in the membership. It is used if the configuration has none.
+    /// Calls one peer. `address` is `None` if the caller knows none.
     async fn call(
         &self,
         to: NodeId,

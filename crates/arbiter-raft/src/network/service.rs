@@ -123,8 +123,8 @@ async fn append_entries(node: &Inner, request: &PeerRequest) -> Result<Answer, W
     let (last, committed) = (message.last_log_id(), message.leader_commit);
     let reply = AppendReply::new(node.raft.append_entries(message).await.map_err(raft_error)?, last);
     if !matches!(reply, AppendReply::HigherVote(_)) {
-        node.note_leader_contact();
         node.announced_commit.fetch_max(committed.map_or(0, |entry| entry.index), Ordering::Relaxed);
+        node.note_leader_contact();
     }
     encode_reply(node, from, &reply)
 }
@@ -246,17 +246,19 @@ fn formation(node: &Inner, request: &FormationRequest) -> Result<Answer, WireErr
         FormationState::Formed
     } else if matches!(*node.standing.borrow(), Standing::Refused { .. }) {
         FormationState::Refused
-    } else if pristine && (request.founder != 0 || header.sender == founder) {
+    } else if pristine && node.settings.may_found && (request.founder != 0 || header.sender == founder) {
         // An older version takes this answer for a promise to let it found the cluster.
         FormationState::Empty
     } else {
         FormationState::Unspecified
     };
+    let awaits_disk = node.state.borrow().awaits_disk(NodeId(header.sender));
     Ok(Answer::Formation(FormationReply {
         header: Some(node.admission.header_to(NodeId(header.sender))),
         state: state.into(),
         leader: known_leader(node),
         succeeds: node.admission.supersedes(&header.cluster_id),
+        awaits_disk,
         hears_no_leader: hears_no_leader(node),
         last: log.last().map(log_id_to_wire),
         founder,
@@ -358,8 +360,14 @@ async fn decide_admission(node: &Inner, sender: NodeId, shown: Incarnation) -> (
     if state.was_removed(sender) {
         return (Admission::Removed, 0, Refusal::Removed { node: sender }.to_string());
     }
-    let member = node.raft.status().membership_config.membership().get_node(&sender.0).is_some();
-    if !member {
+    if let Err(refusal) = state.has_say(sender) {
+        return (Admission::Foreign, 0, refusal.to_string());
+    }
+    let is_listed = node.raft.status().membership_config.membership().get_node(&sender.0).is_some();
+    if !is_listed && state.members.get(&sender).is_some_and(|member| member.gets_vote) {
+        return ask_leader("the node is being added".to_owned());
+    }
+    if !is_listed {
         return (
             Admission::Foreign,
             0,

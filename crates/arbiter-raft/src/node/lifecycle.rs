@@ -2,6 +2,7 @@
 
 use super::tasks::Tasks;
 use super::{Inner, RaftNode};
+use crate::addresses::{AddressedWire, Addresses};
 use crate::admission::AdmissionControl;
 use crate::disk::Disk;
 use crate::divergence::{GuardedRaft, OpenDisk};
@@ -25,7 +26,7 @@ use futures::future::BoxFuture;
 use openraft::SnapshotPolicy;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 
@@ -85,10 +86,9 @@ impl RaftNode {
         let store = opened.map_err(|error| OpenError::Raft(error.to_string()))??;
         // Drawn here, where an error can still be returned. A node never needs more than two random numbers.
         let seed = system_random().map_err(OpenError::Random)?;
-        let addresses = settings.members.iter().map(|member| (member.id, member.address.clone())).collect();
         let environment = Environment {
             store: Arc::new(store),
-            wire: Arc::new(GrpcWire::new(addresses, dial)),
+            wire: Arc::new(GrpcWire::new(dial)),
             draw: Arc::new(move || system_random().unwrap_or(seed)),
             wall_ms: Arc::new(system_wall_ms),
         };
@@ -133,11 +133,12 @@ impl RaftNode {
         let log = LogStore::open(disk.clone()).map_err(unusable(&settings))?;
         let machine = StateMachine::open(disk.clone(), readers).map_err(unusable(&settings))?;
         log.check_covered(machine.applied()).map_err(unusable(&settings))?;
-        let in_a_cluster = identity.cluster.is_some();
         let admission = AdmissionControl::new(identity, state.clone(), Arc::new(disk_history));
-        if in_a_cluster {
+        if admission.identity().cluster.is_some() {
             admission.ask_first();
         }
+        let addresses = Addresses::new(&settings, state.clone());
+        let wire: Arc<dyn Wire> = Arc::new(AddressedWire { addresses: addresses.clone(), wire });
         let last_contact = LastContact::default();
         let network = Network::new(wire.clone(), admission.clone(), last_contact.clone());
         let raft = Raft::new(settings.node.0, Arc::new(config), network, log.clone(), machine)
@@ -152,7 +153,8 @@ impl RaftNode {
         let at_start = formation::standing_at_start(&admission, &state.borrow(), settings.majority());
         let (standing, standings) = watch::channel(at_start);
         let failures = Failures { folder: settings.data_dir.clone(), disk: disk.failed() };
-        let (views, view_task) = watch_view(&raft, &admission, standings, failures, log.committed());
+        let (views, view_task) =
+            watch_view(&raft, &admission, standings, failures, log.committed(), state.clone());
         let tasks = Tasks::default();
         tasks.start("view of Raft", view_task);
         tasks.start("tests of a slow disk", disk.probe_while_slow());
@@ -165,6 +167,9 @@ impl RaftNode {
             announced_commit: AtomicU64::new(0),
             started: tokio::time::Instant::now(),
             settings,
+            addresses,
+            first_list: OnceLock::new(),
+            is_called_back: watch::Sender::new(false),
             wire,
             draw,
             wall_ms,

@@ -14,7 +14,7 @@ use std::path::Path;
 /// The key of the number in the store. It is outside of all key spaces of [`crate::record`].
 pub(super) const KEY: &[u8] = b"~barrier";
 
-const FILE: &str = "barrier";
+pub(super) const FILE: &str = "barrier";
 
 /// The number and its complement. They are short enough to be written completely or not at all.
 const BYTES: usize = 16;

@@ -1,5 +1,6 @@
 //! The data folder of a node, with a lock that keeps out other processes.
 
+use super::barrier_file;
 use super::open_error::OpenStoreError;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{File, OpenOptions};
@@ -26,6 +27,23 @@ impl Folder {
 
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// Moves the store into a folder of this name within the data folder, so that the next start finds none. The store must be closed.
+    ///
+    /// # Errors
+    /// The store is still in its place, and this can be repeated.
+    pub fn set_store_aside(&self, name: &str) -> std::io::Result<PathBuf> {
+        let aside = self.path.join(name);
+        std::fs::create_dir_all(&aside)?;
+
+        // In this order: a store opens without the file of its barrier, but that file alone looks like lost data.
+        for part in [barrier_file::FILE, "store"] {
+            std::fs::rename(self.path.join(part), aside.join(part))?;
+            File::open(&aside)?.sync_all()?;
+            File::open(&self.path)?.sync_all()?;
+        }
+        Ok(aside)
     }
 
     /// Whether a folder contains a store.

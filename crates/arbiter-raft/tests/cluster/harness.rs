@@ -268,6 +268,7 @@ impl Cluster {
             members,
             seed_policy: Policy { cluster: "test".to_owned(), ..Policy::default() },
             seed_mode: Mode::Act,
+            may_found: true,
             // Slow enough for a machine that compiles at the same time.
             timings: Timings {
                 heartbeat_interval_ms: 150,
@@ -284,8 +285,7 @@ impl Cluster {
     /// Starts a node with the data in its folder.
     pub async fn start(&mut self, id: u64) {
         let settings = self.settings(id);
-        let addresses = settings.members.iter().map(|member| (member.id, member.address.clone())).collect();
-        let wire = TestNetwork { me: id, wire: GrpcWire::new(addresses, plain()), links: self.links.clone() };
+        let wire = TestNetwork { me: id, wire: GrpcWire::new(plain()), links: self.links.clone() };
         let environment = Environment {
             store: Arc::new(SledStore::open(&settings.data_dir).unwrap()),
             wire: Arc::new(wire),
@@ -458,11 +458,10 @@ pub async fn send(
     call: fn(PeerRequest) -> Call,
     message: &impl serde::Serialize,
 ) -> Result<(), WireError> {
-    let addresses = BTreeMap::from([(NodeId(to), cluster.address(to))]);
-    let wire = GrpcWire::new(addresses, plain());
+    let wire = GrpcWire::new(plain());
     let payload = serde_json::to_vec(message).unwrap();
     let request = PeerRequest { header: Some(header), payload, data: Vec::new() };
-    wire.call(NodeId(to), None, call(request), Duration::from_secs(5)).await.map(drop)
+    wire.call(NodeId(to), Some(&cluster.address(to)), call(request), Duration::from_secs(5)).await.map(drop)
 }
 
 /// The header of a message between two nodes.

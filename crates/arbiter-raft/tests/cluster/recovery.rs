@@ -78,7 +78,7 @@ async fn a_recovered_node_keeps_the_committed_state_and_accepts_new_members() {
     assert_eq!(cluster.until_leader().await, 1);
     let agreed = |entry: &Arc<Entry>| matches!(entry.event, Event::Admitted { node: NodeId(1_001), .. });
     assert!(cluster.state(1).history.iter().any(agreed), "the committed entry is still there");
-    assert_eq!(cluster.state(1).members.keys().copied().collect::<Vec<_>>(), [NodeId(1)]);
+    assert_eq!(cluster.state(1).remaining().collect::<Vec<_>>(), [NodeId(1)]);
     cluster.remember(1, 2).await.unwrap();
     cluster.node(1).confirm_leadership(DEADLINE).await.unwrap();
     // The entry is still there after a restart.
@@ -114,7 +114,7 @@ async fn s7_nodes_without_the_recovery_stay_excluded_although_they_are_a_majorit
     for old_node in [2, 3] {
         let said = reason(&cluster, old_node);
         let new = cluster.state(1).cluster_id.clone().unwrap().0;
-        assert!(said.contains(&new) && said.contains(&format!("member add node-{old_node}")), "{said}");
+        assert!(said.contains(&new) && said.contains(&format!("member replace node-{old_node}")), "{said}");
         let refused = asks_for_vote(&cluster, old_node, 1).await;
         assert!(refused.contains("still belongs to the cluster"), "{refused}");
         let refused = asks_for_vote(&cluster, 1, old_node).await;

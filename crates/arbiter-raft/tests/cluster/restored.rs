@@ -131,7 +131,8 @@ async fn s7_a_restored_folder_can_not_undo_a_committed_pause() {
     cluster.stop(victim).await;
     cluster.wipe(victim);
     cluster.start(victim).await;
-    let readmit = Command::Readmit { node: NodeId(victim), incarnation: None, by: "anna".to_owned() };
+    let readmit =
+        Command::Readmit { node: NodeId(victim), incarnation: None, address: None, by: "anna".to_owned() };
     propose(&cluster, now, readmit).await;
     cluster.until("it is back", |cluster| cluster.is_member(victim) && is_paused(cluster, victim)).await;
 }

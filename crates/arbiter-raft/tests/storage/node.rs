@@ -34,6 +34,7 @@ pub fn settings(folder: &Path) -> Settings {
         }],
         seed_policy: Policy { cluster: CLUSTER.to_owned(), ..Policy::default() },
         seed_mode: arbiter_core::command::Mode::Act,
+        may_found: true,
         timings: Timings {
             heartbeat_interval_ms: 150,
             vote_lease_ms: 900,

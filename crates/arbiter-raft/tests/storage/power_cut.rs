@@ -66,6 +66,7 @@ fn settings(node: u64, size: u64) -> Settings {
         members: (1..=size).map(member).collect(),
         seed_policy: Policy::default(),
         seed_mode: Mode::Act,
+        may_found: true,
         timings: Timings {
             heartbeat_interval_ms: 50,
             vote_lease_ms: 400,

@@ -196,7 +196,12 @@ impl Script {
         for each in [MemberStep::Add, MemberStep::Remove, MemberStep::Removed] {
             self.accept(step(5, each));
         }
-        self.accept(Command::Readmit { node: NodeId(2), incarnation: Some(disk(22)), by: by() });
+        self.accept(Command::Readmit {
+            node: NodeId(2),
+            incarnation: Some(disk(22)),
+            address: None,
+            by: by(),
+        });
         self.accept(Command::HandOver { to: NodeId(3), by: by() });
         let (stamp, supported_by) = (self.stamp(), [1, 2, 3, 4].map(NodeId).to_vec());
         self.refuse(Command::RaiseRules { stamp, version: 1, supported_by: Vec::clone(&supported_by) });
@@ -343,7 +348,14 @@ impl Script {
         ];
         self.accept(Command::Records { stamp: self.stamp(), records });
         let Command::Form { cluster_id, policy, members, mode } = Self::form() else { panic!("it forms") };
-        self.refuse(Command::FormByRules { rules_version: 7, cluster_id, policy, members, mode });
+        self.refuse(Command::FormByRules {
+            rules_version: 7,
+            cluster_id,
+            policy,
+            members,
+            mode,
+            access: None,
+        });
     }
 
     /// A drill that is half done, after a replaced instance. Then the end of that is announced, too.

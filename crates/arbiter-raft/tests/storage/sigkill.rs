@@ -80,6 +80,7 @@ fn alone(folder: &Path) -> Settings {
         }],
         seed_policy: Policy::default(),
         seed_mode: Mode::Act,
+        may_found: true,
         timings: Timings::default(),
         bounds: LogBounds { snapshot_every: 20, keep: 5 },
         elections: true,

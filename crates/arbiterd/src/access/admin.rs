@@ -1,7 +1,9 @@
 //! What operators ask of the access list.
 
 use super::{Access, hash};
+use crate::admin::member_change::node_of;
 use crate::admin::operation::name;
+use crate::compat;
 use arbiter_access::VALID_MS_MAX;
 use arbiter_core::access::{AccessChange, AccessList, Grantee, Invitation, SecretText};
 use arbiter_core::ids::{NodeId, TokenId};
@@ -15,8 +17,16 @@ use tonic::Status;
 
 impl Access {
     pub fn reply(&self) -> v1::AccessReply {
-        let (list, policy, addresses) = (self.list(), self.policy(), self.addresses());
-        let nodes = policy.nodes.iter().map(|node| {
+        self.reply_with(&self.list())
+    }
+
+    fn reply_with(&self, list: &AccessList) -> v1::AccessReply {
+        let state = self.state();
+        let policy = self.policy();
+        let addresses = self.addresses();
+
+        // A removed node keeps its key only so that it can be told of its removal. Clients must not accept it.
+        let nodes = policy.nodes.iter().filter(|node| !state.was_removed(node.id)).map(|node| {
             let token = list
                 .invitations
                 .iter()
@@ -34,7 +44,7 @@ impl Access {
             cluster: policy.cluster.clone(),
             serial: list.serial,
             nodes: nodes.collect(),
-            people: people(&list),
+            people: people(list),
             has_authority: self.trust.credentials().is_some() && !self.trust.has_joined(),
             wall_ms: self.clock.wall_ms().0,
         }
@@ -45,6 +55,7 @@ impl Access {
         let change = match change {
             Some(Change::Invite(invite)) => AccessChange::Invite(self.read_invitation(invite, &by)?),
             Some(Change::Revoke(person)) => self.read_revocation(name("person", person)?, &by)?,
+            Some(Change::RevokeNode(node)) => self.read_node_revocation(&node)?,
             Some(Change::KeepNodes(_)) if self.trust.has_joined() => return Ok(self.reply()),
             Some(Change::KeepNodes(_)) => self.require_own_rules().map(|()| AccessChange::KeepNodes)?,
             Some(Change::SetSecret(secret)) => read_secret(secret)?,
@@ -55,8 +66,8 @@ impl Access {
             }
         };
 
-        self.commit(change, &by).await?;
-        Ok(self.reply())
+        let list = self.commit(change, &by).await?;
+        Ok(self.reply_with(&list))
     }
 
     /// The change that has made them needless is committed, whatever happens here.
@@ -124,6 +135,13 @@ impl Access {
             )));
         }
         Ok(())
+    }
+
+    fn read_node_revocation(&self, name: &str) -> Result<AccessChange, Status> {
+        self.require_tls()?;
+        let state = self.state();
+        compat::require_member_records(&state)?;
+        Ok(AccessChange::RevokeNode { node: node_of(&state.policy, name)?.id })
     }
 
     fn read_revocation(&self, name: String, by: &str) -> Result<AccessChange, Status> {

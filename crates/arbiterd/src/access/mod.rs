@@ -3,7 +3,7 @@
 //! ```text
 //!  Join, Admin ─► commit ─┬─ before the cluster has formed: the founder alone ─► its file
 //!                         └─ the leader's log ─► the state ─┐
-//!                                other nodes' copies ───────┴─► this copy ─► TLS, and the file
+//!                   other nodes, without a leader ──────────┴─► this copy ─► TLS, and the file
 //! ```
 
 mod admin;
@@ -19,12 +19,12 @@ use crate::trust::Trust;
 use arbiter_access::ListFile;
 use arbiter_control::clock::Clock;
 use arbiter_core::access::{AccessChange, AccessList};
-use arbiter_core::command::{Applied, Command, Proposal};
+use arbiter_core::access_copy::{AccessCopy, first_list};
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Policy;
 use arbiter_core::state::ClusterState;
 use arbiter_proto::v1;
-use arbiter_raft::RaftNode;
+use arbiter_raft::{MemberError, RaftNode, Standing};
 use arbiter_tls::Credentials;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -33,8 +33,8 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tonic::{Code, Status};
 
-/// How long a change may take to be committed and applied.
-const COMMIT_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a follower waits for a change that its leader has committed. The next heartbeat brings it.
+const APPLIED_WITHIN: Duration = Duration::from_secs(1);
 
 pub(crate) struct Access {
     pub me: NodeId,
@@ -45,8 +45,6 @@ pub(crate) struct Access {
     pub expired_peers: Peers,
     pub file: Arc<PolicyFile>,
     pub clock: Arc<dyn Clock>,
-    /// The addresses in this node's configuration, with its own.
-    pub configured: BTreeMap<NodeId, String>,
     /// Where the file of the list is.
     pub folder: PathBuf,
     /// What that file has. It is locked while it is written.
@@ -68,35 +66,58 @@ impl Access {
         if state.cluster_id.is_some() { Arc::clone(&state.policy) } else { self.file.policy() }
     }
 
+    /// The address of each member, and of each node of the policy that has one. The file's address may be that of a relay.
     fn addresses(&self) -> BTreeMap<NodeId, String> {
-        let mut addresses = self.configured.clone();
+        let policy = self.policy();
+        let known =
+            policy.nodes.iter().filter_map(|node| Some((node.id, self.raft.addresses().of(node.id, None)?)));
+        let mut addresses: BTreeMap<NodeId, String> = known.collect();
         addresses.extend(self.raft.view().borrow().addresses.clone());
         addresses
     }
 
-    /// Uses this list from now on, unless the present one is newer.
-    fn adopt(&self, list: Arc<AccessList>) {
-        let own = self.trust.credentials().map(Credentials::fingerprint);
-        self.trust.access().send_if_modified(|present| {
-            // A node that has just joined has a part of the list, without a number. Its log passes through older ones.
-            let is_from_before_joining =
-                present.is_unused() && self.trust.has_joined() && list.nodes.get(&self.me) != own.as_ref();
-            let is_news = list.serial >= present.serial && *present != list && !is_from_before_joining;
-            if is_news {
-                *present = list;
-            }
-            is_news
+    /// Replaces this node's copy by the list that `choose` returns.
+    fn adopt(&self, choose: impl FnOnce(AccessCopy<'_>) -> Option<Arc<AccessList>>) {
+        let key = self.trust.credentials().filter(|_| self.trust.has_joined()).map(Credentials::fingerprint);
+        self.trust.access().send_if_modified(|list| {
+            // Read under the lock, so that an older state can't overtake a newer one.
+            let state = self.state();
+            let copy = AccessCopy { node: self.me, key: key.as_ref(), list, state: &state };
+            let Some(chosen) = choose(copy) else { return false };
+            *list = chosen;
+            true
         });
     }
 
-    /// When this returns, this node's copy has the change. Each change can be repeated.
-    async fn commit(&self, change: AccessChange, by: &str) -> Result<(), Status> {
+    fn adopt_log(&self) {
+        self.adopt(|copy| {
+            copy.takes_log(self.raft.is_current(copy.state)).then(|| Arc::clone(&copy.state.access))
+        });
+    }
+
+    /// A node that forwards a request has checked its author against its own copy, which may lack a revocation.
+    ///
+    /// With an authority the name is not enough: a later certificate may have it.
+    pub fn require_not_revoked(&self, name: &str) -> Result<(), Status> {
+        if self.trust.has_joined() && self.state().access.has_revoked(name) {
+            return Err(Status::permission_denied(format!(
+                "the access of `{name}` was revoked; nothing was done"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Returns the list after the change. Each change can be repeated.
+    async fn commit(&self, change: AccessChange, by: &str) -> Result<Arc<AccessList>, Status> {
         if self.state().cluster_id.is_none() {
             return self.commit_as_founder(&change).await;
         }
 
-        let leader = self.raft.view().borrow().leader;
-        match leader {
+        let view = self.raft.view().borrow().clone();
+        if let Standing::Refused { reason } = view.standing {
+            return Err(Status::unavailable(reason));
+        }
+        match view.leader {
             Some(leader) if leader == self.me => self.commit_as_leader(change, by).await,
             Some(leader) => self.ask_leader(leader, &change, by).await,
             None => Err(Status::unavailable(
@@ -106,37 +127,44 @@ impl Access {
     }
 
     /// The file is written first, so that a used token is still used after a crash.
-    async fn commit_as_founder(&self, change: &AccessChange) -> Result<(), Status> {
+    async fn commit_as_founder(&self, change: &AccessChange) -> Result<Arc<AccessList>, Status> {
         let mut stored = self.stored.lock().await;
-        if !stored.is_founding {
+        // Once the founding has begun, the first entry of the log may have the list already.
+        let is_alone = matches!(self.raft.view().borrow().standing, Standing::Waiting { .. });
+        if !stored.is_founding || !is_alone {
             return Err(Status::unavailable("this node is not part of a formed cluster yet"));
         }
 
         let mut list = AccessList::clone(&self.list());
         list.change(change, self.clock.wall_ms())
             .map_err(|refusal| Status::failed_precondition(refusal.to_string()))?;
-        let new = ListFile { is_founding: true, list };
+        let new = ListFile { is_founding: true, is_joining: false, list };
         self.write(new.clone()).await.map_err(|error| Status::unavailable(format!("{error:#}")))?;
 
-        self.adopt(Arc::new(new.list.clone()));
+        self.trust.access().send_replace(Arc::new(new.list.clone()));
         *stored = new;
-        Ok(())
+        Ok(self.list())
     }
 
-    async fn commit_as_leader(&self, change: AccessChange, by: &str) -> Result<(), Status> {
-        let confirmed = self.raft.confirm_leadership(COMMIT_TIMEOUT).await;
-        confirmed.map_err(|error| Status::unavailable(error.to_string()))?;
+    async fn commit_as_leader(&self, change: AccessChange, by: &str) -> Result<Arc<AccessList>, Status> {
         let state = self.state();
         if !compat::has_access_list(&state) {
             return Err(self.too_old());
         }
-
-        let own = self.list();
-        if own.serial > state.access.serial {
-            self.propose(AccessChange::Restore(AccessList::clone(&own)), &state.policy.node_name(self.me))
-                .await?;
+        // Tokens and nodes make these by themselves. All others are made by people.
+        if !matches!(
+            change,
+            AccessChange::Redeem { .. } | AccessChange::Keep { .. } | AccessChange::Restore(_)
+        ) {
+            self.require_not_revoked(by)?;
         }
-        self.propose(change, by).await
+
+        if let Some(first) = first_list(&state, &self.list()) {
+            self.propose(first, &state.policy.node_name(self.me)).await?;
+        }
+        self.propose(change, by).await?;
+        self.adopt_log();
+        Ok(Arc::clone(&self.state().access))
     }
 
     /// A cluster that was formed without all of its nodes raises its rules a moment later.
@@ -149,40 +177,42 @@ impl Access {
         )
     }
 
-    /// What `apply` would refuse or skip is not proposed. So a guest with a used token can't fill the log.
     async fn propose(&self, change: AccessChange, by: &str) -> Result<(), Status> {
-        let wall_ms = self.clock.wall_ms();
-        let tried = AccessList::clone(&self.state().access).change(&change, wall_ms);
-        if tried.map_err(|refusal| Status::failed_precondition(refusal.to_string()))?.is_some() {
-            let command = Command::Access { change: Box::new(change), by: by.to_owned() };
-            let entry = match self.raft.propose(Proposal { wall_ms, command }, COMMIT_TIMEOUT).await {
-                Ok((_, Applied::Refused(refusal))) => {
-                    return Err(Status::failed_precondition(refusal.to_string()));
-                }
-                Ok((entry, _)) => entry,
-                Err(error) if error.is_certainly_not_proposed() => {
-                    return Err(Status::unavailable(error.to_string()));
-                }
-                Err(error) => return Err(Status::deadline_exceeded(error.to_string())),
-            };
-            let mut states = self.raft.state();
-            let applied = states.wait_for(|state| state.applied.index >= entry.index).await.map(drop);
-            applied.map_err(|_| Status::deadline_exceeded("this node ends"))?;
-        }
+        // A host that joins waits until the other voters can admit it. Its token is still good.
+        let can_wait = matches!(change, AccessChange::Redeem { .. });
+        let Err(error) = self.raft.change_access(change, by).await else { return Ok(()) };
 
-        self.adopt(Arc::clone(&self.state().access));
-        Ok(())
+        let words = error.words(&|node| self.policy().node_name(node));
+        Err(match error {
+            MemberError::Doubt(reason) => Status::deadline_exceeded(reason),
+            MemberError::Refused(_) => Status::failed_precondition(words),
+            MemberError::Quorum { .. } | MemberError::Needed(_) if !can_wait => {
+                Status::failed_precondition(format!("{words}; nothing was changed"))
+            }
+            _ => Status::unavailable(words),
+        })
     }
 
-    async fn ask_leader(&self, leader: NodeId, change: &AccessChange, by: &str) -> Result<(), Status> {
+    async fn ask_leader(
+        &self,
+        leader: NodeId,
+        change: &AccessChange,
+        by: &str,
+    ) -> Result<Arc<AccessList>, Status> {
         let request = v1::ProposeAccessRequest { change_json: to_json(change)?, by: by.to_owned() };
         let reply = self.peers.access(leader)?.propose(request).await.map_err(|status| match status.code() {
             Code::Unimplemented => self.too_old(),
             _ => write_error(status),
         });
 
-        self.adopt(Arc::new(from_json(&reply?.into_inner().json)?));
-        Ok(())
+        let list: AccessList = from_json(&reply?.into_inner().json)?;
+
+        // The change is committed also if this node lags behind.
+        let mut states = self.raft.state();
+        let applied = states.wait_for(|state| state.access.serial >= list.serial);
+        drop(tokio::time::timeout(APPLIED_WITHIN, applied).await);
+        self.adopt_log();
+        Ok(Arc::new(list))
     }
 
     async fn write(&self, content: ListFile) -> anyhow::Result<()> {

@@ -3,6 +3,7 @@
 use super::{Access, from_json, hash, to_json};
 use arbiter_access::{configuration, proof, token_id};
 use arbiter_core::access::{AccessChange, AccessList, AccessRefusal, Grantee, Invitation};
+use arbiter_core::access_copy::Offer;
 use arbiter_core::ids::{Fingerprint, InstanceId, NodeId, TokenId};
 use arbiter_core::policy::Policy;
 use arbiter_proto::v1;
@@ -42,13 +43,15 @@ impl Access {
 
         let own = arbiter_config::read(self.file.path())?;
         let text = configuration::for_newcomer(&own, &policy, &addresses)?;
+        let text = configuration::with_recorded_addresses(&text, &self.state())?;
         arbiter_config::parse(Path::new("cluster.toml"), &text, &policy.node_name(node))?;
         Ok(text)
     }
 }
 
-fn stored(list: &AccessList) -> Result<v1::StoredAccess, Status> {
-    Ok(v1::StoredAccess { json: to_json(list)? })
+fn stored(offer: Offer<'_>) -> Result<v1::StoredAccess, Status> {
+    let cluster_id = offer.cluster.map(ToString::to_string).unwrap_or_default();
+    Ok(v1::StoredAccess { json: to_json(offer.list)?, cluster_id })
 }
 
 #[tonic::async_trait]
@@ -75,12 +78,13 @@ impl Join for Access {
         let configuration = configuration
             .map_err(|error| Status::unavailable(format!("it can't make the configuration: {error:#}")))?;
 
-        if invitation.used_by.as_ref() != Some(&certificate) {
-            self.commit(AccessChange::Redeem { token: invitation.id, certificate }, &by).await?;
-        }
+        let list = if invitation.used_by.as_ref() == Some(&certificate) {
+            self.list()
+        } else {
+            self.commit(AccessChange::Redeem { token: invitation.id, certificate }, &by).await?
+        };
 
         // The secrets come with the log, and so only to the holder of the key.
-        let list = self.list();
         let access = match invitation.grantee {
             Grantee::Node(_) => {
                 AccessList { nodes: list.nodes.clone(), people: list.people.clone(), ..AccessList::default() }
@@ -89,15 +93,16 @@ impl Join for Access {
                 AccessList { serial: list.serial, nodes: list.nodes.clone(), ..AccessList::default() }
             }
         };
+        let access = stored(Offer { cluster: self.state().cluster_id.as_ref(), list: &access })?;
         let authorities = if self.trust.has_joined() { String::new() } else { credentials.authorities() };
-        Ok(Response::new(v1::RedeemReply { access: Some(stored(&access)?), authorities, configuration }))
+        Ok(Response::new(v1::RedeemReply { access: Some(access), authorities, configuration }))
     }
 }
 
 #[tonic::async_trait]
 impl AccessPeer for Access {
     async fn fetch(&self, _: Request<v1::FetchAccessRequest>) -> Result<Response<v1::StoredAccess>, Status> {
-        stored(&self.list()).map(Response::new)
+        stored(Offer::of(&self.state(), &self.list())).map(Response::new)
     }
 
     async fn propose(
@@ -106,6 +111,6 @@ impl AccessPeer for Access {
     ) -> Result<Response<v1::StoredAccess>, Status> {
         let request = request.into_inner();
         self.commit_as_leader(from_json(&request.change_json)?, &request.by).await?;
-        stored(&self.list()).map(Response::new)
+        stored(Offer::of(&self.state(), &self.list())).map(Response::new)
     }
 }

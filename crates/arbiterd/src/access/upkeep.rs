@@ -1,16 +1,17 @@
-//! The tasks that keep this node's copy of the access list, its file, and the log equal.
+//! The tasks that keep this node's copy of the access list, and its file, equal to the log's.
 
 use super::{Access, from_json};
 use crate::tasks::Tasks;
 use arbiter_access::ListFile;
 use arbiter_core::access::{AccessChange, AccessList};
-use arbiter_core::ids::NodeId;
+use arbiter_core::access_copy::{Offer, first_list};
+use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_proto::v1::FetchAccessRequest;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tonic::Status;
 
-/// The time between two looks. A leader that is silent for as long may be one whose certificate this node does not know.
+/// The time between two looks: as long as a leader must be silent before other nodes are asked.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 
 /// The wait after the file could not be written. Each failure is logged.
@@ -22,15 +23,27 @@ impl Access {
         if self.trust.credentials().is_some() {
             tasks.keep("file of the access list", Arc::clone(self), Self::keep_file);
             tasks.keep("copies of the access list", Arc::clone(self), Self::compare_copies);
+
+            // Raft must not keep alive what owns it.
+            let access = Arc::downgrade(self);
+            self.raft.form_with(move || Box::pin(Self::list_to_form_with(access.clone())));
         }
+    }
+
+    /// If all nodes have lost their disks, another one may have a newer file.
+    async fn list_to_form_with(access: Weak<Self>) -> AccessList {
+        let Some(access) = access.upgrade() else { return AccessList::default() };
+        access.fetch_from_all().await;
+
+        let _no_change_under_way = access.stored.lock().await;
+        AccessList::clone(&access.list())
     }
 
     async fn follow_log(self: Arc<Self>) {
         let mut states = self.raft.state();
         loop {
-            let list = Arc::clone(&states.borrow().access);
-            self.adopt(Arc::clone(&list));
-            if states.wait_for(|state| !Arc::ptr_eq(&state.access, &list)).await.is_err() {
+            self.adopt_log();
+            if states.changed().await.is_err() {
                 return;
             }
         }
@@ -58,8 +71,11 @@ impl Access {
 
     async fn store(&self, is_formed: bool) -> anyhow::Result<()> {
         let mut stored = self.stored.lock().await;
-        let wanted =
-            ListFile { is_founding: stored.is_founding && !is_formed, list: AccessList::clone(&self.list()) };
+        let wanted = ListFile {
+            is_founding: stored.is_founding && !is_formed,
+            is_joining: stored.is_joining && !is_formed,
+            list: AccessList::clone(&self.list()),
+        };
         if *stored != wanted {
             self.write(wanted.clone()).await?;
             *stored = wanted;
@@ -72,12 +88,9 @@ impl Access {
         loop {
             tokio::time::sleep(LOOK_EVERY).await;
 
-            if !self.has_leader() {
-                let others = self.addresses().into_keys().filter(|node| *node != self.me);
-                let asked = futures::future::join_all(others.map(|node| self.fetch(node))).await;
-                for error in asked.into_iter().filter_map(Result::err) {
-                    tracing::debug!(%error, "a node has not sent its access list");
-                }
+            self.adopt_log();
+            if !self.raft.has_leader() {
+                self.fetch_from_all().await;
             } else if let Some(change) = self.missing_in_log()
                 && let Err(error) = self.commit(change, &self.policy().node_name(self.me)).await
             {
@@ -86,9 +99,12 @@ impl Access {
         }
     }
 
-    fn has_leader(&self) -> bool {
-        let backed = self.raft.view().borrow().millis_since_quorum_ack.map(Duration::from_millis);
-        [backed, self.raft.leader_heard()].into_iter().flatten().any(|ago| ago < LOOK_EVERY)
+    async fn fetch_from_all(&self) {
+        let others = self.addresses().into_keys().filter(|node| *node != self.me);
+        let asked = futures::future::join_all(others.map(|node| self.fetch(node))).await;
+        for error in asked.into_iter().filter_map(Result::err) {
+            tracing::debug!(%error, "a node has not sent its access list");
+        }
     }
 
     async fn fetch(&self, node: NodeId) -> Result<(), Status> {
@@ -99,20 +115,22 @@ impl Access {
 
         let knows_nothing = own.is_unused() && state.cluster_id.is_none();
         let peers = if knows_nothing { &self.expired_peers } else { &self.peers };
-        let theirs: AccessList =
-            from_json(&peers.access(node)?.fetch(FetchAccessRequest {}).await?.into_inner().json)?;
-        if theirs.serial > own.serial {
-            self.adopt(Arc::new(theirs));
-        }
+        let reply = peers.access(node)?.fetch(FetchAccessRequest {}).await?.into_inner();
+
+        let list: AccessList = from_json(&reply.json)?;
+        let cluster = (!reply.cluster_id.is_empty()).then_some(ClusterId(reply.cluster_id));
+        self.adopt(|copy| {
+            copy.takes(Offer { cluster: cluster.as_ref(), list: &list }).then(|| Arc::new(list))
+        });
         Ok(())
     }
 
-    /// A newer list than the log has, or this node's certificate if the cluster keeps those of its nodes.
+    /// The first list, or this node's certificate if the cluster keeps those of its nodes.
     fn missing_in_log(&self) -> Option<AccessChange> {
         let (own, state) = (self.list(), self.state());
         state.cluster_id.as_ref()?;
-        if own.serial > state.access.serial {
-            return Some(AccessChange::Restore(AccessList::clone(&own)));
+        if let Some(first) = first_list(&state, &own) {
+            return Some(first);
         }
 
         let credentials = self.trust.credentials().filter(|it| own.keeps_nodes && !it.is_listed())?;

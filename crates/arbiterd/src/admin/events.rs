@@ -482,6 +482,9 @@ fn access_text(policy: &Policy, change: &AccessEvent) -> String {
         AccessEvent::Invited(grantee) => format!("a token for {} is made", named(grantee)),
         AccessEvent::Joined(grantee) => format!("the token of {} is used", named(grantee)),
         AccessEvent::Revoked { name } => format!("{name} has no access any more"),
+        AccessEvent::NodeRevoked { node } => {
+            format!("the key and the disk of {} are revoked", policy.node_name(*node))
+        }
         AccessEvent::KeepsNodes => "the certificates of the nodes no longer expire".to_owned(),
         AccessEvent::NewCertificate { node } => {
             format!("{} has reported its certificate", policy.node_name(*node))

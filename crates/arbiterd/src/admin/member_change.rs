@@ -1,6 +1,7 @@
 //! A requested change of the membership: how it is read, and what it would do.
 
 use super::operation;
+use crate::compat;
 use arbiter_control::Snapshot;
 use arbiter_core::command::{Applied, Command, MemberStep, Proposal};
 use arbiter_core::ids::NodeId;
@@ -13,8 +14,8 @@ use tonic::Status;
 
 /// The requested change.
 pub(super) enum Change {
-    /// Admit the next disk of a node.
-    Readmit(NodeId),
+    /// Admit the next disk of a node. The text is its new address.
+    Readmit(NodeId, Option<String>),
     /// Add, promote or remove a node. The text is the address of an added node.
     Step(NodeId, MemberStep, String),
 }
@@ -23,7 +24,13 @@ pub(super) enum Change {
 pub(super) const fn is_change(operation: Option<&Wire>) -> bool {
     matches!(
         operation,
-        Some(Wire::Readmit(_) | Wire::AddMember(_) | Wire::PromoteMember(_) | Wire::RemoveMember(_))
+        Some(
+            Wire::Readmit(_)
+                | Wire::ReadmitAt(_)
+                | Wire::AddMember(_)
+                | Wire::PromoteMember(_)
+                | Wire::RemoveMember(_)
+        )
     )
 }
 
@@ -34,19 +41,21 @@ pub(super) fn preview(
     operation: Option<Wire>,
 ) -> Result<v1::PreviewReply, Status> {
     let refused = |refusal| v1::PreviewReply { refusal, ..v1::PreviewReply::default() };
-    let change = match read(snapshot, operation)? {
+    let change = match read(snapshot, raft, operation)? {
         Ok(change) => change,
         Err(refusal) => return Ok(refused(refusal)),
     };
     let name = |node| snapshot.state.policy.node_name(node);
     let checked = match &change {
         Change::Step(node, step, _) => raft.may_change(*node, *step),
-        Change::Readmit(node) => raft.may_replace(*node),
+        Change::Readmit(node, _) => raft.may_replace(*node),
     };
     let checked = checked.map_err(|error| error.words(&name));
     let by = String::new();
     let command = match &change {
-        Change::Readmit(node) => Command::Readmit { node: *node, incarnation: None, by },
+        Change::Readmit(node, address) => {
+            Command::Readmit { node: *node, incarnation: None, address: address.clone(), by }
+        }
         Change::Step(node, step, _) => Command::Member { node: *node, step: *step, by },
     };
     let applied = ClusterState::clone(&snapshot.state)
@@ -68,18 +77,8 @@ fn cautions(snapshot: &Snapshot, change: &Change) -> Vec<String> {
         let caution = || format!("{voters} voters tolerate no more failures than {}: {advice}", voters - 1);
         (voters > 0 && voters.is_multiple_of(2)).then(caution)
     };
-    let name = |node: &NodeId| snapshot.state.policy.node_name(*node);
     match change {
-        Change::Readmit(node) => {
-            let recorded = snapshot.state.recorded_disk(*node);
-            vec![match recorded {
-                Some(_) => format!(
-                    "the recorded disk of {0} is removed from the cluster for good, and can never return",
-                    name(node)
-                ),
-                None => format!("no disk is recorded for {}: it can join without this command", name(node)),
-            }]
-        }
+        Change::Readmit(node, _) => replacement_cautions(snapshot, *node),
         Change::Step(_, MemberStep::Promote, _) => {
             even(voters + 1, "promote another learner or remove a voter").into_iter().collect()
         }
@@ -94,16 +93,46 @@ fn cautions(snapshot: &Snapshot, change: &Change) -> Vec<String> {
     }
 }
 
+fn replacement_cautions(snapshot: &Snapshot, node: NodeId) -> Vec<String> {
+    let state = &snapshot.state;
+    let name = state.policy.node_name(node);
+    let mut cautions = Vec::new();
+
+    if state.recorded_disk(node).is_some() {
+        cautions.push(format!(
+            "the recorded disk of {name} is excluded, and the next one that it shows is admitted"
+        ));
+    } else if state.awaits_disk(node) && snapshot.view.members.contains_key(&node) {
+        cautions.push(format!("no disk is recorded for {name}: it can join without this command"));
+    }
+    if state.has_member_records() && state.access.expects_host(node, snapshot.wall_ms) {
+        cautions.push(format!(
+            "a token waits for a new host of {name}, so its old key ends: only `arbiterd join` brings it back"
+        ));
+    }
+    cautions
+}
+
 /// Parses the request. The inner error is a refusal that the operator sees.
-pub(super) fn read(snapshot: &Snapshot, operation: Option<Wire>) -> Result<Result<Change, String>, Status> {
+pub(super) fn read(
+    snapshot: &Snapshot,
+    raft: &RaftNode,
+    operation: Option<Wire>,
+) -> Result<Result<Change, String>, Status> {
     let policy = &snapshot.state.policy;
     Ok(Ok(match operation {
-        Some(Wire::Readmit(readmit)) => Change::Readmit(node_of(policy, &readmit.node)?.id),
+        Some(Wire::Readmit(readmit)) => {
+            return Ok(replacement(snapshot, raft, node_of(policy, &readmit.node)?));
+        }
+        Some(Wire::ReadmitAt(v1::ReadmitAt { node, address })) => {
+            compat::require_member_records(&snapshot.state)?;
+            let node = node_of(policy, &node)?.id;
+            let address = operation::name("address", address)?;
+            return Ok(usable(snapshot, node, &address).map(|()| Change::Readmit(node, Some(address))));
+        }
         Some(Wire::AddMember(v1::AddMember { node, id, address })) => {
             let (node, address) = (operation::name("node", node)?, operation::name("address", address)?);
-            let reachable = arbiter_config::host_and_port(&address)
-                .map_err(|help| format!("{address:?} is not a host and a port: {help}"));
-            match reachable.and_then(|()| addable(policy, &node, NodeId(id))) {
+            match well_formed(&address).and_then(|()| addable(policy, &node, NodeId(id))) {
                 Ok(()) => Change::Step(NodeId(id), MemberStep::Add, address),
                 Err(refusal) => return Ok(Err(refusal)),
             }
@@ -116,6 +145,31 @@ pub(super) fn read(snapshot: &Snapshot, operation: Option<Wire>) -> Result<Resul
         }
         _ => return Err(Status::internal("not a membership change")),
     }))
+}
+
+/// A replacement at the address that the node has. The leader needs that to add a node that is no member.
+fn replacement(snapshot: &Snapshot, raft: &RaftNode, node: &NodePolicy) -> Result<Change, String> {
+    if !snapshot.view.members.contains_key(&node.id) && raft.addresses().of(node.id, None).is_none() {
+        return Err(format!("the address of {} is not known: give it with `--address`", node.name));
+    }
+    Ok(Change::Readmit(node.id, None))
+}
+
+fn well_formed(address: &str) -> Result<(), String> {
+    arbiter_config::host_and_port(address)
+        .map_err(|help| format!("{address:?} is not a host and a port: {help}"))
+}
+
+fn usable(snapshot: &Snapshot, node: NodeId, address: &str) -> Result<(), String> {
+    well_formed(address)?;
+
+    let mut others = snapshot.view.members.iter().filter(|(other, _)| **other != node);
+    match others.find(|(_, peer)| peer.address == address) {
+        Some((other, _)) => {
+            Err(format!("{address} is the address of {}", snapshot.state.policy.node_name(*other)))
+        }
+        None => Ok(()),
+    }
 }
 
 /// A node may join only if the policy has it, because its name and zone come from the policy.
@@ -146,7 +200,7 @@ fn member_of(snapshot: &Snapshot, name: &str) -> Result<NodeId, Status> {
 }
 
 /// A node of the policy.
-pub(super) fn node_of<'a>(policy: &'a Policy, name: &str) -> Result<&'a NodePolicy, Status> {
+pub(crate) fn node_of<'a>(policy: &'a Policy, name: &str) -> Result<&'a NodePolicy, Status> {
     let known = || policy.nodes.iter().map(|node| &*node.name);
     let node = policy.nodes.iter().find(|node| node.name == name);
     node.ok_or_else(|| operation::unknown("node", name, known()))

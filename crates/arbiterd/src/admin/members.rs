@@ -17,7 +17,7 @@ impl AdminService {
         by: String,
     ) -> Result<Response<v1::OperateReply>, Status> {
         let snapshot = self.control.snapshot().await.map_err(unavailable)?;
-        let (at, applied) = match read(&snapshot, operation)? {
+        let (at, applied) = match read(&snapshot, &self.raft, operation)? {
             Ok(change) => self.change(&snapshot, change, &by).await?,
             Err(refusal) => (EntryId::default(), Applied::Refused(Refusal::Other(refusal))),
         };
@@ -31,7 +31,8 @@ impl AdminService {
         by: &str,
     ) -> Result<(EntryId, Applied), Status> {
         let changed = match change {
-            Change::Readmit(node) => self.raft.replace_disk(node, by).await,
+            Change::Readmit(node, None) => self.raft.replace_disk(node, by).await,
+            Change::Readmit(node, Some(address)) => self.raft.replace_at(node, address, by).await,
             Change::Step(node, MemberStep::Add, address) => self.raft.add_learner(node, &address, by).await,
             Change::Step(node, MemberStep::Promote, _) => self.raft.promote(node, by).await,
             Change::Step(node, MemberStep::Remove | MemberStep::Removed, _) => {

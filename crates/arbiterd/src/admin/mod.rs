@@ -8,7 +8,7 @@ mod following;
 pub(crate) mod forward;
 mod handover;
 mod long_work;
-mod member_change;
+pub(crate) mod member_change;
 mod members;
 mod missing;
 mod next_failure;
@@ -276,6 +276,7 @@ impl Admin for AdminService {
                 "`request_id` and `by` are required, and must not be longer than {NAME_LIMIT} bytes"
             )));
         }
+        self.access.require_not_revoked(&by)?;
         if member_change::is_change(request.operation.as_ref()) {
             self.require_majority().await?;
             return self.change_members(request.operation, by).await;
@@ -455,6 +456,7 @@ impl Admin for AdminService {
             return self.peers.client(leader)?.hand_over(message).await.map_err(forward::write_error);
         }
         self.require_majority().await?;
+        self.access.require_not_revoked(&request.by)?;
         let snapshot = self.control.snapshot().await.map_err(unavailable)?;
         let policy = &snapshot.state.policy;
         let to = member_change::node_of(policy, &request.to)?;

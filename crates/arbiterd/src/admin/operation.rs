@@ -98,7 +98,13 @@ pub(crate) fn read(operation: Option<v1::operate_request::Operation>) -> Result<
                 .map_err(|refused| Status::invalid_argument(error_message(&refused)))?;
             Operation::ApplyPolicy { version: PolicyVersion(version), policy: Box::new(policy) }
         }
-        Some(Wire::Readmit(_) | Wire::AddMember(_) | Wire::PromoteMember(_) | Wire::RemoveMember(_)) => {
+        Some(
+            Wire::Readmit(_)
+            | Wire::ReadmitAt(_)
+            | Wire::AddMember(_)
+            | Wire::PromoteMember(_)
+            | Wire::RemoveMember(_),
+        ) => {
             return Err(Status::internal("a membership change is not an operation of the control loop"));
         }
         None => {

@@ -254,7 +254,8 @@ fn member_status(snapshot: &Snapshot, node: NodeId) -> v1::MemberStatus {
     let policy = &snapshot.state.policy;
     let held = snapshot.report_of(node);
     let member = snapshot.state.members.get(&node).cloned().unwrap_or_default();
-    let disk = match (member.place, member.incarnation) {
+    let disk = match (snapshot.state.place_of(node), member.incarnation) {
+        (Membership::Vacant, _) => "vacant",
         (Membership::Removed, _) => "removed",
         (Membership::Leaving, _) => "leaving",
         (Membership::In, Some(_)) => "recorded",
@@ -291,6 +292,9 @@ fn member_status(snapshot: &Snapshot, node: NodeId) -> v1::MemberStatus {
         answered_ms: peer.answered_ms,
         stores: (snapshot.view.role == Role::Leader && node != snapshot.me).then_some(peer.stores),
         disk: disk.to_owned(),
+        awaits_vote: member.gets_vote
+            && member.place == Membership::In
+            && !snapshot.view.voters.contains(&node),
         instance: snapshot.state.host_of(node).map(|host| host.instance.to_string()).unwrap_or_default(),
         may_go_ms: snapshot.state.leave_of(node).map(|leave| leave.until.since_ms(snapshot.inputs.now)),
     }

@@ -157,7 +157,7 @@ async fn found(token: &Token, founding: &Founding, certificate: Fingerprint) -> 
     access.change(&AccessChange::Redeem { token: token.id(), certificate }, wall_clock()).map_err(|refusal| {
         anyhow!("{refusal}. If no node has joined yet, run `arbiterd init` again. Otherwise `{}` makes a new one", token.renewal())
     })?;
-    Ok(Welcome { access, authorities: String::new(), configuration: founding.configuration.clone() })
+    Ok(Welcome { access, configuration: founding.configuration.clone(), ..Welcome::default() })
 }
 
 /// The configuration comes last: it says that all else is there.

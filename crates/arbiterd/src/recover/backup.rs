@@ -1,7 +1,9 @@
 //! Copies of the data folder: one to keep in case somebody wants to undo the recovery, one to read from.
 
 use anyhow::Context;
+use arbiter_access::wall_clock;
 use arbiter_core::time::UnixMs;
+use arbiter_raft::store::Folder;
 use std::fs::{DirBuilder, File};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -13,6 +15,17 @@ const NAME: &str = "before-recovery-";
 /// The folder for the copy.
 pub(super) fn place(folder: &Path, wanted: Option<&Path>, now: UnixMs) -> PathBuf {
     wanted.map_or_else(|| folder.join(format!("{NAME}{}", now.0)), Path::to_owned)
+}
+
+/// Empties the store of a node that a recovery has left behind. Returns where its data are now.
+///
+/// # Errors
+/// They are still in their place.
+pub(crate) fn set_old_data_aside(folder: &Path) -> anyhow::Result<PathBuf> {
+    let moved = Folder::hold(folder)?.set_store_aside(&format!("{NAME}{}", wall_clock().0));
+    moved.with_context(|| {
+        format!("can't set the old data in {} aside: move this folder away", folder.display())
+    })
 }
 
 /// Copies the folder and syncs the copy to disk. The caller holds the lock, and the store is closed.

@@ -13,6 +13,9 @@ mod backup;
 mod others;
 mod show;
 
+pub(crate) use backup::set_old_data_aside;
+
+use crate::trust::stored_list;
 use anyhow::Context;
 use arbiter_config::Config;
 use arbiter_core::ids::NodeId;
@@ -97,7 +100,8 @@ pub fn recover(
         return Ok(Recovered::NotConfirmed);
     }
     let by = options.by.clone().unwrap_or_else(user);
-    let decision = Decision::draw(&by, &local.address).context("can't get random numbers")?;
+    let mut decision = Decision::draw(&by, &local.address).context("can't get random numbers")?;
+    decision.key = stored_list(local).list.nodes.remove(&local.id);
     let copy = backup::place(path, options.backup.as_deref(), decision.wall_ms);
     backup::copy(path, &copy)?;
     writeln!(out, "\nCopy of the data folder before the change: {}", copy.display())?;

@@ -68,8 +68,7 @@ pub(super) fn found(
          - Routes, policy, pauses, drains and pins stay as this node knows them. Unsettled calls stay unsettled.\n\
          - After its start the node waits {wait} before its first change. By then every call of the lost nodes has\n  \
          taken effect.\n\
-         - The old disks of the other nodes are refused for good. Their names and ids can return with empty data\n  \
-         folders.\n\
+         - The old disks of the other nodes are refused for good. They have no say until they are replaced.\n\
          - The entry numbers skip {RECOVERY_GAP}, so that no number of the old cluster is used again."
     )
 }
@@ -89,10 +88,9 @@ pub(super) fn done(out: &mut dyn Write, state: &ClusterState) -> io::Result<()> 
         out,
         "RECOVERED as the cluster {cluster}, from entry {} on.\n\n\
          1. Start this node: `systemctl start arbiterd`. Check `arbiterctl status` and `arbiterctl history`.\n\
-         2. Never start another node with its old disk: move its data folder away first.\n\
-         3. Return the other nodes, one after the other: `arbiterctl member add NAME --id ID --address HOST:PORT`,\n   \
-         start the node with an empty data folder, `arbiterctl member promote NAME`. Until then the loss of this\n   \
-         node stops all failover.",
+         2. Check `arbiterctl access list`, and repeat a revocation that this node has missed.\n\
+         3. Bring each other node back: `arbiterctl member replace NAME`. A new host without a key takes a token instead:\n   \
+         `arbiterctl member invite NAME`. Until three nodes vote, the next failure will not fail over.",
         state.applied.index
     )
 }

@@ -74,9 +74,7 @@ impl ReportService {
             return Err(self.refuse(error));
         }
         // Its stream can have begun before the removal.
-        if self.raft.state().borrow().was_removed(sender) {
-            return Err(self.refuse(format!("node {sender} was removed from the cluster")));
-        }
+        self.raft.state().borrow().has_say(sender).map_err(|refusal| self.refuse(refusal.to_string()))?;
         let batch = read_batch(&origin.cluster, batch).map_err(|error| self.refuse(error.to_string()))?;
         if !self.control.deliver(batch) {
             tracing::debug!("the control loop is busy: dropped a parcel, the next one replaces it");

@@ -112,6 +112,7 @@ impl Cluster {
             members: self.members.clone(),
             seed_policy: Policy::default(),
             seed_mode: Mode::Act,
+            may_found: true,
             timings: Timings {
                 heartbeat_interval_ms: 150,
                 vote_lease_ms: 700,

@@ -356,6 +356,7 @@ impl Sim {
             members: names.into_iter().map(member).collect(),
             seed_policy: Policy::clone(&self.policy),
             seed_mode: Mode::Act,
+            may_found: true,
             timings: Timings::default(),
             // Short, so that followers that lag behind get snapshots.
             bounds: LogBounds { snapshot_every: 60, keep: 20 },

@@ -35,7 +35,7 @@ fn the_id_of_a_removed_node_can_not_be_used_again() {
     // Neither its old disk nor a new one is admitted, not even by a readmission.
     assert_eq!(cluster.apply(admit(4, 44)), gone(4));
     assert_eq!(cluster.apply(admit(4, 45)), gone(4));
-    let readmit = Command::Readmit { node: NodeId(4), incarnation: None, by: "ops".into() };
+    let readmit = Command::Readmit { node: NodeId(4), incarnation: None, address: None, by: "ops".into() };
     assert_eq!(cluster.apply(readmit), gone(4));
 }
 

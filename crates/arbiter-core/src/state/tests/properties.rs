@@ -57,7 +57,7 @@ fn any_command(random: &mut Random, state: &ClusterState) -> Command {
                 incarnation: Incarnation(random.pick(&[1, 101])),
             },
             3 => Command::HandOver { to: NodeId(random.pick(&[1, 9])), by: "ops".into() },
-            2 => Command::Readmit { node: NodeId(1), incarnation: None, by: "ops".into() },
+            2 => Command::Readmit { node: NodeId(1), incarnation: None, address: None, by: "ops".into() },
             _ => Command::Form {
                 cluster_id: "c-2".into(),
                 policy: Box::default(),

@@ -15,7 +15,7 @@ fn a_recovered_state_has_a_new_cluster_id_and_one_member() {
     let state = &cluster.state;
     assert_eq!(state.cluster_id, Some("c-2".into()));
     assert!(state.succeeds(&"c-1".into()) && !state.succeeds(&"c-2".into()));
-    assert_eq!(state.members.keys().copied().collect::<Vec<_>>(), [NodeId(1)]);
+    assert_eq!(state.remaining().collect::<Vec<_>>(), [NodeId(1)]);
     assert_eq!(state.members[&NodeId(1)].incarnation, Some(Incarnation(201)));
     assert_eq!((&state.policy, state.policy_version), (&before.policy, before.policy_version));
     assert_eq!((&state.assignments, &state.overrides), (&before.assignments, &before.overrides));

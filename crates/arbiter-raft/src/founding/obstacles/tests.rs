@@ -29,6 +29,7 @@ fn settings(node: u64) -> Settings {
         members,
         seed_policy,
         seed_mode: Mode::Act,
+        may_found: true,
         timings: Timings::default(),
         bounds: LogBounds::default(),
         elections: false,

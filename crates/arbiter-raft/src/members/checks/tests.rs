@@ -39,7 +39,7 @@ fn state() -> ClusterState {
     for node in 1..=4 {
         state.members.insert(NodeId(node), Member::with(Incarnation(node * 11)));
     }
-    state.members.insert(NodeId(9), Member { host: None, incarnation: None, place: Membership::Removed });
+    state.members.insert(NodeId(9), Member { place: Membership::Removed, ..Member::default() });
     state
 }
 
@@ -65,10 +65,7 @@ fn allowed_changes_pass_the_check() {
     // A dead learner can be removed. An unfinished removal can be completed.
     assert_eq!(checked(&view(), &state(), ids([2, 3]), 4, MemberStep::Remove), "yes");
     let mut halfway = state();
-    halfway.members.insert(
-        NodeId(5),
-        Member { host: None, incarnation: Some(Incarnation(5)), place: Membership::Leaving },
-    );
+    halfway.members.insert(NodeId(5), Member { place: Membership::Leaving, ..Member::with(Incarnation(5)) });
     assert_eq!(checked(&view(), &halfway, all(), 5, MemberStep::Remove), "yes");
     // One of three voters is dead and can be removed: the other two are a majority of two.
     assert_eq!(checked(&view(), &state(), ids([2]), 3, MemberStep::Remove), "yes");

@@ -79,6 +79,7 @@ fn settings(scratch: &Path, policy: &Policy, node: NodeId, members: &[MemberSett
         members: members.to_vec(),
         seed_policy: policy.clone(),
         seed_mode: Mode::Act,
+        may_found: true,
         timings: Timings::default(),
         bounds: LogBounds::default(),
         elections: false,
