@@ -20,7 +20,7 @@ pub use maintenance::{DrillArgs, MayGoArgs};
 pub use notify::{NotifyCommand, ReceiverArgs};
 pub use operator::{
     AddArgs, ChangeArgs, DrainArgs, GatewayCommand, MemberArgs, MemberCommand, Mode, ModeArgs, PinArgs,
-    ReplaceArgs, RestartArgs, UndrainArgs, UnpinArgs,
+    ReplaceArgs, ReplaceMemberArgs, RestartArgs, UndrainArgs, UnpinArgs,
 };
 pub use pki::{InitArgs, IssueArgs, PkiCommand, PublishArgs, ShowArgs};
 pub use policy::{ApplyArgs, DiffArgs, PolicyChangeArgs, PolicyCommand, PolicyHistoryArgs, WriteArgs};

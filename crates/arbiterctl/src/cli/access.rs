@@ -17,9 +17,11 @@ pub enum AccessCommand {
     ///
     /// The token is read from the standard input. --endpoint replaces the addresses in it.
     Accept(AcceptArgs),
-    /// Take a person's access away at once, also on open connections
+    /// Take the access of a person or a node away at once, also on open connections
     ///
     /// This also ends the unused tokens that the person has made, and all present certificates of an authority with this name.
+    ///
+    /// A node loses its key and its disk, and has no say until it is replaced. The other voters must be a working majority.
     Revoke(RevokeArgs),
 }
 
@@ -60,7 +62,7 @@ pub struct AcceptArgs {
 
 #[derive(Debug, Args)]
 pub struct RevokeArgs {
-    /// The person's name, as the history shows it
+    /// The name of the node, or the person's name as the history shows it
     #[arg(value_parser = person)]
     pub name: String,
     /// Do not ask for confirmation

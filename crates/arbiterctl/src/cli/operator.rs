@@ -30,7 +30,8 @@ pub enum MemberCommand {
     Add(AddArgs),
     /// Print a token for `arbiterd join` on a new host of a node
     ///
-    /// This is for clusters that `arbiterd init` has made. An earlier token of the node ends.
+    /// This is for clusters that `arbiterd init` has made. An earlier token of the node ends. The host that uses this one
+    /// replaces the old host, with its key and its disk.
     Invite(InviteArgs),
     /// Make a learner a voter
     ///
@@ -44,11 +45,21 @@ pub enum MemberCommand {
     /// The command is refused for the leader (run `arbiterctl handover` first), for the node of a gateway in the policy
     /// (apply a policy without that gateway first), and if fewer than a majority of the remaining voters are heard.
     Remove(MemberArgs),
-    /// Let a node join again with an empty disk, because its old disk is lost
+    /// Let a node return with an empty disk: after the loss of its disk, a revocation, or a recovery
     ///
-    /// Do this only if the old data are gone for good: two disks of one node could vote twice.
+    /// The node votes again when it has caught up. It keeps its key, unless a token waits for a new host. A host that joins by a
+    /// token needs this command only for a new address.
     #[command(visible_alias = "readmit")]
-    Replace(MemberArgs),
+    Replace(ReplaceMemberArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct ReplaceMemberArgs {
+    #[command(flatten)]
+    pub member: MemberArgs,
+    /// Its new address. It overrules the files of all nodes
+    #[arg(long, value_name = "HOST:PORT", value_parser = address)]
+    pub address: Option<String>,
 }
 
 #[derive(Debug, Args)]

@@ -66,8 +66,7 @@ pub(super) async fn invite_node(args: &InviteArgs, session: &mut Session<'_, '_>
 
     let mut next = format!("run `sudo arbiterd join` on {}", node.name);
     if !node.certificate.is_empty() {
-        next +=
-            &format!(". That ends its old key. Its new disk needs `arbiterctl member replace {}`", node.name);
+        next += ". That ends the key and the disk of its old host";
     }
     invite(name, &token, &next, session).await
 }
@@ -139,6 +138,9 @@ async fn revoke(args: &RevokeArgs, session: &mut Session<'_, '_>) -> Result<Exit
     let (name, person) = ("access revoke", &args.name);
     let before = list(name, session).await?;
     let is_known = before.people.iter().any(|it| it.name == *person);
+    if !is_known && before.nodes.iter().any(|node| node.name == args.name) {
+        return revoke_node(args, session).await;
+    }
     if !is_known && !before.has_authority && before.serial > 0 {
         return Err(unknown("person", person, before.people.iter().map(|it| it.name.as_str())));
     }
@@ -151,6 +153,35 @@ async fn revoke(args: &RevokeArgs, session: &mut Session<'_, '_>) -> Result<Exit
     if before.has_authority {
         says.push(format!("all present certificates with exactly the name `{person}` are refused. One that is issued later is accepted"));
     }
+    session.say(name, says)
+}
+
+async fn revoke_node(args: &RevokeArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
+    let name = "access revoke";
+    let node = &args.name;
+    if !args.yes {
+        session.confirm_on_terminal(&format!(
+            "end all trust in the node {node}: it does not vote until it is replaced"
+        ))?;
+    }
+
+    let after = change(name, Change::RevokeNode(node.clone()), session).await?;
+    let way_back = if after.has_authority {
+        format!(
+            "issue a new certificate in five minutes or later, and run `arbiterctl member replace {node}`"
+        )
+    } else {
+        format!("`arbiterctl member invite {node}`")
+    };
+    let says = vec![
+        format!(
+            "the key and the disk of {node} are revoked, and so are the unused tokens that root has made there"
+        ),
+        "its instance still has its routes and its role in AWS: terminate it".to_owned(),
+        "check `arbiterctl history` for people whom it has let in, and change the secrets of receivers"
+            .to_owned(),
+        format!("for a new host: {way_back}"),
+    ];
     session.say(name, says)
 }
 

@@ -2,7 +2,7 @@
 
 use super::action::{Action, unknown};
 use super::members;
-use crate::cli::{AddArgs, MemberArgs, MemberCommand};
+use crate::cli::{AddArgs, MemberArgs, MemberCommand, ReplaceMemberArgs};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::Session;
@@ -79,7 +79,8 @@ async fn remove(args: &MemberArgs, session: &mut Session<'_, '_>) -> Result<Exit
     action.run(args.change, session).await
 }
 
-async fn replace(args: &MemberArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
+async fn replace(args: &ReplaceMemberArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
+    let ReplaceMemberArgs { member: args, address } = args;
     let name = format!("member replace {}", args.node);
     let status = session.status(&name).await?;
     let member = member(&status, &args.node)?;
@@ -89,17 +90,19 @@ async fn replace(args: &MemberArgs, session: &mut Session<'_, '_>) -> Result<Exi
         None => "it does not report".to_owned(),
     };
     let node = &member.name;
+    let operation = match address.clone() {
+        Some(address) => Operation::ReadmitAt(v1::ReadmitAt { node: node.clone(), address }),
+        None => Operation::Readmit(v1::Readmit { node: node.clone() }),
+    };
+    let at = address.as_ref().map(|address| format!(" at {address}")).unwrap_or_default();
+
     let action = Action {
         command: "member replace",
-        does: format!(
-            "let {node} (node {}) join once with an empty disk, and vote again: {heard}; do this only if the \
-             old disk is lost for good, because two disks of one node could vote twice",
-            member.id
-        ),
+        does: format!("let {node} (node {}) join{at} with an empty disk, and vote again: {heard}", member.id),
         then: format!(
-            "next: start arbiterd on {node} with an empty data folder, and check `arbiterctl member list`"
+            "next: start arbiterd on {node} if it does not run. `arbiterctl member list` shows when it votes"
         ),
-        operation: Operation::Readmit(v1::Readmit { node: node.clone() }),
+        operation,
         goal: None,
         name,
     };
