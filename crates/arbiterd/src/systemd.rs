@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The folder that the unit of the package makes writable. Everything else is read-only there.
-const STATE_DIRECTORY: &str = "/var/lib/route-arbiter";
+pub(crate) const STATE_DIRECTORY: &str = "/var/lib/route-arbiter";
 
 /// Whether this process is the main process of a unit. Its children inherit the variable, but have other process ids.
 pub(crate) fn is_a_unit() -> bool {

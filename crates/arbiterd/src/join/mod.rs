@@ -4,9 +4,11 @@
 
 mod link;
 mod service;
+mod standing;
 
 pub use link::install_link;
 
+use crate::systemd::STATE_DIRECTORY;
 use anyhow::{Context, anyhow, bail, ensure};
 use arbiter_access::{
     Founding, IdentityFolder, RedeemError, Token, Welcome, configuration, is_known_to_cluster, prompt,
@@ -32,7 +34,7 @@ pub struct JoinOptions {
     /// Go on although this host does not have the node's address, for example behind NAT.
     #[arg(long)]
     pub any_host: bool,
-    /// How long to wait for a node that takes the token.
+    /// How long to wait for a node that takes the token, and then until this node takes part.
     #[arg(long = "timeout", value_name = "DURATION", default_value = "2m", value_parser = duration)]
     pub patience: Duration,
 }
@@ -44,7 +46,7 @@ fn duration(text: &str) -> Result<Duration, String> {
 /// Reads a token from the standard input. `file` is where the configuration belongs.
 ///
 /// # Errors
-/// The token is refused, or this host is not ready. The error says what to do.
+/// The token is refused, this host is not ready, or its node takes no part. The error says what to do.
 pub fn join(options: &JoinOptions, file: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
     if !options.files_only {
         service::check_host(file)?;
@@ -56,6 +58,10 @@ pub fn join(options: &JoinOptions, file: &Path, out: &mut dyn Write) -> anyhow::
     let folder = IdentityFolder::at(std::path::absolute(&options.folder)?);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     if !file.exists() {
+        // Before the token ends the old host. Only the cluster's answer could name another folder.
+        if !options.files_only {
+            require_empty(Path::new(STATE_DIRECTORY))?;
+        }
         let welcome = runtime.block_on(use_token(&token, &folder, options.patience, out))?;
         write_files(&token, &welcome, &folder, file)?;
         writeln!(
@@ -68,7 +74,11 @@ pub fn join(options: &JoinOptions, file: &Path, out: &mut dyn Write) -> anyhow::
     } else if folder.is_for(&token) {
         writeln!(out, "this host has used the token already, and is {}", token.name)?;
     } else {
-        bail!("{} exists, so this host has a node already. {}", file.display(), service::START_AFRESH);
+        bail!(
+            "{} exists, so this host has a node already. The token was not used. {}",
+            file.display(),
+            service::START_AFRESH
+        );
     }
     if options.files_only {
         return Ok(());
@@ -95,7 +105,7 @@ pub fn join(options: &JoinOptions, file: &Path, out: &mut dyn Write) -> anyhow::
         )?;
     }
     service::start(&folder)?;
-    writeln!(out, "{}", runtime.block_on(service::standing(&config, token.founding.is_some()))?)?;
+    writeln!(out, "{}", runtime.block_on(standing::wait_for(&config, options.patience))?)?;
     Ok(())
 }
 
@@ -164,17 +174,23 @@ async fn found(token: &Token, founding: &Founding, certificate: Fingerprint) -> 
 fn write_files(token: &Token, welcome: &Welcome, folder: &IdentityFolder, file: &Path) -> anyhow::Result<()> {
     let text = configuration::for_host(&welcome.configuration, folder.path())?;
     let data_dir = arbiter_config::parse(file, &text, &token.name)?.config.local.data_dir;
-    let has_data = std::fs::read_dir(&data_dir)
-        .is_ok_and(|mut entries| entries.any(|it| it.is_ok_and(|it| it.file_name() != "lost+found")));
+    require_empty(&data_dir)?;
+
+    folder.store(welcome, token.founding.is_some())?;
+    name_node(&file.with_file_name(service::VARIABLES), &token.name)?;
+    replace_file(file, &text, 0o644, None).with_context(|| format!("can't write {}", file.display()))
+}
+
+fn require_empty(data_dir: &Path) -> anyhow::Result<()> {
+    let has_data = std::fs::read_dir(data_dir).is_ok_and(|mut entries| {
+        entries.any(|entry| entry.is_ok_and(|entry| entry.file_name() != "lost+found"))
+    });
     ensure!(
         !has_data,
         "{} has the data of an earlier node: move it away, and try again with the same token",
         data_dir.display()
     );
-
-    folder.store(welcome, token.founding.is_some())?;
-    name_node(&file.with_file_name(service::VARIABLES), &token.name)?;
-    replace_file(file, &text, 0o644, None).with_context(|| format!("can't write {}", file.display()))
+    Ok(())
 }
 
 /// Other variables in the file stay, such as a proxy with its password.
