@@ -10,8 +10,9 @@ use crate::programs;
 use clap::ValueEnum;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tokio::process::Command;
 
 /// The port of every node.
 pub(super) const PORT: u16 = 7_400;
@@ -239,14 +240,35 @@ pub(super) fn start(
     clocks: Option<&Path>,
 ) -> anyhow::Result<()> {
     let Some(node) = node_of(host) else { return Ok(()) };
-    let home = folder.join("hosts").join(host.name());
-    let endpoint_url = format!("http://{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}");
     machine.start(Service::Arbiterd, arbiterd, |command| {
-        programs::be_node(command, node, &home, &endpoint_url, &folder.join("cluster.toml"));
+        let home = be_node(command, node, folder);
         if let Some(library) = clocks {
             wall_clock::make_settable(command, library, &home);
         }
     })
+}
+
+/// Gives an `arbiterd` the environment and the file of this node. Returns the folder of its host.
+fn be_node(command: &mut Command, node: Node, folder: &Path) -> PathBuf {
+    let home = folder.join("hosts").join(host_of(node).name());
+    let endpoint_url = format!("http://{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}");
+    programs::be_node(command, node, &home, &endpoint_url, &folder.join("cluster.toml"));
+    home
+}
+
+/// Runs `arbiterd recover` for a stopped node, and returns its output.
+pub(super) async fn recover(
+    mut arbiterd: Command,
+    node: Node,
+    folder: &Path,
+    options: &[&str],
+) -> anyhow::Result<String> {
+    be_node(&mut arbiterd, node, folder);
+    let output = arbiterd.arg("recover").args(options).output().await?;
+
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    anyhow::ensure!(output.status.success(), "`recover` on {node} has ended with {}: {said}", output.status);
+    Ok(said)
 }
 
 #[cfg(test)]

@@ -163,6 +163,14 @@ impl Machine {
         words.map(str::to_owned)
     }
 
+    /// A program inside the host, for a caller that sets its environment.
+    pub fn command(&self, program: &Path) -> Command {
+        let [nsenter, rest @ ..] = self.enter();
+        let mut command = Command::new(nsenter);
+        command.args(rest).arg(program);
+        command
+    }
+
     /// Runs a program inside the host and waits for its end.
     pub async fn run(&self, words: &[&str], input: &str) -> anyhow::Result<String> {
         let enter = self.enter();
@@ -210,9 +218,7 @@ impl Machine {
         if self.services.contains_key(&service) {
             return Ok(());
         }
-        let [nsenter, rest @ ..] = self.enter();
-        let mut command = Command::new(nsenter);
-        command.args(rest).arg(program);
+        let mut command = self.command(program);
         prepare(&mut command);
         let process = Process::start(&mut command, &self.log(service));
         let process = process.with_context(|| format!("{} on {}", program.display(), self.host))?;

@@ -44,6 +44,10 @@ pub(in crate::net) enum Kind {
     DiskFull,
     /// A node loses its disk; an operator readmits the node
     DiskLost,
+    /// The same, and its join is interrupted after some packets: by a cut, and sometimes by a crash
+    JoinCut,
+    /// All nodes but one lose their disks. The survivor is recovered, the others return, and then it gets a new disk, too
+    MajorityLost,
     /// EC2 carries out changes, but its answers are lost
     RepliesLost,
     /// Each EC2 call takes a second longer
@@ -108,7 +112,7 @@ impl Kind {
             Self::GatewayCrash => (1_000, 14_000),
             Self::HandOnRoute => (100, 1_000),
             // It ends when the last node is back.
-            Self::RollingRestart => (0, 1),
+            Self::RollingRestart | Self::JoinCut | Self::MajorityLost => (0, 1),
             _ => (1_000, 9_000),
         };
         (Duration::from_millis(from_ms), Duration::from_millis(to_ms))

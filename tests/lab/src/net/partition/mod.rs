@@ -6,6 +6,7 @@
 mod events;
 mod injected;
 mod kinds;
+mod lives;
 mod nemesis;
 mod operators;
 mod recorder;

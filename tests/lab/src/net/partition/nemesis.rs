@@ -3,7 +3,7 @@
 use super::injected::{Injected, pair, repair, signal};
 use super::kinds::Kind;
 use super::recorder::{Recorder, put};
-use super::rolling;
+use super::{lives, rolling};
 use crate::demo::cluster::{GATEWAYS, Node};
 use crate::faults::{Effect, Fault, Silence};
 use crate::history::{Line, Nemesis};
@@ -97,7 +97,7 @@ fn leader(recorder: &Recorder<'_>, targets: &Targets, rng: &mut StdRng) -> anyho
     }
 }
 
-fn any_node(targets: &Targets, rng: &mut StdRng) -> anyhow::Result<Node> {
+pub(super) fn any_node(targets: &Targets, rng: &mut StdRng) -> anyhow::Result<Node> {
     targets.nodes.choose(rng).copied().context("there are no nodes")
 }
 
@@ -171,6 +171,7 @@ async fn inject(
         Kind::ClockJumps => set_clock_wrong(recorder, any_node(targets, rng)?, rng),
         Kind::DiskFull => fill(recorder, any_node(targets, rng)?).await,
         Kind::DiskLost => lose_disk(recorder, any_node(targets, rng)?).await,
+        Kind::JoinCut | Kind::MajorityLost => lives::live_through(recorder, targets, kind, rng).await,
         Kind::AllKilled => kill(recorder, targets.service, targets.nodes.clone()).await,
         Kind::RepliesLost | Kind::Ec2Slow | Kind::Throttled | Kind::AppliedLate => of_ec2(recorder, kind),
         Kind::TunnelCut | Kind::GatewayCrash => {
@@ -194,7 +195,7 @@ fn of_kind(
 }
 
 /// A unique name for a table, because several faults can be active at the same time.
-fn table_name(recorder: &Recorder<'_>) -> String {
+pub(super) fn table_name(recorder: &Recorder<'_>) -> String {
     format!("nemesis_{}", recorder.next_request())
 }
 
@@ -255,7 +256,7 @@ async fn suspend(
     Ok((node.to_string(), Injected::Suspended { node, pid }))
 }
 
-async fn kill(
+pub(super) async fn kill(
     recorder: &Recorder<'_>,
     service: Service,
     nodes: Vec<Node>,
@@ -299,6 +300,12 @@ async fn lose_disk(recorder: &Recorder<'_>, node: Node) -> anyhow::Result<(Strin
     if !take_slot_when_all_up(recorder).await? {
         return Ok((node.to_string(), Injected::Done { landed: 0 }));
     }
+    restart_empty(recorder, node).await?;
+    Ok((node.to_string(), Injected::DiskLost { node }))
+}
+
+/// Kills the node, and starts it with an empty disk.
+pub(super) async fn restart_empty(recorder: &Recorder<'_>, node: Node) -> anyhow::Result<()> {
     let host = host_of(node);
     recorder.change(|truth| put(&mut truth.processes_still, node.name(), true))?;
     let mut inner = recorder.lab.lock().await;
@@ -314,7 +321,7 @@ async fn lose_disk(recorder: &Recorder<'_>, node: Node) -> anyhow::Result<(Strin
     if inner.machines.contains_key(&host) {
         recorder.lab.start_services(&mut inner, host).await?;
     }
-    Ok((node.to_string(), Injected::DiskLost { node }))
+    Ok(())
 }
 
 /// Waits until all gateways are up and none is about to restart, then reserves the outage slot. Returns false after a timeout.

@@ -23,6 +23,7 @@ const PAUSE_MS: std::ops::Range<u64> = 100..900;
 const READS_PERCENT: u32 = 60;
 /// The timeout for withdrawing all changes at the end, and for readmitting a node.
 const RETRY_FOR: Duration = Duration::from_secs(60);
+const RETRY_EVERY: Duration = Duration::from_millis(200);
 
 /// Sends requests until the time is over.
 pub(super) async fn work(
@@ -83,17 +84,29 @@ pub(super) async fn withdraw(recorder: &Recorder<'_>) -> anyhow::Result<()> {
 
 /// Readmits a node whose disk was lost.
 pub(super) async fn readmit(recorder: &Recorder<'_>, node: Node) -> anyhow::Result<()> {
-    ask_until_answered(recorder, &Asked::Readmit { node: node.to_string() }, Instant::now() + RETRY_FOR).await
+    let asked = Asked::Readmit { node: node.to_string() };
+    let deadline = Instant::now() + RETRY_FOR;
+    // A new leader refuses until it has heard the other voters.
+    while let Answer::Refused { why } = ask_until_answered(recorder, &asked, deadline).await? {
+        anyhow::ensure!(Instant::now() < deadline, "{asked:?} is still refused after {RETRY_FOR:?}: {why}");
+        sleep(RETRY_EVERY).await;
+    }
+    Ok(())
 }
 
 /// Sends a request to one node after the other until the outcome is known.
-async fn ask_until_answered(recorder: &Recorder<'_>, asked: &Asked, deadline: Instant) -> anyhow::Result<()> {
+async fn ask_until_answered(
+    recorder: &Recorder<'_>,
+    asked: &Asked,
+    deadline: Instant,
+) -> anyhow::Result<Answer> {
     for node in recorder.lab.settings.nodes.iter().copied().cycle() {
-        let Answer::Unknown { why } = ask(recorder, "operator-0", node, asked).await? else { break };
+        let answer = ask(recorder, "operator-0", node, asked).await?;
+        let Answer::Unknown { why } = &answer else { return Ok(answer) };
         anyhow::ensure!(Instant::now() < deadline, "{asked:?} has no answer after {RETRY_FOR:?}: {why}");
-        sleep(Duration::from_millis(200)).await;
+        sleep(RETRY_EVERY).await;
     }
-    Ok(())
+    anyhow::bail!("there are no nodes")
 }
 
 /// Sends a request. Records it before, and the answer after.
