@@ -14,7 +14,7 @@
 //! sequence of steps that violates a guarantee ([`invariants`]). A clause that is enforced in several places is left out in all of them.
 //!
 //! All this takes for granted that Raft keeps what is committed. [`disks`] checks that for a node whose instance is replaced.
-//! [`permission`] checks that two jobs never take two nodes away.
+//! [`lives`] checks it across recoveries and changes of members. [`permission`] checks that two jobs never take two nodes away.
 //!
 //! # Why fewer states are explored, and nothing is missed
 //!
@@ -52,6 +52,7 @@ pub mod facts;
 mod fingerprint;
 pub mod invariants;
 pub mod ledger;
+pub mod lives;
 pub mod moves;
 pub mod permission;
 mod reference;

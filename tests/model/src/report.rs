@@ -4,7 +4,7 @@ use super::bounds::Bounds;
 use super::clause::{CLAUSES, Clause};
 use super::search::{SearchResult, explore};
 use super::small::SmallSearch;
-use super::{disks, permission, sound};
+use super::{disks, lives, permission, sound};
 use serde::Serialize;
 use std::fmt::Write as _;
 use std::sync::Mutex;
@@ -50,6 +50,8 @@ pub struct Report {
     pub clauses: Vec<ClauseResult>,
     /// The searches with an instance that is replaced.
     pub disks: Vec<SmallSearch<disks::Shortcut>>,
+    /// The searches with recoveries, and changes of members and of access.
+    pub lives: Vec<SmallSearch<lives::Shortcut>>,
     /// The searches with two jobs that ask for the permission to go.
     pub permission: Vec<SmallSearch<permission::Shortcut>>,
 }
@@ -67,6 +69,11 @@ impl Report {
             told(&search.line());
             search
         });
+        let lives = in_parallel(&lives::SEARCHES, |shortcut| {
+            let search = lives::search(*shortcut);
+            told(&search.line());
+            search
+        });
         let worlds = sound::worlds(size);
         // The largest ones come first, so that both threads end at about the same time.
         let sound = in_parallel(&worlds, |bounds| {
@@ -81,9 +88,18 @@ impl Report {
         });
         let ok = sound.iter().all(|worlds| worlds.ok)
             && disks.iter().all(|search| search.ok)
+            && lives.iter().all(|search| search.ok)
             && permission.iter().all(|search| search.ok)
             && clauses.iter().all(|clause| clause.counterexample_steps.is_some());
-        Self { ok, states: sound.iter().map(|worlds| worlds.states).sum(), sound, clauses, disks, permission }
+        Self {
+            ok,
+            states: sound.iter().map(|worlds| worlds.states).sum(),
+            sound,
+            clauses,
+            disks,
+            lives,
+            permission,
+        }
     }
 }
 
