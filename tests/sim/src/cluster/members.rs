@@ -18,9 +18,9 @@ const MOST: usize = 5;
 
 /// How often an operator repeats a step: for a minute. With an even number of voters and one of them down, elections may take a while,
 /// because only the node with the longest log can win, and others are candidates too.
-const TRIES: usize = 240;
+pub(super) const TRIES: usize = 240;
 
-const AGAIN_AFTER: Duration = Duration::from_millis(250);
+pub(super) const AGAIN_AFTER: Duration = Duration::from_millis(250);
 
 /// How long a leadership transfer may take.
 const HANDOVER: Duration = Duration::from_secs(12);
@@ -95,6 +95,9 @@ impl Sim {
             Some(node)
         })?;
         self.new_host(node);
+        let newest =
+            self.nodes().into_iter().map(|other| self.net.keys(other).list).max_by_key(|list| list.serial);
+        self.net.change_keys(node, |keys| keys.list = newest.unwrap_or_default());
         self.trace.say(format!("node {node} is a new machine"));
         Some(node)
     }
@@ -157,7 +160,10 @@ impl Sim {
         if view.voters.contains(&node) && view.joint.is_none() {
             return true;
         }
-        if view.learners.contains(&node) {
+        if !self.net.trust_each_other(node, view.id) && view.learners.contains(&node) {
+            // The survivor of a recovery has missed its key.
+            self.new_host_joins(node).await;
+        } else if view.learners.contains(&node) {
             self.told(node, "promote", raft.promote(node, "somebody").await);
         } else {
             let answer = raft.add_learner(node, &address(node), "somebody").await;

@@ -11,6 +11,7 @@
 //!          └──► clocks ───┴──────────────────────────────────────┘
 //! ```
 
+mod access;
 mod accounts;
 pub mod bgp_session;
 mod bird;
@@ -26,6 +27,7 @@ mod exemption;
 mod fleet;
 mod installation;
 mod invariants;
+mod keys;
 mod lines;
 mod link_pings;
 mod lost;
@@ -46,6 +48,7 @@ mod processes;
 mod random;
 mod receivers;
 mod recovery;
+mod replacing;
 mod run;
 mod scenario;
 mod shape;

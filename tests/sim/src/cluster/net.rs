@@ -1,6 +1,7 @@
 //! The simulated network. Each direction between two nodes can be slow, lossy or cut, and can reorder messages.
 
 use super::clock::millis;
+use super::keys::Keys;
 use super::notify::{Notifier, Subscription};
 use super::planted::{Port, port};
 use super::random::Random;
@@ -55,6 +56,9 @@ struct Inner {
     dead_hosts: BTreeSet<NodeId>,
     /// Nodes whose disk was lost and that were not admitted since.
     unadmitted: BTreeSet<NodeId>,
+    keys: BTreeMap<NodeId, Keys>,
+    /// For a node that joins: how many of its messages are still to pass, and who waits for that.
+    countdowns: BTreeMap<NodeId, (u64, oneshot::Sender<()>)>,
 }
 
 /// Clones share it.
@@ -77,6 +81,8 @@ impl Net {
             hung: BTreeMap::new(),
             dead_hosts: BTreeSet::new(),
             unadmitted: BTreeSet::new(),
+            keys: BTreeMap::new(),
+            countdowns: BTreeMap::new(),
         };
         Self {
             inner: Arc::new(Mutex::new(inner)),
@@ -133,6 +139,47 @@ impl Net {
 
     pub fn admitted(&self, node: NodeId) {
         self.with(|inner| inner.unadmitted.remove(&node));
+    }
+
+    pub fn keys(&self, node: NodeId) -> Keys {
+        self.with(|inner| inner.keys.get(&node).cloned().unwrap_or_default())
+    }
+
+    pub fn change_keys(&self, node: NodeId, change: impl FnOnce(&mut Keys)) {
+        self.with(|inner| change(inner.keys.entry(node).or_default()));
+    }
+
+    /// Whether each of the two accepts the key of the other.
+    pub fn trust_each_other(&self, a: NodeId, b: NodeId) -> bool {
+        self.with(|inner| inner.trust_each_other(a, b))
+    }
+
+    /// Whether `to` would refuse the reports of `from`, because a recovery is between them.
+    fn are_of_two_clusters(&self, from: NodeId, to: NodeId) -> bool {
+        self.with(|inner| {
+            let cluster_of = |node| inner.keys.get(&node)?.cluster.as_ref();
+            cluster_of(from).zip(cluster_of(to)).is_some_and(|(ours, theirs)| ours != theirs)
+        })
+    }
+
+    /// Ends when so many further messages of this node's join have taken effect: its admission, snapshots and entries. The last answer is
+    /// not sent yet.
+    pub fn after_messages(&self, node: NodeId, messages: u64) -> oneshot::Receiver<()> {
+        let (tell, told) = oneshot::channel();
+        self.with(|inner| inner.countdowns.insert(node, (messages, tell)));
+        told
+    }
+
+    /// Returns whether this was the last one.
+    fn count_message(&self, node: NodeId) -> bool {
+        self.with(|inner| match inner.countdowns.remove(&node) {
+            None => false,
+            Some((..=1, tell)) => tell.send(()).is_ok(),
+            Some((left, tell)) => {
+                inner.countdowns.insert(node, (left - 1, tell));
+                false
+            }
+        })
     }
 
     pub fn waiting_for_admission(&self) -> Vec<NodeId> {
@@ -205,7 +252,10 @@ impl Net {
                 && !line.large_lost
                 && line.slow_ms.max(line.late_ms) <= 50
         };
-        self.with(|inner| [(a, b), (b, a)].iter().all(|it| inner.lines.get(it).copied().is_none_or(is_sound)))
+        self.with(|inner| {
+            [(a, b), (b, a)].iter().all(|it| inner.lines.get(it).copied().is_none_or(is_sound))
+                && inner.trust_each_other(a, b)
+        })
     }
 
     /// The delay of a message. `None` if it is lost.
@@ -233,7 +283,10 @@ impl Net {
     }
 
     pub fn connects(&self, from: NodeId, to: NodeId) -> bool {
-        self.with(|inner| inner.lines.get(&(from, to)).is_none_or(|line| !line.no_connections))
+        self.with(|inner| {
+            inner.lines.get(&(from, to)).is_none_or(|line| !line.no_connections)
+                && inner.trust_each_other(from, to)
+        })
     }
 
     fn comes_twice(&self, from: NodeId, to: NodeId) -> bool {
@@ -261,6 +314,14 @@ impl Net {
 }
 
 impl Inner {
+    fn trust_each_other(&self, a: NodeId, b: NodeId) -> bool {
+        let both = self.keys.get(&a).zip(self.keys.get(&b));
+        a == b
+            || both.is_none_or(|(of_a, of_b)| {
+                of_a.are_accepted(a, &of_b.list) && of_b.are_accepted(b, &of_a.list)
+            })
+    }
+
     fn loses_large(&self, from: NodeId, to: NodeId) -> bool {
         self.lines.get(&(from, to)).is_some_and(|line| line.large_lost)
     }
@@ -304,6 +365,15 @@ fn kind(call: &Call) -> &'static str {
         Call::Formation(_) => "formation",
         Call::Found(_) => "found",
         Call::Admit(_) => "admit",
+    }
+}
+
+/// The node whose join goes a step further by this answer of `to`.
+fn joining_node(from: NodeId, to: NodeId, answer: Option<&Answer>) -> Option<NodeId> {
+    match answer? {
+        Answer::Admit(reply) if reply.admitted_at > 0 => Some(from),
+        Answer::Peer(_) => Some(to),
+        _ => None,
     }
 }
 
@@ -359,6 +429,10 @@ impl Wire for SimWire {
             if unadmitted && !net.trace.with(|record| record.readmitted.contains(&to)) {
                 super::invariants::s7::check(&net.trace, to, name, answer.as_ref());
             }
+            if joining_node(me, to, answer.as_ref().ok()).is_some_and(|node| net.count_message(node)) {
+                // The fault comes before the answer.
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
             net.thawed(to).await;
             let Some(delay) = net.fate(to, me, name) else { return };
             tokio::time::sleep(delay).await;
@@ -388,7 +462,7 @@ impl Transport for SimTransport {
             batch.relayed.clear();
         }
         let (me, boot, net) = (self.me, self.boot, self.net.clone());
-        if !net.runs(me, boot) || !net.connects(me, to) {
+        if !net.runs(me, boot) || !net.connects(me, to) || net.are_of_two_clusters(me, to) {
             return;
         }
         let Some(delay) = net.fate(me, to, "report") else { return };

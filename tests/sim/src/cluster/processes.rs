@@ -12,7 +12,6 @@ use super::receivers::SimHost;
 use super::shared_tunnel;
 use super::sim::{Host, Process, Sim};
 use super::tags;
-use super::trace::Trace;
 use arbiter_control::clock::Clock;
 use arbiter_control::examiner::PreflightCheck;
 use arbiter_control::prober::Prober;
@@ -35,6 +34,9 @@ use tokio::task::JoinHandle;
 
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
+/// Nodes compare their access lists every two seconds.
+const LOOKS_BETWEEN_COMPARISONS: u64 = 100;
+
 /// How long the supervisor waits before it restarts a process.
 const RESTART_AFTER: Duration = Duration::from_millis(1_000);
 
@@ -53,8 +55,11 @@ impl Sim {
     pub fn begin(self: &Arc<Self>) -> JoinHandle<()> {
         let sim = Arc::clone(self);
         tokio::spawn(async move {
-            loop {
+            for look in 1_u64.. {
                 sim.supervise().await;
+                if look.is_multiple_of(LOOKS_BETWEEN_COMPARISONS) {
+                    sim.nodes().into_iter().for_each(|node| sim.compare_copies(node));
+                }
                 tokio::time::sleep(LOOK_EVERY).await;
             }
         })
@@ -86,6 +91,11 @@ impl Sim {
             if let Some(Some(why)) = self.with(node, ended) {
                 self.trace.say(format!("the process of node {node} ends: {why}"));
                 self.crash(node, usize::MAX, RESTART_AFTER);
+            }
+            if self.raft(node).is_some_and(|raft| *raft.called_back().borrow()) {
+                self.trace.landed("called-back");
+                self.wipe(node, RESTART_AFTER);
+                self.net.admitted(node);
             }
             if self
                 .raft(node)
@@ -266,7 +276,7 @@ impl Sim {
         let replacements =
             replacement::Task { control: control.clone(), raft: raft.clone(), instances, file, obstacles };
         let mut beside = vec![
-            tokio::spawn(watch(node, raft.clone(), self.trace.clone())),
+            tokio::spawn(watch(node, raft.clone(), Arc::clone(self))),
             tokio::spawn(Freezable::new(node, self.net.clone(), replacements.run())),
             tokio::spawn(Freezable::new(
                 node,
@@ -356,7 +366,7 @@ impl Sim {
             members: names.into_iter().map(member).collect(),
             seed_policy: Policy::clone(&self.policy),
             seed_mode: Mode::Act,
-            may_found: true,
+            may_found: !self.net.keys(node).is_joining,
             timings: Timings::default(),
             // Short, so that followers that lag behind get snapshots.
             bounds: LogBounds { snapshot_every: 60, keep: 20 },
@@ -366,7 +376,8 @@ impl Sim {
 }
 
 /// Records what a node applies, entry by entry.
-async fn watch(node: NodeId, raft: RaftNode, trace: Trace) {
+async fn watch(node: NodeId, raft: RaftNode, sim: Arc<Sim>) {
+    let trace = &sim.trace;
     let mut states = raft.state();
     let mut upto = 0;
     loop {
@@ -374,7 +385,8 @@ async fn watch(node: NodeId, raft: RaftNode, trace: Trace) {
         let newer: Vec<_> =
             state.history.iter().rev().take_while(|entry| entry.index.0 > upto).cloned().collect();
         trace.applied(node, &newer.into_iter().rev().collect::<Vec<_>>());
-        super::invariants::s6::compare(&trace, node, &state, upto);
+        super::invariants::s6::compare(trace, node, &state, upto);
+        sim.adopt_log(node, &raft);
         upto = state.applied.index.0;
         if states.changed().await.is_err() {
             return;

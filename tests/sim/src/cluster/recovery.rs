@@ -1,5 +1,6 @@
 //! Turns the disk of one surviving node into a new cluster, as `arbiterd recover` does.
 
+use super::invariants::s8;
 use super::members::address;
 use super::random::Random;
 use super::sim::Sim;
@@ -12,15 +13,19 @@ use std::time::Duration;
 const STARTED_AFTER: Duration = Duration::from_secs(1);
 
 impl Sim {
-    /// All other nodes lose their disks, and the survivor continues alone. The others start one after the other, when they are admitted: a
+    /// All other nodes lose their disks, except `keeps_disk`, and the survivor continues alone. The others start one after the other, when they are admitted: a
     /// majority of empty disks that does not reach the survivor would form another cluster. Returns false, and no disk is lost, if the
     /// survivor's disk holds no cluster.
-    pub fn recover_alone(&self, survivor: NodeId, random: &mut Random) -> bool {
+    pub fn recover_alone(&self, survivor: NodeId, keeps_disk: Option<NodeId>, random: &mut Random) -> bool {
         self.crash(survivor, usize::MAX, STARTED_AFTER);
         let Some(disk) = self.disk(survivor) else { return false };
         let Ok(found) = Survivor::examine(&disk, survivor, &self.policy.cluster) else { return false };
         for node in self.nodes().into_iter().filter(|node| *node != survivor) {
-            self.wipe(node, Duration::ZERO);
+            if keeps_disk == Some(node) {
+                self.crash(node, 0, Duration::ZERO);
+            } else {
+                self.wipe(node, Duration::ZERO);
+            }
             self.with(node, |host| host.held_back = true);
         }
         let decision = Decision {
@@ -29,7 +34,9 @@ impl Sim {
             cluster_id: ClusterId(format!("recovered-{:016x}", random.bits())),
             incarnation: Incarnation(random.bits()),
             address: address(survivor),
+            key: self.net.keys(survivor).own,
         };
+        s8::forget_missed(&self.trace, &found.state);
         match found.recover(&disk, &decision) {
             Ok(state) => {
                 let index = state.applied.index.0;

@@ -303,7 +303,8 @@ async fn heal(sim: &Sim) {
     }
     sim.gateways().iter().for_each(|node| sim.returns_if_running(*node));
     let waiting = sim.net.waiting_for_admission();
-    if !waiting.is_empty() || sim.some_disk_waits() {
+    let returning = sim.trace.with(|record| record.returning.clone());
+    if !waiting.is_empty() || !returning.is_empty() || sim.some_disk_waits() {
         // Calls that EC2 has yet to carry out come first.
         tokio::time::sleep(LATEST_CALL).await;
         // A lost disk and a stopped host leave one node of three. With another stopped host they leave two of five. Then there is no
@@ -317,7 +318,8 @@ async fn heal(sim: &Sim) {
             }
         }
     }
-    for node in waiting {
+    sim.bring_all_back().await;
+    for node in waiting.into_iter().filter(|node| !returning.contains(node)) {
         sim.readmit(node).await;
     }
     for node in sim.nodes() {

@@ -176,7 +176,9 @@ impl Sim {
     /// Whether every node runs, votes and has everything that is committed, and no slot is open, so that no stop can take one of them away.
     pub fn all_are_back(&self) -> bool {
         let led = self.leader().and_then(|leader| self.state(leader));
-        if led.is_some_and(|state| state.slot.is_some()) {
+        if led.is_some_and(|state| state.slot.is_some())
+            || self.trace.with(|record| !record.returning.is_empty())
+        {
             return false;
         }
         let nodes = self.nodes();
@@ -201,7 +203,8 @@ impl Sim {
 
     /// Whether a majority of the voters has a running host and an admitted disk.
     pub fn majority_can_run(&self) -> bool {
-        let lost = self.net.waiting_for_admission();
+        let mut lost = self.net.waiting_for_admission();
+        lost.extend(self.trace.with(|record| record.returning.clone()));
         let views =
             self.nodes().into_iter().filter_map(|node| Some(self.raft(node)?.view().borrow().clone()));
         let newest = views.filter(|view| view.standing == Standing::Member).max_by_key(|view| view.committed);

@@ -4,9 +4,10 @@ use super::clock::millis;
 use super::excused::Excused;
 use super::lost::LostTraffic;
 use super::scenario::Fault;
+use arbiter_core::access::{AccessEvent, Grantee};
 use arbiter_core::command::{Action, Cause, MemberStep, Outcome, RestartEnding};
 use arbiter_core::evidence::Evidence;
-use arbiter_core::ids::{GatewayId, InstanceId, IntentId, NodeId, PathId};
+use arbiter_core::ids::{Fingerprint, GatewayId, InstanceId, IntentId, LogIndex, NodeId, PathId};
 use arbiter_core::policy::Policy;
 use arbiter_core::state::{Entry, Event};
 use arbiter_guarantees::{Call, Quiet, Violation};
@@ -55,6 +56,14 @@ pub struct Acknowledged {
     pub what: String,
 }
 
+/// A revocation that was acknowledged to an operator.
+#[derive(Debug, Clone)]
+pub struct Revocation {
+    pub certificate: Fingerprint,
+    /// A state with this entry has it.
+    pub index: LogIndex,
+}
+
 #[derive(Debug, Default)]
 pub struct Record {
     /// The timeline: when, and what.
@@ -65,6 +74,7 @@ pub struct Record {
     /// The events of each log entry, as recorded by the first node that applied it.
     pub history: BTreeMap<u64, (NodeId, Vec<Event>)>,
     pub acknowledged: Vec<Acknowledged>,
+    pub revoked: Vec<Revocation>,
     /// Times in which a pause was reported quiet.
     pub quiet: Vec<Quiet>,
     /// The beginning of the current quiet time, if there is one.
@@ -125,6 +135,10 @@ pub struct Record {
     pub unpingable: BTreeSet<NodeId>,
     /// The nemesis `majority-lost` has begun in this run.
     pub recovering: bool,
+    /// That nemesis or `life` goes on now. Each needs the cluster for itself.
+    pub is_rebuilding: bool,
+    /// The nodes that `life` has yet to bring back.
+    pub returning: BTreeSet<NodeId>,
     /// The log index of the newest recovery. Before it, the survivor's log may differ from what the lost majority had committed.
     pub recovered: u64,
     /// A hash of everything that happened.
@@ -258,6 +272,7 @@ impl Trace {
                     events.push(event.clone());
                     // This also counts if the operator got no answer.
                     if let Event::Readmitted { node, .. }
+                    | Event::AccessChanged { change: AccessEvent::Joined(Grantee::Node(node)), .. }
                     | Event::InstanceReplaced { node, .. }
                     | Event::MemberChanged { node, step: MemberStep::Add, .. } = &event
                     {

@@ -20,7 +20,7 @@ fn the_document_has_every_planted_bug_with_the_seed_that_found_it() {
         assert_eq!(name, format!("`{}`", bug.name), "the rows must have the order of the catalogue");
         assert_eq!(says, bug.says, "the row of {name}");
         assert!(
-            ["S1", "S2", "S3", "S4", "S5", "S6", "S7", "L1", "L2", "L3", "T1", "T2", "T3", "T4"]
+            ["S1", "S2", "S3", "S4", "S5", "S6", "S7", "S8", "L1", "L2", "L3", "T1", "T2", "T3", "T4"]
                 .contains(&broke),
             "{name} breaks {broke}"
         );

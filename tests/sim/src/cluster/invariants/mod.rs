@@ -12,6 +12,7 @@ mod s4;
 pub mod s5;
 pub mod s6;
 pub mod s7;
+pub mod s8;
 pub mod shown;
 mod sight;
 pub mod t1;

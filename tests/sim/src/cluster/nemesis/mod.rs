@@ -2,6 +2,7 @@
 
 mod cloud;
 mod half_bad;
+mod life;
 mod members;
 mod names;
 mod network;
@@ -167,6 +168,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "role-may-not-start" => role::start_denied,
     "role-powerless" => role::powerless,
     "majority-lost" => recovery::lost_majority,
+    "life" => life::life,
     "operator-pause" => operators::pause,
     "operator-pin" => operators::pin,
     "operator-switchover" => operators::switchover,

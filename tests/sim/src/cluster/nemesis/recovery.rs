@@ -19,14 +19,21 @@ pub(super) async fn lost_majority(sim: Arc<Sim>, mut random: Random) {
         return;
     }
     // At most once in a run, because nothing moves for more than a minute afterwards.
-    if sim.trace.with(|record| std::mem::replace(&mut record.recovering, true)) {
+    if sim.trace.with(|record| record.is_rebuilding || std::mem::replace(&mut record.recovering, true)) {
         return;
     }
+
+    sim.trace.with(|record| record.is_rebuilding = true);
+    lose_majority(&sim, &mut random).await;
+    sim.trace.with(|record| record.is_rebuilding = false);
+}
+
+async fn lose_majority(sim: &Sim, random: &mut Random) {
     let Some(gateway) = random.pick(sim.gateways()) else { return };
     // An operator does not choose a node that is about to be removed.
     let staying: Vec<_> = sim.staying().into_iter().filter(|node| *node != gateway).collect();
     let Some(survivor) = random.pick(&staying) else { return };
-    let rest = others(&sim, survivor);
+    let rest = others(sim, survivor);
     sim.net.part(&[survivor], &rest, Some("cut-before-recovery"));
     let elsewhere = || sim.leader().is_some_and(|leader| leader != survivor);
     if until(100, 100, elsewhere).await
@@ -48,7 +55,7 @@ pub(super) async fn lost_majority(sim: Arc<Sim>, mut random: Random) {
         }
     }
     // It may have been chosen for removal meanwhile.
-    if sim.staying().contains(&survivor) && sim.recover_alone(survivor, &mut random) {
+    if sim.staying().contains(&survivor) && sim.recover_alone(survivor, None, random) {
         sim.trace.landed("majority-lost");
     }
     sim.net.part(&[survivor], &rest, None);

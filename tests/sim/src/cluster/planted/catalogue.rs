@@ -282,6 +282,24 @@ pub const PLANTED: &[Planted] = &[
             20,
         ),
     ),
+    with_nemesis(
+        "life",
+        bug(
+            "old-membership-counts",
+            "a new disk votes by a membership from before its admission",
+            &[Storage(Store::OldMembershipCounts)],
+            40,
+        ),
+    ),
+    with_nemesis(
+        "life",
+        bug(
+            "file-overrules-log",
+            "a node's file replaces the log's access list if its serial is higher",
+            &[Guard(Bug::FileOverrulesLog)],
+            20,
+        ),
+    ),
     bug(
         "half-change-left",
         "a change of members that a dead leader has left unfinished is not completed",

@@ -1,0 +1,122 @@
+//! Tokens, revocations, and the one step that brings a node back, as an admin makes them.
+
+use super::keys::Keys;
+use super::members::{AGAIN_AFTER, TRIES};
+use super::sim::Sim;
+use super::trace::Revocation;
+use arbiter_core::access::{AccessChange, AccessList, Grantee, Invitation, SecretText};
+use arbiter_core::ids::{Fingerprint, NodeId, TokenId};
+use arbiter_core::state::ClusterState;
+use arbiter_core::time::UnixMs;
+use arbiter_raft::Standing;
+use std::sync::Arc;
+use std::time::Duration;
+
+impl Sim {
+    /// Returns the leader's state after the change, if that is acknowledged.
+    async fn change_access(&self, change: AccessChange) -> Option<Arc<ClusterState>> {
+        let raft = self.raft(self.leader()?)?;
+        match raft.change_access(change, "somebody").await {
+            Ok(()) => Some(Arc::clone(&raft.state().borrow())),
+            Err(error) => {
+                self.trace.say(format!("a change of access is not acknowledged: {error}"));
+                None
+            }
+        }
+    }
+
+    /// Makes a token, and uses it for a new key.
+    pub async fn grant(&self, grantee: Grantee) -> Option<(Fingerprint, Arc<ClusterState>)> {
+        let certificate = Fingerprint(format!("the key of {grantee:?} from {} ms", self.trace.now_ms()));
+        let token = TokenId(certificate.0.clone());
+        let invitation = Invitation {
+            id: token.clone(),
+            grantee,
+            proof_key: SecretText(String::new()),
+            expires: UnixMs(u64::MAX),
+            by: "somebody".to_owned(),
+            used_by: None,
+        };
+
+        self.change_access(AccessChange::Invite(invitation)).await?;
+        let state =
+            self.change_access(AccessChange::Redeem { token, certificate: certificate.clone() }).await?;
+        Some((certificate, state))
+    }
+
+    /// S8 holds for the certificate from the acknowledgement on.
+    pub async fn revoke(&self, change: AccessChange, certificate: Option<Fingerprint>) -> Option<()> {
+        let index = self.change_access(change).await?.applied.index;
+        let revoked = certificate.map(|certificate| Revocation { certificate, index });
+        self.trace.with(|record| record.revoked.extend(revoked));
+        Some(())
+    }
+
+    /// `member invite`, and `arbiterd join` on a new host. The old one runs until the token is used.
+    pub async fn new_host_joins(&self, node: NodeId) -> Option<()> {
+        let (own, state) = self.grant(Grantee::Node(node)).await?;
+        let AccessList { nodes, people, .. } = AccessList::clone(&state.access);
+        let list = Arc::new(AccessList { nodes, people, ..AccessList::default() });
+
+        self.wipe(node, Duration::ZERO);
+        self.net.admitted(node);
+        self.net
+            .change_keys(node, |keys| *keys = Keys { own: Some(own), list, is_joining: true, cluster: None });
+        self.trace.landed("joined-by-token");
+        Some(())
+    }
+
+    /// Repeats the one step until it is acknowledged, and waits until the node votes. Returns whether it does.
+    ///
+    /// The step is `member replace`, or a token for a host without a key that the cluster accepts.
+    pub async fn bring_back(&self, node: NodeId, by_token: bool) -> bool {
+        self.with(node, |host| host.held_back = false);
+        let mut is_acknowledged = false;
+        for _ in 0..TRIES {
+            if !self.staying().contains(&node) || is_acknowledged && self.votes(node) {
+                self.trace.with(|record| record.returning.remove(&node));
+                return true;
+            }
+
+            if by_token && !is_acknowledged || self.needs_token(node) {
+                is_acknowledged = self.new_host_joins(node).await.is_some();
+            } else if !is_acknowledged {
+                is_acknowledged = self.votes(node) || self.readmit(node).await;
+            }
+            tokio::time::sleep(AGAIN_AFTER).await;
+        }
+        false
+    }
+
+    /// The log lacks its key, or it knows the key of no voter.
+    fn needs_token(&self, node: NodeId) -> bool {
+        let Some(leader) = self.leader().and_then(|leader| self.raft(leader)) else { return false };
+        let state = Arc::clone(&leader.state().borrow());
+        let voters = leader.view().borrow().voters.clone();
+        let keys = self.net.keys(node);
+
+        let knows_one = voters
+            .iter()
+            .any(|voter| *voter != node && self.net.keys(*voter).are_accepted(*voter, &keys.list));
+        leader.is_current(&state) && !(knows_one && keys.are_accepted(node, &state.access))
+    }
+
+    fn votes(&self, node: NodeId) -> bool {
+        let Some(raft) = self.raft(node) else { return false };
+        let view = raft.view().borrow().clone();
+        let state = Arc::clone(&raft.state().borrow());
+
+        let has_vote =
+            view.standing == Standing::Member && view.voters.contains(&node) && view.joint.is_none();
+        has_vote && state.recorded_disk(node) == Some(view.incarnation) && raft.is_current(&state)
+    }
+
+    /// After all faults have ended: completes what `life` has begun, one node after the other.
+    pub async fn bring_all_back(&self) {
+        let mut returning = Vec::from_iter(self.trace.with(|record| record.returning.clone()));
+        returning.sort_by_key(|node| self.with(*node, |host| host.held_back));
+        for node in returning {
+            self.bring_back(node, false).await;
+        }
+    }
+}
