@@ -118,15 +118,19 @@ impl PreflightSchedule {
         }
     }
 
-    /// A node that was only away, as in a restart, is no problem when it is back. The repeated examination will reach it.
+    /// A node that was only away, as in a restart, is no problem when it is back. Nor are the status checks that its instance failed
+    /// meanwhile. The repeated examination finds what still holds.
     pub fn excuse_returned(&mut self, policy: &Policy, hears: impl Fn(NodeId) -> bool) {
         let Some((_, newest)) = self.newest.as_mut().filter(|_| !self.under_way) else { return };
 
         for node in self.unheard.extract_if(.., |node| hears(*node)) {
             let name = policy.node_name(node);
-            newest
-                .findings
-                .retain(|Finding { alarm, .. }| alarm.code != Code::NotExamined || alarm.subject != name);
+            let gateway = policy.gateway_of_node(node);
+            newest.findings.retain(|Finding { alarm, .. }| match alarm.code {
+                Code::NotExamined => alarm.subject != name,
+                Code::InstanceImpaired => gateway.is_none_or(|gateway| alarm.subject != gateway.id.as_str()),
+                _ => true,
+            });
         }
     }
 

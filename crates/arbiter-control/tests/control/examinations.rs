@@ -225,3 +225,19 @@ async fn a_node_that_has_missed_an_examination_raises_no_alarm_when_it_is_back_a
     world.pass(FIRST_MS).await;
     assert!(world.examiners.runs().iter().any(|visit| visit.by == TWO && visit.of == WITNESS));
 }
+
+#[tokio::test(start_paused = true)]
+async fn failed_status_checks_are_forgotten_when_their_gateway_returns() {
+    let mut world = World::settled(reference(), WITNESS).await;
+    let impaired = ["strongswan-1", "strongswan-2"].map(|name| Alarm::new(Code::InstanceImpaired, name, ""));
+    world.examiners.set(WITNESS, PreflightAnswer::Finds(impaired.to_vec()));
+    world.kill(ONE);
+    world.pass(FIRST_MS).await;
+    assert_eq!(examined(&world.snapshot(WITNESS).await.alarms).len(), 3);
+
+    world.start(ONE);
+    world.pass(1_000).await;
+    let alarms = world.snapshot(WITNESS).await.alarms;
+    let subjects: Vec<_> = examined(&alarms).iter().map(|alarm| &alarm.subject).collect();
+    assert_eq!(subjects, ["strongswan-2"]);
+}
