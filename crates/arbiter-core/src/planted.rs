@@ -114,6 +114,8 @@ pub enum Bug {
     OwnEarsOnly,
     /// A gateway is stopped although the cluster needs its node for a majority.
     MajoritySpent,
+    /// A gateway is stopped although somebody else points routes at it.
+    ContestedStopped,
     /// Lost probes count although none was ever answered.
     SilenceIsEvidence,
     /// A frozen route stays on a path that fails.

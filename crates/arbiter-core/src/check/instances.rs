@@ -1,7 +1,7 @@
 //! The conditions for stopping or starting an instance, and for closing the slot.
 
 use super::observed::{Observed, require};
-use super::restart;
+use super::{contested, restart};
 use crate::command::{Cause, RestartEnding};
 use crate::evidence::{Evidence, FAILED_STARTS, InstanceFacts, InstanceState, SCHEDULED_STOP};
 use crate::ids::{GatewayId, InstanceId, NodeId};
@@ -70,6 +70,7 @@ pub(super) fn check_stop(
     if cause == Cause::OperatorRestart {
         return restart::routes_keep_working(state, &observed, gateway);
     }
+    contested::is_uncontested(state, evidence, gateway, now)?;
     routes_have_moved(state, &observed, gateway)
 }
 

@@ -6,6 +6,7 @@
 //! permissive.
 
 mod address;
+mod contested;
 mod instances;
 mod line;
 mod observed;
@@ -17,6 +18,8 @@ mod trial;
 pub(crate) mod ask;
 #[cfg(test)]
 mod tests;
+
+pub use contested::contested_by;
 
 use crate::command::{Action, Cause, Intent, RestartEnding};
 use crate::evidence::Evidence;
@@ -130,6 +133,10 @@ pub fn evidence_for<'a>(
                     state.policy.path(&assignment.path).is_some_and(|p| p.gateway.as_ref() == Some(gateway))
                 });
                 routes.extend(on_it.map(|(route, _)| route.clone()));
+                let contesting = evidence.routes.keys().find(|route| {
+                    contested_by(state, evidence, route).is_some_and(|contested| contested.id == *gateway)
+                });
+                routes.extend(contesting.cloned());
                 if state.restart_of(gateway).is_some() {
                     routes.extend(restart::routes_over(&state.policy, gateway).map(|route| route.id.clone()));
                 }

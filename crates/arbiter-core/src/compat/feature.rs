@@ -99,6 +99,8 @@ pub enum Feature {
     /// A member's record has its address and its vote. One entry replaces its disk and key, or ends all trust in it. No file replaces the
     /// access list.
     MemberRecords,
+    /// A silent gateway at which somebody else points routes is not stopped.
+    ContestedGateways,
 }
 
 impl Feature {
@@ -143,7 +145,7 @@ impl Feature {
             | Self::AccessList
             | Self::Bgp
             | Self::TypedCauses => 8,
-            Self::MemberRecords => 9,
+            Self::MemberRecords | Self::ContestedGateways => 9,
         }
     }
 }

@@ -26,6 +26,11 @@ impl ClusterState {
         self.has(Feature::CarefulStops)
     }
 
+    /// Earlier rules stop a gateway at which somebody else points routes.
+    pub(crate) fn spares_contested(&self) -> bool {
+        self.has(Feature::ContestedGateways) && !planted(Bug::ContestedStopped)
+    }
+
     /// Earlier rules take any other silent node of a zone for a failure of that zone.
     pub(crate) const fn compares_silences(&self) -> bool {
         self.has(Feature::CarefulStops)

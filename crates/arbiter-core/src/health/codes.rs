@@ -163,10 +163,12 @@ codes! {
     Drift = "drift", Warning, "a route was changed outside Route Arbiter",
         "find out who did it: look for `ReplaceRoute` in CloudTrail. If it was Terraform, let it ignore this \
          route";
-    /// Often it is an old script or Terraform. In CloudTrail, its `ReplaceRoute` calls have no `arbiter/` in the user agent. Without a
-    /// switchover, repairs start again after `drift_window`.
+    /// Often it is an old script or Terraform. In CloudTrail, its `ReplaceRoute` calls have no `arbiter/` in the user agent. If they
+    /// have, and `arbiterctl history` lacks them, they come from a second cluster: one that was installed twice, or the old nodes after a
+    /// recovery. Without a switchover, repairs start again after `drift_window`.
     DriftWar = "drift-war", Critical, "somebody keeps changing a route: Route Arbiter no longer repairs it",
-        "stop the program that changes it. Then run `arbiterctl switchover ROUTE PATH`";
+        "stop what changes it: a script, Terraform, or a second cluster, such as the old nodes after a recovery. \
+         Then run `arbiterctl switchover ROUTE PATH`";
     /// `UNSETTLED` in `arbiterctl status` lists these calls.
     Unsettled = "unsettled", Info, "a call is under way, or its outcome is not known yet",
         "wait: this ends within seconds";

@@ -2,7 +2,7 @@
 
 use super::situation::busy;
 use super::starts::{self, shown_since_start, start};
-use super::stops::{costs_majority, no_other_gateway, owes_start, still_boots, stop, unfit};
+use super::stops::{contested, costs_majority, no_other_gateway, owes_start, still_boots, stop, unfit};
 use super::{Act, Plan, Situation, restart};
 use crate::command::{Cause, Mode, RestartEnding};
 use crate::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, Verdict};
@@ -123,6 +123,7 @@ fn blocker(
     if let Some(why) = no_other_gateway(situation, gateway)
         .or_else(|| owes_start(situation, gateway))
         .or_else(|| costs_majority(situation, gateway))
+        .or_else(|| contested(situation, gateway))
     {
         return Some(why);
     }

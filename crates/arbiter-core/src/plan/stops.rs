@@ -6,8 +6,9 @@ use crate::evidence::{InstanceFacts, InstanceState};
 use crate::ids::NodeId;
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
-use crate::policy::Gateway;
+use crate::policy::{Gateway, Route};
 use crate::state::ClusterState;
+use crate::time::HumanMs;
 use crate::verdict;
 
 /// Nodes whose silence began within this time may have failed together with their zone: a zone fails within minutes.
@@ -71,6 +72,49 @@ pub(super) fn costs_majority(situation: &Situation<'_>, gateway: &Gateway) -> Op
         "without it, the cluster has no majority, and nobody could start it again: {} must come back first",
         names.join(" and ")
     ))
+}
+
+/// Why a silent gateway may be alive, and in use by somebody who reaches it. One route is enough: a recovered survivor answers only after
+/// its first wait, and then gives up for a while.
+pub(super) fn contested(situation: &Situation<'_>, gateway: &Gateway) -> Option<String> {
+    let state = situation.state;
+    if !state.spares_contested() {
+        return None;
+    }
+
+    let recorded = state.instances.get(&gateway.instance).and_then(|record| record.contested);
+    let seen = state.policy.routes.iter().filter_map(|route| diverted_for_ms(situation, route, gateway));
+    let ago_ms = seen.chain(recorded.map(|at| situation.now.since_ms(at))).min()?;
+
+    let left_ms = state.policy.timing.contested_for_ms().saturating_sub(ago_ms);
+    (left_ms > 0).then(|| {
+        format!(
+            "somebody else points routes at it, perhaps a second cluster that reaches it. If that ends, it is restarted in {}",
+            HumanMs(left_ms)
+        )
+    })
+}
+
+/// For how long a route has pointed at a gateway against its assignment, if that began after the gateway fell silent.
+fn diverted_for_ms(situation: &Situation<'_>, route: &Route, gateway: &Gateway) -> Option<u64> {
+    let Situation { state, evidence, .. } = *situation;
+    let verdict::Freshness::Stale { for_ms: silent_ms } =
+        verdict::freshness(&state.policy, evidence, gateway.node)
+    else {
+        return None;
+    };
+
+    // No stop is due yet, and an outdated read just after the failover would raise a false alarm.
+    if silent_ms < state.policy.remediation.remediate_after_ms / 2 {
+        return None;
+    }
+
+    let assignment = state.assignments.get(&route.id)?;
+    let facts = evidence.routes.get(&route.id)?;
+    let found = state.policy.path_by_target(route, facts.target.as_ref()?)?;
+    let is_foreign = assignment.is_acknowledged() && found.target != assignment.target;
+    let is_here = found.gateway.as_ref() == Some(&gateway.id);
+    (is_foreign && is_here && facts.target_for_ms <= silent_ms).then_some(facts.target_for_ms)
 }
 
 /// Why a gateway that EC2 has started gets more time.

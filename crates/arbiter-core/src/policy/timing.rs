@@ -126,6 +126,12 @@ impl Timing {
         self.freeze_window_ms / u64::from(self.freeze_moves.max(1))
     }
 
+    /// How long a silent gateway is not stopped after somebody else has pointed a route at it. A second cluster that has used up its
+    /// repairs tries again after one `drift_window`, so the hold must outlast that.
+    pub const fn contested_for_ms(&self) -> u64 {
+        self.drift_window_ms.saturating_mul(2)
+    }
+
     /// How long a reading of the provider counts as evidence: two rounds of reading and one call.
     pub fn observation_stale_after_ms(&self) -> u64 {
         self.reconcile_interval_ms.saturating_mul(2).saturating_add(self.call_timeout_ms)

@@ -83,6 +83,9 @@ pub struct InstanceRecord {
     /// When its node last gave back the permission to go. It may have been `Down` until then. Since rules version 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub returned: Option<LogMs>,
+    /// When the cluster last took back a route that somebody else had pointed at it while its node was silent. Since rules version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub contested: Option<LogMs>,
     /// The last stop that did not happen, until one does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub missed: Option<MissedStop>,

@@ -4,7 +4,7 @@ use super::{ClusterState, MissedStop, RestartLock, START_SERIES_MS, StopEnd};
 use crate::check;
 use crate::command::{Action, Cause, Outcome, Refusal, RestartEnding};
 use crate::evidence::Evidence;
-use crate::ids::{GatewayId, InstanceId, IntentId};
+use crate::ids::{GatewayId, InstanceId, IntentId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::time::{HumanMs, LogMs};
 
@@ -164,6 +164,19 @@ impl ClusterState {
         });
         let used_up = used >= usize::try_from(limits.attempts).unwrap_or(usize::MAX);
         !allowed || used_up || self.is_worked_on(&slot.gateway)
+    }
+
+    /// Remembers the silent gateway from which an accepted intent takes a route back. After the call, no read shows that any more.
+    pub(super) fn note_contested(&mut self, route: &RouteId, cause: Cause, evidence: &Evidence) {
+        // A reissue corrects a call of this cluster.
+        if cause == Cause::Reissue {
+            return;
+        }
+        let Some(gateway) = check::contested_by(self, evidence, route) else { return };
+
+        let instance = gateway.instance.clone();
+        let now = self.log_now();
+        self.instances.entry(instance).or_default().contested = Some(now);
     }
 
     /// Records an accepted stop. It opens the slot, or belongs to the open one.

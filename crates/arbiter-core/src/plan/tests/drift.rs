@@ -133,6 +133,7 @@ fn after_three_repairs_in_ten_minutes_drift_is_only_reported() {
     }
     let plan = cluster.plan(&drifted);
     assert!(plan.actions.is_empty() && plan.alarms(Code::DriftWar));
+    assert!(plan.alarms.iter().any(|alarm| alarm.remedy().contains("a second cluster")));
     assert!(cluster.intends(set(1, Some(eni(7)), 1), Cause::DriftRepair, &drifted).is_err());
     cluster.after(420_000);
     assert_eq!(cluster.action_for(1, &drifted), repair(), "the first is ten minutes ago");

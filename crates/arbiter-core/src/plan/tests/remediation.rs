@@ -4,7 +4,7 @@ use super::reference;
 use crate::command::{Action, Cause, Refusal};
 use crate::evidence::Verdict::{Down, Unknown, Up};
 use crate::evidence::{Ending, Evidence, InstanceState};
-use crate::fixture::{Cluster, LONG_MS, gateway, policy_with, stop};
+use crate::fixture::{Cluster, LONG_MS, eni, gateway, policy_with, stop};
 use crate::health::Code;
 use crate::ids::NodeId;
 use crate::rules::proves;
@@ -217,4 +217,29 @@ fn never_the_last_gateway_that_runs() {
     unknown.instances.remove(&gateway(2));
     held(&mut cluster, &unknown, "no other gateway is running");
     assert!(plans_stop(&cluster, &evidence));
+}
+
+#[test]
+fn a_silent_gateway_at_which_somebody_else_points_a_route_is_not_stopped() {
+    proves("remediate.not-while-contested");
+    let (mut cluster, evidence) = dead(120_000);
+    cluster.after(120_000);
+    let diverted = evidence.clone().points_to(1, Some(eni(1)), 0);
+    held(&mut cluster, &diverted, "a second cluster");
+
+    // The route is taken back, and the other cluster makes no repair for a whole window. A new leader has seen nothing of it.
+    assert_eq!(cluster.does(&diverted).len(), 1);
+    cluster.led_by(2);
+    cluster.after(1_199_999);
+    held(&mut cluster, &evidence, "a second cluster");
+
+    cluster.after(1);
+    assert_eq!(cluster.does(&evidence)[0].action, stop(1));
+}
+
+#[test]
+fn a_route_that_came_to_a_gateway_before_it_died_does_not_delay_its_restart() {
+    let (mut cluster, evidence) = dead(120_000);
+    let done = cluster.does(&evidence.points_to(2, Some(eni(1)), 120_001));
+    assert_eq!(done.last().unwrap().action, stop(1));
 }

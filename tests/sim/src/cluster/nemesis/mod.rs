@@ -196,6 +196,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "stop-unanswered" if second::any => second::choices::stop_unanswered,
     "moved-and-cut" if second::has_two_tunnels => second::choices::moved_and_cut,
     "frozen-and-dead" if second::has_two_tunnels => second::choices::frozen_and_dead,
+    "gateway-contested" if second::has_two_tunnels => second::restarts::contested,
     "site-cut" if second::any => second::choices::site_cut,
     "not-forwarding" if second::any => second::choices::not_forwarding,
     "bfd-off" if second::has_bfd => second::choices::bfd_off,

@@ -315,6 +315,15 @@ pub const PLANTED: &[Planted] = &[
             20,
         ),
     ),
+    with_second_event(
+        "gateway-contested",
+        bug(
+            "contested-stopped",
+            "a gateway is stopped although somebody else points routes at it",
+            &[Guard(Bug::ContestedStopped)],
+            10,
+        ),
+    ),
     bug(
         "silence-is-evidence",
         "lost probes count although none was ever answered",

@@ -23,7 +23,7 @@ impl Scene {
     }
 
     /// Without other faults, this must be so.
-    fn expects(&self, guarantee: &'static str, is_so: bool, otherwise: &str) {
+    pub(super) fn expects(&self, guarantee: &'static str, is_so: bool, otherwise: &str) {
         if self.is_alone() && !is_so {
             self.sim.trace.violation(guarantee, format!("{}: {otherwise}", self.name));
         }
