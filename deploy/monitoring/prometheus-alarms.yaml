@@ -203,14 +203,14 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a gateway that is Down can't be stopped and started"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a machine that is Down can't be stopped and started"
           description: "see the reason in the alarm. If the instance is gone, launch a new one with its interface"
       - alert: RouteArbiterStartFails
         expr: max by (job, subject) (arbiter_alarm_active{code="start-fails"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}EC2 does not start a gateway's instance"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}EC2 does not start a machine's instance"
           description: "remove the cause that the alarm names. For `Client.InternalError`, allow `kms:CreateGrant` on the key of its volumes to the nodes' role, with the condition `kms:GrantIsForAWSResource`. The instance is then started automatically"
       - alert: RouteArbiterEventScheduled
         expr: max by (job, subject) (arbiter_alarm_active{code="event-scheduled"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))

@@ -87,13 +87,18 @@ fn check_same_cluster(present: &Policy, wanted: &Policy) -> Result<(), &'static 
     }
 }
 
-/// A gateway whose instance the file does not name goes on to follow its interface.
+/// A gateway whose instance the file does not name goes on to follow its interface. So does a witness.
 fn without_found_instances(policy: &Policy, file: &Policy) -> Policy {
     let mut policy = policy.clone();
     for unnamed in file.gateways.iter().filter(|gateway| !gateway.has_instance()) {
         let same =
             policy.gateways.iter_mut().filter(|it| it.id == unnamed.id || it.interface == unnamed.interface);
         same.for_each(|gateway| gateway.instance = unnamed.instance.clone());
+    }
+    for witness in &mut policy.restartable_witnesses {
+        if let Some(unnamed) = file.restartable_witness(witness.node).filter(|known| !known.has_instance()) {
+            witness.instance = unnamed.instance.clone();
+        }
     }
     policy
 }

@@ -117,7 +117,7 @@ fn mutation(policy: &Policy, action: &Action, evidence: &Evidence) -> Option<Mut
 
 /// Whether no node can see the gateway. Usually its kernel has crashed, and EC2 would wait minutes for its operating system to shut down.
 fn is_unseen(policy: &Policy, gateway: &GatewayId, evidence: &Evidence) -> bool {
-    policy.gateway(gateway).is_some_and(|gateway| !verdict::can_be_seen(policy, evidence, gateway))
+    policy.machine(gateway).is_some_and(|gateway| !verdict::can_be_seen(policy, evidence, gateway))
 }
 
 /// Whether a call may still be sent: the dispatch window must be open, and the hypervisor must not have stopped this host since the

@@ -100,12 +100,12 @@ impl Names {
             Some((route.id.clone(), RouteId::clone(by_key.get(&route.key())?)))
         };
         let gateway = |gateway: &arbiter_core::policy::Gateway| {
-            let same = new.gateway_of_instance(&gateway.instance)?;
+            let same = new.machine_of_instance(&gateway.instance)?;
             (same.interface == gateway.interface).then(|| (gateway.id.clone(), same.id.clone()))
         };
         Self {
             routes: old.routes.iter().filter_map(route).collect(),
-            gateways: old.gateways.iter().filter_map(gateway).collect(),
+            gateways: old.machines().filter_map(gateway).collect(),
         }
     }
 }
@@ -392,7 +392,7 @@ impl ProviderView {
             event: held.seen.event.clone(),
         };
         let with_dry_run = |(id, held): (&GatewayId, &Held<InstanceSeen>)| {
-            let instance = self.policy.gateway(id).map(|gateway| &gateway.instance);
+            let instance = self.policy.machine(id).map(|gateway| &gateway.instance);
             let asked = instance.and_then(|instance| self.dry_runs.get(instance));
             let asked = asked.filter(|(at, _)| now.since_ms(*at) < DRY_RUN_COUNTS_MS);
             let mut facts = facts(held);

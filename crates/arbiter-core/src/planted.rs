@@ -116,6 +116,8 @@ pub enum Bug {
     MajoritySpent,
     /// A gateway is stopped although somebody else points routes at it.
     ContestedStopped,
+    /// A dead witness is not restarted, although the policy names its instance.
+    WitnessLeftDead,
     /// Lost probes count although none was ever answered.
     SilenceIsEvidence,
     /// A frozen route stays on a path that fails.

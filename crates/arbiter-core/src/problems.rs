@@ -235,6 +235,7 @@ impl Raised<'_> {
         }
         if let Some(probe) = policy.probes.iter().find(|probe| probe.id.as_str() == name) {
             return vec![match &probe.subject {
+                Subject::Gateway(witness) if policy.gateway(witness).is_none() => format!("node {witness}"),
                 Subject::Gateway(gateway) => format!("gateway {gateway}"),
                 Subject::Path(path) => place_of_path(policy, path),
                 Subject::Route(route) => format!("route {route}"),

@@ -459,6 +459,8 @@ rules! {
         "A gateway is not stopped while another node in its zone fell silent with it, for at most 15 minutes."
     "remediate.leaves-a-majority":
         "No gateway is stopped, not even at an operator's request, if its node is needed for a majority that can start it again."
+    "remediate.witness-if-offered":
+        "A witness is restarted like a gateway, but only if the policy names its instance."
     "remediate.not-while-contested":
         "A gateway is not stopped for twice `drift_window` after somebody else has pointed a route at it while its node was silent."
     "remediate.not-while-it-boots":

@@ -3,7 +3,7 @@
 use crate::assumed_role::AssumedRole;
 use crate::provider::Ec2;
 use arbiter_control::provider::{Observation, ProviderError, Scope};
-use arbiter_core::policy::{Policy, Role};
+use arbiter_core::policy::{Gateway, Policy, Role};
 use std::borrow::Cow;
 use std::ops::Deref;
 use std::sync::{Arc, PoisonError};
@@ -58,6 +58,11 @@ impl Ec2 {
                     .cloned()
                     .collect(),
                 gateways: policy.gateways.iter().filter(|it| it.role.as_ref() == role).cloned().collect(),
+                restartable_witnesses: if role.is_none() {
+                    policy.restartable_witnesses.clone()
+                } else {
+                    Vec::new()
+                },
                 paths: policy.paths.clone(),
                 timing: policy.timing.clone(),
                 remediation: policy.remediation.clone(),
@@ -82,7 +87,10 @@ impl Ec2 {
         let mut reads = Vec::new();
         for (account, part) in self.parts(policy) {
             // A read without a request must not count as an answer of EC2.
-            if !part.routes.is_empty() || scope == Scope::All && !part.gateways.is_empty() {
+            if !part.routes.is_empty()
+                || scope == Scope::All
+                    && (!part.gateways.is_empty() || part.machines().any(Gateway::has_instance))
+            {
                 reads.push(async move { account.read_account(&part, scope).await });
             }
         }

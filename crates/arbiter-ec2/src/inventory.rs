@@ -1,17 +1,19 @@
-//! Reads whole VPCs, for `arbiterd discover`. The nodes read only what the policy names ([`crate::describe`]).
+//! Searches VPCs, mostly for `arbiterd discover`. The control loop reads only what the policy names ([`crate::describe`]).
 
 use crate::describe::{PAGE_SIZE, filter};
-use crate::facts::{is_deleted_with_instance, is_spot, state_of, table_routes};
+use crate::facts::{attached_instance, is_deleted_with_instance, is_spot, state_of, table_routes};
 use crate::provider::Ec2;
 use crate::rate_limit::Api;
 use crate::vpc::{VpcElasticIp, VpcInstance, VpcInterface, VpcTable};
 use arbiter_control::provider::ProviderError;
+use arbiter_core::ids::InstanceId;
 use arbiter_core::policy::Selection;
 use aws_sdk_ec2::types::{
     Filter, Instance, NetworkInterface, RouteTable, RouteTableAssociationStateCode as AssociationState, Tag,
 };
 use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 /// The page size for interfaces. With fifty pages, a VPC may have 25,000 of them. A page of interfaces with many
 /// addresses each still has less than half of the bytes that are accepted.
@@ -91,6 +93,30 @@ impl Ec2 {
                 Ok((page.network_interfaces.unwrap_or_default(), page.next_token))
             });
             Ok(pages.await?.iter().filter_map(interface).collect())
+        })
+    }
+
+    /// The instance that has this private address, in the VPC of the interface `beside`. Other VPCs may use the same address.
+    ///
+    /// # Errors
+    /// As [`Ec2::tables_in`].
+    pub fn instance_at<'a>(
+        &'a self,
+        address: IpAddr,
+        beside: &'a str,
+    ) -> BoxFuture<'a, Result<Option<InstanceId>, ProviderError>> {
+        Box::pin(async move {
+            let known = self.interfaces(&[beside.to_owned()].into()).await.complete()?;
+            let Some(vpc) = known.first().and_then(NetworkInterface::vpc_id) else { return Ok(None) };
+
+            let filters =
+                [filter("vpc-id", &[vpc.to_owned()]), filter("private-ip-address", &[address.to_string()])];
+            let pages = self.pages(Api::DescribeNetworkInterfaces, |token| async {
+                let page = self.client.describe_network_interfaces().set_filters(Some(filters.to_vec()));
+                let page = page.max_results(PAGE_SIZE).set_next_token(token).send().await?;
+                Ok((page.network_interfaces.unwrap_or_default(), page.next_token))
+            });
+            Ok(pages.await?.iter().find_map(attached_instance).map(InstanceId::from))
         })
     }
 

@@ -5,7 +5,7 @@
 
 use arbiter_control::provider::InstanceSeen;
 use arbiter_core::ids::InstanceId;
-use arbiter_core::policy::Gateway;
+use arbiter_core::policy::{Gateway, Policy};
 use arbiter_core::time::MonoMs;
 use std::collections::BTreeMap;
 
@@ -40,9 +40,9 @@ fn key(gateway: &Gateway) -> (InstanceId, String) {
 }
 
 impl Memory {
-    /// Forgets all gateways except these.
-    pub fn keep(&mut self, gateways: &[Gateway]) {
-        self.gateways.retain(|known, _| gateways.iter().any(|gateway| key(gateway) == *known));
+    /// Forgets all machines that this policy does not have.
+    pub fn keep(&mut self, policy: &Policy) {
+        self.gateways.retain(|known, _| policy.machines().any(|machine| key(machine) == *known));
     }
 
     /// Completes what a read at `now` has shown of a gateway with what is known from earlier reads. What can change at any
@@ -182,7 +182,7 @@ mod tests {
         assert!(doubt(Shown { instance: false, ..ALL }).unwrap().contains("Auto Scaling"));
         assert!(doubt(Shown { interface: false, ..ALL }).is_none(), "the interface was read before");
         assert_eq!(doubt(Shown { instance: false, ..ALL }), None);
-        memory.keep(&[]);
+        memory.keep(&Policy::default());
         assert!(memory.gateways.is_empty());
     }
 }

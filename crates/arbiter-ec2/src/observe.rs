@@ -45,7 +45,8 @@ impl Ec2 {
     ) -> Result<(Observation, Tables), ProviderError> {
         let ids = policy.vpc_routes().map(|route| route.table().to_owned()).collect();
         let mut by_zone: BTreeMap<&str, Vec<&Gateway>> = BTreeMap::new();
-        for gateway in policy.gateways.iter().filter(|_| scope == Scope::All) {
+        let witnesses = policy.restartable_witnesses.iter().filter(|witness| witness.has_instance());
+        for gateway in policy.gateways.iter().chain(witnesses).filter(|_| scope == Scope::All) {
             by_zone.entry(&gateway.zone).or_default().push(gateway);
         }
         let zones = by_zone.into_iter().map(|(name, gateways)| self.read_zone(name, gateways));
@@ -81,7 +82,7 @@ impl Ec2 {
             zone.add(&mut memory, self.now(), fresh_ms, &mut seen);
         }
         if scope == Scope::All {
-            memory.keep(&policy.gateways);
+            memory.keep(policy);
         }
         Ok((seen, tables))
     }
@@ -89,7 +90,7 @@ impl Ec2 {
     async fn read_zone<'a>(&self, name: &'a str, gateways: Vec<&'a Gateway>) -> Zone<'a> {
         let known = gateways.iter().filter(|gateway| gateway.has_instance());
         let instances: BTreeSet<_> = known.map(|it| it.instance.0.clone()).collect();
-        let interfaces: BTreeSet<_> = gateways.iter().map(|it| it.interface.clone()).collect();
+        let interfaces: BTreeSet<_> = interfaces_of(&gateways).cloned().collect();
         let (instances, statuses, interfaces) =
             tokio::join!(self.instances(&instances), self.statuses(&instances), self.interfaces(&interfaces));
         Zone { name, gateways, instances, statuses, interfaces }
@@ -202,7 +203,7 @@ impl Zone<'_> {
             let whole = memory.complete(gateway, read, shown, now, fresh_ms);
             seen.instances.insert(gateway.id.clone(), whole);
         }
-        let ids: BTreeSet<&String> = self.gateways.iter().map(|gateway| &gateway.interface).collect();
+        let ids: BTreeSet<&String> = interfaces_of(&self.gateways).collect();
         let lost = ids
             .into_iter()
             .filter(|id| !interfaces.contains_key(id.as_str()) && !self.interfaces.unread.contains(*id));
@@ -213,6 +214,11 @@ impl Zone<'_> {
             missing(Api::DescribeNetworkInterfaces, "InvalidNetworkInterfaceID.NotFound", &what)
         }));
     }
+}
+
+/// The record of a witness has no interface.
+fn interfaces_of<'a>(machines: &'a [&Gateway]) -> impl Iterator<Item = &'a String> {
+    machines.iter().map(|machine| &machine.interface).filter(|interface| !interface.is_empty())
 }
 
 fn by_id<'a, T>(items: &'a [T], id: impl Fn(&'a T) -> Option<&'a str>) -> BTreeMap<&'a str, &'a T> {

@@ -122,6 +122,12 @@ fn check(policy: &Policy, seen: &Observation) -> Vec<Alarm> {
             check_gateway(policy, gateway, it, &mut findings);
         }
     }
+    for witness in policy.restartable_witnesses.iter().filter(|_| policy.remediation.enabled) {
+        let Some(instance) = seen.instances.get(&witness.id) else { continue };
+        if !is_missing(witness, instance, &mut findings) {
+            check_remediation(witness, instance, &mut findings);
+        }
+    }
     findings
 }
 
@@ -248,10 +254,14 @@ fn check_remediation(gateway: &Gateway, seen: &InstanceSeen, findings: &mut Vec<
         findings.push(Alarm::new(Code::NotStoppable, &gateway.id, detail));
     }
     if !seen.keeps_address {
-        let detail = format!(
-            "instance {}, interface {}: after a stop its address would change, and the tunnel could not come back",
-            gateway.instance, gateway.interface
-        );
+        let detail = if gateway.interface.is_empty() {
+            format!("instance {}: after a stop its address would change", gateway.instance)
+        } else {
+            format!(
+                "instance {}, interface {}: after a stop its address would change, and the tunnel could not come back",
+                gateway.instance, gateway.interface
+            )
+        };
         findings.push(Alarm::new(Code::NoElasticIp, &gateway.id, detail));
     }
     if let Some(group) = &seen.auto_scaling_group {

@@ -16,6 +16,7 @@ use arbiter_ec2::Ec2;
 use arbiter_linux::{Fence, HostRoutes, Linux, Netlink, may_set_routes, reconcile};
 use arbiter_maintenance::replacement::Instances;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -114,6 +115,11 @@ impl Instances for Backend {
     ) -> Result<Option<InstanceId>, ProviderError> {
         let Self::Ec2(ec2) = self else { return Ok(None) };
         Ok(ec2.account(role).attached_instances(&[interface.to_owned()].into()).await?.remove(interface))
+    }
+
+    async fn at_address(&self, address: IpAddr, beside: &str) -> Result<Option<InstanceId>, ProviderError> {
+        let Self::Ec2(ec2) = self else { return Ok(None) };
+        ec2.instance_at(address, beside).await
     }
 
     async fn states(

@@ -174,6 +174,9 @@ impl PolicyFile {
         if file.replacements != force.replacements {
             differences.push("`admit_replacements`, or the `interface` of a node".to_owned());
         }
+        if file.restartable_witnesses != force.restartable_witnesses {
+            differences.push("the `instance` or `remediate` of a node".to_owned());
+        }
         if file.manual_failback != force.manual_failback {
             differences.push("`failback`".to_owned());
         }

@@ -175,6 +175,7 @@ impl Document {
         policy.nodes = nodes.iter().map(|entry| entry.policy.clone()).collect();
         policy.replacements.interfaces =
             nodes.iter().filter_map(|entry| Some((entry.policy.id, entry.interface.clone()?))).collect();
+        policy.restartable_witnesses = nodes.iter().filter_map(|entry| entry.restartable.clone()).collect();
         let names = Names::of(&policy.nodes);
         policy.linux = site::linux(&mut root);
         let on_premises = policy.linux.is_some();

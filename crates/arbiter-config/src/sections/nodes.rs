@@ -7,7 +7,7 @@ use crate::lookalike::trimmed;
 use crate::reader::{Table, described};
 use crate::writer::Page;
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{NodePolicy, Policy, suggestion};
+use arbiter_core::policy::{Gateway, NodePolicy, Policy, suggestion};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -25,6 +25,12 @@ keys! {
     /// For a witness on EC2: its network interface (`eni-…`). With it, the cluster admits a new instance of this node by itself
     /// ([replacing.md](replacing.md)). The node of a gateway has the gateway's interface.
     INTERFACE = Key::new("interface", Form("the id of a network interface"), "eni-5a0c91e4");
+    /// For a witness on EC2: its instance (`i-…`), which is then stopped and started if it fails
+    /// ([operating.md](operating.md#restarting-a-dead-witness)).
+    INSTANCE = Key::new("instance", Form("the id of an instance"), "i-0c3d5e7f9a1b2c4d6");
+    /// Whether the cluster may stop and start this witness if it fails. It needs a `[[probe]]`. Without `instance`, the leader finds that
+    /// by `interface`, or else by the target of the probe.
+    REMEDIATE = Key::flag("remediate", true).or("`true` with `instance`, otherwise `false`");
     /// The address at which other nodes and clients reach this node, `host:port`. Use one that they do not reach over the routes that
     /// Route Arbiter moves.
     ADDRESS = Key::new("address", Form("a host and a port"), "172.16.1.157:7400").required();
@@ -54,6 +60,8 @@ pub(crate) enum Use {
 pub(super) struct NodeEntry {
     pub(super) policy: NodePolicy,
     pub(super) interface: Option<String>,
+    /// Its machine, if it is a witness that may be restarted.
+    pub(super) restartable: Option<Gateway>,
     pub(super) address: String,
     /// `None` if it is missing and does not follow from the address. This has been reported as an error.
     pub(super) listen: Option<SocketAddr>,
@@ -128,12 +136,27 @@ fn node(table: &mut Table<'_, '_>, purpose: Use) -> (NodeEntry, ReachSpans) {
         zone: table.name(ZONE),
     };
     let interface = table.text(INTERFACE).map(str::to_owned);
+    let restartable = restartable(table, &policy);
     let address = address(table, purpose);
     let listen = listen(table, &address);
     let http = http(table, listen);
     let data_dir = table.exact_text(DATA_DIR).map(PathBuf::from).unwrap_or_default();
     let (reach, spans) = reach(table);
-    (NodeEntry { policy, interface, address, listen, http, data_dir, reach }, spans)
+    (NodeEntry { policy, interface, restartable, address, listen, http, data_dir, reach }, spans)
+}
+
+fn restartable(table: &mut Table<'_, '_>, node: &NodePolicy) -> Option<Gateway> {
+    let instance = table.text(INSTANCE);
+    if instance.is_some_and(str::is_empty) {
+        table.error(
+            INSTANCE.field,
+            "`instance` is empty",
+            "name the instance, or write `remediate = true` instead",
+        );
+    }
+
+    let is_offered = table.flag(REMEDIATE) && (instance.is_some() || table.has(REMEDIATE));
+    is_offered.then(|| Gateway::of_witness(node, instance.unwrap_or_default().into()))
 }
 
 fn address(table: &mut Table<'_, '_>, purpose: Use) -> String {
@@ -288,5 +311,9 @@ pub(super) fn write(policy: &Policy, page: &mut Page) {
         page.text(NAME, &node.name);
         page.text(ZONE, &node.zone);
         page.some(INTERFACE, policy.replacements.interfaces.get(&node.id));
+        if let Some(witness) = policy.restartable_witness(node.id) {
+            page.some(INSTANCE, witness.has_instance().then_some(&witness.instance));
+            page.raw(REMEDIATE, true);
+        }
     }
 }

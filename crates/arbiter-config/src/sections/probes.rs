@@ -18,7 +18,7 @@ keys! {
     NAME = Key::new("name", Text, "tunnel-1").required().at("id");
     /// The path that the probe checks.
     PATH = Key::new("path", NameOf("path"), "tunnel-1").or("this, `gateway` or `route`").at("subject");
-    /// The gateway that the probe checks, as other nodes reach it.
+    /// The gateway that the probe checks, as other nodes reach it. Or a witness that may be restarted.
     GATEWAY = Key::new("gateway", NameOf("gateway"), "strongswan-1").or("this, `path` or `route`").at("subject");
     /// The route whose whole way the probe checks, to a host at the site and back. It decides [trials](trials.md).
     ROUTE = Key::new("route", NameOf("route"), "private-1").or("this, `path` or `gateway`").at("subject");
@@ -186,7 +186,7 @@ fn observers(
     }
     let others = |own: NodeId| policy.nodes.iter().map(|node| node.id).filter(|id| *id != own).collect();
     let default: Option<Vec<NodeId>> = match subject {
-        Some(Subject::Gateway(id)) => policy.gateway(id).map(|gateway| others(gateway.node)),
+        Some(Subject::Gateway(id)) => policy.machine(id).map(|gateway| others(gateway.node)),
         Some(Subject::Path(id)) => policy.path(id).and_then(|path| match &path.gateway {
             Some(id) => policy.gateway(id).map(|gateway| vec![gateway.node]),
             None => Some(path.observers.clone()),

@@ -25,7 +25,7 @@ pub(super) fn check_stop(
 ) -> Result<(), String> {
     let Stop { gateway: id, instance, force, cause } = *stop;
     let observed = Observed::new(state, evidence);
-    let gateway = state.policy.gateway(id).ok_or_else(|| format!("gateway {id} is not of the policy"))?;
+    let gateway = state.policy.machine(id).ok_or_else(|| format!("gateway {id} is not of the policy"))?;
     require(gateway.instance == *instance, || format!("the instance of {id} is {}", gateway.instance))?;
     require(state.policy.remediation.enabled && gateway.remediate, || {
         format!("{id} may not be stopped by policy")
@@ -156,7 +156,7 @@ pub(super) fn check_start(
         let settled = slot.stop_end.is_some() || planted(Bug::StartBeforeStopSettled);
         return require(settled, || "its stop is not settled".to_owned());
     }
-    let gateway = state.policy.gateway(id).ok_or_else(|| format!("gateway {id} is not of the policy"))?;
+    let gateway = state.policy.machine(id).ok_or_else(|| format!("gateway {id} is not of the policy"))?;
     let observed = Observed::new(state, evidence);
     let stopped = observed.provider(gateway).is_some_and(|facts| facts.state == InstanceState::Stopped);
     require(stopped, || "it was not found stopped".to_owned())
@@ -172,7 +172,7 @@ pub(super) fn no_person_stopped(
     now: LogMs,
 ) -> bool {
     let limits = &state.policy.remediation;
-    let Some(gateway) = state.policy.gateway(id).filter(|gateway| gateway.instance == *instance) else {
+    let Some(gateway) = state.policy.machine(id).filter(|gateway| gateway.instance == *instance) else {
         return false;
     };
     let facts = Observed::new(state, evidence).provider(gateway);
@@ -196,7 +196,7 @@ pub(super) fn check_close(
     if let Some((id, _)) = state.unsettled_on(&resource).next() {
         return Err(format!("intent {id} on it is unsettled"));
     }
-    let gateway = state.policy.gateway(&slot.gateway).filter(|gateway| gateway.instance == slot.instance);
+    let gateway = state.policy.machine(&slot.gateway).filter(|gateway| gateway.instance == slot.instance);
     let facts = gateway.and_then(|gateway| observed.provider(gateway));
     let limits = &state.policy.remediation;
     let acked = slot.start_acked.ok_or("no start was acknowledged since its last stop");

@@ -128,7 +128,7 @@ pub fn evidence_for<'a>(
             }
             // Another gateway must be running, and this one may have no route that could move to another path.
             Action::Stop { gateway, .. } => {
-                gateways.extend(state.policy.gateways.iter().map(|gateway| gateway.id.clone()));
+                gateways.extend(state.policy.machines().map(|machine| machine.id.clone()));
                 let on_it = state.assignments.iter().filter(|(_, assignment)| {
                     state.policy.path(&assignment.path).is_some_and(|p| p.gateway.as_ref() == Some(gateway))
                 });

@@ -101,6 +101,8 @@ pub enum Feature {
     MemberRecords,
     /// A silent gateway at which somebody else points routes is not stopped.
     ContestedGateways,
+    /// A policy may let the cluster stop and start a witness.
+    WitnessRestarts,
 }
 
 impl Feature {
@@ -145,7 +147,7 @@ impl Feature {
             | Self::AccessList
             | Self::Bgp
             | Self::TypedCauses => 8,
-            Self::MemberRecords | Self::ContestedGateways => 9,
+            Self::MemberRecords | Self::ContestedGateways | Self::WitnessRestarts => 9,
         }
     }
 }
@@ -181,6 +183,11 @@ pub fn too_new(policy: &Policy, rules_version: u32) -> Option<&'static str> {
         ),
         (Feature::ManualFailback, policy.manual_failback, "`failback = false` needs"),
         (Feature::Bgp, policy.bgp.is_some(), "`[bgp]` needs"),
+        (
+            Feature::WitnessRestarts,
+            !policy.restartable_witnesses.is_empty(),
+            "the `instance` and `remediate` of a node need",
+        ),
     ];
     used.into_iter().find(|(feature, is_used, _)| *is_used && !feature.is_in(rules_version)).map(|it| it.2)
 }

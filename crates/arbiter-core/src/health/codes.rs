@@ -182,18 +182,18 @@ codes! {
         "it is repeated. If the alarm stays, make the disks and processors of the nodes faster, or increase \
          `dispatch_window`: `arbiterctl policy apply`";
     /// Meanwhile, don't stop or start the instance by hand.
-    Remediating = "remediating", Info, "a gateway is being stopped and started",
+    Remediating = "remediating", Info, "a machine is being stopped and started",
         "wait. `arbiterctl history --subject GATEWAY` shows the progress";
     /// The alarm says when. `arbiterctl pause` prevents it too, but also stops all failover.
-    RemediationDue = "remediation-due", Info, "a gateway that is Down will be stopped and started soon",
+    RemediationDue = "remediation-due", Info, "a machine that is Down will be stopped and started soon",
         "wait, or prevent it: `arbiterctl drain GATEWAY --reason TEXT`";
     /// If the gateway has no Elastic IP or no attempts left, stop and start it by hand. If it belongs to an Auto Scaling group, let the
     /// group replace it. If another node in its zone is silent too, wait until the zone is back.
-    RemediationHeld = "remediation-held", Warning, "a gateway that is Down can't be stopped and started",
+    RemediationHeld = "remediation-held", Warning, "a machine that is Down can't be stopped and started",
         "see the reason in the alarm. If the instance is gone, launch a new one with its interface";
     /// `Client.InternalError` mostly means that the nodes' role may not use the key of an encrypted volume. If AWS has no capacity for the
     /// instance type, wait, or choose another type. The start is repeated, after a while once a minute.
-    StartFails = "start-fails", Warning, "EC2 does not start a gateway's instance",
+    StartFails = "start-fails", Warning, "EC2 does not start a machine's instance",
         "remove the cause that the alarm names. For `Client.InternalError`, allow `kms:CreateGrant` on the key \
          of its volumes to the nodes' role, with the condition `kms:GrantIsForAWSResource`. The instance is then \
          started automatically";

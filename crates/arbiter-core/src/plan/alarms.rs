@@ -87,7 +87,8 @@ pub(super) fn standing_alarms(situation: &Situation<'_>, policy: &Policy, plan: 
         instance_alarms(situation, policy, gateway, plan);
     }
     for (id, judgement) in &plan.gateways {
-        if judgement.verdict == Verdict::Down {
+        // For a witness, `node-silent` says it.
+        if judgement.verdict == Verdict::Down && policy.gateway(id).is_some() {
             let alarm = Alarm::new(Code::GatewayDown, id, judgement.reasons.join("; "));
             let raised = |code| plan.alarms.iter().find(|it| it.code == code && it.subject == id.0);
             let (held, has_ended) =

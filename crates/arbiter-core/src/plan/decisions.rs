@@ -95,6 +95,7 @@ pub struct Plan {
     /// Routes that do not point where they are assigned, with the observed target.
     pub drift: BTreeMap<RouteId, Option<Target>>,
     pub routes: BTreeMap<RouteId, RouteView>,
+    /// The verdict on each gateway and restartable witness.
     pub gateways: BTreeMap<GatewayId, Judgement>,
     pub paths: BTreeMap<PathId, Judgement>,
     /// How long a path must have been `Up` before any route returns to it, if all must return together.

@@ -14,7 +14,7 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
     let policy = &*situation.state.policy;
     let follow = follow::news(situation.state, situation.evidence.followed.as_ref());
     let mut plan = Plan { settle: settle(situation), follow, ..Plan::default() };
-    for gateway in &policy.gateways {
+    for gateway in policy.machines() {
         let judgement = verdict::gateway(policy, situation.evidence, gateway);
         plan.gateways.insert(gateway.id.clone(), judgement);
     }

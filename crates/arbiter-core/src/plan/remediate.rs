@@ -1,4 +1,4 @@
-//! The remediation of a gateway that is `Down`: it is stopped, after a while by force, and started, until it is healthy.
+//! The remediation of a gateway or witness that is `Down`: it is stopped, after a while by force, and started, until it is healthy.
 
 use super::situation::busy;
 use super::starts::{self, shown_since_start, start};
@@ -8,6 +8,7 @@ use crate::command::{Cause, Mode, RestartEnding};
 use crate::evidence::{InstanceFacts, InstanceState, READ_STALENESS_MS, Verdict};
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, NodeId, ResourceId, RouteId};
+use crate::planted::{Bug, planted};
 use crate::policy::Gateway;
 use crate::state::{RestartLock, StopEnd, stop_guards};
 use crate::time::{HumanMs, LogMs};
@@ -24,7 +25,7 @@ pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
     if let Some(slot) = &situation.state.slot {
         carry_on(situation, slot, plan);
     }
-    for gateway in &situation.state.policy.gateways {
+    for gateway in situation.state.policy.machines() {
         starts::warn(situation, gateway, plan);
         if situation.state.slot.as_ref().is_some_and(|slot| slot.instance == gateway.instance) {
             continue;
@@ -82,7 +83,7 @@ fn begin(situation: &Situation<'_>, gateway: &Gateway, facts: &InstanceFacts, pl
     if for_ms < after_ms {
         let (since, after) = (HumanMs(for_ms), HumanMs(after_ms));
         let why = format!("Down for {since}; it is stopped and started after {after}");
-        let due = prevented.is_none().then(|| Alarm::new(Code::RemediationDue, &gateway.id, why));
+        let due = prevented.is_none().then(|| due_alarm(situation, gateway, why));
         plan.alarms.extend(due);
         return;
     }
@@ -96,6 +97,14 @@ fn begin(situation: &Situation<'_>, gateway: &Gateway, facts: &InstanceFacts, pl
     plan.actions.push(stop(gateway, false, Cause::Remediate, reasons));
 }
 
+fn due_alarm(situation: &Situation<'_>, machine: &Gateway, why: String) -> Alarm {
+    let alarm = Alarm::new(Code::RemediationDue, &machine.id, why);
+    if situation.state.policy.is_witness(machine.node) {
+        return alarm.with_remedy(format!("wait, or prevent it: `arbiterctl may-go {}`", machine.id));
+    }
+    alarm
+}
+
 /// Why a gateway that is `Down` can't be stopped. The time that it has been `Down` is checked elsewhere.
 fn blocker(
     situation: &Situation<'_>,
@@ -107,6 +116,9 @@ fn blocker(
     let policy = &state.policy;
     if !policy.remediation.enabled || !gateway.remediate {
         return Some("the policy forbids it".to_owned());
+    }
+    if policy.is_witness(gateway.node) && planted(Bug::WitnessLeftDead) {
+        return Some("it is a witness".to_owned());
     }
     if let Some(end) = verdict::instance_end(policy, situation.evidence, gateway) {
         return Some(end);
@@ -160,7 +172,7 @@ fn carry_on(situation: &Situation<'_>, slot: &RestartLock, plan: &mut Plan) {
     let opened = HumanMs(situation.now.since_ms(slot.opened));
     plan.alarms.push(Alarm::new(Code::Remediating, &slot.gateway, format!("for {opened}: {}", stage(slot))));
     // The policy may no longer have the gateway, or may name another instance for it. The slot belongs to the old instance.
-    let current = state.policy.gateway(&slot.gateway).filter(|gateway| gateway.instance == slot.instance);
+    let current = state.policy.machine(&slot.gateway).filter(|gateway| gateway.instance == slot.instance);
     let gateway = current.cloned().unwrap_or_else(|| Gateway {
         id: slot.gateway.clone(),
         node: NodeId(0),

@@ -152,8 +152,7 @@ pub(super) fn owes_start(situation: &Situation<'_>, gateway: &Gateway) -> Option
         facts.is_some_and(|it| matches!(it.state, InstanceState::Stopping | InstanceState::Stopped))
     };
 
-    let mut others =
-        state.policy.gateways.iter().filter(|other| other.id != gateway.id && state.slot.is_none());
+    let mut others = state.policy.machines().filter(|other| other.id != gateway.id && state.slot.is_none());
     let owed = others.find(|other| is_off(other) && state.start_is_owed(&other.instance, situation.now))?;
     Some(format!("{} must be started first: this cluster may have stopped it", owed.id))
 }

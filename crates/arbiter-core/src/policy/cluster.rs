@@ -21,6 +21,9 @@ pub struct Policy {
     /// Raft's membership, and not the policy, says which of them vote.
     pub nodes: Vec<NodePolicy>,
     pub gateways: Vec<Gateway>,
+    /// The witnesses that the cluster may stop and start. Since rules version 9.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restartable_witnesses: Vec<Gateway>,
     pub paths: Vec<Path>,
     /// Addresses first, and routes in selected tables last.
     pub routes: Routes,
@@ -56,8 +59,33 @@ impl Policy {
         self.gateways.iter().find(|gateway| gateway.instance == *id && gateway.has_instance())
     }
 
-    /// This policy with what the leader has looked up for `known`: the instances of the same interfaces, where this one names none, and the
-    /// tables of the same selections.
+    /// The *machines*: all that the rules for stops and starts apply to. These are the gateways and the restartable witnesses.
+    pub fn machines(&self) -> impl Iterator<Item = &Gateway> + Clone {
+        self.gateways.iter().chain(&self.restartable_witnesses)
+    }
+
+    pub fn machines_mut(&mut self) -> impl Iterator<Item = &mut Gateway> {
+        self.gateways.iter_mut().chain(&mut self.restartable_witnesses)
+    }
+
+    pub fn machine(&self, id: &GatewayId) -> Option<&Gateway> {
+        self.machines().find(|machine| machine.id == *id)
+    }
+
+    pub fn machine_of_instance(&self, id: &InstanceId) -> Option<&Gateway> {
+        self.machines().find(|machine| machine.instance == *id && machine.has_instance())
+    }
+
+    pub fn machine_of_node(&self, id: NodeId) -> Option<&Gateway> {
+        self.machines().find(|machine| machine.node == id)
+    }
+
+    pub fn restartable_witness(&self, id: NodeId) -> Option<&Gateway> {
+        self.restartable_witnesses.iter().find(|witness| witness.node == id)
+    }
+
+    /// This policy with what the leader has looked up for `known`: the instances of the same interfaces and witnesses, where this one names
+    /// none, and the tables of the same selections.
     #[must_use]
     pub fn completed_by(mut self, known: &Self) -> Self {
         for gateway in self.gateways.iter_mut().filter(|gateway| !gateway.has_instance()) {
@@ -66,6 +94,12 @@ impl Policy {
                 gateway.instance = same.instance.clone();
             }
         }
+        for witness in self.restartable_witnesses.iter_mut().filter(|witness| !witness.has_instance()) {
+            if let Some(same) = known.restartable_witness(witness.node) {
+                witness.instance = same.instance.clone();
+            }
+        }
+
         let selections = self.selections.clone();
         self.with_tables(|selection| {
             let same = known.selections.iter().filter(|old| selection.continues(old, &selections));

@@ -15,7 +15,7 @@ pub struct NodePolicy {
     pub zone: String,
 }
 
-/// An instance that forwards traffic to the data centre.
+/// An instance that forwards traffic to the data centre. A witness that may be restarted has such a record, too: see [`Self::of_witness`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gateway {
     pub id: GatewayId,
@@ -32,6 +32,19 @@ pub struct Gateway {
 }
 
 impl Gateway {
+    /// The machine of a witness. It has the name of its node, and neither an interface nor paths.
+    pub fn of_witness(node: &NodePolicy, instance: InstanceId) -> Self {
+        Self {
+            id: GatewayId(node.name.clone()),
+            node: node.id,
+            zone: node.zone.clone(),
+            instance,
+            interface: String::new(),
+            remediate: true,
+            role: None,
+        }
+    }
+
     /// Whether the instance is known. If the file does not name it, the leader finds it by the interface.
     pub fn has_instance(&self) -> bool {
         !self.instance.as_str().is_empty()

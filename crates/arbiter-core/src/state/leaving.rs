@@ -125,7 +125,7 @@ impl ClusterState {
         let had_leave = self.overrides.leave.take_if(|leave| leave.node == node).is_some();
 
         // A host may say that it is back before the probes of the others show it.
-        let gateway = self.policy.gateway_of_node(node).filter(|_| had_leave);
+        let gateway = self.policy.machine_of_node(node).filter(|_| had_leave);
         if let Some(gateway) = gateway.filter(|_| self.has_owned_permissions()) {
             let now = self.log_now();
             self.instances.entry(gateway.instance.clone()).or_default().returned = Some(now);

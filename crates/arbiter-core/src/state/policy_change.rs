@@ -78,17 +78,16 @@ impl ClusterState {
         }
     }
 
-    /// Gives a gateway a new instance and interface. This makes a new policy version, and closes the slot of the old
-    /// instance.
+    /// Gives a gateway a new instance and interface, or a witness a new instance. This makes a new policy version, and closes the slot of
+    /// the old instance.
     pub(super) fn replace_gateway(
         &mut self,
         id: &GatewayId,
         instance: &InstanceId,
         interface: &str,
     ) -> Result<(), Refusal> {
-        self.known_gateway(id)?;
         let mut policy = Policy::clone(&self.policy);
-        let Some(gateway) = policy.gateways.iter_mut().find(|gateway| gateway.id == *id) else {
+        let Some(gateway) = policy.machines_mut().find(|gateway| gateway.id == *id) else {
             return Err(Refusal::Unknown { kind: "gateway".to_owned(), name: id.to_string() });
         };
         let old = ResourceId::Instance(gateway.instance.clone());
@@ -104,9 +103,11 @@ impl ClusterState {
         }
         // It was validated against the policy at the time of the proposal. There may be a newer one now.
         let taken = |other: &&Gateway| {
-            other.id != *id && (other.instance == *instance || other.interface == interface)
+            other.id != *id
+                && (other.instance == *instance
+                    || other.interface == interface && !self.policy.is_witness(other.node))
         };
-        if let Some(other) = self.policy.gateways.iter().find(taken).filter(|_| self.knows_resources()) {
+        if let Some(other) = self.policy.machines().find(taken).filter(|_| self.knows_resources()) {
             let other = &other.id;
             return Err(Refusal::Other(format!("{instance} or {interface} is already gateway {other}'s")));
         }
@@ -115,7 +116,9 @@ impl ClusterState {
             && !planted(Bug::SlotLostWithInterface)
             && slot.is_some_and(|slot| slot.instance == *instance);
         gateway.instance = instance.clone();
-        gateway.interface = interface.to_owned();
+        if !self.policy.is_witness(gateway.node) {
+            gateway.interface = interface.to_owned();
+        }
         let has_it = |path: &Path| self.policy.further_interface(path).is_none();
         for path in policy.paths.iter_mut().filter(|path| path.gateway.as_ref() == Some(id) && has_it(path)) {
             path.target = Target::Interface(interface.to_owned());
@@ -182,7 +185,7 @@ impl ClusterState {
             same.or_else(|| policy.gateway(name)).map(|gateway| gateway.id.clone())
         };
         if let Some(slot) = &mut self.slot
-            && let Some(gateway) = policy.gateway_of_instance(&slot.instance)
+            && let Some(gateway) = policy.machine_of_instance(&slot.instance)
         {
             slot.gateway = gateway.id.clone();
         }
@@ -202,8 +205,8 @@ impl ClusterState {
     fn note_installed(&mut self, old: &Policy) {
         let now = self.log_now();
         let policy = Arc::clone(&self.policy);
-        for gateway in policy.gateways.iter().filter(|gateway| gateway.has_instance()) {
-            if old.gateway_of_instance(&gateway.instance).is_none() {
+        for gateway in policy.machines().filter(|gateway| gateway.has_instance()) {
+            if old.machine_of_instance(&gateway.instance).is_none() {
                 self.instances.entry(gateway.instance.clone()).or_default().installed = Some(now);
                 self.distrusted.retain(|id, _| {
                     policy.path(id).is_some_and(|it| it.gateway.as_ref() != Some(&gateway.id))

@@ -46,6 +46,9 @@ pub fn stop_guards(
             _ => {}
         }
     }
+    if state.is_removed_witness(gateway) {
+        return refuse(format!("{gateway} was removed from the cluster"));
+    }
     // An operator who requests a restart knows about the drain. No other rule may stop a drained gateway.
     let drained = state.is_worked_on(gateway) && !planted(Bug::DrainIgnored);
     if drained && cause != Cause::OperatorRestart {
@@ -147,7 +150,8 @@ impl ClusterState {
         let slot = self.slot.as_ref().is_some_and(|slot| slot.instance == *instance);
         let lately = self.instances.get(instance).and_then(|record| record.last_stop);
         let owed = lately.is_some_and(|at| now.since_ms(at) < owed_ms);
-        // The lost nodes of a recovered cluster may have stopped it, and no record of that is left.
+        // The lost nodes of a recovered cluster may have stopped it, and no record of that is left. A witness stays off all the same:
+        // it carries no traffic, and its old disk could complete the old majority.
         let perhaps = self.recovered_at.is_some_and(|at| now.since_ms(at) < owed_ms)
             && !planted(Bug::RecoveryKnowsAll)
             && self.policy.gateway_of_instance(instance).is_some_and(|it| !self.is_drained(&it.id));
@@ -158,12 +162,18 @@ impl ClusterState {
     pub fn gives_up(&self, slot: &RestartLock, now: LogMs) -> bool {
         let limits = &self.policy.remediation;
         let allowed =
-            limits.enabled && self.policy.gateway(&slot.gateway).is_some_and(|gateway| gateway.remediate);
+            limits.enabled && self.policy.machine(&slot.gateway).is_some_and(|machine| machine.remediate);
         let used = self.instances.get(&slot.instance).map_or(0, |record| {
             record.stops.iter().filter(|at| now.since_ms(**at) < limits.attempts_window_ms).count()
         });
         let used_up = used >= usize::try_from(limits.attempts).unwrap_or(usize::MAX);
-        !allowed || used_up || self.is_worked_on(&slot.gateway)
+        !allowed || used_up || self.is_worked_on(&slot.gateway) || self.is_removed_witness(&slot.gateway)
+    }
+
+    /// Unlike the node of a gateway, a witness can be removed while the policy still has it.
+    fn is_removed_witness(&self, id: &GatewayId) -> bool {
+        let mut witnesses = self.policy.restartable_witnesses.iter();
+        witnesses.any(|witness| witness.id == *id && self.was_removed(witness.node))
     }
 
     /// Remembers the silent gateway from which an accepted intent takes a route back. After the call, no read shows that any more.
@@ -234,7 +244,7 @@ impl ClusterState {
         let kept_ms = limits.attempts_window_ms.max(limits.start_owed_for_ms);
         let (policy, slot) = (&self.policy, &self.slot);
         self.instances.retain(|instance, record| {
-            policy.gateway_of_instance(instance).is_some()
+            policy.machine_of_instance(instance).is_some()
                 || slot.as_ref().is_some_and(|slot| slot.instance == *instance)
                 || record.last_stop.is_some_and(|at| now.since_ms(at) < kept_ms)
         });

@@ -76,9 +76,11 @@ impl ClusterState {
         self.request_to_avoid(gateway).is_some()
     }
 
-    /// Whether somebody is at work on the gateway. Then the cluster neither stops nor starts it by itself.
+    /// Whether somebody is at work on the gateway or witness. Then the cluster neither stops nor starts it by itself.
     pub fn is_worked_on(&self, gateway: &GatewayId) -> bool {
-        self.drain_of(gateway).is_some() || self.permission_of(gateway).is_some()
+        let may_go =
+            self.policy.machine(gateway).is_some_and(|machine| self.leave_of(machine.node).is_some());
+        self.drain_of(gateway).is_some() || may_go
     }
 
     fn drain_of(&self, gateway: &GatewayId) -> Option<Request<'_>> {

@@ -15,7 +15,7 @@ use futures::future::{BoxFuture, join_all};
 pub(super) fn restartable<'a>(policy: &'a Policy, seen: &Observation) -> Vec<&'a Gateway> {
     let can_stop = |it: &InstanceSeen| !it.state.has_ended() && it.unstoppable.is_none();
     let allowed =
-        policy.gateways.iter().filter(|it| policy.remediation.enabled && it.remediate && it.has_instance());
+        policy.machines().filter(|it| policy.remediation.enabled && it.remediate && it.has_instance());
     allowed.filter(|gateway| seen.instances.get(&gateway.id).is_some_and(can_stop)).collect()
 }
 

@@ -15,7 +15,7 @@ impl Ec2 {
     /// One finding for each gateway that may be restarted and has such a volume. If EC2 does not answer, or the role may
     /// not ask, there is none: nothing else needs this answer.
     pub(super) async fn check_volumes(&self, policy: &Policy) -> Vec<Alarm> {
-        let restarted = policy.gateways.iter().filter(|it| it.remediate && it.has_instance());
+        let restarted = policy.machines().filter(|it| it.remediate && it.has_instance());
         let restarted: Vec<_> = restarted.filter(|_| policy.remediation.enabled).collect();
         let ids: Vec<_> = restarted.iter().take(INSTANCES_MAX).map(|it| it.instance.0.clone()).collect();
         if ids.is_empty() {

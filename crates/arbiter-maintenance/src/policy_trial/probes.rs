@@ -37,8 +37,8 @@ pub(super) fn renamed_subjects(old: &Policy, new: &Policy) -> Vec<(Subject, Subj
         let before = old.path(&path.id).or_else(|| old.paths.iter().find(is_renamed))?;
         Some((Subject::Path(before.id.clone()), Subject::Path(path.id.clone())))
     });
-    let gateways = new.gateways.iter().filter_map(|gateway| {
-        let before = old.gateway_of_node(gateway.node)?;
+    let gateways = new.machines().filter_map(|gateway| {
+        let before = old.machine_of_node(gateway.node)?;
         Some((Subject::Gateway(before.id.clone()), Subject::Gateway(gateway.id.clone())))
     });
     paths.chain(gateways).collect()

@@ -32,6 +32,7 @@ impl Look {
 /// News about the instance of the recorded disk.
 pub(super) fn host(state: &ClusterState, node: NodeId, look: &Look) -> Option<Record> {
     let disk = state.recorded_disk(node).filter(|_| compat::records_hosts(state))?;
+    state.policy.interface_of(node)?;
     let known = state.host_of(node);
     let fact = match known.filter(|it| !it.is_terminated() && look.shows_terminated(&it.instance)) {
         Some(ended) => HostFact::Terminated(ended.instance.clone()),
@@ -99,6 +100,20 @@ pub(super) fn gateway(
         gateway: gateway.id.clone(),
         instance,
         interface: gateway.interface.clone(),
+    })
+}
+
+/// Gives a restartable witness the instance on which its node answers. A stranger that has only taken over its address is never named.
+pub(super) fn witness(state: &ClusterState, node: NodeId, look: &Look) -> Option<Operation> {
+    let witness = state.policy.restartable_witness(node)?;
+    let instance = look.running()?;
+
+    let answers = look.disk == Some(ShownDisk::Member(state.recorded_disk(node)?));
+    let has_ended = state.host_of(node).is_some_and(|host| host.terminated.contains(instance));
+    (answers && !has_ended && *instance != witness.instance).then(|| Operation::ReplaceGateway {
+        gateway: witness.id.clone(),
+        instance: instance.clone(),
+        interface: look.interface.clone(),
     })
 }
 

@@ -9,12 +9,13 @@ use arbiter_core::command::Applied;
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::{InstanceId, NodeId};
-use arbiter_core::policy::{Gateway, Policy, Role};
+use arbiter_core::policy::{Gateway, Policy, Role, Subject};
 use arbiter_core::state::ClusterState;
 use arbiter_raft::RaftNode;
 use async_trait::async_trait;
 use futures::future::{BoxFuture, join_all};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -31,6 +32,9 @@ pub trait Instances: Send + Sync + 'static {
         interface: &str,
         role: Option<&Role>,
     ) -> Result<Option<InstanceId>, ProviderError>;
+
+    /// The instance that has this private address, in the VPC of the interface `beside`.
+    async fn at_address(&self, address: IpAddr, beside: &str) -> Result<Option<InstanceId>, ProviderError>;
 
     /// The states of those that EC2 knows.
     async fn states(
@@ -122,7 +126,7 @@ impl Task {
     }
 
     fn is_in_doubt(&self, state: &ClusterState, node: NodeId) -> bool {
-        let (host, gateway) = (state.host_of(node), state.policy.gateway_of_node(node));
+        let (host, gateway) = (state.host_of(node), state.policy.machine_of_node(node));
         let can_be_known = compat::records_hosts(state) && state.policy.interface_of(node).is_some();
         let is_outdated = |it: &Gateway| {
             !it.has_instance() || host.is_some_and(|host| host.terminated.contains(&it.instance))
@@ -162,7 +166,9 @@ impl Task {
 
     /// What was read before an error counts.
     async fn read(&self, state: &ClusterState, node: NodeId, look: &mut Look) -> Result<(), ProviderError> {
-        let Some(interface) = state.policy.interface_of(node) else { return Ok(()) };
+        let Some(interface) = state.policy.interface_of(node) else {
+            return self.read_by_address(&state.policy, node, look).await;
+        };
         let gateway = state.policy.gateway_of_node(node);
         let role = gateway.and_then(|gateway| gateway.role.as_ref());
         look.interface.clone_from(interface);
@@ -174,6 +180,25 @@ impl Task {
         Ok(())
     }
 
+    /// A witness can be in the policy before its instance and interface exist. It is then found at the address that its probe checks.
+    async fn read_by_address(
+        &self,
+        policy: &Policy,
+        node: NodeId,
+        look: &mut Look,
+    ) -> Result<(), ProviderError> {
+        let Some(witness) = policy.restartable_witness(node) else { return Ok(()) };
+        let subject = Subject::Gateway(witness.id.clone());
+        let Some(probe) = policy.probes_of(&subject).next() else { return Ok(()) };
+        let Some(beside) = policy.gateways.iter().find(|gateway| gateway.role.is_none()) else {
+            return Ok(());
+        };
+
+        look.attached = self.instances.at_address(probe.target, &beside.interface).await?;
+        look.states = self.instances.states(&look.attached.iter().cloned().collect(), None).await?;
+        Ok(())
+    }
+
     async fn write(&self, node: NodeId, look: &Look) -> Result<(), String> {
         // The end of one instance, and then the one that has the disk now.
         for _ in 0..2 {
@@ -181,7 +206,8 @@ impl Task {
             accepted(self.control.record(record).await)?;
         }
         let state = self.state();
-        if let Some(operation) = decide::gateway(&state, node, look, self.is_followed(&look.interface)) {
+        let of_gateway = decide::gateway(&state, node, look, self.is_followed(&look.interface));
+        if let Some(operation) = of_gateway.or_else(|| decide::witness(&state, node, look)) {
             let (interface, instance) = (&look.interface, look.attached.clone().unwrap_or_default());
             // A second leader can't make the same change to a newer policy.
             let request = format!("{}-{interface}-{instance}", state.policy_version);

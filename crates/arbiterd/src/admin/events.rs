@@ -337,6 +337,9 @@ fn operation_text(policy: &Policy, operation: &Operation) -> (String, String) {
         }
         Operation::Unpin { route } => (route.0.clone(), "unpin".to_owned()),
         // `arbiterctl policy history` of all versions looks for the first word.
+        Operation::ReplaceGateway { gateway, instance, interface } if interface.is_empty() => {
+            (gateway.0.clone(), format!("replace with instance {instance}"))
+        }
         Operation::ReplaceGateway { gateway, instance, interface } => {
             (gateway.0.clone(), format!("replace with instance {instance}, interface {interface}"))
         }

@@ -2,7 +2,7 @@
 
 use crate::accounts::{edit, start_with};
 use crate::backup::says;
-use crate::cluster::{Cluster, Member, ONE, Plan, TWO, WITNESS, has_alarm, route_of};
+use crate::cluster::{Cluster, Member, ONE, Plan, ProbeTarget, TWO, WITNESS, has_alarm, probe, route_of};
 use arbiter_lab::imds::Imds;
 use arbiter_lab::world::{Act, EventCode, INSTANCE_1, INTERFACE_1, INTERFACE_2, InstanceState, Interface};
 use arbiter_proto::v1::StatusReply;
@@ -156,5 +156,37 @@ async fn routes_leave_a_gateway_whose_end_is_announced_unless_it_is_the_last_one
         alarms.iter().any(|it| it.code == "node-leaving" && it.detail.contains("still carries")),
         "{alarms:?}"
     );
+    cluster.check_safety().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_witness_is_found_by_its_address_and_restarted_when_its_host_dies() {
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    let mut host = ProbeTarget::open_at([127, 0, 5, 10]);
+    let interface = INTERFACES[WITNESS.index()];
+    let launched = cluster.ec2.world().edit(|world, act| {
+        world.create_interface(Interface::available(interface, WITNESS.zone(), "subnet-0c", "127.0.5.10"))?;
+        world.launch(act, interface)
+    });
+    let instance = launched.unwrap();
+    start_with(&mut cluster, |text| {
+        let text = text.replace("name = \"witness\"\n", "name = \"witness\"\nremediate = true\n");
+        let limits = "remediation = { remediate_after = \"2s\", boot_grace = \"10s\" }\n";
+        limits.to_owned() + &text + &probe("witness", "gateway = \"witness\"", host.address())
+    });
+    cluster.until_well().await;
+    cluster
+        .until("its instance", async |cluster| cluster.policy(ONE).await.1.contains(&instance).then_some(()))
+        .await;
+    cluster.until_well().await;
+
+    cluster.kill(WITNESS).await;
+    host.fall_silent().await;
+    cluster.until("a stop and a start", async |cluster| (cluster.mutations().len() == 2).then_some(())).await;
+    cluster.until_status(ONE, "the restart", |status| has_alarm(status, "remediating", "witness")).await;
+
+    host.answer();
+    cluster.start_node(WITNESS);
+    cluster.until_status(ONE, "its end", |status| status.alarms.is_empty()).await;
     cluster.check_safety().await;
 }

@@ -24,6 +24,7 @@ mod starts;
 mod takeover;
 mod trials;
 mod unprobed;
+mod witness;
 mod world;
 
 use super::Plan;

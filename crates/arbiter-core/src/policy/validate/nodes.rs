@@ -1,6 +1,6 @@
 //! Nodes: at least three, an odd number, and no zone with a majority.
 
-use super::super::Policy;
+use super::super::{Gateway, Policy};
 use super::findings::Findings;
 use super::names::provider_id;
 use crate::ids::NodeId;
@@ -15,6 +15,32 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     count(policy.nodes.len(), findings);
     zones(policy, findings);
     interfaces(policy, findings);
+    for (i, node) in policy.nodes.iter().enumerate() {
+        if let Some(witness) = policy.restartable_witness(node.id) {
+            restartable(policy, i, witness, findings);
+        }
+    }
+}
+
+fn restartable(policy: &Policy, i: usize, witness: &Gateway, findings: &mut Findings) {
+    let key = if witness.has_instance() { "instance" } else { "remediate" };
+    let place = format!("nodes[{i}].{key}");
+    let owner = policy.machine_of_instance(&witness.instance);
+
+    if policy.linux.is_some() {
+        findings.error(place, format!("`{key}` is for EC2 only"), "leave it out");
+    } else if let Some(gateway) = policy.gateway_of_node(witness.node) {
+        let message = format!("this node is restarted with its gateway `{}`", gateway.id);
+        findings.error(place, message, format!("write `{key}` in its `[[gateway]]`"));
+    } else if policy.gateway(&witness.id).is_some() {
+        let message = format!("a gateway has the name of this witness, `{}`", witness.id);
+        findings.error(place, message, "rename the gateway");
+    } else if let Some(other) = owner.filter(|owner| owner.node != witness.node) {
+        let message = format!("`{}` already has instance `{}`", other.id, witness.instance);
+        findings.error(place, message, "each node needs its own instance");
+    } else if witness.has_instance() {
+        provider_id(findings, &place, "an instance", witness.instance.as_str(), &["i-"]);
+    }
 }
 
 fn interfaces(policy: &Policy, findings: &mut Findings) {

@@ -24,7 +24,8 @@ const TARGETS_MAX: usize = 8;
 type Watchers<'a> = BTreeMap<&'a Subject, BTreeSet<NodeId>>;
 
 pub(super) fn check(policy: &Policy, findings: &mut Findings) {
-    let gateways: BTreeMap<&GatewayId, &Gateway> = policy.gateways.iter().map(|it| (&it.id, it)).collect();
+    let gateways: BTreeMap<&GatewayId, &Gateway> =
+        policy.machines().map(|machine| (&machine.id, machine)).collect();
     let paths: BTreeMap<&PathId, &Path> = policy.paths.iter().map(|it| (&it.id, it)).collect();
     // While the node of a gateway is unknown, problems that follow from this are not reported.
     let mut hosted = gateways.clone();
@@ -32,6 +33,15 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
     let mut watchers = Watchers::new();
     for (i, probe) in policy.probes.iter().enumerate() {
         match &probe.subject {
+            Subject::Gateway(id)
+                if !gateways.contains_key(id) && !findings.by_first_rules && names_witness(policy, id) =>
+            {
+                findings.error(
+                    format!("probes[{i}].subject"),
+                    format!("witness `{id}` is never restarted, so nothing uses this probe"),
+                    "remove the probe, or write `remediate = true` in its `[[node]]`",
+                )
+            }
             Subject::Gateway(id) if !gateways.contains_key(id) => {
                 unknown(
                     findings,
@@ -142,6 +152,10 @@ fn addresses(i: usize, probe: &Probe, findings: &mut Findings) {
     interface(i, probe, findings);
 }
 
+fn names_witness(policy: &Policy, name: &GatewayId) -> bool {
+    policy.nodes.iter().any(|node| node.name == name.as_str() && policy.is_witness(node.id))
+}
+
 fn other_targets(i: usize, probe: &Probe, findings: &mut Findings) {
     let (place, count) = (format!("probes[{i}].target"), probe.targets().count());
     if count == 1 {
@@ -202,17 +216,21 @@ fn payload(paths: &BTreeMap<&PathId, &Path>, i: usize, probe: &Probe, findings: 
 /// If a probe names an unknown gateway or observer, that may be the one that is missing here. So the unknown name is
 /// reported first.
 fn watched_gateways(policy: &Policy, watchers: &Watchers<'_>, findings: &mut Findings) {
-    let known: BTreeSet<&GatewayId> = policy.gateways.iter().map(|gateway| &gateway.id).collect();
+    let known: BTreeSet<&GatewayId> = policy.machines().map(|machine| &machine.id).collect();
     if watchers.keys().any(|subject| matches!(subject, Subject::Gateway(id) if !known.contains(id))) {
         return;
     }
     let others = policy.nodes.len().saturating_sub(1);
     let needed = others / 2 + 1;
-    for (i, gateway) in policy.gateways.iter().enumerate() {
+    for (i, gateway) in policy.machines().enumerate() {
         let watching = watchers
             .get(&Subject::Gateway(gateway.id.clone()))
             .map_or(0, |nodes| nodes.iter().filter(|node| **node != gateway.node).count());
-        if watching < needed {
+        if watching >= needed {
+            continue;
+        }
+
+        if i < policy.gateways.len() {
             findings.error(
                 format!("gateways[{i}]"),
                 format!(
@@ -221,6 +239,15 @@ fn watched_gateways(policy: &Policy, watchers: &Watchers<'_>, findings: &mut Fin
                     gateway.id
                 ),
                 "add a required probe to it from all other nodes",
+            );
+        } else if let Some(place) = policy.nodes.iter().position(|node| node.id == gateway.node) {
+            findings.error(
+                format!("nodes[{place}]"),
+                format!(
+                    "too few nodes probe witness `{}`: it is never `Down`, and never restarted",
+                    gateway.id
+                ),
+                format!("add a `[[probe]]` with `gateway = \"{}\"`, and its address as `target`", gateway.id),
             );
         }
     }

@@ -1,5 +1,6 @@
 use super::*;
 use InstanceState::{Pending, Running, ShuttingDown, Stopped, Terminated};
+use arbiter_core::policy::Gateway;
 use arbiter_core::rules::proves;
 use arbiter_core::state::{Host, Member, RULES_VERSION};
 use arbiter_reference::{eni, instance, without_probes};
@@ -93,4 +94,18 @@ fn a_gateway_leaves_an_instance_that_ec2_has_forgotten_for_the_one_with_its_disk
 
     let beside = look(&[(5, Running), (1, Running)], ShownDisk::Member(DISK));
     assert_eq!(gateway(&recorded(5, &[9]), NODE, &beside, false), None);
+}
+
+#[test]
+fn a_witness_gets_only_an_instance_on_which_its_node_answers() {
+    let node = NodeId(3);
+    let mut state = recorded(1, &[]);
+    state.members.insert(node, Member::with(DISK));
+    let answers = look(&[(5, Running)], ShownDisk::Member(DISK));
+    assert_eq!(witness(&state, node, &answers), None, "nobody has offered it");
+
+    let policy = Arc::make_mut(&mut state.policy);
+    policy.restartable_witnesses.push(Gateway::of_witness(&policy.nodes[2], InstanceId::default()));
+    assert!(witness(&state, node, &answers).is_some());
+    assert_eq!(witness(&state, node, &Look { disk: None, ..answers }), None);
 }
