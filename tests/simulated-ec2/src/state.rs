@@ -50,7 +50,7 @@ impl Ec2 {
         Self {
             routes: policy.routes.iter().filter_map(home).collect(),
             past: Vec::new(),
-            instances: policy.gateways.iter().map(runs).collect(),
+            instances: policy.machines().map(runs).collect(),
             hanging: BTreeSet::new(),
         }
     }
@@ -137,7 +137,7 @@ impl Ec2 {
         };
         let seen = Observation {
             routes: policy.routes.iter().map(route).collect(),
-            instances: policy.gateways.iter().map(instance).collect(),
+            instances: policy.machines().map(instance).collect(),
             problems: Vec::new(),
             failed: Vec::new(),
         };

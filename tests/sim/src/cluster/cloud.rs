@@ -13,6 +13,7 @@ use arbiter_core::policy::{Address, Policy, Role, Route, Target};
 use arbiter_core::time::UnixMs;
 use arbiter_simulated_ec2::{Ec2, STOPPING, Transition};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -65,6 +66,7 @@ pub struct RefusedReads {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Listing {
     pub attached: BTreeMap<String, InstanceId>,
+    pub at_address: BTreeMap<IpAddr, InstanceId>,
     pub states: BTreeMap<InstanceId, InstanceState>,
 }
 

@@ -141,7 +141,7 @@ impl FaultyConsensus {
     fn record_proposal(&self, command: &Command) {
         let state = self.real.state().borrow().clone();
         let at_ms = self.faults.trace.now_ms();
-        let is_new = |instance: &&InstanceId| state.policy.gateway_of_instance(instance).is_none();
+        let is_new = |instance: &&InstanceId| state.policy.machine_of_instance(instance).is_none();
         self.faults.trace.with(|record| match command {
             Command::Intents(batch) => {
                 for intent in &batch.intents {
@@ -162,7 +162,7 @@ impl FaultyConsensus {
                 }
             }
             Command::Operator { operation: Operation::ApplyPolicy { policy, .. }, .. } => {
-                for instance in policy.gateways.iter().map(|gateway| &gateway.instance).filter(is_new) {
+                for instance in policy.machines().map(|machine| &machine.instance).filter(is_new) {
                     record.installed.entry(instance.clone()).or_insert(at_ms);
                 }
             }

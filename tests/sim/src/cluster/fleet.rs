@@ -1,6 +1,7 @@
 //! Which instance has which interface, now and in old answers of EC2. An instance is replaced on the interface that its node keeps.
 
 use super::cloud::Listing;
+use super::policy::gateway_address;
 use super::sim::Sim;
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
 use arbiter_core::evidence::InstanceState;
@@ -9,13 +10,14 @@ use arbiter_core::policy::Role;
 use arbiter_maintenance::replacement::Instances;
 use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 impl Sim {
     fn instance_of(&self, node: NodeId) -> InstanceId {
         let of_witness = || self.cloud.with(|inner| inner.fleet.witnesses.get(&node).cloned());
-        let known = self.gateway(node).map(|gateway| gateway.instance).or_else(of_witness);
+        let known = self.machine(node).map(|machine| machine.instance).or_else(of_witness);
         known.unwrap_or_else(|| InstanceId(format!("i-f{node}")))
     }
 
@@ -25,6 +27,7 @@ impl Sim {
         for node in self.nodes() {
             let instance = self.instance_of(node);
             listing.states.entry(instance.clone()).or_insert(InstanceState::Running);
+            listing.at_address.insert(gateway_address(node.0).into(), instance.clone());
             listing.attached.extend(wanted.interface_of(node).map(|interface| (interface.clone(), instance)));
         }
         listing
@@ -38,7 +41,7 @@ impl Sim {
         self.trace.with(|record| record.terminated.push((now_ms, old.clone())));
         self.cloud.with(|inner| inner.fleet.past.push((now_ms + stale_for_ms, before)));
         self.cloud.relaunch(&old, &new, boots_in);
-        if self.gateway(node).is_some() {
+        if self.machine(node).is_some() {
             self.wanted.change(node, |gateway, _| gateway.instance = new);
             self.host_dies(node);
         } else {
@@ -86,6 +89,10 @@ impl Instances for Reader {
         role: Option<&Role>,
     ) -> Result<Option<InstanceId>, ProviderError> {
         Ok(self.read(role).await?.attached.remove(interface))
+    }
+
+    async fn at_address(&self, address: IpAddr, _: &str) -> Result<Option<InstanceId>, ProviderError> {
+        Ok(self.read(None).await?.at_address.remove(&address))
     }
 
     async fn states(

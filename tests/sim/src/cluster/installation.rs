@@ -1,7 +1,7 @@
 //! Draws the installation of a run: its sites, routes, accounts, tags, probes and receivers.
 
 use super::packets::{self, SITES, host};
-use super::policy::{Nodes, add_third_gateway, reference, with_address};
+use super::policy::{Nodes, add_third_gateway, offer_witness, reference, with_address};
 use super::random::Random;
 use super::receivers;
 use arbiter_core::destination::Destination;
@@ -110,6 +110,7 @@ pub fn draw(seed: u64, given: Given) -> Policy {
     let limits = draw_limits(&mut Random::new(seed, 16));
     policy.paths.iter_mut().for_each(|path| path.limits = limits);
     policy.replacements = draw_replacements(&policy, &mut Random::new(seed, 17));
+    offer_witnesses(&mut policy, given.nodes, &mut Random::new(seed, 47));
     policy.manual_failback = Random::new(seed, 29).chance(60);
     if given.everyday && policy.routes.len() <= MANY_ROUTES {
         add_bgp(&mut policy, given.bgp, &mut Random::new(seed, 30));
@@ -169,6 +170,14 @@ fn draw_replacements(policy: &Policy, random: &mut Random) -> Replacements {
     let admit = random.chance(900);
     let named = policy.nodes.iter().filter(|node| policy.is_witness(node.id) && random.chance(800));
     Replacements { admit, interfaces: named.map(|node| (node.id, format!("eni-f{}", node.id))).collect() }
+}
+
+fn offer_witnesses(policy: &mut Policy, nodes: Nodes, random: &mut Random) {
+    for node in policy.nodes.clone() {
+        if policy.is_witness(node.id) && random.chance(500) {
+            offer_witness(policy, &node, nodes);
+        }
+    }
 }
 
 fn draw_limits(random: &mut Random) -> LineLimits {

@@ -27,7 +27,7 @@ impl Wanted {
         let (policy, number) = &mut *wanted;
         *number += 1;
         let policy = Arc::make_mut(policy);
-        let Some(gateway) = policy.gateways.iter_mut().find(|gateway| gateway.node == node) else { return };
+        let Some(gateway) = policy.machines_mut().find(|gateway| gateway.node == node) else { return };
         change(gateway, *number);
         let (id, target) = (gateway.id.clone(), Target::Interface(gateway.interface.clone()));
         for path in policy.paths.iter_mut().filter(|path| path.gateway.as_ref() == Some(&id)) {
@@ -56,6 +56,11 @@ impl Sim {
     /// The gateway on this node, with its current instance and interface.
     pub fn gateway(&self, node: NodeId) -> Option<Gateway> {
         self.wanted().gateway_of_node(node).cloned()
+    }
+
+    /// The same, or the witness on this node if the cluster may restart it.
+    pub fn machine(&self, node: NodeId) -> Option<Gateway> {
+        self.wanted().machine_of_node(node).cloned()
     }
 
     /// The node whose gateway has the address in EC2, in a run with one.
@@ -130,9 +135,9 @@ impl Sim {
         self.cloud.with(|inner| inner.deleted.extend(interface));
     }
 
-    /// The node whose gateway is this instance.
+    /// The node that runs on this instance.
     pub fn node_on(&self, instance: &InstanceId) -> Option<NodeId> {
-        self.wanted().gateway_of_instance(instance).map(|gateway| gateway.node)
+        self.wanted().machine_of_instance(instance).map(|machine| machine.node)
     }
 }
 
@@ -155,6 +160,8 @@ pub fn rename_all(policy: &Policy, name: impl Fn(&str) -> String) -> Policy {
         it.id = ProbeId(name(it.id.as_str()));
         match &mut it.subject {
             Subject::Path(id) => path(id),
+            // A witness has the name of its node.
+            Subject::Gateway(id) if policy.restartable_witnesses.iter().any(|witness| witness.id == *id) => {}
             Subject::Gateway(id) => gateway(id),
             Subject::Route(id) => *id = RouteId(name(id.as_str())),
         }

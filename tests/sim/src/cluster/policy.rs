@@ -125,6 +125,14 @@ pub fn add_third_gateway(policy: &mut Policy, nodes: Nodes) {
     policy.probes.push(probe_of_gateway(id, nodes));
 }
 
+/// Lets the cluster restart this witness.
+pub fn offer_witness(policy: &mut Policy, node: &NodePolicy, nodes: Nodes) {
+    let witness = Gateway::of_witness(node, format!("i-f{}", node.id).as_str().into());
+    let subject = Subject::Gateway(witness.id.clone());
+    policy.probes.push(Probe { subject, ..probe_of_gateway(node.id.0, nodes) });
+    policy.restartable_witnesses.push(witness);
+}
+
 /// Every eleventh seed has an address. The first thousand have none, because most planted bugs are looked for there, and need two tunnels.
 pub const fn has_address(seed: u64) -> bool {
     seed >= 1_000 && seed % 11 == 2
@@ -151,7 +159,7 @@ pub const fn gateway_address(node: u64) -> Ipv4Addr {
     Ipv4Addr::new(172, 16, 0, node as u8)
 }
 
-/// The node of the gateway with this address.
+/// The node of the gateway or witness with this address.
 pub fn node_at(address: IpAddr) -> Option<NodeId> {
-    GATEWAYS.into_iter().find(|node| address == gateway_address(node.0))
+    (1..=Nodes::Seven.count()).map(NodeId).find(|node| address == gateway_address(node.0))
 }

@@ -67,14 +67,16 @@ impl Sim {
 
     /// Removes processes that have ended, lets hosts follow the state of their instances, and starts processes that should run.
     async fn supervise(self: &Arc<Self>) {
-        for &node in self.gateways() {
-            let Some(gateway) = self.gateway(node) else { continue };
-            let state = self.cloud.instance(&gateway.instance);
+        for machine in self.wanted().machines() {
+            let node = machine.node;
+            let state = self.cloud.instance(&machine.instance);
             let runs = state == InstanceState::Running;
             if !runs && !self.truth.host_is_dead(node) {
                 self.trace.say(format!("host {node} goes down: its instance is {state}"));
                 self.host_dies(node);
-                self.truth.note_stopped_alive(node);
+                if self.gateways().contains(&node) {
+                    self.truth.note_stopped_alive(node);
+                }
             }
         }
         for id in self.cloud.take_booted() {
@@ -131,7 +133,7 @@ impl Sim {
     /// The host returns without a start, if its instance was not stopped.
     pub fn returns_if_running(&self, node: NodeId) {
         let runs = |it: Gateway| self.cloud.instance(&it.instance) == InstanceState::Running;
-        if self.gateway(node).is_some_and(runs) {
+        if self.machine(node).is_some_and(runs) {
             self.host_returns(node);
         }
     }

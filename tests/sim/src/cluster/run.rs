@@ -301,7 +301,7 @@ async fn heal(sim: &Sim) {
             disk.spare();
         }
     }
-    sim.gateways().iter().for_each(|node| sim.returns_if_running(*node));
+    sim.policy.machines().for_each(|machine| sim.returns_if_running(machine.node));
     let waiting = sim.net.waiting_for_admission();
     let returning = sim.trace.with(|record| record.returning.clone());
     if !waiting.is_empty() || !returning.is_empty() || sim.some_disk_waits() {
@@ -310,10 +310,11 @@ async fn heal(sim: &Sim) {
         // A lost disk and a stopped host leave one node of three. With another stopped host they leave two of five. Then there is no
         // majority that could commit a start.
         let nobody_can = !sim.majority_can_run();
-        for gateway in &sim.wanted().gateways {
-            // A recovered cluster does not know of a stop that it has not made and that hangs.
+        for gateway in sim.wanted().machines() {
+            // A recovered cluster does not know of a stop that it has not made and that hangs. It starts no witness of the old one.
             let hangs = sim.cloud.instance(&gateway.instance) == InstanceState::Stopping;
-            if nobody_can || hangs && sim.trace.with(|record| record.recovered > 0) {
+            let is_left = hangs || sim.policy.is_witness(gateway.node);
+            if nobody_can || is_left && sim.trace.with(|record| record.recovered > 0) {
                 sim.cloud.start_by_hand(&gateway.instance).await;
             }
         }
@@ -351,7 +352,7 @@ async fn heal(sim: &Sim) {
 async fn gateways_run(sim: &Sim) {
     let until = Instant::now() + STARTED_WITHIN;
     let stopped = |gateway: &Gateway| sim.cloud.instance(&gateway.instance) != InstanceState::Running;
-    while sim.wanted().gateways.iter().any(stopped) && Instant::now() < until {
+    while sim.wanted().machines().any(stopped) && Instant::now() < until {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }

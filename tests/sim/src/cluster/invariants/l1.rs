@@ -82,8 +82,7 @@ pub fn problem(sim: &Sim) -> Option<String> {
         }
         // Without the permission to start it, an instance that has left the policy is given up only after `start_owed_for`.
         let wanted = sim.wanted();
-        let is_gateway =
-            |instance: &InstanceId| wanted.gateways.iter().any(|gateway| gateway.instance == *instance);
+        let is_gateway = |instance: &InstanceId| wanted.machine_of_instance(instance).is_some();
         let given_up_late =
             |slot: &&RestartLock| sim.cloud.starts_nothing_any_more() && !is_gateway(&slot.instance);
         if let Some(slot) = state.slot.as_ref().filter(|slot| !given_up_late(slot)) {
@@ -112,8 +111,7 @@ pub fn problem(sim: &Sim) -> Option<String> {
             }
         }
     }
-    sim.gateways().iter().find_map(|node| {
-        let gateway = sim.gateway(*node)?;
+    sim.wanted().machines().find_map(|gateway| {
         let state = sim.cloud.instance(&gateway.instance);
         (state != InstanceState::Running).then(|| format!("{} is {state}", gateway.instance))
     })

@@ -52,7 +52,7 @@ pub fn check(record: &Record, policy: &Policy) -> Vec<Violation> {
 fn seen(record: &Record, stop: &Stop<'_>) -> Option<String> {
     let (id, instance) = (stop.id, stop.instance);
     let policy = &record.proposed.get(&id)?.policy;
-    let (evidence, gateway) = (stop.accepted.evidence.as_ref()?, policy.gateway_of_instance(instance)?);
+    let (evidence, gateway) = (stop.accepted.evidence.as_ref()?, policy.machine_of_instance(instance)?);
     let asked = stop.accepted.cause == Cause::OperatorRestart;
     (!asked && verdict::can_be_seen(policy, evidence, gateway))
         .then(|| format!("{id} stops {instance}, which its evidence can see"))
@@ -68,7 +68,7 @@ fn too_new(record: &Record, policy: &Policy, stop: &Stop<'_>) -> Option<String> 
 
 /// Nobody has ever had a sign of life from this gateway's host, so nobody can find it dead.
 fn never_answered(record: &Record, stop: &Stop<'_>) -> Option<String> {
-    let node = record.proposed.get(&stop.id)?.policy.gateway_of_instance(stop.instance)?.node;
+    let node = record.proposed.get(&stop.id)?.policy.machine_of_instance(stop.instance)?.node;
     let remediates = stop.accepted.cause == Cause::Remediate;
     (remediates && record.unpingable.contains(&node))
         .then(|| format!("{} stops {}, whose host never answered pings", stop.id, stop.instance))
@@ -79,7 +79,7 @@ const KNOWN_SILENT_MS: u64 = 2_000;
 
 /// Without the gateway's node, too few voters run to start it again.
 fn costs_majority(record: &Record, stop: &Stop<'_>) -> Option<String> {
-    let node = record.proposed.get(&stop.id)?.policy.gateway_of_instance(stop.instance)?.node;
+    let node = record.proposed.get(&stop.id)?.policy.machine_of_instance(stop.instance)?.node;
     let voters = &stop.accepted.evidence.as_ref()?.voters;
     let from_ms = stop.at_ms.saturating_sub(KNOWN_SILENT_MS);
     let has_run = |voter: &&NodeId| {

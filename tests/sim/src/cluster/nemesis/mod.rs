@@ -197,6 +197,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "moved-and-cut" if second::has_two_tunnels => second::choices::moved_and_cut,
     "frozen-and-dead" if second::has_two_tunnels => second::choices::frozen_and_dead,
     "gateway-contested" if second::has_two_tunnels => second::restarts::contested,
+    "witness-dead" if second::restarts_witness => second::restarts::witness_dead,
     "site-cut" if second::any => second::choices::site_cut,
     "not-forwarding" if second::any => second::choices::not_forwarding,
     "bfd-off" if second::has_bfd => second::choices::bfd_off,

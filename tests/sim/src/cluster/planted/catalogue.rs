@@ -324,6 +324,15 @@ pub const PLANTED: &[Planted] = &[
             10,
         ),
     ),
+    with_second_event(
+        "witness-dead",
+        bug(
+            "witness-left-dead",
+            "a dead witness is not restarted, although the policy names its instance",
+            &[Guard(Bug::WitnessLeftDead)],
+            10,
+        ),
+    ),
     bug(
         "silence-is-evidence",
         "lost probes count although none was ever answered",

@@ -39,6 +39,10 @@ pub(super) fn has_role(policy: &Policy) -> bool {
     !policy.roles().is_empty()
 }
 
+pub(super) const fn restarts_witness(policy: &Policy) -> bool {
+    !policy.restartable_witnesses.is_empty()
+}
+
 pub(super) fn has_tags(policy: &Policy) -> bool {
     !policy.selections.is_empty()
 }

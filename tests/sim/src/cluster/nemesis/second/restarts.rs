@@ -1,6 +1,6 @@
 //! Which hosts the cluster stops and starts by itself.
 
-use super::{Scene, over_two_tunnels, wait};
+use super::{LASTS_MS, Scene, over_two_tunnels, wait};
 use crate::cluster::nemesis::{others, until};
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::policy::{Gateway, Target};
@@ -31,5 +31,27 @@ pub async fn contested(scene: Scene) -> Option<()> {
         scene.expects("S5", !is_stopped, "the cluster has stopped a gateway that somebody else uses");
     }
     sim.net.part(&[gateway.node], &rest, None);
+    Some(())
+}
+
+/// The host of a witness dies, and EC2 still reports it as running.
+pub async fn witness_dead(mut scene: Scene) -> Option<()> {
+    let sim = scene.sim.clone();
+    let mut offered = sim.staying();
+    offered.retain(|node| sim.policy.restartable_witness(*node).is_some());
+    let witness = sim.machine(scene.random.pick(&offered)?)?;
+
+    scene.say(&format!("the host of node {} dies", witness.node));
+    sim.host_dies(witness.node);
+
+    // Earlier faults may have used up its attempts.
+    let waits_ms = if scene.is_alone() { sim.policy.remediation.attempts_window_ms } else { 0 };
+    let is_stopped = scene.is_stopped_within(&witness, waits_ms + LASTS_MS).await;
+
+    // Members that the policy does not have send no probes, and those that have left look like a failed zone.
+    let has_first_members = sim.nodes().into_iter().eq(sim.policy.nodes.iter().map(|node| node.id));
+    let is_possible = has_first_members && !sim.cloud.denies_for_good();
+    scene.expects("L1", is_stopped || !is_possible, "the cluster has not restarted its witness");
+    sim.returns_if_running(witness.node);
     Some(())
 }
