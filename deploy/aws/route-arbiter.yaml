@@ -616,6 +616,7 @@ Resources:
       NetworkInterfaces: [{DeviceIndex: "0", NetworkInterfaceId: !Ref WitnessInterface}]
       Tags:
         - {Key: Name, Value: !Sub "${AWS::StackName} witness"}
+        - {Key: route-arbiter, Value: !Ref AWS::StackName}
 
   # A second interface of the witness. Its pings take the route table of the private subnets, and its own traffic does not.
   ProbeSubnet:
@@ -703,6 +704,7 @@ Resources:
           zone = "${Zone3}"
           address = "${Address3}:7400"
           #if-known interface = "${Interface3}"
+          #if-known remediate = true
 
           [[gateway]]
           name = "gateway-1"
@@ -755,6 +757,11 @@ Resources:
           name = "gateway-2"
           gateway = "gateway-2"
           target = "${Address2}"
+
+          #if-known [[probe]]
+          #if-known name = "witness"
+          #if-known gateway = "witness"
+          #if-known target = "${Address3}"
 
           [[route]]
           name = "private-1"

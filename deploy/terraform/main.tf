@@ -132,8 +132,8 @@ resource "aws_instance" "of" {
     kms_key_id  = var.volume_key
     volume_type = "gp3"
   }
-  # Route Arbiter may stop and start the gateways.
-  tags = merge({ Name = "${var.name} ${each.key}" }, each.value.router == null ? {} : { route-arbiter = var.name })
+  # Route Arbiter may stop and start all three.
+  tags = { Name = "${var.name} ${each.key}", route-arbiter = var.name }
   # The first boot needs the internet.
   depends_on = [aws_eip_association.of]
   lifecycle {

@@ -209,6 +209,7 @@ class FirstBoot(unittest.TestCase):
                 self.assertIn(f" {line}\n", connection)
             self.assertIn("group = arbiter", self.read("installed/route-arbiter.conf"))
             self.assertEqual(tomllib.loads(self.read("cluster.toml"))["node"][2]["interface"], made["nodes"]["witness"]["interface"])
+            self.assertTrue(tomllib.loads(self.read("cluster.toml"))["node"][2]["remediate"])
         self.assertNotIn("interface", tomllib.loads(made["configuration"])["node"][2], "an older package would refuse it")
 
     def test_without_a_step_before_the_stack_the_nodes_make_their_keys_once(self):

@@ -141,6 +141,10 @@ class Template(unittest.TestCase):
         self.assertIn("/al2023-", image("aws-cn"))
         self.assertIn(f'"{image("aws-cn")}"', (DEPLOY / "terraform/main.tf").read_text())
 
+    def test_the_nodes_may_restart_the_witness(self):
+        tags = self.body["Resources"]["Witness"]["Properties"]["Tags"]
+        self.assertIn({"Key": "route-arbiter", "Value": {"Ref": "AWS::StackName"}}, tags)
+
     def test_only_gateways_forward(self):
         for name, forwards in [("Gateway1", True), ("Gateway2", True), ("Witness", False)]:
             interface = self.body["Resources"][f"{name}Interface"]["Properties"]

@@ -232,7 +232,7 @@ fn has_temporary_address(interface: &NetworkInterface) -> bool {
 }
 
 /// The same for the instance's other interfaces. For these EC2 returns no allocation id here.
-fn has_other_temporary_address(instance: &Instance, interface: &str) -> bool {
+pub(crate) fn has_other_temporary_address(instance: &Instance, interface: &str) -> bool {
     let others = instance.network_interfaces().iter();
     let mut others = others.filter(|other| other.network_interface_id() != Some(interface));
     others.any(|other| other.association().is_some_and(|it| it.ip_owner_id() == Some(AMAZON)))

@@ -1,7 +1,9 @@
 //! Searches VPCs, mostly for `arbiterd discover`. The control loop reads only what the policy names ([`crate::describe`]).
 
 use crate::describe::{PAGE_SIZE, filter};
-use crate::facts::{attached_instance, is_deleted_with_instance, is_spot, state_of, table_routes};
+use crate::facts::{
+    attached_instance, has_other_temporary_address, is_deleted_with_instance, is_spot, state_of, table_routes,
+};
 use crate::provider::Ec2;
 use crate::rate_limit::Api;
 use crate::vpc::{VpcElasticIp, VpcInstance, VpcInterface, VpcTable};
@@ -201,6 +203,7 @@ fn instance(instance: &Instance) -> Option<VpcInstance> {
         zone: instance.placement()?.availability_zone()?.to_owned(),
         address: instance.private_ip_address().or(instance.ipv6_address())?.parse().ok()?,
         state: state_of(instance),
+        keeps_address: !has_other_temporary_address(instance, ""),
         is_temporary: is_spot(instance) || instance.tags().iter().any(of_group),
     })
 }

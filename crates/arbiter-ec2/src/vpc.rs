@@ -69,6 +69,8 @@ pub struct VpcInstance {
     /// The primary private address.
     pub address: IpAddr,
     pub state: InstanceState,
+    /// It has no public address that a stop would change.
+    pub keeps_address: bool,
     /// EC2 may end it at any time: it is a Spot Instance, or belongs to an Auto Scaling group.
     pub is_temporary: bool,
 }

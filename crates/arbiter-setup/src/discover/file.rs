@@ -75,6 +75,10 @@ pub(super) fn cluster_toml(found: &Found) -> String {
         text += "\n# The witness: a small instance without a gateway, in a third zone.";
         text += &node(found.gateways.len() + 1, &witness.name, zone, &address);
         witness.interface.iter().for_each(|id| text += &format!("interface = \"{id}\"\n"));
+        if witness.is_restartable {
+            witness.instance.iter().for_each(|id| keys(&mut text, &[("instance", id)]));
+            text += "remediate = true\n";
+        }
     }
     text += "\n# --- Gateways, and the path through each. ---\n";
     let gateways = || found.gateways.iter().enumerate();
@@ -84,6 +88,7 @@ pub(super) fn cluster_toml(found: &Found) -> String {
     found.routes.iter().for_each(|route| text += &self::route(found, route));
     text += "\n# --- Probes: each gateway pings through its own path, and the other nodes ping the gateway. ---\n";
     gateways().for_each(|(i, gateway)| text += &probes(found, gateway, &path(found, i)));
+    text.extend(found.witness.iter().filter(|witness| witness.is_restartable).map(probe_of_witness));
     text.extend(found.bgp.iter().map(bgp));
     text += &further_sites(found);
     text += if found.replaces_scripts { NO_RESTARTS } else { "" };
@@ -263,6 +268,13 @@ fn address(found: &Found, address: &SharedAddress) -> String {
     if !found.is_nat {
         keys(&mut text, &[("connection", "the name of the connection")]);
     }
+    text
+}
+
+fn probe_of_witness(Witness { name, address, .. }: &Witness) -> String {
+    let target = address.map_or_else(|| format!("the address of {name}"), |address| address.to_string());
+    let mut text = "\n[[probe]]\n".to_owned();
+    keys(&mut text, &[("name", name), ("gateway", name), ("target", &target)]);
     text
 }
 

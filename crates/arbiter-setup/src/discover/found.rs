@@ -54,6 +54,10 @@ pub(super) struct Witness {
     pub address: Option<IpAddr>,
     /// Its interface, if that outlives the instance.
     pub interface: Option<String>,
+    /// `None` if it has yet to be launched.
+    pub instance: Option<String>,
+    /// The cluster may stop and start it. Never one that was only guessed, or that a stop would harm.
+    pub is_restartable: bool,
 }
 
 /// An address that moves between the two gateways.
@@ -253,6 +257,7 @@ fn witness(
     names: &mut Names,
     assumed: &mut Vec<String>,
 ) -> Witness {
+    let is_chosen = *wanted != WantedWitness::Any;
     let is_third = |zone: &str| gateways.iter().all(|it| it.zone != zone);
     let called =
         |it: &VpcInstance| it.name.as_ref().is_some_and(|name| name.to_lowercase().contains("witness"));
@@ -274,7 +279,14 @@ fn witness(
     let Some(first) = suitable.first() else {
         let zones: BTreeSet<&str> = interfaces.iter().map(|it| it.zone.as_str()).collect();
         let zone = zones.into_iter().find(|zone| is_third(zone)).map(str::to_owned);
-        return Witness { name: names.new_name("witness", "witness"), zone, address: None, interface: None };
+        return Witness {
+            name: names.new_name("witness", "witness"),
+            zone,
+            address: None,
+            interface: None,
+            instance: None,
+            is_restartable: is_chosen,
+        };
     };
     let name = names.new_name(first.name.as_deref().unwrap_or_default(), "witness");
     if !called(first) && *wanted == WantedWitness::Any {
@@ -284,7 +296,23 @@ fn witness(
         assumed
             .push(format!("{name} ({}) is the witness, because it runs in a third zone{others}", first.id));
     }
-    Witness { name, zone: Some(first.zone.clone()), address: Some(first.address), interface: kept(first) }
+
+    let is_restartable = is_chosen && first.keeps_address && !first.is_temporary;
+    if is_restartable {
+        assumed.push(format!("{name} ({}) may be stopped and started if its host dies", first.id));
+    } else if is_chosen {
+        assumed.push(format!(
+            "{name} is not restarted if it dies: a stop would end it, or change its public address"
+        ));
+    }
+    Witness {
+        name,
+        zone: Some(first.zone.clone()),
+        address: Some(first.address),
+        interface: kept(first),
+        instance: Some(first.id.clone()),
+        is_restartable,
+    }
 }
 
 /// The names that are taken.

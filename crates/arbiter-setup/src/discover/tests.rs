@@ -5,7 +5,7 @@ use super::file::{cluster_toml, summary};
 use super::found::{Found, describe};
 use super::gateways::{choose, vpc_of};
 use super::scripts::Script;
-use super::wanted::Wanted;
+use super::wanted::{Wanted, WantedWitness};
 use arbiter_config::{Loaded, Refused, parse};
 use arbiter_core::command::Mode;
 use arbiter_core::destination::Destination;
@@ -78,6 +78,7 @@ impl Seen {
             zone: zone.to_owned(),
             address,
             state: InstanceState::Running,
+            keeps_address: true,
             is_temporary: false,
         });
         self
@@ -576,4 +577,20 @@ fn with_two_as_numbers_each_route_announces_the_subnets_of_its_table() {
     let policy = load(&cluster_toml(&found)).unwrap().config.policy;
     let announced = policy.routes.iter().map(|route| policy.announced_subnets(route));
     assert_eq!(Vec::from_iter(announced), [[to("172.16.3.0/24")], [to("172.16.4.0/24")]]);
+}
+
+#[test]
+fn a_new_cluster_restarts_its_witness_unless_that_was_guessed_or_a_stop_would_harm_it() {
+    let of_init = Wanted { witness: WantedWitness::Called, ..only(&[]) };
+    let mut seen = Seen::reference();
+    let file = cluster_toml(&seen.found(&of_init).unwrap());
+    assert!(file.contains("instance = \"i-a3\"\nremediate = true\n"), "{file}");
+    assert!(file.contains("gateway = \"witness\"\ntarget = \"172.16.5.10\""), "{file}");
+    assert!(!cluster_toml(&seen.found(&only(&[])).unwrap()).contains("remediate = true"));
+
+    seen.instances[2].keeps_address = false;
+    assert!(!cluster_toml(&seen.found(&of_init).unwrap()).contains("remediate = true"));
+
+    seen.instances.pop();
+    assert!(cluster_toml(&seen.found(&of_init).unwrap()).contains("remediate = true"), "aws.sh launches it");
 }

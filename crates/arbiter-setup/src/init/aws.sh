@@ -157,6 +157,9 @@ for node in $gateways $witnesses; do
         *" $node "*) tagged="$tagged ${instance:?no instance has this address}" ;;
         *) [ -n "$instance" ] || launch "${node%=*}" "$address" ;;
     esac
+    case " $restartable_witnesses " in
+        *" ${node%=*} "*) tagged="$tagged $instance" ;;
+    esac
     add_group "$address"
     permit "$instance"
 done

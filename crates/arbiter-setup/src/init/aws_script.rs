@@ -66,6 +66,7 @@ witness_image=
 cluster={cluster}
 gateways={gateways}
 witnesses={witnesses}
+restartable_witnesses={restartable}
 first_gateway={first_gateway}
 first_interface={first_interface}
 tagged={tagged}
@@ -80,6 +81,7 @@ policy={document}
         cluster = quoted(&policy.cluster),
         gateways = named(true),
         witnesses = named(false),
+        restartable = words(policy.restartable_witnesses.iter().map(|witness| witness.id.to_string())),
         first_interface = quoted(first_interface),
         tagged = words(tagged(policy)),
         between_nodes = words(grpc().chain(link).chain([rule("icmp", -1)])),
@@ -93,7 +95,7 @@ fn rule(protocol: &str, port: impl std::fmt::Display) -> String {
     format!("IpProtocol={protocol},FromPort={port},ToPort={port}")
 }
 
-/// What the nodes may change, apart from the gateways' instances.
+/// What the nodes may change, apart from instances.
 fn tagged(policy: &Policy) -> Vec<String> {
     let mut ids: Vec<String> =
         policy.routes.iter().filter(|it| it.is_in_table()).map(|it| it.table().to_owned()).collect();
