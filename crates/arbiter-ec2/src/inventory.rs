@@ -4,6 +4,7 @@ use crate::describe::{PAGE_SIZE, filter};
 use crate::facts::{
     attached_instance, has_other_temporary_address, is_deleted_with_instance, is_spot, state_of, table_routes,
 };
+use crate::iam::TAG;
 use crate::provider::Ec2;
 use crate::rate_limit::Api;
 use crate::vpc::{VpcElasticIp, VpcInstance, VpcInterface, VpcTable};
@@ -159,7 +160,8 @@ fn table(table: &RouteTable) -> Option<VpcTable> {
     Some(VpcTable {
         id: table.route_table_id()?.to_owned(),
         vpc: table.vpc_id()?.to_owned(),
-        name: name(table.tags()),
+        name: tag(table.tags(), "Name"),
+        cluster: tag(table.tags(), TAG),
         routes: table_routes(table),
         subnets: associations.clone().filter_map(|it| it.subnet_id()).map(str::to_owned).collect(),
         is_main: associations.clone().any(|it| it.main() == Some(true)),
@@ -199,7 +201,7 @@ fn instance(instance: &Instance) -> Option<VpcInstance> {
     let of_group = |tag: &Tag| tag.key().is_some_and(|key| key.starts_with(AUTO_SCALING_TAGS));
     Some(VpcInstance {
         id: instance.instance_id()?.to_owned(),
-        name: name(instance.tags()),
+        name: tag(instance.tags(), "Name"),
         zone: instance.placement()?.availability_zone()?.to_owned(),
         address: instance.private_ip_address().or(instance.ipv6_address())?.parse().ok()?,
         state: state_of(instance),
@@ -208,9 +210,9 @@ fn instance(instance: &Instance) -> Option<VpcInstance> {
     })
 }
 
-fn name(tags: &[Tag]) -> Option<String> {
-    let name = tags.iter().find(|tag| tag.key() == Some("Name"))?.value()?;
-    Some(name.to_owned())
+fn tag(tags: &[Tag], key: &str) -> Option<String> {
+    let value = tags.iter().find(|tag| tag.key() == Some(key))?.value()?;
+    Some(value.to_owned())
 }
 
 #[cfg(test)]

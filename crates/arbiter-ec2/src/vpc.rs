@@ -11,6 +11,8 @@ pub struct VpcTable {
     pub vpc: String,
     /// The tag `Name`.
     pub name: Option<String>,
+    /// The tag `route-arbiter`: the cluster that may change it.
+    pub cluster: Option<String>,
     pub routes: Vec<TableRoute>,
     /// The subnets that are associated with it.
     pub subnets: Vec<String>,

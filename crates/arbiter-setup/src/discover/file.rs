@@ -198,6 +198,19 @@ pub(super) fn findings(found: &Found) -> String {
     text
 }
 
+/// A warning for each cluster that may manage the same routes. A tag does not show whether it still runs.
+pub(super) fn other_clusters(found: &Found) -> String {
+    let mut text = String::new();
+    for cluster in &found.clusters {
+        text += &format!(
+            "warning: a cluster seems to exist already: these route tables have the tag route-arbiter={}. A second cluster would \
+             fight it for the routes. Go on only if it is gone. To give it a new host, use `arbiterctl member invite NODE`\n",
+            one_line(cluster)
+        );
+    }
+    text
+}
+
 fn node(id: usize, name: &str, zone: &str, address: &str) -> String {
     let mut text = format!("\n[[node]]\nid = {id}\n");
     keys(&mut text, &[("name", name), ("zone", zone), ("address", address)]);

@@ -27,6 +27,8 @@ pub(super) struct Found {
     pub is_nat: bool,
     /// A script does the same at the moment.
     pub replaces_scripts: bool,
+    /// The clusters whose tags are on the tables of these routes.
+    pub clusters: BTreeSet<String>,
     pub assumed: Vec<String>,
 }
 
@@ -122,10 +124,12 @@ pub(super) fn describe(
     let is_even = gateways.len().is_multiple_of(2);
     let witness =
         is_even.then(|| witness(interfaces, instances, &gateways, &wanted.witness, &mut names, &mut assumed));
+    let used = tables.iter().filter(|table| routes.iter().any(|route| route.table == table.id));
     let mut destinations = routes.iter().flat_map(|route| &route.destinations);
     Found {
         vpc: tables.first().map(|table| table.vpc.clone()).unwrap_or_default(),
         is_nat: destinations.all(Destination::is_everything),
+        clusters: used.filter_map(|table| table.cluster.clone()).collect(),
         replaces_scripts: !wanted.scripts.is_empty(),
         gateways,
         witness,

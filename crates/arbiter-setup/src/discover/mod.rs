@@ -85,7 +85,8 @@ pub async fn for_new_cluster(
         );
     }
 
-    notes.write_all(file::findings(&found).as_bytes()).context("can't write the summary")?;
+    let summary = file::findings(&found) + &file::other_clusters(&found);
+    notes.write_all(summary.as_bytes()).context("can't write the summary")?;
     Ok(file::cluster_toml(&found))
 }
 

@@ -1,7 +1,7 @@
 //! From prepared answers of EC2 to a file that the reader of the configuration accepts.
 
 use super::bgp::{self, AsNumbers};
-use super::file::{cluster_toml, summary};
+use super::file::{cluster_toml, other_clusters, summary};
 use super::found::{Found, describe};
 use super::gateways::{choose, vpc_of};
 use super::scripts::Script;
@@ -91,6 +91,7 @@ impl Seen {
             name: (!name.is_empty()).then(|| name.to_owned()),
             routes: routes.iter().map(|(destination, target)| route(destination, target)).collect(),
             subnets: Vec::new(),
+            cluster: None,
             is_main: false,
         });
         self
@@ -593,4 +594,14 @@ fn a_new_cluster_restarts_its_witness_unless_that_was_guessed_or_a_stop_would_ha
 
     seen.instances.pop();
     assert!(cluster_toml(&seen.found(&of_init).unwrap()).contains("remediate = true"), "aws.sh launches it");
+}
+
+#[test]
+fn the_tag_of_a_cluster_on_a_table_with_these_routes_is_noticed() {
+    let mut seen = Seen::reference();
+    seen.table("other", "b3", &[]).tables[2].cluster = Some("nat".to_owned());
+    assert_eq!(other_clusters(&seen.found(&only(&[])).unwrap()), "");
+
+    seen.tables[0].cluster = Some("vpn".to_owned());
+    assert!(other_clusters(&seen.found(&only(&[])).unwrap()).contains("route-arbiter=vpn. A second cluster"));
 }

@@ -143,7 +143,22 @@ launch() {
     aws ec2 wait instance-running --instance-ids "$instance"
 }
 
+# --- Tags: the policy allows changes only to what has this tag. With another value, it belongs to another cluster. ---
+
+check_tags() {
+    has_own_tag=
+    for resource in $tagged; do
+        owner=$(ask describe-tags --filters "Name=resource-id,Values=$resource" Name=key,Values=route-arbiter --query 'Tags[0].Value')
+        [ "${owner:-$cluster}" = "$cluster" ] || { echo "aws.sh: $resource has the tag route-arbiter=$owner of another cluster" >&2 && exit 1; }
+        [ -z "$owner" ] || has_own_tag=$resource
+    done
+}
+
 # --- The steps ---
+
+check_tags
+[ -z "$has_own_tag" ] ||
+    echo "warning: $has_own_tag has the tag route-arbiter=$cluster already. Unless this script has set it, that cluster exists: start no second one" >&2
 
 vpc=$(ask describe-network-interfaces --network-interface-ids "$first_interface" --query 'NetworkInterfaces[0].VpcId')
 echo "security group $name in $vpc"
@@ -164,11 +179,7 @@ for node in $gateways $witnesses; do
     permit "$instance"
 done
 
-# The policy allows changes only to what has this tag. With another value, it belongs to another cluster.
-for resource in $tagged; do
-    owner=$(ask describe-tags --filters "Name=resource-id,Values=$resource" Name=key,Values=route-arbiter --query 'Tags[0].Value')
-    [ "${owner:-$cluster}" = "$cluster" ] || { echo "aws.sh: $resource has the tag route-arbiter=$owner of another cluster" >&2 && exit 1; }
-done
+check_tags
 # shellcheck disable=SC2086 # one word for each resource
 aws ec2 create-tags --tags "Key=route-arbiter,Value=$cluster" --resources $tagged
 echo "tagged $tagged"
