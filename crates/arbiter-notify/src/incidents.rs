@@ -18,6 +18,8 @@ pub(crate) const NO_LEADER: &str = "no-leader";
 /// So many subjects are in a title; the rest is counted.
 const NAMED: usize = 3;
 
+const HOUR_MS: u64 = 3_600_000;
+
 fn of_alarm(key: &str, alarm: &Alarm) -> Incident {
     Incident {
         key: key.to_owned(),
@@ -61,17 +63,36 @@ pub(crate) fn affected(policy: &Policy, problem: &Problem) -> Vec<String> {
 }
 
 /// The title of a problem. It names all that have the fault of its cause, such as two tunnels of one gateway.
-pub(crate) fn what(problem: &Problem) -> String {
+///
+/// A problem with a new title is told again. So one that leaves no node to spare is repeated, by any leader, because its title has its age.
+pub(crate) fn what(problem: &Problem, open_ms: u64) -> String {
     let alike = problem.alarms().filter(|alarm| alarm.code == problem.cause.code);
     let subjects: BTreeSet<&str> = alike.map(|alarm| alarm.subject.as_str()).collect();
-    line(&format!("{}: {}", name_list(subjects.into_iter(), NAMED), problem.cause.code.title()))
+    let title = format!("{}: {}", name_list(subjects.into_iter(), NAMED), problem.cause.code.title());
+
+    let is_at_risk = problem.alarms().any(|alarm| alarm.code == Code::QuorumAtRisk);
+    match last_reminder_h(open_ms) {
+        Some(hours) if is_at_risk => line(&format!("{title}, still after {hours}h")),
+        _ => line(&title),
+    }
 }
 
-pub(crate) fn of_problem(policy: &Policy, problem: &Problem, since: UnixMs, effect: String) -> Incident {
+/// The age of a problem at its newest reminder: 1, 2, 4, 8 and 16 hours, and then each day. Hourly ones would crowd out the history.
+fn last_reminder_h(open_ms: u64) -> Option<u64> {
+    let hours = open_ms / HOUR_MS;
+    if hours >= 24 { Some(hours - hours % 24) } else { Some(1 << hours.checked_ilog2()?) }
+}
+
+/// For how long the log has had this problem.
+pub(crate) fn open_ms(snapshot: &Snapshot, problem: &Problem) -> u64 {
+    snapshot.state.incidents.get(&problem.key).map_or(0, |open| snapshot.inputs.now.since_ms(open.since))
+}
+
+pub(crate) fn of_problem(snapshot: &Snapshot, problem: &Problem, since: UnixMs, effect: String) -> Incident {
     Incident {
         urgency: problem.urgency(),
-        affects: affected(policy, problem),
-        what: what(problem),
+        affects: affected(&snapshot.state.policy, problem),
+        what: what(problem, open_ms(snapshot, problem)),
         effect,
         advice: line(&problem.remedy()),
         since_wall_ms: Some(since),
@@ -159,5 +180,30 @@ pub(crate) fn of_no_leader(snapshot: &Snapshot, since: UnixMs) -> Incident {
 pub(crate) fn effect(snapshot: &Snapshot) -> String {
     let seen = snapshot.seen();
     let instead = flow::instead(&seen).map(|instead| format!(" {instead}")).unwrap_or_default();
-    format!("{}.{instead}", flow::sentence(&seen))
+    let is_at_risk = snapshot.alarms.iter().any(|alarm| alarm.code == Code::QuorumAtRisk);
+    let risk = if is_at_risk { " The next failure will not fail over." } else { "" };
+    format!("{}.{risk}{instead}", flow::sentence(&seen))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The hours of three days at which the problem gets a new title.
+    fn told_again_at(follows: Vec<Alarm>) -> Vec<u64> {
+        let cause = Alarm::new(Code::NodeSilent, "witness", "");
+        let problem = Problem { key: "node witness".to_owned(), cause, follows };
+        (1..=72)
+            .filter(|hour| what(&problem, hour * HOUR_MS) != what(&problem, (hour - 1) * HOUR_MS))
+            .collect()
+    }
+
+    #[test]
+    fn only_a_problem_that_leaves_no_node_to_spare_is_repeated() {
+        assert_eq!(
+            told_again_at(vec![Alarm::new(Code::QuorumAtRisk, "vpn", "")]),
+            [1, 2, 4, 8, 16, 24, 48, 72]
+        );
+        assert!(told_again_at(vec![]).is_empty());
+    }
 }

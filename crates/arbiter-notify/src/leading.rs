@@ -162,7 +162,8 @@ impl Leading {
             let after_ms = if affected.iter().any(|name| !known.affects.contains(name)) {
                 Some(recorder::LASTS_MS)
             } else if known.code == problem.cause.code.name() {
-                (known.what != incidents::what(problem)).then_some(recorder::LASTS_MS)
+                let what = incidents::what(problem, incidents::open_ms(snapshot, problem));
+                (known.what != what).then_some(recorder::LASTS_MS)
             } else {
                 would_be_seen(known).then_some(recorder::OTHER_CAUSE_LASTS_MS)
             };
@@ -179,7 +180,7 @@ impl Leading {
             record.ended.push((key, effect.clone()));
         }
         for (problem, lasted_ms) in due.began {
-            let mut incident = incidents::of_problem(&state.policy, problem, ago(lasted_ms), effect.clone());
+            let mut incident = incidents::of_problem(snapshot, problem, ago(lasted_ms), effect.clone());
             if let Some(open) =
                 state.incidents.get(&problem.key).filter(|it| it.incident.urgency <= incident.urgency)
             {

@@ -37,7 +37,11 @@ impl Story {
         let faults = faults(status);
         let worst = seen.iter().map(|it| it.flow).min();
         let traffic = flow::sentence(&seen);
+        let is_at_risk = status.alarms.iter().any(|alarm| alarm.code == Code::QuorumAtRisk.name());
         let headline = match held {
+            false if is_at_risk && worst.is_some_and(Flow::passes) => {
+                format!("{traffic}, but the next failure will not fail over")
+            }
             false => traffic,
             true if worst.is_some_and(Flow::passes) => format!("{traffic}, but no route can move"),
             true => format!("{traffic}, and no route can move"),
@@ -45,7 +49,7 @@ impl Story {
         let is_critical = status.alarms.iter().any(|alarm| alarm.urgency == Severity::Critical.name());
         let style = match worst {
             Some(Flow::Stopped) => Style::Bad,
-            Some(Flow::Flows) if !held && faults.is_empty() && !is_critical => Style::Good,
+            Some(Flow::Flows) if !held && !is_at_risk && faults.is_empty() && !is_critical => Style::Good,
             _ => Style::Warn,
         };
         let mut happened: Vec<String> = Vec::new();

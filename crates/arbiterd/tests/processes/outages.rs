@@ -167,3 +167,14 @@ async fn a_route_that_can_not_follow_its_address_has_no_traffic() {
     let (_, said) = arbiterctl(&cluster, &["explain", "private-2"]).await;
     assert!(said.contains("traffic is INTERRUPTED"), "{said}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn without_the_witness_people_hear_that_the_next_failure_will_not_fail_over() {
+    let mut cluster = start(pager).await;
+    cluster.kill(WITNESS).await;
+    let told = until_told(&mut cluster, "pager", "node witness", "problem").await;
+    assert_eq!(told.text("effect"), "Traffic flows. The next failure will not fail over.");
+
+    let (_, said) = arbiterctl(&cluster, &["status"]).await;
+    assert!(said.contains("Traffic flows, but the next failure will not fail over"), "{said}");
+}
