@@ -7,6 +7,7 @@ use crate::ports::provider::{CLOCK_WRONG_MS, ProviderError, ProviderErrorKind};
 use crate::preflight::PreflightResult;
 use crate::stages::Stages;
 use crate::validity::Validity;
+use arbiter_core::by_hand::move_command;
 use arbiter_core::command::{Command, EntryId, Operation, Proposal, Stamp};
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::flow::{self, FlowInputs, Flows, Seen, Watch};
@@ -216,6 +217,11 @@ impl Snapshot {
         let (request, by) = (String::new(), by.to_owned());
         let command = Command::Operator { stamp, request, by, operation };
         plan::preview(&self.situation(), at, &Proposal { wall_ms: self.wall_ms, command })
+    }
+
+    /// The command that restores the traffic of a route, if the cluster can't move it now.
+    pub fn by_hand(&self, route: &Route) -> Option<String> {
+        move_command(route, plan::by_hand(&self.situation(), &self.plan, route)?)
     }
 
     /// What its plan was made from.

@@ -13,6 +13,7 @@ pub mod access_copy;
 pub mod address;
 pub mod availability;
 pub mod bad_days;
+pub mod by_hand;
 pub mod check;
 pub mod command;
 pub mod compat;

@@ -377,6 +377,15 @@ pub fn dissent(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Vec<S
     poll(policy, evidence, gateway).dissent
 }
 
+/// What the probes of the voters that are heard say of a gateway, however few these are. No rule reads it: it is for people.
+pub(crate) fn by_any_voter(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Verdict {
+    let poll = poll(policy, evidence, gateway);
+    if !poll.up_for_ms.is_empty() {
+        return Verdict::Up;
+    }
+    if poll.down_for_ms.is_empty() { Verdict::Unknown } else { Verdict::Down }
+}
+
 /// Whether a gateway is seen, whatever it has announced: its own report is fresh, or a majority of the other voters
 /// reports it up. Such a gateway is never stopped.
 pub fn can_be_seen(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> bool {

@@ -10,7 +10,6 @@
 mod accounts;
 mod addresses;
 mod assumed_role;
-mod by_hand;
 mod canned;
 mod changed_ids;
 mod clock;
@@ -43,7 +42,6 @@ mod unmanaged;
 mod vpc;
 
 pub use accounts::Account;
-pub use by_hand::move_command;
 pub use canned::Answers;
 pub use connect::StartError;
 pub use notices::Notices;

@@ -16,11 +16,11 @@ mod volumes;
 
 pub(crate) use turns::Turns;
 
-use crate::by_hand::route_command;
 use crate::provider::Ec2;
 use arbiter_control::provider::{
     InstanceSeen, Observation, ProviderError, ProviderErrorKind, RouteSeen, Scope,
 };
+use arbiter_core::by_hand::route_command;
 use arbiter_core::evidence::InstanceState;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::policy::{Gateway, Policy, Route, Target};

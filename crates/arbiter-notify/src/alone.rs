@@ -4,6 +4,7 @@
 use crate::compat;
 use crate::host::Host;
 use crate::incidents::{self, NO_LEADER};
+use crate::lost_majority;
 use crate::message::Message;
 use crate::news;
 use crate::outage_news::{self, OutageNews};
@@ -27,6 +28,9 @@ const OUTAGE_AFTER: u32 = 5;
 
 /// After so many, it tells that it has no leader. The restart of a node or of a host's network is over by then.
 const NO_LEADER_AFTER: u32 = 15;
+
+/// New commands are told no more often than this, so that a line that flaps causes no flood of pages.
+const ADVISES_EVERY_MS: u64 = 30_000;
 
 /// A leader that is there at so many looks in a row has come to stay.
 const LED_AFTER: u32 = 5;
@@ -114,8 +118,8 @@ impl Alone {
             }
         } else if may_tell(snapshot) && self.unled.0 >= OUTAGE_AFTER {
             self.follow_traffic(snapshot, outages);
-            if self.unled.0 >= NO_LEADER_AFTER && self.open(NO_LEADER).is_none() {
-                self.push(incidents::of_no_leader(snapshot, self.unled.1), snapshot.wall_ms);
+            if self.unled.0 >= NO_LEADER_AFTER {
+                self.follow_majority(snapshot);
             }
         }
         match self.handing.try_join_next().map(|ended| ended.unwrap_or_else(|error| Err(error.to_string()))) {
@@ -158,6 +162,19 @@ impl Alone {
         }
     }
 
+    /// Tells that there is no leader, and again when a later fault needs other commands.
+    fn follow_majority(&mut self, snapshot: &Snapshot) {
+        let wall = snapshot.wall_ms;
+        let incident = incidents::of_no_leader(snapshot, self.unled.1);
+        let Some(told) = self.open(NO_LEADER) else { return self.push(incident, wall) };
+
+        let is_due = wall.0.abs_diff(told.changed_wall_ms.0) >= ADVISES_EVERY_MS;
+        if is_due && told.incident.advice != incident.advice && lost_majority::has_commands(snapshot) {
+            told.incident = Incident { since_wall_ms: told.incident.since_wall_ms, ..incident };
+            told.changed_wall_ms = wall;
+        }
+    }
+
     fn follow_traffic(&mut self, snapshot: &Snapshot, outages: &Outages) {
         let wall = snapshot.wall_ms;
         let recorded = snapshot.state.incidents.get(TRAFFIC).filter(|_| self.newest(TRAFFIC).is_none());
@@ -184,6 +201,7 @@ impl Alone {
             Some(OutageNews::Over(at)) => self.end(TRAFFIC, at),
             Some(OutageNews::Lasts(now)) if known.is_some() || outages.is_seen() => {
                 let mut now = seen_here(snapshot, *now);
+                now.advice = lost_majority::with_commands(snapshot, &now.advice);
                 // Who has heard of it hears of its end.
                 now.affects.extend(known.iter().flat_map(|it| it.affects.clone()));
                 now.affects.sort();

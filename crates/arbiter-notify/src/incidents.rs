@@ -1,5 +1,6 @@
 //! Puts a problem into the words with which it is recorded and told.
 
+use crate::lost_majority;
 use crate::outages::{Out, Outages};
 use crate::plain_text::line;
 use arbiter_control::Snapshot;
@@ -163,8 +164,17 @@ fn asked_for_routes(policy: &Policy, is_among: impl Fn(&str) -> bool) -> Vec<Str
 pub(crate) fn of_no_leader(snapshot: &Snapshot, since: UnixMs) -> Incident {
     let policy = &*snapshot.state.policy;
     let (heard, voters) = (snapshot.working_voters().len(), snapshot.view.voters.len());
-    let detail = format!("it hears {heard} of {voters} voters, itself included");
+    let mut detail = format!("it hears {heard} of {voters} voters, itself included");
+    let mut remedy = Code::NoLeader.remedy().into();
+    if let Some(cause) = lost_majority::cause(snapshot) {
+        detail += &format!(". {}: {} ({})", cause.subject, cause.code.title(), cause.detail);
+        if cause.code != Code::NodeSilent || cause.remedy.is_some() {
+            remedy = cause.remedy();
+        }
+    }
+
     Incident {
+        advice: lost_majority::with_commands(snapshot, &remedy),
         affects: asked(policy).into_iter().map(str::to_owned).collect(),
         what: format!(
             "{} has no leader: it is cut off, or no route can be moved",

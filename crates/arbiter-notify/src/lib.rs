@@ -14,6 +14,7 @@ mod compat;
 mod host;
 mod incidents;
 mod leading;
+mod lost_majority;
 mod message;
 mod news;
 mod notifier;

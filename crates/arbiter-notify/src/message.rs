@@ -2,7 +2,7 @@
 
 use crate::incidents;
 use crate::news::News;
-use crate::plain_text::line;
+use crate::plain_text::{advice, line};
 use arbiter_control::Snapshot;
 use arbiter_core::flow::Flow;
 use arbiter_core::health::Severity;
@@ -149,7 +149,7 @@ impl Message {
     fn of(policy: &Policy, cluster_id: &str, news: &News<'_>, effect: &str) -> Self {
         let News { id, incident, since, lasted_ms } = news;
         let (cluster, what) = (line(&policy.cluster), line(&incident.what));
-        let unless_over = |text: &str| if lasted_ms.is_some() { String::new() } else { line(text) };
+        let unless_over = |text: String| if lasted_ms.is_some() { String::new() } else { text };
         Self {
             id: format!("{cluster_id}-{id}"),
             key: line(&incident.key),
@@ -161,13 +161,13 @@ impl Message {
                 None => format!("[{cluster}] {}: {what}", incident.urgency),
                 Some(ms) => format!("[{cluster}] {}", line(&incident.all_clear(*ms))),
             },
-            detail: unless_over(&incident.detail),
+            detail: unless_over(line(&incident.detail)),
             effect: line(if incident.key == TRAFFIC && lasted_ms.is_none() {
                 &incident.effect
             } else {
                 effect
             }),
-            advice: unless_over(&incident.advice),
+            advice: unless_over(advice(&incident.advice)),
             more: more(policy, &incident.subject),
             since: *since,
             time: since.plus_ms(lasted_ms.unwrap_or(0)),

@@ -103,7 +103,8 @@ impl Host for Notifications {
 
     async fn snapshot(&self) -> Result<Snapshot, String> {
         let mut snapshot = self.control.snapshot().await.map_err(|error| error.to_string())?;
-        if snapshot.epoch.is_some() {
+        // A leader records them, and a node without one names them as the cause.
+        if snapshot.epoch.is_some() || snapshot.leader.is_none() {
             self.own_alarms.add_to(&mut snapshot);
         }
         Ok(snapshot)

@@ -1,6 +1,6 @@
 //! What happens to a route next, in words. It follows from the plan, and from what keeps the cluster from carrying it out.
 
-use super::{Plan, RouteView, Situation};
+use super::{Lack, Plan, RouteView, Situation};
 use crate::command::Action;
 use crate::evidence::Verdict;
 use crate::ids::PathId;
@@ -42,14 +42,44 @@ pub fn next(situation: &Situation<'_>, plan: &Plan, route: &Route) -> Option<Str
 pub fn by_hand<'a>(situation: &Situation<'a>, plan: &Plan, route: &Route) -> Option<&'a Path> {
     let policy: &'a Policy = &situation.state.policy;
     let case = Case::of(situation, plan, route)?;
-    let to = plan.routes.get(&policy.moves_with(route).unwrap_or(route).id)?.desired.as_ref()?;
     let held = situation.blocker_of(&route.id).is_some() && situation.state.overrides.pause.is_none();
     // A majority that this node does not hear may have moved it, and for a good reason.
     let is_unseen_move = |path: &Path| path.id != *case.on && case.judged(&path.id).0 == Verdict::Unknown;
     let flows = case.observed().is_some_and(|path| case.is_up(&path.id) || is_unseen_move(path));
 
     // Kernel routes are set on their hosts.
-    (held && !flows && plan.can_take(to) && policy.linux.is_none()).then(|| policy.path(to)).flatten()
+    if !held || flows || policy.linux.is_some() {
+        return None;
+    }
+
+    let moved = policy.moves_with(route).unwrap_or(route);
+    let desired = plan.routes.get(&moved.id)?.desired.as_ref().filter(|path| plan.can_take(path));
+    let used = case.observed().map_or(case.on, |path| &path.id);
+    if !matches!(situation.lack, Lack::Majority { .. }) || case.observed().is_none() && desired.is_some() {
+        return policy.path(desired?);
+    }
+
+    let seems_to_work = moved.paths.iter().find(|path| seen_alone(situation, plan, path) == Verdict::Up);
+    match seen_alone(situation, plan, used) {
+        Verdict::Up if !plan.can_take(used) => None,
+        Verdict::Up | Verdict::Unknown => policy.path(desired?),
+        Verdict::Down => policy.path(desired.or(seems_to_work)?),
+    }
+}
+
+/// What a path seems to do. Without a majority, a silent gateway is never `Down` while EC2 calls it running, so this node's probes decide.
+fn seen_alone(situation: &Situation<'_>, plan: &Plan, id: &PathId) -> Verdict {
+    if plan.can_take(id) {
+        return Verdict::Up;
+    }
+
+    let policy = &situation.state.policy;
+    let gateway = policy.path(id).and_then(|path| policy.gateway(path.gateway.as_ref()?));
+    let silent = gateway.filter(|gateway| verdict::is_down(policy, situation.evidence, gateway.node));
+    match (plan.path_verdict(id), silent) {
+        (Some(Verdict::Unknown), Some(gateway)) => verdict::by_any_voter(policy, situation.evidence, gateway),
+        (verdict, _) => verdict.unwrap_or_default(),
+    }
 }
 
 struct Case<'a> {

@@ -18,7 +18,6 @@ use arbiter_core::state::PolicyEdit;
 use arbiter_core::state::{Membership, Restart, Trial};
 use arbiter_core::time::LogMs;
 use arbiter_core::verdict::Viability;
-use arbiter_ec2::move_command;
 use arbiter_maintenance::readiness;
 use arbiter_proto::report::{ending, verdict};
 use arbiter_proto::v1;
@@ -139,9 +138,7 @@ fn route_status(
         follows: following::of_route(snapshot, route),
         host: route.host().map(|host| policy.node_name(host)).unwrap_or_default(),
         next: plan::next(&snapshot.situation(), &snapshot.plan, route).unwrap_or_default(),
-        by_hand: plan::by_hand(&snapshot.situation(), &snapshot.plan, route)
-            .and_then(|path| move_command(route, path))
-            .unwrap_or_default(),
+        by_hand: snapshot.by_hand(route).unwrap_or_default(),
         trial: assignment.and_then(|it| it.trial.as_ref()).map(trial),
         stopped_anyway: readiness::is_stopped_anyway(snapshot, route),
         ..v1::RouteStatus::default()

@@ -8,9 +8,11 @@ use crate::work_done::start_with_address;
 use arbiter_core::health::Code;
 use arbiter_lab::endpoint::{Received, Rejection};
 use arbiter_lab::faults::{Effect, Fault, Silence};
-use arbiter_lab::world::{TABLE_1, TABLE_2};
+use arbiter_lab::world::{INTERFACE_2, TABLE_1, TABLE_2};
+use arbiter_pki::Validity;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
+use arbiter_tls::wall_seconds;
 use arbiterctl::exit::Exit;
 
 fn pager(url: &str) -> String {
@@ -177,4 +179,41 @@ async fn without_the_witness_people_hear_that_the_next_failure_will_not_fail_ove
 
     let (_, said) = arbiterctl(&cluster, &["status"]).await;
     assert!(said.contains("Traffic flows, but the next failure will not fail over"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_page_for_a_lost_majority_has_the_command_although_ec2_calls_the_dead_gateway_running() {
+    let mut cluster = start(pager).await;
+    cluster.kill(WITNESS).await;
+    cluster.kill(ONE).await;
+    cluster.hosts[0].fall_silent().await;
+
+    let told = until_told(&mut cluster, "pager", "no-leader", "problem").await;
+    let command = format!(
+        "`aws ec2 replace-route --route-table-id {TABLE_1} --destination-cidr-block 10.10.0.0/16 --network-interface-id {INTERFACE_2}`"
+    );
+    assert!(told.text("advice").contains(&command) && !told.text("advice").contains(TABLE_2), "{told:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_page_for_a_lost_majority_names_expired_certificates() {
+    let mut cluster = Cluster::prepare(&Plan { tls: true, ..Plan::default() }).await;
+    let soon = Validity { not_before: wall_seconds() - 60, not_after: wall_seconds() + 15 };
+    for member in ALL {
+        let identity = format!("arbiter://test/node/{}", member.number()).parse().unwrap();
+        cluster.pki.as_ref().unwrap().authority.renew(&identity, soon).unwrap();
+        let file = cluster.folder().join(format!("{member}.toml"));
+        std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + &pager(&cluster.ec2.url())).unwrap();
+        cluster.start_node(member);
+    }
+    cluster
+        .until("the certificates have expired", async |_| (wall_seconds() > soon.not_after).then_some(()))
+        .await;
+
+    let told = until_told(&mut cluster, "pager", "no-leader", "problem").await;
+    assert!(told.text("detail").contains("expired"), "{told:?}");
+    assert!(
+        told.text("advice").contains("certificate") && !told.text("advice").contains("recover"),
+        "{told:?}"
+    );
 }

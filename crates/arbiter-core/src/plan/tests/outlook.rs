@@ -133,3 +133,22 @@ fn a_gateway_that_is_not_restarted_says_why_in_its_remedy() {
     assert!(cluster.situation(&evidence).blocker(Act::Start).is_some());
     assert!(cluster.situation(&evidence).blocker(Act::Move).is_none());
 }
+
+fn by_hand_without_majority(evidence: &Evidence, number: u64) -> Option<crate::ids::PathId> {
+    let mut cluster = Cluster::reference();
+    cluster.lack = Lack::Majority { working: 1, voters: 3 };
+    let route = cluster.state.policy.route(&route(number)).unwrap();
+    by_hand(&cluster.situation(evidence), &cluster.plan(evidence), route).map(|path| path.id.clone())
+}
+
+#[test]
+fn without_a_majority_the_last_nodes_own_probes_decide_on_the_command() {
+    let alone = reference().1.silent(3, 600_000);
+    let dead = alone.clone().dead(1, 6_000);
+    assert_eq!(by_hand_without_majority(&dead, 1), Some(tunnel(2)), "although EC2 calls it running");
+    assert_eq!(by_hand_without_majority(&dead, 2), None);
+
+    let answers = alone.silent(1, 600_000);
+    assert_eq!(by_hand_without_majority(&answers, 1), None, "only its node is silent");
+    assert_eq!(by_hand_without_majority(&answers.tunnel_down(2, 6_000), 2), Some(tunnel(1)));
+}

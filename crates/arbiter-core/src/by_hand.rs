@@ -1,6 +1,6 @@
 //! Commands of the AWS CLI that change a route, for people.
 
-use arbiter_core::policy::{AddressId, Path, Resource, Route, Target};
+use crate::policy::{AddressId, Path, Resource, Route, Target};
 
 /// The command that moves a route or an address to this path. The AWS CLI has no option for a role, so a comment names it. `None` if
 /// it is not in EC2.
@@ -33,7 +33,7 @@ fn address_command(id: AddressId, route: &Route, path: &Path) -> String {
 }
 
 /// The command that points a route at this target. `action` is `replace-route`, or `create-route` for a route that does not exist.
-pub(crate) fn route_command(action: &str, route: &Route, target: &Target) -> String {
+pub fn route_command(action: &str, route: &Route, target: &Target) -> String {
     let (table, destination) = route.resource.place();
     let (to, at) = (destination_option(destination), target_option(target));
     format!("aws ec2 {action} --route-table-id {table} {to} {destination} {at} {target}")
