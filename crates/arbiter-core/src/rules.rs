@@ -346,6 +346,10 @@ rules! {
     // Members and access.
     "members.new-disk-has-no-past":
         "A new disk votes only for a log that has its admission, also if that log is its own."
+    "members.one-entry":
+        "One entry ends the key and the disk of a node that is revoked or gets a new host, and the unused tokens that root has made there."
+    "access.log-overrules-files":
+        "No file replaces the access list of the log. A node that has caught up uses the log's list, whatever its file has."
 
     // Recovery after the loss of the majority.
     "recovery.doubts-stay":

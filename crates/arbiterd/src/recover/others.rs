@@ -17,7 +17,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 /// What EC2 says about a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Ec2Answer {
-    /// The id and the state of its gateway's instance.
+    /// The id and the state of its instance.
     Instance(String, InstanceState),
     /// The policy has no instance for this node: a witness, or a host on premises.
     NoInstance,
@@ -78,14 +78,17 @@ impl Other {
 pub(super) async fn inspect(local: &LocalConfig, survivor: &Survivor) -> Vec<Other> {
     let policy = &survivor.state.policy;
     let ids = survivor.others();
-    let any_instance = ids.iter().any(|id| policy.gateway_of_node(*id).is_some());
+    let machine_of = |id: NodeId| {
+        policy.gateway_of_node(id).or(policy.restartable_witness(id).filter(|witness| witness.has_instance()))
+    };
+    let any_instance = ids.iter().any(|id| machine_of(*id).is_some());
     let (answer, ports) = tokio::join!(
         async {
             if any_instance && policy.linux.is_none() { Some(ask_ec2(local, policy).await) } else { None }
         },
         join_all(ids.iter().map(|id| check_port(local, survivor, *id))),
     );
-    let of = |id: NodeId| match (policy.gateway_of_node(id), &answer) {
+    let of = |id: NodeId| match (machine_of(id), &answer) {
         (Some(gateway), Some(answer)) => answer_about(gateway, answer),
         _ => Ec2Answer::NoInstance,
     };
@@ -111,7 +114,12 @@ async fn ask_ec2(local: &LocalConfig, policy: &Policy) -> Result<Observation, St
 
 /// Whether something accepts connections at the node's address.
 async fn check_port(local: &LocalConfig, survivor: &Survivor, id: NodeId) -> Option<(String, bool)> {
-    let address = local.peers.get(&id).or_else(|| survivor.addresses.get(&id))?.clone();
+    let address = survivor
+        .state
+        .recorded_address(id)
+        .or(local.peers.get(&id))
+        .or_else(|| survivor.addresses.get(&id))?
+        .clone();
     let connected = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(&address)).await;
     Some((address, matches!(connected, Ok(Ok(_)))))
 }

@@ -2,32 +2,34 @@
 
 use crate::cluster::{ALL, Cluster, Member, ONE, Person, Plan, Ran, TWO, WITNESS};
 use arbiter_access::ListFile;
+use arbiter_proto::v1::StatusReply;
 use arbiter_tls::{Credentials, Files, Holder};
+use serde_json::Value;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 const ACCEPT: &str = "arbiterctl --timeout 60s access accept";
 
-async fn init(cluster: &Cluster, name: &str) -> Person {
+pub async fn init(cluster: &Cluster, name: &str) -> Person {
     let admin = cluster.newcomer(name);
     admin.run("arbiterd init --from ../../cluster.toml").await.says(0, "arbiterd join");
     admin
 }
 
-fn token(admin: &Person, member: Member) -> String {
+pub fn token(admin: &Person, member: Member) -> String {
     std::fs::read_to_string(admin.home.join(format!("tokens/{member}.token"))).unwrap()
 }
 
-async fn join(host: &Person, token: &str) -> Ran {
+pub async fn join(host: &Person, token: &str) -> Ran {
     host.paste("arbiterd --config cluster.toml join --files-only --folder identity", token).await
 }
 
-fn start(cluster: &mut Cluster, member: Member, host: &str) {
+pub fn start(cluster: &mut Cluster, member: Member, host: &str) {
     cluster.start_node_with(member, &cluster.newcomer(host).home.join("cluster.toml"));
 }
 
 /// The test asks with the files of this person's context.
-fn ask_as(cluster: &mut Cluster, person: &Person) {
+pub fn ask_as(cluster: &mut Cluster, person: &Person) {
     let contexts = std::fs::read_to_string(person.home.join(".config/arbiterctl.toml")).unwrap();
     let file = |key: &str| -> PathBuf {
         let line = contexts.lines().find(|line| line.starts_with(&format!("{key} = "))).unwrap();
@@ -41,14 +43,34 @@ fn ask_as(cluster: &mut Cluster, person: &Person) {
     cluster.ask_as(&credentials);
 }
 
-async fn until_all_heard(cluster: &mut Cluster, admin: &Person) {
+pub async fn until_all_heard(cluster: &mut Cluster, admin: &Person) {
     cluster
         .until("three voters", async |_| (admin.json("status").await["quorum"]["heard"] == 3).then_some(()))
         .await;
     ask_as(cluster, admin);
 }
 
-async fn joined() -> (Cluster, Person) {
+/// Waits until the leader has two followers with its whole log.
+pub async fn until_all_vote(cluster: &mut Cluster, admin: &Person) {
+    until_followers(cluster, admin, 2).await;
+    until_all_heard(cluster, admin).await;
+}
+
+pub async fn until_followers(cluster: &mut Cluster, admin: &Person, count: usize) {
+    let follows = |member: &&Value| {
+        member["role"] == "follower"
+            && member["disk"] == "recorded"
+            && member["stores"] == true
+            && member["lag"] == 0
+    };
+    let have_come = async |_: &mut Cluster| {
+        let status = admin.json("status").await;
+        (status["members"].as_array()?.iter().filter(follows).count() == count).then_some(())
+    };
+    cluster.until("the followers have the whole log", have_come).await;
+}
+
+pub async fn joined() -> (Cluster, Person) {
     let mut cluster = Cluster::prepare(&Plan::default()).await;
     let admin = init(&cluster, "admin").await;
     for member in [WITNESS, ONE, TWO] {
@@ -117,18 +139,26 @@ async fn a_removed_colleague_is_refused_on_open_connections_and_after_a_restart(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_was_away_accepts_the_new_host_of_another_one() {
+async fn a_token_replaces_key_and_disk_in_one_step_and_waits_for_a_majority_without_them() {
     let (mut cluster, admin) = joined().await;
     cluster.kill(ONE).await;
     cluster.until_led_by(TWO, WITNESS).await;
-    let token = admin.ctl("member invite strongswan-2").await.says(0, "member replace");
-    join(&cluster.newcomer("new-host"), &token).await.says(0, "has its key");
-    cluster.kill(TWO).await;
+    let is_missed = |status: &StatusReply| status.members[ONE.index()].stores == Some(false);
+    cluster.until_status(WITNESS, "the leader misses the dead node", is_missed).await;
 
-    start(&mut cluster, TWO, "new-host");
+    let token = admin.ctl("member invite strongswan-2").await.says(0, "ends the key and the disk");
+    let before = admin.json("access list").await["serial"].clone();
+    let new_host = cluster.newcomer("new-host");
+    let impatient = "arbiterd --config cluster.toml join --files-only --folder identity --timeout 1s";
+    new_host.paste(impatient, &token).await.says(1, "would lose its majority");
+    admin.ctl("access revoke strongswan-2 --yes").await.says(1, "would lose its majority");
+    assert_eq!(admin.json("access list").await["serial"], before, "a refused command has changed nothing");
+
     start(&mut cluster, ONE, ONE.name());
-    cluster.replace_disk(&admin, TWO).await;
-    until_all_heard(&mut cluster, &admin).await;
+    join(&new_host, &token).await.says(0, "has its key");
+    cluster.kill(TWO).await;
+    start(&mut cluster, TWO, "new-host");
+    until_all_vote(&mut cluster, &admin).await;
     cluster.until_well().await;
 
     cluster.kill(WITNESS).await;
@@ -170,7 +200,7 @@ async fn nodes_that_have_exchanged_their_certificates_need_no_token() {
     until_all_heard(&mut cluster, &admin).await;
 }
 
-async fn new_colleague(cluster: &Cluster, admin: &Person, name: &str) -> Person {
+pub async fn new_colleague(cluster: &Cluster, admin: &Person, name: &str) -> Person {
     let token = admin.ctl(&format!("access grant {name} --role operator")).await.says(0, "arbiter1_");
     let colleague = cluster.newcomer(name);
     colleague.paste(ACCEPT, &token).await.says(0, "has the role");
@@ -185,9 +215,8 @@ async fn replace_host(cluster: &mut Cluster, admin: &Person, member: Member) {
     let token = admin.ctl(&format!("member invite {member}")).await.says(0, "arbiter1_");
     join(&cluster.newcomer(&host), &token).await.says(0, "has its key");
     start(cluster, member, &host);
-    admin.ctl(&format!("member replace {member} --yes")).await.says(0, "");
 
-    until_all_heard(cluster, admin).await;
+    until_all_vote(cluster, admin).await;
     cluster.until_well().await;
 }
 
@@ -217,4 +246,31 @@ async fn a_colleague_who_knows_no_living_node_is_not_locked_out() {
     cluster.kill(TWO).await;
     latecomer.ctl("routes").await.says(4, "private-1");
     latecomer.ctl("pause --reason test").await.says(1, "no majority of the endpoints");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_gateways_know_each_other_as_soon_as_the_founder_hears_them() {
+    let mut cluster = Cluster::prepare(&Plan::default()).await;
+    let admin = init(&cluster, "admin").await;
+    join(&cluster.newcomer(WITNESS.name()), &token(&admin, WITNESS)).await.says(0, "has its key");
+    start(&mut cluster, WITNESS, WITNESS.name());
+    // The founder takes both tokens alone, so the first gateway's file lacks the key of the second.
+    for member in [ONE, TWO] {
+        join(&cluster.newcomer(member.name()), &token(&admin, member)).await.says(0, "has its key");
+    }
+    admin.ctl("access list --stale").await;
+    ask_as(&mut cluster, &admin);
+
+    for member in [ONE, TWO] {
+        start(&mut cluster, member, member.name());
+    }
+    cluster.until_all_heard(WITNESS).await;
+    cluster.kill(WITNESS).await;
+
+    cluster.until_status(ONE, "the gateways are a majority", |status| status.voters_heard == 2).await;
+    let history = cluster.history(ONE).await.unwrap();
+    assert!(
+        history.iter().all(|event| !event.summary.contains("a node's file")),
+        "the first entry has the list"
+    );
 }

@@ -35,6 +35,8 @@ mod joining;
 #[cfg(test)]
 mod journal;
 #[cfg(test)]
+mod lives;
+#[cfg(test)]
 mod majority;
 #[cfg(test)]
 mod members;

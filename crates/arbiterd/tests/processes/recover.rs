@@ -19,7 +19,18 @@ const STOPPED: &str = "recover test without witness (not in EC2)";
 
 /// Runs `arbiterd recover` on a node's data folder. Returns its exit code and its output.
 async fn recover(cluster: &Cluster, member: Member, args: &[&str]) -> (Option<i32>, String) {
-    let mut command: Command = cluster.command(member);
+    run_recover(cluster.command(member), args).await
+}
+
+/// Recovers the node that this command starts, with the phrase that a dry run shows.
+pub async fn recover_by(command: impl Fn() -> Command) {
+    let (_, shown) = run_recover(command(), &["--dry-run"]).await;
+    let phrase = shown.lines().map(str::trim).find(|line| line.starts_with("recover ")).expect(&shown);
+    let (code, said) = run_recover(command(), &["--confirm", phrase]).await;
+    assert_eq!(code, Some(0), "{said}");
+}
+
+async fn run_recover(mut command: Command, args: &[&str]) -> (Option<i32>, String) {
     command.arg("recover").args(args).stdout(Stdio::piped()).stderr(Stdio::piped());
     let output = tokio::time::timeout(crate::cluster::PATIENCE, command.output()).await.unwrap().unwrap();
     let said = [output.stdout, output.stderr].concat();
@@ -67,6 +78,18 @@ async fn retry_until_accepted(cluster: &mut Cluster, what: &str, operation: Oper
             (reply.accepted || reply.refusal.contains("already")).then_some(())
         })
         .await;
+}
+
+pub async fn add(cluster: &mut Cluster, member: Member) {
+    let (node, id) = (member.name().to_owned(), u64::from(member.number()));
+    let address = cluster.addresses.nodes[member.index()].to_string();
+    retry_until_accepted(cluster, "it is added", Operation::AddMember(v1::AddMember { node, id, address }))
+        .await;
+}
+
+pub async fn promote(cluster: &mut Cluster, member: Member) {
+    let promote = Operation::PromoteMember(v1::PromoteMember { node: member.to_string() });
+    retry_until_accepted(cluster, "it votes", promote).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -144,17 +167,9 @@ async fn a_survivor_continues_alone_refuses_old_disks_and_accepts_new_nodes() {
     for member in [TWO, WITNESS] {
         cluster.kill(member).await;
         std::fs::remove_dir_all(cluster.data_dir(member)).unwrap();
-        let (node, id) = (member.name().to_owned(), u64::from(member.number()));
-        let address = cluster.addresses.nodes[member.index()].to_string();
-        retry_until_accepted(
-            &mut cluster,
-            "it is added",
-            Operation::AddMember(v1::AddMember { node: node.clone(), id, address }),
-        )
-        .await;
+        add(&mut cluster, member).await;
         cluster.start_node(member);
-        let promote = Operation::PromoteMember(v1::PromoteMember { node });
-        retry_until_accepted(&mut cluster, "it votes", promote).await;
+        promote(&mut cluster, member).await;
     }
     let well = cluster.until_well().await;
     assert_eq!((well.voters, &well.cluster_id), (3, &status.cluster_id));

@@ -4,6 +4,7 @@
 //! and the test shows that a rolling restart keeps the cluster working.
 
 use crate::cluster::{ALL, Cluster, Member, ONE, Plan, TWO, WITNESS};
+use crate::recover::{add, promote, recover_by};
 use arbiter_core::state::RULES_VERSION;
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
@@ -155,4 +156,38 @@ async fn a_cluster_works_in_each_state_of_a_rolling_upgrade() {
     mixed.cluster.until_status(ONE, "the newest rules", |status| status.rules_version == RULES_VERSION).await;
     mixed.fails_over(TWO, ONE).await;
     mixed.cluster.check_safety_after(checked_calls).await;
+}
+
+/// The earlier version has brought one node back in its way. Its snapshot names the survivor as the only voter.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cluster_that_the_earlier_version_has_recovered_becomes_whole_and_outlives_its_survivor() {
+    let mut mixed = Mixed::start().await;
+    for member in ALL {
+        mixed.cluster.kill(member).await;
+    }
+    recover_by(|| mixed.cluster.command_of(&mixed.earlier, ONE)).await;
+    mixed.start_node(ONE);
+    std::fs::remove_dir_all(mixed.cluster.data_dir(TWO)).unwrap();
+    add(&mut mixed.cluster, TWO).await;
+    mixed.start_node(TWO);
+    promote(&mut mixed.cluster, TWO).await;
+
+    let mut cluster = mixed.cluster;
+    for member in [TWO, ONE] {
+        cluster.kill(member).await;
+        cluster.start_node(member);
+    }
+    cluster.until_status(ONE, "the newest rules", |status| status.rules_version == RULES_VERSION).await;
+
+    let admin = cluster.admin("admin");
+    for member in [WITNESS, ONE] {
+        if member == ONE {
+            cluster.kill(ONE).await;
+        }
+        std::fs::remove_dir_all(cluster.data_dir(member)).unwrap();
+        cluster.start_node(member);
+        cluster.replace_disk(&admin, member).await;
+        cluster.until_status(TWO, "three voters", |status| status.voters_heard == 3).await;
+    }
+    cluster.check_safety().await;
 }

@@ -1,5 +1,6 @@
 //! The guards of `apply`. Every state in these tests is the result of real commands.
 
+mod access;
 mod endings;
 mod epochs;
 mod history;

@@ -179,6 +179,11 @@ impl Cluster {
         self.clients = clients(&self.addresses, Some(credentials));
     }
 
+    /// A client of one node, with other credentials than the test's.
+    pub fn client_as(&self, member: Member, credentials: &Credentials) -> AdminClient<Channel> {
+        clients(&self.addresses, Some(credentials)).remove(&member).unwrap()
+    }
+
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }

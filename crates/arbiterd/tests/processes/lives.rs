@@ -1,0 +1,254 @@
+//! The life of a cluster from `arbiterd init`: hosts and people come and go, and the majority is lost.
+
+use crate::cluster::{ALL, Cluster, Member, ONE, Person, TWO, WITNESS, node_address};
+use crate::joining::{join, joined, new_colleague, start, until_all_vote, until_followers};
+use crate::recover::recover_by;
+use arbiter_access::{ListFile, Token, wall_clock};
+use arbiter_config::TlsFiles;
+use arbiter_core::access::{Grantee, Role};
+use arbiter_core::ids::NodeId;
+use arbiter_core::rules::proves;
+use arbiter_proto::v1::change_access_request::Change;
+use arbiter_proto::v1::{ChangeAccessRequest, Invite};
+use arbiter_tls::{Credentials, Files, Holder};
+use rand::rngs::StdRng;
+use rand::seq::SliceRandom;
+use rand::{Rng, SeedableRng};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use tonic::Status;
+
+struct Life {
+    cluster: Cluster,
+    admin: Person,
+    /// The name of the present host of each node.
+    hosts: BTreeMap<Member, String>,
+}
+
+impl Life {
+    async fn begin() -> Self {
+        let (mut cluster, admin) = joined().await;
+        until_all_vote(&mut cluster, &admin).await;
+        Self { cluster, admin, hosts: ALL.map(|member| (member, member.to_string())).into() }
+    }
+
+    fn home(&self, member: Member) -> PathBuf {
+        self.cluster.newcomer(&self.hosts[&member]).home
+    }
+
+    fn start(&mut self, member: Member) {
+        start(&mut self.cluster, member, &self.hosts[&member]);
+    }
+
+    /// Repeats a command that a new leader refuses until it has heard the other voters.
+    async fn command(&mut self, line: &str) {
+        let succeeds = async |_: &mut Cluster| (self.admin.ctl(line).await.code == Some(0)).then_some(());
+        self.cluster.until(line, succeeds).await;
+    }
+
+    /// What `sudo arbiterctl access grant NAME --role admin` does on the node's host. Returns the token.
+    async fn grant_as_root(&self, member: Member, name: &str) -> Result<String, Status> {
+        let id = NodeId(member.number().into());
+        let TlsFiles { ca, certificate, key } = TlsFiles::in_folder(&self.home(member).join("identity"));
+        let holder = Holder::Node { cluster: "test".to_owned(), id };
+        let credentials = Credentials::open(Files { ca, certificate, key }, holder, Vec::new()).unwrap();
+
+        let grantee = Grantee::Person { name: name.to_owned(), role: Role::Admin };
+        let nodes = [TWO, WITNESS].map(|node| self.cluster.addresses.nodes[node.index()].to_string());
+        let token = Token::new("test", grantee, name, nodes.into(), wall_clock().plus_ms(3_600_000)).unwrap();
+        let invite = Invite {
+            identity: token.identity().to_string(),
+            token_id: token.id().0,
+            proof_key: token.invitation(name).proof_key.0,
+            expires_wall_ms: token.expires.0,
+        };
+
+        let request = ChangeAccessRequest { by: String::new(), change: Some(Change::Invite(invite)) };
+        self.cluster.client_as(member, &credentials).change_access(request).await?;
+        Ok(token.to_string())
+    }
+
+    /// The node must not run.
+    async fn new_host(&mut self, member: Member) {
+        let host = format!("after-{}", self.hosts[&member]);
+        let token = self.admin.ctl(&format!("member invite {member}")).await.says(0, "arbiter1_");
+        join(&self.cluster.newcomer(&host), &token).await.says(0, "has its key");
+        self.hosts.insert(member, host);
+        self.start(member);
+    }
+
+    /// The survivor misses a grant. Then the others are lost, and it goes on alone.
+    async fn lose_majority(&mut self, survivor: Member, missed: &str) -> Vec<Member> {
+        let lost: Vec<Member> = ALL.into_iter().filter(|member| *member != survivor).collect();
+        self.cluster.kill(survivor).await;
+        new_colleague(&self.cluster, &self.admin, missed).await;
+        for member in &lost {
+            let folder = self.home(*member).join("identity");
+            let has_grant = async |_: &mut Cluster| ListFile::read(&folder).ok()??.list.people.remove(missed);
+            self.cluster.until("the file has the grant", has_grant).await;
+        }
+        for member in &lost {
+            self.cluster.kill(*member).await;
+        }
+
+        let file = self.home(survivor).join("cluster.toml");
+        recover_by(|| self.cluster.command_with(survivor, &file)).await;
+        self.start(survivor);
+        lost
+    }
+
+    /// One command brings back a host that runs with its old disk. The test restarts it, as systemd does.
+    async fn call_back(&mut self, member: Member) {
+        self.start(member);
+        self.admin.ctl(&format!("member replace {member} --yes")).await.says(0, "");
+        self.cluster.ended(member).await;
+        self.start(member);
+    }
+
+    async fn until_whole(&mut self) {
+        until_all_vote(&mut self.cluster, &self.admin).await;
+    }
+
+    /// No node lets the person in, once it has caught up.
+    async fn check_refused(&mut self, person: &Person) {
+        for address in self.cluster.addresses.nodes {
+            let ran = person.run(&format!("arbiterctl --endpoint {address} pause --reason revenge")).await;
+            assert_eq!(ran.code, Some(1), "{ran:#?}");
+        }
+        assert!(self.admin.json("status").await["pause"].is_null());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn s8_a_revocation_outlives_the_files_of_nodes_that_return_after_a_recovery() {
+    proves("access.log-overrules-files");
+    let mut life = Life::begin().await;
+    let former = new_colleague(&life.cluster, &life.admin, "former").await;
+    life.until_whole().await;
+    let lost = life.lose_majority(TWO, "missed").await;
+
+    life.command("access revoke former --yes").await;
+    for member in lost {
+        life.call_back(member).await;
+    }
+    life.until_whole().await;
+
+    for member in ALL {
+        let folder = life.home(member).join("identity");
+        let has_it =
+            async |_: &mut Cluster| ListFile::read(&folder).ok()??.list.has_revoked("former").then_some(());
+        life.cluster.until("the file has the revocation", has_it).await;
+    }
+    life.check_refused(&former).await;
+    life.cluster.kill(TWO).await;
+    life.command("resume").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn root_on_a_revoked_or_replaced_gateway_makes_no_admin() {
+    proves("members.one-entry");
+    let mut life = Life::begin().await;
+    let ways: [&[&str]; 2] = [
+        &["access revoke strongswan-1 --yes"],
+        &["member invite strongswan-1", "member replace strongswan-1 --yes"],
+    ];
+
+    for (commands, leader) in ways.into_iter().zip([ONE, WITNESS]) {
+        life.cluster.until_led_by(TWO, leader).await;
+        let spare = life.grant_as_root(ONE, "spare").await.unwrap();
+        for line in commands {
+            life.command(line).await;
+        }
+
+        life.grant_as_root(ONE, "intruder").await.unwrap_err();
+        let accepted = life.cluster.newcomer("spare").paste("arbiterctl access accept", &spare).await;
+        assert_ne!(accepted.code, Some(0), "{accepted:#?}");
+        life.cluster.until_status(TWO, "its reports don't count", |status| status.voters_heard == 2).await;
+        let people = life.admin.json("access list").await["people"].to_string();
+        assert!(
+            people.contains("admin") && !people.contains("intruder") && !people.contains("spare"),
+            "{people}"
+        );
+
+        life.cluster.kill(ONE).await;
+        life.new_host(ONE).await;
+        life.until_whole().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_address_of_a_replacement_overrules_the_files() {
+    let mut life = Life::begin().await;
+    life.cluster.kill(WITNESS).await;
+    let taken = life.cluster.addresses.nodes[ONE.index()];
+    let line = format!("member replace witness --yes --address {taken}");
+    life.admin.ctl(&line).await.says(1, "is the address of strongswan-1");
+
+    let address = node_address();
+    life.command(&format!("member replace witness --yes --address {address}")).await;
+    life.cluster.addresses.nodes[WITNESS.index()] = address;
+    life.new_host(WITNESS).await;
+    life.until_whole().await;
+
+    life.cluster.kill(TWO).await;
+    life.cluster.until_led_by(ONE, WITNESS).await;
+    life.cluster.until_status(ONE, "reports reach the new address", |status| status.voters_heard == 2).await;
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Event {
+    Revocation,
+    NewDisk,
+    NewHost,
+    Recovery,
+}
+
+/// `LIFE_SEED` draws another order, and other nodes.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_drawn_life_keeps_its_revocations_and_ends_with_three_voters() {
+    let seed = std::env::var("LIFE_SEED").map_or(1, |seed| seed.parse().unwrap());
+    let mut random = StdRng::seed_from_u64(seed);
+    let mut events = [Event::Revocation, Event::Revocation, Event::NewDisk, Event::NewHost, Event::Recovery];
+    events.shuffle(&mut random);
+
+    let mut life = Life::begin().await;
+    let mut revoked = Vec::new();
+    for (number, event) in events.into_iter().enumerate() {
+        let member = *ALL.choose(&mut random).unwrap();
+        let name = format!("person-{number}");
+        eprintln!("seed {seed}: {event:?}, {member}");
+        match event {
+            Event::Revocation => {
+                revoked.push(new_colleague(&life.cluster, &life.admin, &name).await);
+                life.cluster.kill(member).await;
+                life.command(&format!("access revoke {name} --yes")).await;
+                life.start(member);
+            }
+            Event::NewDisk => {
+                life.cluster.kill(member).await;
+                std::fs::remove_dir_all(life.home(member).join(member.name())).unwrap();
+                life.command(&format!("member replace {member} --yes")).await;
+                life.start(member);
+            }
+            Event::NewHost => {
+                life.cluster.kill(member).await;
+                life.new_host(member).await;
+            }
+            Event::Recovery => {
+                for (returned, lost) in life.lose_majority(member, &name).await.into_iter().enumerate() {
+                    if random.r#gen() {
+                        life.call_back(lost).await
+                    } else {
+                        life.new_host(lost).await
+                    }
+                    until_followers(&mut life.cluster, &life.admin, returned + 1).await;
+                }
+            }
+        }
+
+        life.until_whole().await;
+        for person in &revoked {
+            life.check_refused(person).await;
+        }
+    }
+}
