@@ -388,6 +388,7 @@ async fn watch(node: NodeId, raft: RaftNode, sim: Arc<Sim>) {
             state.history.iter().rev().take_while(|entry| entry.index.0 > upto).cloned().collect();
         trace.applied(node, &newer.into_iter().rev().collect::<Vec<_>>());
         super::invariants::s6::compare(trace, node, &state, upto);
+        super::invariants::s7::leads_with_own_disk(trace, &raft.view().borrow(), &state);
         sim.adopt_log(node, &raft);
         upto = state.applied.index.0;
         if states.changed().await.is_err() {

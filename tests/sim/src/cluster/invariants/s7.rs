@@ -2,8 +2,9 @@
 
 use crate::cluster::trace::{Record, Trace};
 use arbiter_core::ids::NodeId;
-use arbiter_core::state::Event;
+use arbiter_core::state::{ClusterState, Event};
 use arbiter_guarantees::Violation;
+use arbiter_raft::RaftView;
 use arbiter_raft::network::{Answer, WireError};
 
 /// Checks the answers of a node that is not admitted.
@@ -14,6 +15,15 @@ pub fn check(trace: &Trace, node: NodeId, asked: &str, answer: Result<&Answer, &
         && grants(&reply.payload)
     {
         trace.violation("S7", format!("node {node} lost its disk, and grants a vote unadmitted"));
+    }
+}
+
+/// A leader whose own log records another disk for its node was elected by a membership from before its admission.
+pub fn leads_with_own_disk(trace: &Trace, view: &RaftView, state: &ClusterState) {
+    let has_committed = view.leads() && state.applied.term == view.term && state.applied.node == view.id;
+    if has_committed && state.recorded_disk(view.id).is_some_and(|disk| disk != view.incarnation) {
+        let says = format!("node {} leads by the voters {:?} of its old disk", view.id, view.voters);
+        trace.violation("S7", says);
     }
 }
 
