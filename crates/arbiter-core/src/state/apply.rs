@@ -188,7 +188,7 @@ impl ClusterState {
                 self.rules_version
             )));
         }
-        self.rules_version = version;
+        self.follow_rules(version);
         self.remember(at, wall_ms, Event::RulesRaised { version });
         Ok(Applied::Accepted)
     }

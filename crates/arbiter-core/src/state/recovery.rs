@@ -54,7 +54,12 @@ impl ClusterState {
         };
         let without: Vec<NodeId> = self.members.iter().filter(gone).map(|(node, _)| *node).collect();
         self.leave_others_behind(recovery);
-        self.renumber_access(recovery);
+        self.skip_serials();
+        if let Some(key) = &recovery.key
+            && !self.access.is_unused()
+        {
+            Arc::make_mut(&mut self.access).nodes.insert(recovery.node, key.clone());
+        }
 
         if let Some(old) = self.cluster_id.replace(recovery.cluster_id.clone()) {
             self.predecessors.push(old);
@@ -89,13 +94,9 @@ impl ClusterState {
     }
 
     /// Nodes and clients may have copies with changes that the survivor has missed. The serial skips them, as the log's index does.
-    fn renumber_access(&mut self, recovery: &Recovery) {
-        if self.access.is_unused() {
-            return;
-        }
-        let list = Arc::make_mut(&mut self.access);
-        list.nodes.extend(recovery.key.clone().map(|key| (recovery.node, key)));
-        if !planted(Bug::FileOverrulesLog) {
+    pub(crate) fn skip_serials(&mut self) {
+        if !self.access.is_unused() && !planted(Bug::FileOverrulesLog) {
+            let list = Arc::make_mut(&mut self.access);
             list.serial = list.serial.saturating_add(RECOVERY_GAP);
         }
     }

@@ -123,3 +123,18 @@ fn a_file_with_a_higher_serial_replaces_no_list_and_yields_to_the_log() {
     assert!(!other.takes(Offer { cluster: Some(&"an earlier one".into()), list: &file }));
     assert!(other.takes(Offer { cluster: state.cluster_id.as_ref(), list: &file }));
 }
+
+#[test]
+fn the_upgrade_of_a_recovered_cluster_skips_the_serials_that_copies_may_have() {
+    let mut cluster = with_witness(In);
+    cluster.recovered_on(1);
+    cluster.state.rules_version = 8;
+    let before = cluster.state.access.serial;
+
+    cluster.applies(Command::RaiseRules {
+        stamp: cluster.stamp(),
+        version: 9,
+        supported_by: vec![NodeId(1)],
+    });
+    assert_eq!(cluster.state.access.serial, before + crate::state::RECOVERY_GAP);
+}
