@@ -30,6 +30,7 @@ use crate::peer_addresses::PeerAddresses;
 use crate::policy_file::{self, PolicyFile};
 use crate::port;
 use crate::preflight::Preflight;
+use crate::recover::has_old_data;
 use crate::reports::{BATCH_BYTES, ReportSender, ReportService, SendErrors};
 use crate::rights::Authorization;
 use crate::selected_tables::SelectedTables;
@@ -146,7 +147,8 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     );
     let examination = Arc::new(examination);
     let mode = seed.mode;
-    let settings = raft_settings(&local, &timing, &policy, seed, !stored.is_joining);
+    let may_found = !stored.is_joining && !has_old_data(&local.data_dir);
+    let settings = raft_settings(&local, &timing, &policy, seed, may_found);
     let raft = RaftNode::open_dialing(settings, trust.dial()).await?;
     let parts = (Arc::clone(&examination), policy, raft.state());
     tasks.finish("first examination", parts, move |(it, policy, states)| preflight(it, policy, mode, states));

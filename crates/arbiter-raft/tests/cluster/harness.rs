@@ -197,6 +197,7 @@ pub struct Cluster {
     pub bounds: LogBounds,
     /// Whether each node has a file of its own, in which it is the first node.
     pub own_first: bool,
+    pub may_found: bool,
 }
 
 static DRAWN: AtomicU64 = AtomicU64::new(1);
@@ -218,6 +219,7 @@ impl Cluster {
             links: Links::default(),
             bounds,
             own_first: false,
+            may_found: true,
         }
     }
 
@@ -268,7 +270,7 @@ impl Cluster {
             members,
             seed_policy: Policy { cluster: "test".to_owned(), ..Policy::default() },
             seed_mode: Mode::Act,
-            may_found: true,
+            may_found: self.may_found,
             // Slow enough for a machine that compiles at the same time.
             timings: Timings {
                 heartbeat_interval_ms: 150,

@@ -190,3 +190,21 @@ async fn s7_the_survivors_next_disk_does_not_lead_by_the_snapshot_of_the_recover
     cluster.remember(leader, 3).await.unwrap();
     cluster.until("it has caught up", |cluster| cluster.remembers(1, 3)).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn empty_disks_that_know_of_a_cluster_wait_for_it_and_vote_after_one_command() {
+    let (mut cluster, _) = recovered().await;
+    cluster.may_found = false;
+    for id in [2, 3] {
+        cluster.wipe(id);
+        cluster.start(id).await;
+        cluster.until("it waits", |cluster| reason(cluster, id).contains("none of its nodes answers")).await;
+    }
+
+    cluster.start(1).await;
+    cluster.until_leader().await;
+    for id in [2, 3] {
+        until_accepted("the new disk", async || cluster.node(1).replace_disk(NodeId(id), "anna").await).await;
+    }
+    cluster.until("three vote", |cluster| cluster.view(3).voters.len() == 3).await;
+}

@@ -109,6 +109,10 @@ fn replacement_cautions(snapshot: &Snapshot, node: NodeId) -> Vec<String> {
         cautions.push(format!(
             "a token waits for a new host of {name}, so its old key ends: only `arbiterd join` brings it back"
         ));
+    } else if state.access.revoked_nodes.contains_key(&node) && !state.access.nodes.contains_key(&node) {
+        cautions.push(format!(
+            "a key of {name} was revoked: its host needs a token, or a later certificate of your authority"
+        ));
     }
     cautions
 }

@@ -28,6 +28,12 @@ pub(crate) fn set_old_data_aside(folder: &Path) -> anyhow::Result<PathBuf> {
     })
 }
 
+/// Whether the folder has data from before a recovery. Then a recovered cluster exists. If it can't be read, opening the store says so.
+pub(crate) fn has_old_data(folder: &Path) -> bool {
+    let mut entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.any(|entry| entry.file_name().to_string_lossy().starts_with(NAME))
+}
+
 /// Copies the folder and syncs the copy to disk. The caller holds the lock, and the store is closed.
 ///
 /// # Errors

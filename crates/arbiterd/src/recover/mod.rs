@@ -13,7 +13,7 @@ mod backup;
 mod others;
 mod show;
 
-pub(crate) use backup::set_old_data_aside;
+pub(crate) use backup::{has_old_data, set_old_data_aside};
 
 use crate::trust::stored_list;
 use anyhow::Context;

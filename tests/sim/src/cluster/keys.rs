@@ -9,7 +9,7 @@ pub struct Keys {
     /// `None`: it has a certificate of an authority, as each host has at first.
     pub own: Option<Fingerprint>,
     pub list: Arc<AccessList>,
-    /// It has used a token, and has not got the log yet.
+    /// It has used a token or was called back, and has not got the log yet.
     pub is_joining: bool,
     /// The cluster that its reports name.
     pub cluster: Option<ClusterId>,

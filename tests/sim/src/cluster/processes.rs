@@ -98,6 +98,7 @@ impl Sim {
                 self.trace.landed("called-back");
                 self.wipe(node, RESTART_AFTER);
                 self.net.admitted(node);
+                self.net.change_keys(node, |keys| keys.is_joining = true);
             }
             if self
                 .raft(node)
