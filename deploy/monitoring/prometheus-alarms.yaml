@@ -183,7 +183,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}somebody keeps changing a route: Route Arbiter no longer repairs it"
-          description: "stop the program that changes it. Then run `arbiterctl switchover ROUTE PATH`"
+          description: "stop what changes it: a script, Terraform, or a second cluster, such as the old nodes after a recovery. Then run `arbiterctl switchover ROUTE PATH`"
       - alert: RouteArbiterCallFailed
         expr: max by (job, subject) (arbiter_alarm_active{code="call-failed"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 1m
