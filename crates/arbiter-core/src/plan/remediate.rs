@@ -132,10 +132,11 @@ fn blocker(
     if verdict::can_be_seen(policy, situation.evidence, gateway) {
         return Some("its host announced a shutdown, but it still answers".to_owned());
     }
+    let down_ms = plan.gateways.get(&gateway.id).map_or(0, |judgement| judgement.for_ms);
     if let Some(why) = no_other_gateway(situation, gateway)
         .or_else(|| owes_start(situation, gateway))
         .or_else(|| costs_majority(situation, gateway))
-        .or_else(|| contested(situation, gateway))
+        .or_else(|| contested(situation, gateway, down_ms))
     {
         return Some(why);
     }

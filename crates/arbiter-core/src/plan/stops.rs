@@ -76,14 +76,17 @@ pub(super) fn costs_majority(situation: &Situation<'_>, gateway: &Gateway) -> Op
 
 /// Why a silent gateway may be alive, and in use by somebody who reaches it. One route is enough: a recovered survivor answers only after
 /// its first wait, and then gives up for a while.
-pub(super) fn contested(situation: &Situation<'_>, gateway: &Gateway) -> Option<String> {
+pub(super) fn contested(situation: &Situation<'_>, gateway: &Gateway, down_ms: u64) -> Option<String> {
     let state = situation.state;
     if !state.spares_contested() {
         return None;
     }
 
     let recorded = state.instances.get(&gateway.instance).and_then(|record| record.contested);
-    let seen = state.policy.routes.iter().filter_map(|route| diverted_for_ms(situation, route, gateway));
+    // Before a stop can be due, an outdated read just after the failover would raise a false alarm.
+    let may_be_due = down_ms >= state.policy.remediation.remediate_after_ms / 2;
+    let routes = if may_be_due { &state.policy.routes[..] } else { &[] };
+    let seen = routes.iter().filter_map(|route| diverted_for_ms(situation, route, gateway));
     let ago_ms = seen.chain(recorded.map(|at| situation.now.since_ms(at))).min()?;
 
     let left_ms = state.policy.timing.contested_for_ms().saturating_sub(ago_ms);
@@ -103,11 +106,6 @@ fn diverted_for_ms(situation: &Situation<'_>, route: &Route, gateway: &Gateway) 
     else {
         return None;
     };
-
-    // No stop is due yet, and an outdated read just after the failover would raise a false alarm.
-    if silent_ms < state.policy.remediation.remediate_after_ms / 2 {
-        return None;
-    }
 
     let assignment = state.assignments.get(&route.id)?;
     let facts = evidence.routes.get(&route.id)?;
