@@ -13,6 +13,10 @@ use std::path::Path;
 
 type Records = BTreeMap<Vec<u8>, Vec<u8>>;
 
+/// Both have the same length: the field that makes room has a default.
+const FIRST_RULES: &str = r#""predecessors":[],"rules_version":1"#;
+const LATER_RULES: &str = r#"                 "rules_version":99"#;
+
 fn records(folder: &Path) -> Records {
     let store = SledStore::open(folder).unwrap();
     let mut records = Records::new();
@@ -105,10 +109,7 @@ async fn values_and_rules_of_a_later_version_are_refused_and_left_unchanged() {
     for ((key, value), words) in [
         (of(LOG, "\"begin-epoch\"", "\"teleporting\""), ["a log entry", "unknown variant `teleporting`"]),
         (of(SNAPSHOT, "\"adopted\"", "\"adapted\""), ["a snapshot", "unknown variant `adapted`"]),
-        (
-            of(SNAPSHOT, "\"rules_version\":1", "\"rules_version\":9"),
-            ["a snapshot follows rules version 9", "up to version 8"],
-        ),
+        (of(SNAPSHOT, FIRST_RULES, LATER_RULES), ["a snapshot follows rules version 99", "up to version 9"]),
     ] {
         let folder = folder_of("0.1.0", "member");
         refused(folder.path(), &key, value, &words).await;
@@ -148,12 +149,12 @@ async fn a_snapshot_of_a_later_version_is_not_installed() {
     let before = opened.state.borrow().clone();
     let mut newer = bytes.clone();
     newer[0] = FORMAT + 1;
-    let rules = replaced(&bytes, "\"rules_version\":1", "\"rules_version\":9").unwrap();
+    let rules = replaced(&bytes, FIRST_RULES, LATER_RULES).unwrap();
     let event = replaced(&bytes, "\"adopted\"", "\"adapted\"").unwrap();
     let mut later = snapshot.meta.clone();
     later.last_log_id.as_mut().unwrap().index += 10;
     for (bytes, words) in
-        [(newer, "format 2"), (rules, "rules version 9"), (event, "unknown variant `adapted`")]
+        [(newer, "format 2"), (rules, "rules version 99"), (event, "unknown variant `adapted`")]
     {
         let error = opened.machine.install_snapshot(&later, bytes).await.unwrap_err();
         let error = error.to_string();

@@ -91,7 +91,7 @@ fn each_situation_is_told_in_one_line() {
     let expected = [
         (Good, "Traffic flows"),
         (Warn, "Traffic flows"),
-        (Warn, "Traffic flows"),
+        (Warn, "Traffic flows, but the next failure will not fail over"),
         (Warn, "Traffic flows over a detour"),
         (Warn, "Traffic flows, but no route can move"),
         (Warn, "It is unknown whether the traffic of private-2 flows, and no route can move"),

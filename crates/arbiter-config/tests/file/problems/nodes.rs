@@ -237,7 +237,7 @@ f:21:9: error: node.reach: expected a table of node names and addresses, found t
 f:21:1: error: node: unknown key `port`
     21 | port = 7400
        | ^^^^
-  help: known: `id`, `name`, `zone`, `interface`, `address`, `listen`, `http`, `data_dir`, `reach`
+  help: known: `id`, `name`, `zone`, `interface`, `instance`, `remediate`, `address`, `listen`, `http`, `data_dir`, `reach`
 
 1 error
 "#,

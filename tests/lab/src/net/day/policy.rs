@@ -109,10 +109,10 @@ mod tests {
     use crate::net::day::{Column, Row};
     use std::collections::BTreeMap;
 
-    /// The keys of each probe, by its name.
+    /// The keys of each probe, by its name. That of the stack's witness is a comment: it moves no route, and the lab's witness is no instance.
     fn probe_keys(text: &str) -> BTreeMap<&str, Vec<&str>> {
         let mut probes = BTreeMap::new();
-        for section in text.split("[[probe]]\n").skip(1) {
+        for section in text.split("\n[[probe]]\n").skip(1) {
             let lines = section.lines().map_while(|line| line.split_once(" = "));
             let (keys, values): (Vec<_>, Vec<_>) = lines.unzip();
             probes.insert(values[0], keys);
