@@ -55,13 +55,12 @@ pub fn by_hand<'a>(situation: &Situation<'a>, plan: &Plan, route: &Route) -> Opt
     let moved = policy.moves_with(route).unwrap_or(route);
     let desired = plan.routes.get(&moved.id)?.desired.as_ref().filter(|path| plan.can_take(path));
     let used = case.observed().map_or(case.on, |path| &path.id);
-    if !matches!(situation.lack, Lack::Majority { .. }) || case.observed().is_none() && desired.is_some() {
+    if !matches!(situation.lack, Lack::Majority { .. }) {
         return policy.path(desired?);
     }
 
     let seems_to_work = moved.paths.iter().find(|path| seen_alone(situation, plan, path) == Verdict::Up);
     match seen_alone(situation, plan, used) {
-        Verdict::Up if !plan.can_take(used) => None,
         Verdict::Up | Verdict::Unknown => policy.path(desired?),
         Verdict::Down => policy.path(desired.or(seems_to_work)?),
     }

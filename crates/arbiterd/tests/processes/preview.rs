@@ -64,7 +64,7 @@ async fn a_preview_shows_the_effects_and_changes_nothing() {
     assert_eq!(nobody.code(), Code::NotFound);
     let readmit = Operation::Readmit(v1::Readmit { node: ONE.name().to_owned() });
     let said = cluster.preview(TWO, readmit).await.unwrap();
-    assert!(said.accepted && said.cautions[0].contains("removed from the cluster for good"), "{said:?}");
+    assert!(said.accepted && said.cautions[0].contains("is excluded"), "{said:?}");
 
     let history = cluster.history(WITNESS).await.unwrap();
     assert!(

@@ -149,6 +149,6 @@ fn without_a_majority_the_last_nodes_own_probes_decide_on_the_command() {
     assert_eq!(by_hand_without_majority(&dead, 2), None);
 
     let answers = alone.silent(1, 600_000);
-    assert_eq!(by_hand_without_majority(&answers, 1), None, "only its node is silent");
+    assert_eq!(by_hand_without_majority(&answers, 1), Some(tunnel(2)), "nothing shows that its tunnel works");
     assert_eq!(by_hand_without_majority(&answers.tunnel_down(2, 6_000), 2), Some(tunnel(1)));
 }
