@@ -250,7 +250,7 @@ codes! {
         "see what it would have done: `arbiterctl history --would-have`. To let it act: \
          `arbiterctl mode act`";
     NewCluster = "new-cluster", Info, "a new cluster waits before its first change",
-        "wait: this takes some seconds";
+        "wait: this takes some seconds, or 77 after a recovery";
     /// On the host, `journalctl -u arbiterd` shows the log. With each silent node, the cluster survives one failure less.
     NodeSilent = "node-silent", Warning, "a node is not heard",
         "check that arbiterd runs on its host, and that the nodes reach each other's TCP port 7400";

@@ -7,6 +7,7 @@ use crate::health::{Alarm, Code};
 use crate::ids::RouteId;
 use crate::majority::majority_of;
 use crate::policy::Route;
+use crate::time::HumanMs;
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -90,6 +91,13 @@ impl Situation<'_> {
         if let Some(pause) = overrides.pause.as_ref().filter(|_| asks_people) {
             let why = format!("the cluster is paused ({}, by {})", pause.reason, pause.by);
             return of(&why, "`arbiterctl resume` ends the pause");
+        }
+        if asks_people && self.state.recovered_at.is_some() && self.state.too_young(self.now).is_some() {
+            let wait = HumanMs(self.state.first_wait_ms());
+            return of(
+                &format!("a recovered cluster changes nothing in its first {wait}"),
+                "That ends by itself",
+            );
         }
         match (self.lack, act) {
             (Lack::Provider, Act::Move | Act::Restart | Act::Start) => {

@@ -139,6 +139,9 @@ async fn a_survivor_continues_alone_refuses_old_disks_and_accepts_new_nodes() {
     cluster.start_node(ONE);
     let status = cluster.until_status(ONE, "it leads alone", |status| status.voters == 1).await;
     assert_ne!(status.cluster_id, old);
+    cluster
+        .until_status(ONE, "it says that it waits", |status| status.held.contains("a recovered cluster"))
+        .await;
     waits_for_the_lost_side(&mut cluster).await;
     cluster.tunnels[0].fall_silent().await;
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
