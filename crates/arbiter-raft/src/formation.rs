@@ -259,6 +259,10 @@ async fn join(node: &Inner, formed: &BTreeMap<NodeId, &FormationReply>, waiting:
         node.set_standing(if is_one { Standing::Refused { reason } } else { waiting });
         return REFUSED_EVERY;
     }
+    if let Some(newest) = formed.values().max_by_key(|reply| reply.last.map_or(0, |last| last.index)) {
+        node.addresses.learn(&newest.moved);
+    }
+
     // First the nodes that the peers report as leader, then the peers themselves.
     let mut to_ask: VecDeque<NodeId> = formed.values().map(|reply| NodeId(reply.leader)).collect();
     to_ask.extend(formed.keys());

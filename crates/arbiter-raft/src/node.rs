@@ -31,7 +31,7 @@ type ListSource = Box<dyn Fn() -> BoxFuture<'static, AccessList> + Send + Sync>;
 /// The parts of a node.
 pub(crate) struct Inner {
     pub(crate) settings: Settings,
-    addresses: Addresses,
+    pub(crate) addresses: Addresses,
     pub(crate) first_list: OnceLock<ListSource>,
     /// The cluster that was recovered without this node waits for its new disk.
     pub(crate) is_called_back: watch::Sender<bool>,

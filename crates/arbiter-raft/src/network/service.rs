@@ -259,6 +259,7 @@ fn formation(node: &Inner, request: &FormationRequest) -> Result<Answer, WireErr
         leader: known_leader(node),
         succeeds: node.admission.supersedes(&header.cluster_id),
         awaits_disk,
+        moved: node.addresses.moved(),
         hears_no_leader: hears_no_leader(node),
         last: log.last().map(log_id_to_wire),
         founder,

@@ -193,6 +193,12 @@ async fn the_address_of_a_replacement_overrules_the_files() {
     life.cluster.kill(TWO).await;
     life.cluster.until_led_by(ONE, WITNESS).await;
     life.cluster.until_status(ONE, "reports reach the new address", |status| status.voters_heard == 2).await;
+
+    // A new disk has only its file, which has the old address of its leader.
+    std::fs::remove_dir_all(life.home(TWO).join(TWO.name())).unwrap();
+    life.command("member replace strongswan-2 --yes").await;
+    life.start(TWO);
+    life.until_whole().await;
 }
 
 #[derive(Debug, Clone, Copy)]
