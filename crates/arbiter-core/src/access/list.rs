@@ -130,6 +130,12 @@ impl AccessList {
         unused.any(|invitation| invitation.grantee == Grantee::Node(node) && now <= invitation.expires)
     }
 
+    /// Whether the node's key was revoked, and no authority can give it another one.
+    pub fn needs_token(&self, node: NodeId) -> bool {
+        let has_authority = self.keeps_nodes || self.nodes.is_empty();
+        !has_authority && self.revoked_nodes.contains_key(&node) && !self.nodes.contains_key(&node)
+    }
+
     /// Whether the person was removed, and has used no token since.
     pub fn has_revoked(&self, name: &str) -> bool {
         self.revoked.contains_key(name) && !self.people.contains_key(name)

@@ -71,6 +71,8 @@ pub enum Refusal {
         "{name} was revoked, or the cluster was recovered without it. It has no say until it is replaced: `arbiterctl member replace {name}`"
     )]
     Vacant { name: String },
+    #[error("the key of {name} was revoked. Its next host needs a token: `arbiterctl member invite {name}`")]
+    NeedsToken { name: String },
     #[error("{0}")]
     Other(String),
 }

@@ -39,6 +39,9 @@ impl ClusterState {
     pub fn has_say(&self, node: NodeId) -> Result<(), Refusal> {
         match self.place_of(node) {
             Membership::In | Membership::Leaving => Ok(()),
+            Membership::Vacant if self.access.needs_token(node) => {
+                Err(Refusal::NeedsToken { name: self.policy.node_name(node) })
+            }
             Membership::Vacant => Err(Refusal::Vacant { name: self.policy.node_name(node) }),
             Membership::Removed => Err(Refusal::Removed { node }),
         }

@@ -3,7 +3,7 @@
 use super::operation;
 use crate::compat;
 use arbiter_control::Snapshot;
-use arbiter_core::command::{Applied, Command, MemberStep, Proposal};
+use arbiter_core::command::{Applied, Command, MemberStep, Proposal, Refusal};
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{NodePolicy, Policy};
 use arbiter_core::state::ClusterState;
@@ -109,10 +109,6 @@ fn replacement_cautions(snapshot: &Snapshot, node: NodeId) -> Vec<String> {
         cautions.push(format!(
             "a token waits for a new host of {name}, so its old key ends: only `arbiterd join` brings it back"
         ));
-    } else if state.access.revoked_nodes.contains_key(&node) && !state.access.nodes.contains_key(&node) {
-        cautions.push(format!(
-            "a key of {name} was revoked: its host needs a token, or a later certificate of your authority"
-        ));
     }
     cautions
 }
@@ -153,6 +149,10 @@ pub(super) fn read(
 
 /// A replacement at the address that the node has. The leader needs that to add a node that is no member.
 fn replacement(snapshot: &Snapshot, raft: &RaftNode, node: &NodePolicy) -> Result<Change, String> {
+    let access = &snapshot.state.access;
+    if access.needs_token(node.id) && !access.expects_host(node.id, snapshot.wall_ms) {
+        return Err(Refusal::NeedsToken { name: node.name.clone() }.to_string());
+    }
     if !snapshot.view.members.contains_key(&node.id) && raft.addresses().of(node.id, None).is_none() {
         return Err(format!("the address of {} is not known: give it with `--address`", node.name));
     }

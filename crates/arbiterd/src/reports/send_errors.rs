@@ -50,7 +50,9 @@ impl SendErrors {
             let silent = |alarm: &&mut Alarm| alarm.code == Code::NodeSilent && alarm.subject == name;
             let Some(alarm) = snapshot.alarms.iter_mut().find(silent) else { continue };
             alarm.detail = format!("{}; reports to it fail: {message}", alarm.detail);
-            if let Some(remedy) = remedy {
+            if let Err(refusal) = snapshot.state.has_say(peer) {
+                alarm.remedy = Some(refusal.to_string());
+            } else if let Some(remedy) = remedy {
                 alarm.remedy = Some(remedy.to_owned());
             }
         }

@@ -170,6 +170,10 @@ async fn root_on_a_revoked_or_replaced_gateway_makes_no_admin() {
             "{people}"
         );
 
+        if leader == ONE {
+            life.admin.ctl("member replace strongswan-1 --yes").await.says(1, "needs a token");
+        }
+
         life.cluster.kill(ONE).await;
         life.new_host(ONE).await;
         life.until_whole().await;
