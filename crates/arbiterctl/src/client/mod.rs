@@ -5,6 +5,7 @@ pub mod endpoints;
 mod error;
 mod kind;
 mod read;
+mod superseded;
 
 pub use error::{CallError, OwnCertificate};
 pub use kind::Kind;
@@ -16,6 +17,7 @@ use arbiter_tls::{Credentials, Dialer, Meant, Who};
 use error::{AttemptError, NO_ANSWER, not_connected};
 use read::Fallback;
 use std::time::Duration;
+use superseded::refuse_superseded;
 use tokio::time::{Instant, timeout};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Request, Response, Status};
@@ -245,7 +247,11 @@ impl Client {
         let began = Instant::now();
         let mut admin = match self.connected.take() {
             Some((known, admin)) if known == index => admin,
-            _ => connect(&self.addresses[index], self.credentials.as_ref(), share).await?,
+            _ => {
+                let mut admin = connect(&self.addresses[index], self.credentials.as_ref(), share).await?;
+                refuse_superseded(&mut admin, self.credentials.as_ref(), share / 2).await?;
+                admin
+            }
         };
         let left = share.saturating_sub(began.elapsed());
         let mut request = Request::new(request);

@@ -100,7 +100,7 @@ impl Life {
     /// One command brings back a host that runs with its old disk. The test restarts it, as systemd does.
     async fn call_back(&mut self, member: Member) {
         self.start(member);
-        self.admin.ctl(&format!("member replace {member} --yes")).await.says(0, "");
+        self.command(&format!("member replace {member} --yes")).await;
         self.cluster.ended(member).await;
         self.start(member);
     }
@@ -128,6 +128,17 @@ async fn s8_a_revocation_outlives_the_files_of_nodes_that_return_after_a_recover
     let lost = life.lose_majority(TWO, "missed").await;
 
     life.command("access revoke former --yes").await;
+
+    // The old majority returns while it can't reach the survivor.
+    life.cluster.kill(TWO).await;
+    lost.iter().for_each(|member| life.start(*member));
+    life.cluster.until_status(ONE, "the old cluster has a leader", |status| status.voters_heard == 2).await;
+    life.admin.ctl("access revoke missed --yes").await.says(4, "before a recovery");
+    for member in &lost {
+        life.cluster.kill(*member).await;
+    }
+    life.start(TWO);
+
     for member in lost {
         life.call_back(member).await;
     }
