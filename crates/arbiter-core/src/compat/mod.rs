@@ -13,6 +13,7 @@ pub(crate) mod history;
 mod operations;
 mod outcomes;
 mod records;
+mod recovered;
 mod restarts;
 mod routes;
 

@@ -31,15 +31,6 @@ impl ClusterState {
         self.has(Feature::MemberRecords)
     }
 
-    /// Goes on with the next rules. An earlier recovery has kept the serial of the access list, so copies can have a higher one.
-    pub(crate) fn follow_rules(&mut self, version: u32) {
-        let had_records = self.has_member_records();
-        self.rules_version = version;
-        if self.recovered_at.is_some() && !had_records && self.has_member_records() {
-            self.skip_serials();
-        }
-    }
-
     /// The node that makes a call now.
     pub(crate) fn caller_to_record(&self) -> Option<NodeId> {
         self.has(Feature::CallsNameTheirNode).then_some(self.tenure.node)

@@ -16,7 +16,7 @@ impl ClusterState {
             && !planted(Bug::FileOverrulesLog)
     }
 
-    pub(super) fn change_access(
+    pub(crate) fn change_access(
         &mut self,
         at: EntryId,
         wall_ms: UnixMs,

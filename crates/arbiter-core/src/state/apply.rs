@@ -188,7 +188,7 @@ impl ClusterState {
                 self.rules_version
             )));
         }
-        self.follow_rules(version);
+        self.follow_rules(at, version);
         self.remember(at, wall_ms, Event::RulesRaised { version });
         Ok(Applied::Accepted)
     }

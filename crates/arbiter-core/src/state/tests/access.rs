@@ -1,6 +1,6 @@
 //! The access list together with the records of the members, and the copies that nodes keep of it.
 
-use crate::access::{AccessChange, AccessList, Grantee, Invitation, SecretText};
+use crate::access::{AccessChange, AccessList, Grantee, Invitation, Role, SecretText};
 use crate::access_copy::{AccessCopy, Offer, first_list};
 use crate::command::{Applied, Command, MemberStep};
 use crate::fixture::Cluster;
@@ -16,9 +16,13 @@ fn access(change: AccessChange) -> Command {
 }
 
 fn invite(token: &str) -> Command {
+    invite_for(Grantee::Node(WITNESS), token)
+}
+
+fn invite_for(grantee: Grantee, token: &str) -> Command {
     access(AccessChange::Invite(Invitation {
         id: token.into(),
-        grantee: Grantee::Node(WITNESS),
+        grantee,
         proof_key: SecretText(String::new()),
         expires: UnixMs(u64::MAX),
         by: "ops".to_owned(),
@@ -137,4 +141,34 @@ fn the_upgrade_of_a_recovered_cluster_skips_the_serials_that_copies_may_have() {
         supported_by: vec![NodeId(1)],
     });
     assert_eq!(cluster.state.access.serial, before + crate::state::RECOVERY_GAP);
+}
+
+fn grant(cluster: &mut Cluster, name: &str, token: &str) {
+    cluster.applies(invite_for(Grantee::Person { name: name.to_owned(), role: Role::Admin }, token));
+    cluster.applies(redeem(token));
+}
+
+#[test]
+fn the_upgrade_repeats_a_revocation_that_a_file_has_undone() {
+    let mut cluster = Cluster::reference();
+    cluster.recovered_on(1);
+    cluster.state.rules_version = 8;
+    let names = ["former", "rehired"];
+    for name in names {
+        grant(&mut cluster, name, name);
+    }
+    let file = AccessList { serial: 100, ..AccessList::clone(&cluster.state.access) };
+    for name in names {
+        cluster.applies(access(AccessChange::Revoke { name: name.to_owned() }));
+    }
+    cluster.applies(access(AccessChange::Restore(file)));
+    grant(&mut cluster, "rehired", "second token");
+    assert!(cluster.state.access.people.keys().eq(names));
+
+    cluster.applies(Command::RaiseRules {
+        stamp: cluster.stamp(),
+        version: 9,
+        supported_by: vec![NodeId(1)],
+    });
+    assert!(cluster.state.access.people.keys().eq(["rehired"]));
 }

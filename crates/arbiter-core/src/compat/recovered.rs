@@ -1,0 +1,44 @@
+//! Repairs the access list of a cluster that an earlier release has recovered. There a returning node's file could replace the log's list.
+
+use crate::access::{AccessChange, AccessEvent};
+use crate::command::EntryId;
+use crate::state::{ClusterState, Event};
+use crate::time::UnixMs;
+use std::collections::BTreeMap;
+
+impl ClusterState {
+    /// Goes on with the next rules.
+    pub(crate) fn follow_rules(&mut self, at: EntryId, version: u32) {
+        let had_records = self.has_member_records();
+        self.rules_version = version;
+        if self.recovered_at.is_none() || had_records || !self.has_member_records() {
+            return;
+        }
+
+        self.skip_serials();
+        for (name, (by, wall_ms)) in self.undone_revocations() {
+            // Only a full list refuses, and only for a person whom it does not have. The rules are raised all the same.
+            drop(self.change_access(at, wall_ms, &AccessChange::Revoke { name }, &by));
+        }
+    }
+
+    /// The revocations in the history that a file has undone, by whom and when. A person who has used a token since then may stay.
+    fn undone_revocations(&self) -> BTreeMap<String, (String, UnixMs)> {
+        let mut missing = BTreeMap::new();
+        let mut undone = BTreeMap::new();
+        for entry in &self.history {
+            let Event::AccessChanged { by, change } = &entry.event else { continue };
+            match change {
+                AccessEvent::Revoked { name }
+                    if self.access.revoked.get(name).is_none_or(|at| *at < entry.wall_ms) =>
+                {
+                    missing.insert(name.clone(), (by.clone(), entry.wall_ms));
+                }
+                AccessEvent::Restored => undone.clone_from(&missing),
+                AccessEvent::Joined(grantee) => undone.retain(|name, _| grantee.person() != Some(name)),
+                _ => {}
+            }
+        }
+        undone
+    }
+}
