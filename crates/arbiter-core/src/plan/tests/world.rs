@@ -257,10 +257,13 @@ fn step(world: &mut World, cluster: &mut Cluster, random: &mut Random, ms: u64) 
         cluster.closes(n, ending, &evidence);
     }
     let observing = cluster.state.overrides.mode == Mode::Observe;
-    for planned in
-        plan.actions.iter().filter(|planned| !observing || matches!(planned.action, Action::Start { .. }))
-    {
-        let Ok(id) = cluster.grants(planned, &evidence) else { continue };
+    let due =
+        plan.actions.iter().filter(|planned| !observing || matches!(planned.action, Action::Start { .. }));
+
+    // The intents of a plan share one entry, so none is checked after the outcome of another.
+    let granted: Vec<_> =
+        due.filter_map(|planned| Some((planned, cluster.grants(planned, &evidence).ok()?))).collect();
+    for (planned, id) in granted {
         match world.call(&planned.action, id, random) {
             Some(outcome) => cluster.ended(id, outcome),
             None => {
@@ -350,7 +353,7 @@ fn the_simulation_includes_every_kind_of_outcome() {
                 Event::Ended { outcome: Outcome::NoAnswer { .. }, .. } => "no-answer",
                 Event::Settled { .. } => "settled",
                 Event::SlotClosed { .. } => "slot-closed",
-                Event::Refused { .. } => "refused",
+                Event::Refused { .. } => panic!("a planned action was refused: {entry:?}"),
                 _ => continue,
             };
             *seen.entry(kind).or_default() += 1;
@@ -359,7 +362,6 @@ fn the_simulation_includes_every_kind_of_outcome() {
     for kind in ["stop", "start", "reissue", "repair", "failback", "no-answer", "settled", "slot-closed"] {
         assert!(seen.get(kind).is_some_and(|n| *n >= 5), "{kind}: {seen:?}");
     }
-    assert_eq!(seen.get("refused").copied().unwrap_or(0), 0, "a planned action was refused: {seen:?}");
 }
 
 proptest! {
