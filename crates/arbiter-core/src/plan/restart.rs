@@ -5,7 +5,7 @@
 use super::situation::busy;
 use super::stops::{costs_majority, no_other_gateway, owes_start, still_boots, stop, unfit};
 use super::{Act, Plan, Readiness, Situation};
-use crate::command::{Cause, Refusal};
+use crate::command::{Action, Cause, Refusal};
 use crate::evidence::{InstanceFacts, InstanceState, Verdict};
 use crate::health::{Alarm, Code};
 use crate::ids::PathId;
@@ -191,10 +191,21 @@ impl Case<'_> {
                 (None, Some(to)) if !self.force => {
                     Some(Readiness::Waits(format!("route {id} is still on it, and could move to {}", to.id)))
                 }
-                _ => None,
+                _ => self.awaits_planned_call(),
             };
         }
-        self.unseen_elsewhere().filter(|_| !self.force).map(Readiness::Waits)
+        self.unseen_elsewhere()
+            .filter(|_| !self.force)
+            .map(Readiness::Waits)
+            .or_else(|| self.awaits_planned_call())
+    }
+
+    /// A call that the same plan has for this route is unsettled when the stop is checked.
+    fn awaits_planned_call(&self) -> Option<Readiness> {
+        let id = &self.route.id;
+        let mut actions = self.plan.actions.iter().map(|planned| &planned.action);
+        let is_called = actions.any(|action| matches!(action, Action::SetRoute { route, .. } if route == id));
+        is_called.then(|| Readiness::Waits(format!("route {id} is set first")))
     }
 
     /// The route's other paths, each with the reason why the route can't use it.

@@ -260,7 +260,7 @@ fn step(world: &mut World, cluster: &mut Cluster, random: &mut Random, ms: u64) 
     let due =
         plan.actions.iter().filter(|planned| !observing || matches!(planned.action, Action::Start { .. }));
 
-    // The intents of a plan share one entry, so none is checked after the outcome of another.
+    // The leader proposes the intents of a plan at once, so none is checked after the outcome of another.
     let granted: Vec<_> =
         due.filter_map(|planned| Some((planned, cluster.grants(planned, &evidence).ok()?))).collect();
     for (planned, id) in granted {
