@@ -7,6 +7,7 @@ use crate::health::{Alarm, Code};
 use crate::ids::{NodeId, PathId};
 use crate::majority::majority_of;
 use crate::policy::{Gateway, Policy};
+use crate::state::Membership;
 use crate::time::HumanMs;
 use crate::verdict::{self, Caveat};
 use crate::words::{percent, round_trip};
@@ -145,6 +146,8 @@ pub(super) fn standing_alarms(situation: &Situation<'_>, policy: &Policy, plan: 
     // With fewer there is no quorum any more, and `no-leader` says so.
     if heard == needed {
         let detail = format!("{heard} of {voters} voters are heard, {needed} are needed");
-        plan.alarms.push(Alarm::new(Code::QuorumAtRisk, &policy.cluster, detail));
+        let vacant = policy.nodes.iter().find(|node| state.place_of(node.id) == Membership::Vacant);
+        let remedy = vacant.and_then(|node| state.has_say(node.id).err()).map(|refusal| refusal.to_string());
+        plan.alarms.push(Alarm { remedy, ..Alarm::new(Code::QuorumAtRisk, &policy.cluster, detail) });
     }
 }

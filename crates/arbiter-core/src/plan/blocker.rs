@@ -29,6 +29,7 @@ pub enum Act {
 pub struct Blocker {
     pub why: String,
     pub remedy: &'static str,
+    pub ends_by_itself: bool,
 }
 
 impl fmt::Display for Blocker {
@@ -47,7 +48,11 @@ impl Situation<'_> {
         self.blocker(Act::Move).or_else(|| {
             let tables = self.only_denied_in()?;
             let table = self.denial_of(self.state.policy.route(route)?, tables)?;
-            Some(Blocker { why: format!("EC2 denies the call that moves routes in {table}"), remedy: GRANT })
+            Some(Blocker {
+                why: format!("EC2 denies the call that moves routes in {table}"),
+                remedy: GRANT,
+                ends_by_itself: false,
+            })
         })
     }
 
@@ -79,7 +84,7 @@ impl Situation<'_> {
 
     /// What keeps the cluster from acting now, on any route or gateway.
     pub fn blocker(&self, act: Act) -> Option<Blocker> {
-        let of = |why: &str, remedy| Some(Blocker { why: why.to_owned(), remedy });
+        let of = |why: &str, remedy| Some(Blocker { why: why.to_owned(), remedy, ends_by_itself: false });
         if let Lack::Majority { working, voters } = self.lack {
             return Some(without_majority(working, voters));
         }
@@ -94,10 +99,8 @@ impl Situation<'_> {
         }
         if asks_people && self.state.recovered_at.is_some() && self.state.too_young(self.now).is_some() {
             let wait = HumanMs(self.state.first_wait_ms());
-            return of(
-                &format!("a recovered cluster changes nothing in its first {wait}"),
-                "That ends by itself",
-            );
+            let why = format!("a recovered cluster changes nothing in its first {wait}");
+            return Some(Blocker { why, remedy: "That ends by itself", ends_by_itself: true });
         }
         match (self.lack, act) {
             (Lack::Provider, Act::Move | Act::Restart | Act::Start) => {
@@ -121,7 +124,11 @@ fn without_majority(working: usize, voters: usize) -> Blocker {
         _ if working >= needed => "the cluster has no leader".to_owned(),
         _ => format!("there is no majority: {working} of {voters} nodes work, and {needed} are needed"),
     };
-    Blocker { why, remedy: "Start the silent nodes: `arbiterctl members --stale` shows them" }
+    Blocker {
+        why,
+        remedy: "Start the silent nodes: `arbiterctl members --stale` shows them",
+        ends_by_itself: false,
+    }
 }
 
 /// Alarms whose usual remedy is to wait until the cluster acts.
@@ -142,6 +149,8 @@ pub(super) fn correct_remedies(situation: &Situation<'_>, alarms: &mut [Alarm]) 
             Act::Move => situation.blocker_of(&alarm.subject.as_str().into()),
             _ => situation.blocker(*act),
         });
-        alarm.remedy = blocker.map(|blocker| format!("waiting does not help: {blocker}"));
+        alarm.remedy = blocker
+            .filter(|blocker| !blocker.ends_by_itself)
+            .map(|blocker| format!("waiting does not help: {blocker}"));
     }
 }
