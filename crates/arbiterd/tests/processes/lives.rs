@@ -2,6 +2,7 @@
 
 use crate::cluster::{ALL, Cluster, Member, ONE, Person, TWO, WITNESS, node_address};
 use crate::joining::{join, joined, new_colleague, start, until_all_vote, until_followers};
+use crate::members::{Later, remove, retry_until_accepted};
 use crate::recover::recover_by;
 use arbiter_access::{ListFile, Token, wall_clock};
 use arbiter_config::TlsFiles;
@@ -103,6 +104,28 @@ impl Life {
         self.command(&format!("member replace {member} --yes")).await;
         self.cluster.ended(member).await;
         self.start(member);
+    }
+
+    async fn add_and_remove_a_voter(&mut self) {
+        let later = Later::new(4, "witness-2");
+        let (version, policy) = self.cluster.policy(ONE).await;
+        std::fs::write(self.admin.home.join("four.toml"), policy + &later.policy()).unwrap();
+        self.admin.ctl(&format!("policy apply four.toml --version {} --yes", version + 1)).await.says(0, "");
+        retry_until_accepted(&mut self.cluster, "it is added", later.add()).await;
+
+        let token = self.admin.ctl("member invite witness-2").await.says(0, "arbiter1_");
+        let host = self.cluster.newcomer("witness-2");
+        join(&host, &token).await.says(0, "has its key");
+        let file = host.home.join("cluster.toml");
+        let text = std::fs::read_to_string(&file).unwrap();
+        assert!(text.contains("\nid = 4\n"), "{text}");
+        std::fs::write(&file, text.replace("\nid = 4\n", "\nid = 4\ndata_dir = \"data\"\n")).unwrap();
+
+        let mut process = later.start(&self.cluster, file.to_str().unwrap());
+        retry_until_accepted(&mut self.cluster, "it votes", later.promote()).await;
+        retry_until_accepted(&mut self.cluster, "it is removed", remove("witness-2")).await;
+        process.kill().await.unwrap();
+        self.command("policy rollback --yes").await;
     }
 
     async fn until_whole(&mut self) {
@@ -222,6 +245,7 @@ enum Event {
     NewDisk,
     NewHost,
     Recovery,
+    FourthVoter,
 }
 
 /// `LIFE_SEED` draws another order, and other nodes.
@@ -229,7 +253,14 @@ enum Event {
 async fn a_drawn_life_keeps_its_revocations_and_ends_with_three_voters() {
     let seed = std::env::var("LIFE_SEED").map_or(1, |seed| seed.parse().unwrap());
     let mut random = StdRng::seed_from_u64(seed);
-    let mut events = [Event::Revocation, Event::Revocation, Event::NewDisk, Event::NewHost, Event::Recovery];
+    let mut events = [
+        Event::Revocation,
+        Event::Revocation,
+        Event::NewDisk,
+        Event::NewHost,
+        Event::Recovery,
+        Event::FourthVoter,
+    ];
     events.shuffle(&mut random);
 
     let mut life = Life::begin().await;
@@ -255,6 +286,7 @@ async fn a_drawn_life_keeps_its_revocations_and_ends_with_three_voters() {
                 life.cluster.kill(member).await;
                 life.new_host(member).await;
             }
+            Event::FourthVoter => life.add_and_remove_a_voter().await,
             Event::Recovery => {
                 for (returned, lost) in life.lose_majority(member, &name).await.into_iter().enumerate() {
                     if random.r#gen() {

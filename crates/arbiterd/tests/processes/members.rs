@@ -15,18 +15,18 @@ use tokio::time::Instant;
 const READ_EVERY: Duration = Duration::from_millis(50);
 
 /// A node that joins later. Its file lists all five nodes; the files of the first three list only those three.
-struct Later {
+pub struct Later {
     id: u64,
     name: &'static str,
     address: SocketAddr,
 }
 
 impl Later {
-    fn new(id: u64, name: &'static str) -> Self {
+    pub fn new(id: u64, name: &'static str) -> Self {
         Self { id, name, address: node_address() }
     }
 
-    fn policy(&self) -> String {
+    pub fn policy(&self) -> String {
         format!("\n[[node]]\nid = {}\nname = \"{}\"\nzone = \"zone-{}\"\n", self.id, self.name, self.id)
     }
 
@@ -34,7 +34,7 @@ impl Later {
         format!("{}address = \"{}\"\ndata_dir = \"{}\"\n", self.policy(), self.address, self.name)
     }
 
-    fn start(&self, cluster: &Cluster, file: &str) -> Process {
+    pub fn start(&self, cluster: &Cluster, file: &str) -> Process {
         let mut command = arbiterd(cluster.folder());
         programs::use_endpoint(&mut command, &cluster.ec2.url(), format!("AKIDNODE{}", self.id));
         programs::run_as(&mut command, self.name, &cluster.folder().join(file));
@@ -45,22 +45,22 @@ impl Later {
         std::fs::read_to_string(cluster.folder().join(format!("{}.log", self.name))).unwrap_or_default()
     }
 
-    fn add(&self) -> Operation {
+    pub fn add(&self) -> Operation {
         let (node, address) = (self.name.to_owned(), self.address.to_string());
         Operation::AddMember(v1::AddMember { node, id: self.id, address })
     }
 
-    fn promote(&self) -> Operation {
+    pub fn promote(&self) -> Operation {
         Operation::PromoteMember(v1::PromoteMember { node: self.name.to_owned() })
     }
 }
 
-fn remove(node: &str) -> Operation {
+pub fn remove(node: &str) -> Operation {
     Operation::RemoveMember(v1::RemoveMember { node: node.to_owned() })
 }
 
 /// Repeats an operation until it is accepted: a learner needs time to catch up, and the leader can change meanwhile.
-async fn retry_until_accepted(cluster: &mut Cluster, what: &str, operation: Operation) {
+pub async fn retry_until_accepted(cluster: &mut Cluster, what: &str, operation: Operation) {
     cluster
         .until(what, async |cluster| match cluster.operate(ONE, operation.clone()).await {
             Ok(reply) if reply.accepted => Some(()),
