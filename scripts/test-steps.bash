@@ -11,9 +11,9 @@ demo_limit_s=300
 faults=(tunnel-cut tunnel-heal gateway-dead leader-killed line-cut line-cut-old)
 # The slice of the lab takes a minute and a half; on a busy machine some more.
 lab_limit_s=300
-# In three minutes each kind of fault is injected once. With this seed, all or nearly all of them have an effect.
+# In five minutes each kind of fault is injected once. With this seed, all or nearly all of them have an effect.
 # After each of the two runs, a busy machine may need two more until all is well.
-partition_test=("${limited[@]}" 660 scripts/partition-test --built --json --pace patient --any-coverage --minutes 3 --seed 3
+partition_test=("${limited[@]}" 780 scripts/partition-test --built --json --pace patient --any-coverage --minutes 5 --seed 3
     --old-minutes 0.4 --old keepalived-best --old-nemesis bridge)
 
 # judge WHAT LOG CHECKS [ARGUMENT]...: runs CHECKS, which is Python, on `said`: the JSON in the last line of the log.
