@@ -66,7 +66,7 @@ class Stack:
             self.note(change.at, f"{verb}_FAILED", f"{type(error).__name__}: {error}")
             for name, it in self.resources.items():
                 if (now := change.made.get(name)) and now.id == it.id and now != it:
-                    self.aws.update(it)
+                    self.aws.update(now, it)
             if verb == "CREATE":
                 self.body, self.parameters, self.resources = body, parameters, change.made
             self.clean_up(change.made, self.resources)
@@ -121,8 +121,8 @@ class Change:
             it = self.stack.aws.create(f"{self.stack.name}-{name}", self.wanted[name]["Type"], properties)
             self.stack.note(name, "CREATE_COMPLETE")
         elif properties != it.properties:
-            it = dataclasses.replace(it, properties=properties)
-            self.stack.aws.update(it)
+            before, it = it, dataclasses.replace(it, properties=properties)
+            self.stack.aws.update(before, it)
             self.stack.note(name, "UPDATE_COMPLETE")
         self.made[name] = it
         return it

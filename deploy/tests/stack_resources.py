@@ -132,8 +132,11 @@ class Resources:
                 return self.of_moto[it.id].arn
         raise Refusal(f"the attribute {name} is not simulated")
 
-    def update(self, it: Resource):
+    def update(self, before: Resource, it: Resource):
+        only_tags = before.properties | {"Tags": []} == it.properties | {"Tags": []}
         match it.kind.rpartition(":")[2]:
+            case "Instance" if only_tags:
+                self.retag(before, it)
             case "LaunchTemplate":
                 self.ec2.create_launch_template_version(LaunchTemplateId=it.id, **it.properties)
             case "Parameter":
@@ -142,6 +145,13 @@ class Resources:
                 pass  # moto checks no permissions
             case _:
                 raise Refusal(f"an update of {it.kind} is not simulated")
+
+    def retag(self, before: Resource, it: Resource):
+        """CloudFormation changes the tags of an instance without an interruption."""
+        if simulated_ec2.backend().get_instance(it.id).state == "terminated":
+            raise Refusal(f"{it.id} does not exist")
+        self.ec2.delete_tags(Resources=[it.id], Tags=before.properties["Tags"])
+        self.ec2.create_tags(Resources=[it.id], Tags=it.properties["Tags"])
 
     def delete(self, it: Resource):
         """Roles, groups and the like stay in moto."""

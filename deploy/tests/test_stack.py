@@ -105,10 +105,10 @@ class Stack(unittest.TestCase):
         [changes] = [it for it in version["Document"]["Statement"] if "ec2:StopInstances" in it["Action"]]
         return changes["Condition"]["StringEquals"]["aws:ResourceTag/route-arbiter"]
 
-    def test_only_gateways_may_be_restarted_and_only_by_their_own_cluster(self):
+    def test_nodes_may_be_restarted_only_by_their_own_cluster(self):
         found = self.ec2.describe_tags(Filters=[{"Name": "key", "Values": ["route-arbiter"]}])["Tags"]
         tags = {tag["ResourceId"]: tag["Value"] for tag in found}
-        self.assertEqual([tags.get(it["instance"]) for it in self.nodes.values()], ["vpn", "vpn", None])
+        self.assertEqual([tags.get(it["instance"]) for it in self.nodes.values()], ["vpn"] * 3)
         self.assertEqual(self.value_of_tag(self.made), "vpn")
         other = moto_stack.create(self.aws, "another", self.parameters | {"Routes": "existing"})
         self.assertEqual(self.value_of_tag(other), "another")
@@ -211,7 +211,7 @@ class Stack(unittest.TestCase):
         probe = {"DataCentreHost": "10.10.3.10", "ProbeNetwork": "172.16.255.0/28"}
         return self.parameters | moto_stack.surroundings(self.url, GOOD["VpcNetwork"]) | probe
 
-    def test_a_stack_of_the_earlier_template_takes_this_one_and_a_new_image_without_touching_a_node(self):
+    def test_a_stack_of_the_earlier_template_takes_this_one_and_a_new_image_without_interrupting_a_node(self):
         earlier = template.earlier(self.enterContext(tempfile.TemporaryDirectory())) / "aws/route-arbiter.yaml"
         parameters = self.probing()
         moto_stack.create(self.aws, "earlier", parameters, earlier)
@@ -221,7 +221,8 @@ class Stack(unittest.TestCase):
         stack.begin(template.load(), parameters | {"Image": "/newer"}).join()
         self.assertEqual(stack.status, "UPDATE_COMPLETE")
         changed = {name for name in before | stack.resources if before.get(name) != stack.resources.get(name)}
-        self.assertEqual({it for it in changed if not it.endswith(("Policy", "Role"))}, {"Launch", "Configuration"})
+        self.assertEqual({it for it in changed if not it.endswith(("Policy", "Role"))}, {"Launch", "Configuration", "Witness"})
+        self.assertEqual(stack.resources["Witness"].id, before["Witness"].id, "it only gets a tag")
 
     def test_an_update_that_does_not_repeat_the_parameters_deletes_no_route(self):
         earlier = template.earlier(self.enterContext(tempfile.TemporaryDirectory())) / "aws/route-arbiter.yaml"

@@ -136,7 +136,11 @@ class Apply(WithTofu):
         self.assertIn("aws_route.to_data_centre", self.tofu("state", "list"))
 
         ssm.put_parameter(Name="/image", Type="String", Value=new, Overwrite=True)
-        changed = [it for it in self.planned(self.MORE) if ".aws_iam_role_policy." not in it]
+        planned = self.planned(self.MORE)
+        witness = planned.pop('module.vpn.aws_instance.of["witness"]')
+        self.assertEqual((witness["ami"], witness["tags"]["route-arbiter"]), (old, "shop"))
+        self.assertIn("id", witness, "it is not replaced")
+        changed = [it for it in planned if ".aws_iam_role_policy." not in it]
         self.assertEqual(changed, ["module.vpn.aws_ssm_parameter.configuration", "module.vpn.terraform_data.launch"])
         tags = ec2.describe_tags(Filters=[{"Name": "value", "Values": ["shop *"]}])["Tags"]
         interfaces = {it["Value"].split()[1]: it["ResourceId"] for it in tags if it["ResourceId"].startswith("eni-")}
