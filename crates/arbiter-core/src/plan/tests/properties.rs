@@ -169,7 +169,7 @@ fn the_situations_reach_every_cause() {
     let mut counts = std::collections::BTreeMap::new();
     let mut accepted = std::collections::BTreeMap::new();
     let mut closed = 0;
-    for _ in 0..4_000 {
+    for _ in 0..30_000 {
         let mut random = random().new_tree(&mut runner).unwrap().current();
         let cluster = cluster(&mut random);
         let evidence = random.evidence(&cluster.state.policy);

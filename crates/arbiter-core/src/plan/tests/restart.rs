@@ -156,10 +156,17 @@ fn only_force_takes_the_last_working_path_of_a_route() {
         (healthy.clone().tunnel(2, Unknown, 9), "tunnel-2 is Unknown; `--force`"),
     ] {
         hindered(&cluster, &evidence, &format!("{lost}{word}"));
-        let planned = forced.only_action_but_routes(&evidence);
+
+        // A failover of the other route comes first, because no gateway is stopped while such a call is unsettled.
+        let (mut forced, mut evidence) = (forced.clone(), evidence);
+        if forced.action_for(2, &evidence).is_some() {
+            assert_eq!(forced.does(&evidence).len(), 1, "{word}");
+            evidence = evidence.points_at(2, 1);
+        }
+        let planned = forced.only_action(&evidence);
         assert_eq!((planned.action.clone(), planned.cause), (stop(1), Cause::OperatorRestart), "{word}");
         assert!(planned.reasons.iter().any(|reason| reason.contains("by force")));
-        assert!(forced.clone().grants(&planned, &evidence).is_ok(), "{word}");
+        assert!(forced.grants(&planned, &evidence).is_ok(), "{word}");
     }
     // A path that is Unknown may be lost. A drained gateway can't take the route.
     let unsure = healthy.clone().tunnel(1, Unknown, 9).tunnel_down(2, 9);
@@ -371,16 +378,4 @@ fn a_failed_stop_ends_the_requested_restart() {
     assert_eq!(cluster.plan(&evidence).close, Some((gateway(1), RestartEnding::NotStopped)));
     assert!(matches!(cluster.closes(1, RestartEnding::NotStopped, &evidence), Applied::Accepted));
     assert!(!cluster.state.is_drained(&gateway(1)) && !cluster.state.is_blocked(&gateway(1)));
-}
-
-impl Cluster {
-    /// The only planned action, without those on routes.
-    fn only_action_but_routes(&self, evidence: &Evidence) -> crate::plan::PlannedAction {
-        let actions = self.plan(evidence).actions;
-        let mut rest =
-            actions.into_iter().filter(|planned| !matches!(planned.action, Action::SetRoute { .. }));
-        let planned = rest.next().expect("a planned action");
-        assert!(rest.next().is_none());
-        planned
-    }
 }
