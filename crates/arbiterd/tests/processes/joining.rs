@@ -244,7 +244,7 @@ async fn a_colleague_who_knows_no_living_node_is_not_locked_out() {
 
     // One endpoint of three could be a former host.
     cluster.kill(TWO).await;
-    latecomer.ctl("routes").await.says(4, "private-1");
+    latecomer.ctl_once("routes").await.says(4, "private-1");
     latecomer.ctl("pause --reason test").await.says(1, "no majority of the endpoints");
 }
 

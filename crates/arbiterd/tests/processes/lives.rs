@@ -95,6 +95,7 @@ impl Life {
         let file = self.home(survivor).join("cluster.toml");
         recover_by(|| self.cluster.command_with(survivor, &file)).await;
         self.start(survivor);
+        self.command("routes").await;
         lost
     }
 
@@ -156,7 +157,7 @@ async fn s8_a_revocation_outlives_the_files_of_nodes_that_return_after_a_recover
     life.cluster.kill(TWO).await;
     lost.iter().for_each(|member| life.start(*member));
     life.cluster.until_status(ONE, "the old cluster has a leader", |status| status.voters_heard == 2).await;
-    life.admin.ctl("access revoke missed --yes").await.says(4, "before a recovery");
+    life.admin.ctl_once("access revoke missed --yes").await.says(4, "before a recovery");
     for member in &lost {
         life.cluster.kill(*member).await;
     }

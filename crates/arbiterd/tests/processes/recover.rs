@@ -81,7 +81,8 @@ async fn retry_until_accepted(cluster: &mut Cluster, what: &str, operation: Oper
 }
 
 pub async fn add(cluster: &mut Cluster, member: Member) {
-    let (node, id) = (member.name().to_owned(), u64::from(member.number()));
+    let node = member.name().to_owned();
+    let id = u64::from(member.number());
     let address = cluster.addresses.nodes[member.index()].to_string();
     retry_until_accepted(cluster, "it is added", Operation::AddMember(v1::AddMember { node, id, address }))
         .await;

@@ -1,12 +1,16 @@
 //! Somebody at a shell, with a home folder and variables. Unlike the client within a test, this one has contexts and a standard input.
 
 use super::process::isolated;
-use super::{Cluster, PATIENCE};
+use super::{Cluster, LOOK_EVERY, PATIENCE};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
+use tokio::time::Instant;
+
+/// The exit code of `arbiterctl` without a majority.
+const NO_QUORUM: i32 = 4;
 
 pub struct Person {
     pub home: PathBuf,
@@ -85,8 +89,21 @@ impl Person {
         Ran { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
     }
 
-    /// Runs `arbiterctl` with time for an election.
+    /// Runs `arbiterctl`, and again while there is no leader: on a busy machine an election can begin at any time, and outlast the
+    /// client's own wait. That exit code says that nothing was changed.
     pub async fn ctl(&self, line: &str) -> Ran {
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            let ran = self.ctl_once(line).await;
+            if ran.code != Some(NO_QUORUM) || Instant::now() >= deadline {
+                return ran;
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// For a cluster that may have no majority.
+    pub async fn ctl_once(&self, line: &str) -> Ran {
         self.run(&format!("arbiterctl --timeout 60s {line}")).await
     }
 
