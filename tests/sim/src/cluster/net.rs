@@ -244,6 +244,8 @@ impl Net {
     }
 
     /// Whether messages of all sizes arrive soon, in both directions.
+    ///
+    /// A refused key counts only while an admin revokes or replaces one of the two. Otherwise it is the product's fault.
     pub fn is_sound(&self, a: NodeId, b: NodeId, loses: u64) -> bool {
         let is_sound = |line: Connection| {
             line.cut.is_none()
@@ -252,9 +254,11 @@ impl Net {
                 && !line.large_lost
                 && line.slow_ms.max(line.late_ms) <= 50
         };
+        let is_replaced =
+            self.trace.with(|record| record.returning.contains(&a) || record.returning.contains(&b));
         self.with(|inner| {
             [(a, b), (b, a)].iter().all(|it| inner.lines.get(it).copied().is_none_or(is_sound))
-                && inner.trust_each_other(a, b)
+                && (!is_replaced || inner.trust_each_other(a, b))
         })
     }
 

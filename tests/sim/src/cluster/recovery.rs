@@ -7,6 +7,7 @@ use super::sim::Sim;
 use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use arbiter_core::time::UnixMs;
 use arbiter_raft::recovery::{Decision, Survivor};
+use arbiter_raft::types::entry_id;
 use std::time::Duration;
 
 /// How long an operator takes to start the recovered node.
@@ -36,7 +37,7 @@ impl Sim {
             address: address(survivor),
             key: self.net.keys(survivor).own,
         };
-        s8::forget_missed(&self.trace, &found.state);
+        s8::forget_missed(&self.trace, entry_id(&found.last));
         match found.recover(&disk, &decision) {
             Ok(state) => {
                 let index = state.applied.index.0;

@@ -46,8 +46,8 @@ impl Sim {
 
     /// S8 holds for the certificate from the acknowledgement on.
     pub async fn revoke(&self, change: AccessChange, certificate: Option<Fingerprint>) -> Option<()> {
-        let index = self.change_access(change).await?.applied.index;
-        let revoked = certificate.map(|certificate| Revocation { certificate, index });
+        let entry = self.change_access(change).await?.applied;
+        let revoked = certificate.map(|certificate| Revocation { certificate, entry });
         self.trace.with(|record| record.revoked.extend(revoked));
         Some(())
     }

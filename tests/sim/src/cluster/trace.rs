@@ -5,9 +5,9 @@ use super::excused::Excused;
 use super::lost::LostTraffic;
 use super::scenario::Fault;
 use arbiter_core::access::{AccessEvent, Grantee};
-use arbiter_core::command::{Action, Cause, MemberStep, Outcome, RestartEnding};
+use arbiter_core::command::{Action, Cause, EntryId, MemberStep, Outcome, RestartEnding};
 use arbiter_core::evidence::Evidence;
-use arbiter_core::ids::{Fingerprint, GatewayId, InstanceId, IntentId, LogIndex, NodeId, PathId};
+use arbiter_core::ids::{Fingerprint, GatewayId, InstanceId, IntentId, NodeId, PathId};
 use arbiter_core::policy::Policy;
 use arbiter_core::state::{Entry, Event};
 use arbiter_guarantees::{Call, Quiet, Violation};
@@ -61,7 +61,7 @@ pub struct Acknowledged {
 pub struct Revocation {
     pub certificate: Fingerprint,
     /// A state with this entry has it.
-    pub index: LogIndex,
+    pub entry: EntryId,
 }
 
 #[derive(Debug, Default)]

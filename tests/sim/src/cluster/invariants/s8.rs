@@ -2,6 +2,7 @@
 
 use crate::cluster::trace::{Revocation, Trace};
 use arbiter_core::access::AccessList;
+use arbiter_core::command::EntryId;
 use arbiter_core::ids::NodeId;
 use arbiter_core::state::ClusterState;
 
@@ -9,21 +10,22 @@ use arbiter_core::state::ClusterState;
 pub fn check(trace: &Trace, node: NodeId, state: &ClusterState, in_use: Option<&AccessList>) {
     let is_undone = |revoked: &mut Revocation| {
         let mut lists = std::iter::once(&*state.access).chain(in_use);
-        state.applied.index >= revoked.index && lists.any(|list| has(list, revoked))
+        state.applied.index >= revoked.entry.index && lists.any(|list| has(list, revoked))
     };
     let undone: Vec<Revocation> = trace.with(|record| record.revoked.extract_if(.., is_undone).collect());
 
-    for Revocation { certificate, index } in undone {
+    for Revocation { certificate, entry } in undone {
         trace.violation(
             "S8",
-            format!("node {node} accepts {certificate}, which was revoked by entry {index}"),
+            format!("node {node} accepts {certificate}, which was revoked by entry {}", entry.index),
         );
     }
 }
 
-/// A recovery loses what is beyond the survivor's log, or beyond the point where that differs from the committed one.
-pub fn forget_missed(trace: &Trace, survivor: &ClusterState) {
-    trace.with(|record| record.revoked.retain(|revoked| !has(&survivor.access, revoked)));
+/// A recovery loses what the survivor's log lacks. A log has a committed entry if its last one is at least as new, as in an election.
+pub fn forget_missed(trace: &Trace, last: EntryId) {
+    let position = |entry: EntryId| (entry.term, entry.node, entry.index);
+    trace.with(|record| record.revoked.retain(|revoked| position(last) >= position(revoked.entry)));
 }
 
 fn has(list: &AccessList, revoked: &Revocation) -> bool {
