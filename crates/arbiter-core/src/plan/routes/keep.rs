@@ -72,6 +72,7 @@ impl Case<'_, '_> {
             });
         if is_heard_there || read_too_early(assignment, facts, &seen, &state.policy.timing, now) {
             self.why(["the newest read may be older than the last call".to_owned()]);
+            self.tell_of_undone_calls(assignment, &path, &seen);
             // Each change of leader loses some log time. But an older epoch's call that was acknowledged has ended before this one began.
             let is_newer = last.is_some_and(|own| own.id.epoch < state.tenure.epoch)
                 && now.since_ms(state.tenure.began) > facts.age_ms.saturating_add(READ_STALENESS_MS);
@@ -132,6 +133,20 @@ impl Case<'_, '_> {
         let is_unconnected = code == Code::CallNotSent && !last.is_late();
         let remedy = "it is repeated, also by other nodes. Check the leader's credentials, and its connection to the API";
         self.plan.alarms.push(if is_unconnected { alarm.with_remedy(remedy) } else { alarm });
+    }
+
+    /// A route leaves a failing path even in a drift war. If each such call is undone at once, all reads are too early to show the drift.
+    /// The calls themselves show it.
+    fn tell_of_undone_calls(&mut self, assignment: &Assignment, path: &Path, seen: &Target) {
+        let Situation { state, now, .. } = *self.situation;
+        let takes_back = |own: &&OwnIntent| own.before.as_ref() == Some(seen) && own.after == path.target;
+        let earlier_calls = recent(assignment, now).rev().take_while(takes_back).skip(1);
+        let undone = earlier_calls.filter(|own| own.outcome == Some(Outcome::Done)).count();
+
+        if u32::try_from(undone).unwrap_or(u32::MAX) > state.policy.timing.drift_repairs {
+            let detail = format!("assigned to {}, but somebody keeps pointing it back at {seen}", path.id);
+            self.alarm_with_way_out(Code::DriftWar, detail, &path.id);
+        }
     }
 
     /// Nobody can read the route. A call that was not acknowledged is repeated all the same, because that does no harm.

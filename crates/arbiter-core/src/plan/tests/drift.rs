@@ -140,6 +140,21 @@ fn after_three_repairs_in_ten_minutes_drift_is_only_reported() {
 }
 
 #[test]
+fn a_drift_war_over_a_dead_path_is_also_reported_between_the_calls() {
+    let (mut cluster, healthy) = reference();
+    let taken = healthy.tunnel_down(1, 9).points_to(1, Some(eni(1)), 0);
+
+    // The failover, three repairs, and two more failovers.
+    for is_war in [false, false, false, false, true, true] {
+        assert_eq!(cluster.does(&taken).len(), 1);
+        cluster.after(1_000);
+        assert_eq!(cluster.plan(&taken).alarms(Code::DriftWar), is_war);
+        cluster.after(30_000);
+    }
+    assert!(!cluster.plan(&taken.points_to(1, Some(eni(2)), 0)).alarms(Code::DriftWar));
+}
+
+#[test]
 fn our_own_failed_or_unanswered_call_is_issued_again_and_counts_as_nothing() {
     proves("reconcile.reissue-is-no-repair");
     for outcome in [failed(), not_sent(), no_answer()] {
