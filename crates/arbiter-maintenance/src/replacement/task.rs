@@ -126,7 +126,8 @@ impl Task {
     }
 
     fn is_in_doubt(&self, state: &ClusterState, node: NodeId) -> bool {
-        let (host, gateway) = (state.host_of(node), state.policy.machine_of_node(node));
+        let host = state.host_of(node);
+        let gateway = state.policy.machine_of_node(node);
         let can_be_known = compat::records_hosts(state) && state.policy.interface_of(node).is_some();
         let is_outdated = |it: &Gateway| {
             !it.has_instance() || host.is_some_and(|host| host.terminated.contains(&it.instance))

@@ -109,7 +109,8 @@ impl Goal {
         index: u64,
         session: &mut Session<'_, '_>,
     ) -> Result<Vec<String>, Failure> {
-        let (mut pending, mut still) = ("no leader has answered".to_owned(), String::new());
+        let mut pending = "no leader has answered".to_owned();
+        let mut still = String::new();
         let mut moves_from = index;
         loop {
             match session.status(name).await {

@@ -46,7 +46,8 @@ pub(crate) async fn run(args: &DrillArgs, session: &mut Session<'_, '_>) -> Resu
 
 /// Waits for the end of the drill that began at this log index. A request that was sent twice began it before.
 async fn result(name: &str, index: u64, session: &mut Session<'_, '_>) -> Result<DrillReport, String> {
-    let (mut told, mut pending) = (String::new(), "no leader has answered".to_owned());
+    let mut told = String::new();
+    let mut pending = "no leader has answered".to_owned();
     loop {
         // The connection to the nodes may use the very route that is moved.
         let status =

@@ -80,7 +80,8 @@ fn obstacle(status: &StatusReply, name: &str) -> Option<String> {
 
 /// A connection to this host's node, with its own key.
 fn own_node(config: &Config) -> anyhow::Result<AdminClient<Channel>> {
-    let (cluster, id) = (config.policy.cluster.clone(), config.local.id);
+    let cluster = config.policy.cluster.clone();
+    let id = config.local.id;
     let TlsFiles { ca, certificate, key } =
         config.local.tls.files.clone().context("the configuration has no `[tls]`")?;
     let credentials = Credentials::open(

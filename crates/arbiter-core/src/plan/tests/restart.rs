@@ -158,7 +158,8 @@ fn only_force_takes_the_last_working_path_of_a_route() {
         hindered(&cluster, &evidence, &format!("{lost}{word}"));
 
         // A failover of the other route comes first, because no gateway is stopped while such a call is unsettled.
-        let (mut forced, mut evidence) = (forced.clone(), evidence);
+        let mut forced = forced.clone();
+        let mut evidence = evidence;
         if forced.action_for(2, &evidence).is_some() {
             assert_eq!(forced.does(&evidence).len(), 1, "{word}");
             evidence = evidence.points_at(2, 1);
