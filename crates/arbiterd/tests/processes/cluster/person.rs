@@ -68,8 +68,8 @@ impl Person {
         let mut words = line.split(' ');
         let program = Path::new(env!("CARGO_BIN_EXE_arbiterd")).with_file_name(words.next().unwrap());
         let mut command = isolated(&program, &self.home);
-        command.args(words).current_dir(&self.home).envs(self.variables.clone());
-        command.env("PATH", "/usr/bin:/bin").env("TMPDIR", &self.home);
+        command.args(words).current_dir(&self.home);
+        command.env("PATH", "/usr/bin:/bin").env("TMPDIR", &self.home).envs(self.variables.clone());
         command
     }
 

@@ -3,6 +3,7 @@
 mod faulty_disk;
 mod forwarding;
 mod full_disk;
+mod join;
 mod listen;
 mod mtu;
 mod name_servers;
