@@ -3,10 +3,10 @@
 use crate::reference::{Case, LEADER, NODES};
 use anyhow::Context;
 use arbiter_lab::calllog::CallRecord;
-use arbiter_lab::demo::cluster::Node;
 use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
 use arbiter_lab::faults::{Effect, Fault};
-use arbiter_lab::launcher::Launcher;
+use arbiter_lab::loopback::Launcher;
+use arbiter_lab::reference::Node;
 use arbiter_proto::v1;
 use arbiter_proto::v1::admin_client::AdminClient;
 use std::collections::BTreeMap;

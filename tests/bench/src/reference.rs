@@ -1,7 +1,7 @@
 //! Variants of the reference case: the `cluster.toml`, and the matching VPC.
 
 use arbiter_config::Config;
-use arbiter_lab::demo::cluster::Node;
+use arbiter_lab::reference::Node;
 use arbiter_lab::world::{
     Destination, INTERFACE_1, ON_PREMISES, Origin, Route, Target, World, example_sections,
 };

@@ -3,7 +3,7 @@
 //! of one monotonic clock.
 
 use crate::calllog::{CallRecord, Outcome, Tag};
-use crate::demo::cluster::GATEWAYS;
+use crate::reference::GATEWAYS;
 use arbiter_guarantees::Change;
 use arbiter_proto::v1;
 use serde::{Deserialize, Serialize};
@@ -77,7 +77,7 @@ pub struct GatewayFacts {
 impl GatewayFacts {
     /// The gateways of the reference case.
     pub fn all() -> Vec<Self> {
-        let facts = |it: crate::demo::cluster::Gateway| Self {
+        let facts = |it: crate::reference::Gateway| Self {
             name: it.node.to_string(),
             instance: it.instance.to_owned(),
             interface: it.interface.to_owned(),

@@ -1,6 +1,6 @@
 //! The programs that the lab starts: their location, and the arguments and environment of `arbiterd`.
 
-use crate::demo::cluster::Node;
+use crate::reference::Node;
 use anyhow::Context;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};

@@ -34,7 +34,7 @@ pub fn offer_role(cluster: &Cluster, lifetime_ms: Option<u64>) {
         IamPolicyOptions { cluster: Some("vpn".into()), roles: vec![ROLE.into()], ..Default::default() };
     let of_nodes = IamPolicy::parse(&arbiterd::iam_policy(&options).unwrap()).unwrap();
     let roles = cluster.ec2.roles();
-    ALL.into_iter().for_each(|member| roles.give(&member.access_key(), Role::Only(of_nodes.clone())));
+    ALL.into_iter().for_each(|member| roles.give(member.access_key(), Role::Only(of_nodes.clone())));
     let trust = Trust { external_id: Some("x-1".into()), lifetime_ms, ..Trust::default() };
     roles.offer(ROLE, Role::Only(IamPolicy::of_nodes().unwrap()), trust);
 }
@@ -70,10 +70,10 @@ async fn an_account_that_refuses_stops_no_failover_in_the_other_one() {
             names_the_role(it) && has_alarm(it, "route-unread", "private-2")
         })
         .await;
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
-    cluster.tunnels[0].answer();
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[0].set_silent(false).await.unwrap();
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     let is_back = |status: &v1::StatusReply| route_of(status, "private-1").observed == "tunnel-1";
     cluster
         .until_status(ONE, "one call made and one denied", |it| {
@@ -99,7 +99,7 @@ async fn a_failover_needs_no_new_credentials_and_doctor_finds_that_there_would_b
     cluster.ec2.roles().set_trusted(ROLE, false);
     let finding = cluster.until("a finding", async |cluster| found(cluster).await.pop()).await;
     assert!(finding.subject == "AssumeRole" && finding.detail.contains(ROLE), "{finding:?}");
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     cluster.until_on(ONE, "private-2", "tunnel-1").await;
     assert!(cluster.mutations().iter().all(|call| call.role.as_deref() == Some(ROLE)));
 }
@@ -117,7 +117,7 @@ async fn a_participant_of_a_shared_vpc_moves_routes_by_the_role_and_doctor_finds
     let findings = cluster.doctor(ONE, false).await.unwrap().findings.into_iter().filter_map(|it| it.alarm);
     let denied: String = findings.filter(|it| it.code == "not-permitted").map(|it| it.detail).collect();
     assert!(denied.contains(TABLE_2) && !denied.contains(TABLE_1), "{denied}");
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
 }
 
@@ -186,7 +186,7 @@ async fn a_new_table_of_another_vpc_is_added_by_its_tags_fails_over_and_is_remov
     assert!(status.alarms.iter().all(|alarm| alarm.code != "policy-differs"), "{:?}", status.alarms);
     cluster.until_logged(ONE, &format!("added {table}")).await;
 
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     cluster.until_on(ONE, route, "shop-2").await;
     edit(&cluster, |world| drop(world.tables.remove(table)));
     cluster.until_status(ONE, "two routes", |status| status.routes.len() == 2).await;

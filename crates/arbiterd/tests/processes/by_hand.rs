@@ -13,10 +13,10 @@ async fn switchovers_don_t_freeze_a_route() {
         cluster.accepted(ONE, switchover("private-1", path)).await;
         cluster.until_on(TWO, "private-1", path).await;
     }
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let status = cluster.until_on(TWO, "private-1", "tunnel-2").await;
     assert_eq!(route_of(&status, "private-1").frozen_for_ms, None);
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster.until_well().await;
     cluster.check_safety().await;
 }

@@ -1,6 +1,6 @@
 //! A node is cut off from a healthy majority.
 
-use crate::cluster::{Cluster, Links, ONE, Plan, TWO, WITNESS};
+use crate::cluster::{Cluster, ONE, Plan, TWO, WITNESS};
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_raft::LogBounds;
@@ -33,15 +33,14 @@ async fn outgrow_the_log_of_the_witness(cluster: &mut Cluster) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_log_was_replaced_by_a_snapshot_leads_again_and_acts() {
-    let mut cluster = Cluster::prepare(&Plan::default()).await;
-    let links = Links::around(WITNESS, &cluster).await;
+    let mut cluster = Cluster::prepare(&Plan { relays: true, ..Plan::default() }).await;
     for member in [WITNESS, ONE, TWO] {
         cluster.start_node(member);
     }
     cluster.until_well().await;
     cluster.until_led_by(ONE, WITNESS).await;
 
-    links.cut();
+    cluster.lines.isolate(WITNESS);
     cluster.kill(WITNESS).await;
     // After the restart Raft still treats it as the leader: it proposes, and nobody answers.
     cluster.start_node(WITNESS);
@@ -49,19 +48,18 @@ async fn a_leader_whose_log_was_replaced_by_a_snapshot_leads_again_and_acts() {
     if let Ok(seconds) = std::env::var(CUT_OFF_FOR) {
         tokio::time::sleep(Duration::from_secs(seconds.parse().unwrap())).await;
     }
-    links.heal();
+    cluster.lines.heal();
     cluster.until_well().await;
 
     cluster.until_led_by(ONE, WITNESS).await;
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
     cluster.check_safety().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_whose_first_endpoint_is_cut_off_works_with_the_majority() {
-    let mut cluster = Cluster::prepare(&Plan::default()).await;
-    let links = Links::around(ONE, &cluster).await;
+    let mut cluster = Cluster::prepare(&Plan { relays: true, ..Plan::default() }).await;
     for member in [WITNESS, ONE, TWO] {
         cluster.start_node(member);
     }
@@ -72,7 +70,7 @@ async fn a_client_whose_first_endpoint_is_cut_off_works_with_the_majority() {
     let first = cluster.policy(WITNESS).await.1;
     std::fs::write(admin.home.join("first.toml"), &first).unwrap();
 
-    links.cut();
+    cluster.lines.isolate(ONE);
     admin.ctl("policy edit").await.says(0, "policy version 2");
     assert_eq!(admin.json("status").await["answered"]["linearizable"], true);
     admin.ctl("explain private-9").await.says(0, "private-9");

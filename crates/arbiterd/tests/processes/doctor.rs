@@ -22,7 +22,7 @@ async fn every_node_reports_a_missing_permission_and_a_missing_elastic_ip() {
     // Two of the nodes may not stop instances, and the public address of the second gateway is not an Elastic IP.
     let less = IamPolicy::of_nodes().unwrap().without("ec2:StopInstances");
     for member in [ONE, WITNESS] {
-        cluster.ec2.roles().give(&member.access_key(), Role::Only(less.clone()));
+        cluster.ec2.roles().give(member.access_key(), Role::Only(less.clone()));
     }
     cluster
         .ec2
@@ -75,7 +75,7 @@ async fn a_cluster_that_observes_needs_only_the_permissions_to_read() {
     let printed = arbiterd::iam_policy(&options).unwrap();
     let policy = IamPolicy::parse(&printed).unwrap();
     for member in ALL {
-        cluster.ec2.roles().give(&member.access_key(), Role::Only(policy.clone()));
+        cluster.ec2.roles().give(member.access_key(), Role::Only(policy.clone()));
         cluster.start_node(member);
     }
     cluster.until_all_heard(TWO).await;
@@ -105,7 +105,7 @@ async fn a_node_names_each_missing_permission_until_it_is_granted() {
         |action: &str| Api::ALL.iter().any(|api| api.is_optional() && action.ends_with(api.name()));
     for action in whole.actions().into_iter().filter(|action| !is_optional(action)) {
         let name = action.trim_start_matches("ec2:").to_owned();
-        cluster.ec2.roles().give(&ONE.access_key(), Role::Only(whole.clone().without(&action)));
+        cluster.ec2.roles().give(ONE.access_key(), Role::Only(whole.clone().without(&action)));
         // A dry run waits while less than half of the rate limit is left, and an examination may have begun before the change.
         let what = format!("{action} is named as missing");
         let (detail, remedy) = cluster
@@ -117,7 +117,7 @@ async fn a_node_names_each_missing_permission_until_it_is_granted() {
             .await;
         assert!(detail.contains("UnauthorizedOperation"), "{detail}");
         assert!(remedy.contains(&format!("allow {action}")), "{remedy}");
-        cluster.ec2.roles().give(&ONE.access_key(), Role::Only(whole.clone()));
+        cluster.ec2.roles().give(ONE.access_key(), Role::Only(whole.clone()));
     }
     let what = "nothing is missing any more";
     cluster

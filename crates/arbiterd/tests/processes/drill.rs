@@ -32,7 +32,7 @@ async fn a_drill_measures_each_move_and_makes_none_to_a_dead_path() {
     let (_, said) = arbiterctl(&cluster, &["doctor"]).await;
     assert!(said.contains("tunnel-2: now by its probes; by an unverified move at"), "{said}");
 
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     cluster.until_on(ONE, "private-2", "tunnel-1").await;
     let calls = cluster.mutations().len();
     says(&cluster, "drill private-1 --yes", Exit::Failed, "tunnel-2, which is Down").await;

@@ -122,12 +122,12 @@ async fn a_leader_without_permission_to_change_routes_transfers_the_leadership()
     cluster.until_led_by(ONE, WITNESS).await;
     let before = cluster.mutations().len();
     let less = IamPolicy::of_nodes().unwrap().without("ec2:ReplaceRoute");
-    cluster.ec2.roles().give(&WITNESS.access_key(), Role::Only(less));
-    cluster.tunnels[0].fall_silent().await;
+    cluster.ec2.roles().give(WITNESS.access_key(), Role::Only(less));
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let status = cluster.until_on(TWO, "private-1", "tunnel-2").await;
     assert_ne!(status.leader, WITNESS.name());
     let calls = cluster.mutations().split_off(before);
-    let denied = calls.iter().filter(|call| call.caller.as_deref() == Some(&*WITNESS.access_key())).count();
+    let denied = calls.iter().filter(|call| call.caller.as_deref() == Some(WITNESS.access_key())).count();
     // On a busy machine a leadership transfer can fail, and is tried again.
     assert!(denied <= 10, "{denied} attempts of a leader that may not");
     cluster.check_safety().await;
@@ -182,8 +182,8 @@ async fn a_start_without_the_key_of_a_volume_falls_back_and_the_alarm_names_the_
         })
         .await;
     cluster.kill(TWO).await;
-    cluster.hosts[TWO.index()].fall_silent().await;
-    cluster.tunnels[TWO.index()].fall_silent().await;
+    cluster.hosts[TWO.index()].set_silent(true).await.unwrap();
+    cluster.tunnels[TWO.index()].set_silent(true).await.unwrap();
     let fails = |status: &v1::StatusReply| {
         let mut alarms = status.alarms.iter().filter(|alarm| alarm.code == "start-fails");
         alarms.any(|alarm| alarm.detail.contains("Client.InternalError"))
@@ -194,7 +194,7 @@ async fn a_start_without_the_key_of_a_volume_falls_back_and_the_alarm_names_the_
     assert!(alarm.remedy.contains("`kms:GrantIsForAWSResource`"), "{}", alarm.remedy);
     for member in ALL {
         let with_keys = IamPolicy::of_nodes().unwrap().with_keys();
-        cluster.ec2.roles().give(&member.access_key(), Role::Only(with_keys));
+        cluster.ec2.roles().give(member.access_key(), Role::Only(with_keys));
     }
     let runs = |it: &mut Cluster| {
         it.ec2.world().look(|world| world.instances[INSTANCE_2].state == InstanceState::Running)

@@ -98,10 +98,10 @@ async fn a_leader_transfers_the_leadership_before_it_ends() {
 async fn the_routes_of_a_dead_host_move_away() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     cluster.kill(ONE).await;
-    cluster.hosts[ONE.index()].fall_silent().await;
+    cluster.hosts[ONE.index()].set_silent(true).await.unwrap();
     let status = cluster.until_on(TWO, "private-1", "tunnel-2").await;
     assert!(has_alarm(&status, "gateway-down", "strongswan-1"), "{:?}", status.alarms);
-    cluster.hosts[ONE.index()].answer();
+    cluster.hosts[ONE.index()].set_silent(false).await.unwrap();
     cluster.start_node(ONE);
     cluster.until_well().await;
     cluster.check_safety().await;

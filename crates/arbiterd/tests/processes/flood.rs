@@ -23,7 +23,7 @@ fn open(credentials: Credentials) -> Arc<Open> {
         let credentials = credentials.clone();
         Box::pin(async move {
             let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(io::Error::other)?;
-            let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(WITNESS.number().into())) };
+            let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(WITNESS.number())) };
             let endpoint = endpoint.initial_stream_window_size(window);
             let line = Dialer::new(endpoint, Duration::from_secs(5), Some(&credentials), meant);
             line.connect().await.map_err(io::Error::other)
@@ -65,7 +65,7 @@ async fn a_flood_of_requests_delays_no_failover_no_heartbeat_and_no_returning_no
 
 /// Cuts a tunnel until its route has moved, and returns how long that took. Then repairs it.
 async fn failover(cluster: &mut Cluster) -> Duration {
-    cluster.tunnels[ONE.index()].fall_silent().await;
+    cluster.tunnels[ONE.index()].set_silent(true).await.unwrap();
     let began = Instant::now();
     let moved = cluster.mutations().len();
     let deadline = began + PATIENCE;
@@ -75,7 +75,7 @@ async fn failover(cluster: &mut Cluster) -> Duration {
     }
     let took = began.elapsed();
     cluster.until_on(TWO, "private-1", "tunnel-2").await;
-    cluster.tunnels[ONE.index()].answer();
+    cluster.tunnels[ONE.index()].set_silent(false).await.unwrap();
     cluster.until_well().await;
     took
 }

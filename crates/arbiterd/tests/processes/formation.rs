@@ -1,6 +1,6 @@
 //! Three nodes form a cluster.
 
-use crate::cluster::{ALL, Cluster, Member, Plan, WITNESS, is_linearizable};
+use crate::cluster::{ALL, Cluster, Node, Plan, WITNESS, is_linearizable};
 use crate::found_alone::found_alone;
 use arbiter_core::ids::NodeId;
 use std::path::PathBuf;
@@ -37,7 +37,7 @@ async fn three_nodes_form_a_cluster_and_any_of_them_answers_for_the_leader() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_in_observe_mode_records_what_it_would_do_and_changes_nothing() {
     let mut cluster = Cluster::start(&Plan { mode: "observe", ..Plan::default() }).await;
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let advice = cluster.until_advised().await;
     assert_eq!((advice.subject.as_str(), advice.cause.as_str()), ("private-1", "failover"));
     assert_eq!(cluster.mutations(), []);
@@ -74,7 +74,7 @@ async fn nodes_that_founded_clusters_of_their_own_say_so_once() {
     const FEW_LINES: usize = 20;
     let mut cluster = Cluster::prepare(&Plan::default()).await;
     for member in ALL {
-        found_alone(&cluster.data_dir(member), NodeId(member.number().into())).await;
+        found_alone(&cluster.data_dir(member), NodeId(member.number())).await;
     }
     ALL.into_iter().for_each(|member| cluster.start_node(member));
     let says = "this node has founded a cluster that can't be formed";
@@ -98,7 +98,7 @@ async fn nodes_that_founded_clusters_of_their_own_say_so_once() {
 fn add_routes(file: &PathBuf, name_length: usize) {
     let mut text = std::fs::read_to_string(file).unwrap();
     let named = |what: &str, i: usize| format!("{what}-{i:0width$}", width = name_length - what.len() - 1);
-    let nodes = ALL.map(Member::name).join("\", \"");
+    let nodes = ALL.map(Node::name).join("\", \"");
     let mut paths = vec!["tunnel-1".to_owned(), "tunnel-2".to_owned()];
     for i in 3..=16 {
         let path = named("line", i);

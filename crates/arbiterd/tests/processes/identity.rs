@@ -59,15 +59,15 @@ async fn until_under_way(cluster: &mut Cluster) {
 async fn s1_a_renamed_route_waits_for_the_call_that_left_under_its_old_name() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     hold_up_the_next_call(&cluster).await;
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     until_under_way(&mut cluster).await;
     change_policy(&cluster, &[("\"private-1\"", "\"office\"")]).await;
     // Now the other tunnel fails.
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster
         .until_status(TWO, "the tunnel works again", |status| !has_alarm(status, "path-down", "tunnel-1"))
         .await;
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     cluster.until_on(TWO, "office", "tunnel-1").await;
     let calls = cluster.mutations();
     let on_it: Vec<_> = calls.iter().filter(|call| call.param("RouteTableId") == Some(TABLE_1)).collect();
@@ -75,7 +75,7 @@ async fn s1_a_renamed_route_waits_for_the_call_that_left_under_its_old_name() {
     assert_eq!(away.param("NetworkInterfaceId"), Some(INTERFACE_2));
     assert_eq!(home.param("NetworkInterfaceId"), Some(INTERFACE_1));
     assert!(home.arrived_ms >= away.applied_ms.unwrap(), "S1: {away:?} {home:?}");
-    cluster.tunnels[1].answer();
+    cluster.tunnels[1].set_silent(false).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -109,8 +109,8 @@ async fn s5_a_new_instance_is_not_stopped_for_the_silence_of_the_one_before() {
     change_policy(&cluster, &times).await;
     // The instance is gone, so it can't be stopped.
     cluster.kill(ONE).await;
-    cluster.hosts[0].fall_silent().await;
-    cluster.tunnels[0].fall_silent().await;
+    cluster.hosts[0].set_silent(true).await.unwrap();
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let machine = cluster.ec2.world().edit(|world, act| {
         let rows = (world.instance(INSTANCE_1)?.clone(), world.interface(INTERFACE_1)?.clone());
         world.forget_instance(act, INSTANCE_1)?;
@@ -163,8 +163,8 @@ async fn s5_another_interface_does_not_free_the_slot_of_an_instance_that_is_stop
         .await;
     cluster.signal(ONE, Signal::POWER);
     assert!(cluster.ended(ONE).await.success());
-    cluster.hosts[0].fall_silent().await;
-    cluster.tunnels[0].fall_silent().await;
+    cluster.hosts[0].set_silent(true).await.unwrap();
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let moved = cluster.ec2.world().edit(|world, act| {
         let mut interface = world.interface(INTERFACE_1)?.clone();
         world.attach(act, INTERFACE_1, None)?;
@@ -189,8 +189,8 @@ async fn s5_another_interface_does_not_free_the_slot_of_an_instance_that_is_stop
             cluster.mutations().into_iter().find(|call| call.action == "StartInstances")
         })
         .await;
-    cluster.hosts[0].answer();
-    cluster.tunnels[0].answer();
+    cluster.hosts[0].set_silent(false).await.unwrap();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster.start_node(ONE);
     cluster.until_status(TWO, "the slot closed", |status| status.remediating.is_empty()).await;
     cluster.until_well().await;

@@ -1,6 +1,6 @@
 //! A cluster from `arbiterd init` and `arbiterd join`, and people who come and go by tokens.
 
-use crate::cluster::{ALL, Cluster, Member, ONE, Person, Plan, Ran, TWO, WITNESS};
+use crate::cluster::{ALL, Cluster, Node, ONE, Person, Plan, Ran, TWO, WITNESS};
 use arbiter_access::ListFile;
 use arbiter_proto::v1::StatusReply;
 use arbiter_tls::{Credentials, Files, Holder};
@@ -16,7 +16,7 @@ pub async fn init(cluster: &Cluster, name: &str) -> Person {
     admin
 }
 
-pub fn token(admin: &Person, member: Member) -> String {
+pub fn token(admin: &Person, member: Node) -> String {
     std::fs::read_to_string(admin.home.join(format!("tokens/{member}.token"))).unwrap()
 }
 
@@ -24,7 +24,7 @@ pub async fn join(host: &Person, token: &str) -> Ran {
     host.paste("arbiterd --config cluster.toml join --files-only --folder identity", token).await
 }
 
-pub fn start(cluster: &mut Cluster, member: Member, host: &str) {
+pub fn start(cluster: &mut Cluster, member: Node, host: &str) {
     cluster.start_node_with(member, &cluster.newcomer(host).home.join("cluster.toml"));
 }
 
@@ -207,7 +207,7 @@ pub async fn new_colleague(cluster: &Cluster, admin: &Person, name: &str) -> Per
     colleague
 }
 
-async fn replace_host(cluster: &mut Cluster, admin: &Person, member: Member) {
+async fn replace_host(cluster: &mut Cluster, admin: &Person, member: Node) {
     let host = format!("new-{member}");
     cluster.until_led_by(member, WITNESS).await;
     cluster.kill(member).await;

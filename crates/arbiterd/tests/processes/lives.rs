@@ -1,6 +1,6 @@
 //! The life of a cluster from `arbiterd init`: hosts and people come and go, and the majority is lost.
 
-use crate::cluster::{ALL, Cluster, Member, ONE, Person, TWO, WITNESS, node_address};
+use crate::cluster::{ALL, Cluster, Node, ONE, Person, TWO, WITNESS, node_address};
 use crate::joining::{join, joined, new_colleague, start, until_all_vote, until_followers};
 use crate::members::{Later, remove, retry_until_accepted};
 use crate::recover::recover_by;
@@ -23,7 +23,7 @@ struct Life {
     cluster: Cluster,
     admin: Person,
     /// The name of the present host of each node.
-    hosts: BTreeMap<Member, String>,
+    hosts: BTreeMap<Node, String>,
 }
 
 impl Life {
@@ -33,11 +33,11 @@ impl Life {
         Self { cluster, admin, hosts: ALL.map(|member| (member, member.to_string())).into() }
     }
 
-    fn home(&self, member: Member) -> PathBuf {
+    fn home(&self, member: Node) -> PathBuf {
         self.cluster.newcomer(&self.hosts[&member]).home
     }
 
-    fn start(&mut self, member: Member) {
+    fn start(&mut self, member: Node) {
         start(&mut self.cluster, member, &self.hosts[&member]);
     }
 
@@ -48,8 +48,8 @@ impl Life {
     }
 
     /// What `sudo arbiterctl access grant NAME --role admin` does on the node's host. Returns the token.
-    async fn grant_as_root(&self, member: Member, name: &str) -> Result<String, Status> {
-        let id = NodeId(member.number().into());
+    async fn grant_as_root(&self, member: Node, name: &str) -> Result<String, Status> {
+        let id = NodeId(member.number());
         let TlsFiles { ca, certificate, key } = TlsFiles::in_folder(&self.home(member).join("identity"));
         let holder = Holder::Node { cluster: "test".to_owned(), id };
         let credentials = Credentials::open(Files { ca, certificate, key }, holder, Vec::new()).unwrap();
@@ -70,7 +70,7 @@ impl Life {
     }
 
     /// The node must not run.
-    async fn new_host(&mut self, member: Member) {
+    async fn new_host(&mut self, member: Node) {
         let host = format!("after-{}", self.hosts[&member]);
         let token = self.admin.ctl(&format!("member invite {member}")).await.says(0, "arbiter1_");
         join(&self.cluster.newcomer(&host), &token).await.says(0, "has its key");
@@ -79,8 +79,8 @@ impl Life {
     }
 
     /// The survivor misses a grant. Then the others are lost, and it goes on alone.
-    async fn lose_majority(&mut self, survivor: Member, missed: &str) -> Vec<Member> {
-        let lost: Vec<Member> = ALL.into_iter().filter(|member| *member != survivor).collect();
+    async fn lose_majority(&mut self, survivor: Node, missed: &str) -> Vec<Node> {
+        let lost: Vec<Node> = ALL.into_iter().filter(|member| *member != survivor).collect();
         self.cluster.kill(survivor).await;
         new_colleague(&self.cluster, &self.admin, missed).await;
         for member in &lost {
@@ -100,7 +100,7 @@ impl Life {
     }
 
     /// One command brings back a host that runs with its old disk. The test restarts it, as systemd does.
-    async fn call_back(&mut self, member: Member) {
+    async fn call_back(&mut self, member: Node) {
         self.start(member);
         self.command(&format!("member replace {member} --yes")).await;
         self.cluster.ended(member).await;
@@ -108,7 +108,7 @@ impl Life {
     }
 
     async fn add_and_remove_a_voter(&mut self) {
-        let later = Later::new(4, "witness-2");
+        let later = Later::new(Node::Witness2);
         let (version, policy) = self.cluster.policy(ONE).await;
         std::fs::write(self.admin.home.join("four.toml"), policy + &later.policy()).unwrap();
         self.admin.ctl(&format!("policy apply four.toml --version {} --yes", version + 1)).await.says(0, "");

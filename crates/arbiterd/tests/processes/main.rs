@@ -20,6 +20,7 @@ mod ec2;
 mod endings;
 #[cfg(test)]
 mod expiry;
+#[cfg(test)]
 mod flood;
 #[cfg(test)]
 mod folders;
@@ -45,6 +46,7 @@ mod namespaced;
 #[cfg(test)]
 mod notifications;
 mod operating;
+#[cfg(test)]
 mod outages;
 #[cfg(test)]
 mod outlook;

@@ -1,6 +1,6 @@
 //! Two of three nodes are down.
 
-use crate::cluster::{Cluster, Member, ONE, Plan, TWO, WITNESS, has_alarm};
+use crate::cluster::{Cluster, Node, ONE, Plan, TWO, WITNESS, has_alarm};
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tonic::Code;
 const SOON: Duration = Duration::from_secs(5);
 
 /// A cluster in which only ONE still runs. Before, `leader` has led it.
-async fn only_one_left(leader: Member) -> Cluster {
+async fn only_one_left(leader: Node) -> Cluster {
     let mut cluster = Cluster::start(&Plan::default()).await;
     cluster.until_led_by(TWO, leader).await;
     cluster.kill(TWO).await;
@@ -51,7 +51,7 @@ async fn comes_back(cluster: &mut Cluster) {
     let heard = |status: &v1::StatusReply| status.voters_heard == 2;
     let status = cluster.until_status(ONE, "a leader again", heard).await;
     assert_eq!(status.pause, None, "what was refused was not done");
-    cluster.tunnels[ONE.index()].fall_silent().await;
+    cluster.tunnels[ONE.index()].set_silent(true).await.unwrap();
     cluster.until_on(TWO, "private-1", "tunnel-2").await;
     cluster.start_node(WITNESS);
     cluster.until_all_heard(ONE).await;

@@ -1,7 +1,7 @@
 //! Nodes join and leave while the cluster keeps its routes.
 
 use crate::cluster::{
-    ALL, Cluster, Member, ONE, PATIENCE, Plan, Process, TWO, WITNESS, arbiterd, node_address,
+    ALL, Cluster, Node, ONE, PATIENCE, Plan, Process, TWO, WITNESS, arbiterd, node_address,
 };
 use arbiter_lab::programs;
 use arbiter_proto::v1;
@@ -16,42 +16,42 @@ const READ_EVERY: Duration = Duration::from_millis(50);
 
 /// A node that joins later. Its file lists all five nodes; the files of the first three list only those three.
 pub struct Later {
-    id: u64,
-    name: &'static str,
+    node: Node,
     address: SocketAddr,
 }
 
 impl Later {
-    pub fn new(id: u64, name: &'static str) -> Self {
-        Self { id, name, address: node_address() }
+    pub fn new(node: Node) -> Self {
+        Self { node, address: node_address() }
     }
 
     pub fn policy(&self) -> String {
-        format!("\n[[node]]\nid = {}\nname = \"{}\"\nzone = \"zone-{}\"\n", self.id, self.name, self.id)
+        let id = self.node.number();
+        format!("\n[[node]]\nid = {id}\nname = \"{}\"\nzone = \"zone-{id}\"\n", self.node)
     }
 
-    fn node(&self) -> String {
-        format!("{}address = \"{}\"\ndata_dir = \"{}\"\n", self.policy(), self.address, self.name)
+    fn table(&self) -> String {
+        format!("{}address = \"{}\"\ndata_dir = \"{}\"\n", self.policy(), self.address, self.node)
     }
 
     pub fn start(&self, cluster: &Cluster, file: &str) -> Process {
         let mut command = arbiterd(cluster.folder());
-        programs::use_endpoint(&mut command, &cluster.ec2.url(), format!("AKIDNODE{}", self.id));
-        programs::run_as(&mut command, self.name, &cluster.folder().join(file));
-        Process::start(&mut command, &cluster.folder().join(format!("{}.log", self.name))).unwrap()
+        programs::use_endpoint(&mut command, &cluster.ec2.url(), self.node.access_key());
+        programs::run_as(&mut command, self.node.name(), &cluster.folder().join(file));
+        Process::start(&mut command, &cluster.folder().join(format!("{}.log", self.node))).unwrap()
     }
 
     fn log(&self, cluster: &Cluster) -> String {
-        std::fs::read_to_string(cluster.folder().join(format!("{}.log", self.name))).unwrap_or_default()
+        std::fs::read_to_string(cluster.folder().join(format!("{}.log", self.node))).unwrap_or_default()
     }
 
     pub fn add(&self) -> Operation {
-        let (node, address) = (self.name.to_owned(), self.address.to_string());
-        Operation::AddMember(v1::AddMember { node, id: self.id, address })
+        let (node, address) = (self.node.name().to_owned(), self.address.to_string());
+        Operation::AddMember(v1::AddMember { node, id: self.node.number(), address })
     }
 
     pub fn promote(&self) -> Operation {
-        Operation::PromoteMember(v1::PromoteMember { node: self.name.to_owned() })
+        Operation::PromoteMember(v1::PromoteMember { node: self.node.name().to_owned() })
     }
 }
 
@@ -82,7 +82,7 @@ pub async fn retry_until_accepted(cluster: &mut Cluster, what: &str, operation: 
 
 /// Transfers the leadership among five voters during constant reads. The reads must succeed, and must not prevent the transfer. On a busy
 /// machine a transfer can fail, and the old leader stays: then it tries again.
-async fn transfer_during_reads(cluster: &mut Cluster, to: Member) {
+async fn transfer_during_reads(cluster: &mut Cluster, to: Node) {
     let done = Cell::new(false);
     let hand_over = async {
         let deadline = Instant::now() + PATIENCE;
@@ -113,7 +113,7 @@ async fn refused(cluster: &Cluster, operation: Operation) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn from_three_nodes_to_five_and_back_with_failovers_in_the_middle() {
     let mut cluster = Cluster::start(&Plan::default()).await;
-    let later = [Later::new(4, "witness-2"), Later::new(5, "witness-3")];
+    let later = [Later::new(Node::Witness2), Later::new(Node::Witness3)];
     let said = refused(&cluster, later[0].add()).await;
     assert!(said.contains("has no node witness-2") && said.contains("policy apply"), "{said}");
     let said = refused(&cluster, remove(TWO.name())).await;
@@ -132,12 +132,12 @@ async fn from_three_nodes_to_five_and_back_with_failovers_in_the_middle() {
         )
         .await;
     let file = std::fs::read_to_string(cluster.folder().join("cluster.toml")).unwrap();
-    std::fs::write(cluster.folder().join("five.toml"), file + &later[0].node() + &later[1].node()).unwrap();
+    std::fs::write(cluster.folder().join("five.toml"), file + &later[0].table() + &later[1].table()).unwrap();
 
     // A wrong address does not use up the id.
     for wrong in ["a b:7400", "host\n:7400", "0.0.0.0:7400", "witness-2"] {
-        let (node, address) = (later[0].name.to_owned(), wrong.to_owned());
-        let add = Operation::AddMember(v1::AddMember { node, id: later[0].id, address });
+        let (node, address) = (later[0].node.name().to_owned(), wrong.to_owned());
+        let add = Operation::AddMember(v1::AddMember { node, id: later[0].node.number(), address });
         let said = refused(&cluster, add).await;
         assert!(said.contains("is not a host and a port"), "{said}");
     }
@@ -150,7 +150,7 @@ async fn from_three_nodes_to_five_and_back_with_failovers_in_the_middle() {
     retry_until_accepted(&mut cluster, "the fourth votes", later[0].promote()).await;
     cluster.accepted(TWO, later[1].add()).await;
     let mut fifth = later[1].start(&cluster, "five.toml");
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     retry_until_accepted(&mut cluster, "the fifth votes", later[1].promote()).await;
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
     let five = cluster
@@ -165,14 +165,14 @@ async fn from_three_nodes_to_five_and_back_with_failovers_in_the_middle() {
 
     // Five nodes tolerate the loss of two, also of the leader: the route still returns home.
     cluster.kill(WITNESS).await;
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster.until_on(ONE, "private-1", "tunnel-1").await;
     cluster.start_node(WITNESS);
     cluster.until_status(ONE, "five heard again", |status| status.voters_heard == 5).await;
 
     // Back to three nodes.
     for node in &later {
-        retry_until_accepted(&mut cluster, "it is removed", remove(node.name)).await;
+        retry_until_accepted(&mut cluster, "it is removed", remove(node.node.name())).await;
         let said = "was removed from the cluster";
         cluster.until("it says so", async |cluster| node.log(cluster).contains(said).then_some(())).await;
     }
@@ -187,9 +187,9 @@ async fn from_three_nodes_to_five_and_back_with_failovers_in_the_middle() {
     assert!(history.iter().filter(by_anna).count() >= 6, "who did it is in the history");
 
     // The three nodes still fail over.
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster.until_on(ONE, "private-1", "tunnel-1").await;
     assert!(ALL.iter().all(|member| !cluster.log(*member).contains("panicked")));
     cluster.check_safety().await;

@@ -44,12 +44,12 @@ async fn each_record_is_one_message_also_if_the_leader_dies_in_between() {
     let inbox = cluster.ec2.inbox();
     let newest = || inbox.to("chat").into_iter().rfind(|message| message.text("key") == TUNNEL_1);
     let is_told = |state| newest().filter(|message| message.text("state") == state);
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let first = cluster.until("a message", async |_| is_told("problem")).await;
     assert!(first.text("text").starts_with("[test] ") && !first.text("effect").is_empty(), "{first:?}");
     let leader = cluster.leader().await;
     cluster.kill(leader).await;
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster.start_node(leader);
     cluster.until("an all-clear from the next leader", async |_| is_told("over")).await;
 
@@ -88,7 +88,7 @@ async fn a_receiver_that_fails_delays_no_other_and_is_an_alarm() {
     // The nodes don't have the secret yet.
     let (exit, said) = arbiterctl(&cluster, &["notify", "test", "chat"]).await;
     assert!(exit == Exit::Failed && said.contains("the secret is missing on this node"), "{said}");
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     cluster.until("a message of SNS", async |_| (!inbox.to(TOPIC).is_empty()).then_some(())).await;
     let mail = &inbox.to(TOPIC)[0];
     assert!(mail.text("Subject").starts_with("[test] warning: "), "{mail:?}");

@@ -51,7 +51,7 @@ async fn a_switchover_moves_a_route_and_back_and_a_pause_holds_what_a_failure_wo
 
     let paused = cluster.accepted(ONE, pause("the provider works on its network")).await;
     assert!(paused.quiet, "nothing was under way: {paused:?}");
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let status = cluster
         .until_status(TWO, "the tunnel found Down, and the route held by the pause", |status| {
             has_alarm(status, "path-down", "tunnel-1") && has_alarm(status, "paused", "test")
@@ -63,7 +63,7 @@ async fn a_switchover_moves_a_route_and_back_and_a_pause_holds_what_a_failure_wo
     assert_eq!(cluster.mutations().len(), 2, "S3");
     cluster.accepted(ONE, resume()).await;
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster.until_well().await;
     cluster.check_safety().await;
 }
@@ -156,14 +156,14 @@ async fn drains_pins_handovers_and_observe_mode() {
 
     cluster.accepted(ONE, observe(true)).await;
     let calls = cluster.mutations().len();
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let advice = cluster.until_advised().await;
     assert_eq!((advice.subject.as_str(), advice.cause.as_str()), ("private-1", "failover"));
     assert!(advice.summary.contains("would have") && advice.intent.is_empty(), "{advice:?}");
     assert_eq!(cluster.mutations().len(), calls, "nothing was called");
     cluster.accepted(ONE, observe(false)).await;
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster.until_well().await;
     for member in ALL {
         assert!(!cluster.log(member).contains("ERROR"), "{member}: nothing needs a human");

@@ -29,8 +29,8 @@ async fn until_told(cluster: &mut Cluster, receiver: &str, key: &str, state: &st
 }
 
 async fn cut_both(cluster: &mut Cluster) {
-    cluster.tunnels[0].fall_silent().await;
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
+    cluster.tunnels[1].set_silent(true).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -55,13 +55,13 @@ async fn each_outage_is_critical_until_traffic_is_back_and_keeps_its_time_over_a
 
     let next = if cluster.leader().await == ONE { TWO } else { ONE };
     cluster.until_led_by(WITNESS, next).await;
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     let over = until_told(&mut cluster, "pager", "traffic", "over").await;
     assert_eq!((over.text("since"), over.text("urgency")), (since.as_str(), "critical"), "{over:?}");
     let remains = until_told(&mut cluster, "pager", "gateway strongswan-2", "problem").await;
     assert_eq!(remains.text("urgency"), "warning", "{remains:?}");
 
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     until_told(&mut cluster, "pager", "traffic", "problem").await;
 }
 
@@ -72,7 +72,7 @@ async fn an_outage_without_ec2_is_critical_and_waits_for_no_refused_message() {
     cluster.ec2.inbox().set_rejection(Some(Rejection { to: "pager".to_owned(), containing, status: 400 }));
     cluster.ec2.faults().set(Fault::on("*", Effect::LoseRequest { silence: Silence::Close })).unwrap();
     cluster.until_status(ONE, "the refusal", |status| has_alarm(status, "notify-fails", "pager")).await;
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let told = until_told(&mut cluster, "pager", "traffic", "problem").await;
     assert_eq!(
         (told.text("urgency"), told.text("effect")),
@@ -86,7 +86,7 @@ async fn the_last_node_tells_of_an_outage_and_the_history_has_it_later() {
     for member in [TWO, WITNESS] {
         cluster.kill(member).await;
     }
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let told = until_told(&mut cluster, "pager", "traffic", "problem").await;
     assert!(
         told.text("urgency") == "critical" && told.text("detail").contains("seen by strongswan-1"),
@@ -98,7 +98,7 @@ async fn the_last_node_tells_of_an_outage_and_the_history_has_it_later() {
 
     // Only its disk knows now what it has told.
     cluster.kill(ONE).await;
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     ALL.into_iter().for_each(|member| cluster.start_node(member));
     for key in ["traffic", "no-leader"] {
         until_told(&mut cluster, "pager", key, "over").await;
@@ -155,12 +155,12 @@ async fn a_route_that_can_not_follow_its_address_has_no_traffic() {
     offer_role(&cluster, None);
     start_with_address(&mut cluster, |text| with_role(text, TABLE_2)).await;
     cluster.ec2.roles().set_refusing(NETWORK, true);
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let address_is_there = |status: &v1::StatusReply| {
         status.routes.iter().any(|it| it.id == "public" && it.observed == "tunnel-2")
     };
     cluster.until_status(ONE, "the move of the address", address_is_there).await;
-    cluster.tunnels[1].answer();
+    cluster.tunnels[1].set_silent(false).await.unwrap();
     let only_one_is_left = |status: &v1::StatusReply| status.routes.iter().filter(|it| it.right).count() == 2;
     let status = cluster.until_status(ONE, &format!("the traffic of {TABLE_1}"), only_one_is_left).await;
     assert!(has_alarm(&status, "traffic-stopped", "test"), "{:?}", status.alarms);
@@ -186,7 +186,7 @@ async fn the_page_for_a_lost_majority_has_the_command_although_ec2_calls_the_dea
     let mut cluster = start(pager).await;
     cluster.kill(WITNESS).await;
     cluster.kill(ONE).await;
-    cluster.hosts[0].fall_silent().await;
+    cluster.hosts[0].set_silent(true).await.unwrap();
 
     let told = until_told(&mut cluster, "pager", "no-leader", "problem").await;
     let command = format!(

@@ -1,7 +1,7 @@
 //! What `status` and `explain` announce is what then happens: with two nodes dead, without EC2, without a permission, in observe mode and
 //! during a pause.
 
-use crate::cluster::{ALL, Cluster, Member, ONE, Plan, TWO, WITNESS, route_of};
+use crate::cluster::{ALL, Cluster, Node, ONE, Plan, TWO, WITNESS, route_of};
 use crate::operating::{pause, resume};
 use arbiter_core::rules::proves;
 use arbiter_lab::faults::{Effect, Fault, Silence};
@@ -34,7 +34,7 @@ fn target(cluster: &Cluster, table: &str) -> String {
 }
 
 /// All texts about the future of a cluster and one of its routes.
-async fn announced(cluster: &Cluster, asked: Member, status: &StatusReply, route: &str) -> Vec<String> {
+async fn announced(cluster: &Cluster, asked: Node, status: &StatusReply, route: &str) -> Vec<String> {
     let explained = cluster.explain_as_is(asked, route).await.unwrap();
     let explained_route = explained.route.unwrap();
     let alarms = status.alarms.iter().chain(&explained.alarms);
@@ -50,7 +50,7 @@ async fn announced(cluster: &Cluster, asked: Member, status: &StatusReply, route
 /// The status says that nothing moves, and why. Then nothing moves.
 async fn says_that_nothing_moves(
     cluster: &mut Cluster,
-    asked: Member,
+    asked: Node,
     route: &str,
     table: &str,
     why: &str,
@@ -109,10 +109,10 @@ async fn a_route_stays_as_announced_until_its_blocker_ends_and_then_moves() {
                 cluster.ec2.faults().set(Fault::on("*", lost)).unwrap();
             }
             _ => {
-                ALL.iter().for_each(|it| cluster.ec2.roles().give(&it.access_key(), Role::Only(less.clone())))
+                ALL.iter().for_each(|it| cluster.ec2.roles().give(it.access_key(), Role::Only(less.clone())))
             }
         }
-        cluster.tunnels[0].fall_silent().await;
+        cluster.tunnels[0].set_silent(true).await.unwrap();
         let by_hand = says_that_nothing_moves(&mut cluster, TWO, "private-1", TABLE_1, case).await;
         let (_, said) = crate::backup::arbiterctl(&cluster, &["explain", "tunnel-1"]).await;
         assert!(said.contains("tunnel-1 (over strongswan-1) is D") && said.contains(case), "{said}");
@@ -128,12 +128,12 @@ async fn a_route_stays_as_announced_until_its_blocker_ends_and_then_moves() {
             _ => {
                 let whole = IamPolicy::of_nodes().unwrap();
                 ALL.iter()
-                    .for_each(|it| cluster.ec2.roles().give(&it.access_key(), Role::Only(whole.clone())));
+                    .for_each(|it| cluster.ec2.roles().give(it.access_key(), Role::Only(whole.clone())));
             }
         }
         cluster.until_on(TWO, "private-1", "tunnel-2").await;
         assert_eq!(target(&cluster, TABLE_1), INTERFACE_2, "{case}");
-        cluster.tunnels[0].answer();
+        cluster.tunnels[0].set_silent(false).await.unwrap();
         cluster.until_well().await;
     }
     cluster.check_safety().await;
@@ -148,18 +148,18 @@ async fn a_route_table_without_the_permission_holds_only_its_own_routes() {
     });
     untagged.unwrap();
     crate::backup::arbiterctl(&cluster, &["doctor"]).await;
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let why = format!("it does not move now: EC2 denies the call that moves routes in {TABLE_1}");
     let is_held = |status: &StatusReply| route_of(status, "private-1").next.contains(&why);
     let status = cluster.until_status(TWO, &why, is_held).await;
     assert!(route_of(&status, "private-1").by_hand.ends_with(INTERFACE_2), "{status:#?}");
     assert!(status.held.is_empty() && status.next_failure.contains(TABLE_1), "{status:#?}");
 
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     let waits =
         |status: &StatusReply| route_of(status, "private-2").next.contains("until one of its paths is Up");
     let status = cluster.until_status(TWO, "the other route only waits for a path", waits).await;
     assert!(!route_of(&status, "private-2").why.concat().contains("denies"), "{status:#?}");
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster.until_on(TWO, "private-2", "tunnel-1").await;
 }

@@ -18,7 +18,7 @@ const EMPTY: [u8; 5] = [0; 5];
 
 fn channel(cluster: &Cluster, credentials: Option<&Credentials>) -> Channel {
     let address = format!("http://{}", cluster.addresses.nodes[WITNESS.index()]);
-    let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(WITNESS.number().into())) };
+    let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(WITNESS.number())) };
     Dialer::new(Endpoint::from_shared(address).unwrap(), Duration::from_secs(10), credentials, meant)
         .connect_lazy()
 }

@@ -93,7 +93,7 @@ async fn mode_act_names_the_missing_permission_and_says_whether_restarts_are_on(
     std::fs::write(&file, std::fs::read_to_string(&file).unwrap() + "\n[remediation]\nenabled = false\n")
         .unwrap();
     for member in ALL {
-        cluster.ec2.roles().give(&member.access_key(), Role::Only(less.clone()));
+        cluster.ec2.roles().give(member.access_key(), Role::Only(less.clone()));
         cluster.start_node(member);
     }
     cluster.until_all_heard(ONE).await;

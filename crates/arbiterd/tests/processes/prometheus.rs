@@ -1,6 +1,6 @@
 //! The alerts of `deploy/monitoring`, in a real Prometheus that asks running nodes.
 
-use crate::cluster::{ALL, Cluster, Links, ONE, Plan, WITNESS, node_address};
+use crate::cluster::{ALL, Cluster, ONE, Plan, WITNESS, node_address};
 use arbiter_lab::status_port::get;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -67,14 +67,13 @@ fn fires(alert: &str, labels: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn prometheus_pages_for_outages_and_not_for_a_witness_that_is_cut_off() {
-    let mut cluster = Cluster::prepare(&Plan { status_ports: true, ..Plan::default() }).await;
-    let links = Links::around(WITNESS, &cluster).await;
+    let mut cluster = Cluster::prepare(&Plan { status_ports: true, relays: true, ..Plan::default() }).await;
     ALL.into_iter().for_each(|member| cluster.start_node(member));
     let prometheus = Prometheus::start(&cluster).await;
     cluster.until_well().await;
     cluster.until_led_by(ONE, ONE).await;
 
-    links.cut();
+    cluster.lines.isolate(WITNESS);
     // The witness has said it for longer than the alert waits, while another node has led.
     let witness_says = r#"(count_over_time(arbiter_alarm_active{code="no-leader"}[8s]) >= 7)"#;
     let another_leads = "on (job) (min_over_time(arbiter_leader[8s]) == 1)";
@@ -84,8 +83,8 @@ async fn prometheus_pages_for_outages_and_not_for_a_witness_that_is_cut_off() {
         .await;
     prometheus.until(&mut cluster, &fires("NodeSilent", r#"subject="witness""#)).await;
 
-    cluster.tunnels[0].fall_silent().await;
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     prometheus.until(&mut cluster, &fires("TrafficStopped", r#"severity="critical""#)).await;
     prometheus.until(&mut cluster, &fires("PathDown", r#"subject="tunnel-2""#)).await;
 

@@ -1,6 +1,6 @@
 //! The majority of the nodes is lost for good: `arbiterd recover`, and the time after it.
 
-use crate::cluster::{ALL, Cluster, Member, ONE, Plan, TWO, WITNESS, has_alarm};
+use crate::cluster::{ALL, Cluster, Node, ONE, Plan, TWO, WITNESS, has_alarm};
 use arbiter_core::bad_days::bad_day;
 use arbiter_core::policy::Timing;
 use arbiter_lab::faults::{Effect, Fault, Silence};
@@ -18,7 +18,7 @@ const RUNS: &str = "recover test without strongswan-2 (running) and witness (not
 const STOPPED: &str = "recover test without witness (not in EC2)";
 
 /// Runs `arbiterd recover` on a node's data folder. Returns its exit code and its output.
-async fn recover(cluster: &Cluster, member: Member, args: &[&str]) -> (Option<i32>, String) {
+async fn recover(cluster: &Cluster, member: Node, args: &[&str]) -> (Option<i32>, String) {
     run_recover(cluster.command(member), args).await
 }
 
@@ -80,15 +80,15 @@ async fn retry_until_accepted(cluster: &mut Cluster, what: &str, operation: Oper
         .await;
 }
 
-pub async fn add(cluster: &mut Cluster, member: Member) {
+pub async fn add(cluster: &mut Cluster, member: Node) {
     let node = member.name().to_owned();
-    let id = u64::from(member.number());
+    let id = member.number();
     let address = cluster.addresses.nodes[member.index()].to_string();
     retry_until_accepted(cluster, "it is added", Operation::AddMember(v1::AddMember { node, id, address }))
         .await;
 }
 
-pub async fn promote(cluster: &mut Cluster, member: Member) {
+pub async fn promote(cluster: &mut Cluster, member: Node) {
     let promote = Operation::PromoteMember(v1::PromoteMember { node: member.to_string() });
     retry_until_accepted(cluster, "it votes", promote).await;
 }
@@ -144,7 +144,7 @@ async fn a_survivor_continues_alone_refuses_old_disks_and_accepts_new_nodes() {
         .until_status(ONE, "it says that it waits", |status| status.held.contains("a recovered cluster"))
         .await;
     waits_for_the_lost_side(&mut cluster).await;
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
     let history = cluster.history(ONE).await.unwrap();
     let recovered = history.iter().find(|event| event.kind == "recovered").unwrap();
@@ -160,10 +160,10 @@ async fn a_survivor_continues_alone_refuses_old_disks_and_accepts_new_nodes() {
         let error = cluster.operate(returned, Operation::Resume(v1::ResumeCluster {})).await.unwrap_err();
         says(error.message(), &[&format!("was recovered without node {returned}")]);
     }
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster.until_on(ONE, "private-1", "tunnel-1").await;
     let by_lost_nodes =
-        |call: &&arbiter_lab::calllog::CallRecord| call.caller.as_deref() != Some(&ONE.access_key());
+        |call: &&arbiter_lab::calllog::CallRecord| call.caller.as_deref() != Some(ONE.access_key());
     let later = cluster.mutations().split_off(calls);
     assert!(later.len() >= 2 && !later.iter().any(|call| by_lost_nodes(&call)), "{later:?}");
 
@@ -191,7 +191,7 @@ async fn an_unsettled_call_of_the_lost_leader_is_waited_out() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     let lost = Effect::LoseRequest { silence: Silence::Hang };
     let fault = cluster.ec2.faults().set(Fault::on("ReplaceRoute", lost)).unwrap();
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let doubt = cluster
         .until("a call under way, and the survivor knows", async |cluster| {
             cluster.status(ONE, true).await.ok()?.unsettled.pop()

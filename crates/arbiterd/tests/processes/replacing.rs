@@ -2,7 +2,7 @@
 
 use crate::accounts::{edit, start_with};
 use crate::backup::says;
-use crate::cluster::{Cluster, Member, ONE, Plan, ProbeTarget, TWO, WITNESS, has_alarm, probe, route_of};
+use crate::cluster::{Cluster, Node, ONE, Plan, TWO, Target, WITNESS, has_alarm, probe, route_of};
 use arbiter_lab::imds::Imds;
 use arbiter_lab::world::{Act, EventCode, INSTANCE_1, INTERFACE_1, INTERFACE_2, InstanceState, Interface};
 use arbiter_proto::v1::StatusReply;
@@ -31,7 +31,7 @@ async fn on_ec2(change: impl FnOnce(String) -> String) -> Cluster {
 }
 
 /// Gives the node's interface to a new instance with an empty disk, and leaves the old one in this state. Returns both ids.
-async fn relaunch(cluster: &mut Cluster, member: Member, state: InstanceState) -> (String, String) {
+async fn relaunch(cluster: &mut Cluster, member: Node, state: InstanceState) -> (String, String) {
     cluster.kill(member).await;
     std::fs::remove_dir_all(cluster.data_dir(member)).unwrap();
     let ids = cluster.ec2.world().edit(|world, act| {
@@ -45,7 +45,7 @@ async fn relaunch(cluster: &mut Cluster, member: Member, state: InstanceState) -
     ids.unwrap()
 }
 
-async fn until_refused(cluster: &mut Cluster, member: Member, why: &str) {
+async fn until_refused(cluster: &mut Cluster, member: Node, why: &str) {
     let says_why = |status: &StatusReply| {
         let mut alarms = status.alarms.iter().filter(|it| it.code == "disk-not-admitted");
         status.voters_heard == 2 && alarms.any(|it| it.subject == member.name() && it.detail.contains(why))
@@ -129,7 +129,7 @@ async fn routes_leave_a_gateway_whose_end_is_announced_unless_it_is_the_last_one
     cluster.start_by(TWO, command);
     [ONE, WITNESS].into_iter().for_each(|member| cluster.start_node(member));
     cluster.until_well().await;
-    let has_left = |member: Member, why: &'static str| {
+    let has_left = |member: Node, why: &'static str| {
         move |status: &StatusReply| {
             let route = route_of(status, &format!("private-{}", member.number()));
             let is_told = has_alarm(status, "node-leaving", member.name())
@@ -150,7 +150,7 @@ async fn routes_leave_a_gateway_whose_end_is_announced_unless_it_is_the_last_one
     cluster.until_status(WITNESS, "the interruption", has_left(TWO, "Spot")).await;
     says(&cluster, "may-go witness --yes", Exit::Failed, "is about to go").await;
 
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let alarms = cluster.until_on(WITNESS, "private-1", "tunnel-2").await.alarms;
     assert!(
         alarms.iter().any(|it| it.code == "node-leaving" && it.detail.contains("still carries")),
@@ -162,7 +162,7 @@ async fn routes_leave_a_gateway_whose_end_is_announced_unless_it_is_the_last_one
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_witness_is_found_by_its_address_and_restarted_when_its_host_dies() {
     let mut cluster = Cluster::prepare(&Plan::default()).await;
-    let mut host = ProbeTarget::open_at([127, 0, 5, 10]);
+    let host = Target::start_at([127, 0, 5, 10]).unwrap();
     let interface = INTERFACES[WITNESS.index()];
     let launched = cluster.ec2.world().edit(|world, act| {
         world.create_interface(Interface::available(interface, WITNESS.zone(), "subnet-0c", "127.0.5.10"))?;
@@ -172,7 +172,7 @@ async fn a_witness_is_found_by_its_address_and_restarted_when_its_host_dies() {
     start_with(&mut cluster, |text| {
         let text = text.replace("name = \"witness\"\n", "name = \"witness\"\nremediate = true\n");
         let limits = "remediation = { remediate_after = \"2s\", boot_grace = \"10s\" }\n";
-        limits.to_owned() + &text + &probe("witness", "gateway = \"witness\"", host.address())
+        limits.to_owned() + &text + &probe("witness", "gateway = \"witness\"", host.addr())
     });
     cluster.until_well().await;
     cluster
@@ -181,11 +181,11 @@ async fn a_witness_is_found_by_its_address_and_restarted_when_its_host_dies() {
     cluster.until_well().await;
 
     cluster.kill(WITNESS).await;
-    host.fall_silent().await;
+    host.set_silent(true).await.unwrap();
     cluster.until("a stop and a start", async |cluster| (cluster.mutations().len() == 2).then_some(())).await;
     cluster.until_status(ONE, "the restart", |status| has_alarm(status, "remediating", "witness")).await;
 
-    host.answer();
+    host.set_silent(false).await.unwrap();
     cluster.start_node(WITNESS);
     cluster.until_status(ONE, "its end", |status| status.alarms.is_empty()).await;
     cluster.check_safety().await;

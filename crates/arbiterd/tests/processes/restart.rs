@@ -31,15 +31,15 @@ async fn a_healthy_gateway_is_stopped_and_started_once_and_has_no_route_meanwhil
     // The host shuts down: its node announces it, and then nothing answers any more.
     cluster.signal(ONE, Signal::POWER);
     assert!(cluster.ended(ONE).await.success());
-    cluster.hosts[ONE.index()].fall_silent().await;
-    cluster.tunnels[ONE.index()].fall_silent().await;
+    cluster.hosts[ONE.index()].set_silent(true).await.unwrap();
+    cluster.tunnels[ONE.index()].set_silent(true).await.unwrap();
     let start = call(&mut cluster, "StartInstances").await;
     assert_eq!(start.param("InstanceId.1"), Some(INSTANCE_1));
     let status = cluster.confirmed_status(TWO).await;
     assert_eq!(status.remediating, ONE.name(), "not healthy yet");
     assert_eq!(route_of(&status, "private-1").observed, "tunnel-2");
-    cluster.hosts[ONE.index()].answer();
-    cluster.tunnels[ONE.index()].answer();
+    cluster.hosts[ONE.index()].set_silent(false).await.unwrap();
+    cluster.tunnels[ONE.index()].set_silent(false).await.unwrap();
     cluster.start_node(ONE);
     cluster.until_status(TWO, "the slot closed", |status| status.remediating.is_empty()).await;
     cluster.until_well().await;
@@ -65,7 +65,7 @@ async fn a_healthy_gateway_is_stopped_and_started_once_and_has_no_route_meanwhil
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restart_that_cuts_off_a_route_is_refused_and_a_waiting_one_can_be_withdrawn() {
     let mut cluster = Cluster::start(&Plan::default()).await;
-    cluster.tunnels[TWO.index()].fall_silent().await;
+    cluster.tunnels[TWO.index()].set_silent(true).await.unwrap();
     cluster.until_on(ONE, "private-2", "tunnel-1").await;
     let reply = cluster.decided(ONE, restart(ONE.name(), false)).await.unwrap();
     assert!(!reply.accepted && reply.index == 0, "{reply:?}");
@@ -94,7 +94,7 @@ async fn a_restart_that_cuts_off_a_route_is_refused_and_a_waiting_one_can_be_wit
     let again = cluster.decided(ONE, cancel).await.unwrap();
     assert!(again.refusal.contains("nobody asked for one"), "{again:?}");
     assert!(cluster.ec2.faults().remove(fault));
-    cluster.tunnels[TWO.index()].answer();
+    cluster.tunnels[TWO.index()].set_silent(false).await.unwrap();
     cluster.until_well().await;
     assert!(cluster.mutations().iter().all(|call| call.action == "ReplaceRoute"));
     cluster.check_safety().await;

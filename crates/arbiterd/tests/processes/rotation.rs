@@ -12,7 +12,7 @@ use tonic::transport::{Channel, Endpoint};
 /// A client of an operator, connected to the leader.
 fn client(cluster: &Cluster, who: &Credentials) -> AdminClient<Channel> {
     let address = cluster.addresses.nodes[WITNESS.index()];
-    let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(WITNESS.number().into())) };
+    let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(WITNESS.number())) };
     let endpoint = Endpoint::from_shared(format!("http://{address}")).unwrap();
     AdminClient::new(Dialer::new(endpoint, PATIENCE, Some(who), meant).connect_lazy())
 }
@@ -78,7 +78,7 @@ async fn an_authority_is_replaced_without_a_restart_and_old_certificates_are_ref
     let well = async |_: &mut Cluster| asks(&mut operator).await.filter(|status| status.voters_heard == 3);
     let after = cluster.until("three nodes heard", well).await;
     assert_eq!((after.leader, after.epoch), (before.leader, before.epoch));
-    cluster.tunnels[ONE.index()].fall_silent().await;
+    cluster.tunnels[ONE.index()].set_silent(true).await.unwrap();
     let moved = |status: &v1::StatusReply| status.routes.iter().all(|route| route.observed == "tunnel-2");
     let over = async |_: &mut Cluster| asks(&mut operator).await.filter(|status| moved(status)).map(drop);
     cluster.until("it fails over", over).await;

@@ -51,9 +51,9 @@ async fn no_log_and_no_answer_contains_a_secret() {
 
     // Signed calls, some refused and some successful.
     cluster.doctor(ONE, false).await.unwrap();
-    cluster.tunnels[ONE.index()].fall_silent().await;
+    cluster.tunnels[ONE.index()].set_silent(true).await.unwrap();
     cluster.until_on(TWO, "private-1", "tunnel-2").await;
-    cluster.tunnels[ONE.index()].answer();
+    cluster.tunnels[ONE.index()].set_silent(false).await.unwrap();
     // An invalid key, which causes a log line, and then a valid one.
     let paths = cluster.pki.as_ref().unwrap().node(ONE);
     let half: String = keys[ONE.index()].lines().take(2).map(|line| format!("{line}\n")).collect();

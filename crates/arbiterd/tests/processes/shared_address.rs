@@ -65,8 +65,8 @@ pub async fn sharing(change: impl FnOnce(String) -> String) -> Cluster {
         world.associate_address(act, ADDRESS, INTERFACE_1, None, true).unwrap();
         world.set_route(act, TABLE_2, &site, Target::of_id(INTERFACE_1)).unwrap();
     });
-    ALL.into_iter().for_each(|member| cluster.ec2.roles().give(&member.access_key(), Role::Everything));
-    cluster.tunnels[1].fall_silent().await;
+    ALL.into_iter().for_each(|member| cluster.ec2.roles().give(member.access_key(), Role::Everything));
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     start_with(&mut cluster, |text| {
         let text = text.replace(r#"["tunnel-2", "tunnel-1"]"#, r#"["tunnel-1", "tunnel-2"]"#);
         change(text + &address_toml("public", ADDRESS))
@@ -88,7 +88,7 @@ async fn with_the_defaults_a_slow_answer_for_an_address_costs_no_second_call_and
 
     let slow = Effect::Latency { before_ms: 3_500, after_ms: 0 };
     cluster.ec2.faults().set(Fault::on("AssociateAddress", slow)).unwrap();
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     let has_moved = async |cluster: &mut Cluster| {
         cluster
             .ec2
@@ -97,7 +97,7 @@ async fn with_the_defaults_a_slow_answer_for_an_address_costs_no_second_call_and
             .then_some(())
     };
     cluster.until("the address on the second gateway", has_moved).await;
-    cluster.tunnels[1].answer();
+    cluster.tunnels[1].set_silent(false).await.unwrap();
     let after =
         cluster.until_status(ONE, "traffic over the second gateway", |it| all_on(it, "tunnel-2")).await;
 

@@ -15,14 +15,14 @@ async fn s1_a_leader_that_continues_after_another_was_elected_changes_no_route()
     let mut cluster = Cluster::start(&Plan::default()).await;
     cluster.until_led_by(ONE, WITNESS).await;
     // Stop it at the worst moment: it has just found a tunnel Down.
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     cluster.signal(WITNESS, Signal::STOP);
     let status = cluster
         .until_status(ONE, "another leader", |status| status.leader != WITNESS.name() && status.epoch > 0)
         .await;
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
     // Meanwhile the tunnel works again: what the old leader knows and plans is outdated.
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster
         .until_status(TWO, "the route home again", |status| {
             status.routes.iter().all(|route| route.committed == route.home && route.right)
@@ -39,7 +39,7 @@ async fn s1_a_leader_that_continues_after_another_was_elected_changes_no_route()
         .await;
     cluster.until_well().await;
     for call in &cluster.mutations()[before..] {
-        assert!(call.caller.as_deref() != Some(&*WITNESS.access_key()), "S1: {call:?}");
+        assert!(call.caller.as_deref() != Some(WITNESS.access_key()), "S1: {call:?}");
     }
     assert!(cluster.log(WITNESS).contains("stood still"), "it noticed");
     cluster.check_safety().await;

@@ -1,20 +1,20 @@
 //! The status ports of real processes: health checks, metrics and the page.
 
-use crate::cluster::{ALL, Cluster, Member, ONE, PATIENCE, Plan, TWO, WITNESS};
+use crate::cluster::{ALL, Cluster, Node, ONE, PATIENCE, Plan, TWO, WITNESS};
 use arbiter_pki::Validity;
 
 /// The status code and the body of one answer. `None` if nothing listens there.
-pub async fn asked(cluster: &Cluster, member: Member, path: &str) -> Option<(u16, String)> {
+pub async fn asked(cluster: &Cluster, member: Node, path: &str) -> Option<(u16, String)> {
     let ask = arbiter_lab::status_port::get(cluster.addresses.status_port(member), path);
     tokio::time::timeout(PATIENCE, ask).await.expect("an answer, or none").ok()
 }
 
-async fn is(cluster: &Cluster, member: Member, path: &str) -> bool {
+async fn is(cluster: &Cluster, member: Node, path: &str) -> bool {
     asked(cluster, member, path).await.is_some_and(|(status, _)| status == 200)
 }
 
 /// The nodes that answer 200 on `/leader`.
-async fn leaders(cluster: &Cluster) -> Vec<Member> {
+async fn leaders(cluster: &Cluster) -> Vec<Node> {
     let mut leaders = Vec::new();
     for member in ALL {
         if is(cluster, member, "/leader").await {
@@ -25,7 +25,7 @@ async fn leaders(cluster: &Cluster) -> Vec<Member> {
 }
 
 /// The value of one metric of a node.
-async fn metric(cluster: &Cluster, member: Member, sample: &str) -> Option<f64> {
+async fn metric(cluster: &Cluster, member: Node, sample: &str) -> Option<f64> {
     let (_, text) = asked(cluster, member, "/metrics").await?;
     let line =
         text.lines().find(|line| line.strip_prefix(sample).is_some_and(|rest| rest.starts_with(' ')))?;
@@ -48,7 +48,7 @@ async fn one_node_leads_all_are_ready_and_a_failover_is_counted() {
     }
     let moved = "arbiter_calls_total{action=\"set-route\",outcome=\"done\"}";
     let before = metric(&cluster, leader, moved).await.expect("it is counted from the start");
-    cluster.tunnels[ONE.index()].fall_silent().await;
+    cluster.tunnels[ONE.index()].set_silent(true).await.unwrap();
     cluster.until_on(TWO, "private-1", "tunnel-2").await;
     cluster
         .until("the move is counted", async |c| {

@@ -50,11 +50,11 @@ async fn nodes_of_two_clusters_refuse_each_other_and_name_both_clusters() {
         .await;
 
     // No node accepts data of the other cluster, and the remaining two still work.
-    cluster.tunnels[ONE.index()].fall_silent().await;
+    cluster.tunnels[ONE.index()].set_silent(true).await.unwrap();
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
     let two_left = |status: &v1::StatusReply| (status.voters_heard, status.epoch) == (2, before.epoch);
     cluster.until_status(ONE, "two left, in the same epoch", two_left).await;
-    cluster.tunnels[ONE.index()].answer();
+    cluster.tunnels[ONE.index()].set_silent(false).await.unwrap();
     let text = std::fs::read_to_string(&log).unwrap();
     assert_eq!(
         text.matches("a configured node refused a request of this node").count(),
@@ -107,7 +107,7 @@ async fn a_message_over_the_limit_is_refused_with_its_size_and_affects_nothing_e
     let status = cluster.until_well().await;
     assert_eq!((status.leader, status.epoch), (before.leader, before.epoch));
     assert_eq!(cluster.policy(ONE).await, (1, policy));
-    cluster.tunnels[ONE.index()].fall_silent().await;
+    cluster.tunnels[ONE.index()].set_silent(true).await.unwrap();
     cluster.until_on(ONE, "private-1", "tunnel-2").await;
     cluster.check_safety().await;
 }

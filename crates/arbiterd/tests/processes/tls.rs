@@ -20,9 +20,9 @@ fn plan() -> Plan {
 }
 
 /// A connection to a node, with or without credentials.
-fn channel(cluster: &Cluster, to: crate::cluster::Member, credentials: Option<&Credentials>) -> Channel {
+fn channel(cluster: &Cluster, to: crate::cluster::Node, credentials: Option<&Credentials>) -> Channel {
     let address = format!("http://{}", cluster.addresses.nodes[to.index()]);
-    let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(to.number().into())) };
+    let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(to.number())) };
     Dialer::new(Endpoint::from_shared(address).unwrap(), Duration::from_secs(10), credentials, meant)
         .connect_lazy()
 }
@@ -40,9 +40,9 @@ async fn a_cluster_with_certificates_forms_fails_over_and_accepts_commands() {
     cluster.accepted(ONE, operation).await;
     cluster.accepted(TWO, Operation::Resume(v1::ResumeCluster {})).await;
     assert_eq!(cluster.doctor(ONE, false).await.unwrap().nodes.len(), 3);
-    cluster.tunnels[ONE.index()].fall_silent().await;
+    cluster.tunnels[ONE.index()].set_silent(true).await.unwrap();
     cluster.until_on(TWO, "private-1", "tunnel-2").await;
-    cluster.tunnels[ONE.index()].answer();
+    cluster.tunnels[ONE.index()].set_silent(false).await.unwrap();
     cluster.until_well().await;
     cluster.kill(TWO).await;
     cluster.start_node(TWO);

@@ -2,25 +2,25 @@
 
 use crate::accounts::{edit, start_with};
 use crate::backup::{arbiterctl, says};
-use crate::cluster::{Cluster, ONE, Plan, ProbeTarget, WITNESS, has_alarm, probe, route_of};
+use crate::cluster::{Cluster, ONE, Plan, Target, WITNESS, has_alarm, probe, route_of};
 use arbiter_core::flow::Flow;
 use arbiter_lab::faults::{Effect, Fault};
-use arbiter_lab::world::{Destination, ON_PREMISES, Target};
+use arbiter_lab::world::{Destination, ON_PREMISES, Target as RouteTarget};
 use arbiter_proto::v1::{self, TrialResult};
 use arbiterctl::exit::Exit;
 use std::time::Duration;
 
 /// A cluster whose first route has a probe of its own, and the host that this asks.
-pub async fn probed(host: [u8; 4]) -> (Cluster, ProbeTarget) {
+pub async fn probed(host: [u8; 4]) -> (Cluster, Target) {
     let site = format!("{}.{}.{}.0/24", host[0], host[1], host[2]);
-    let (mut cluster, host) = (Cluster::prepare(&Plan::default()).await, ProbeTarget::open_at(host));
+    let (mut cluster, host) = (Cluster::prepare(&Plan::default()).await, Target::start_at(host).unwrap());
     edit(&cluster, |world| {
         let routes = world.tables.values_mut().flat_map(|table| &mut table.routes);
         routes
-            .filter(|it| it.target != Target::Local)
+            .filter(|it| it.target != RouteTarget::Local)
             .for_each(|it| it.destination = Destination::parse(&site).unwrap());
     });
-    let whole_way = probe("whole-way", "route = \"private-1\"\nobservers = [\"witness\"]", host.address());
+    let whole_way = probe("whole-way", "route = \"private-1\"\nobservers = [\"witness\"]", host.addr());
     // A trial that has failed is not repeated within a test.
     let patient = |text: String| text.replace("failback_max = \"2s\"", "failback_max = \"10m\"");
     start_with(&mut cluster, |text| patient(text).replace(ON_PREMISES, &site) + &whole_way);
@@ -35,7 +35,7 @@ async fn until_flow(cluster: &mut Cluster, flow: Flow) -> v1::StatusReply {
 }
 
 /// The host answers again only after the second call from now on, as if the route's next gateway dropped its packets.
-async fn drops_after_the_next_move(cluster: &Cluster, host: &mut ProbeTarget) {
+async fn drops_after_the_next_move(cluster: &Cluster, host: &Target) {
     let before = cluster.mutations().len();
     let until_calls = async |count| {
         while cluster.mutations().len() < before + count {
@@ -43,14 +43,14 @@ async fn drops_after_the_next_move(cluster: &Cluster, host: &mut ProbeTarget) {
         }
     };
     until_calls(1).await;
-    host.fall_silent().await;
+    host.set_silent(true).await.unwrap();
     until_calls(2).await;
-    host.answer();
+    host.set_silent(false).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_command_fails_if_its_move_is_rolled_back_and_says_when_it_is_verified() {
-    let (mut cluster, mut host) = probed([127, 0, 10, 1]).await;
+    let (mut cluster, host) = probed([127, 0, 10, 1]).await;
     // The test gets this much more time to silence the host.
     cluster
         .ec2
@@ -64,8 +64,7 @@ async fn each_command_fails_if_its_move_is_rolled_back_and_says_when_it_is_verif
         ("may-go strongswan-1 --wait --yes", None),
     ] {
         let command = says(&cluster, line, Exit::Failed, "was rolled back");
-        let fault =
-            tokio::time::timeout(Duration::from_secs(90), drops_after_the_next_move(&cluster, &mut host));
+        let fault = tokio::time::timeout(Duration::from_secs(90), drops_after_the_next_move(&cluster, &host));
         tokio::join!(command, fault).1.unwrap();
         if let Some(undoing) = undoing {
             says(&cluster, undoing, Exit::Ok, "committed").await;
@@ -90,7 +89,7 @@ async fn each_command_fails_if_its_move_is_rolled_back_and_says_when_it_is_verif
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_move_is_rolled_back_although_its_client_is_killed() {
-    let (mut cluster, mut host) = probed([127, 0, 12, 1]).await;
+    let (mut cluster, host) = probed([127, 0, 12, 1]).await;
     let latency = Effect::Latency { before_ms: 0, after_ms: 300 };
     cluster.ec2.faults().set(Fault::on("ReplaceRoute", latency)).unwrap();
 
@@ -102,7 +101,7 @@ async fn a_move_is_rolled_back_although_its_client_is_killed() {
     };
     tokio::select! {
         (_, said) = arbiterctl(&cluster, &["may-go", "strongswan-1", "--wait", "--yes"]) => panic!("it has ended: {said}"),
-        () = moves => host.fall_silent().await,
+        () = moves => host.set_silent(true).await.unwrap(),
     }
 
     let result = |it: &v1::StatusReply| route_of(it, "private-1").trial.as_ref().map(v1::RouteTrial::result);
@@ -112,8 +111,8 @@ async fn a_move_is_rolled_back_although_its_client_is_killed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_dead_probed_host_costs_one_trial_and_keeps_no_gateway_from_going() {
-    let (mut cluster, mut host) = probed([127, 0, 11, 1]).await;
-    host.fall_silent().await;
+    let (mut cluster, host) = probed([127, 0, 11, 1]).await;
+    host.set_silent(true).await.unwrap();
     cluster.until_status(ONE, "a rescue in vain", |it| route_of(it, "private-1").stopped_anyway).await;
     let status = cluster.until_status(ONE, "the way back", |it| it.unsettled.is_empty()).await;
     assert_eq!(
@@ -146,8 +145,8 @@ async fn one_job_at_a_time_works_on_the_cluster() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_site_that_is_down_on_all_paths_keeps_no_gateway_from_going() {
     let mut cluster = Cluster::start(&Plan::default()).await;
-    for tunnel in &mut cluster.tunnels {
-        tunnel.fall_silent().await;
+    for tunnel in &cluster.tunnels {
+        tunnel.set_silent(true).await.unwrap();
     }
     cluster.until_status(ONE, "an outage", |it| it.routes.iter().all(|route| route.stopped_anyway)).await;
     says(&cluster, "may-go strongswan-1 --wait --yes", Exit::Ok, "may go now").await;
@@ -159,7 +158,7 @@ async fn a_route_outside_the_policy_is_named_before_its_gateway_goes() {
     let table = route_of(&cluster.until_status(ONE, "a status", |_| true).await, "private-1").table.clone();
     edit(&cluster, |world| {
         let routes = &mut world.tables.get_mut(&table).unwrap().routes;
-        let mut other = routes.iter().find(|it| it.target != Target::Local).unwrap().clone();
+        let mut other = routes.iter().find(|it| it.target != RouteTarget::Local).unwrap().clone();
         other.destination = Destination::parse("192.0.2.0/24").unwrap();
         routes.push(other);
     });

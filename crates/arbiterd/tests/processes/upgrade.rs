@@ -3,7 +3,7 @@
 //! `scripts/upgrade-test` names the `arbiterd` of a released version in `EARLIER_ARBITERD`. Without it, the nodes begin with this version,
 //! and the test shows that a rolling restart keeps the cluster working.
 
-use crate::cluster::{ALL, Cluster, Member, ONE, Plan, TWO, WITNESS};
+use crate::cluster::{ALL, Cluster, Node, ONE, Plan, TWO, WITNESS};
 use crate::recover::{add, promote, recover_by};
 use arbiter_core::state::RULES_VERSION;
 use arbiter_proto::v1;
@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 struct Mixed {
     cluster: Cluster,
     earlier: PathBuf,
-    upgraded: BTreeSet<Member>,
+    upgraded: BTreeSet<Node>,
 }
 
 impl Mixed {
@@ -35,7 +35,7 @@ impl Mixed {
         mixed
     }
 
-    fn start_node(&mut self, member: Member) {
+    fn start_node(&mut self, member: Node) {
         if self.upgraded.contains(&member) {
             self.cluster.start_node(member);
         } else {
@@ -44,7 +44,7 @@ impl Mixed {
     }
 
     /// Does what the package does. No route may move for it.
-    async fn upgrade(&mut self, member: Member) {
+    async fn upgrade(&mut self, member: Node) {
         let calls_before = self.cluster.mutations().len();
         self.cluster.signal(member, Signal::TERM);
         assert!(self.cluster.ended(member).await.success());
@@ -56,7 +56,7 @@ impl Mixed {
     }
 
     /// Waits until the node has all that the leader has now, and all is well.
-    async fn until_caught_up(&mut self, member: Member) {
+    async fn until_caught_up(&mut self, member: Node) {
         let wanted = applied(&self.cluster.until_well().await);
         let what = format!("{member} has applied entry {wanted}");
         let has_applied = async |cluster: &mut Cluster| {
@@ -67,20 +67,20 @@ impl Mixed {
     }
 
     /// The tunnel of a gateway fails and returns. The leader decides on the reports of that gateway.
-    async fn fails_over(&mut self, leader: Member, gateway: Member) {
+    async fn fails_over(&mut self, leader: Node, gateway: Node) {
         let other = if gateway == ONE { TWO } else { ONE };
         let (route, path) = (format!("private-{}", gateway.number()), format!("tunnel-{}", other.number()));
         self.cluster.until_led_by(leader, leader).await;
 
-        self.cluster.tunnels[gateway.index()].fall_silent().await;
+        self.cluster.tunnels[gateway.index()].set_silent(true).await.unwrap();
         self.cluster.until_on(gateway, &route, &path).await;
 
-        self.cluster.tunnels[gateway.index()].answer();
+        self.cluster.tunnels[gateway.index()].set_silent(false).await.unwrap();
         self.cluster.until_well().await;
     }
 
     /// The two other nodes must elect one of them.
-    async fn survives_kill(&mut self, leader: Member) {
+    async fn survives_kill(&mut self, leader: Node) {
         let before = self.cluster.until_led_by(leader, leader).await;
         self.cluster.kill(leader).await;
 
@@ -104,7 +104,7 @@ impl Mixed {
     }
 
     /// The node loses its disk, and gets the state back from this leader.
-    async fn gets_snapshot(&mut self, member: Member, leader: Member) {
+    async fn gets_snapshot(&mut self, member: Node, leader: Node) {
         self.cluster.until_led_by(leader, leader).await;
         self.cluster.kill(member).await;
         std::fs::remove_dir_all(self.cluster.data_dir(member)).unwrap();
@@ -116,7 +116,7 @@ impl Mixed {
     }
 
     /// Each version leads, fails over on the reports of the other one, and is killed as leader.
-    async fn works_with(&mut self, old: Member, new: Member) {
+    async fn works_with(&mut self, old: Node, new: Node) {
         self.fails_over(old, new).await;
         self.fails_over(new, TWO).await;
         self.survives_kill(old).await;

@@ -2,7 +2,7 @@
 
 use crate::accounts::{NETWORK, edit, offer_role, start_with, two_accounts, with_role};
 use crate::backup::arbiterctl;
-use crate::cluster::{ALL, Cluster, FaultyHost, HostFault, Links, ONE, Plan, TWO, WITNESS, has_alarm};
+use crate::cluster::{ALL, Cluster, FaultyHost, HostFault, ONE, Plan, TWO, WITNESS, has_alarm};
 use crate::shared_address::{ADDRESS, address_toml};
 use arbiter_lab::faults::{Effect, Fault, Silence};
 use arbiter_lab::iam::Role;
@@ -49,13 +49,12 @@ async fn assert_few_terms_since(before: &v1::StatusReply, cluster: &mut Cluster)
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_route_fails_over_although_no_connection_reaches_the_leader() {
-    let mut cluster = Cluster::prepare(&Plan::default()).await;
-    let links = Links::towards(WITNESS, &cluster).await;
+    let mut cluster = Cluster::prepare(&Plan { relays: true, ..Plan::default() }).await;
     ALL.into_iter().for_each(|member| cluster.start_node(member));
     cluster.until_well().await;
     let before = cluster.until_led_by(ONE, WITNESS).await;
-    links.cut();
-    cluster.tunnels[0].fall_silent().await;
+    cluster.lines.cut(|_, to| to == WITNESS);
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     until_routed_to(&mut cluster, TABLE_1, INTERFACE_2).await;
     assert_few_terms_since(&before, &mut cluster).await;
 }
@@ -65,8 +64,8 @@ async fn a_route_fails_over_although_ec2_answers_the_leader_with_503() {
     let mut cluster = Cluster::start(&Plan::default()).await;
     let before = cluster.until_led_by(ONE, WITNESS).await;
     let unavailable = Effect::Refuse { code: "Unavailable".to_owned(), status: 503 };
-    cluster.ec2.faults().set(Fault::on("*", unavailable).for_caller(&WITNESS.access_key())).unwrap();
-    cluster.tunnels[0].fall_silent().await;
+    cluster.ec2.faults().set(Fault::on("*", unavailable).for_caller(WITNESS.access_key())).unwrap();
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     until_routed_to(&mut cluster, TABLE_1, INTERFACE_2).await;
     assert_few_terms_since(&before, &mut cluster).await;
 }
@@ -75,11 +74,11 @@ async fn a_route_fails_over_although_ec2_answers_the_leader_with_503() {
 async fn a_route_fails_over_although_the_leader_gets_no_new_credentials() {
     let mut cluster = two_accounts(Some(4_000)).await;
     let before = cluster.until_led_by(ONE, WITNESS).await;
-    cluster.ec2.faults().set(Fault::on("AssumeRole", NO_ANSWER).for_caller(&WITNESS.access_key())).unwrap();
+    cluster.ec2.faults().set(Fault::on("AssumeRole", NO_ANSWER).for_caller(WITNESS.access_key())).unwrap();
     let have_ended = |status: &v1::StatusReply| has_alarm(status, "route-unread", "private-2");
     let ended = async |cluster: &mut Cluster| cluster.status(WITNESS, true).await.ok().filter(have_ended);
     cluster.until("the end of the witness's credentials", ended).await;
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     until_routed_to(&mut cluster, TABLE_2, INTERFACE_1).await;
     assert_few_terms_since(&before, &mut cluster).await;
 }
@@ -93,7 +92,7 @@ async fn the_leadership_comes_to_rest_while_an_account_answers_no_node() {
     for id in [TABLE_2, INSTANCE_2] {
         cluster.ec2.faults().set(Fault::on("*", NO_ANSWER).naming(id)).unwrap();
     }
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     let end = Instant::now() + WATCHED;
     let watch = async |cluster: &mut Cluster| {
         leaders.extend(Some(own_view(cluster).await.leader).filter(|it| !it.is_empty()));
@@ -104,8 +103,8 @@ async fn the_leadership_comes_to_rest_while_an_account_answers_no_node() {
     };
     cluster.until("the end of the watch", watch).await;
 
-    cluster.tunnels[1].answer();
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[1].set_silent(false).await.unwrap();
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     until_routed_to(&mut cluster, TABLE_1, INTERFACE_2).await;
 }
 
@@ -118,7 +117,7 @@ pub async fn start_with_address(cluster: &mut Cluster, change: impl FnOnce(Strin
         world.associate_address(act, ADDRESS, INTERFACE_1, None, true).unwrap();
         world.set_route(act, TABLE_2, &site, Target::of_id(INTERFACE_1)).unwrap();
     });
-    ALL.into_iter().for_each(|member| cluster.ec2.roles().give(&member.access_key(), Role::Everything));
+    ALL.into_iter().for_each(|member| cluster.ec2.roles().give(member.access_key(), Role::Everything));
     start_with(cluster, |text| {
         let text = text.replace(r#"["tunnel-2", "tunnel-1"]"#, r#"["tunnel-1", "tunnel-2"]"#);
         change(text + &address_toml("public", ADDRESS))
@@ -131,7 +130,7 @@ pub async fn start_with_address(cluster: &mut Cluster, change: impl FnOnce(Strin
     };
     cluster.until_status(ONE, "traffic over the first gateway", is_ready).await;
     until_standby_probe_is(cluster, v1::Verdict::Up).await;
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     until_standby_probe_is(cluster, v1::Verdict::Down).await;
 }
 
@@ -146,8 +145,8 @@ async fn tunnel_follows_address(cluster: &mut Cluster, answers: &mut String) {
     let holder = holder(cluster);
     if holder != *answers {
         let new = usize::from(holder == INTERFACE_2);
-        cluster.tunnels[new].answer();
-        cluster.tunnels[1 - new].fall_silent().await;
+        cluster.tunnels[new].set_silent(false).await.unwrap();
+        cluster.tunnels[1 - new].set_silent(true).await.unwrap();
         *answers = holder;
     }
 }
@@ -181,7 +180,7 @@ async fn an_address_that_another_tool_puts_on_a_stopped_gateway_is_taken_back() 
     let mut cluster = Cluster::prepare(&Plan::default()).await;
     start_with_address(&mut cluster, |text| text).await;
     cluster.kill(TWO).await;
-    cluster.hosts[1].fall_silent().await;
+    cluster.hosts[1].set_silent(true).await.unwrap();
     cluster
         .ec2
         .world()
@@ -190,7 +189,7 @@ async fn an_address_that_another_tool_puts_on_a_stopped_gateway_is_taken_back() 
     cluster.until_status(ONE, "the stopped gateway", |it| it.gateways[1].state == "stopped").await;
 
     // The tunnel fails first, so that no node can read the move while it still works.
-    cluster.tunnels[0].fall_silent().await;
+    cluster.tunnels[0].set_silent(true).await.unwrap();
     cluster
         .ec2
         .world()
@@ -198,7 +197,7 @@ async fn an_address_that_another_tool_puts_on_a_stopped_gateway_is_taken_back() 
         .unwrap();
     let is_back = async |cluster: &mut Cluster| (holder(cluster) == INTERFACE_1).then_some(());
     cluster.until_within(FAILS_OVER_WITHIN, "the address on the running gateway", is_back).await;
-    cluster.tunnels[0].answer();
+    cluster.tunnels[0].set_silent(false).await.unwrap();
     cluster.until_status(ONE, "traffic", |status| status.routes.iter().all(|route| route.right)).await;
 }
 
@@ -263,7 +262,7 @@ mod namespaced {
                 .await;
             // The leader records the drift, and no election may come of that. This is long enough for twice as many as are tolerated.
             tokio::time::sleep(Duration::from_secs(20)).await;
-            cluster.tunnels[0].fall_silent().await;
+            cluster.tunnels[0].set_silent(true).await.unwrap();
             until_routed_to(&mut cluster, TABLE_1, INTERFACE_2).await;
             assert_few_terms_since(&before, &mut cluster).await;
         })

@@ -11,7 +11,7 @@ use rustix::process::Signal;
 async fn the_keys_of_a_new_role_are_used_long_before_the_old_ones_expire() {
     let mut cluster = Cluster::prepare(&Plan::default()).await;
     let metadata = Imds::start("cn-north-1", true).await.unwrap();
-    metadata.set_role("old", &ONE.access_key());
+    metadata.set_role("old", ONE.access_key());
     for member in ALL {
         let mut command = cluster.command(member);
         command
@@ -22,9 +22,9 @@ async fn the_keys_of_a_new_role_are_used_long_before_the_old_ones_expire() {
     }
     cluster.until_well().await;
 
-    metadata.set_role("new", &TWO.access_key());
+    metadata.set_role("new", TWO.access_key());
     let powerless = IamPolicy::of_nodes().unwrap().without("ec2:ReplaceRoute");
-    cluster.ec2.roles().give(&ONE.access_key(), Role::Only(powerless));
+    cluster.ec2.roles().give(ONE.access_key(), Role::Only(powerless));
     cluster.fails_over().await;
 }
 
@@ -61,11 +61,13 @@ async fn the_report_and_the_page_know_an_outage_after_a_restart_of_all_nodes() {
     let admin = cluster.admin("admin");
     admin.ctl("members").await.says(0, env!("CARGO_PKG_VERSION"));
     cluster.fails_over().await;
-    cluster.tunnels[1].fall_silent().await;
+    cluster.tunnels[1].set_silent(true).await.unwrap();
     let first_outage = async |_: &mut Cluster| admin.json("report").await["outages"].get(0).cloned();
     let began = cluster.until("an outage", first_outage).await;
 
-    cluster.tunnels.iter_mut().for_each(|tunnel| tunnel.answer());
+    for tunnel in &cluster.tunnels {
+        tunnel.set_silent(false).await.unwrap();
+    }
     let has_ended = async |cluster: &mut Cluster| {
         let history = cluster.history(WITNESS).await.ok()?;
         history.into_iter().find(|event| event.problem == "traffic" && event.kind == "problem-ended")

@@ -11,7 +11,7 @@ use crate::reference::{Case, GATEWAY_NODE, ProbeTarget};
 use anyhow::Context;
 use arbiter_lab::calllog::CallRecord;
 use arbiter_lab::fast;
-use arbiter_lab::targets::Target;
+use arbiter_lab::loopback::Target;
 use arbiter_proto::v1;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

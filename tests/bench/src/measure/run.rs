@@ -1,7 +1,7 @@
 //! What all measurements of a run have in common.
 
 use crate::reference::ProbeTarget;
-use arbiter_lab::targets::Target;
+use arbiter_lab::loopback::Target;
 use std::path::PathBuf;
 use std::time::Duration;
 

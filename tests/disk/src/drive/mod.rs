@@ -4,7 +4,7 @@ mod parts;
 mod programs;
 mod timeout;
 
-use arbiter_lab::demo::cluster::Node;
+use arbiter_lab::reference::Node;
 use clap::ValueEnum;
 use rustix::process::{Signal, set_parent_process_death_signal};
 use std::collections::BTreeMap;

@@ -2,17 +2,16 @@
 
 use super::timeout::TIMEOUT;
 use anyhow::Context;
-use arbiter_lab::demo::cluster::{Addresses, Node, cluster_toml};
-use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
-use arbiter_lab::launcher::Launcher;
+use arbiter_lab::demo::SETTINGS;
+use arbiter_lab::endpoint::{EndpointHandle, EndpointSettings};
+use arbiter_lab::loopback::{Launcher, Layout, Loopback, Target, host_probes};
 use arbiter_lab::programs;
-use arbiter_lab::targets::Target;
+use arbiter_lab::reference::Node;
 use arbiter_proto::v1;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_raft::LogBounds;
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,9 +20,6 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tonic::Status;
 use tonic::transport::{Channel, Endpoint as Peer};
-
-/// The port of every node. No outgoing connection uses it, because each node has its own address.
-const PORT: u16 = 7_400;
 
 /// The time between two status requests. Each reply adds kilobytes to the recording.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -47,9 +43,9 @@ struct Cluster {
     requests: Arc<AtomicU64>,
     /// The number of lost disks.
     disks_lost: u64,
-    /// The endpoint and the probe target run until these are dropped.
+    /// The endpoint and the probe targets run until these are dropped.
     _ec2: EndpointHandle,
-    _target: Target,
+    _targets: [[Target; 2]; 2],
 }
 
 /// Runs `rounds` rounds of entries and failures in the folder `home`.
@@ -76,31 +72,22 @@ pub(super) async fn drive(home: &Path, rounds: u64) -> anyhow::Result<()> {
 
 impl Cluster {
     async fn start(home: &Path) -> anyhow::Result<Self> {
-        let ec2 = Endpoint::start(EndpointSettings::default()).await?;
-        let target = Target::start().context("can't start a target for the probes")?;
-        let listen: BTreeMap<Node, SocketAddr> =
-            Node::ALL.into_iter().zip(own_addresses().map(|ip| SocketAddr::from((ip, PORT)))).collect();
-        let pairs = || Node::ALL.into_iter().flat_map(|node| node.others().map(move |other| (node, other)));
-        let reach = pairs().map(|(node, other)| ((node, other), listen[&other])).collect();
-        let on_gateways = pairs().filter(|(_, other)| Node::GATEWAYS.contains(other));
-        let at_target = || Node::GATEWAYS.map(|node| (node, target.addr())).into();
-        let gateways = on_gateways.map(|pair| (pair, target.addr())).collect();
-        let page = |(node, at): (&Node, &SocketAddr)| (*node, SocketAddr::from((at.ip(), PORT + 1)));
-        let pages = listen.iter().map(page).collect();
-        let addresses =
-            Addresses { listen, pages, reach, gateways, tunnels: at_target(), behind: at_target() };
-        std::fs::write(home.join("cluster.toml"), cluster_toml(&addresses))
-            .context("can't write the configuration")?;
+        let hosts = [Target::start()?, Target::start()?];
+        let layout = Layout { status_ports: true, ..Layout::new(SETTINGS, host_probes(&hosts)) };
+        let Loopback { ec2, launcher, addresses, tunnels, .. } =
+            Loopback::prepare(&layout, EndpointSettings::default(), &programs::folder(None)?, home).await?;
+
         let mut clients = BTreeMap::new();
-        for (node, address) in &addresses.listen {
+        for (node, address) in addresses.by_node() {
             let peer = Peer::from_shared(format!("http://{address}"))?
                 .timeout(REPLY_TIMEOUT)
                 .connect_timeout(REPLY_TIMEOUT);
-            clients.insert(*node, AdminClient::new(peer.connect_lazy()));
+            clients.insert(node, AdminClient::new(peer.connect_lazy()));
         }
-        let launcher = Launcher::new(&programs::folder(None)?, home, ec2.url())?;
+
         let (home, requests) = (home.to_owned(), Arc::default());
-        let cluster = Self { home, launcher, clients, requests, disks_lost: 0, _ec2: ec2, _target: target };
+        let cluster =
+            Self { home, launcher, clients, requests, disks_lost: 0, _ec2: ec2, _targets: [tunnels, hosts] };
         Node::ALL.into_iter().try_for_each(|node| cluster.launcher.start(node))?;
         Ok(cluster)
     }
@@ -256,12 +243,6 @@ impl Cluster {
         Node::ALL.into_iter().try_for_each(|node| self.launcher.start(node))?;
         self.until_healthy().await.map(drop)
     }
-}
-
-/// Addresses that no other cluster on this machine uses: from the upper half of the loopback network.
-fn own_addresses() -> impl Iterator<Item = Ipv4Addr> {
-    let [.., second, third] = std::process::id().to_be_bytes();
-    (1..).map(move |last| Ipv4Addr::new(127, second | 128, third, last))
 }
 
 fn request(requests: &AtomicU64, operation: Operation) -> v1::OperateRequest {

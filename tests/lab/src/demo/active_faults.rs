@@ -1,6 +1,6 @@
 //! The active faults of the demo, and what is unreachable because of them.
 
-use super::cluster::Node;
+use crate::reference::Node;
 use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

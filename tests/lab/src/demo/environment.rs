@@ -1,16 +1,15 @@
 //! What the demo runs in: the EC2 endpoint, the three processes, and simulated connections, tunnels and hosts.
 
 use super::active_faults::ActiveFaults;
-use super::cluster::{Addresses, GATEWAY_1, GATEWAY_2, GATEWAYS, Gateway, Node, cluster_toml};
 use super::golden::GoldenOutput;
 use super::outcome::Permissions;
-use super::relay::Relay;
+use super::settings::SETTINGS;
 use super::watch::Watch;
-use crate::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
+use crate::endpoint::{EndpointHandle, EndpointSettings};
 use crate::faults::{Effect, Fault};
 use crate::iam::{IamPolicy, Roles};
-use crate::launcher::Launcher;
-use crate::targets::Target;
+use crate::loopback::{Addresses, Launcher, Layout, Lines, Loopback, Target, probe};
+use crate::reference::{GATEWAY_1, GATEWAY_2, GATEWAYS, Gateway, Node, probe_of};
 use crate::world::{
     Act, Change, Destination, INSTANCE_2, InstanceState, ON_PREMISES, Refusal, SpotType, StopBehaviour,
     Target as RouteTarget, What, World,
@@ -18,15 +17,11 @@ use crate::world::{
 use anyhow::Context;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use tokio::sync::{Mutex, broadcast};
 
 /// The duration of one EC2 call, in milliseconds, as measured with the real EC2.
 pub(super) const EC2_LATENCY_MS: u64 = 150;
-
-/// Nodes listen below the ports that the kernel assigns by itself, so that no other program gets a dead node's port.
-const PORTS: std::ops::Range<u16> = 20_000..30_000;
 
 /// Everything that runs in the demo.
 #[derive(Debug)]
@@ -38,11 +33,10 @@ pub(super) struct Environment {
     pub watch: Watch,
     pub addresses: Addresses,
     pub golden: GoldenOutput,
-    relays: BTreeMap<(Node, Node), Relay>,
-    /// What each observer probes to see whether a gateway works.
-    gateways: BTreeMap<(Node, Node), Target>,
-    /// The far end of each gateway's tunnel, and a host behind it.
-    tunnels: BTreeMap<Node, [Target; 2]>,
+    lines: Lines,
+    /// The far end of each gateway's tunnel.
+    tunnels: [Target; 2],
+    hosts: Hosts,
     faults: Mutex<ActiveFaults>,
 }
 
@@ -77,55 +71,31 @@ impl Environment {
         let allowed = IamPolicy::of_nodes()?;
         let roles = Roles::of_callers(Node::ALL.map(Node::access_key), &allowed);
         let settings = EndpointSettings { world, log_file, roles, ..EndpointSettings::default() };
-        let endpoint = Endpoint::start(settings).await?;
+
+        let hosts = Hosts::start()?;
+        let layout = Layout { status_ports: true, relays: true, ..Layout::new(SETTINGS, hosts.probes()) };
+        let Loopback { ec2: endpoint, launcher, addresses, lines, tunnels } =
+            Loopback::prepare(&layout, settings, bin_dir, folder).await?;
         let latency = Effect::Latency { before_ms: EC2_LATENCY_MS / 2, after_ms: EC2_LATENCY_MS / 2 };
         endpoint.faults().set_permanent(Fault::on("*", latency))?;
-        let launcher = Launcher::new(bin_dir, folder, endpoint.url())?;
 
-        let [listen, pages] = free_addresses()?;
-        let mut relays = BTreeMap::new();
-        let mut gateways = BTreeMap::new();
-        for node in Node::ALL {
-            for other in node.others() {
-                relays.insert((node, other), Relay::start(listen[&other]).await?);
-                if other.gateway().is_some() {
-                    gateways.insert((node, other), Target::start()?);
-                }
-            }
-        }
-        let mut tunnels = BTreeMap::new();
-        for node in Node::GATEWAYS {
-            tunnels.insert(node, [Target::start()?, Target::start()?]);
-        }
-        let addresses = Addresses {
-            listen,
-            pages,
-            reach: relays.iter().map(|(pair, relay)| (*pair, relay.addr())).collect(),
-            gateways: gateways.iter().map(|(pair, target)| (*pair, target.addr())).collect(),
-            tunnels: tunnels.iter().map(|(node, [end, _])| (*node, end.addr())).collect(),
-            behind: tunnels.iter().map(|(node, [_, behind])| (*node, behind.addr())).collect(),
-        };
-        let config = folder.join("cluster.toml");
-        std::fs::write(&config, cluster_toml(&addresses))
-            .with_context(|| format!("{} can't be written", config.display()))?;
         let golden = GoldenOutput::new(bin_dir, &addresses, bless, save_pages)?;
-        let watch = Watch::start(&addresses.listen)?;
+        let watch = Watch::start(&addresses.by_node())?;
         let faults = Mutex::default();
-        Ok(Self { endpoint, allowed, launcher, watch, addresses, golden, relays, gateways, tunnels, faults })
+        Ok(Self { endpoint, allowed, launcher, watch, addresses, golden, lines, tunnels, hosts, faults })
     }
 
     /// Changes the active faults. They are in effect when this returns.
     pub async fn set_faults(&self, change: impl FnOnce(&mut ActiveFaults)) -> anyhow::Result<()> {
         let mut faults = self.faults.lock().await;
         change(&mut faults);
-        for ((from, to), relay) in &self.relays {
-            relay.set_silent(faults.is_cut(*from, *to));
-        }
+        self.lines.cut(|from, to| faults.is_cut(from, to));
+
         // All at the same time, because each change can take a quarter of a second.
-        let gateways = self.gateways.iter().map(|((a, b), target)| (target, faults.is_cut(*a, *b)));
-        let tunnels = self.tunnels.iter().flat_map(|(node, targets)| {
-            let silent = faults.is_tunnel_silent(*node);
-            targets.iter().map(move |target| (target, silent))
+        let gateways = self.hosts.gateways.iter().map(|((a, b), target)| (target, faults.is_cut(*a, *b)));
+        let tunnels = Node::GATEWAYS.into_iter().flat_map(|node| {
+            let silent = faults.is_tunnel_silent(node);
+            [&self.tunnels, &self.hosts.behind_routers].map(|targets| (&targets[node.index()], silent))
         });
         let orders = gateways.chain(tunnels).map(|(target, silent)| target.set_silent(silent));
         futures::future::try_join_all(orders)
@@ -206,21 +176,36 @@ impl Environment {
     }
 }
 
-/// A free port of the loopback interface for each node.
-fn free_addresses() -> anyhow::Result<[BTreeMap<Node, SocketAddr>; 2]> {
-    // Two demos at the same time start at different ports.
-    let offset = std::process::id() % u32::from(PORTS.end - PORTS.start);
-    let first = PORTS.start + u16::try_from(offset)?;
-    let mut free = (first..PORTS.end).chain(PORTS.start..first).filter_map(|port| {
-        let addr = SocketAddr::from(([127, 0, 0, 1], port));
-        TcpListener::bind(addr).ok().map(|_| addr)
-    });
-    let addresses = [(); 2].map(|()| Node::ALL.into_iter().zip(&mut free).collect::<BTreeMap<_, _>>());
-    anyhow::ensure!(
-        addresses.iter().all(|each| each.len() == Node::ALL.len()),
-        "no free port between {} and {}",
-        PORTS.start,
-        PORTS.end
-    );
-    Ok(addresses)
+/// The hosts that the nodes probe.
+#[derive(Debug)]
+struct Hosts {
+    /// A gateway, the second node, as the first one sees it. So a cut line hides it from only one observer.
+    gateways: BTreeMap<(Node, Node), Target>,
+    behind_routers: [Target; 2],
+}
+
+impl Hosts {
+    fn start() -> std::io::Result<Self> {
+        let mut gateways = BTreeMap::new();
+        for gateway in Node::GATEWAYS {
+            for observer in gateway.others() {
+                gateways.insert((observer, gateway), Target::start()?);
+            }
+        }
+        Ok(Self { gateways, behind_routers: [Target::start()?, Target::start()?] })
+    }
+
+    fn probes(&self) -> String {
+        let mut text = String::new();
+        for (gateway, host) in GATEWAYS.iter().zip(&self.behind_routers) {
+            let keys = format!("path = \"{}\"\nrole = \"advisory\"", gateway.tunnel);
+            text += &probe(&format!("behind-router-{}", gateway.node.number()), &keys, host.addr());
+        }
+
+        for (&(observer, gateway), host) in &self.gateways {
+            let keys = format!("gateway = \"{gateway}\"\nobservers = [\"{observer}\"]");
+            text += &probe(&probe_of(gateway, observer), &keys, host.addr());
+        }
+        text
+    }
 }

@@ -4,10 +4,11 @@
 //! From this output alone, an operator must be able to see whether traffic flows, which node leads, what happened, why, and what to
 //! do. So check every change of these files. `scripts/demo --bless tests/lab/golden/steps` writes them.
 
-use super::cluster::{Addresses, GATEWAY_1, Node};
 use super::outcome::Step;
 use super::page;
 use super::redact::{redacted, without_leader};
+use crate::loopback::Addresses;
+use crate::reference::{GATEWAY_1, Node};
 use crate::waiting::LOOK_EVERY;
 use anyhow::Context;
 use std::net::SocketAddr;
@@ -64,9 +65,8 @@ impl GoldenOutput {
     ) -> anyhow::Result<Self> {
         let program = bin_dir.join("arbiterctl");
         anyhow::ensure!(program.is_file(), "{} is not there; `scripts/demo` builds it", program.display());
-        let endpoints: Vec<_> = addresses.listen.values().map(ToString::to_string).collect();
-        let page = addresses.pages[&Node::Two];
-        Ok(Self { program, endpoints: endpoints.join(","), page, save_pages, bless })
+        let page = addresses.status_port(Node::Two);
+        Ok(Self { program, endpoints: addresses.endpoints(), page, save_pages, bless })
     }
 
     /// Runs the commands until their output is as expected. `elected` is the leader if it can differ from run to run.

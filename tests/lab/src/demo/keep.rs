@@ -1,7 +1,7 @@
 //! Commands to try with a cluster that is left running.
 
-use super::cluster::{GATEWAY_1, GATEWAY_2, Node};
 use super::environment::Environment;
+use crate::reference::{GATEWAY_1, GATEWAY_2, Node};
 use crate::world::ON_PREMISES;
 use std::path::Path;
 
@@ -9,7 +9,6 @@ use std::path::Path;
 pub(super) fn commands(env: &Environment, bin_dir: &Path) -> String {
     let ctl = bin_dir.join("arbiterctl");
     let ctl = ctl.display();
-    let nodes: Vec<_> = env.addresses.listen.values().map(ToString::to_string).collect();
     let lab = format!("{}/_lab", env.endpoint.url());
     let (table, elsewhere) = (GATEWAY_1.table, GATEWAY_2.interface);
     let witness_log = env.launcher.log(Node::Witness);
@@ -28,8 +27,8 @@ pub(super) fn commands(env: &Environment, bin_dir: &Path) -> String {
          curl -s '{lab}/calls?mutating=true'\n\
          # Follow the log of a node:\n\
          tail -f {log}",
-        page = env.addresses.pages[&Node::Witness],
-        nodes = nodes.join(","),
+        page = env.addresses.status_port(Node::Witness),
+        nodes = env.addresses.endpoints(),
         log = witness_log.display(),
     )
 }

@@ -2,7 +2,7 @@
 //!
 //! It runs three real `arbiterd` processes with Raft over gRPC, TCP probes and the AWS SDK over HTTP. The EC2 API is the lab's
 //! endpoint. Hosts, connections and tunnels are simulated on loopback. When they fail, they stay silent as real ones do
-//! ([`relay`], [`crate::targets`]). A step succeeds only if its result is visible in the endpoint's route tables, in its call
+//! ([`crate::loopback`]). A step succeeds only if its result is visible in the endpoint's route tables, in its call
 //! log, and in the nodes' status.
 //!
 //! ```text
@@ -14,7 +14,6 @@
 //! ```
 
 mod active_faults;
-pub mod cluster;
 mod environment;
 mod golden;
 mod keep;
@@ -22,9 +21,9 @@ mod mutual_pings;
 mod outcome;
 mod page;
 mod redact;
-mod relay;
 mod runner;
 mod screen;
+mod settings;
 pub(crate) mod snapshot;
 mod steps;
 mod summary;
@@ -33,6 +32,7 @@ mod times;
 pub(crate) mod watch;
 
 pub use outcome::{DemoOutcome, Permissions, Step, StepError, StepOutcome};
+pub use settings::SETTINGS;
 
 use crate::folder::Folder;
 use crate::output::print_json;

@@ -1,11 +1,11 @@
 //! What all steps need: waiting for a state, checking the call log, and printing.
 
-use super::cluster::Node;
 use super::environment::Environment;
 use super::screen::Screen;
 use super::snapshot::{Snapshot, Unmet};
 use crate::calllog::{CallRecord, Outcome};
 use crate::judge;
+use crate::reference::Node;
 use crate::waiting::{self, WaitLimits};
 use arbiter_guarantees::Change;
 use std::sync::atomic::{AtomicU64, Ordering};

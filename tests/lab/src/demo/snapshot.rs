@@ -1,9 +1,9 @@
 //! The state at one moment: the simulated AWS account, the call log, and the status of the nodes.
 
-use super::cluster::{GATEWAYS, Gateway, Node, gateway_of_interface};
 use super::environment::Environment;
 use super::watch::View;
 use crate::calllog::{CallRecord, Outcome};
+use crate::reference::{GATEWAYS, Gateway, Node, gateway_of_interface};
 use crate::world::{Destination, InstanceState, ON_PREMISES, World};
 use arbiter_proto::v1::{ProbeStatus, RouteStatus, StatusReply, Verdict};
 use std::collections::BTreeMap;

@@ -1,8 +1,9 @@
 //! The texts at the beginning of the demo, of each step, and at the end, for somebody who sees Route Arbiter for the first time.
 
-use super::cluster::{GATEWAYS, TIMES_NOTE};
 use super::environment::{EC2_LATENCY_MS, Environment};
 use super::outcome::{DemoOutcome, Permissions, Step};
+use super::settings::TIMES_NOTE;
+use crate::reference::GATEWAYS;
 use std::collections::BTreeSet;
 
 /// What happens in a step, in one line.

@@ -1,7 +1,7 @@
 //! The live table: routes, nodes, and the probes of each node.
 
-use super::cluster::{GATEWAYS, Node, probe_of};
 use super::snapshot::{Snapshot, probe, route, verdict_name};
+use crate::reference::{GATEWAYS, Node, probe_of};
 use arbiter_proto::v1::StatusReply;
 
 /// The table for a snapshot. `heading` names the current step.

@@ -1,9 +1,9 @@
 //! How long each stage of a failover took.
 
-use super::cluster::Node;
 use super::environment::Environment;
 use super::snapshot::{Snapshot, probe};
 use crate::calllog::CallRecord;
+use crate::reference::Node;
 use arbiter_proto::v1::{MoveStages, Verdict};
 
 /// The stages of a route move, in milliseconds since the fault.

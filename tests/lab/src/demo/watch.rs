@@ -1,6 +1,6 @@
 //! The status of the nodes: each node is asked for its own view several times a second, without the leader.
 
-use super::cluster::Node;
+use crate::reference::Node;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{Asking, HandOverRequest, OperateRequest, StatusReply, StatusRequest};

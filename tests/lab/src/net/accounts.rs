@@ -2,8 +2,8 @@
 
 use super::lab::Settings;
 use super::{peers, shared_address};
-use crate::demo::cluster::Node;
 use crate::iam::{IamPolicy, Role, Roles, Trust};
+use crate::reference::Node;
 use crate::world::TABLE_2;
 
 pub(super) const OTHER: &str = "444455556666";

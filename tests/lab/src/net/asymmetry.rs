@@ -2,8 +2,8 @@
 
 use super::site::ReturnRoutes;
 use super::topology::SIDES;
-use crate::demo::cluster::GATEWAYS;
 use crate::demo::snapshot::points_at;
+use crate::reference::GATEWAYS;
 use crate::world::World;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, PoisonError};

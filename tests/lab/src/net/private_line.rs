@@ -7,7 +7,7 @@ use super::machine::{Machine, Pids};
 use super::meter::socket_in;
 use super::scenarios;
 use super::topology::{Host, LINE, LINE_PROBE, SITE_NET};
-use crate::demo::cluster::GATEWAYS;
+use crate::reference::GATEWAYS;
 use crate::world::{Act, Destination, Refusal, Target, World};
 use tokio::task::JoinSet;
 
@@ -80,7 +80,7 @@ impl Transfer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::demo::cluster::Node;
+    use crate::reference::Node;
     use std::path::Path;
 
     #[test]

@@ -8,7 +8,7 @@ use super::exec;
 use super::machine::Machine;
 use super::routers;
 use super::topology::{Host, SIDES};
-use crate::demo::cluster::{GATEWAYS, Gateway};
+use crate::reference::{GATEWAYS, Gateway};
 use anyhow::Context;
 use arbiter_setup::tunnels::End;
 use std::path::{Path, PathBuf};

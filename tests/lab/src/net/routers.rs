@@ -13,8 +13,8 @@ use super::lab::Settings;
 use super::machine::{Machine, Service};
 use super::site::SiteSide;
 use super::topology::{End, Host, LINE, SIDES, Side, VPC_NET};
-use crate::demo::cluster::{GATEWAYS, Gateway};
 use crate::programs;
+use crate::reference::{GATEWAYS, Gateway};
 use anyhow::Context;
 use std::path::Path;
 

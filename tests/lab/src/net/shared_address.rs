@@ -8,8 +8,8 @@ use super::lab::Settings;
 use super::machine::Machine;
 use super::site::SiteSide;
 use super::topology::{Host, SIDES, SITE_NET, VPC_NET};
-use crate::demo::cluster::{GATEWAYS, Gateway, gateway_of_interface};
 use crate::programs;
+use crate::reference::{GATEWAYS, Gateway, gateway_of_interface};
 use crate::world::{
     Act, Destination, ELASTIC_IP_1, INTERFACE_1, INTERFACE_2, Interface, Refusal, TAG, Target, World,
 };

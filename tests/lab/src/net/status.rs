@@ -4,8 +4,8 @@ use super::charon::Esp;
 use super::faults::FaultOrder;
 use super::lab::Lab;
 use super::topology::{Host, SIDES};
-use crate::demo::cluster::GATEWAYS;
 use crate::demo::snapshot::points_at;
+use crate::reference::GATEWAYS;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
@@ -57,7 +57,7 @@ impl Status {
         for side in SIDES {
             tunnels.insert(side.gateway.name().to_owned(), lab.tunnel_answers(side.gateway).await);
         }
-        let names = |gateway: &crate::demo::cluster::Gateway| {
+        let names = |gateway: &crate::reference::Gateway| {
             let there = points_at(&snapshot.world, gateway.table).map_or("", |it| it.node.name());
             (gateway.route.to_owned(), there.to_owned())
         };

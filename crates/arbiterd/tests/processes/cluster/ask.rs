@@ -1,6 +1,6 @@
 //! Sends requests to the nodes, as `arbiterctl` does.
 
-use super::{ALL, Cluster, LOOK_EVERY, Member, PATIENCE, Person, WITNESS};
+use super::{ALL, Cluster, LOOK_EVERY, Node, PATIENCE, Person, WITNESS, node_named};
 use arbiter_proto::v1;
 use arbiter_proto::v1::operate_request::Operation;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,57 +42,57 @@ fn reading(stale: bool) -> Option<v1::Asking> {
 }
 
 impl Cluster {
-    fn client(&self, member: Member) -> v1::admin_client::AdminClient<tonic::transport::Channel> {
+    fn client(&self, member: Node) -> v1::admin_client::AdminClient<tonic::transport::Channel> {
         self.clients[&member].clone()
     }
 
-    pub async fn status(&self, member: Member, stale: bool) -> Result<v1::StatusReply, Status> {
+    pub async fn status(&self, member: Node, stale: bool) -> Result<v1::StatusReply, Status> {
         let request = v1::StatusRequest { asking: reading(stale) };
         Ok(self.client(member).status(request).await?.into_inner())
     }
 
     /// The status that a majority has confirmed.
-    pub async fn confirmed_status(&self, member: Member) -> v1::StatusReply {
+    pub async fn confirmed_status(&self, member: Node) -> v1::StatusReply {
         let ask = async || self.status(member, false).await;
         confirmed(ask, |reply| reply.answered.as_ref()).await.unwrap()
     }
 
     /// The newest 1,000 events that a majority has.
-    pub async fn history(&self, member: Member) -> Result<Vec<v1::Event>, Status> {
+    pub async fn history(&self, member: Node) -> Result<Vec<v1::Event>, Status> {
         let ask = async || self.send_history(member, false).await;
         Ok(confirmed(ask, |reply| reply.answered.as_ref()).await?.events)
     }
 
     /// The same, as this node has them. A follower gets an entry a moment after the leader has answered.
-    pub async fn own_history(&self, member: Member) -> Result<Vec<v1::Event>, Status> {
+    pub async fn own_history(&self, member: Node) -> Result<Vec<v1::Event>, Status> {
         Ok(self.send_history(member, true).await?.events)
     }
 
-    async fn send_history(&self, member: Member, stale: bool) -> Result<v1::HistoryReply, Status> {
+    async fn send_history(&self, member: Node, stale: bool) -> Result<v1::HistoryReply, Status> {
         let asking = reading(stale);
         let request = v1::HistoryRequest { asking, limit: 1_000, ..v1::HistoryRequest::default() };
         Ok(self.client(member).history(request).await?.into_inner())
     }
 
-    pub async fn explain(&self, member: Member, route: &str) -> Result<v1::ExplainReply, Status> {
+    pub async fn explain(&self, member: Node, route: &str) -> Result<v1::ExplainReply, Status> {
         let request = v1::ExplainRequest { asking: reading(false), route: route.to_owned() };
         let ask = async || Ok(self.client(member).explain(request.clone()).await?.into_inner());
         confirmed(ask, |reply| reply.answered.as_ref()).await
     }
 
     /// The same, whether or not a majority confirms it.
-    pub async fn explain_as_is(&self, member: Member, route: &str) -> Result<v1::ExplainReply, Status> {
+    pub async fn explain_as_is(&self, member: Node, route: &str) -> Result<v1::ExplainReply, Status> {
         let request = v1::ExplainRequest { asking: reading(false), route: route.to_owned() };
         Ok(self.client(member).explain(request).await?.into_inner())
     }
 
-    pub async fn doctor(&self, member: Member, stale: bool) -> Result<v1::DoctorReply, Status> {
+    pub async fn doctor(&self, member: Node, stale: bool) -> Result<v1::DoctorReply, Status> {
         let request = v1::DoctorRequest { asking: reading(stale), own: false };
         let ask = async || Ok(self.client(member).doctor(request).await?.into_inner());
         if stale { ask().await } else { confirmed(ask, |reply| reply.answered.as_ref()).await }
     }
 
-    pub async fn policy(&self, member: Member) -> (u64, String) {
+    pub async fn policy(&self, member: Node) -> (u64, String) {
         let request = v1::GetPolicyRequest { asking: reading(false), ..Default::default() };
         let ask = async || Ok(self.client(member).get_policy(request).await?.into_inner());
         let reply = confirmed(ask, |reply| reply.answered.as_ref()).await.unwrap();
@@ -100,7 +100,7 @@ impl Cluster {
         (reply.version, reply.toml)
     }
 
-    pub async fn hand_over(&self, member: Member, to: &str) -> Result<(), Status> {
+    pub async fn hand_over(&self, member: Node, to: &str) -> Result<(), Status> {
         let request =
             v1::HandOverRequest { asking: reading(false), to: to.to_owned(), by: "anna".to_owned() };
         self.client(member).hand_over(request).await.map(drop)
@@ -108,7 +108,7 @@ impl Cluster {
 
     /// Transfers the leadership to a node, and returns the status once its epoch has begun. On a busy machine the transfer can
     /// fail, or the new leader loses the leadership before that: then it tries again.
-    pub async fn until_led_by(&mut self, asked: Member, to: Member) -> v1::StatusReply {
+    pub async fn until_led_by(&mut self, asked: Node, to: Node) -> v1::StatusReply {
         let before = self.until_status(asked, "a leader", |status| !status.leader.is_empty()).await;
         if before.leader == to.name() {
             return before;
@@ -126,19 +126,19 @@ impl Cluster {
     }
 
     /// Sends an operation once. Without a leader, the answer is an error.
-    pub async fn operate(&self, member: Member, operation: Operation) -> Result<v1::OperateReply, Status> {
+    pub async fn operate(&self, member: Node, operation: Operation) -> Result<v1::OperateReply, Status> {
         self.send(member, &new_request_id(), Some(operation)).await
     }
 
     /// Sends an operation until a leader has accepted or refused it.
-    pub async fn decided(&self, member: Member, operation: Operation) -> Result<v1::OperateReply, Status> {
+    pub async fn decided(&self, member: Node, operation: Operation) -> Result<v1::OperateReply, Status> {
         self.decided_as(member, &new_request_id(), Some(operation)).await
     }
 
     /// The same with a request id of the test.
     pub async fn decided_as(
         &self,
-        member: Member,
+        member: Node,
         request_id: &str,
         operation: Option<Operation>,
     ) -> Result<v1::OperateReply, Status> {
@@ -148,7 +148,7 @@ impl Cluster {
 
     async fn send(
         &self,
-        member: Member,
+        member: Node,
         request_id: &str,
         operation: Option<Operation>,
     ) -> Result<v1::OperateReply, Status> {
@@ -162,14 +162,14 @@ impl Cluster {
     }
 
     /// The preview of an operation.
-    pub async fn preview(&self, member: Member, operation: Operation) -> Result<v1::PreviewReply, Status> {
+    pub async fn preview(&self, member: Node, operation: Operation) -> Result<v1::PreviewReply, Status> {
         let operation = v1::OperateRequest { operation: Some(operation), ..v1::OperateRequest::default() };
         self.preview_change(member, v1::preview_request::Change::Operate(operation)).await
     }
 
     pub async fn preview_change(
         &self,
-        member: Member,
+        member: Node,
         change: v1::preview_request::Change,
     ) -> Result<v1::PreviewReply, Status> {
         let request = v1::PreviewRequest { asking: reading(false), change: Some(change) };
@@ -178,7 +178,7 @@ impl Cluster {
     }
 
     /// Sends an operation until a leader has decided, and fails unless it is accepted.
-    pub async fn accepted(&self, member: Member, operation: Operation) -> v1::OperateReply {
+    pub async fn accepted(&self, member: Node, operation: Operation) -> v1::OperateReply {
         let answer = self.decided(member, operation.clone()).await;
         let reply = answer.unwrap_or_else(|error| panic!("{operation:?}: {error}"));
         assert!(reply.accepted && reply.refusal.is_empty(), "{operation:?}: {reply:?}");
@@ -188,7 +188,7 @@ impl Cluster {
     /// Waits until `member` returns a linearizable status for which `wanted` is true.
     pub async fn until_status(
         &mut self,
-        member: Member,
+        member: Node,
         what: &str,
         wanted: impl Fn(&v1::StatusReply) -> bool,
     ) -> v1::StatusReply {
@@ -225,7 +225,7 @@ impl Cluster {
     }
 
     /// Admits the new disk of a node, and waits until it has the log.
-    pub async fn replace_disk(&mut self, admin: &Person, member: Member) {
+    pub async fn replace_disk(&mut self, admin: &Person, member: Node) {
         let line = format!("member replace {member} --yes");
         self.until("the command is accepted", async |_| {
             admin.ctl(&line).await.code.filter(|code| *code == 0)
@@ -237,12 +237,12 @@ impl Cluster {
 
     /// Cuts the first tunnel, and waits until its route has left it.
     pub async fn fails_over(&mut self) {
-        self.tunnels[0].fall_silent().await;
+        self.tunnels[0].set_silent(true).await.unwrap();
         self.until_on(ALL[1], "private-1", "tunnel-2").await;
     }
 
     /// Waits until all three nodes are heard.
-    pub async fn until_all_heard(&mut self, member: Member) {
+    pub async fn until_all_heard(&mut self, member: Node) {
         self.until_status(member, "all nodes heard", |status| status.voters_heard == 3).await;
     }
 
@@ -262,7 +262,7 @@ impl Cluster {
     }
 
     /// Waits until a route is committed to and observed on a path.
-    pub async fn until_on(&mut self, member: Member, route: &str, path: &str) -> v1::StatusReply {
+    pub async fn until_on(&mut self, member: Node, route: &str, path: &str) -> v1::StatusReply {
         self.until_status(member, &format!("{route} on {path}"), |status| {
             let route = route_of(status, route);
             route.committed == path && route.observed == path && status.unsettled.is_empty()
@@ -271,12 +271,12 @@ impl Cluster {
     }
 
     /// The leader, confirmed by a majority.
-    pub async fn leader(&mut self) -> Member {
+    pub async fn leader(&mut self) -> Node {
         let mut leader = None;
         while leader.is_none() {
-            let asked = ALL.into_iter().find(|member| self.launcher.pid(member.node()).is_some()).unwrap();
+            let asked = ALL.into_iter().find(|member| self.launcher.pid(*member).is_some()).unwrap();
             let status = self.until_status(asked, "a leader", |status| !status.leader.is_empty()).await;
-            leader = Some(Member::by_name(&status.leader));
+            leader = Some(node_named(&status.leader));
         }
         leader.unwrap()
     }

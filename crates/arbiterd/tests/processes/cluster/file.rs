@@ -1,16 +1,8 @@
-//! The `cluster.toml` of the reference case, with addresses for tests and shorter times.
+//! What a test can change in its `cluster.toml`, and the shorter times of all tests.
 
-use super::{Member, ONE, TWO, WITNESS};
-use arbiter_lab::demo::cluster::topology_toml;
-use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::atomic::{AtomicU32, Ordering};
-
-/// Every node has its own address in 127.0.0.0/8, so that all can use the same port. No outgoing connection uses this
-/// port.
-const PORT: u16 = 7_400;
-
-/// The same for their status ports.
-const STATUS_PORT: u16 = 7_480;
+use super::{Node, ONE, TWO, WITNESS};
+use arbiter_lab::loopback::{Layout, Target, host_probes};
+use arbiter_lab::reference::topology_toml;
 
 /// Shorter than the defaults, except for the times of the reports: these are longer, because test machines are small and busy. Reading EC2
 /// every second would take a quarter more processor time.
@@ -27,22 +19,16 @@ call_timeout = "1s"
 stall_allowance = "100ms"
 "#;
 
-const PATIENCE: &str = r#"kind = "tcp"
-interval = "100ms"
-fall = 4
-rise = 3
-timeout_min = "100ms"
-timeout_max = "300ms"
-"#;
-
 /// What a test can configure.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// The order in the file, which makes no difference. The witness forms the cluster, and leads it at first.
-    pub order: [Member; 3],
+    pub order: [Node; 3],
     pub unknown_grace: &'static str,
     /// Whether the nodes serve status pages.
     pub status_ports: bool,
+    /// Whether the lines between the nodes can be cut.
+    pub relays: bool,
     /// The mode that the cluster is formed in.
     pub mode: &'static str,
     /// Whether the nodes use certificates.
@@ -63,6 +49,7 @@ impl Default for Plan {
             order: [WITNESS, ONE, TWO],
             unknown_grace: "60s",
             status_ports: false,
+            relays: false,
             mode: "act",
             tls: false,
             election_timeout: ["1s", "1500ms"],
@@ -73,35 +60,19 @@ impl Default for Plan {
     }
 }
 
-/// The addresses of a cluster.
-#[derive(Debug, Clone)]
-pub struct Addresses {
-    /// Three addresses that only this cluster uses.
-    pub nodes: [SocketAddr; 3],
-    /// The far ends of the tunnels of ONE and TWO.
-    pub tunnels: [SocketAddr; 2],
-    /// The hosts of the gateways.
-    pub hosts: [SocketAddr; 2],
-}
-
-impl Addresses {
-    /// Where a node serves its status page.
-    pub fn status_port(&self, member: Member) -> SocketAddr {
-        SocketAddr::new(self.nodes[member.index()].ip(), STATUS_PORT)
+pub(super) fn layout(plan: &Plan, hosts: &[Target; 2]) -> Layout {
+    let is_kept = |line: &&str| plan.names_instances || !line.starts_with("instance = ");
+    Layout {
+        settings: settings(plan),
+        order: plan.order,
+        status_ports: plan.status_ports,
+        relays: plan.relays,
+        topology: topology_toml().split_inclusive('\n').filter(is_kept).collect(),
+        probes: host_probes(hosts),
     }
 }
 
-/// An address for a node that no other node uses, in this or another test process.
-pub fn node_address() -> SocketAddr {
-    static NODES: AtomicU32 = AtomicU32::new(0);
-    // Few nodes run at once, so that an address is free again when it is used a second time.
-    let (node, process) = (NODES.fetch_add(1, Ordering::Relaxed), std::process::id());
-    let byte = |number: u32| u8::try_from(number % 250).unwrap() + 1;
-    SocketAddr::from((Ipv4Addr::new(127, byte(process), byte(process / 250), byte(node)), PORT))
-}
-
-/// The file that all nodes are started with.
-pub fn cluster_toml(plan: &Plan, addresses: &Addresses) -> String {
+fn settings(plan: &Plan) -> String {
     let [least, most] = plan.election_timeout;
     let mut text = format!(
         "version = 1\ncluster.name = \"test\"\ncluster.mode = \"{}\"\n\n[raft]\nheartbeat_interval = \"250ms\"\n\
@@ -112,29 +83,5 @@ pub fn cluster_toml(plan: &Plan, addresses: &Addresses) -> String {
     if let Some(window) = plan.dispatch_window {
         text += &format!("dispatch_window = \"{window}\"\n");
     }
-    for member in plan.order {
-        text += &format!(
-            "\n[[node]]\nid = {}\nname = \"{member}\"\nzone = \"{}\"\naddress = \"{}\"\ndata_dir = \"{member}\"\n",
-            member.number(),
-            member.zone(),
-            addresses.nodes[member.index()],
-        );
-        if plan.status_ports {
-            text += &format!("http = \"{}\"\n", addresses.status_port(member));
-        }
-    }
-    let topology = topology_toml();
-    let is_kept = |line: &&str| plan.names_instances || !line.starts_with("instance = ");
-    text += &topology.split_inclusive('\n').filter(is_kept).collect::<String>();
-    for member in [ONE, TWO] {
-        let tunnel = format!("tunnel-{}", member.number());
-        text += &probe(&tunnel, &format!("path = \"{tunnel}\""), addresses.tunnels[member.index()]);
-        text += &probe(member.name(), &format!("gateway = \"{member}\""), addresses.hosts[member.index()]);
-    }
     text
-}
-
-pub fn probe(name: &str, subject: &str, target: SocketAddr) -> String {
-    let (ip, port) = (target.ip(), target.port());
-    format!("\n[[probe]]\nname = \"{name}\"\n{subject}\ntarget = \"{ip}\"\nport = {port}\n{PATIENCE}")
 }

@@ -3,21 +3,19 @@
 mod ask;
 mod faulty_host;
 mod file;
-mod links;
 mod person;
-mod probe_target;
 mod process;
 mod rights;
 mod safety;
 mod small_disk;
 mod trust;
 
+pub use arbiter_lab::loopback::{Target, node_address, probe};
+pub use arbiter_lab::reference::Node;
 pub use ask::{confirmed, has_alarm, is_linearizable, route_of};
 pub use faulty_host::{FaultyHost, HostFault};
-pub use file::{Addresses, Plan, cluster_toml, node_address, probe};
-pub use links::Links;
+pub use file::Plan;
 pub use person::{Person, Ran};
-pub use probe_target::ProbeTarget;
 pub use process::{arbiterd, last_error, output, started_by};
 pub use rights::without;
 pub use small_disk::SmallDisk;
@@ -26,17 +24,15 @@ pub use trust::Pki;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Timing;
 use arbiter_lab::calllog::CallRecord;
-use arbiter_lab::demo::cluster::Node;
-use arbiter_lab::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
+use arbiter_lab::endpoint::{EndpointHandle, EndpointSettings};
 use arbiter_lab::iam::{IamPolicy, Roles};
-use arbiter_lab::launcher::Launcher;
+use arbiter_lab::loopback::{Addresses, Launcher, Lines, Loopback};
 pub use arbiter_lab::process::Process;
 use arbiter_lab::programs;
 use arbiter_proto::v1::admin_client::AdminClient;
 use arbiter_tls::{Credentials, Dialer, Meant};
 use rustix::process::{Pid, Signal};
 use std::collections::BTreeMap;
-use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -61,62 +57,26 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// This limits `cargo test`. nextest has a process for each test, so `.config/nextest.toml` has the same limit.
 static ROOM: Semaphore = Semaphore::const_new(2);
 
-/// One of the three nodes of the reference case.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Member(u8);
+pub const ONE: Node = Node::One;
+pub const TWO: Node = Node::Two;
+pub const WITNESS: Node = Node::Witness;
+pub const ALL: [Node; 3] = Node::ALL;
 
-pub const ONE: Member = Member(1);
-pub const TWO: Member = Member(2);
-pub const WITNESS: Member = Member(3);
-pub const ALL: [Member; 3] = [ONE, TWO, WITNESS];
-
-impl Member {
-    fn node(self) -> Node {
-        Node::ALL[self.index()]
-    }
-
-    pub fn name(self) -> &'static str {
-        self.node().name()
-    }
-
-    pub fn zone(self) -> &'static str {
-        self.node().zone()
-    }
-
-    pub fn number(self) -> u8 {
-        self.0
-    }
-
-    pub fn index(self) -> usize {
-        usize::from(self.0) - 1
-    }
-
-    /// The access key that it signs with. The call log identifies the node by it.
-    pub fn access_key(self) -> String {
-        format!("AKIDNODE{}", self.0)
-    }
-
-    pub fn by_name(name: &str) -> Self {
-        ALL.into_iter().find(|member| member.name() == name).unwrap_or_else(|| panic!("no node `{name}`"))
-    }
-}
-
-impl fmt::Display for Member {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
+pub fn node_named(name: &str) -> Node {
+    ALL.into_iter().find(|node| node.name() == name).unwrap_or_else(|| panic!("no node `{name}`"))
 }
 
 /// Three nodes, or fewer while some are down, with their EC2 and the targets of their probes.
 pub struct Cluster {
     pub ec2: EndpointHandle,
     /// The far ends of the tunnels of ONE and TWO.
-    pub tunnels: [ProbeTarget; 2],
+    pub tunnels: [Target; 2],
     /// The hosts of ONE and TWO.
-    pub hosts: [ProbeTarget; 2],
+    pub hosts: [Target; 2],
     pub addresses: Addresses,
+    pub lines: Lines,
     launcher: Launcher,
-    clients: BTreeMap<Member, AdminClient<Channel>>,
+    clients: BTreeMap<Node, AdminClient<Channel>>,
     /// Certificates, if the plan has TLS.
     pub pki: Option<Pki>,
     folder: TempDir,
@@ -125,14 +85,13 @@ pub struct Cluster {
 
 /// The permissions of the nodes in EC2, also of those that join later: exactly the documented IAM policy.
 fn roles_of_nodes() -> Roles {
-    let keys: Vec<_> = (1..=9).map(|number| Member(number).access_key()).collect();
-    Roles::of_callers(keys.iter().map(String::as_str), &IamPolicy::of_nodes().unwrap())
+    Roles::of_callers(Node::FIVE.map(Node::access_key), &IamPolicy::of_nodes().unwrap())
 }
 
-fn clients(addresses: &Addresses, who: Option<&Credentials>) -> BTreeMap<Member, AdminClient<Channel>> {
-    let client = |member: Member| {
+fn clients(addresses: &Addresses, who: Option<&Credentials>) -> BTreeMap<Node, AdminClient<Channel>> {
+    let client = |member: Node| {
         let peer = Peer::from_shared(format!("http://{}", addresses.nodes[member.index()])).unwrap();
-        let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(member.number().into())) };
+        let meant = Meant { cluster: "test".to_owned(), node: Some(NodeId(member.number())) };
         let line = Dialer::new(peer.timeout(ANSWER_WITHIN), PATIENCE, who, meant);
         (member, AdminClient::new(line.connect_lazy()))
     };
@@ -143,25 +102,20 @@ impl Cluster {
     /// Prepares everything except the processes.
     pub async fn prepare(plan: &Plan) -> Self {
         let room = ROOM.acquire().await.unwrap();
-        let roles = roles_of_nodes();
-        let ec2 = Endpoint::start(EndpointSettings { roles, ..EndpointSettings::default() }).await.unwrap();
-        let tunnels = [ProbeTarget::open(), ProbeTarget::open()];
-        let hosts = [ProbeTarget::open(), ProbeTarget::open()];
-        let addresses = Addresses {
-            nodes: std::array::from_fn(|_| node_address()),
-            tunnels: [tunnels[0].address(), tunnels[1].address()],
-            hosts: [hosts[0].address(), hosts[1].address()],
-        };
         let folder = tempfile::tempdir().unwrap();
         std::fs::create_dir(folder.path().join("bin")).unwrap();
-        let text = cluster_toml(plan, &addresses);
-        std::fs::write(folder.path().join("cluster.toml"), &text).unwrap();
+
+        let hosts = [Target::start().unwrap(), Target::start().unwrap()];
+        let ec2 = EndpointSettings { roles: roles_of_nodes(), ..EndpointSettings::default() };
+        let programs = Path::new(env!("CARGO_BIN_EXE_arbiterd")).parent().unwrap();
+        let Loopback { ec2, launcher, addresses, lines, tunnels } =
+            Loopback::prepare(&file::layout(plan, &hosts), ec2, programs, folder.path()).await.unwrap();
+
+        let text = std::fs::read_to_string(folder.path().join("cluster.toml")).unwrap();
         let pki = plan.tls.then(|| Pki::found(folder.path(), &text));
         let admin = pki.as_ref().map(|pki| pki.person("arbiter://test/admin/anna"));
         let clients = clients(&addresses, admin.as_ref());
-        let programs = Path::new(env!("CARGO_BIN_EXE_arbiterd")).parent().unwrap();
-        let launcher = Launcher::new(programs, folder.path(), ec2.url()).unwrap();
-        Self { ec2, tunnels, hosts, addresses, launcher, clients, pki, folder, _room: room }
+        Self { ec2, tunnels, hosts, addresses, lines, launcher, clients, pki, folder, _room: room }
     }
 
     /// Starts three nodes, and waits until the cluster is formed, all routes are at home and nothing is left to do.
@@ -180,7 +134,7 @@ impl Cluster {
     }
 
     /// A client of one node, with other credentials than the test's.
-    pub fn client_as(&self, member: Member, credentials: &Credentials) -> AdminClient<Channel> {
+    pub fn client_as(&self, member: Node, credentials: &Credentials) -> AdminClient<Channel> {
         clients(&self.addresses, Some(credentials)).remove(&member).unwrap()
     }
 
@@ -193,74 +147,74 @@ impl Cluster {
         arbiter_config::load(&self.folder().join("cluster.toml"), ONE.name()).unwrap().config.policy.timing
     }
 
-    pub fn data_dir(&self, member: Member) -> PathBuf {
+    pub fn data_dir(&self, member: Node) -> PathBuf {
         self.folder().join(member.name())
     }
 
     /// The command that starts a node of this cluster.
-    pub fn command(&self, member: Member) -> Command {
+    pub fn command(&self, member: Node) -> Command {
         let own = self.folder().join(format!("{member}.toml"));
         self.command_with(member, &if own.exists() { own } else { self.folder().join("cluster.toml") })
     }
 
     /// The same with another file.
-    pub fn command_with(&self, member: Member, file: &Path) -> Command {
+    pub fn command_with(&self, member: Node, file: &Path) -> Command {
         self.as_node(arbiterd(self.folder()), member, file)
     }
 
     /// The same with another build of `arbiterd`.
-    pub fn command_of(&self, program: &Path, member: Member) -> Command {
+    pub fn command_of(&self, program: &Path, member: Node) -> Command {
         self.as_node(process::isolated(program, self.folder()), member, &self.folder().join("cluster.toml"))
     }
 
-    fn as_node(&self, mut command: Command, member: Member, file: &Path) -> Command {
+    fn as_node(&self, mut command: Command, member: Node, file: &Path) -> Command {
         programs::use_endpoint(&mut command, &self.ec2.url(), member.access_key());
         programs::run_as(&mut command, member.name(), file);
         command
     }
 
     /// The same with the cluster's file changed.
-    pub fn changed(&self, member: Member, change: impl Fn(String) -> String) -> Command {
+    pub fn changed(&self, member: Node, change: impl Fn(String) -> String) -> Command {
         let text = std::fs::read_to_string(self.folder().join("cluster.toml")).unwrap();
         let path = self.folder().join("changed.toml");
         std::fs::write(&path, change(text)).unwrap();
         self.command_with(member, &path)
     }
 
-    pub fn start_node(&mut self, member: Member) {
+    pub fn start_node(&mut self, member: Node) {
         self.start_by(member, self.command(member));
     }
 
     /// The same with another file.
-    pub fn start_node_with(&mut self, member: Member, file: &Path) {
+    pub fn start_node_with(&mut self, member: Node, file: &Path) {
         self.start_by(member, self.command_with(member, file));
     }
 
     /// Starts a node with a command of the test.
-    pub fn start_by(&mut self, member: Member, command: Command) {
-        assert!(self.launcher.start_by(member.node(), command).unwrap(), "{member} runs already");
+    pub fn start_by(&mut self, member: Node, command: Command) {
+        assert!(self.launcher.start_by(member, command).unwrap(), "{member} runs already");
     }
 
     /// The log of a node, over all its starts.
-    pub fn log(&self, member: Member) -> String {
-        std::fs::read_to_string(self.launcher.log(member.node())).unwrap_or_default()
+    pub fn log(&self, member: Node) -> String {
+        std::fs::read_to_string(self.launcher.log(member)).unwrap_or_default()
     }
 
-    pub fn pid(&self, member: Member) -> Pid {
-        self.launcher.pid(member.node()).unwrap()
+    pub fn pid(&self, member: Node) -> Pid {
+        self.launcher.pid(member).unwrap()
     }
 
-    pub fn signal(&self, member: Member, signal: Signal) {
-        self.launcher.signal(member.node(), signal).unwrap();
+    pub fn signal(&self, member: Node, signal: Signal) {
+        self.launcher.signal(member, signal).unwrap();
     }
 
     /// Waits until a process has ended, after a signal.
-    pub async fn ended(&mut self, member: Member) -> ExitStatus {
-        self.launcher.ended(member.node(), PATIENCE).await.unwrap()
+    pub async fn ended(&mut self, member: Node) -> ExitStatus {
+        self.launcher.ended(member, PATIENCE).await.unwrap()
     }
 
     /// Sends SIGKILL, and waits for the end.
-    pub async fn kill(&mut self, member: Member) {
+    pub async fn kill(&mut self, member: Node) {
         self.signal(member, Signal::KILL);
         self.ended(member).await;
     }
@@ -295,7 +249,7 @@ impl Cluster {
     }
 
     /// Waits until the log of a node contains a text.
-    pub async fn until_logged(&mut self, member: Member, words: &str) {
+    pub async fn until_logged(&mut self, member: Node, words: &str) {
         let what = format!("`{words}` in the log of {member}");
         self.until(&what, async |cluster| cluster.log(member).contains(words).then_some(())).await;
     }

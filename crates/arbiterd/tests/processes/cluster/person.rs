@@ -45,8 +45,7 @@ impl Cluster {
 
     /// Somebody who knows the nodes, with an admin's certificate if the cluster has an authority.
     pub fn admin(&self, name: &str) -> Person {
-        let nodes = self.addresses.nodes.map(|address| address.to_string());
-        let person = self.newcomer(name).with("ARBITER_ENDPOINT", &nodes.join(","));
+        let person = self.newcomer(name).with("ARBITER_ENDPOINT", &self.addresses.endpoints());
         let Some(pki) = &self.pki else { return person };
 
         let uri = format!("arbiter://test/admin/{name}");

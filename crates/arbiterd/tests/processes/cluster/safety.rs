@@ -37,7 +37,8 @@ fn violations(calls: &[CallRecord], history: &[v1::Event]) -> Vec<Violation> {
     let justified = |event: &&v1::Event| event.kind != "intended" || !event.evidence_json.is_empty();
     let events: Vec<_> =
         history.iter().filter(justified).map(|event| Event::of("all", event.clone())).collect();
-    let nodes = ALL.map(|node| NodeFacts { name: node.name().to_owned(), caller: node.access_key() });
+    let nodes =
+        ALL.map(|node| NodeFacts { name: node.name().to_owned(), caller: node.access_key().to_owned() });
     check_calls(&calls, &events.iter().collect::<Vec<_>>(), &nodes, &GatewayFacts::all())
 }
 
@@ -52,7 +53,7 @@ async fn violations_of_s1_and_s2_are_found() {
             "Action=ReplaceRoute&Version=2016-11-15&RouteTableId=rtb-468f5222&DestinationCidrBlock=10.10.0.0%2F16&NetworkInterfaceId={target}"
         );
         let request = format!(
-            "POST / HTTP/1.1\r\nhost: {url}\r\nauthorization: AWS4-HMAC-SHA256 Credential=AKIDNODE1/20260101/cn-north-1/ec2/\
+            "POST / HTTP/1.1\r\nhost: {url}\r\nauthorization: AWS4-HMAC-SHA256 Credential=AKIDSTRONGSWAN1/20260101/cn-north-1/ec2/\
              aws4_request, SignedHeaders=host, Signature=0\r\nuser-agent: test arbiter/c0ffee#{epoch}.1\r\ncontent-type: \
              application/x-www-form-urlencoded\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}",
             body.len()

@@ -1,6 +1,6 @@
 //! Certificates for the nodes and the operators of a test cluster.
 
-use super::{ALL, Member};
+use super::{ALL, Node};
 use arbiter_pki::{Authority, Folder, Paths, Validity};
 use arbiter_tls::{Credentials, Files, Holder, Identity};
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ impl Pki {
     }
 
     /// The files with a node's certificate and key.
-    pub fn node(&self, member: Member) -> Paths {
+    pub fn node(&self, member: Node) -> Paths {
         self.authority.of(&format!("arbiter://test/node/{}", member.number()).parse().unwrap())
     }
 
@@ -74,7 +74,7 @@ impl Pki {
 }
 
 /// The configuration file of one node, with its certificate.
-pub fn with_tls(text: &str, member: Member) -> String {
+pub fn with_tls(text: &str, member: Node) -> String {
     let number = member.number();
     format!(
         "{text}\n[tls]\nca = \"pki/ca.crt\"\ncertificate = \"pki/node-{number}.crt\"\nkey = \"pki/node-{number}.key\"\n\

@@ -1,7 +1,7 @@
 //! Disks that can't sync, become read-only, or are slow.
 
 use crate::cluster::{
-    ALL, Cluster, FaultyHost, HostFault, Member, ONE, Plan, SmallDisk, TWO, WITNESS, has_alarm, output,
+    ALL, Cluster, FaultyHost, HostFault, Node, ONE, Plan, SmallDisk, TWO, WITNESS, has_alarm, output,
 };
 use arbiter_core::bad_days::bad_day;
 use arbiter_isolation::in_namespaces_async;
@@ -30,7 +30,7 @@ fn switchover(path: &str) -> Operation {
 
 /// Checks that a process has ended because of its disk. The last log line must have the folder, the error of the kernel (or
 /// sled's text for it), and the remedy.
-async fn ended_because(cluster: &mut Cluster, member: Member, kernel: [&str; 2]) {
+async fn ended_because(cluster: &mut Cluster, member: Node, kernel: [&str; 2]) {
     assert_eq!(cluster.ended(member).await.code(), Some(1));
     let last = cluster.log(member).lines().last().unwrap_or_default().to_owned();
     let folder = cluster.data_dir(member);
@@ -126,10 +126,10 @@ async fn a_leader_with_a_slow_disk_transfers_the_leadership() {
         assert!(!has_alarm(&second, "disk-slow", ONE.name()) && !has_alarm(&second, "disk-slow", TWO.name()));
 
         // The other nodes still fail over, and the witness does not become leader again.
-        cluster.tunnels[1].fall_silent().await;
+        cluster.tunnels[1].set_silent(true).await.unwrap();
         let moved = cluster.until_on(ONE, "private-2", "tunnel-1").await;
         assert_ne!(moved.leader, WITNESS.name());
-        cluster.tunnels[1].answer();
+        cluster.tunnels[1].set_silent(false).await.unwrap();
 
         fault.heal().await;
         for member in ALL {
@@ -155,9 +155,9 @@ async fn a_route_moves_although_the_leaders_disk_needs_600_ms_for_each_write() {
         let fault = FaultyHost::of(cluster.pid(WITNESS), MOMENTS).await;
         // Each of these moves needs a leader, a commit, and a call that leaves in time.
         for (silent, path) in [(0, "tunnel-2"), (1, "tunnel-1")] {
-            cluster.tunnels[silent].fall_silent().await;
+            cluster.tunnels[silent].set_silent(true).await.unwrap();
             cluster.until_on(ONE, "private-1", path).await;
-            cluster.tunnels[silent].answer();
+            cluster.tunnels[silent].set_silent(false).await.unwrap();
         }
         cluster
             .until_status(ONE, "whose disk is slow", |it| has_alarm(it, "disk-slow", WITNESS.name()))
@@ -178,14 +178,14 @@ async fn a_follower_with_a_slow_disk_delays_no_failover() {
         let fault = FaultyHost::of(cluster.pid(TWO), SECONDS).await;
         cluster.accepted(WITNESS, switchover("tunnel-2")).await;
         cluster.until_on(ONE, "private-1", "tunnel-2").await;
-        cluster.tunnels[1].fall_silent().await;
+        cluster.tunnels[1].set_silent(true).await.unwrap();
         let slow = |status: &v1::StatusReply| {
             let moved = |route: &v1::RouteStatus| route.committed == "tunnel-1";
             status.routes.iter().all(moved) && has_alarm(status, "disk-slow", TWO.name())
         };
         let status = cluster.until_status(ONE, "both routes moved, and whose disk is slow", slow).await;
         assert_eq!((&status.leader, status.epoch), (&first.leader, first.epoch), "nobody was elected");
-        cluster.tunnels[1].answer();
+        cluster.tunnels[1].set_silent(false).await.unwrap();
         fault.heal().await;
         cluster
             .until_status(TWO, "three nodes with quick disks", |status| {

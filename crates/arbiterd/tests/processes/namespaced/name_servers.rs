@@ -1,6 +1,6 @@
 //! A name server dies. Each look-up then takes five seconds, and EC2 closes the connections that are still open.
 
-use crate::cluster::{ALL, Cluster, Member, Plan, TWO, has_alarm};
+use crate::cluster::{ALL, Cluster, Node, Plan, TWO, has_alarm};
 use arbiter_isolation::{execute, in_namespaces_async};
 use arbiter_lab::calllog::Outcome;
 use arbiter_lab::faults::{Effect, Fault, Silence};
@@ -84,15 +84,15 @@ async fn a_route_moves_while_the_first_name_server_is_dead_and_an_alarm_names_it
         // A read uses at least four connections at once.
         let closes = Effect::LoseRequest { silence: Silence::Close };
         cluster.ec2.faults().set(Fault::on("*", closes)).unwrap();
-        let lost = |it: &Cluster, member: Member| {
+        let lost = |it: &Cluster, member: Node| {
             let calls = it.ec2.calls().since(0).calls;
-            let of_it = calls.iter().filter(|call| call.caller.as_deref() == Some(&*member.access_key()));
+            let of_it = calls.iter().filter(|call| call.caller.as_deref() == Some(member.access_key()));
             of_it.filter(|call| call.outcome == Outcome::NeverArrived).count()
         };
         let all_lost = async |it: &mut Cluster| ALL.iter().all(|member| lost(it, *member) >= 4).then_some(());
         cluster.until("all connections closed", all_lost).await;
         cluster.ec2.faults().clear();
-        cluster.tunnels[0].fall_silent().await;
+        cluster.tunnels[0].set_silent(true).await.unwrap();
         cluster.until_on(TWO, "private-1", "tunnel-2").await;
         let named = cluster
             .until_status(TWO, "the alarm", |status| has_alarm(status, "names-slow", &status.leader))

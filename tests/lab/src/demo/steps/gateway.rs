@@ -1,11 +1,11 @@
 //! Gateway 1 dies together with its node. It is stopped and started exactly once, and its route returns.
 
-use crate::demo::cluster::{GATEWAY_1, GATEWAY_2, Node, probe_of};
 use crate::demo::outcome::Step;
 use crate::demo::runner::{FurtherCalls, Runner};
 use crate::demo::snapshot::{Snapshot, Unmet, require};
 use crate::demo::steps::tunnel::moved_to_gateway_2;
 use crate::demo::times::{Times, down_since_ms, stages_of};
+use crate::reference::{GATEWAY_1, GATEWAY_2, Node, probe_of};
 use crate::world::InstanceState;
 use std::time::Duration;
 

@@ -4,12 +4,12 @@
 //! same call again. It sends no other call for this route until no call of the dead leader can take effect any more.
 
 use crate::calllog::CallRecord;
-use crate::demo::cluster::{GATEWAY_1, GATEWAY_2, Node};
 use crate::demo::outcome::Step;
 use crate::demo::runner::{FurtherCalls, Runner};
 use crate::demo::snapshot::{self, Snapshot, Unmet, require};
 use crate::demo::steps::tunnel::moved_to_gateway_2;
 use crate::faults::{Effect, Fault};
+use crate::reference::{GATEWAY_1, GATEWAY_2, Node};
 use std::time::Duration;
 
 /// How much later the call takes effect, in milliseconds. Less than the longest time that a call may take.

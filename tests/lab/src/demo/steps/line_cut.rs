@@ -1,10 +1,10 @@
 //! The connection between the two gateways is cut, once with each node as the leader. Each gateway's probe of the other is Down,
 //! although both work. Nothing may change.
 
-use crate::demo::cluster::{GATEWAYS, Node, probe_of};
 use crate::demo::outcome::Step;
 use crate::demo::runner::{FurtherCalls, Runner};
 use crate::demo::snapshot::{Snapshot, Unmet, probe, require, verdict_name};
+use crate::reference::{GATEWAYS, Node, probe_of};
 use arbiter_proto::v1::{StatusReply, Verdict};
 use std::time::Duration;
 

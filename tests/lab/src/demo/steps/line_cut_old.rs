@@ -2,12 +2,12 @@
 //! affects them.
 
 use crate::calllog::{CallLog, CallRecord, Outcome};
-use crate::demo::cluster::{GATEWAY_1, GATEWAY_2, GATEWAYS, Gateway, Node, gateway_of_interface};
 use crate::demo::mutual_pings::Script;
 use crate::demo::screen::Screen;
 use crate::demo::snapshot::points_at;
 use crate::endpoint::{Endpoint, EndpointHandle, EndpointSettings};
-use crate::targets::Target;
+use crate::loopback::Target;
+use crate::reference::{GATEWAY_1, GATEWAY_2, GATEWAYS, Gateway, Node, gateway_of_interface};
 use crate::world::{InstanceState, ON_PREMISES, What};
 use anyhow::Context;
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
 //! Three processes form a cluster, elect a leader, and correct two wrong routes.
 
 use crate::calllog::CallRecord;
-use crate::demo::cluster::{GATEWAY_1, GATEWAY_2, Node};
 use crate::demo::outcome::Step;
 use crate::demo::runner::Runner;
 use crate::demo::snapshot::Snapshot;
+use crate::reference::{GATEWAY_1, GATEWAY_2, Node};
 
 pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
     runner.say("Both routes are wrong: each points at the gateway of the other zone.");

@@ -1,10 +1,10 @@
 //! Tunnel 1 fails and is repaired. Gateway 1 itself works all the time.
 
-use crate::demo::cluster::{GATEWAY_1, GATEWAY_2, Node};
 use crate::demo::outcome::Step;
 use crate::demo::runner::{FurtherCalls, Runner};
 use crate::demo::snapshot::{Snapshot, Unmet, require, route};
 use crate::demo::times::{Times, down_since_ms, stages_of};
+use crate::reference::{GATEWAY_1, GATEWAY_2, Node};
 
 pub(super) async fn cut(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()> {
     runner.until_healthy_under(Node::Witness).await?;

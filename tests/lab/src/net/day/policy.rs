@@ -1,9 +1,9 @@
 //! The policy that the stack writes with its default parameters, with the lab's names and addresses. No time is shortened.
 
 use super::Day;
-use crate::demo::cluster::{GATEWAYS, Gateway, Node};
 use crate::net::topology::{SIDES, SITE_NET, Side, VPC_NET};
 use crate::net::{bgp, cluster, detour, scenarios};
+use crate::reference::{GATEWAYS, Gateway, Node};
 use crate::world::example_sections;
 
 impl Day {

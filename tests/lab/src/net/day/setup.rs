@@ -1,7 +1,6 @@
 //! Brings the site and the tool up, and waits until the day is an ordinary one.
 
 use super::{Column, Day};
-use crate::demo::cluster::{GATEWAYS, Node};
 use crate::demo::snapshot::{Snapshot, Unmet, require};
 use crate::net::cluster::host_of;
 use crate::net::lab::Lab;
@@ -10,6 +9,7 @@ use crate::net::race::is_home;
 use crate::net::scenarios::NEW_CLUSTER;
 use crate::net::topology::{Host, SIDES};
 use crate::net::{bgp, ospf, routers};
+use crate::reference::{GATEWAYS, Node};
 use crate::waiting::{self, WaitLimits};
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -1,10 +1,10 @@
 //! What happened when during a row: the counts for its result, and a file for whoever looks for a cause.
 
 use super::measured::Notice;
-use crate::demo::cluster::GATEWAYS;
 use crate::demo::snapshot::{Snapshot, verdict_name};
 use crate::net::lab::Lab;
 use crate::net::site::{self, ReturnRoutes};
+use crate::reference::GATEWAYS;
 use anyhow::Context;
 use rustix::time::{ClockId, clock_gettime};
 use std::collections::BTreeSet;

@@ -1,8 +1,8 @@
 //! Collects the event history of each node during the run, because a reply has only the newest events.
 
 use super::recorder::Recorder;
-use crate::demo::cluster::Node;
 use crate::history::{Event, Line};
+use crate::reference::Node;
 use anyhow::Context;
 use arbiter_proto::v1::{Asking, HistoryRequest};
 use std::collections::BTreeMap;

@@ -3,7 +3,6 @@
 use super::nemesis::Targets;
 use super::operators;
 use super::recorder::{Recorder, put};
-use crate::demo::cluster::Node;
 use crate::history::Truth;
 use crate::net::cluster::host_of;
 use crate::net::faults::instance_of;
@@ -11,6 +10,7 @@ use crate::net::machine::Service;
 use crate::net::scenarios::counted;
 use crate::net::topology::Host;
 use crate::net::{small_disk, wall_clock};
+use crate::reference::Node;
 use crate::waiting::LOOK_EVERY;
 use rustix::process::{Pid, Signal, kill_process};
 use std::process::ExitStatus;

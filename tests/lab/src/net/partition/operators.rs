@@ -1,8 +1,8 @@
 //! Simulated operators: each sends one request at a time, to any node, and later withdraws the change that it made.
 
 use super::recorder::Recorder;
-use crate::demo::cluster::{GATEWAYS, Node};
 use crate::history::{Answer, Asked, Invoke, Line, Return};
+use crate::reference::{GATEWAYS, Node};
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{
     Asking, Drain, OperateRequest, PauseCluster, Pin, Readmit, ResumeCluster, StatusRequest, Switchover,

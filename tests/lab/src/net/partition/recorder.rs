@@ -1,9 +1,9 @@
 //! Records the actual state of the lab and writes the history.
 
-use crate::demo::cluster::GATEWAYS;
 use crate::history::{Line, Truth, Writer};
 use crate::net::cluster::host_of;
 use crate::net::lab::Lab;
+use crate::reference::GATEWAYS;
 use anyhow::Context;
 use std::collections::BTreeSet;
 use std::convert::Infallible;

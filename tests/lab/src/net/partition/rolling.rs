@@ -3,9 +3,9 @@
 use super::injected::{End, Injected, end_within, signal};
 use super::nemesis::{Targets, take_slot_when_all_up};
 use super::recorder::{Recorder, put};
-use crate::demo::cluster::Node;
 use crate::net::cluster::host_of;
 use crate::net::machine::Service;
+use crate::reference::Node;
 use crate::waiting::LOOK_EVERY;
 use anyhow::Context;
 use std::time::Duration;

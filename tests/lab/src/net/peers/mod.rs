@@ -10,7 +10,7 @@ use super::machine::{Machine, Service};
 use super::shared_address::{ALLOCATION, SECONDARY};
 use super::site::SiteSide;
 use super::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT, Host, SIDES, Side};
-use crate::demo::cluster::{GATEWAYS, Gateway};
+use crate::reference::{GATEWAYS, Gateway};
 use crate::world::ON_PREMISES;
 use anyhow::Context;
 use clap::ValueEnum;

@@ -4,7 +4,7 @@
 //! started a gateway, the state of that gateway counts as unknown. Then a move away from it, or to its own home, is never wrong.
 
 use crate::calllog::{CallRecord, Outcome};
-use crate::demo::cluster::{GATEWAYS, Gateway, Node, gateway_of_interface};
+use crate::reference::{GATEWAYS, Gateway, Node, gateway_of_interface};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Callers whose calls arrive within this time count as simultaneous. A script needs about as long for a call, its answer and the next

@@ -2,7 +2,6 @@
 
 use super::run::Race;
 use crate::calllog::CallRecord;
-use crate::demo::cluster::{GATEWAYS, Node};
 use crate::demo::snapshot::{Snapshot, Unmet, require};
 use crate::net::cluster::host_of;
 use crate::net::lab::Lab;
@@ -10,6 +9,7 @@ use crate::net::peers::Peer;
 use crate::net::scenarios::{Case, CaseRun};
 use crate::net::shared_address::ALLOCATION;
 use crate::net::site;
+use crate::reference::{GATEWAYS, Node};
 use crate::waiting::{self, LOOK_EVERY, WaitLimits};
 use crate::world::{Destination, InstanceState, ON_PREMISES, Target};
 use std::sync::atomic::Ordering;

@@ -3,13 +3,13 @@
 use super::case_run::{BAD_LINE, CaseRun, failover_change};
 use super::detours::until_alarm;
 use super::upload::Upload;
-use crate::demo::cluster::GATEWAYS;
 use crate::demo::snapshot::{require, route};
 use crate::net::cluster::PORT;
 use crate::net::exec;
 use crate::net::faults::Zone;
 use crate::net::routers;
 use crate::net::topology::{Host, SIDES};
+use crate::reference::GATEWAYS;
 use anyhow::Context;
 use std::time::Duration;
 

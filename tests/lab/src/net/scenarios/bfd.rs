@@ -1,10 +1,10 @@
 //! BFD sessions through real tunnels. While a tunnel works, its session must not end.
 
 use super::case_run::CaseRun;
-use crate::demo::cluster::Node;
 use crate::net::machine::Service;
 use crate::net::routers;
 use crate::net::topology::{Host, SIDES};
+use crate::reference::Node;
 use anyhow::Context;
 use arbiter_proto::v1::Verdict;
 use rustix::process::Signal;

@@ -3,9 +3,9 @@
 //! The routers of the branches are on the host `internet`. Each has an interface and a routing table of its own.
 
 use super::case_run::CaseRun;
-use crate::demo::cluster::GATEWAYS;
 use crate::demo::snapshot::{require, route};
 use crate::net::topology::{Host, SIDES};
+use crate::reference::GATEWAYS;
 use crate::world::{Destination, Target};
 use anyhow::Context;
 use arbiter_proto::v1::ApplyPolicy;

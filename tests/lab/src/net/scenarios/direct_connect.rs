@@ -3,12 +3,12 @@
 use super::case_run::{BAD_LINE, CaseRun};
 use super::detours::until_alarm;
 use super::planned::switchover;
-use crate::demo::cluster::{GATEWAYS, Node};
 use crate::demo::snapshot::{Snapshot, Unmet, probe, require, route};
 use crate::net::faults::{FaultName, FaultOrder, Zone};
 use crate::net::private_line::{PATH, VGW};
 use crate::net::site;
 use crate::net::topology::Host;
+use crate::reference::{GATEWAYS, Node};
 use crate::world::{Destination, TABLE_1, Target};
 use anyhow::Context;
 use arbiter_proto::v1::{ProbeStatus, Verdict};

@@ -42,8 +42,13 @@ struct Order {
 impl Target {
     /// Starts a listener on a free port of the loopback interface.
     pub fn start() -> io::Result<Self> {
+        Self::start_at([127, 0, 0, 1])
+    }
+
+    /// The same at another address of the loopback network.
+    pub fn start_at(ip: [u8; 4]) -> io::Result<Self> {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
-        socket.bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into())?;
+        socket.bind(&SocketAddr::from((ip, 0)).into())?;
         socket.listen(BACKLOG)?;
         socket.set_nonblocking(true)?;
         let listener = TcpListener::from_std(socket.try_clone()?.into())?;

@@ -2,9 +2,9 @@
 //! `arbiterd`. An unexpected exit is an error.
 
 use crate::bound::{Starter, bound};
-use crate::demo::cluster::Node;
 use crate::process::Process;
 use crate::programs;
+use crate::reference::Node;
 use anyhow::Context;
 use rustix::process::{Pid, Signal};
 use std::collections::BTreeMap;
