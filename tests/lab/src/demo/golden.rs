@@ -6,7 +6,7 @@
 
 use super::outcome::Step;
 use super::page;
-use super::redact::{redacted, without_leader};
+use super::redact::redacted;
 use crate::loopback::Addresses;
 use crate::reference::{GATEWAY_1, Node};
 use crate::waiting::LOOK_EVERY;
@@ -69,18 +69,18 @@ impl GoldenOutput {
         Ok(Self { program, endpoints: addresses.endpoints(), page, save_pages, bless })
     }
 
-    /// Runs the commands until their output is as expected. `elected` is the leader if it can differ from run to run.
-    pub async fn check(&self, step: Step, elected: Option<Node>) -> anyhow::Result<()> {
+    /// Runs the commands until their output is as expected.
+    pub async fn check(&self, step: Step) -> anyhow::Result<()> {
         let known = expected(step).with_context(|| format!("{} has no expected output", step.name()))?;
         if let Some(folder) = &self.bless {
-            let text = self.steady(step, elected).await?;
+            let text = self.steady(step).await?;
             let path = folder.join(format!("{}.txt", step.name()));
             return std::fs::write(&path, text)
                 .with_context(|| format!("{} can't be written", path.display()));
         }
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            let text = self.output(step, elected).await?;
+            let text = self.output(step).await?;
             if text == known {
                 return Ok(());
             }
@@ -95,12 +95,12 @@ impl GoldenOutput {
     }
 
     /// The output, as soon as it has stayed the same for a while.
-    async fn steady(&self, step: Step, elected: Option<Node>) -> anyhow::Result<String> {
+    async fn steady(&self, step: Step) -> anyhow::Result<String> {
         let deadline = Instant::now() + TIMEOUT;
         let (mut newest, mut looks) = (String::new(), 0);
         while looks < STEADY_LOOKS {
             anyhow::ensure!(Instant::now() < deadline, "the output of arbiterctl keeps changing:\n{newest}");
-            let text = self.output(step, elected).await?;
+            let text = self.output(step).await?;
             looks = if text == newest { looks + 1 } else { 0 };
             newest = text;
             sleep(LOOK_EVERY).await;
@@ -109,11 +109,7 @@ impl GoldenOutput {
     }
 
     /// The output and the exit codes of all commands, without the parts that differ from run to run.
-    async fn output(&self, step: Step, elected: Option<Node>) -> anyhow::Result<String> {
-        let comparable = |text: &str| {
-            let text = redacted(text);
-            elected.map_or_else(|| text.clone(), |leader| without_leader(&text, leader.name()))
-        };
+    async fn output(&self, step: Step) -> anyhow::Result<String> {
         let mut output = String::new();
         for words in COMMANDS {
             let asked = tokio::time::timeout(COMMAND_TIMEOUT, self.command(words).output());
@@ -123,7 +119,7 @@ impl GoldenOutput {
                 .with_context(|| format!("arbiterctl {name} does not end within {COMMAND_TIMEOUT:?}"))?;
             let said = said.with_context(|| format!("{} can't be run", self.program.display()))?;
             let code = said.status.code().with_context(|| format!("arbiterctl {name} was killed"))?;
-            let text = comparable(&String::from_utf8_lossy(&said.stdout));
+            let text = redacted(&String::from_utf8_lossy(&said.stdout));
             output += &format!("$ arbiterctl {name}      # exit code {code}\n\n{text}\n");
         }
         let html = page::fetch(self.page).await?;
@@ -132,7 +128,7 @@ impl GoldenOutput {
             let saved = std::fs::create_dir_all(folder).and_then(|()| std::fs::write(&path, &html));
             saved.with_context(|| format!("{} can't be written", path.display()))?;
         }
-        Ok(format!("{output}# the status page\n\n{}", comparable(&page::words(&html)?)))
+        Ok(format!("{output}# the status page\n\n{}", redacted(&page::words(&html)?)))
     }
 
     fn command(&self, words: &[&str]) -> Command {

@@ -20,8 +20,13 @@ static RULES: LazyLock<Vec<(Regex, &'static str)>> = LazyLock::new(|| {
         (r"\b\d+(\.\d+)?(ms|s|m|h|d)(\d+(s|m|h))*\b", "TIME"),
         (r"\b[0-9a-f]{32}\b", "ID"),
         (r"\b(term|epoch|log index) \d+\b", "$1 N"),
-        (r"\b(intent|LAST CALL|UNSETTLED) +\d+\.\d+\b", "$1 N"),
+        (r"\b(intent|UNSETTLED) +\d+\.\d+\b", "$1 N"),
         (r"\(\d+\.\d+, for TIME\)", "(N, for TIME)"),
+        // A busy machine can cause an election at any time.
+        (r"(LEADER +|VIEW +of |Leader: )(strongswan-1|strongswan-2|witness)\b", "${1}THE-LEADER"),
+        // Each leader shows only the calls that it has made itself.
+        (r"LAST CALL .*\n", ""),
+        (r"\n{3,}", "\n\n"),
         // Any node can have been the leader when an older entry was written.
         (r", by (strongswan-1|strongswan-2|witness)\n", ", by ONE-OF-THEM\n"),
         // In the demo, this changes within seconds.
@@ -42,14 +47,6 @@ pub(super) fn redacted(page: &str) -> String {
     newest_entries(&text)
 }
 
-/// Replaces the leader's name where it stands for the leader. Used if any node can have been elected.
-pub(super) fn without_leader(page: &str, leader: &str) -> String {
-    let named = [("LEADER  ", ","), ("of ", " at WHEN"), ("Leader: ", ".")];
-    named.into_iter().fold(page.to_owned(), |text, (before, after)| {
-        text.replace(&format!("{before}{leader}{after}"), &format!("{before}THE-LEADER{after}"))
-    })
-}
-
 /// Removes the older entries from the history of `explain`.
 fn newest_entries(page: &str) -> String {
     const HEADING: &str = "BEFORE, newest last\n";
@@ -68,12 +65,12 @@ mod tests {
 
     #[test]
     fn what_differs_is_replaced_and_what_matters_stays() {
-        assert_eq!(RULES.len(), 13, "every pattern is valid");
+        assert_eq!(RULES.len(), 16, "every pattern is valid");
         for (page, expected) in [
             ("FOR    EC2\n2m11s  eni-2d75e606\n", "FOR  EC2\nTIME  eni-2d75e606\n"),
             ("LINES      a 0.4% loss, 1.2ms\n           b unknown\nPROBLEMS   none\n", "PROBLEMS  none\n"),
             ("called at +12ms: under way", "called at +TIME: under way"),
-            ("LAST CALL  17.4 private-1: tunnel-1", "LAST CALL N private-1: tunnel-1"),
+            ("UNSETTLED  17.4 private-1\nLAST CALL  17.3 private-2\n", "UNSETTLED N private-1\n"),
             ("nobody knows yet (17.4, for 118ms)", "nobody knows yet (N, for TIME)"),
             ("witness, term 3, epoch 17; 3 of 3 voters", "witness, term N, epoch N; 3 of 3 voters"),
             ("EXAMINED   3 nodes, 4.1s ago: nothing found\nCLUSTER    demo\n", "CLUSTER  demo\n"),
@@ -98,6 +95,6 @@ mod tests {
     fn a_replaced_leader_keeps_its_name_as_a_gateway() {
         let page = "LEADER  strongswan-2, term N\nstrongswan-2  Up\nVIEW  of strongswan-2 at WHEN\n";
         let expected = "LEADER  THE-LEADER, term N\nstrongswan-2  Up\nVIEW  of THE-LEADER at WHEN\n";
-        assert_eq!(without_leader(page, "strongswan-2"), expected);
+        assert_eq!(redacted(page), expected);
     }
 }

@@ -92,17 +92,26 @@ impl<'a> Runner<'a> {
         waiting::hold(how_long, look, async || self.env.launcher.check()).await
     }
 
-    /// Waits until everything is healthy and `leader` is the leader. Requests leadership transfers as an operator does.
+    /// Waits until everything is healthy and `leader` is the leader.
     pub async fn until_healthy_under(&self, leader: Node) -> anyhow::Result<()> {
+        self.until_under(
+            leader,
+            "everything is healthy and every route is on its home path",
+            Snapshot::check_healthy,
+        )
+        .await
+    }
+
+    /// Waits until `seen` names this leader. Requests leadership transfers as an operator does.
+    pub async fn until_under(
+        &self,
+        leader: Node,
+        what: &str,
+        seen: fn(&Snapshot) -> Result<Node, Unmet>,
+    ) -> anyhow::Result<()> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            let leads = self
-                .until(
-                    "everything is healthy and every route is on its home path",
-                    true,
-                    Snapshot::check_healthy,
-                )
-                .await?;
+            let leads = self.until(what, true, seen).await?;
             if leads == leader {
                 return Ok(());
             }
@@ -116,7 +125,7 @@ impl<'a> Runner<'a> {
             }
             // The answer does not matter, only the result. A third node may have been elected meanwhile.
             let settled = self.until_within("another node is the leader", ASK_AGAIN, |snapshot| {
-                let leads_now = snapshot.check_healthy()?;
+                let leads_now = seen(snapshot)?;
                 if leads_now == leads { Err(format!("{leads} is still the leader").into()) } else { Ok(()) }
             });
             if let Err(error) = settled.await {

@@ -10,7 +10,7 @@ use crate::world::InstanceState;
 use std::time::Duration;
 
 /// How long to verify that there is no second stop: longer than the time after which a dead gateway is stopped.
-const NO_SECOND_STOP: Duration = Duration::from_secs(4);
+const NO_SECOND_STOP: Duration = Duration::from_secs(7);
 
 pub(super) async fn dies(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()> {
     runner.until_healthy_under(Node::Witness).await?;
@@ -37,7 +37,7 @@ pub(super) async fn dies(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()>
     // The call that stops the gateway may have been sent already.
     runner.check_calls(&[GATEWAY_1.route_to(GATEWAY_2)], FurtherCalls::ForNextStep)?;
     runner.say(&times.to_string());
-    env.golden.check(Step::GatewayDead, None).await
+    env.golden.check(Step::GatewayDead).await
 }
 
 pub(super) async fn restarts(runner: &Runner<'_>) -> anyhow::Result<()> {
@@ -46,7 +46,7 @@ pub(super) async fn restarts(runner: &Runner<'_>) -> anyhow::Result<()> {
         require(state == Some(InstanceState::Stopping), || "it is not stopping".to_owned())
     });
     let read = match stopping.await {
-        Ok(()) => runner.env.golden.check(Step::GatewayRestart, None).await,
+        Ok(()) => runner.env.golden.check(Step::GatewayRestart).await,
         failed => failed,
     };
     runner.env.hold_stop(GATEWAY_1, false)?;
@@ -82,7 +82,7 @@ pub(super) async fn comes_home(runner: &Runner<'_>) -> anyhow::Result<()> {
         })
         .await?;
     runner.check_calls(&[GATEWAY_1.route_to(GATEWAY_1)], FurtherCalls::Forbidden)?;
-    runner.env.golden.check(Step::GatewayHome, None).await
+    runner.env.golden.check(Step::GatewayHome).await
 }
 
 fn at_most_one_stop(snapshot: &Snapshot) -> Result<(), Unmet> {

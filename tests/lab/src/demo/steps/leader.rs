@@ -55,7 +55,7 @@ pub(super) async fn run(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()> 
         calls.len()
     );
     runner.check_accepted(&calls)?;
-    env.golden.check(Step::LeaderKilled, Some(new)).await?;
+    env.golden.check(Step::LeaderKilled).await?;
 
     runner.say(&format!("Now {old} starts again, and tunnel 1 answers again."));
     env.launcher.start(old)?;
@@ -66,8 +66,8 @@ pub(super) async fn run(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()> 
 }
 
 /// Cuts tunnel 1, and returns the leader's call for it while that call is under way. On a very busy machine, the commit can take
-/// longer than the dispatch window. Then the leader sends nothing and issues the move again. In this case, everything is repaired
-/// and tried again.
+/// longer than the dispatch window. Then the leader sends nothing and issues the move again. Or another node has been elected.
+/// In both cases, everything is repaired and tried again.
 async fn first_call(runner: &Runner<'_>, leader: Node, fault: bool) -> anyhow::Result<CallRecord> {
     let env = runner.env;
     for tries in 1..=TRIES {
@@ -93,15 +93,11 @@ async fn first_call(runner: &Runner<'_>, leader: Node, fault: bool) -> anyhow::R
             env.endpoint.faults().remove(id);
         }
         let (call, cause) = called?;
-        anyhow::ensure!(
-            call.caller.as_deref() == Some(leader.access_key()),
-            "this call does not come from the leader: {call:?}"
-        );
-        if cause == "failover" {
+        if call.caller.as_deref() == Some(leader.access_key()) && cause == "failover" {
             return Ok(call);
         }
         runner.say(&format!(
-            "This call is not a first attempt (rule `{cause}`). Attempt {tries} of {TRIES} failed."
+            "This call is not a first attempt of {leader} (rule `{cause}`). Attempt {tries} of {TRIES} failed."
         ));
         env.set_faults(|faults| faults.repair()).await?;
         runner.until("private-1 points at strongswan-1 again", true, Snapshot::check_healthy).await?;
@@ -110,7 +106,9 @@ async fn first_call(runner: &Runner<'_>, leader: Node, fault: bool) -> anyhow::R
             FurtherCalls::Forbidden,
         )?;
     }
-    anyhow::bail!("this machine is too busy: the leader's commits take longer than the dispatch window")
+    anyhow::bail!(
+        "this machine is too busy: commits take longer than the dispatch window, or the leader keeps changing"
+    )
 }
 
 /// Fails if a call requests anything but the move to gateway 2.

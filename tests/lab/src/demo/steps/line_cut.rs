@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// How long the cut lasts after both gateways have detected it: longer than a route move takes, and longer than the time after
 /// which a dead gateway is stopped.
-const CUT_LASTS: Duration = Duration::from_secs(5);
+const CUT_LASTS: Duration = Duration::from_secs(7);
 /// The fewest read calls that the leader must make meanwhile. It reads the route tables every second.
 const DESCRIBES_LEAST: usize = 2;
 
@@ -44,22 +44,21 @@ async fn under(runner: &Runner<'_>, leader: Node, fault: bool) -> anyhow::Result
         sees_the_cut(snapshot.status(Node::Witness)?)
     });
     still.await?;
-    if leader == Node::Witness {
-        env.golden.check(Step::LineCut, None).await?;
-    }
 
     let calls = env.endpoint.calls().since(mark);
     anyhow::ensure!(calls.complete, "EC2's log has dropped calls, so this step can't be checked");
+    // A busy machine can cause an election at any time. Nothing may change under the next leader either.
+    let leads_now = runner.until("a node leads", fault, leader_of).await?;
+    if leads_now != leader {
+        runner.say(&format!("Meanwhile {leads_now} has become the leader."));
+    }
+
+    let leaders = [leader, leads_now].map(|node| Some(node.access_key()));
     let describes = calls.calls.iter().filter(|call| !call.mutating);
-    let by_leader = describes.filter(|call| call.caller.as_deref() == Some(leader.access_key())).count();
+    let by_leader = describes.filter(|call| leaders.contains(&call.caller.as_deref())).count();
     anyhow::ensure!(
         by_leader >= DESCRIBES_LEAST,
-        "the leader, {leader}, read EC2's state only {by_leader} times, so it may not have been working"
-    );
-    let leads = env.look(mark)?.leader();
-    anyhow::ensure!(
-        leads == Some(leader),
-        "{leader} was the leader when the connection was cut; now it is {leads:?}"
+        "the leader read EC2's state only {by_leader} times, so it may not have been working"
     );
     runner.check_calls(&[], FurtherCalls::Forbidden)?;
     runner.say(&format!(
@@ -67,6 +66,12 @@ async fn under(runner: &Runner<'_>, leader: Node, fault: bool) -> anyhow::Result
          has moved and no gateway was stopped. The leader has read EC2's state {by_leader} times.",
         CUT_LASTS.as_secs()
     ));
+
+    if leader == Node::Witness {
+        // A gateway as the leader would also warn that it can't reach the other one.
+        runner.until_under(leader, "a node leads", leader_of).await?;
+        env.golden.check(Step::LineCut).await?;
+    }
     env.set_faults(|faults| faults.repair()).await?;
     runner
         .until("the connection works again", true, |snapshot| {
@@ -75,6 +80,10 @@ async fn under(runner: &Runner<'_>, leader: Node, fault: bool) -> anyhow::Result
         })
         .await?;
     Ok(())
+}
+
+fn leader_of(snapshot: &Snapshot) -> Result<Node, Unmet> {
+    snapshot.leader_status().map(|(leader, _)| leader)
 }
 
 /// Fails unless, for this node, each gateway reports that the other is Down, and both reports are fresh. Reports that can't be

@@ -35,5 +35,5 @@ pub(super) async fn run(runner: &Runner<'_>) -> anyhow::Result<()> {
     runner.check_accepted(&calls)?;
     // The witness carries no traffic. So no leader is lost when a gateway dies.
     runner.until_healthy_under(Node::Witness).await?;
-    runner.env.golden.check(Step::Start, None).await
+    runner.env.golden.check(Step::Start).await
 }

@@ -25,7 +25,7 @@ pub(super) async fn cut(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()> 
     let times = seen.await?;
     runner.check_calls(&[GATEWAY_1.route_to(GATEWAY_2)], FurtherCalls::Forbidden)?;
     runner.say(&times.to_string());
-    env.golden.check(Step::TunnelCut, None).await
+    env.golden.check(Step::TunnelCut).await
 }
 
 pub(super) async fn heal(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()> {
@@ -37,7 +37,7 @@ pub(super) async fn heal(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()>
     }
     runner.until("private-1 points at strongswan-1 again", fault, Snapshot::check_healthy).await?;
     runner.check_calls(&[GATEWAY_1.route_to(GATEWAY_1)], FurtherCalls::Forbidden)?;
-    runner.env.golden.check(Step::TunnelHeal, None).await
+    runner.env.golden.check(Step::TunnelHeal).await
 }
 
 /// Fails unless the route points at gateway 2 in EC2's table and in the leader's state, and no call is unsettled.
