@@ -98,7 +98,7 @@ page_fits() {
 }
 
 completion_works() {
-    scripts/lab packages --clients && scripts/completion-test "$(target_folder)/debug/arbiterctl"
+    scripts/lab packages --clients && scripts/internal/completion-test "$(target_folder)/debug/arbiterctl"
 }
 
 # What is killed without a word leaves nothing behind but its folder, and `down` takes that away.

@@ -67,8 +67,8 @@ class Installation:
         return on("operator", *command.split(), cwd=self.folder, env=self.environment, **more)
 
     def follow(self, heading: str, *changes: str) -> str:
-        """Runs the first block of commands under a heading of docs/deploying.md, with changes as in scripts/manual.bash."""
-        words = ("bash", "-euc", 'source scripts/manual.bash; step docs/deploying.md "$1" 1 "${@:2}"', "-", heading, *changes)
+        """Runs the first block of commands under a heading of docs/deploying.md, with changes as in scripts/internal/manual.bash."""
+        words = ("bash", "-euc", 'source scripts/internal/manual.bash; step docs/deploying.md "$1" 1 "${@:2}"', "-", heading, *changes)
         commands = run(*words, cwd=systems.REPOSITORY)
         return on("operator", "bash", "-euo", "pipefail", "-c", commands, cwd=self.folder, env=self.environment)
 

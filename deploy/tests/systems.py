@@ -190,13 +190,14 @@ class System:
         return file
 
     def switch_on(self):
-        become = 'source scripts/container.bash; remove_cgroups "$1"; become_container "$@"'
+        become = 'source scripts/internal/container.bash; remove_cgroups "$1"; become_container "$@"'
         words = ["bash", "-euc", become, "-", self.container, self.root]
         with open(self.root.parent / "console", "a") as console:
             self.parent = subprocess.Popen(words, cwd=REPOSITORY, stdin=subprocess.DEVNULL, stdout=console, stderr=console)
 
     def first_process(self) -> str:
-        return run("bash", "-c", 'source scripts/container.bash; first_process "$1"', "-", str(self.parent.pid), cwd=REPOSITORY).strip()
+        script = 'source scripts/internal/container.bash; first_process "$1"'
+        return run("bash", "-c", script, "-", str(self.parent.pid), cwd=REPOSITORY).strip()
 
     def entrance(self) -> list[str]:
         """The words before a command that is to run in the system."""
@@ -266,4 +267,4 @@ class System:
                 self.parent.kill()
             self.parent.wait()
         if self.parent:
-            run("bash", "-euc", 'source scripts/container.bash; remove_cgroups "$1"', "-", self.container, cwd=REPOSITORY)
+            run("bash", "-euc", 'source scripts/internal/container.bash; remove_cgroups "$1"', "-", self.container, cwd=REPOSITORY)

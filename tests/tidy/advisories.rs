@@ -1,7 +1,7 @@
 //! No version in Cargo.lock has an advisory in the RustSec database, except for those that `deny.toml` waives.
 //!
 //! The database is a Git repository, and some machines reach only package registries. So `advisories.toml` has an extract for the crates in
-//! Cargo.lock. `scripts/advisories` updates it. Only `cargo deny` knows newer advisories: `scripts/verify --online` asks it.
+//! Cargo.lock. `scripts/internal/advisories` updates it. Only `cargo deny` knows newer advisories: `scripts/verify --online` asks it.
 
 use crate::repository::{self, field};
 use crate::sources;
@@ -79,7 +79,7 @@ fn no_pinned_version_has_a_known_advisory() {
         .collect();
     if !unscreened.is_empty() {
         println!(
-            "NOT CHECKED for advisories, new since the extract was made: {unscreened:?}; run scripts/advisories"
+            "NOT CHECKED for advisories, new since the extract was made: {unscreened:?}; run scripts/internal/advisories"
         );
     }
 }

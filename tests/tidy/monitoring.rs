@@ -104,9 +104,12 @@ fn tests_of_alerts(alarms: &Path) -> String {
 
 /// What `promtool` says about a file that it refuses.
 fn promtool(words: &[&str], file: &Path) -> Result<(), String> {
-    let script = repository::top().join("scripts/promtool");
-    let found = Command::new(&script).stderr(Stdio::inherit()).output().expect("scripts/promtool can be run");
-    assert!(found.status.success(), "promtool is missing: run scripts/promtool and do what it says");
+    let script = repository::top().join("scripts/internal/promtool");
+    let found = Command::new(&script)
+        .stderr(Stdio::inherit())
+        .output()
+        .expect("scripts/internal/promtool can be run");
+    assert!(found.status.success(), "promtool is missing: run scripts/internal/promtool and do what it says");
     let program = String::from_utf8(found.stdout).expect("a path in UTF-8");
     let output = Command::new(program.trim()).args(words).arg(file).output().expect("promtool can be run");
     let said = [output.stdout, output.stderr].concat();

@@ -23,18 +23,18 @@ impl Drop for Moto {
     }
 }
 
-/// The server program: `MOTO_SERVER`, or the one that `scripts/python-venv moto` installs. The test is never skipped, because
+/// The server program: `MOTO_SERVER`, or the one that `scripts/internal/python-venv moto` installs. The test is never skipped, because
 /// without moto only the lab's own endpoint would be tested.
 fn program() -> PathBuf {
     if let Some(path) = std::env::var_os("MOTO_SERVER") {
         return path.into();
     }
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/python-venv");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/internal/python-venv");
     let made = Command::new(script).arg("moto").stderr(Stdio::inherit()).output();
     let made = made.unwrap_or_else(|err| panic!("{script} can't be run: {err}"));
     assert!(
         made.status.success(),
-        "moto is missing: run `scripts/python-venv moto` and do what it says (it needs python3 with venv, and the package index once), or set MOTO_SERVER to a moto_server program"
+        "moto is missing: run `scripts/internal/python-venv moto` and do what it says (it needs python3 with venv, and the package index once), or set MOTO_SERVER to a moto_server program"
     );
     PathBuf::from(String::from_utf8(made.stdout).unwrap().trim()).join("bin/moto_server")
 }

@@ -113,12 +113,12 @@ fn a_silent_witness_is_named_in_the_banner_and_a_dead_leader_is_none() {
     assert!(status.leader.is_empty() && status.members.iter().all(|member| member.role != "leader"));
 }
 
-/// `scripts/promtool` finds or builds it. The test is never skipped, because only promtool knows all of Prometheus' conventions.
+/// `scripts/internal/promtool` finds or builds it. The test is never skipped, because only promtool knows all of Prometheus' conventions.
 fn promtool() -> PathBuf {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/promtool");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/internal/promtool");
     let found = Command::new(script).stderr(Stdio::inherit()).output();
     let found = found.unwrap_or_else(|error| panic!("{script} can't be run: {error}"));
-    assert!(found.status.success(), "promtool is missing: run scripts/promtool and do what it says");
+    assert!(found.status.success(), "promtool is missing: run scripts/internal/promtool and do what it says");
     PathBuf::from(String::from_utf8(found.stdout).unwrap().trim())
 }
 

@@ -17,12 +17,14 @@ struct Prometheus {
 impl Prometheus {
     /// The rules are those of users, but no alert waits for longer than three seconds.
     async fn start(cluster: &Cluster) -> Self {
-        let found =
-            Command::new(format!("{TOP}/scripts/promtool")).arg("--server").stderr(Stdio::inherit()).output();
+        let found = Command::new(format!("{TOP}/scripts/internal/promtool"))
+            .arg("--server")
+            .stderr(Stdio::inherit())
+            .output();
         let found = found.await.unwrap();
         assert!(
             found.status.success(),
-            "Prometheus is missing: run `scripts/promtool --server` and do what it says"
+            "Prometheus is missing: run `scripts/internal/promtool --server` and do what it says"
         );
         let (folder, address) = (cluster.folder(), node_address());
         for name in ["prometheus-alarms.yaml", "prometheus-nodes.yaml"] {

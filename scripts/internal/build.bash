@@ -1,6 +1,6 @@
 # Finds cargo, and builds and finds this project's programs. Scripts that need them load this file.
 
-say() { echo "scripts/${0##*/}: $*" >&2; }
+say() { echo "scripts/${0##*scripts/}: $*" >&2; }
 
 # require_cargo: finds it also for a user whose shell does not have it in PATH.
 require_cargo() {
