@@ -55,7 +55,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// The most clusters at once. With more of them, a small machine becomes so slow that tests fail.
 ///
 /// This limits `cargo test`. nextest has a process for each test, so `.config/nextest.toml` has the same limit.
-static ROOM: Semaphore = Semaphore::const_new(2);
+static ROOM: Semaphore = Semaphore::const_new(3);
 
 pub const ONE: Node = Node::One;
 pub const TWO: Node = Node::Two;

@@ -1,0 +1,120 @@
+"""The command line of scripts/test: chooses the steps, runs them, and gives the verdict."""
+
+import argparse
+import signal
+from pathlib import Path
+
+from . import report
+from .nextest import Counts
+from .record import clean_commit
+from .run import Run
+from .step import Needs, Stage, Step, keep_steps, steps_of
+
+INTERRUPTED = 128 + signal.SIGINT
+
+PARSER = argparse.ArgumentParser(
+    prog="scripts/test",
+    description="Runs the quick gate, which each change must pass (docs/internals/tests.md). The exit code is 0 only if all steps pass.",
+    epilog="Needs the Rust toolchain, Python 3.11, apt, and the package registries once. Needs no AWS account.",
+)
+PARSER.add_argument("--release", action="store_true", help="run the release gate: all steps that have not passed at this commit yet")
+PARSER.add_argument("--only", action="append", default=[], metavar="STEP", help="run this step or group, of either gate; can be repeated")
+PARSER.add_argument("--quick", action="store_true", help="the same as --only tests --only verify")
+PARSER.add_argument("--list", action="store_true", help="show the steps with their groups and commands, and run nothing")
+PARSER.add_argument("--built", action="store_true", help="don't build or install; use the existing programs")
+PARSER.add_argument("--without-root", action="store_true", help="skip the tests that need root")
+PARSER.add_argument("--without-lab", action="store_true", help="skip the tests that need root or namespaces")
+
+
+class Options(argparse.Namespace):
+    release: bool
+    only: list[str]
+    quick: bool
+    list: bool
+    built: bool
+    without_root: bool
+    without_lab: bool
+
+    def machine(self) -> Needs:
+        if self.without_lab:
+            return Needs.NOTHING
+        return Needs.NAMESPACES if self.without_root else Needs.ROOT
+
+    def names(self) -> set[str]:
+        return {*self.only, *(["tests", "verify"] if self.quick else [])}
+
+    def proves_commit(self) -> bool:
+        """Existing programs may be those of another commit, and a step with skipped tests has not passed."""
+        return not self.built and self.machine() == Needs.ROOT
+
+
+def choose(options: Options, quick: list[Stage], release: list[Stage]) -> list[Stage]:
+    names = options.names()
+    stages = quick + release if names or options.release else quick
+    if unknown := names - {name for step in steps_of(stages) for name in (step.name, step.group)}:
+        PARSER.error(f"unknown step {', '.join(sorted(unknown))}: `scripts/test --release --list` shows all steps")
+
+    def is_chosen(step: Step) -> bool:
+        if names & {step.name, step.group}:
+            return True
+        return not options.built if step.prepares else not names
+
+    return keep_steps(stages, is_chosen)
+
+
+def take(run: Run, stages: list[Stage]) -> int:
+    """Returns the exit code."""
+    try:
+        run.take(stages)
+        code = 1 if run.failures() or not run.results else 0
+    except KeyboardInterrupt:
+        print("interrupted")
+        code = INTERRUPTED
+
+    if run.failures():
+        print("what failed:", *map(report.failure_text, run.failures()), sep="\n")
+    return code
+
+
+def run_steps(run: Run, stages: list[Stage], machine: Needs) -> int:
+    tests = [step for step in steps_of(stages) if not step.prepares]
+    skipped = [step for step in tests if step.needs > machine]
+    if skipped and skipped == tests:
+        PARSER.error("these options skip every step")
+    for step in skipped:
+        print(report.row(step.name, "skipped", None, f"needs {step.needs.name.lower()}"))
+
+    code = take(run, keep_steps(stages, lambda step: step.needs <= machine))
+    print(run.counts() + Counts(skipped=len(skipped)))
+    return code
+
+
+def run_release(run: Run, stages: list[Stage], commit: str) -> int:
+    def is_open(step: Step) -> bool:
+        return not run.record.has_passed(step.name, commit)
+
+    code = take(run, keep_steps(stages, lambda step: step.prepares or is_open(step)))
+
+    steps = steps_of(stages)
+    left = sum(map(is_open, steps))
+    print(report.table(steps, run.record, commit))
+    print(f"{len(steps) - left} of {len(steps)} steps have passed" + (". The same command runs the others" if left else ""))
+    return code or (1 if left else 0)
+
+
+def main(options: Options, quick: list[Stage], release: list[Stage], target: Path) -> int:
+    stages = choose(options, quick, release)
+    if options.list:
+        for step in steps_of(stages):
+            print(f"{step.name:<24} {step.group or '':<11} {step.command}")
+        return 0
+
+    commit = clean_commit() if options.proves_commit() else None
+    if not options.release:
+        return run_steps(Run(target, commit), stages, options.machine())
+
+    if options.names() or not options.proves_commit():
+        PARSER.error("--release leaves nothing out, so it takes no other option. --only alone runs and records a single step")
+    if commit is None:
+        PARSER.error("--release tests a commit: run it in a Git repository in which `git status` shows no change")
+    return run_release(Run(target, commit), stages, commit)

@@ -1,0 +1,99 @@
+"""The quick gate: each kind of proof once, within 15 minutes after the build on two cores."""
+
+import json
+import shlex
+from pathlib import Path
+
+from . import judges, nextest
+from .step import Lane, Needs, Stage, Step, succeeds
+
+# What only computes takes the processor time that tests with real clocks leave.
+SIM = "nice -n 19 scripts/sim --quick-build --built --json"
+TEMPLATES = 'nice scripts/templates --bin-dir "$ARBITER_TARGET/debug"'
+LAB_SLICE = "scripts/lab --built run slice --json --pace patient"
+
+# In five minutes each kind of fault is injected once. With this seed, all or nearly all of them have an effect.
+PARTITION = (
+    "scripts/partition-test --built --json --pace patient --any-coverage --minutes 5 --seed 3"
+    " --old-minutes 0.4 --old keepalived-best --old-nemesis bridge"
+)
+
+# The first seeds find these.
+PLANTED = ["no-takeover-wait", "sends-before-commit", "held-down", "no-time-to-open", "dead-is-no-worse", "failed-try-forgotten"]
+
+STORED = sorted(Path("tests/sim/failures").iterdir())
+# `scripts/sim --minimise` leaves fewer faults than this. A whole run has sixty or more.
+MINIMISED_FAULTS_MAX = 10
+
+
+def is_minimised(file: Path) -> bool:
+    try:
+        return len(json.loads(file.read_bytes())["scenario"]["faults"]) <= MINIMISED_FAULTS_MAX
+    except (ValueError, KeyError, TypeError) as error:
+        raise OSError(f"{file} is no stored failure: {error!r}") from error
+
+
+def replay(name: str, files: list[Path], group: str | None = None) -> Step:
+    return Step(name, f"{SIM} --replay {shlex.join(map(str, files))}", 60, judges.lists("replayed", len(files)), group=group)
+
+
+def workspace_tests(machine: Needs) -> str:
+    """The name of a test says what it needs. tests/isolation checks that."""
+    filterset = "all() - binary(tidy)"
+    if machine < Needs.ROOT:
+        filterset += " - test(::as_root_)"
+    if machine < Needs.NAMESPACES:
+        filterset += " - test(namespaced::)"
+    return nextest.command(filterset)
+
+
+def build(machine: Needs) -> Stage:
+    """All that compiles comes first, because it takes the processors that tests with real clocks need."""
+    compiles = [
+        Step("build", "cargo build --locked --workspace --bins --tests", 120, prepares=True),
+        Step("lints", "cargo clippy --locked --workspace --all-targets --color never -- --deny warnings", 60, group="verify"),
+    ]
+    installs = [
+        Step("linters", "scripts/linters", prepares=True),
+        Step("moto", "scripts/internal/python-venv moto", prepares=True),
+    ]
+    if machine >= Needs.NAMESPACES:
+        installs.append(Step("packages", "scripts/lab packages --routers --clocks --keepalived", prepares=True))
+    return [compiles, installs]
+
+
+def repository() -> Lane:
+    linters = ["dependencies", "links", "scripts", "python", "python-types"]
+    tidy = "RUST_BACKTRACE=0 nice cargo test --quiet --locked --workspace --test tidy -- --show-output"
+    return [
+        Step("format", "nice cargo fmt --all --check -- --color never", group="verify"),
+        *(Step(name, f"nice scripts/internal/lint {name}", group="verify") for name in linters),
+        Step("tidy", tidy, group="verify"),
+        Step("gates", "python3 -m unittest gates.tests", group="verify"),
+        Step("templates", f"{TEMPLATES} test_template test_check", group="verify"),
+    ]
+
+
+def real_nodes() -> Lane:
+    return [
+        Step("partition", PARTITION, 15, judges.partition, Needs.NAMESPACES),
+        Step("lab", LAB_SLICE, 6, judges.lab, Needs.NAMESPACES),
+        Step("demo", "scripts/demo --built --json", 6, judges.demo),
+        Step("disk", "scripts/disk --quick --built --json", 15, judges.disk),
+    ]
+
+
+def virtual_time() -> Lane:
+    planted = " ".join(f"--planted {bug}" for bug in PLANTED)
+    return [
+        replay("stored", list(filter(is_minimised, STORED)), group="sim"),
+        # Seed 4 has five nodes, and the planted bugs begin with seed 1.
+        Step("seeds", f"{SIM} --seeds 3 --from 2 --twice", 60, judges.seeds_repeat, group="sim"),
+        Step("planted", f"{SIM} {planted}", 60, judges.lists("planted", len(PLANTED)), group="sim"),
+    ]
+
+
+def stages(machine: Needs) -> list[Stage]:
+    tests = Step("tests", workspace_tests(machine), 60, judges.no_test_is_skipped if machine == Needs.ROOT else succeeds)
+    model = Step("model", f"{SIM} --model", 60, judges.model)
+    return [build(machine), [[tests], real_nodes(), repository(), [model], virtual_time()]]
