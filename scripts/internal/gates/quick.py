@@ -43,11 +43,11 @@ def workspace_tests(machine: Needs) -> str:
     if machine < Needs.ROOT:
         filterset += " - test(::as_root_)"
     if machine < Needs.NAMESPACES:
-        filterset += " - test(namespaced::)"
-    return nextest.command(filterset)
+        return nextest.command(f"{filterset} - test(namespaced::)")
+    return f"scripts/lab packages --routers; {nextest.command(filterset)}"
 
 
-def build(machine: Needs) -> Stage:
+def build() -> Stage:
     """All that compiles comes first, because it takes the processors that tests with real clocks need."""
     compiles = [
         Step("build", "cargo build --locked --workspace --bins --tests", 120, prepares=True),
@@ -56,9 +56,9 @@ def build(machine: Needs) -> Stage:
     installs = [
         Step("linters", "scripts/linters", prepares=True),
         Step("moto", "scripts/internal/python-venv moto", prepares=True),
+        # Each step installs what it lacks. Here that happens while the compiler works.
+        Step("packages", "scripts/lab packages --routers --clocks --keepalived", needs=Needs.NAMESPACES),
     ]
-    if machine >= Needs.NAMESPACES:
-        installs.append(Step("packages", "scripts/lab packages --routers --clocks --keepalived", prepares=True))
     return [compiles, installs]
 
 
@@ -96,4 +96,4 @@ def virtual_time() -> Lane:
 def stages(machine: Needs) -> list[Stage]:
     tests = Step("tests", workspace_tests(machine), 60, judges.no_test_is_skipped if machine == Needs.ROOT else succeeds)
     model = Step("model", f"{SIM} --model", 60, judges.model)
-    return [build(machine), [[tests], real_nodes(), repository(), [model], virtual_time()]]
+    return [build(), [[tests], real_nodes(), repository(), [model], virtual_time()]]

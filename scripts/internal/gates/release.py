@@ -51,7 +51,7 @@ def clients_and_templates(machine: Needs) -> Lane:
 def lab() -> Lane:
     run = "scripts/lab --built run"
     steps = [
-        Step("lab-leaves-nothing", "scripts/internal/lab-cleanup-test"),
+        Step("lab-leaves-nothing", "scripts/internal/lab-cleanup-test", group="lab"),
         *(Step(f"lab-{name}", f"{run} {name}", group="scenarios") for name in SCENARIOS),
         Step("lab-one-tunnel-private", f"{run} one-tunnel --site one-tunnel-private", group="scenarios"),
         *(Step(f"partition-{count}-nodes", f"scripts/partition-test --built --pace patient --nodes {count}", 45) for count in (3, 5)),
@@ -89,11 +89,11 @@ def other_builds() -> Lane:
 
 def repetitions(machine: Needs) -> Lane:
     """More and other cases than the quick gate has. With `set -x`, the log begins with the seeds."""
-    fresh = "set -x; PROPTEST_RNG_SEED=$RANDOM LIFE_SEED=$RANDOM ARBITER_TEST_CUT_OFF_S=500"
+    fresh = "set -x; export PROPTEST_RNG_SEED=$RANDOM LIFE_SEED=$RANDOM ARBITER_TEST_CUT_OFF_S=500"
     lives = "--routes 4 --trouble 60 --nemesis life --nemesis cut-leader --nemesis tunnel-down"
     return [
         quick.replay("stored-whole", [file for file in quick.STORED if not quick.is_minimised(file)]),
-        Step("tests-fresh", f"{fresh} {quick.workspace_tests(machine)}", 1 * HOURS),
+        Step("tests-fresh", f"{fresh}; {quick.workspace_tests(machine)}", 1 * HOURS),
         Step("full-table", f"ROUTES=1000000 {nextest.command('test(full_table::)')}", needs=Needs.NAMESPACES),
         Step("fuzz", "set -x; scripts/fuzz --seconds 300 --seed $RANDOM"),
         Step("disk-full", "scripts/disk --built --json", 2 * HOURS, judges.disk),

@@ -229,7 +229,6 @@ mod tests {
         file
     }
 
-    /// `scripts/test` runs the study itself, in its step `bench`.
     #[test]
     fn the_study_of_false_alarms_needs_at_least_an_hour() {
         let hours = |hours| Cli::try_parse_from(["arbiter-bench", "loss", "--hours", hours]).is_ok();
