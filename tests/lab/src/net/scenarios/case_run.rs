@@ -155,9 +155,19 @@ impl<'a> CaseRun<'a> {
 
     /// Repeats it until it succeeds.
     pub async fn until_shell(&self, host: Host, line: &str) -> anyhow::Result<()> {
+        self.until_ok(&format!("`{line}` never succeeds on {host}"), async || self.shell(host, line).await)
+            .await
+    }
+
+    /// The same for any attempt.
+    pub async fn until_ok<T>(
+        &self,
+        otherwise: &str,
+        attempt: impl AsyncFn() -> anyhow::Result<T>,
+    ) -> anyhow::Result<()> {
         let deadline = Instant::now() + self.limit();
-        while let Err(error) = self.shell(host, line).await {
-            anyhow::ensure!(Instant::now() < deadline, "`{line}` never succeeds on {host}: {error:#}");
+        while let Err(error) = attempt().await {
+            anyhow::ensure!(Instant::now() < deadline, "{otherwise}: {error:#}");
             sleep(LOOK_EVERY).await;
         }
         Ok(())

@@ -50,8 +50,11 @@ pub(super) async fn gateway_is_restarted(run: &mut CaseRun<'_>) -> anyhow::Resul
     let (gateway, _) = gateways(zone);
     let restart =
         RestartGateway { gateway: gateway.node.to_string(), reason: "new kernel".to_owned(), force: false };
+    let restart = Operation::RestartGateway(restart);
+
+    // An earlier case may have restarted it. Then the cluster refuses until its `boot_grace` has ended.
     run.begin();
-    run.ask(Operation::RestartGateway(restart)).await?;
+    run.until_ok("the restart is never accepted", async || run.ask(restart.clone()).await).await?;
     run.route_moves(zone).await?;
     gateway_restarts(run, zone).await?;
     run.until_healthy().await?;
