@@ -256,6 +256,13 @@ class Tunnel:
         rules = on("gateway", "ip", "rule")
         return all(f"\n{number}:\t" in rules for number in (4, 5, 6, 7)) and ",UP," in on("gateway", "ip", "link", "show", "detour")
 
+    def tunnel_survives_a_reconfigured_uplink(self):
+        """As after `netplan apply`, or a boot at which the uplink comes late. systemd-networkd deletes strongSwan's routing rule."""
+        gateway = self.systems["gateway"]
+        gateway.inside("networkctl", "reconfigure", "eth0")
+        until(30, lambda: not on("gateway", "ip", "rule", "show", "priority", "220"))
+        until(60, self.is_up)
+
     def installation_keeps_the_rules_and_routes_of_others(self):
         gateway = self.systems["gateway"]
         on("gateway", "ip", "rule", "add", "priority", "10", "lookup", "10")
@@ -296,7 +303,7 @@ class Tunnel:
         """The last lines of what ran on each system."""
         said = []
         for system in self.systems.values():
-            for words in ("journalctl --no-pager -n 60", "ip route show table all", "nft list ruleset", "swanctl --list-sas"):
+            for words in ("journalctl --no-pager -n 60", "ip rule", "ip route show table all", "nft list ruleset", "swanctl --list-sas"):
                 try:
                     text = system.inside(*words.split())
                 except RuntimeError as error:
@@ -315,6 +322,7 @@ STEPS = [
     Tunnel.tunnel_survives_changes_of_interfaces,
     Tunnel.installation_keeps_the_rules_and_routes_of_others,
     Tunnel.link_to_other_gateways_survives_a_restart_of_networkd,
+    Tunnel.tunnel_survives_a_reconfigured_uplink,
     Tunnel.tunnel_returns_after_both_ends_booted_together,
 ]
 

@@ -2,7 +2,7 @@
 
 use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::install::BEGINNING;
-use crate::tunnels::linux;
+use crate::tunnels::linux::{self, STRONGSWAN};
 use arbiter_config::{Ipv4Net, LinkConfig};
 use arbiter_core::detour::LINK;
 use std::collections::BTreeSet;
@@ -14,8 +14,6 @@ const DETOURS: u32 = 7_400;
 const OWN_TUNNELS: u32 = 7_401;
 /// The table for the pings that `arbiterd` sends through the next gateway.
 const THROUGH_NEXT: u32 = 7_402;
-/// strongSwan's table: without an interface of its own, a tunnel has its routes there.
-const STRONGSWAN: u32 = 220;
 
 /// The UDP port of VXLAN, and a number that no other VXLAN of the gateways has.
 const PORT: u16 = 4_789;

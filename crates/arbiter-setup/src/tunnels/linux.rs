@@ -17,6 +17,12 @@ const METRIC_REFUSED: u32 = 0xff00_2000;
 /// This comes on top at a peer with BGP. FRR takes the highest byte for a distance, and would prefer these routes to those of BGP.
 const BEHIND_BGP: u32 = 250 << 24;
 
+/// strongSwan's table: without an interface of its own, a tunnel has its routes there.
+pub(crate) const STRONGSWAN: u32 = 220;
+
+/// The priority right behind strongSwan's own routing rule. With the same one, strongSwan could delete ours when it ends.
+const SPARE_RULE: u32 = 221;
+
 fn metric(host: &Host<'_>, base: u32) -> u32 {
     base + host.tunnel.if_id + if host.tunnel.bgp.is_some() && !host.initiates { BEHIND_BGP } else { 0 }
 }
@@ -97,10 +103,17 @@ ExecStart=ip link set {interface} mtu {mtu} up
 /// the tunnel is up.
 fn address_unit(host: &Host<'_>) -> String {
     let (address, name) = (host.own.inside.address, &host.tunnel.name);
+    let start = format!(
+        "\
+ExecStart=ip address replace {address}/32 dev lo
+# systemd-networkd deletes strongSwan's rule for its routes whenever it configures an interface. This one stays. It may exist already.
+ExecStart=-ip rule add pref {SPARE_RULE} lookup {STRONGSWAN} protocol kernel
+"
+    );
     unit(
         host,
         &format!("Address in the tunnel {name}"),
-        &format!("ExecStart=ip address replace {address}/32 dev lo\n"),
+        &start,
         &format!("ip address delete {address}/32 dev lo"),
     )
 }
