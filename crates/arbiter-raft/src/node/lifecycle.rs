@@ -257,6 +257,9 @@ fn raft_config(settings: &Settings) -> Result<openraft::Config, OpenError> {
         max_in_snapshot_log_to_keep: settings.bounds.keep,
         // A former leader that stood for election at its start could remove the leader that has replaced it.
         enable_leader_restore: Some(false),
+        // An empty disk refuses both entries and heartbeats. The answer to such a heartbeat can arrive after the disk has caught up, and
+        // then looks like a second loss of entries. Admission decides whether a disk may answer at all (ADR 4 and 5).
+        allow_log_reversion: Some(true),
         // Until `switch_elections` changes it.
         enable_elect: false,
         ..openraft::Config::default()
