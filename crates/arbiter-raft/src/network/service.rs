@@ -331,11 +331,6 @@ async fn admit(node: &Inner, request: &AdmitRequest) -> Result<Answer, WireError
         (Admission::Foreign, 0, format!("this node belongs to the cluster {ours}"))
     };
     let applied = node.state.borrow().applied;
-    if admission == Admission::Admitted {
-        // A new disk lacks the entries that the old one has acknowledged. If this node no longer leads, the next leader starts afresh.
-        let allowed = node.raft.trigger().allow_next_revert(&header.sender, true).await;
-        drop(allowed.map_err(|fatal| stopped(&fatal))?);
-    }
     Ok(Answer::Admit(AdmitReply {
         header: Some(node.admission.header_to(NodeId(header.sender))),
         admission: admission.into(),
