@@ -3,7 +3,7 @@
 use crate::members::{MemberError, catch_up};
 use crate::node::{Inner, RaftNode};
 use arbiter_core::access::{AccessChange, AccessList};
-use arbiter_core::command::{Applied, Command, Proposal};
+use arbiter_core::command::{Applied, Command, EntryId, Proposal};
 use arbiter_core::state::ClusterState;
 use futures::future::BoxFuture;
 use std::sync::Arc;
@@ -36,19 +36,21 @@ impl RaftNode {
     ///
     /// What `apply` would refuse or skip is not proposed. So a guest with a used token can't fill the log.
     ///
+    /// Returns the entry of the change. If it needs none, that is the last applied entry.
+    ///
     /// # Errors
     /// Only after [`MemberError::Doubt`] the change may have been made. Each change can be repeated.
     pub fn change_access<'a>(
         &'a self,
         change: AccessChange,
         by: &'a str,
-    ) -> BoxFuture<'a, Result<(), MemberError>> {
+    ) -> BoxFuture<'a, Result<EntryId, MemberError>> {
         Box::pin(async move {
             let inner = self.inner();
             catch_up(inner).await?;
             let before = Arc::clone(&inner.state.borrow());
             if before.is_overruled_by(&change) {
-                return Ok(());
+                return Ok(before.applied);
             }
 
             let command = Command::Access { change: Box::new(change), by: by.to_owned() };
@@ -56,15 +58,15 @@ impl RaftNode {
             let mut after = ClusterState::clone(&before);
             match after.apply(before.applied, &proposal) {
                 Applied::Refused(refusal) => return Err(MemberError::Refused(refusal)),
-                Applied::Repeated => return Ok(()),
+                Applied::Repeated => return Ok(before.applied),
                 _ => {}
             }
 
             let excluded =
                 before.remaining().find(|node| before.recorded_disk(*node) != after.recorded_disk(*node));
             match excluded {
-                Some(node) => self.exclude_disk(node, proposal.command).await.map(drop),
-                None => self.commit(proposal.command).await.map(drop),
+                Some(node) => self.exclude_disk(node, proposal.command).await,
+                None => self.commit(proposal.command).await,
             }
         })
     }

@@ -5,6 +5,7 @@ use super::members::{AGAIN_AFTER, TRIES};
 use super::sim::Sim;
 use super::trace::Revocation;
 use arbiter_core::access::{AccessChange, AccessList, Grantee, Invitation, SecretText};
+use arbiter_core::command::EntryId;
 use arbiter_core::ids::{Fingerprint, NodeId, TokenId};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::UnixMs;
@@ -13,11 +14,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 impl Sim {
-    /// Returns the leader's state after the change, if that is acknowledged.
-    async fn change_access(&self, change: AccessChange) -> Option<Arc<ClusterState>> {
+    /// Returns the entry of the change and the leader's state after it, if it is acknowledged.
+    async fn change_access(&self, change: AccessChange) -> Option<(EntryId, Arc<ClusterState>)> {
         let raft = self.raft(self.leader()?)?;
         match raft.change_access(change, "somebody").await {
-            Ok(()) => Some(Arc::clone(&raft.state().borrow())),
+            Ok(entry) => Some((entry, Arc::clone(&raft.state().borrow()))),
             Err(error) => {
                 self.trace.say(format!("a change of access is not acknowledged: {error}"));
                 None
@@ -39,14 +40,14 @@ impl Sim {
         };
 
         self.change_access(AccessChange::Invite(invitation)).await?;
-        let state =
+        let (_, state) =
             self.change_access(AccessChange::Redeem { token, certificate: certificate.clone() }).await?;
         Some((certificate, state))
     }
 
     /// S8 holds for the certificate from the acknowledgement on.
     pub async fn revoke(&self, change: AccessChange, certificate: Option<Fingerprint>) -> Option<()> {
-        let entry = self.change_access(change).await?.applied;
+        let (entry, _) = self.change_access(change).await?;
         let revoked = certificate.map(|certificate| Revocation { certificate, entry });
         self.trace.with(|record| record.revoked.extend(revoked));
         Some(())
