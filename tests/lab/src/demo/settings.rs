@@ -1,5 +1,10 @@
 //! The settings of the demo's cluster.
 
+use std::time::Duration;
+
+/// A wrong stop would come within this time: a second more than `remediate_after` below.
+pub(super) const STOP_COMES_WITHIN: Duration = Duration::from_secs(7);
+
 /// Which times differ from the defaults, and why; shown before the demo starts.
 pub(super) const TIMES_NOTE: &str = "\
 Some times are shorter than the defaults (in parentheses), so that you don't have to wait:

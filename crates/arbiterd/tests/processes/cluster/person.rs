@@ -2,15 +2,13 @@
 
 use super::process::isolated;
 use super::{Cluster, LOOK_EVERY, PATIENCE};
+use arbiterctl::exit::Exit;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use tokio::time::Instant;
-
-/// The exit code of `arbiterctl` without a majority.
-const NO_QUORUM: i32 = 4;
 
 pub struct Person {
     pub home: PathBuf,
@@ -94,7 +92,7 @@ impl Person {
         let deadline = Instant::now() + PATIENCE;
         loop {
             let ran = self.ctl_once(line).await;
-            if ran.code != Some(NO_QUORUM) || Instant::now() >= deadline {
+            if ran.code != Some(Exit::NoQuorum.code().into()) || Instant::now() >= deadline {
                 return ran;
             }
             tokio::time::sleep(LOOK_EVERY).await;

@@ -2,15 +2,12 @@
 
 use crate::demo::outcome::Step;
 use crate::demo::runner::{FurtherCalls, Runner};
+use crate::demo::settings::STOP_COMES_WITHIN;
 use crate::demo::snapshot::{Snapshot, Unmet, require};
 use crate::demo::steps::tunnel::moved_to_gateway_2;
 use crate::demo::times::{Times, down_since_ms, stages_of};
 use crate::reference::{GATEWAY_1, GATEWAY_2, Node, probe_of};
 use crate::world::InstanceState;
-use std::time::Duration;
-
-/// How long to verify that there is no second stop: longer than the time after which a dead gateway is stopped.
-const NO_SECOND_STOP: Duration = Duration::from_secs(7);
 
 pub(super) async fn dies(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()> {
     runner.until_healthy_under(Node::Witness).await?;
@@ -76,7 +73,7 @@ pub(super) async fn comes_home(runner: &Runner<'_>) -> anyhow::Result<()> {
         })
         .await?;
     runner
-        .hold(NO_SECOND_STOP, |snapshot| match at_most_one_stop(snapshot) {
+        .hold(STOP_COMES_WITHIN, |snapshot| match at_most_one_stop(snapshot) {
             Ok(()) => Ok(()),
             Err(Unmet::NotYet(wrong) | Unmet::Never(wrong)) => Err(wrong),
         })

@@ -3,15 +3,12 @@
 
 use crate::demo::outcome::Step;
 use crate::demo::runner::{FurtherCalls, Runner};
+use crate::demo::settings::STOP_COMES_WITHIN;
 use crate::demo::snapshot::{Snapshot, Unmet, probe, require, verdict_name};
 use crate::reference::{GATEWAYS, Node, probe_of};
 use arbiter_proto::v1::{StatusReply, Verdict};
-use std::time::Duration;
 
-/// How long the cut lasts after both gateways have detected it: longer than a route move takes, and longer than the time after
-/// which a dead gateway is stopped.
-const CUT_LASTS: Duration = Duration::from_secs(7);
-/// The fewest read calls that the leader must make meanwhile. It reads the route tables every second.
+/// The fewest read calls that the leader must make during the cut. It reads the route tables every second.
 const DESCRIBES_LEAST: usize = 2;
 
 pub(super) async fn run(runner: &Runner<'_>, fault: bool) -> anyhow::Result<()> {
@@ -39,7 +36,7 @@ async fn under(runner: &Runner<'_>, leader: Node, fault: bool) -> anyhow::Result
         })
         .await?;
     let seen_ms = env.endpoint.now_ms().saturating_sub(cut_ms);
-    runner.hold(CUT_LASTS, untouched).await?;
+    runner.hold(STOP_COMES_WITHIN, untouched).await?;
     let still = runner.until("the nodes still report the cut", fault, |snapshot| {
         sees_the_cut(snapshot.status(Node::Witness)?)
     });
@@ -64,7 +61,7 @@ async fn under(runner: &Runner<'_>, leader: Node, fault: bool) -> anyhow::Result
     runner.say(&format!(
         "Leader {leader}: the connection is cut, and all nodes know it after {seen_ms} ms. {} s later, no route \
          has moved and no gateway was stopped. The leader has read EC2's state {by_leader} times.",
-        CUT_LASTS.as_secs()
+        STOP_COMES_WITHIN.as_secs()
     ));
 
     if leader == Node::Witness {
