@@ -5,15 +5,18 @@ import subprocess
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+# How Git lists the file that a failed seed leaves. It is a result of the gate, and must not void the results that follow.
+NEW_STORED_FAILURE = b"?? tests/sim/failures/"
+
 
 def clean_commit() -> str | None:
     """The commit that the files here are. None if one is changed, or if this is no Git repository."""
     try:
-        changes = subprocess.check_output(["git", "status", "--porcelain"], stderr=subprocess.DEVNULL)
+        changes = subprocess.check_output(["git", "status", "--porcelain", "--untracked-files=all"], stderr=subprocess.DEVNULL)
         commit = subprocess.check_output(["git", "rev-parse", "HEAD"], text=True)
     except (FileNotFoundError, subprocess.CalledProcessError):
         return None
-    return None if changes else commit.strip()
+    return commit.strip() if all(line.startswith(NEW_STORED_FAILURE) for line in changes.splitlines()) else None
 
 
 @dataclass(frozen=True)

@@ -79,6 +79,11 @@ class Runs(unittest.TestCase):
         self.assertEqual(self.gate("--release", stage), (1, "a"))
         self.assertRaises(SystemExit, self.gate, "--release", stage)
 
+    def test_a_seed_that_is_stored_voids_no_later_result(self) -> None:
+        stage = [[traced("seeds", "mkdir -p tests/sim/failures; touch tests/sim/failures/1.json; false"), traced("later")]]
+        self.assertEqual(self.gate("--release", stage), (1, "seeds later"))
+        self.assertEqual(self.gate("--release", stage), (1, "seeds"))
+
     def test_a_run_without_a_test_is_refused(self) -> None:
         for words in "--only mistyped", "--without-root":
             self.assertRaises(SystemExit, self.gate, words, [[Step("a", "true", needs=Needs.ROOT)]])
