@@ -6,7 +6,7 @@ from pathlib import Path
 
 from . import report
 from .nextest import Counts
-from .record import clean_commit
+from .record import Standing, clean_commit, commits_since
 from .run import Run
 from .step import Needs, Stage, Step, keep_steps, steps_of
 
@@ -18,6 +18,7 @@ PARSER = argparse.ArgumentParser(
     epilog="Needs the Rust toolchain, Python 3.11, apt, and the package registries once. Needs no AWS account.",
 )
 PARSER.add_argument("--release", action="store_true", help="run the release gate: all steps that have not passed at this commit yet")
+PARSER.add_argument("--since", metavar="COMMIT", help="with --release: also accept long steps that have passed at COMMIT or after it")
 PARSER.add_argument("--only", action="append", default=[], metavar="STEP", help="run this step or group, of either gate; can be repeated")
 PARSER.add_argument("--quick", action="store_true", help="the same as --only tests --only verify")
 PARSER.add_argument("--list", action="store_true", help="show the steps with their groups and commands, and run nothing")
@@ -28,6 +29,7 @@ PARSER.add_argument("--without-lab", action="store_true", help="skip the tests t
 
 class Options(argparse.Namespace):
     release: bool
+    since: str | None
     only: list[str]
     quick: bool
     list: bool
@@ -89,17 +91,18 @@ def run_steps(run: Run, stages: list[Stage], machine: Needs) -> int:
     return code
 
 
-def run_release(run: Run, stages: list[Stage], commit: str) -> int:
-    def is_open(step: Step) -> bool:
-        return not run.record.has_passed(step.name, commit)
+def run_release(run: Run, quick: list[Stage], release: list[Stage], commit: str, earlier: set[str]) -> int:
+    """The quick gate must pass at this commit. The other steps may also have passed at one of the earlier ones."""
+    stages = quick + release
 
-    code = take(run, keep_steps(stages, lambda step: step.prepares or is_open(step)))
+    def standing(step: Step) -> Standing:
+        return run.record.standing(step.name, {commit} if step in steps_of(quick) else {commit, *earlier})
 
-    steps = steps_of(stages)
-    left = sum(map(is_open, steps))
-    print(report.table(steps, run.record, commit))
-    print(f"{len(steps) - left} of {len(steps)} steps have passed" + (". The same command runs the others" if left else ""))
-    return code or (1 if left else 0)
+    code = take(run, keep_steps(stages, lambda step: step.prepares or standing(step) != Standing.PASSED))
+
+    standings = {step.name: standing(step) for step in steps_of(stages)}
+    print(report.table(standings, run.record, commit))
+    return code or (0 if set(standings.values()) == {Standing.PASSED} else 1)
 
 
 def main(options: Options, quick: list[Stage], release: list[Stage], target: Path) -> int:
@@ -109,12 +112,18 @@ def main(options: Options, quick: list[Stage], release: list[Stage], target: Pat
             print(f"{step.name:<24} {step.group or '':<11} {step.command}")
         return 0
 
+    if options.since and not options.release:
+        PARSER.error("--since needs --release")
     commit = clean_commit() if options.proves_commit() else None
     if not options.release:
         return run_steps(Run(target, commit), stages, options.machine())
 
     if options.names() or not options.proves_commit():
-        PARSER.error("--release leaves nothing out, so it takes no other option. --only alone runs and records a single step")
+        PARSER.error("--release leaves nothing out, so it takes only --since. --only alone runs and records a single step")
     if commit is None:
         PARSER.error("--release tests a commit: run it in a Git repository in which `git status` shows no change")
-    return run_release(Run(target, commit), stages, commit)
+
+    earlier = commits_since(options.since) if options.since else set()
+    if options.since and not earlier:
+        PARSER.error(f"--since needs a commit that `git log` shows, and {options.since} is none")
+    return run_release(Run(target, commit), quick, release, commit, earlier)

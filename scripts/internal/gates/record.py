@@ -1,5 +1,6 @@
 """Remembers which step has passed at which commit, so that the release gate can be resumed."""
 
+import enum
 import json
 import subprocess
 from dataclasses import asdict, dataclass
@@ -19,6 +20,26 @@ def clean_commit() -> str | None:
     return commit.strip() if all(line.startswith(NEW_STORED_FAILURE) for line in changes.splitlines()) else None
 
 
+def commits_since(first: str) -> set[str]:
+    """The commits from this one to HEAD. Empty if HEAD does not descend from it."""
+    try:
+        oldest = subprocess.check_output(["git", "rev-parse", "--quiet", "--verify", "--end-of-options", f"{first}^{{commit}}"], text=True).strip()
+        subprocess.check_call(["git", "merge-base", "--is-ancestor", oldest, "HEAD"])
+    except subprocess.CalledProcessError:
+        return set()
+    return {oldest, *subprocess.check_output(["git", "rev-list", "--ancestry-path", f"{oldest}..HEAD"], text=True).split()}
+
+
+class Standing(enum.Enum):
+    """What the record says of a step, with its word in the table."""
+
+    OPEN = "open"
+    PASSED = "ok"
+    FAILED = "FAILED"
+    # It has passed only when it was repeated.
+    UNSTEADY = "UNSTEADY"
+
+
 @dataclass(frozen=True)
 class Entry:
     """The newest run of a step."""
@@ -26,7 +47,7 @@ class Entry:
     commit: str
     passed: bool
     seconds: int
-    # At this commit. A step that passes only when it is repeated shows a fault.
+    # At this commit.
     failures: int
 
 
@@ -45,9 +66,14 @@ class Record:
         except (ValueError, TypeError) as error:
             raise OSError(f"{file} is damaged ({error}). Delete it, and the step runs again") from error
 
-    def has_passed(self, step: str, commit: str) -> bool:
+    def standing(self, step: str, commits: set[str]) -> Standing:
+        """Only a run at one of these commits counts."""
         entry = self.entry(step)
-        return entry is not None and entry.commit == commit and entry.passed
+        if entry is None or entry.commit not in commits:
+            return Standing.OPEN
+        if not entry.passed:
+            return Standing.FAILED
+        return Standing.UNSTEADY if entry.failures else Standing.PASSED
 
     def add(self, step: str, commit: str, passed: bool, seconds: int) -> None:
         earlier = self.entry(step)

@@ -3,8 +3,8 @@
 import re
 
 from .nextest import SUMMARY, counts
-from .record import Record
-from .step import Result, Step
+from .record import Entry, Record, Standing
+from .step import Result
 
 # Enough to see the cause of most failures. The logs have the rest.
 LINES_EACH = 12
@@ -54,16 +54,24 @@ def readable(text: str) -> list[str]:
     return [line for line in text.splitlines() if not NOISE.match(line)]
 
 
-def table(steps: list[Step], record: Record, commit: str) -> str:
-    return "\n".join([f"\nThe release gate at {commit[:8]}:", *(table_row(step.name, record, commit) for step in steps)])
+def table(standings: dict[str, Standing], record: Record, commit: str) -> str:
+    rows = [table_row(name, standing, record.entry(name)) for name, standing in standings.items()]
+    return "\n".join([f"\nThe release gate at {commit[:8]}:", *rows, *verdict(standings, record, commit)])
 
 
-def table_row(name: str, record: Record, commit: str) -> str:
-    entry = record.entry(name)
+def table_row(name: str, standing: Standing, entry: Entry | None) -> str:
     if entry is None:
-        return row(name, "open", None)
-    if entry.commit != commit:
-        return row(name, "open", None, f"{'passed' if entry.passed else 'failed'} at {entry.commit[:8]}")
-    if not entry.passed:
-        return row(name, "FAILED", entry.seconds)
-    return row(name, "ok", entry.seconds, f"UNSTEADY: {entry.failures} earlier runs failed" if entry.failures else "")
+        return row(name, standing.value, None)
+    return row(name, standing.value, entry.seconds, f"{'passed' if entry.passed else 'failed'} at {entry.commit[:8]}")
+
+
+def verdict(standings: dict[str, Standing], record: Record, commit: str) -> list[str]:
+    passed = [name for name, standing in standings.items() if standing == Standing.PASSED]
+    earlier = [name for name in passed if record.standing(name, {commit}) == Standing.OPEN]
+
+    lines = [f"{len(passed)} of {len(standings)} steps have passed" + (f", {len(earlier)} of them at earlier commits" if earlier else "")]
+    if len(passed) < len(standings):
+        lines.append("The same command runs the others")
+    if Standing.UNSTEADY in standings.values():
+        lines.append(f"An UNSTEADY step failed before it passed. Commit a fix. If the machine was at fault, delete its file in {record.folder}")
+    return lines

@@ -63,8 +63,27 @@ class Runs(unittest.TestCase):
         self.assertRegex(self.printed.getvalue(), r"\nb +open\n")
         subprocess.check_call(["flock", "--nonblock", "../lock", "true"])
 
-        self.assertEqual(self.gate("--release", first, [[traced("b"), traced("beside")]]), (0, "build b beside"))
-        self.assertRegex(self.printed.getvalue(), r"\nbeside +ok .*UNSTEADY")
+        self.assertEqual(self.gate("--release", first, [[traced("b")]]), (0, "build b"))
+
+    def test_a_step_that_passes_only_when_repeated_fails_the_release(self) -> None:
+        stages = [[traced("a")]], [[traced("long", "[ -e ../tried ] || { touch ../tried; false; }")]]
+        self.assertEqual(self.gate("--release", *stages), (1, "a long"))
+        self.assertEqual(self.gate("--release", *stages), (1, "long"))
+        self.assertRegex(self.printed.getvalue(), r"\nlong +UNSTEADY")
+
+        self.commit()
+        self.assertEqual(self.gate("--release --since HEAD~1", *stages), (0, "a long"))
+
+    def test_earlier_results_count_only_for_long_steps_and_from_the_named_commit_on(self) -> None:
+        stages = [[traced("a")]], [[traced("long")]]
+        self.gate("--release", *stages)
+        self.commit()
+        self.assertEqual(self.gate("--release --since HEAD~1", *stages), (0, "a"))
+        self.assertIn("1 of them at earlier commits", self.printed.getvalue())
+
+        self.commit()
+        self.assertEqual(self.gate("--release --since HEAD~1", *stages), (0, "a long"))
+        self.assertRaises(SystemExit, self.gate, "--release --since mistyped", *stages)
 
     def test_only_a_whole_run_of_the_same_commit_counts(self) -> None:
         stage = [[traced("a")]]
