@@ -23,7 +23,9 @@ def clean_commit() -> str | None:
 def commits_since(first: str) -> set[str]:
     """The commits from this one to HEAD. Empty if HEAD does not descend from it."""
     try:
-        oldest = subprocess.check_output(["git", "rev-parse", "--quiet", "--verify", "--end-of-options", f"{first}^{{commit}}"], text=True).strip()
+        oldest = subprocess.check_output(
+            ["git", "rev-parse", "--quiet", "--verify", "--end-of-options", f"{first}^{{commit}}"], text=True
+        ).strip()
         subprocess.check_call(["git", "merge-base", "--is-ancestor", oldest, "HEAD"])
     except subprocess.CalledProcessError:
         return set()

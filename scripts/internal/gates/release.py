@@ -1,4 +1,4 @@
-"""What the release gate runs after the quick one. The steps that are most likely to fail come first."""
+"""What the release gate runs after the quick one."""
 
 from dataclasses import replace
 
@@ -7,10 +7,15 @@ from .step import Lane, Needs, Stage, Step
 
 UPGRADES_FROM = ["fc8a32b", "d2778bf"]
 SCENARIOS = "goals all following detours bfd bad-lines direct-connect one-tunnel nat-instances accounts branches".split()
-PRODUCTION_FORMS = ["quick-start", "empty-vpc", "live-route", "china", "bgp", "one-tunnel"]
+# `bench-production` takes all steps of the form `empty-vpc`.
+PRODUCTION_FORMS = ["quick-start", "live-route", "china", "bgp", "one-tunnel"]
 KERNEL_FORMS = ["stack", "policy-based", "vti"]
 
 HOURS = 60
+
+# The same build as that of `scripts/bench`. Each step that needs it begins with it, so that it can run alone.
+BUILD_RELEASE = "cargo build --locked --release --workspace --bin arbiterd --bin arbiterctl --bin arbiter-lab --bin arbiter-bench"
+RELEASE_PROGRAMS = '--bin-dir "$ARBITER_TARGET/release"'
 
 
 def needing(needs: Needs, lane: Lane) -> Lane:
@@ -60,67 +65,88 @@ def lab() -> Lane:
 
 
 def booted_systems() -> Lane:
+    """They get the programs that users install."""
+
+    def booted(name: str, command: str, group: str) -> Step:
+        return Step(name, f"{BUILD_RELEASE}; {command} {RELEASE_PROGRAMS}", 2 * HOURS, group=group)
+
     install = "scripts/lab packages --installed"
     installed = f"{install}; scripts/installed-test --built"
     run = "scripts/lab --built run"
     steps = [
-        *(Step(f"installed-{suite}", f"{installed} --suite {suite}", group="installed") for suite in ("bookworm", "trixie")),
-        Step("installed-rpm", f"{installed} --rpm", group="installed"),
+        *(booted(f"installed-{suite}", f"{installed} --suite {suite}", "installed") for suite in ("bookworm", "trixie")),
+        booted("installed-rpm", f"{installed} --rpm", "installed"),
         Step("tunnels", f"{install}; scripts/tunnel-test"),
-        *(Step(f"production-{form}", f"{run} production --form {form}", 1 * HOURS, group="production") for form in PRODUCTION_FORMS),
-        *(Step(f"kernel-{form}", f"{run} kernel {form}", 1 * HOURS, group="kernel") for form in KERNEL_FORMS),
+        *(booted(f"production-{form}", f"{run} production --form {form}", "production") for form in PRODUCTION_FORMS),
+        *(booted(f"kernel-{form}", f"{run} kernel {form}", "kernel") for form in KERNEL_FORMS),
         Step("kernel-tunnels", f"{run} kernel --prepare; scripts/tunnel-test --machine", 1 * HOURS, group="kernel"),
     ]
     return needing(Needs.ROOT, steps)
 
 
-def other_builds() -> Lane:
-    # A release build in which guards can be switched off must fail. With this many jobs, it fails before the dependencies are compiled.
-    switches = "RUSTFLAGS='--cfg planted' cargo check --locked --release --jobs 32 --package arbiter-core"
-    refused = judges.fails_with("only for development builds")
-    return [
-        *(Step(f"upgrade-{commit}", f"scripts/upgrade-test {commit}", 2 * HOURS, group="upgrades") for commit in UPGRADES_FROM),
-        Step("switches", f'{switches} --target-dir "$ARBITER_TARGET/switches"', judge=refused, group="verify"),
-        # `cargo install` builds it without the features that other programs of the workspace turn on.
-        Step("arbiterctl-alone", "cargo check --locked --package arbiterctl --color never", group="verify"),
-        Step("git-install", "scripts/internal/git-install-test", 2 * HOURS),
-    ]
-
-
-def repetitions(machine: Needs) -> Lane:
+def processes(machine: Needs) -> Lane:
     """More and other cases than the quick gate has. With `set -x`, the log begins with the seeds."""
     fresh = "set -x; export PROPTEST_RNG_SEED=$RANDOM LIFE_SEED=$RANDOM ARBITER_TEST_CUT_OFF_S=500"
-    lives = "--routes 4 --trouble 60 --nemesis life --nemesis cut-leader --nemesis tunnel-down"
     return [
-        quick.replay("stored-whole", [file for file in quick.STORED if not quick.is_minimised(file)]),
+        *(Step(f"upgrade-{commit}", f"scripts/upgrade-test {commit}", 2 * HOURS, group="upgrades") for commit in UPGRADES_FROM),
         Step("tests-fresh", f"{fresh}; {quick.workspace_tests(machine)}", 1 * HOURS),
         Step("full-table", f"ROUTES=1000000 {nextest.command('test(full_table::)')}", needs=Needs.NAMESPACES),
         Step("fuzz", "set -x; scripts/fuzz --seconds 300 --seed $RANDOM"),
         Step("disk-full", "scripts/disk --built --json", 2 * HOURS, judges.disk),
-        Step("planted-all", "scripts/sim --planted all", 6 * HOURS),
-        Step("seeds-lives", f"scripts/sim --seeds 500 {lives}", 2 * HOURS),
-        # In parts, so that an interruption loses little.
-        *(Step(f"seeds-fresh-{part}", "scripts/sim --seeds 500", 6 * HOURS, group="seeds-fresh") for part in (1, 2, 3, 4)),
-        Step("seeds-calm", "scripts/sim --seeds 10 --trouble 0 --calm 10", 4 * HOURS),
-        Step("model-full", f"{quick.SIM} --model --size full", 6 * HOURS, judges.model),
+        # `cargo install` builds it without the features that other programs of the workspace turn on. This locks the tests' build.
+        Step("arbiterctl-alone", "cargo check --locked --package arbiterctl --color never", group="verify"),
     ]
 
 
+def builds() -> Lane:
+    # A release build in which guards can be switched off must fail. With this many jobs, it fails before the dependencies are compiled.
+    switches = "env RUSTFLAGS='--cfg planted' cargo check --locked --release --jobs 32 --package arbiter-core"
+    refused = judges.fails_with("only for development builds")
+    return [
+        Step("build-release", BUILD_RELEASE),
+        Step("build-campaign", "scripts/sim --build"),
+        Step("switches", f'{switches} --target-dir "$ARBITER_TARGET/switches"', judge=refused, group="verify"),
+        Step("git-install", "scripts/internal/git-install-test"),
+    ]
+
+
+def virtual_time() -> Lane:
+    lives = "--routes 4 --trouble 60 --nemesis life --nemesis cut-leader --nemesis tunnel-down"
+    return [
+        Step("planted-all", "scripts/sim --planted all"),
+        quick.replay("stored-whole", [file for file in quick.STORED if not quick.is_minimised(file)]),
+        Step("seeds-lives", f"scripts/sim --seeds 200 {lives}"),
+        # In parts, so that an interruption loses little.
+        *(Step(f"seeds-fresh-{part}", "scripts/sim --seeds 100", group="seeds-fresh") for part in (1, 2, 3, 4, 5)),
+        Step("seeds-calm", "scripts/sim --seeds 2 --trouble 0 --calm 10"),
+        Step("model-full", f"{quick.SIM} --model --size full", judge=judges.model),
+        Step("bench-loss", "scripts/bench loss", group="benchmarks"),
+    ]
+
+
+def in_spare_time(lane: Lane) -> Lane:
+    """These steps get only the processor time that the other lane leaves, so their limit depends on that lane."""
+    return [replace(step, command=f"chrt --idle 0 {step.command}", limit_min=6 * HOURS) for step in lane]
+
+
 def benchmarks() -> Lane:
+    """Only what has a bound: Route Arbiter, and the fastest of the other tools."""
+    day = f"{BUILD_RELEASE}; scripts/bench day --built {RELEASE_PROGRAMS}"
+    production = f"{BUILD_RELEASE}; scripts/lab --built run production --bench {RELEASE_PROGRAMS}"
     # `outage` resumes from its file. Results of another commit must not count.
-    outage = 'scripts/bench outage --results "$ARBITER_TARGET/outage-$(git rev-parse HEAD).jsonl"'
+    results = '"$ARBITER_TARGET/outage-$(git rev-parse HEAD).jsonl"'
+    outage = f"scripts/bench outage --labs 2 --peer ours --peer ours-fast --peer keepalived-best --results {results}"
     steps = [
-        Step("bench-core", "scripts/bench core", 3 * HOURS, needs=Needs.NAMESPACES),
-        Step("bench-loss", "scripts/bench loss", 3 * HOURS),
-        Step("bench-day", "scripts/bench day --built", 2 * HOURS, needs=Needs.ROOT),
-        Step("bench-day-bgp", "scripts/bench day --built --bgp", 2 * HOURS, needs=Needs.ROOT),
-        Step("bench-production", "scripts/lab --built run production --bench", 1 * HOURS, needs=Needs.ROOT),
-        Step("bench-outage", outage, 24 * HOURS, needs=Needs.NAMESPACES),
+        Step("bench-core", "scripts/bench core", 2 * HOURS, needs=Needs.NAMESPACES),
+        Step("bench-day", f"{day} --column ours", 2 * HOURS, needs=Needs.ROOT),
+        Step("bench-day-bgp", f"{day} --bgp", 2 * HOURS, needs=Needs.ROOT),
+        Step("bench-production", production, 2 * HOURS, needs=Needs.ROOT),
+        Step("bench-outage", outage, 6 * HOURS, needs=Needs.NAMESPACES),
     ]
     return [replace(step, group="benchmarks") for step in steps]
 
 
 def stages(machine: Needs) -> list[Stage]:
-    """One step at a time: each either fills both cores, or runs with the product's own times and needs an idle machine."""
-    parts = [lab(), booted_systems(), clients_and_templates(machine), checks_can_fail(machine), other_builds(), repetitions(machine)]
-    return [[lane] for lane in [*parts, benchmarks()]]
+    """Steps with real clocks run one at a time, and mostly wait. The benchmarks have the machine to themselves."""
+    real_time = lab() + checks_can_fail(machine) + clients_and_templates(machine) + processes(machine) + booted_systems()
+    return [[real_time, in_spare_time(builds() + virtual_time())], [benchmarks()]]

@@ -73,5 +73,7 @@ def verdict(standings: dict[str, Standing], record: Record, commit: str) -> list
     if len(passed) < len(standings):
         lines.append("The same command runs the others")
     if Standing.UNSTEADY in standings.values():
-        lines.append(f"An UNSTEADY step failed before it passed. Commit a fix. If the machine was at fault, delete its file in {record.folder}")
+        lines.append(
+            f"An UNSTEADY step failed before it passed. Commit a fix. If the machine was at fault, delete its file in {record.folder}"
+        )
     return lines

@@ -121,7 +121,7 @@ class Catalogue(unittest.TestCase):
         self.assertEqual([script for script in Path("scripts").rglob("*-test") if str(script) not in commands], [])
 
     def test_each_form_and_scenario_is_in_a_gate(self) -> None:
-        for script, forms in ("production-test", release.PRODUCTION_FORMS), ("kernel-test", release.KERNEL_FORMS):
+        for script, forms in ("production-test", [*release.PRODUCTION_FORMS, "empty-vpc"]), ("kernel-test", release.KERNEL_FORMS):
             defaults = re.findall(r"forms=\((\S+ [a-z -]+)\)", Path("scripts", script).read_text())
             self.assertCountEqual(defaults[0].split(), forms)
 
