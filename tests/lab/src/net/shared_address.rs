@@ -26,10 +26,11 @@ pub(super) const ALLOCATION: &str = "eipalloc-0a1b2c3d";
 pub(super) const SECONDARY: [&str; 2] = ["172.16.1.50", "172.16.2.50"];
 /// The answer to the call that moves it comes this much later than others. The VPC's router needs up to this time to follow.
 pub(super) const ANSWER_LATER_MS: u64 = 50;
-/// Shorter than in the example, but longer than the lab's tunnel needs to open.
-pub(super) const OPENS_WITHIN_MS: u64 = 5_000;
+/// Shorter than in the example, but longer than the lab's tunnel needs to open. At worst, a late address loses two negotiations. The third
+/// begins after 4 s, and a slow router answers it 2.2 s later.
+pub(super) const OPENS_WITHIN_MS: u64 = 8_000;
 /// Shorter than in the example, but long enough to see that the address rests.
-pub(super) const RETRY_AFTER_MS: u64 = 15_000;
+pub(super) const RETRY_AFTER_MS: u64 = 3 * OPENS_WITHIN_MS;
 
 /// The call that moves the address.
 pub(super) fn move_action(site: SiteSide) -> &'static str {
