@@ -73,11 +73,14 @@ fn cut(sim: &Sim, node: NodeId, name: Option<&'static str>) {
     sim.net.part(&[node], &others(sim, node), name);
 }
 
-/// The leader learns of the commit late, but within the dispatch window. It is isolated when its call has left.
+/// The leader learns of the commit at the end of the dispatch window.
+fn answer_just_in_time(sim: &Sim, random: &mut Random) -> CommitFault {
+    CommitFault::LateAnswer(sim.policy.timing.dispatch_window_ms * random.between(950, 990) / 1_000)
+}
+
+/// The leader makes its call as late as it may, and is isolated when the call has left.
 async fn overtake(sim: &Sim, name: &'static str, again: bool, random: &mut Random) {
-    let window_ms = sim.policy.timing.dispatch_window_ms;
-    let late_ms = window_ms * random.between(900, 980) / 1_000;
-    let fault = Some(CommitFault::LateAnswer(late_ms));
+    let fault = Some(answer_just_in_time(sim, random));
     let Some((mut failover, by)) = Failover::begin(sim, fault, random).await else { return };
     if failover.call_sent(by, true).await {
         sim.cloud.call_faults(|it| (it.last_moment, it.write_stalls) = (0, 0));
@@ -118,7 +121,11 @@ pub(super) async fn answer_lost(sim: Arc<Sim>, mut random: Random) {
     let fault = Some(CommitFault::AnswerLost);
     let Some((mut failover, by)) = Failover::begin(&sim, fault, &mut random).await else { return };
     sim.trace.landed("answer-lost");
-    if failover.call_sent(by, true).await {
+
+    sim.commit_faults.set(Some(answer_just_in_time(&sim, &mut random)));
+    let has_tried_again = tokio::time::timeout(PATIENCE, sim.commit_faults.accepted().next()).await.is_ok();
+    if has_tried_again && failover.call_sent(by, true).await {
+        sim.cloud.call_faults(|faults| (faults.last_moment, faults.write_stalls) = (0, 0));
         cut(&sim, by, Some("answer-lost"));
         failover.reverse(&sim);
         between(&mut random, 3_000, 6_000).await;

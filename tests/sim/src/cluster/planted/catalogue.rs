@@ -55,7 +55,10 @@ pub const PLANTED: &[Planted] = &[
         &[Acting(Act::NoTakeoverWait)],
         10,
     ),
-    bug("wait-without-stall", "W is exactly τ + r", &[Guard(Bug::WaitWithoutStall)], 40),
+    with_nemesis(
+        "overtaken",
+        bug("wait-without-stall", "W is exactly τ + r", &[Guard(Bug::WaitWithoutStall)], 40),
+    ),
     bug(
         "unsettled-in-memory",
         "unsettled intents are lost when the leader changes",
@@ -68,17 +71,23 @@ pub const PLANTED: &[Planted] = &[
         &[Acting(Act::ReadBackSettles)],
         10,
     ),
-    bug(
-        "newest-doubt-only",
-        "a new intent is compared only with the newest unsettled one on the route",
-        &[Guard(Bug::NewestDoubtOnly)],
-        40,
+    with_nemesis(
+        "overtaken-again",
+        bug(
+            "newest-doubt-only",
+            "a new intent is compared only with the newest unsettled one on the route",
+            &[Guard(Bug::NewestDoubtOnly)],
+            40,
+        ),
     ),
-    bug(
-        "reissue-settles",
-        "the outcome of a repeated call also settles the older epoch's intent",
-        &[Guard(Bug::ReissueSettles)],
-        80,
+    with_nemesis(
+        "overtaken-again",
+        bug(
+            "reissue-settles",
+            "the outcome of a repeated call also settles the older epoch's intent",
+            &[Guard(Bug::ReissueSettles)],
+            80,
+        ),
     ),
     bug(
         "no-new-epoch",
@@ -92,11 +101,14 @@ pub const PLANTED: &[Planted] = &[
         &[Acting(Act::OldEpochKept), Guard(Bug::StaleEpochAccepted)],
         10,
     ),
-    bug(
-        "proposes-again",
-        "an intent without an answer is proposed again under the same id",
-        &[Acting(Act::ProposesAgain)],
-        40,
+    with_nemesis(
+        "answer-lost",
+        bug(
+            "proposes-again",
+            "an intent without an answer is proposed again under the same id",
+            &[Acting(Act::ProposesAgain)],
+            40,
+        ),
     ),
     bug(
         "sends-before-commit",
@@ -255,11 +267,14 @@ pub const PLANTED: &[Planted] = &[
             5,
         ),
     ),
-    bug(
-        "vote-before-sync",
-        "a vote is acknowledged before it is durable",
-        &[Storage(Store::VoteBeforeSync)],
-        20,
+    with_nemesis(
+        "revote",
+        bug(
+            "vote-before-sync",
+            "a vote is acknowledged before it is durable",
+            &[Storage(Store::VoteBeforeSync)],
+            20,
+        ),
     ),
     bug(
         "entries-before-sync",

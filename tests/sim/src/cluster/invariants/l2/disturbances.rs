@@ -12,8 +12,8 @@ use std::future::Future;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Each host stands still once in this time.
-const HALT_EVERY_MS: u64 = 8_000;
+/// Each host stands still once in this time. It is less than `unknown_grace`, so the leader halts within that, whichever node it is.
+const HALT_EVERY_MS: u64 = 6_000;
 
 /// How long it stands still, like a busy host with few CPU credits.
 const HALT_MS: (u64, u64) = (60, 150);
