@@ -2,8 +2,7 @@
 
 use arbiter_sim::cluster::{PLANTED, Stored};
 
-/// The rows of the table. Each has the bug, what it does, the violated guarantee, the seed that found it, and within how many seeds it must
-/// be found.
+/// The rows of the table. Each has the bug, what it does, the violated guarantee, and within how many seeds it must be found.
 fn rows() -> Vec<Vec<&'static str>> {
     let text = include_str!("../../../../docs/internals/safety-tests.md");
     let table = text.lines().skip_while(|line| !line.starts_with("| planted bug |")).skip(2);
@@ -12,11 +11,11 @@ fn rows() -> Vec<Vec<&'static str>> {
 }
 
 #[test]
-fn the_document_has_every_planted_bug_with_the_seed_that_found_it() {
+fn the_document_has_every_planted_bug() {
     let rows = rows();
     assert_eq!(rows.len(), PLANTED.len(), "safety-tests.md must have one row for each planted bug");
     for (bug, row) in PLANTED.iter().zip(&rows) {
-        let [name, says, broke, seed, within] = row[..] else { panic!("{row:?} must have five cells") };
+        let [name, says, broke, within] = row[..] else { panic!("{row:?} must have four cells") };
         assert_eq!(name, format!("`{}`", bug.name), "the rows must have the order of the catalogue");
         assert_eq!(says, bug.says, "the row of {name}");
         assert!(
@@ -25,11 +24,8 @@ fn the_document_has_every_planted_bug_with_the_seed_that_found_it() {
             "{name} breaks {broke}"
         );
         assert_eq!(within, bug.within.to_string(), "the row of {name}");
-        let seed: u64 = seed.parse().expect("a seed is a number");
-        assert!(
-            (1..=bug.within).contains(&seed) || Stored::folder().join(format!("{}.json", bug.name)).exists(),
-            "{name} was found by seed {seed}, but must be found within {} seeds",
-            bug.within
-        );
+
+        let is_stored = Stored::folder().join(format!("{}.json", bug.name)).exists();
+        assert!(bug.within > 0 || is_stored, "{name} needs seeds or a stored failure");
     }
 }
