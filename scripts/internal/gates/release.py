@@ -65,7 +65,7 @@ def lab() -> Lane:
 
 
 def booted_systems() -> Lane:
-    """They get the programs that users install."""
+    """They run optimised programs, as users do."""
 
     def booted(name: str, command: str, group: str) -> Step:
         return Step(name, f"{BUILD_RELEASE}; {command} {RELEASE_PROGRAMS}", 2 * HOURS, group=group)
