@@ -52,7 +52,11 @@ fn equal_histories(run: &Run) -> Vec<String> {
             .filter(|index| !reported.is_some_and(|reported| reported.contains_key(index)))
             .collect();
         if !missing.is_empty() {
-            found.push(format!("{} never reported the entries {missing:?}", node.name));
+            let last = all.last().copied().unwrap_or(0);
+            found.push(format!(
+                "{} never reported the entries {missing:?}; the last of the run is {last}",
+                node.name
+            ));
         }
     }
     found

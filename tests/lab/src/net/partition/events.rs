@@ -5,7 +5,7 @@ use crate::history::{Event, Line};
 use crate::reference::Node;
 use anyhow::Context;
 use arbiter_proto::v1::{Asking, HistoryRequest};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -19,9 +19,15 @@ const MAX_EVENTS: u32 = 1_000;
 /// The time in which all nodes must have caught up at the end.
 const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(30);
 
-/// The index of the last event from each node.
+/// How far the history of one node has been read, as indexes of the log.
+#[derive(Debug, Clone, Copy, Default)]
+struct Progress {
+    last_event: u64,
+    applied: u64,
+}
+
 #[derive(Default)]
-pub(super) struct HistoryCollector(Mutex<BTreeMap<Node, u64>>);
+pub(super) struct HistoryCollector(Mutex<BTreeMap<Node, Progress>>);
 
 impl HistoryCollector {
     /// Collects events until something fails.
@@ -34,41 +40,72 @@ impl HistoryCollector {
         }
     }
 
-    /// Collects the rest: until every node has returned its events up to the highest index applied now.
+    /// Collects the rest: until every node has answered again, and none is behind another.
     pub async fn finish(&self, recorder: &Recorder<'_>) -> anyhow::Result<()> {
         let deadline = Instant::now() + CAUGHT_UP_WITHIN;
-        let mut goal = None;
-        let mut open = recorder.lab.settings.nodes.to_vec();
-        while let Some(node) = open.first().copied() {
-            let applied = self.ask(recorder, node).await?;
-            goal = goal.max(applied.filter(|_| goal.is_none()));
-            if applied.is_some() && applied >= goal {
-                open.remove(0);
-                continue;
+        loop {
+            let mut open = BTreeSet::new();
+            for node in recorder.lab.settings.nodes {
+                if !self.ask(recorder, *node).await? {
+                    open.insert(*node);
+                }
             }
-            anyhow::ensure!(Instant::now() < deadline, "{node} has not returned its history up to {goal:?}");
+
+            open.extend(behind(&*self.0.lock().await));
+            if open.is_empty() {
+                return Ok(());
+            }
+            anyhow::ensure!(Instant::now() < deadline, "{open:?} have not returned their whole history");
             sleep(ASK_EVERY).await;
         }
-        Ok(())
     }
 
-    /// Queries one node and returns its applied index, if it answers.
-    async fn ask(&self, recorder: &Recorder<'_>, node: Node) -> anyhow::Result<Option<u64>> {
+    /// Queries one node, and returns whether it has answered.
+    async fn ask(&self, recorder: &Recorder<'_>, node: Node) -> anyhow::Result<bool> {
         let mut client = recorder.lab.watch.client(node).with_context(|| format!("there is no {node}"))?;
-        let mut last_indexes = self.0.lock().await;
-        let last = last_indexes.entry(node).or_default();
+        let mut nodes = self.0.lock().await;
+        let progress = nodes.entry(node).or_default();
+
         let asking = Some(Asking { stale: true, forwarded: false });
-        let request = HistoryRequest { asking, after: *last, limit: MAX_EVENTS, subject: String::new() };
-        let Ok(Ok(reply)) = timeout(ASK_TIMEOUT, client.history(request)).await else { return Ok(None) };
+        let request =
+            HistoryRequest { asking, after: progress.last_event, limit: MAX_EVENTS, subject: String::new() };
+        let Ok(Ok(reply)) = timeout(ASK_TIMEOUT, client.history(request)).await else { return Ok(false) };
         let reply = reply.into_inner();
         anyhow::ensure!(
             reply.events.len() < MAX_EVENTS as usize,
             "{node} has more events than one reply can hold"
         );
+
         for event in reply.events {
-            *last = event.index.max(*last);
+            progress.last_event = event.index.max(progress.last_event);
             recorder.write(&Line::Event(Event::of(node.name(), event)))?;
         }
-        Ok(reply.answered.map(|answered| answered.applied))
+        progress.applied = reply.answered.map_or(0, |answered| answered.applied);
+        Ok(true)
+    }
+}
+
+/// The nodes that answered before they had applied the newest event of any node. The cluster goes on while they are queried in turn.
+fn behind(nodes: &BTreeMap<Node, Progress>) -> Vec<Node> {
+    let newest = nodes.values().map(|progress| progress.last_event).max().unwrap_or(0);
+    nodes.iter().filter(|(_, progress)| progress.applied < newest).map(|(node, _)| *node).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn behind_entry_9(first: Progress) -> Vec<Node> {
+        behind(&BTreeMap::from([(Node::One, first), (Node::Two, Progress { last_event: 9, applied: 10 })]))
+    }
+
+    #[test]
+    fn a_node_that_answered_before_the_last_event_is_queried_again() {
+        assert_eq!(behind_entry_9(Progress { last_event: 8, applied: 8 }), [Node::One]);
+    }
+
+    #[test]
+    fn a_node_that_has_applied_an_entry_without_its_event_is_left_to_the_judge() {
+        assert_eq!(behind_entry_9(Progress { last_event: 8, applied: 9 }), []);
     }
 }
