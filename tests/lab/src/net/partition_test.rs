@@ -110,6 +110,11 @@ pub(super) async fn run(args: &TestArgs) -> anyhow::Result<ExitCode> {
 
 async fn test_all(args: &TestArgs, histories: &Path) -> anyhow::Result<Summary> {
     let ours = test(args, histories, Peer::Ours, args.seconds, &args.nemesis).await?;
+    if !ours.passed(!args.any_coverage) {
+        // The expected violations of the older tools would hide these.
+        return Ok(Summary::of(ours, Vec::new(), !args.any_coverage));
+    }
+
     let kinds = if args.old_nemesis.is_empty() { &args.nemesis } else { &args.old_nemesis };
     let mut older = Vec::new();
     for who in args.old.iter().filter(|_| args.old_seconds > 0) {
