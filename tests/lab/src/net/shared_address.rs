@@ -26,11 +26,12 @@ pub(super) const ALLOCATION: &str = "eipalloc-0a1b2c3d";
 pub(super) const SECONDARY: [&str; 2] = ["172.16.1.50", "172.16.2.50"];
 /// The answer to the call that moves it comes this much later than others. The VPC's router needs up to this time to follow.
 pub(super) const ANSWER_LATER_MS: u64 = 50;
-/// Shorter than in the example, but longer than the lab's tunnel needs to open. At worst, a late address loses two negotiations. The third
-/// begins after 4 s, and a slow router answers it 2.2 s later.
-pub(super) const OPENS_WITHIN_MS: u64 = 8_000;
-/// Shorter than in the example, but long enough to see that the address rests.
-pub(super) const RETRY_AFTER_MS: u64 = 3 * OPENS_WITHIN_MS;
+
+/// Shorter than in the example, but longer than the lab's tunnel needs to open.
+pub(super) fn opens_within_ms(site: SiteSide) -> u64 {
+    // A private address arrives late, and can lose two negotiations. The third begins after 4 s, and a slow router answers it 2.2 s later.
+    if site == SiteSide::OneTunnelPrivate { 8_000 } else { 5_000 }
+}
 
 /// The call that moves the address.
 pub(super) fn move_action(site: SiteSide) -> &'static str {
@@ -39,9 +40,13 @@ pub(super) fn move_action(site: SiteSide) -> &'static str {
 
 /// The configuration of all nodes. For NAT instances and for a private address, it has the changes of `docs/addresses.md`.
 pub(super) fn cluster_toml(settings: &Settings) -> String {
+    let opens_within_ms = opens_within_ms(settings.site);
+    // The same ratio as in the example.
+    let retry_after_ms = 3 * opens_within_ms;
+
     let mut text = EXAMPLE
-        .replace("opens_within = \"10s\"", &format!("opens_within = \"{OPENS_WITHIN_MS}ms\""))
-        .replace("retry_after = \"30s\"", &format!("retry_after = \"{RETRY_AFTER_MS}ms\""))
+        .replace("opens_within = \"10s\"", &format!("opens_within = \"{opens_within_ms}ms\""))
+        .replace("retry_after = \"30s\"", &format!("retry_after = \"{retry_after_ms}ms\""))
         // charon can't use an xfrm interface if it does ESP itself.
         .replace("\"/etc/arbiter/site.psk\"", "\"site.psk\"\npolicy_based = true")
         .replace("peer_inside", &format!("peer_private = \"{}\"\npeer_inside", SIDES[0].router_address));

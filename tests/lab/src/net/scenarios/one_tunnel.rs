@@ -11,20 +11,23 @@ use crate::net::charon;
 use crate::net::holders::Holders;
 use crate::net::lab::Lab;
 use crate::net::meter::socket_in;
-use crate::net::shared_address::{NAME, OPENS_WITHIN_MS, holder, move_action};
+use crate::net::shared_address::{NAME, holder, move_action, opens_within_ms};
 use crate::net::topology::Host;
 use crate::reference::{GATEWAYS, Gateway, Node};
 use crate::world::ELASTIC_IP_1;
 use arbiter_proto::v1::Verdict;
 use std::time::Duration;
 
-/// Longer than a new holder has to open the tunnel, and than the lab's routes wait before they return home.
-const LONG_ENOUGH: Duration = Duration::from_millis(OPENS_WITHIN_MS + 1_000);
 /// One for the address, and one for each route.
 const CALLS_OF_MOVE: usize = 3;
 /// Each gateway learns of a move from its own log, so the new one can open the tunnel just before the old one removes its dead keys. This is
 /// half a second: less than a gateway would need if it waited for its next round.
 const LOOKS_WITH_DEAD_KEYS: u64 = 25;
+
+/// Longer than a new holder has to open the tunnel, and than the lab's routes wait before they return home.
+fn long_enough(lab: &Lab) -> Duration {
+    Duration::from_millis(opens_within_ms(lab.settings.site) + 1_000)
+}
 
 /// Returns the leader. Fails unless one gateway has the address and the routes, its probe is Up, and the other one could take over.
 pub(super) fn check_healthy(snapshot: &Snapshot) -> Result<Node, Unmet> {
@@ -52,7 +55,7 @@ impl CaseRun<'_> {
         }
         self.until("the address rests", |lab, snapshot| {
             let calls = lab.endpoint.calls().mutations_since(0).calls;
-            let due_ms = calls.last().map_or(0, |call| call.arrived_ms) + OPENS_WITHIN_MS;
+            let due_ms = calls.last().map_or(0, |call| call.arrived_ms) + opens_within_ms(lab.settings.site);
             require(lab.endpoint.now_ms() > due_ms, || "it has just moved".to_owned())?;
             check_no_open_trial(snapshot)?;
             check_healthy(snapshot).map(drop)
@@ -91,7 +94,7 @@ pub(super) async fn moves(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     }
     run.lab.heal().await?;
     run.until("both gateways are healthy", |_, snapshot| check_healthy(snapshot)).await?;
-    run.no_more_changes(LONG_ENOUGH).await?;
+    run.no_more_changes(long_enough(run.lab)).await?;
     check_moves(run, CALLS_OF_MOVE)?;
     finish(run).await
 }
@@ -105,7 +108,7 @@ pub(super) async fn line_is_cut(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
         require(misses, || "its probe is not Down".to_owned())
     })
     .await?;
-    run.no_change(LONG_ENOUGH).await?;
+    run.no_change(long_enough(run.lab)).await?;
     run.measure_no_loss().await?;
     finish(run).await
 }
@@ -117,7 +120,7 @@ pub(super) async fn peer_dies(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
         .await?;
     until_alarm(run, "no-better-path").await?;
     run.until("the try is taken back", |_, snapshot| check_held_by(snapshot, Node::One)).await?;
-    run.no_more_changes(LONG_ENOUGH).await?;
+    run.no_more_changes(long_enough(run.lab)).await?;
     check_moves(run, 2 * CALLS_OF_MOVE)?;
     run.lab.heal().await?;
     run.until_connected(&Host::ALL).await?;
@@ -136,7 +139,7 @@ pub(super) async fn peer_is_slow(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     let seen = format!("half-open SAs at the router: {half_open}");
     anyhow::ensure!(half_open <= 1, "{seen}");
     run.note(seen);
-    run.no_more_changes(LONG_ENOUGH).await?;
+    run.no_more_changes(long_enough(run.lab)).await?;
     check_moves(run, CALLS_OF_MOVE)?;
     finish(run).await
 }
@@ -150,7 +153,7 @@ pub(super) async fn switchover_is_refused(run: &mut CaseRun<'_>) -> anyhow::Resu
         run.ask(switchover(NAME, GATEWAYS[1].tunnel)).await?;
     }
     until_alarm(run, "call-failed").await?;
-    run.hold(LONG_ENOUGH, |snapshot| {
+    run.hold(long_enough(run.lab), |snapshot| {
         let other = snapshot.mutations.iter().find(|call| call.action != action);
         other.map_or(Ok(()), |call| Err(format!("a route was moved: {}", call.line())))
     })
