@@ -45,3 +45,14 @@ force_stop_after = "30s"           # shortened
 [log]
 filter = "info"
 "#;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_demo_waits_long_enough_to_see_a_wrong_stop() {
+        let remediate_after = STOP_COMES_WITHIN.as_secs() - 1;
+        assert!(SETTINGS.contains(&format!("remediate_after = \"{remediate_after}s\"")));
+    }
+}

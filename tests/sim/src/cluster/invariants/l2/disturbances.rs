@@ -12,10 +12,7 @@ use std::future::Future;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Each host stands still once in this time. It is less than `unknown_grace`, so the leader halts within that, whichever node it is.
-const HALT_EVERY_MS: u64 = 6_000;
-
-/// How long it stands still, like a busy host with few CPU credits.
+/// How long a host stands still, like a busy host with few CPU credits.
 const HALT_MS: (u64, u64) = (60, 150);
 
 /// How much longer `unknown_grace` may take because of that.
@@ -73,10 +70,13 @@ pub(super) async fn run_during<T>(
 
 async fn stall_hosts(sim: &Sim) -> Infallible {
     let mut random = Random::new(sim.seed, 7);
+    // Each host stands still once in this time. So the leader halts within `unknown_grace`, whichever node it is.
+    let round_ms = sim.policy.timing.unknown_grace_ms * 3 / 4;
+
     loop {
         let nodes = sim.nodes();
         for node in &nodes {
-            tokio::time::sleep(Duration::from_millis(HALT_EVERY_MS / nodes.len() as u64)).await;
+            tokio::time::sleep(Duration::from_millis(round_ms / nodes.len() as u64)).await;
             let halt = Duration::from_millis(random.between(HALT_MS.0, HALT_MS.1));
             sim.net.freeze(*node, Instant::now() + halt);
         }
