@@ -62,10 +62,18 @@ impl Failover {
 
     pub(super) fn end(&self, sim: &Sim) {
         sim.commit_faults.set(None);
-        sim.cloud.call_faults(|it| (it.last_moment, it.write_stalls) = (0, 0));
+        stop_delaying_calls(sim);
         sim.truth.set_tunnel_down(self.from, false);
         sim.truth.set_tunnel_down(self.to, false);
     }
+}
+
+/// Calls that have already left stay delayed.
+fn stop_delaying_calls(sim: &Sim) {
+    sim.cloud.call_faults(|faults| {
+        faults.last_moment = 0;
+        faults.write_stalls = 0;
+    });
 }
 
 /// Isolates a node, or reconnects it.
@@ -83,7 +91,7 @@ async fn overtake(sim: &Sim, name: &'static str, again: bool, random: &mut Rando
     let fault = Some(answer_just_in_time(sim, random));
     let Some((mut failover, by)) = Failover::begin(sim, fault, random).await else { return };
     if failover.call_sent(by, true).await {
-        sim.cloud.call_faults(|it| (it.last_moment, it.write_stalls) = (0, 0));
+        stop_delaying_calls(sim);
         cut(sim, by, Some(name));
         if again {
             // The new leader makes the same call again. Only then the routes must go back.
@@ -125,7 +133,7 @@ pub(super) async fn answer_lost(sim: Arc<Sim>, mut random: Random) {
     sim.commit_faults.set(Some(answer_just_in_time(&sim, &mut random)));
     let has_tried_again = tokio::time::timeout(PATIENCE, sim.commit_faults.accepted().next()).await.is_ok();
     if has_tried_again && failover.call_sent(by, true).await {
-        sim.cloud.call_faults(|faults| (faults.last_moment, faults.write_stalls) = (0, 0));
+        stop_delaying_calls(&sim);
         cut(&sim, by, Some("answer-lost"));
         failover.reverse(&sim);
         between(&mut random, 3_000, 6_000).await;
@@ -147,7 +155,7 @@ pub(super) async fn epoch_answer_lost(sim: Arc<Sim>, mut random: Random) {
 pub(super) async fn restart_in_call(sim: Arc<Sim>, mut random: Random) {
     let Some((mut failover, by)) = Failover::begin(&sim, None, &mut random).await else { return };
     if failover.call_sent(by, true).await {
-        sim.cloud.call_faults(|it| (it.last_moment, it.write_stalls) = (0, 0));
+        stop_delaying_calls(&sim);
         sim.trace.landed("restart-in-call");
         sim.crash(by, usize::MAX, Duration::from_millis(random.between(1, 60)));
         failover.reverse(&sim);
@@ -161,7 +169,7 @@ pub(super) async fn late_bytes(sim: Arc<Sim>, mut random: Random) {
     let Some((mut failover, by)) = Failover::begin(&sim, None, &mut random).await else { return };
     sim.cloud.reach(by, false);
     if failover.call_sent(by, true).await {
-        sim.cloud.call_faults(|it| (it.last_moment, it.write_stalls) = (0, 0));
+        stop_delaying_calls(&sim);
         sim.trace.landed("late-bytes");
         failover.reverse(&sim);
         between(&mut random, 4_000, 15_000).await;
