@@ -229,14 +229,16 @@ fn look_for(args: &Cli, shape: &Shape, jobs: usize) -> anyhow::Result<ExitCode> 
         bugs.extend(named);
     }
     let mut failures = Vec::new();
-    let result = hunt(&bugs, args.from.unwrap_or(1), shape, jobs, |found, last| {
+    let say = |found: &Found, last: &Run| {
         if args.timeline {
             print_timeline(last);
         }
         eprintln!("{}", bug_text(found));
         let bug = bugs.iter().copied().find(|bug| bug.name == found.name);
         failures.extend(Stored::of(last, bug).filter(|_| args.minimise));
-    })?;
+    };
+    let progress = |ended, all| eprintln!("without a bug: run {ended} of {all}");
+    let result = hunt(&bugs, args.from.unwrap_or(1), shape, jobs, say, progress)?;
     store(args, failures)?;
 
     if args.json {

@@ -36,13 +36,15 @@ pub struct Hunt {
     pub clean_violations: Vec<String>,
 }
 
-/// Looks for these bugs, beginning with the seed `from`. `say` gets each result and its last run.
+/// Looks for these bugs, beginning with the seed `from`. `say` gets each result and its last run. `progress` gets the number
+/// of runs without a bug that have ended, and of all.
 pub fn hunt(
     bugs: &[&'static Planted],
     from: u64,
     shape: &Shape,
     jobs: usize,
     mut say: impl FnMut(&Found, &Run),
+    progress: impl Fn(u64, u64),
 ) -> std::io::Result<Hunt> {
     let mut planted: Vec<Found> = Vec::new();
     let each = |number: usize| bugs.get(number).map(|bug| look_for(bug, from, shape)).transpose();
@@ -57,16 +59,23 @@ pub fn hunt(
             planted.push(found);
         },
     )?;
+
     let clean = clean_runs(bugs, &planted, from, shape);
     let clean_seeds = clean.len() as u64;
     let mut clean_violations = Vec::new();
+    let mut ended = 0;
     workers::in_order(
         jobs,
         clean.len(),
         || true,
         |number| clean.get(number).map(|(seed, shape)| run(*seed, shape)).transpose(),
-        |run| clean_violations.extend(run.iter().flat_map(broken)),
+        |run| {
+            clean_violations.extend(run.iter().flat_map(broken));
+            ended += 1;
+            progress(ended, clean_seeds);
+        },
     )?;
+
     let all = !planted.is_empty() && planted.iter().all(|found| found.seed.is_some());
     Ok(Hunt { ok: all && clean_violations.is_empty(), planted, clean_seeds, clean_violations })
 }
