@@ -18,6 +18,11 @@ build_programs() {
     cargo build --locked --workspace --profile "${cargo_profile:-dev}" "${@/#/--bin=}"
 }
 
+# build_release: the optimised programs that the benchmarks and the release gate share.
+build_release() {
+    cargo build --locked --release --workspace --bin arbiterd --bin arbiterctl --bin arbiter-lab --bin arbiter-bench
+}
+
 # target_folder: asks cargo, because CARGO_TARGET_DIR and cargo's configuration can change it.
 target_folder() {
     require_cargo

@@ -13,8 +13,8 @@ KERNEL_FORMS = ["stack", "policy-based", "vti"]
 
 HOURS = 60
 
-# The same build as that of `scripts/bench`. Each step that needs it begins with it, so that it can run alone.
-BUILD_RELEASE = "cargo build --locked --release --workspace --bin arbiterd --bin arbiterctl --bin arbiter-lab --bin arbiter-bench"
+# Each step that needs this build begins with it, so that it can run alone.
+BUILD_RELEASE = "source scripts/internal/build.bash; build_release"
 RELEASE_PROGRAMS = '--bin-dir "$ARBITER_TARGET/release"'
 
 
@@ -126,13 +126,13 @@ def virtual_time() -> Lane:
 
 def in_spare_time(lane: Lane) -> Lane:
     """These steps get only the processor time that the other lane leaves, so their limit depends on that lane."""
-    return [replace(step, command=f"chrt --idle 0 {step.command}", limit_min=6 * HOURS) for step in lane]
+    return [replace(step, command=f"chrt --idle --pid 0 $$; {step.command}", limit_min=6 * HOURS) for step in lane]
 
 
 def benchmarks() -> Lane:
     """Only what has a bound: Route Arbiter, and the fastest of the other tools."""
     day = f"{BUILD_RELEASE}; scripts/bench day --built {RELEASE_PROGRAMS}"
-    production = f"{BUILD_RELEASE}; scripts/lab --built run production --bench {RELEASE_PROGRAMS}"
+    production = f"{BUILD_RELEASE}; scripts/lab --built run production --form empty-vpc --bench {RELEASE_PROGRAMS}"
     # `outage` resumes from its file. Results of another commit must not count.
     results = '"$ARBITER_TARGET/outage-$(git rev-parse HEAD).jsonl"'
     outage = f"scripts/bench outage --labs 2 --peer ours --peer ours-fast --peer keepalived-best --results {results}"
