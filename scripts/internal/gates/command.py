@@ -98,7 +98,11 @@ def run_release(run: Run, quick: list[Stage], release: list[Stage], commit: str,
     def standing(step: Step) -> Standing:
         return run.record.standing(step.name, {commit} if step in steps_of(quick) else {commit, *earlier})
 
-    code = take(run, keep_steps(stages, lambda step: step.prepares or standing(step) != Standing.PASSED))
+    def is_due(step: Step) -> bool:
+        needs_fix = run.record.standing(step.name, {commit}) == Standing.UNSTEADY
+        return step.prepares or not (needs_fix or standing(step) == Standing.PASSED)
+
+    code = take(run, keep_steps(stages, is_due))
 
     standings = {step.name: standing(step) for step in steps_of(stages)}
     print(report.table(standings, run.record, commit))

@@ -70,7 +70,7 @@ def verdict(standings: dict[str, Standing], record: Record, commit: str) -> list
     earlier = [name for name in passed if record.standing(name, {commit}) == Standing.OPEN]
 
     lines = [f"{len(passed)} of {len(standings)} steps have passed" + (f", {len(earlier)} of them at earlier commits" if earlier else "")]
-    if len(passed) < len(standings):
+    if {Standing.OPEN, Standing.FAILED} & set(standings.values()):
         lines.append("The same command runs the others")
     if Standing.UNSTEADY in standings.values():
         lines.append(

@@ -69,6 +69,7 @@ class Runs(unittest.TestCase):
         stages = [[traced("a")]], [[traced("long", "[ -e ../tried ] || { touch ../tried; false; }")]]
         self.assertEqual(self.gate("--release", *stages), (1, "a long"))
         self.assertEqual(self.gate("--release", *stages), (1, "long"))
+        self.assertEqual(self.gate("--release", *stages), (1, ""))
         self.assertRegex(self.printed.getvalue(), r"\nlong +UNSTEADY")
 
         self.commit()
@@ -110,20 +111,20 @@ class Runs(unittest.TestCase):
 
 class Catalogue(unittest.TestCase):
     steps = steps_of(quick.stages(Needs.ROOT) + release.stages(Needs.ROOT))
+    commands = " ".join(step.command for step in steps)
 
     def test_names_are_unique(self) -> None:
         self.assertEqual(len({step.name for step in self.steps}), len(self.steps))
 
     def test_each_test_script_is_in_a_gate(self) -> None:
-        commands = " ".join(step.command for step in self.steps)
         # `scripts/lab run NAME` installs packages, and calls `scripts/NAME-test`.
-        commands = re.sub(r"scripts/lab --built run (\w+)", r"scripts/\1-test", commands)
+        commands = re.sub(r"scripts/lab --built run (\w+)", r"scripts/\1-test", self.commands)
         self.assertEqual([script for script in Path("scripts").rglob("*-test") if str(script) not in commands], [])
 
     def test_each_form_and_scenario_is_in_a_gate(self) -> None:
-        for script, forms in ("production-test", [*release.PRODUCTION_FORMS, "empty-vpc"]), ("kernel-test", release.KERNEL_FORMS):
+        for script, form in {"production-test": r"run production --form (\S+)", "kernel-test": r"run kernel (\w\S*)"}.items():
             defaults = re.findall(r"forms=\((\S+ [a-z -]+)\)", Path("scripts", script).read_text())
-            self.assertCountEqual(defaults[0].split(), forms)
+            self.assertCountEqual(defaults[0].split(), re.findall(form, self.commands))
 
         table = Path("docs/internals/lab.md").read_text().partition("| name | cases |")[2].partition("\n\n")[0]
         self.assertCountEqual(re.findall(r"^\| `(.+?)`", table, re.MULTILINE), [*release.SCENARIOS, "slice"])
