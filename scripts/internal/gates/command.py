@@ -6,7 +6,8 @@ from pathlib import Path
 
 from . import report
 from .nextest import Counts
-from .record import Standing, clean_commit, commits_since
+from .record import Record, clean_commit, commits_since
+from .results import ReleaseResults
 from .run import Run
 from .step import Needs, Stage, Step, keep_steps, steps_of
 
@@ -20,8 +21,9 @@ PARSER = argparse.ArgumentParser(
 PARSER.add_argument("--release", action="store_true", help="run the release gate: all steps that have not passed at this commit yet")
 PARSER.add_argument("--since", metavar="COMMIT", help="with --release: also accept long steps that have passed at COMMIT or after it")
 PARSER.add_argument("--only", action="append", default=[], metavar="STEP", help="run this step or group, of either gate; can be repeated")
-PARSER.add_argument("--quick", action="store_true", help="the same as --only tests --only verify")
+PARSER.add_argument("--quick", action="store_true", help="of the quick gate, run only the tests of the workspace and the linters")
 PARSER.add_argument("--list", action="store_true", help="show the steps with their groups and commands, and run nothing")
+PARSER.add_argument("--status", action="store_true", help="with --release: show the table of results, and run nothing")
 PARSER.add_argument("--built", action="store_true", help="don't build or install; use the existing programs")
 PARSER.add_argument("--without-root", action="store_true", help="skip the tests that need root")
 PARSER.add_argument("--without-lab", action="store_true", help="skip the tests that need root or namespaces")
@@ -33,6 +35,7 @@ class Options(argparse.Namespace):
     only: list[str]
     quick: bool
     list: bool
+    status: bool
     built: bool
     without_root: bool
     without_lab: bool
@@ -52,7 +55,7 @@ class Options(argparse.Namespace):
 
 def choose(options: Options, quick: list[Stage], release: list[Stage]) -> list[Stage]:
     names = options.names()
-    stages = quick + release if names or options.release else quick
+    stages = quick + release if options.only or options.release else quick
     if unknown := names - {name for step in steps_of(stages) for name in (step.name, step.group)}:
         PARSER.error(f"unknown step {', '.join(sorted(unknown))}: `scripts/test --release --list` shows all steps")
 
@@ -91,22 +94,13 @@ def run_steps(run: Run, stages: list[Stage], machine: Needs) -> int:
     return code
 
 
-def run_release(run: Run, quick: list[Stage], release: list[Stage], commit: str, earlier: set[str]) -> int:
-    """The quick gate must pass at this commit. The other steps may also have passed at one of the earlier ones."""
-    stages = quick + release
+def run_release(run: Run, results: ReleaseResults) -> int:
+    due = keep_steps(results.stages(), results.is_due)
+    print("to run:", ", ".join(step.name for step in steps_of(due)))
 
-    def standing(step: Step) -> Standing:
-        return run.record.standing(step.name, {commit} if step in steps_of(quick) else {commit, *earlier})
-
-    def is_due(step: Step) -> bool:
-        needs_fix = run.record.standing(step.name, {commit}) == Standing.UNSTEADY
-        return step.prepares or not (needs_fix or standing(step) == Standing.PASSED)
-
-    code = take(run, keep_steps(stages, is_due))
-
-    standings = {step.name: standing(step) for step in steps_of(stages)}
-    print(report.table(standings, run.record, commit))
-    return code or (0 if set(standings.values()) == {Standing.PASSED} else 1)
+    code = take(run, due)
+    print(report.table(results))
+    return code or results.exit_code()
 
 
 def main(options: Options, quick: list[Stage], release: list[Stage], target: Path) -> int:
@@ -116,18 +110,23 @@ def main(options: Options, quick: list[Stage], release: list[Stage], target: Pat
             print(f"{step.name:<24} {step.group or '':<11} {step.command}")
         return 0
 
-    if options.since and not options.release:
-        PARSER.error("--since needs --release")
+    if (options.since is not None or options.status) and not options.release:
+        PARSER.error("--since and --status need --release")
     commit = clean_commit() if options.proves_commit() else None
     if not options.release:
         return run_steps(Run(target, commit), stages, options.machine())
 
     if options.names() or not options.proves_commit():
-        PARSER.error("--release leaves nothing out, so it takes only --since. --only alone runs and records a single step")
+        PARSER.error("--release leaves nothing out, so it takes only --since and --status. --only alone runs and records a single step")
     if commit is None:
         PARSER.error("--release tests a commit: run it in a Git repository in which `git status` shows no change")
 
     earlier = commits_since(options.since) if options.since else set()
-    if options.since and not earlier:
-        PARSER.error(f"--since needs a commit that `git log` shows, and {options.since} is none")
-    return run_release(Run(target, commit), quick, release, commit, earlier)
+    if options.since is not None and not earlier:
+        PARSER.error(f"--since needs a commit that `git log` shows, and {options.since!r} is none")
+
+    results = ReleaseResults(quick, release, Record(target), commit, earlier)
+    if options.status:
+        print(report.table(results))
+        return results.exit_code()
+    return run_release(Run(target, commit), results)

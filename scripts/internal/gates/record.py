@@ -56,8 +56,8 @@ class Entry:
 class Record:
     """A folder with one file for each step."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, target: Path) -> None:
+        self.folder = target / "gates"
 
     def entry(self, step: str) -> Entry | None:
         file = self.folder / f"{step}.json"

@@ -3,7 +3,8 @@
 import re
 
 from .nextest import SUMMARY, counts
-from .record import Entry, Record, Standing
+from .record import Entry, Standing
+from .results import ReleaseResults
 from .step import Result
 
 # Enough to see the cause of most failures. The logs have the rest.
@@ -54,9 +55,9 @@ def readable(text: str) -> list[str]:
     return [line for line in text.splitlines() if not NOISE.match(line)]
 
 
-def table(standings: dict[str, Standing], record: Record, commit: str) -> str:
-    rows = [table_row(name, standing, record.entry(name)) for name, standing in standings.items()]
-    return "\n".join([f"\nThe release gate at {commit[:8]}:", *rows, *verdict(standings, record, commit)])
+def table(results: ReleaseResults) -> str:
+    rows = [table_row(step.name, results.standing(step), results.record.entry(step.name)) for step in results.steps()]
+    return "\n".join([f"\nThe release gate at {results.commit[:8]}:", *rows, *verdict(results)])
 
 
 def table_row(name: str, standing: Standing, entry: Entry | None) -> str:
@@ -65,15 +66,18 @@ def table_row(name: str, standing: Standing, entry: Entry | None) -> str:
     return row(name, standing.value, entry.seconds, f"{'passed' if entry.passed else 'failed'} at {entry.commit[:8]}")
 
 
-def verdict(standings: dict[str, Standing], record: Record, commit: str) -> list[str]:
-    passed = [name for name, standing in standings.items() if standing == Standing.PASSED]
-    earlier = [name for name in passed if record.standing(name, {commit}) == Standing.OPEN]
+def verdict(results: ReleaseResults) -> list[str]:
+    steps = results.steps()
+    passed = [step for step in steps if results.standing(step) == Standing.PASSED]
+    earlier = [step for step in passed if results.standing_at_commit(step) == Standing.OPEN]
+    lines = [f"{len(passed)} of {len(steps)} steps have passed" + (f", {len(earlier)} of them at earlier commits" if earlier else "")]
 
-    lines = [f"{len(passed)} of {len(standings)} steps have passed" + (f", {len(earlier)} of them at earlier commits" if earlier else "")]
-    if {Standing.OPEN, Standing.FAILED} & set(standings.values()):
-        lines.append("The same command runs the others")
-    if Standing.UNSTEADY in standings.values():
-        lines.append(
-            f"An UNSTEADY step failed before it passed. Commit a fix. If the machine was at fault, delete its file in {record.folder}"
-        )
+    advice = {
+        Standing.OPEN: "They have no result that counts, and the next run takes them",
+        Standing.FAILED: "The next run repeats them",
+        Standing.UNSTEADY: f"Commit a fix. If the machine was at fault, delete their files in {results.record.folder}",
+    }
+    for standing, what_next in advice.items():
+        if names := [step.name for step in steps if results.standing(step) == standing]:
+            lines.append(f"{standing.value}: {', '.join(names)}. {what_next}")
     return lines

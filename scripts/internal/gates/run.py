@@ -29,7 +29,7 @@ class Run:
     def __init__(self, target: Path, commit: str | None) -> None:
         """Without a commit, nothing is recorded."""
         self.logs = new_log_folder(target / "logs")
-        self.record = Record(target / "gates")
+        self.record = Record(target)
         self.commit = commit
         self.results: list[Result] = []
 

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import tempfile
 import unittest
+from dataclasses import replace
 from pathlib import Path
 
 from . import judges, quick, release
@@ -85,6 +86,19 @@ class Runs(unittest.TestCase):
         self.commit()
         self.assertEqual(self.gate("--release --since HEAD~1", *stages), (0, "a long"))
         self.assertRaises(SystemExit, self.gate, "--release --since mistyped", *stages)
+
+    def test_the_status_gives_the_verdict_and_runs_nothing(self) -> None:
+        stages = [[traced("a")]], [[traced("long")]]
+        self.gate("", *stages)
+        self.assertEqual(self.gate("--release --status", *stages), (1, ""))
+        self.assertIn("\nopen: long.", self.printed.getvalue())
+
+        self.gate("--only long", *stages)
+        self.assertEqual(self.gate("--release --status", *stages), (0, ""))
+
+    def test_the_option_quick_takes_no_step_of_the_release_gate(self) -> None:
+        stage = [[traced("tests"), replace(traced("lints"), group="verify"), traced("demo")]]
+        self.assertEqual(self.gate("--quick", stage, [[replace(traced("long"), group="verify")]]), (0, "tests lints"))
 
     def test_only_a_whole_run_of_the_same_commit_counts(self) -> None:
         stage = [[traced("a")]]
