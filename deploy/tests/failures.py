@@ -60,10 +60,13 @@ def outage_of_a_cut_line(site: Installation) -> float:
 
 def benchmark_of_a_cut_line_there_and_back(site: Installation):
     outages = sorted(outage_of_a_cut_line(site) for _ in range(CUTS))
-    said = f"median {statistics.median(outages) * 1000:.0f} ms of " + ", ".join(f"{it * 1000:.0f}" for it in outages)
+    said = f"median {statistics.median(outages) * 1000:.0f} ms of " + ", ".join(f"{outage * 1000:.0f}" for outage in outages)
     site.notes.append(said)
     if statistics.median(outages) > OUTAGE_MAX_S:
         raise RuntimeError(said)
+
+    # So many cuts freeze the route for a minute, and later steps need its rescue.
+    until(90, lambda: all(route["frozen_for_ms"] is None for route in site.answer("status")["routes"]))
 
 
 def gateway_that_forwards_nothing_tells_its_router(site: Installation):
