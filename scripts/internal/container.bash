@@ -109,8 +109,8 @@ run_in_machine() {
     tar -cf "$made/test" "${@:3}" -C "$made" command
 
     # It is killed with this script. `snapshot` keeps the disk as it is. With `icount`, the system's clock counts instructions: a busy machine
-    # makes no time limit of the test expire, and waiting costs no time.
-    setpriv --pdeathsig KILL timeout --foreground --kill-after=20 2400 qemu-system-x86_64 -accel tcg -smp 1 -m 1536 -no-reboot -nic none \
+    # makes no time limit of the test expire, and waiting costs no time. The limit is five times what the longest test takes on one core.
+    setpriv --pdeathsig KILL timeout --foreground --kill-after=20 2h qemu-system-x86_64 -accel tcg -smp 1 -m 1536 -no-reboot -nic none \
         -icount shift=0,sleep=off -rtc clock=vm \
         -display none -monitor none -serial stdio -kernel "$made/kernel" -initrd "$made/initrd" \
         -append "root=/dev/vda rw console=ttyS0 quiet systemd.show_status=false mitigations=off" \

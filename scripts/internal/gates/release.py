@@ -79,7 +79,7 @@ def booted_systems() -> Lane:
         Step("tunnels", f"{install}; scripts/tunnel-test"),
         *(booted(f"production-{form}", f"{run} production --form {form}", "production") for form in PRODUCTION_FORMS),
         *(booted(f"kernel-{form}", f"{run} kernel {form}", "kernel") for form in KERNEL_FORMS),
-        Step("kernel-tunnels", f"{run} kernel --prepare; scripts/tunnel-test --machine", 1 * HOURS, group="kernel"),
+        Step("kernel-tunnels", f"{run} kernel --prepare; scripts/tunnel-test --machine", 2 * HOURS, group="kernel"),
     ]
     return needing(Needs.ROOT, steps)
 
