@@ -1,5 +1,6 @@
 """One run of a gate: its logs, its results, and what it adds to the record."""
 
+import contextlib
 import os
 import shutil
 import time
@@ -21,7 +22,9 @@ def new_log_folder(parent: Path) -> Path:
     for old in sorted(parent.glob("test-*"))[:-RUNS_KEPT]:
         # A long run may still be writing to it.
         if not Path("/proc", old.name.rpartition("-")[2]).exists():
-            shutil.rmtree(old)
+            # A run that starts at the same moment removes the same files.
+            with contextlib.suppress(FileNotFoundError):
+                shutil.rmtree(old)
     return folder
 
 
