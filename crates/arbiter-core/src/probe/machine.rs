@@ -165,7 +165,7 @@ struct Setback {
 ///   forgotten, the window is closed and the row of answers ends, but the state stays. After a shorter stall, the end of the window
 ///   is postponed by a burst gap, so that answers that wait in the socket's buffer are read first.
 /// * **Probes that could not be sent** say nothing about the target either. They close the window. If nothing else happens for as
-///   long as a window lasts, the state becomes `Unknown`.
+///   long as a window lasts, the state becomes `Unknown`. That holds through stalls, which the same local fault can cause.
 #[derive(Debug, Clone)]
 pub struct ProbeMachine {
     timing: ProbeTiming,
@@ -471,9 +471,11 @@ impl ProbeMachine {
 
     fn not_sent(&mut self, now: MonoMs, seq: u64, error: String) {
         self.last_error = Some(error);
-        if self.take_pending(seq).is_none() {
+        let was_pending = self.take_pending(seq).is_some();
+        if !was_pending && Some(seq) <= self.highest_answered {
             return;
         }
+
         self.answers_in_row = 0;
         self.answers_in_sequence = 0;
         self.close_window(now);
@@ -623,7 +625,6 @@ impl ProbeMachine {
         self.pending.clear();
         self.answers_in_row = 0;
         self.answers_in_sequence = 0;
-        self.blind_since = None;
         self.sample_from_seq = self.next_seq;
         self.skip_sent();
         self.close_window(now);

@@ -248,6 +248,20 @@ fn probes_that_were_not_sent_prove_nothing() {
 }
 
 #[test]
+fn stalls_do_not_keep_a_probe_up_that_cannot_be_sent() {
+    proves("probe.stall-is-no-evidence");
+    let mut rig = Rig::up(defaults(), 2);
+
+    for expected in [Verdict::Up, Verdict::Unknown] {
+        let seq = rig.sent.len() as u64;
+        rig.run_for(rig.machine.next_deadline().since_ms(rig.now), lose);
+        rig.stall(300, lose);
+        rig.feed(Event::NotSent { seq, error: "test".into() }, lose);
+        assert_eq!(rig.machine.state(), expected);
+    }
+}
+
+#[test]
 fn a_probe_whose_timeout_is_not_over_prevents_down() {
     proves("probe.down-needs-whole-window");
     // At the start the timeout is the maximum, so ten regular probes are on the way when the first one times out.

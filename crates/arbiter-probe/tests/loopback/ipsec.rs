@@ -138,7 +138,7 @@ async fn a_daemon_that_does_not_answer_correctly_is_no_evidence() {
     ];
     for (behaviour, expected) in cases {
         until_state(&prober, "tunnel", Verdict::Up).await;
-        let what = format!("{behaviour:.60?}");
+        let what = format!("{behaviour:?}").chars().take(60).collect::<String>();
         charon.becomes(behaviour);
         until(&prober, &what, || status(&prober, "tunnel").state != Verdict::Up).await;
         let seen = status(&prober, "tunnel");
