@@ -29,8 +29,8 @@ pub(super) const ANSWER_LATER_MS: u64 = 50;
 
 /// Shorter than in the example, but longer than the lab's tunnel needs to open.
 pub(super) fn opens_within_ms(site: SiteSide) -> u64 {
-    // A private address arrives late, and can lose two negotiations. The third begins after 4 s, and a slow router answers it 2.2 s later.
-    if site == SiteSide::OneTunnelPrivate { 8_000 } else { 5_000 }
+    // A late address can lose two negotiations. The third begins after 4 s, and a slow router answers it 2.2 s later.
+    if site.has_late_address() { 8_000 } else { 5_000 }
 }
 
 /// The call that moves the address.
@@ -91,8 +91,7 @@ pub(super) fn world(site: SiteSide) -> Result<World, Refusal> {
     if site == SiteSide::OneTunnelPrivate {
         put_into_one_subnet(&mut world)?;
     }
-    let is_late = matches!(site, SiteSide::OneTunnelLate | SiteSide::OneTunnelPrivate);
-    world.timings.address_ms = if is_late { ANSWER_LATER_MS + 1_000 } else { 0 };
+    world.timings.address_ms = if site.has_late_address() { ANSWER_LATER_MS + 1_000 } else { 0 };
     world.associate_address(act, ALLOCATION, INTERFACE_1, Some(SECONDARY[0]), true)?;
     Ok(world)
 }

@@ -65,6 +65,11 @@ impl SiteSide {
         matches!(self, Self::OneTunnel | Self::OneTunnelLate | Self::OneTunnelPrivate)
     }
 
+    /// Whether the shared address arrives a second after EC2 has answered.
+    pub const fn has_late_address(self) -> bool {
+        matches!(self, Self::OneTunnelLate | Self::OneTunnelPrivate)
+    }
+
     pub const fn shares_address(self) -> bool {
         self.has_one_tunnel() || matches!(self, Self::NatInstances)
     }
