@@ -6,7 +6,7 @@ use crate::demo::snapshot::{Snapshot, Unmet, require};
 use crate::net::cluster::host_of;
 use crate::net::lab::Lab;
 use crate::net::peers::Peer;
-use crate::net::scenarios::{Case, CaseRun, check_no_open_trial};
+use crate::net::scenarios::{Case, CaseRun};
 use crate::net::shared_address::ALLOCATION;
 use crate::net::site;
 use crate::reference::{GATEWAYS, Node};
@@ -29,10 +29,7 @@ impl Race<'_> {
     pub async fn prepare(&self) -> anyhow::Result<()> {
         if self.order.peer.pace().is_some() {
             self.lab.heal().await?;
-            CaseRun::new(self.lab, Case::CloudTunnel, true, self.say).until_healthy().await?;
-            return self
-                .until("the last run's failback is judged", |_, snapshot| check_no_open_trial(snapshot))
-                .await;
+            return CaseRun::new(self.lab, Case::CloudTunnel, true, self.say).until_settled().await;
         }
         self.lab.with_peer.store(false, Ordering::Relaxed);
         self.power_cycle().await?;

@@ -67,6 +67,12 @@ impl<'a> CaseRun<'a> {
         self.seen.push(text);
     }
 
+    /// Waits until nothing of an earlier case can affect the next fault.
+    pub async fn until_settled(&mut self) -> anyhow::Result<()> {
+        self.until_healthy().await?;
+        self.until("the moves of the last case are judged", |_, snapshot| check_no_open_trial(snapshot)).await
+    }
+
     /// Waits until everything is healthy. Makes the witness the leader, as in a cluster without faults for a long time.
     pub async fn until_healthy(&mut self) -> anyhow::Result<()> {
         let deadline = Instant::now() + TIMEOUT;
@@ -428,7 +434,7 @@ fn check_cluster(lab: &Lab, snapshot: &Snapshot) -> Result<Node, Unmet> {
 }
 
 /// A fault during the trial of a planned move takes that move back. It then causes no failover, or a move where none is expected.
-pub(in crate::net) fn check_no_open_trial(snapshot: &Snapshot) -> Result<(), Unmet> {
+pub(super) fn check_no_open_trial(snapshot: &Snapshot) -> Result<(), Unmet> {
     let (_, status) = snapshot.leader_status()?;
     let mut trials = status.routes.iter().filter_map(|route| route.trial.as_ref());
     require(trials.all(|trial| trial.result() != TrialResult::Open), || "a move is on trial".to_owned())

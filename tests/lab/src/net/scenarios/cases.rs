@@ -5,9 +5,7 @@ use super::bad_lines;
 use super::bfd;
 use super::branches;
 use super::case::Case;
-use super::case_run::{
-    CaseRun, check_no_open_trial, failback_change, failover_change, gateways, restart_changes,
-};
+use super::case_run::{CaseRun, failback_change, failover_change, gateways, restart_changes};
 use super::child;
 use super::detours;
 use super::direct_connect;
@@ -30,8 +28,7 @@ const LONG_ENOUGH: Duration = Duration::from_secs(6);
 const CARRIED: Duration = Duration::from_millis(400);
 
 pub(super) async fn run_case(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
-    run.until_healthy().await?;
-    run.until("the moves of the last case are judged", |_, snapshot| check_no_open_trial(snapshot)).await?;
+    run.until_settled().await?;
     match run.case {
         Case::PrivateHostsReachTheSite => reach(run).await,
         Case::CloudTunnel => both_sides_move(run, Zone::A).await,
