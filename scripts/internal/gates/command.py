@@ -45,8 +45,8 @@ class Options(argparse.Namespace):
             return Needs.NOTHING
         return Needs.NAMESPACES if self.without_root else Needs.ROOT
 
-    def names(self) -> set[str]:
-        return {*self.only, *(["tests", "verify"] if self.quick else [])}
+    def selects_steps(self) -> bool:
+        return self.quick or bool(self.only)
 
     def proves_commit(self) -> bool:
         """Existing programs may be those of another commit, and a step with skipped tests has not passed."""
@@ -54,10 +54,12 @@ class Options(argparse.Namespace):
 
 
 def choose(options: Options, quick: list[Stage], release: list[Stage]) -> list[Stage]:
-    names = options.names()
+    names = set(options.only)
     stages = quick + release if options.only or options.release else quick
     if unknown := names - {name for step in steps_of(stages) for name in (step.name, step.group)}:
         PARSER.error(f"unknown step {', '.join(sorted(unknown))}: `scripts/test --release --list` shows all steps")
+    if options.quick:
+        names |= {step.name for step in steps_of(quick) if step.name == "tests" or step.group == "verify"}
 
     def is_chosen(step: Step) -> bool:
         if names & {step.name, step.group}:
@@ -116,7 +118,7 @@ def main(options: Options, quick: list[Stage], release: list[Stage], target: Pat
     if not options.release:
         return run_steps(Run(target, commit), stages, options.machine())
 
-    if options.names() or not options.proves_commit():
+    if options.selects_steps() or not options.proves_commit():
         PARSER.error("--release leaves nothing out, so it takes only --since and --status. --only alone runs and records a single step")
     if commit is None:
         PARSER.error("--release tests a commit: run it in a Git repository in which `git status` shows no change")

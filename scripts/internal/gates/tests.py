@@ -98,7 +98,9 @@ class Runs(unittest.TestCase):
 
     def test_the_option_quick_takes_no_step_of_the_release_gate(self) -> None:
         stage = [[traced("tests"), replace(traced("lints"), group="verify"), traced("demo")]]
-        self.assertEqual(self.gate("--quick", stage, [[replace(traced("long"), group="verify")]]), (0, "tests lints"))
+        release = [[replace(traced("long"), group="verify")]]
+        self.assertEqual(self.gate("--quick", stage, release), (0, "tests lints"))
+        self.assertEqual(self.gate("--quick --only demo", stage, release), (0, "tests lints demo"))
 
     def test_only_a_whole_run_of_the_same_commit_counts(self) -> None:
         stage = [[traced("a")]]
