@@ -40,7 +40,7 @@ pub enum MemberError {
         voters: usize,
         /// How many of them are a majority.
         needed: usize,
-        /// The voters that do not answer, or do not store log entries.
+        /// The voters that are being restarted, do not answer, or do not store log entries.
         missing: Vec<NodeId>,
     },
     /// There would be no voter left.
@@ -88,8 +88,8 @@ impl MemberError {
                 let missing: Vec<String> = missing.iter().map(|node| name(*node)).collect();
                 let missing = missing.join(", ");
                 format!(
-                    "the cluster would lose its majority: {needed} of {voters} voters would be needed, but these do not \
-                     answer or do not store log entries: {missing}. Bring back {missing} first (`arbiterctl status`)"
+                    "the cluster would lose its majority: {needed} of {voters} voters would be needed, but these are being \
+                     restarted, do not answer or do not store log entries: {missing}. Bring back {missing} first (`arbiterctl status`)"
                 )
             }
             Self::Last(node) => format!("{} is the only voter", name(*node)),
@@ -222,9 +222,17 @@ impl MemberCheck<'_> {
         self.keeps_quorum(voters, Some(node))
     }
 
-    /// The leader counts itself. A voter whose disk was replaced a moment ago may still answer, but it will soon stop.
+    /// The leader counts itself. A voter whose disk was just replaced, or whose instance is being stopped, may still answer, but not for long.
     fn works(&self, voter: NodeId) -> bool {
-        (voter == self.view.id || self.storing.contains(&voter)) && self.state.recorded_disk(voter).is_some()
+        let stores = voter == self.view.id || self.storing.contains(&voter);
+        stores && self.state.recorded_disk(voter).is_some() && !self.awaits_start(voter)
+    }
+
+    /// Whether the cluster stops or has stopped the voter's instance. Only a majority of the others can commit its start.
+    fn awaits_start(&self, voter: NodeId) -> bool {
+        let restart = self.state.slot.as_ref().filter(|restart| restart.start_acked.is_none());
+        let machine = restart.and_then(|restart| self.state.policy.machine_of_instance(&restart.instance));
+        machine.is_some_and(|machine| machine.node == voter)
     }
 
     /// Checks that a majority of the given voters works, not counting the one that is `absent`.

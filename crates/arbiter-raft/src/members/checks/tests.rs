@@ -2,8 +2,10 @@
 
 use super::*;
 use crate::view::{RaftView, Role, Standing};
-use arbiter_core::ids::{Incarnation, LogIndex, Term};
-use arbiter_core::state::Member;
+use arbiter_core::ids::{Epoch, Incarnation, IntentId, LogIndex, Term};
+use arbiter_core::state::{Member, RestartLock};
+use arbiter_core::time::LogMs;
+use arbiter_reference::{gateway, instance, without_probes};
 use std::collections::BTreeMap;
 
 fn ids<const N: usize>(ids: [u64; N]) -> BTreeSet<NodeId> {
@@ -201,4 +203,30 @@ fn a_voter_without_a_recorded_disk_does_not_count_although_it_still_answers() {
     );
     assert!(checked(&view(), &state, ids([2, 3]), 2, MemberStep::Remove).contains("Bring back node 3 first"));
     assert_eq!(replaced(&view(), &state, ids([2, 3]), 3), Ok(()), "the command can be repeated");
+}
+
+#[test]
+fn a_voter_that_the_cluster_stops_does_not_count_until_it_is_started() {
+    let removal_with = |start_acked| {
+        let mut state = state();
+        state.policy = without_probes().into();
+        state.slot = Some(RestartLock {
+            gateway: gateway(2),
+            instance: instance(2),
+            opened: LogMs(0),
+            stop: (IntentId { epoch: Epoch(1), number: 1 }, LogMs(0)),
+            stop_end: None,
+            earlier: None,
+            unanswered: None,
+            attempts: 1,
+            start: None,
+            start_acked,
+            before: None,
+        });
+        checked(&view(), &state, ids([2, 3, 4]), 3, MemberStep::Remove)
+    };
+
+    let refusal = removal_with(None);
+    assert!(refusal.contains("Bring back node 2 first"), "{refusal}");
+    assert_eq!(removal_with(Some(LogMs(1))), "yes");
 }
