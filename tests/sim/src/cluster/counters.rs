@@ -1,7 +1,7 @@
 //! The packets of the subnets, as the counters of the tunnels show them. The product's own meter reads these.
 
 use super::installation::site_of;
-use super::packets::{MOST_GATEWAYS, SITES, World};
+use super::packets::{Lost, MOST_GATEWAYS, SITES, World};
 use super::prober::site_of_target;
 use super::random::Random;
 use super::shared_tunnel::Process;
@@ -107,10 +107,12 @@ impl Counters {
         let mut rates = Packets::default();
         for (site, route) in (0..SITES).flat_map(|site| subnets(policy, site).map(move |route| (site, route)))
         {
-            let flows = world.round_trip(route.table(), site).is_ok();
+            let trip = world.round_trip(route.table(), site);
+            let flows = trip.is_ok();
+            let is_sent = flows || !self.needs_answers && trip != Err(Lost::Gateway);
             let there =
                 world.gateway(route.table(), site).and_then(|gateway| world.tunnel_there(gateway, site).ok());
-            if let Some(there) = there.filter(|_| flows || !self.needs_answers) {
+            if let Some(there) = there.filter(|_| is_sent) {
                 rates[there][site][0] += self.per_subnet;
             }
             if let Some(back) = world.way_back(route.table(), site).filter(|_| flows) {

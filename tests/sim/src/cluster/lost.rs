@@ -5,6 +5,7 @@
 //! restarts comes back for them too. Routers that speak BFD with the cluster leave a dead tunnel at once for static routes.
 
 use super::packets::{SITES, SharedAddress, World};
+use super::partial::{Exchange, Packet};
 use super::sim::Sim;
 use super::sites::{Routers, gateways_in_order, subnets};
 use super::traffic::{Traffic, Way};
@@ -137,7 +138,7 @@ impl Moment {
             shares.cluster += cluster;
             shares.fixed += fixed;
             // These two are choices, too. They may send the answers through another tunnel than the packets.
-            shares.best += self.least_lost(&untouched, subnets.len(), site).min(cluster).min(fixed);
+            shares.best += self.least_lost(&untouched, subnets, site).min(cluster).min(fixed);
         }
         shares
     }
@@ -168,18 +169,21 @@ impl Moment {
     }
 
     /// Tries each gateway for each subnet that has a load. The others all take the one gateway that is best for them.
-    fn least_lost(&self, untouched: &World, subnets: usize, site: usize) -> u64 {
+    fn least_lost(&self, untouched: &World, subnets: &[Subnet], site: usize) -> u64 {
         let traffic = &self.traffic[site];
         let is_shared = site == 0 && untouched.shared.is_some();
         let anywhere = World { shared: None, ..untouched.clone() };
-        let choices: Vec<Way> = (0..anywhere.gateways.len())
+        let on_one_gateway: Vec<Vec<Way>> = (0..anywhere.gateways.len())
             .filter(|gateway| !is_shared || self.wrong_key != Some(*gateway))
-            .map(|gateway| Way { lines: [Some(gateway); 2], works: anywhere.carries(gateway, site) })
+            .map(|gateway| {
+                subnets.iter().map(|subnet| symmetric_way(&anywhere, gateway, subnet, site)).collect()
+            })
             .collect();
 
         // The subnets of a shared address all move together.
-        let mut plans: Vec<Vec<Way>> = choices.iter().map(|way| vec![*way; subnets]).collect();
+        let mut plans = on_one_gateway.clone();
         for load in traffic.loads.iter().filter(|_| !is_shared) {
+            let choices: Vec<Way> = on_one_gateway.iter().map(|plan| plan[load.subnet]).collect();
             plans = plans.iter().flat_map(|plan| with_each(plan, load.subnet, &choices)).collect();
         }
         plans.iter().map(|plan| traffic.lost(plan)).min().unwrap_or(u64::MAX)
@@ -195,12 +199,19 @@ fn with_each(plan: &[Way], subnet: usize, choices: &[Way]) -> Vec<Vec<Way>> {
     plans
 }
 
+/// The way of a subnet that takes this gateway's tunnel in both directions.
+fn symmetric_way(world: &World, gateway: usize, subnet: &Subnet, site: usize) -> Way {
+    let is_dropped = |packet| world.drops(gateway, Exchange { table: &subnet.table, site, packet });
+    let works = world.carries(gateway, site) && !Packet::ALL.into_iter().any(is_dropped);
+    Way { lines: [Some(gateway); 2], works }
+}
+
 /// The way of a subnet whose route points at this gateway, or at none.
 fn way(world: &World, gateway: Option<usize>, subnet: &Subnet, site: usize) -> Way {
     let there = gateway.and_then(|gateway| world.tunnel_there(gateway, site).ok());
     Way {
         lines: [there, world.way_back(&subnet.table, site)],
-        works: gateway.is_some_and(|gateway| world.round_trip_from(gateway, &subnet.table, site).is_ok()),
+        works: gateway.is_some_and(|gateway| world.connects_from(gateway, &subnet.table, site)),
     }
 }
 

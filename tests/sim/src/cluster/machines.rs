@@ -92,6 +92,7 @@ impl Sim {
             detours: GATEWAYS.map(|node| self.truth.detours(node)),
             cut_links: self.cut_links(),
             link: self.link.unwrap_or_default(),
+            partial_faults: self.truth.partial_faults(),
         };
         self.cloud.each_route(|table, destination, target| {
             world.tables.entry(table.to_owned()).or_default().extend(Entry::new(destination, hop(target)));

@@ -40,6 +40,7 @@ mod notify;
 mod operators;
 mod packets;
 mod panics;
+mod partial;
 mod pings;
 mod planted;
 mod policy;

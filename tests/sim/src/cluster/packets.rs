@@ -7,6 +7,7 @@
 //!  subnet ◄──────────────────── a gateway's kernel ◄─ the tunnel that the site's router selects
 //! ```
 
+use super::partial::{Dropped, Exchange, Packet, PartialFault};
 use arbiter_core::policy::Bgp;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -160,10 +161,11 @@ pub struct World {
     /// No packet gets from the first gateway of such a pair to the second one.
     pub cut_links: Vec<(usize, usize)>,
     pub link: LinkSetup,
+    pub partial_faults: Vec<PartialFault>,
 }
 
 impl World {
-    /// Whether a packet from the subnet with this table gets to the site, and the answer gets back.
+    /// Whether a small packet from the subnet with this table gets to the site, and the answer gets back.
     pub fn round_trip(&self, table: &str, site: usize) -> Result<(), Lost> {
         self.round_trip_from(self.gateway(table, site).ok_or(Lost::RouteTable)?, table, site)
     }
@@ -184,13 +186,43 @@ impl World {
 
     /// The rest of the trip for a packet that has reached this gateway.
     pub fn round_trip_from(&self, gateway: usize, table: &str, site: usize) -> Result<(), Lost> {
+        self.follow(gateway, Exchange { table, site, packet: Packet::Small })
+    }
+
+    /// Whether a new connection with full-size packets works, if the subnet's route points at this gateway.
+    pub fn connects_from(&self, gateway: usize, table: &str, site: usize) -> bool {
+        Packet::ALL.into_iter().all(|packet| self.follow(gateway, Exchange { table, site, packet }).is_ok())
+    }
+
+    /// Whether a partial fault breaks an exchange that takes this gateway's tunnel in both directions.
+    pub fn drops(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
+        self.dropped_at(gateway)
+            .any(|dropped| dropped.includes_request(exchange) || dropped.includes_reply(exchange))
+    }
+
+    fn dropped_at(&self, gateway: usize) -> impl Iterator<Item = &Dropped> {
+        self.partial_faults.iter().filter(move |fault| fault.gateway == gateway).map(|fault| &fault.drops)
+    }
+
+    fn follow(&self, gateway: usize, exchange: Exchange<'_>) -> Result<(), Lost> {
+        let Exchange { table, site, .. } = exchange;
         let there = self.tunnel_there(gateway, site)?;
+        if self
+            .dropped_at(gateway)
+            .chain(self.dropped_at(there))
+            .any(|dropped| dropped.includes_request(exchange))
+        {
+            return Err(Lost::Gateway);
+        }
         if !self.tunnel_works(there, site) {
             return Err(Lost::Tunnel);
         }
 
         let back =
             self.way_back(table, site).filter(|back| self.carries(*back, site)).ok_or(Lost::WayBack)?;
+        if self.dropped_at(back).any(|dropped| dropped.includes_reply(exchange)) {
+            return Err(Lost::WayBack);
+        }
         if back != there && self.sites[site].has_firewalls {
             return Err(Lost::Firewall);
         }
@@ -354,6 +386,30 @@ mod tests {
 
         world.sites[1].return_routes = Arc::new([("private".to_owned(), vec![1, 0])].into());
         assert_eq!(world.round_trip("private", 1), Ok(()));
+    }
+
+    #[test]
+    fn a_partial_fault_breaks_connections_even_where_a_ping_passes() {
+        let table = || "private".to_owned();
+        // Requests to this site take gateway 1, and replies gateway 0.
+        let site = 1;
+
+        for (gateway, drops, ping, connects) in [
+            (1, Dropped::Subnet { table: table() }, Err(Lost::Gateway), false),
+            (0, Dropped::Subnet { table: table() }, Err(Lost::WayBack), false),
+            (1, Dropped::Subnet { table: "other".to_owned() }, Ok(()), true),
+            (1, Dropped::NewConnections, Ok(()), false),
+            (0, Dropped::NewConnections, Ok(()), true),
+            (1, Dropped::LargePackets, Ok(()), false),
+            (0, Dropped::LargePackets, Ok(()), false),
+            (1, Dropped::ReturnTraffic { table: table(), site }, Ok(()), true),
+            (0, Dropped::ReturnTraffic { table: table(), site }, Err(Lost::WayBack), false),
+            (0, Dropped::ReturnTraffic { table: table(), site: 0 }, Ok(()), true),
+        ] {
+            let world = World { partial_faults: vec![PartialFault { gateway, drops }], ..world() };
+            assert_eq!(world.round_trip("private", site), ping, "{:?}", world.partial_faults);
+            assert_eq!(world.connects_from(1, "private", site), connects, "{:?}", world.partial_faults);
+        }
     }
 
     #[test]

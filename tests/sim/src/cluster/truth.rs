@@ -2,6 +2,7 @@
 
 use super::installation::{NOBODY, RETIRED, is_router};
 use super::packets::{self, Entry, SITES, SharedAddress, site_of};
+use super::partial::PartialFault;
 use super::policy::GATEWAYS;
 use super::trace::Trace;
 use arbiter_bgp::SiteNetworks;
@@ -54,6 +55,7 @@ struct Inner {
     not_forwarding: BTreeSet<NodeId>,
     /// Gateways whose firewall drops what they forward. All their own probes succeed.
     dropping: BTreeSet<NodeId>,
+    partial_faults: BTreeSet<PartialFault>,
     /// Tunnels whose router does not announce the VPC in its site, each with that site.
     unannounced: BTreeSet<(NodeId, usize)>,
     /// The host that the probe of a route asks.
@@ -208,6 +210,14 @@ impl Truth {
 
     pub fn set_dropping(&self, node: NodeId, drops: bool) {
         self.look(|inner| set(&mut inner.dropping, node, drops));
+    }
+
+    pub fn set_partial_fault(&self, fault: PartialFault, is_present: bool) {
+        self.look(|inner| set(&mut inner.partial_faults, fault, is_present));
+    }
+
+    pub fn partial_faults(&self) -> Vec<PartialFault> {
+        self.look(|inner| inner.partial_faults.iter().cloned().collect())
     }
 
     pub fn set_announced(&self, node: NodeId, site: usize, is_announced: bool) {
@@ -418,6 +428,7 @@ impl Truth {
             inner.dead_routers.clear();
             inner.not_forwarding.clear();
             inner.dropping.clear();
+            inner.partial_faults.clear();
             inner.unannounced.clear();
             inner.route_target_is_dead = false;
             inner.silent_sites.clear();

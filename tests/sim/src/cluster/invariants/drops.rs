@@ -80,7 +80,7 @@ impl Drops {
     /// Whether anything shows that this gateway drops the packets of a route. A probe that was lost on both paths lately shows nothing.
     pub fn is_shown(&self, sim: &Sim, sight: &Sight, route: &Route, gateway: usize) -> bool {
         let (site, Some(state)) = (site_of(route), sight.state.as_ref()) else { return false };
-        if sight.world.gateways[gateway].forwards {
+        if sight.world.gateways[gateway].forwards && !sight.drops_route(gateway, route) {
             return false;
         }
 

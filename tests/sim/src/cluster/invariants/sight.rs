@@ -1,13 +1,14 @@
 //! What is true at one moment, and how much of it the nodes can see. T1 and T2 ask the simulated world for both, and not the cluster.
 
 use super::l2::majority_probes;
-use crate::cluster::installation::BGP_SESSION;
+use crate::cluster::installation::{BGP_SESSION, site_of};
 use crate::cluster::packets::{self, SITES, World};
+use crate::cluster::partial::{Exchange, Packet};
 use crate::cluster::policy::gateway_address;
 use crate::cluster::sim::Sim;
 use arbiter_bgp::SiteNetworks;
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{Policy, Probe, ProbeKind, ProbeRole, Subject};
+use arbiter_core::policy::{Policy, Probe, ProbeKind, ProbeRole, Route, Subject};
 use arbiter_core::state::ClusterState;
 use std::net::IpAddr;
 use std::ops::Range;
@@ -70,6 +71,12 @@ impl Sight {
         let all_work = sim.gateways().iter().all(|node| working.contains(node));
         let own_signs = if all_work { signs.clone() } else { all_signs(sim, policy, sim.gateways()) };
         Self { now_ms: sim.trace.now_ms(), world: sim.world(), majority, state, signs, own_signs }
+    }
+
+    /// Whether a partial fault of this gateway or its router drops even the small packets of a route.
+    pub fn drops_route(&self, gateway: usize, route: &Route) -> bool {
+        self.world
+            .drops(gateway, Exchange { table: route.table(), site: site_of(route), packet: Packet::Small })
     }
 
     /// The numbers of all gateways.

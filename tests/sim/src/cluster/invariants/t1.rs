@@ -252,7 +252,7 @@ impl<'a> Case<'a> {
 
     /// Why nothing shows the loss on a path whose probes are answered.
     fn why_unseen(&self, here: usize, drops: &Drops) -> Exemption {
-        if self.sight.world.carries(here, self.site) {
+        if self.sight.world.carries(here, self.site) && !self.sight.drops_route(here, self.route) {
             Exemption::AnswersElsewhere
         } else if has_probe(self.sim, self.sight, self.route) {
             Exemption::EvidenceMuted

@@ -148,7 +148,7 @@ impl Harm {
 
         let exemptions = [
             (Exemption::FirewallsPart, is_parted && lately(self.carried[to][site])),
-            (Exemption::TargetJustFailed, lately(self.carried[to][site])),
+            (Exemption::TargetJustFailed, lately(self.carried[to][site]) && !sight.drops_route(to, route)),
             (Exemption::TargetLooksWell, lately(self.looked_well[to][site])),
             (Exemption::LateCall, lately(self.seemed_gone[to][site]) && sim.cloud.was_late(id)),
             (Exemption::InterfaceReplaced, is_outdated(sim, &intent)),

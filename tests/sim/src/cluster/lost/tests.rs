@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cluster::packets::{Entry, Gateway, Hop, PUBLIC_TABLE};
+use crate::cluster::partial::{Dropped, PartialFault};
 use crate::cluster::policy::{Nodes, reference};
 use crate::cluster::traffic::{BACK, Line, Load, Rate, THERE};
 use std::sync::Arc;
@@ -122,6 +123,22 @@ fn a_router_that_pings_needs_its_time_with_static_routes_too() {
 
     moment.pings_by_itself[0] = true;
     assert_eq!(lost(&moment), [2_000, 2_000, 0]);
+}
+
+#[test]
+fn lost_large_packets_count_until_both_directions_have_left() {
+    let mut moment = healthy();
+    moment.world.partial_faults.push(PartialFault { gateway: 0, drops: Dropped::LargePackets });
+    assert_eq!(lost(&moment), [1_000, 1_000, 0]);
+
+    point(&mut moment, 0, Hop::Gateway(1));
+    assert_eq!(lost(&moment), [1_000, 1_000, 0]);
+
+    moment.world.gateways[0].withdrawn[0] = true;
+    assert_eq!(lost(&moment), [0, 1_000, 0]);
+
+    moment.world.partial_faults.push(PartialFault { gateway: 1, drops: Dropped::NewConnections });
+    assert_eq!(lost(&moment), [2_000, 2_000, 2_000]);
 }
 
 #[test]
