@@ -1,7 +1,7 @@
 //! The program `arbiter-sim`. It is part of the library, so that its code is compiled only once.
 
 use crate::cluster::{
-    Campaign, ExcusedOutage, Found, Hunt, NEMESES, Nodes, PLANTED, Plan, Planted, Run, Shape, Stored,
+    Campaign, ExcusedOutage, Found, Hunt, NOTICEABLE_S, Nodes, PLANTED, Plan, Planted, Run, Shape, Stored,
     Summary, hunt, minimised, processors, replay_all,
 };
 use anyhow::Context;
@@ -56,6 +56,9 @@ struct Cli {
     /// The same, and each site that can speaks BGP. Default: in a third of the everyday networks
     #[arg(long)]
     bgp: bool,
+    /// An everyday network with the default waits, and one fault every five minutes, which is repaired before the next
+    #[arg(long)]
+    one_fault: bool,
     /// Draw an installation with this many routes
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(2..=2_000))]
     routes: Option<u64>,
@@ -94,7 +97,8 @@ impl Cli {
             calm_h: self.calm,
             address: self.address,
             drawn: self.drawn,
-            everyday: self.everyday || self.bgp,
+            everyday: self.everyday || self.bgp || self.one_fault,
+            one_fault: self.one_fault,
             bgp: self.bgp,
             routes: self.routes,
             ..Shape::default()
@@ -110,15 +114,16 @@ pub fn run() -> anyhow::Result<ExitCode> {
         is_repeatable,
         "RUSTFLAGS has replaced the flags of .cargo/config.toml: add `--cfg tokio_unstable`"
     );
+    let kinds = args.plain_shape().kinds();
     if args.nemesis.iter().any(|name| name == "list") {
-        print(&NEMESES.iter().map(|nemesis| nemesis.name).collect::<Vec<_>>().join("\n"))?;
+        print(&kinds.iter().map(|nemesis| nemesis.name).collect::<Vec<_>>().join("\n"))?;
         return Ok(ExitCode::SUCCESS);
     }
-    let known = |name: &String| NEMESES.iter().map(|nemesis| nemesis.name).find(|known| known == name);
+    let known = |name: &String| kinds.iter().map(|nemesis| nemesis.name).find(|known| known == name);
     let mut nemeses = Vec::new();
     for name in &args.nemesis {
         nemeses.push(known(name).with_context(|| {
-            format!("unknown nemesis `{name}`: `scripts/sim --seeds 1 --nemesis list` shows all of them")
+            format!("unknown nemesis `{name}`: the same command with `--nemesis list` shows all of them")
         })?);
     }
     let jobs = args.jobs.unwrap_or_else(processors);
@@ -334,8 +339,16 @@ fn lost_traffic_text(summary: &Summary) -> Vec<String> {
             "  of it in {} seeds with an everyday network: {}",
             summary.everyday_seeds, summary.everyday_lost
         ),
-        format!("Seeds that lose more than with static routes: {}", summary.worse_than_static),
     ];
+    lines.extend(summary.lost_by_fault.iter().map(|(kind, lost)| format!("  {kind:24} {lost}")));
+    if let Some(percent) = summary.lost.avoided_percent() {
+        lines.push(format!("The cluster avoids {percent:.1} % of the loss that the best choice avoids"));
+    }
+
+    lines.push(format!(
+        "Seeds that lose more than with static routes: {}, {} of them by more than {NOTICEABLE_S} s",
+        summary.worse_than_static, summary.noticeably_worse
+    ));
     for worse in &summary.worst {
         lines.push(format!("  seed {}: {}\n    to repeat it: {}", worse.seed, worse.lost, worse.repeat));
     }

@@ -2,7 +2,7 @@
 
 use super::excused::{self, Excused, ExcusedOutage};
 use super::lost::LostTraffic;
-use super::nemesis::{NEMESES, Nemesis};
+use super::nemesis::Nemesis;
 use super::policy::Nodes;
 use super::run::{Run, run};
 use super::shape::Shape;
@@ -20,6 +20,9 @@ const DRAWN_FOR_ALL: usize = 600;
 
 /// How many of the seeds are named in which the cluster is worst against static routes. Somebody is to read each of them.
 const WORST_SEEDS: usize = 10;
+
+/// Up to this time, TCP hides an interruption from most applications.
+pub const NOTICEABLE_S: u64 = 3;
 
 #[derive(Debug, Clone, Default)]
 pub struct Plan {
@@ -78,12 +81,16 @@ pub struct Summary {
     pub violations: Vec<Failure>,
     /// The lost traffic of all seeds.
     pub lost: LostTraffic,
+    /// Its parts for each kind of fault, if they come one at a time.
+    pub lost_by_fault: BTreeMap<&'static str, LostTraffic>,
     /// Seeds with an everyday network, and their part of the lost traffic.
     pub everyday_seeds: u64,
     pub everyday_lost: LostTraffic,
     /// In how many seeds the cluster has lost more than static routes, and the worst of them, the worst first.
     pub worse_than_static: u64,
     pub worst: Vec<Worse>,
+    /// In how many of them it was more than [`NOTICEABLE_S`].
+    pub noticeably_worse: u64,
     pub excused: Vec<ExcusedOutage>,
 }
 
@@ -136,7 +143,8 @@ impl Campaign {
                 true => summary.everyday_seeds >= SEEDS_FOR_ALL,
                 false => it.fits.is_none() || drawn >= DRAWN_FOR_ALL,
             };
-            let wanted = NEMESES.iter().filter(|it| shape.wants(it.name) && it.suits(largest) && occurs(it));
+            let wanted =
+                shape.kinds().iter().filter(|it| shape.wants(it.name) && it.suits(largest) && occurs(it));
             let names = wanted.flat_map(|nemesis| nemesis.counted());
             summary.never_landed = names.filter(|name| !summary.landed.contains_key(name)).collect();
         }
@@ -172,6 +180,9 @@ impl Campaign {
     fn add_lost_traffic(&mut self, run: &Run) {
         let summary = &mut self.summary;
         summary.lost += run.lost;
+        for (kind, lost) in &run.lost_by_fault {
+            *summary.lost_by_fault.entry(kind).or_default() += *lost;
+        }
         if self.plan.shape.is_everyday(run.seed) {
             summary.everyday_seeds += 1;
             summary.everyday_lost += run.lost;
@@ -179,6 +190,7 @@ impl Campaign {
 
         if run.lost.beyond_static_us() > 0 {
             summary.worse_than_static += 1;
+            summary.noticeably_worse += u64::from(run.lost.beyond_static_us() > NOTICEABLE_S * 1_000_000);
             summary.worst.push(Worse {
                 seed: run.seed,
                 lost: run.lost,

@@ -13,6 +13,7 @@ use super::truth::number_of;
 use arbiter_core::policy::Policy;
 use serde::ser::{Serialize, SerializeStruct, Serializer};
 use std::fmt;
+use std::iter::Sum;
 use std::ops::{AddAssign, Sub};
 
 /// For how long all traffic was lost. Each route has the same share, so one of four routes that is dead for 8 s counts as 2 s.
@@ -28,6 +29,13 @@ impl LostTraffic {
     pub const fn beyond_static_us(&self) -> u64 {
         self.cluster_us.saturating_sub(self.static_us)
     }
+
+    /// Of the loss that the best choice avoids, the share that the cluster avoids. Negative if it is worse than static routes.
+    pub fn avoided_percent(&self) -> Option<f64> {
+        let avoidable = seconds(self.static_us) - seconds(self.best_us);
+        let avoided = seconds(self.static_us) - seconds(self.cluster_us);
+        (avoidable > 0.0).then(|| 100.0 * avoided / avoidable)
+    }
 }
 
 impl AddAssign for LostTraffic {
@@ -35,6 +43,14 @@ impl AddAssign for LostTraffic {
         self.cluster_us += more.cluster_us;
         self.static_us += more.static_us;
         self.best_us += more.best_us;
+    }
+}
+
+impl Sum for LostTraffic {
+    fn sum<I: Iterator<Item = Self>>(parts: I) -> Self {
+        let mut total = Self::default();
+        parts.for_each(|part| total += part);
+        total
     }
 }
 

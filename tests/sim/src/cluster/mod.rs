@@ -65,12 +65,12 @@ mod truth;
 mod workers;
 
 pub use arbiter_guarantees::Violation;
-pub use campaign::{Campaign, Plan, Summary};
+pub use campaign::{Campaign, NOTICEABLE_S, Plan, Summary};
 pub use excused::ExcusedOutage;
 pub use exemption::EXEMPTIONS;
 pub use lost::LostTraffic;
 pub use minimise::minimised;
-pub use nemesis::{NEMESES, Nemesis};
+pub use nemesis::Nemesis;
 pub use planted::{Found, Hunt, PLANTED, Planted, hunt};
 pub use policy::Nodes;
 pub use run::{Run, run};

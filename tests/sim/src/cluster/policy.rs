@@ -3,7 +3,9 @@
 
 use super::packets::{self, MOST_GATEWAYS};
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{Gateway, NodePolicy, Policy, Probe, Remediation, Resource, Subject, Timing};
+use arbiter_core::policy::{
+    Address, Gateway, NodePolicy, Policy, Probe, Remediation, Resource, Subject, Timing,
+};
 use arbiter_reference::{eni, gateway, instance, probe, share_address, tunnel, without_probes};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -148,6 +150,17 @@ pub fn with_address(nodes: Nodes) -> Policy {
         }
     }
     policy
+}
+
+/// Gives all waits the defaults that users have.
+pub fn restore_default_waits(policy: &mut Policy) {
+    policy.timing = Timing::default();
+    policy.remediation = Remediation::default();
+    for route in policy.routes.iter_mut() {
+        if let Resource::Address { settings, .. } = &mut route.resource {
+            Address::NUMBERS.iter().for_each(|number| (number.set)(settings, number.default));
+        }
+    }
 }
 
 fn node(id: u64, name: &str, zone: char) -> NodePolicy {

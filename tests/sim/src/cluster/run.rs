@@ -7,6 +7,7 @@ use super::installation;
 use super::invariants::{self, l1, l2, t3, t4};
 use super::lines::{self, Lines};
 use super::lost::LostTraffic;
+use super::nemesis::lasting::LASTING;
 use super::nemesis::{NEMESES, Nemesis, Running};
 use super::panics;
 use super::planted::{self, Planted};
@@ -67,6 +68,8 @@ pub struct Run {
     /// How long traffic stayed stopped at most although it could return, without the waits that T1 names.
     pub longest_stopped_ms: u64,
     pub lost: LostTraffic,
+    /// Empty unless the faults come one at a time. Then `lost` is its sum, without the start and the operators' final commands.
+    pub lost_by_fault: BTreeMap<&'static str, LostTraffic>,
     pub excused: Excused,
     pub violations: Vec<Violation>,
     /// Two runs with the same digest were the same.
@@ -138,7 +141,7 @@ fn play(scenario: &Scenario, bug: Option<&'static Planted>, at_once: usize) -> s
 }
 
 fn with_kind(fault: &Fault) -> std::io::Result<(&Fault, Nemesis)> {
-    match NEMESES.iter().find(|nemesis| nemesis.name == fault.name) {
+    match NEMESES.iter().chain(LASTING).find(|nemesis| nemesis.name == fault.name) {
         Some(nemesis) => Ok((fault, *nemesis)),
         None => Err(std::io::Error::other(format!("there is no kind of fault `{}`", fault.name))),
     }
@@ -183,7 +186,12 @@ fn result(sim: &Sim, scenario: &Scenario) -> Run {
         calls: record.calls.len(),
         epochs: record.epochs(),
         longest_stopped_ms: record.longest_stopped_ms,
-        lost: record.lost,
+        lost: if record.lost_by_fault.is_empty() {
+            record.lost
+        } else {
+            record.lost_by_fault.values().copied().sum()
+        },
+        lost_by_fault: record.lost_by_fault.clone(),
         violations: record.violations.clone(),
         digest,
         timeline: std::mem::take(&mut record.lines),

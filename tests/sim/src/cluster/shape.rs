@@ -1,9 +1,10 @@
 //! The settings of a run, and the scenario that a seed draws with them.
 
 use super::installation::{self, Given, MANY_ROUTES};
+use super::nemesis::lasting::{FIRST_AT_MS, LASTING, SLOT_MS};
 use super::nemesis::{NEMESES, Nemesis};
 use super::planted::Planted;
-use super::policy::{Nodes, has_address, reference, with_address};
+use super::policy::{Nodes, has_address, reference, restore_default_waits, with_address};
 use super::random::Random;
 use super::scenario::{Fault, Scenario};
 use super::sites;
@@ -24,6 +25,11 @@ const EVERYDAY_NUMBERS: u64 = 500_000;
 /// The same for the events that take place alone.
 const ALONE_NUMBERS: u64 = 1_000_000;
 
+struct Schedule {
+    faults: Vec<Fault>,
+    heals_ms: u64,
+}
+
 /// The settings of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shape {
@@ -43,6 +49,8 @@ pub struct Shape {
     pub everyday: bool,
     /// Each site of an everyday network speaks BGP, if it can.
     pub bgp: bool,
+    /// The faults last for minutes and come one at a time, and the waits have their defaults. This needs an everyday network.
+    pub one_fault: bool,
     /// The installation is drawn, and has this many routes.
     pub routes: Option<u64>,
     /// The kinds of faults to inject. All if empty.
@@ -62,6 +70,7 @@ impl Default for Shape {
             drawn: false,
             everyday: false,
             bgp: false,
+            one_fault: false,
             routes: None,
             nemeses: Vec::new(),
             planted: None,
@@ -70,6 +79,11 @@ impl Default for Shape {
 }
 
 impl Shape {
+    /// The kinds of faults from which `nemeses` selects.
+    pub const fn kinds(&self) -> &'static [Nemesis] {
+        if self.one_fault { LASTING } else { NEMESES }
+    }
+
     pub(super) fn wants(&self, nemesis: &str) -> bool {
         self.nemeses.is_empty() || self.nemeses.contains(&nemesis)
     }
@@ -126,6 +140,9 @@ impl Shape {
         if self.bgp {
             command += " --bgp";
         }
+        if self.one_fault {
+            command += " --one-fault";
+        }
         if let Some(routes) = self.routes {
             command += &format!(" --routes {routes}");
         }
@@ -136,16 +153,13 @@ impl Shape {
     }
 
     pub fn draw(&self, seed: u64) -> Scenario {
-        let policy = self.policy(seed);
-        let (others, everyday) = self.nemeses(seed, &policy);
-        let shorter = if policy.routes.len() > MANY_ROUTES { SHORTER_WITH_MANY } else { 1 };
-        let trouble_ms = self.trouble_s / shorter * 1_000;
-
-        let mut faults = self.draw_faults(seed, &others, trouble_ms);
-        let heals_ms = faults.last().and_then(|last| last.at_ms).unwrap_or(trouble_ms);
-        faults.extend(draw_everyday_events(seed, &everyday, trouble_ms));
-        faults.sort_by_key(|fault| fault.at_ms);
-        faults.extend(draw_alone(seed, others, everyday));
+        let mut policy = self.policy(seed);
+        let Schedule { faults, heals_ms } = if self.one_fault {
+            restore_default_waits(&mut policy);
+            self.one_at_a_time(seed, &policy)
+        } else {
+            self.overlapping(seed, &policy)
+        };
 
         Scenario {
             seed,
@@ -159,12 +173,39 @@ impl Shape {
         }
     }
 
+    fn overlapping(&self, seed: u64, policy: &Policy) -> Schedule {
+        let (others, everyday) = self.nemeses(seed, policy);
+        let shorter = if policy.routes.len() > MANY_ROUTES { SHORTER_WITH_MANY } else { 1 };
+        let trouble_ms = self.trouble_s / shorter * 1_000;
+
+        let mut faults = self.draw_faults(seed, &others, trouble_ms);
+        let heals_ms = faults.last().and_then(|last| last.at_ms).unwrap_or(trouble_ms);
+        faults.extend(draw_everyday_events(seed, &everyday, trouble_ms));
+        faults.sort_by_key(|fault| fault.at_ms);
+        faults.extend(draw_alone(seed, others, everyday));
+        Schedule { faults, heals_ms }
+    }
+
+    fn one_at_a_time(&self, seed: u64, policy: &Policy) -> Schedule {
+        let (kinds, _) = self.nemeses(seed, policy);
+        let mut random = Random::new(seed, 4);
+        let slots = (1_000 * self.trouble_s).div_ceil(SLOT_MS);
+        // A fault counts its loss at the end of its slot, before anything else begins.
+        let begins_ms = |slot| FIRST_AT_MS + slot * (SLOT_MS + 1);
+
+        let faults = (0..slots).filter_map(|slot| {
+            let name = random.pick(&kinds)?.name.to_owned();
+            Some(Fault { name, number: slot + 1, at_ms: Some(begins_ms(slot)) })
+        });
+        Schedule { faults: faults.collect(), heals_ms: begins_ms(slots) }
+    }
+
     /// The kinds of faults of a run, and its kinds of everyday events.
     fn nemeses(&self, seed: u64, policy: &Policy) -> (Vec<Nemesis>, Vec<Nemesis>) {
         let nodes = policy.nodes.len() as u64;
         let fits = |nemesis: &Nemesis| nemesis.fits.is_none_or(|fits| self.draws(seed) && fits(policy));
         let wanted = |nemesis: &&Nemesis| self.wants(nemesis.name) && nemesis.suits(nodes) && fits(nemesis);
-        let possible = NEMESES.iter().filter(|nemesis| !nemesis.is_everyday || self.is_everyday(seed));
+        let possible = self.kinds().iter().filter(|nemesis| !nemesis.is_everyday || self.is_everyday(seed));
         possible.filter(wanted).partition(|nemesis| !nemesis.is_everyday)
     }
 

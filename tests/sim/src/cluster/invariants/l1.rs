@@ -7,7 +7,7 @@ use arbiter_core::policy::{DriftAction, Policy, Probe, ProbeKind, ProbeRole, Rou
 use arbiter_core::state::RestartLock;
 use std::time::Duration;
 
-/// The longest sum of waits with the times of these runs: a remediation with its cooldown, the window of its attempts, a freeze, a
+/// The longest sum of waits with the shortened times: a remediation with its cooldown, the window of its attempts, a freeze, a
 /// failback, the grace and the window of drift, and W.
 const BOUND_MS: u64 = 300_000;
 
@@ -16,8 +16,9 @@ const EVERY: Duration = Duration::from_millis(100);
 /// Waits until the cluster is healthy. Returns whether it is.
 pub(crate) async fn examine(sim: &Sim) -> bool {
     let from_ms = sim.trace.now_ms();
+    let bound_ms = bound_ms(&sim.policy);
     let mut what = String::new();
-    while sim.trace.now_ms() < from_ms + BOUND_MS {
+    while sim.trace.now_ms() < from_ms + bound_ms {
         undo_reported_drift(sim);
         match problem(sim) {
             None => {
@@ -29,8 +30,13 @@ pub(crate) async fn examine(sim: &Sim) -> bool {
         tokio::time::sleep(EVERY).await;
     }
     sim.nodes().into_iter().for_each(|node| sim.trace.say(sim.describe(node)));
-    sim.trace.violation("L1", format!("{} s after the last fault healed: {what}", BOUND_MS / 1_000));
+    sim.trace.violation("L1", format!("{} s after the last fault healed: {what}", bound_ms / 1_000));
     false
+}
+
+/// With the default times, a restart and a failback alone take longer.
+fn bound_ms(policy: &Policy) -> u64 {
+    BOUND_MS.max(policy.remediation.boot_grace_ms + policy.timing.failback_max_ms)
 }
 
 /// The cluster only reports some changes by people. They undo these themselves. So they do in a table that is not taken by its tags.

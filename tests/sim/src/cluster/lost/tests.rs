@@ -158,3 +158,13 @@ fn one_of_two_routes_that_is_dead_for_eight_seconds_counts_as_four() {
     let lost = counter.pass_to(9_000);
     assert_eq!(serde_json::to_string(&lost).unwrap(), r#"{"cluster_s":4.0,"static_s":8.0,"best_s":0.0}"#);
 }
+
+#[test]
+fn the_avoided_share_leaves_out_what_no_choice_avoids() {
+    let avoided =
+        |cluster_us| LostTraffic { cluster_us, static_us: 6_000_000, best_us: 2_000_000 }.avoided_percent();
+
+    assert_eq!(avoided(3_000_000), Some(75.0));
+    assert_eq!(avoided(8_000_000), Some(-50.0));
+    assert_eq!(LostTraffic::default().avoided_percent(), None);
+}

@@ -2,6 +2,7 @@
 
 mod cloud;
 mod half_bad;
+pub(super) mod lasting;
 mod life;
 mod members;
 mod names;
