@@ -411,7 +411,6 @@ impl ProbeMachine {
         let silent_ms = self.last_answer.map_or(u64::MAX, |before| now.since_ms(before));
         let arrived = if seq < self.sample_from_seq { self.stalled_at } else { now };
         self.last_answer = self.last_answer.max(Some(arrived));
-        self.last_rtt_us = Some(rtt_us);
         self.last_error = None;
         self.blind_since = None;
         self.first_answered.get_or_insert(seq);
@@ -421,9 +420,7 @@ impl ProbeMachine {
             }
             meter.answered(now, seq, rtt_us);
         }
-        if seq >= self.sample_from_seq {
-            self.rtt.sample(rtt_us);
-        }
+        self.sample_round_trip(seq, rtt_us);
         if let Some(probe) = self.take_pending(seq) {
             let in_time = rtt_us <= probe.timeout_ms.saturating_mul(1_000);
             self.loss.note(!in_time);
@@ -434,6 +431,19 @@ impl ProbeMachine {
         }
         if self.answers_in_row.max(self.answers_in_sequence) >= self.timing.rise() {
             self.state = Verdict::Up;
+        }
+    }
+
+    /// No queue explains an answer that a later one has overtaken. It is mostly that to a retransmitted SYN, and would make the next failure
+    /// wait for the longest timeout (Karn's rule).
+    fn sample_round_trip(&mut self, seq: u64, rtt_us: u64) {
+        if Some(seq) < self.highest_answered {
+            return;
+        }
+
+        self.last_rtt_us = Some(rtt_us);
+        if seq >= self.sample_from_seq {
+            self.rtt.sample(rtt_us);
         }
     }
 

@@ -248,6 +248,16 @@ fn probes_that_were_not_sent_prove_nothing() {
 }
 
 #[test]
+fn the_answer_to_a_retransmitted_syn_does_not_lengthen_the_window() {
+    let mut rig = Rig::up(defaults(), 2);
+    let before = rig.machine.status();
+
+    rig.feed(Event::Answered { seq: 0, rtt_us: 1_000_000 }, lose);
+    let after = rig.machine.status();
+    assert_eq!((after.window_ms, after.last_rtt_us), (before.window_ms, before.last_rtt_us));
+}
+
+#[test]
 fn stalls_do_not_keep_a_probe_up_that_cannot_be_sent() {
     proves("probe.stall-is-no-evidence");
     let mut rig = Rig::up(defaults(), 2);
