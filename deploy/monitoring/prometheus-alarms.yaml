@@ -408,6 +408,13 @@ groups:
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}no probe of a path takes the tunnel to one of its destinations"
           description: "give that destination a `[[site]]` of its own. If it is behind the same tunnel, add a probe of a host in it"
+      - alert: RouteArbiterUnmeasured
+        expr: max by (job, subject) (arbiter_alarm_active{code="unmeasured"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}forwarded probes can't show whether traffic reaches the site"
+          description: "read the reason in the alarm. Each gateway needs `systemctl enable --now arbiterd-inject`"
       - alert: RouteArbiterBgpSession
         expr: max by (job, subject) (arbiter_alarm_active{code="bgp-session"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m

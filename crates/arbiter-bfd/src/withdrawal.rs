@@ -130,7 +130,7 @@ impl<'a> WithdrawalInputs<'a> {
         let policy = &self.state.policy;
         let successors = return_path::successors(&path.id, placement);
         // The same doubt keeps a drained path from giving way, so only one of the two is withdrawn.
-        let is_in_doubt = self.state.distrusts_any(std::slice::from_ref(&path.id));
+        let is_in_doubt = self.doubts_any(std::slice::from_ref(&path.id));
         let least = if is_in_doubt { Rank::Drained } else { Rank::Works };
         let all_work = successors.iter().all(|id| {
             let Some(other) = policy.path(id) else { return false };
@@ -143,6 +143,11 @@ impl<'a> WithdrawalInputs<'a> {
             && return_path::can_tell(policy, &path.id).is_ok()
             && !self.has_lost_hosts(session, path)
             && !planted(Bug::AnswersStayBehind)
+    }
+
+    fn doubts_any(&self, paths: &[PathId]) -> bool {
+        let mut judged = paths.iter().filter_map(|id| self.paths.get(id));
+        self.state.distrusts_any(paths) || judged.any(|path| path.forwarded.fault().is_some())
     }
 
     /// Whether packets enter the tunnel of this path. If it has no routes, a gateway that is not heard may send them here on a detour.
@@ -233,8 +238,7 @@ impl<'a> WithdrawalInputs<'a> {
         let routes = self.state.policy.routes.iter().filter(|route| route.paths.contains(&path.id));
         // Hundreds of routes share a few lists of paths.
         let choices: BTreeSet<&[PathId]> = routes.map(|route| route.paths.as_slice()).collect();
-        let is_in_doubt =
-            rank == Rank::Drained && choices.iter().any(|paths| self.state.distrusts_any(paths));
+        let is_in_doubt = rank == Rank::Drained && choices.iter().any(|paths| self.doubts_any(paths));
         !choices.is_empty() && !is_in_doubt && choices.iter().all(|paths| paths.iter().any(is_better))
     }
 

@@ -55,7 +55,7 @@ pub fn with_policy(path: &Path, text: &str, policy: &Policy) -> Result<String, S
             }
             return Ok(new);
         }
-        if wanted.bgp.is_none() {
+        if !wanted.has_subnets() {
             forget_subnets(&mut present);
         }
         let Some(next) = changed(&new, &render_policy(&present), &render_policy(&wanted)) else { break };
@@ -65,7 +65,7 @@ pub fn with_policy(path: &Path, text: &str, policy: &Policy) -> Result<String, S
     Err("its tables have a form that only a person can change".to_owned())
 }
 
-/// A policy without BGP has no subnets, but the file keeps them for the routers.
+/// The file keeps the subnets for the routers, also if the policy has none.
 fn forget_subnets(policy: &mut Policy) {
     let selected = policy.selections.iter_mut().map(|selection| &mut selection.route);
     policy.routes.iter_mut().chain(selected).for_each(|route| route.subnets.clear());

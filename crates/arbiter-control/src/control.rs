@@ -6,6 +6,7 @@ use crate::tasks::{Answer, AskError, Reply};
 use crate::validity::Validity;
 use arbiter_core::command::{Notice, Operation, Record};
 use arbiter_core::evidence::Ending;
+use arbiter_core::forwarded;
 use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::report::{Carries, Detour, ReportBatch};
 use std::collections::BTreeMap;
@@ -31,6 +32,7 @@ pub(crate) enum Message {
     Notice(Option<Notice>),
     Detour(Detour),
     Traffic(BTreeMap<PathId, Carries>),
+    ForwardedProbes(forwarded::Results, oneshot::Sender<bool>),
 }
 
 /// The handle of a running control loop.
@@ -125,6 +127,14 @@ impl Control {
     /// Lets this node's reports say what its gateway's tunnels carry. A lost message does not matter, because the next one is newer.
     pub fn report_traffic(&self, traffic: BTreeMap<PathId, Carries>) -> bool {
         self.mailbox.try_send(Message::Traffic(traffic)).is_ok()
+    }
+
+    /// Puts the results of the forwarded probes into this node's reports. Returns whether the node is in touch with a majority.
+    ///
+    /// # Errors
+    /// The control loop is busy, or has ended.
+    pub async fn report_forwarded_probes(&self, results: forwarded::Results) -> Result<bool, AskError> {
+        self.ask(|reply| Message::ForwardedProbes(results, reply)).await
     }
 
     async fn ask<T>(&self, message: impl FnOnce(oneshot::Sender<T>) -> Message) -> Result<T, AskError> {

@@ -12,6 +12,7 @@ use crate::tasks::Tasks;
 use arbiter_core::command::{Note, Notice};
 use arbiter_core::evidence::{Ending, Evidence};
 use arbiter_core::follow;
+use arbiter_core::forwarded;
 use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId, ResourceId};
 use arbiter_core::majority::{is_majority, majority_of};
 use arbiter_core::plan::Lack;
@@ -22,6 +23,7 @@ use arbiter_core::report::{
 };
 use arbiter_core::state::{ClusterState, RULES_VERSION};
 use arbiter_core::time::MonoMs;
+use arbiter_core::verdict::STARTS_WITHIN_MS;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -81,6 +83,7 @@ pub(crate) struct Observed {
     pub detour: Detour,
     /// What this node's gateway carries, for its reports.
     pub traffic: BTreeMap<PathId, Carries>,
+    pub forwarded_probes: forwarded::Results,
     /// The policy version that the current probes and reads belong to.
     followed_version: Option<PolicyVersion>,
     /// The probes of that version.
@@ -109,6 +112,7 @@ impl Observed {
             notice: None,
             detour: Detour::default(),
             traffic: BTreeMap::new(),
+            forwarded_probes: forwarded::Results::default(),
             followed_version: None,
             probes: Vec::new(),
             file_differs: false,
@@ -140,6 +144,12 @@ impl Observed {
         let limit_ms = self.policy().timing.report_stale_after_ms;
         node == self.settings.me
             || self.report_table.age_ms(node, now).is_some_and(|age_ms| age_ms <= limit_ms)
+    }
+
+    /// As [`arbiter_core::verdict::is_in_touch`], without the cost of gathering the evidence.
+    pub fn is_in_touch(&self, now: MonoMs) -> bool {
+        self.report_table.listened_ms(now) >= STARTS_WITHIN_MS
+            && is_majority([&self.view.voters], |voter| self.hears(*voter, now))
     }
 
     /// When the next report of another node becomes stale, unless a newer one arrives.
@@ -267,6 +277,7 @@ impl Observed {
             notice: self.notice,
             detour: self.detour.clone(),
             traffic: self.traffic.clone(),
+            forwarded_probes: self.forwarded_probes.clone(),
             describe_ok_age_ms: self.provider.answer_age_ms(now),
             provider_unreachable: self.provider.unreachable(),
             denied: self.permissions.denied(self.provider.route_error(), self.state.only_reads()),

@@ -5,6 +5,7 @@
 
 use crate::destination::Destination;
 use crate::follow::Heard;
+use crate::forwarded;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
 use crate::line::{LineQuality, Passage};
 use crate::policy::{Policy, Subject, Target};
@@ -119,6 +120,9 @@ pub struct NodeFacts {
     /// What the counters of its gateway's tunnels show. Set since rules version 8.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub passages: BTreeMap<PathId, Passage>,
+    /// Set since rules version 9.
+    #[serde(default, skip_serializing_if = "forwarded::Facts::is_empty")]
+    pub forwarded_probes: forwarded::Facts,
     /// Whether its pings through another gateway are answered. No rule of `apply` reads this, so the log does not have it.
     #[serde(skip)]
     pub forwarded: BTreeMap<PathId, bool>,
@@ -332,6 +336,7 @@ impl Evidence {
             facts.probes.retain(|probe, _| probes.contains(probe));
             facts.probes.values_mut().for_each(ProbeFact::keep_only_logged);
             facts.passages.retain(|path, _| subjects.contains(&Subject::Path(path.clone())));
+            facts.forwarded_probes.restrict(|path| subjects.contains(&Subject::Path(path.clone())));
             facts.forwarded.clear();
             facts.detours.clear();
             (*id, facts)

@@ -25,6 +25,7 @@ pub mod evidence;
 pub(crate) mod fixture;
 pub mod flow;
 pub mod follow;
+pub mod forwarded;
 pub mod health;
 pub mod ids;
 pub mod leadership;

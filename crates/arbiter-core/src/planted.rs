@@ -190,6 +190,10 @@ pub enum Bug {
     CountersIgnored,
     /// Routes go to a gateway that no longer forwards the pings of another one.
     LinkIgnored,
+    /// No assessment reads the forwarded probes.
+    ForwardedProbesIgnored,
+    /// A path fails when its host falls silent, because another path has had a reply before that.
+    DeadHostMovesRoutes,
     /// Routes stay on such a gateway for the sake of their answers, although the counters show that none take it.
     OneWayIgnored,
     /// A planned move stays, although the node that could show its traffic has fallen silent.

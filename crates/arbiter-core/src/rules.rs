@@ -556,7 +556,7 @@ rules! {
     "leave.person-outranks-notice":
         "A notice keeps no routes off a gateway to which an operator has since sent some."
     "trial.newer-evidence":
-        "A planned move is verified only by the route's own probe or the tunnels' counters, well after the move. Without either, it is unverified."
+        "A planned move is verified only by forwarded probes, the route's own probe or the tunnels' counters, well after the move. Without any, it is unverified."
     "trial.rolls-back":
         "A planned move after which a probe or the counters show no traffic is taken back, with all routes without a probe that have made the same move."
     "trial.fails-before-move":
@@ -565,6 +565,10 @@ rules! {
         "No planned move goes to a path on which traffic has stopped until a growing wait is over, or an operator asks for it."
     "trial.rescue":
         "A route or address whose probes are lost on a path that is `Up` tries another path. If that does not help, it returns, and the next try waits."
+    "forwarded.fails-over":
+        "A route leaves a path that loses its forwarded probes for one that loses less, and no planned move goes to a path that loses more."
+    "forwarded.needs-a-difference":
+        "A probed host that is silent on all paths, a filter for pings, and a line that loses packets by chance are no fault of forwarding."
     "choose.manual-failback":
         "With `failback = false`, only an operator brings a route back to a path that it prefers."
     "leave.notice-drains":

@@ -10,6 +10,7 @@
 //! with its own code.
 
 use crate::evidence::{Ending, Evidence, InstanceFacts, InstanceState, NodeFacts, ProbeFact, Verdict};
+use crate::forwarded::Assessments;
 use crate::ids::{NodeId, PathId, ProbeId};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
@@ -74,6 +75,8 @@ pub struct Judgement {
     pub reasons: Vec<String>,
     /// The probe that decides against a path, if one does.
     pub failing: Option<FailingProbe>,
+    /// What the forwarded probes say about each route on a path.
+    pub forwarded: Assessments,
 }
 
 /// A probe that speaks against a path.
@@ -153,6 +156,7 @@ impl Judgement {
             for_ms,
             reasons,
             failing: None,
+            forwarded: Assessments::NONE,
         }
     }
 }

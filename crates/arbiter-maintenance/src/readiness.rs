@@ -3,6 +3,7 @@
 use arbiter_control::Snapshot;
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::flow::Flow;
+use arbiter_core::forwarded::{Assessment, Gap};
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::policy::{Path, Probe, Route, Subject};
@@ -22,12 +23,19 @@ pub fn missing(snapshot: &Snapshot) -> Vec<String> {
     of_nodes.chain(of_paths).chain(failed).chain(flaw_of_traffic(snapshot)).collect()
 }
 
-/// Whether the traffic of a route is not known to flow, and no move would change that: all its paths are `Down`, or the probe of its
-/// destination was no better on another path.
+/// Whether the traffic of a route is not known to flow, and no move would change that: all its paths are `Down`, or the host of its
+/// destination answers on no path.
 pub fn is_stopped_anyway(snapshot: &Snapshot, route: &Route) -> bool {
     let (state, plan) = (&snapshot.state, &snapshot.plan);
     if snapshot.flows.get(&route.id).is_none_or(|traffic| traffic.flow.passes()) {
         return false;
+    }
+
+    let used = state.assignments.get(&route.id).and_then(|assignment| plan.paths.get(&assignment.path));
+    if let Some(Assessment::Unmeasured(Gap::HostSilent { .. })) =
+        used.and_then(|path| path.forwarded.routes.get(&route.id))
+    {
+        return true;
     }
 
     let address = state.policy.moves_with(route).unwrap_or(route);
@@ -155,6 +163,13 @@ fn flaw_of_path(snapshot: &Snapshot, id: &PathId) -> Option<String> {
     if !judgement.viability.can_take() {
         return Some(format!("{id} is {}", judgement.verdict));
     }
+    if let Some(fault) = judgement.forwarded.fault() {
+        return Some(fault.to_string());
+    }
+    if judgement.forwarded.is_pending() {
+        return Some(format!("the forwarded probes of {id} have no result yet"));
+    }
+
     // A standby has no session, and a drained gateway holds its own down.
     let gateway = state.policy.gateway(state.policy.path(id)?.gateway.as_ref()?)?;
     if judgement.verdict != Verdict::Up || state.is_drained(&gateway.id) {

@@ -1,5 +1,7 @@
 //! Converts reports between gRPC messages and the types of `arbiter-core`.
 
+mod forwarded;
+
 use crate::v1;
 use arbiter_core::command::Notice;
 use arbiter_core::compat;
@@ -122,6 +124,7 @@ fn write_report(report: &Report) -> v1::Report {
             .map(|(path, answered)| v1::ForwardedPings { path: path.0.clone(), answered: *answered })
             .collect(),
         traffic: report.traffic.iter().map(write_traffic).collect(),
+        forwarded_probes: forwarded::write(&report.forwarded_probes),
     }
 }
 
@@ -313,6 +316,8 @@ fn read_report(report: v1::Report) -> Result<Report, BadBatch> {
             forwarded: report.forwarded.into_iter().map(|it| (PathId(it.path), it.answered)).collect(),
         },
         traffic: report.traffic.into_iter().map(read_traffic).collect(),
+        forwarded_probes: forwarded::read(report.forwarded_probes.unwrap_or_default())
+            .ok_or(BadBatch::Malformed("the results of forwarded probes are incomplete, or too many"))?,
         probes: report.probes.into_iter().map(probe).collect(),
     })
 }
@@ -460,6 +465,7 @@ mod tests {
                 forwarded: BTreeMap::from([("tunnel-2".into(), true)]),
             },
             traffic: BTreeMap::from([("tunnel-1".into(), carries)]),
+            forwarded_probes: forwarded::example(),
         };
         ReportBatch { own: report.clone(), relayed: vec![Report { node: NodeId(3), leader: None, ..report }] }
     }

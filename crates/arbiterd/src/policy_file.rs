@@ -183,6 +183,9 @@ impl PolicyFile {
         if file.bgp != force.bgp {
             differences.push("[bgp]".to_owned());
         }
+        if file.forwarded_probes != force.forwarded_probes {
+            differences.push("[forwarded_probes]".to_owned());
+        }
         if file.timing != force.timing {
             differences.push("[timing]".to_owned());
         }

@@ -1,13 +1,11 @@
 //! `[bgp]`. Two AS numbers are enough, because the other sections have the addresses and the networks.
 
-use super::return_routes::Subnets;
 use super::{networks, probes};
 use crate::config::{Ipv4Net, TunnelBgp, TunnelConfig};
 use crate::keys::{Holds::*, Key, keys};
 use crate::profile::Profile;
 use crate::reader::Table;
 use crate::writer::Page;
-use arbiter_core::destination::Destination;
 use arbiter_core::policy::{Bgp, Path, Policy, Probe, ProbeKind, Subject};
 use std::collections::BTreeSet;
 
@@ -25,13 +23,8 @@ keys! {
     SECRET = Key::new("secret", Text, "bgp.psk").or("no password");
 }
 
-/// Adds the section, its sessions and the subnets of the routes to the policy.
-pub(super) fn read(
-    root: &mut Table<'_, '_>,
-    policy: &mut Policy,
-    tunnels: &[TunnelConfig],
-    subnets: &Subnets,
-) {
+/// Adds the section and its sessions to the policy.
+pub(super) fn read(root: &mut Table<'_, '_>, policy: &mut Policy, tunnels: &[TunnelConfig]) {
     let raw = root.table("bgp");
     if raw.table.is_none() {
         return;
@@ -43,7 +36,7 @@ pub(super) fn read(
     policy.bgp = Some(Bgp {
         asn: table.integer(ASN).unwrap_or_default(),
         peer_asn: table.integer(PEER_ASN).unwrap_or_default(),
-        networks: destinations(networks.unwrap_or_else(|| Vec::from_iter(of_tunnels))),
+        networks: networks::destinations(networks.unwrap_or_else(|| Vec::from_iter(of_tunnels))),
         secret: table.text(SECRET).map(str::to_owned),
     });
 
@@ -55,7 +48,6 @@ pub(super) fn read(
             policy.probes.push(session);
         }
     }
-    add_subnets(policy, subnets);
 }
 
 fn usual_session(path: &Path, policy: &Policy, tunnels: &[TunnelConfig]) -> Option<Probe> {
@@ -73,29 +65,6 @@ fn usual_session(path: &Path, policy: &Policy, tunnels: &[TunnelConfig]) -> Opti
 
 fn bfd_session<'a>(policy: &'a Policy, path: &'a Subject) -> Option<&'a Probe> {
     policy.probes_of(path).find(|probe| probe.kind == ProbeKind::Bfd)
-}
-
-/// A few lines could give thousands of tables a thousand subnets each. So this ends when the validation would refuse them.
-fn add_subnets(policy: &mut Policy, subnets: &Subnets) {
-    let listed = policy.routes.iter_mut().map(|route| (route, None));
-    let selected =
-        policy.selections.iter_mut().map(|selection| (&mut selection.route, Some(&selection.filter)));
-
-    let mut count = 0;
-    for (route, filter) in listed.chain(selected) {
-        route.subnets = destinations(subnets.of(route, filter));
-        count += route.subnets.len();
-        if count > Bgp::SUBNETS_MAX {
-            break;
-        }
-    }
-}
-
-fn destinations(networks: impl IntoIterator<Item = Ipv4Net>) -> Vec<Destination> {
-    networks
-        .into_iter()
-        .filter_map(|network| Destination::of_ipv4((network.address, network.prefix_len())))
-        .collect()
 }
 
 /// What the router of a tunnel needs for its session. `folder` is that of the file.

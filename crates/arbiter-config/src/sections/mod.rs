@@ -6,6 +6,7 @@ mod bgp;
 mod connections;
 mod detour;
 mod ec2;
+mod forwarded;
 mod further_sites;
 mod gateways;
 mod line_limits;
@@ -89,6 +90,7 @@ fn all() -> Vec<Section> {
         addresses::section(),
         routes::section(),
         probes::section(),
+        forwarded::section(),
         further_sites::section(),
         numbers::timing_section(),
         numbers::remediation_section(),
@@ -126,6 +128,7 @@ pub fn render_policy(policy: &Policy) -> String {
     addresses::write(policy, &mut page);
     routes::write(policy, &mut page);
     probes::write(policy, &mut page);
+    forwarded::write(policy, &mut page);
     bgp::write(policy, &mut page);
     numbers::write(policy, &mut page);
     receivers::write(policy, &mut page);
@@ -196,7 +199,11 @@ impl Document {
         let follow = site::follow(&mut root);
         let detour = detour::read(&mut root, &policy);
         let tunnels = tunnels::read(&mut root, &policy, &nodes);
-        bgp::read(&mut root, &mut policy, &tunnels, &subnets);
+        bgp::read(&mut root, &mut policy, &tunnels);
+        policy.forwarded_probes = forwarded::read(&mut root);
+        if policy.has_subnets() {
+            subnets.add_to(&mut policy);
+        }
         own_targets::check(root.context, &policy, &nodes, &tunnels);
         let tls = tls::read(&mut root);
         if purpose == Use::Node {

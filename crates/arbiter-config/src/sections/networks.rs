@@ -3,6 +3,7 @@
 use crate::config::Ipv4Net;
 use crate::keys::Key;
 use crate::reader::Table;
+use arbiter_core::destination::Destination;
 
 /// At least one network, and at most `most`. `None` if the key is missing, or if one of them is wrong.
 pub(super) fn read(table: &mut Table<'_, '_>, key: Key, most: usize) -> Option<Vec<Ipv4Net>> {
@@ -30,4 +31,11 @@ pub(super) fn read(table: &mut Table<'_, '_>, key: Key, most: usize) -> Option<V
     };
     let read: Vec<_> = texts.iter().enumerate().map(network).collect();
     read.into_iter().collect()
+}
+
+pub(super) fn destinations(networks: impl IntoIterator<Item = Ipv4Net>) -> Vec<Destination> {
+    networks
+        .into_iter()
+        .filter_map(|network| Destination::of_ipv4((network.address, network.prefix_len())))
+        .collect()
 }

@@ -1,11 +1,12 @@
 //! The return path: which networks of the VPC a site reaches through which tunnel, and in which order it prefers the tunnels.
 //!
-//! The rendered files of the site's routers need this. Only a policy with BGP has the subnets.
+//! The rendered files of the site's routers need this. Only a policy with BGP or forwarded probes has the subnets.
 
+use super::networks;
 use crate::config::{Ipv4Net, ReturnRoute, Returned, TunnelConfig};
 use crate::context::Context;
 use arbiter_core::ids::PathId;
-use arbiter_core::policy::{Level, Policy, Problem, Route, TableFilter};
+use arbiter_core::policy::{Bgp, Level, Policy, Problem, Route, TableFilter};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -51,6 +52,22 @@ impl Subnets {
             filter.cloned().map_or_else(|| RouteTable::Id(route.table().to_owned()), RouteTable::Selected);
         let lists = self.0.get(&table).into_iter().flatten();
         lists.flat_map(|list| list.iter()).map(|(subnet, _)| *subnet).collect()
+    }
+
+    /// A few lines could give thousands of tables a thousand subnets each. So this ends when the validation would refuse them.
+    pub(super) fn add_to(&self, policy: &mut Policy) {
+        let listed = policy.routes.iter_mut().map(|route| (route, None));
+        let selected =
+            policy.selections.iter_mut().map(|selection| (&mut selection.route, Some(&selection.filter)));
+
+        let mut count = 0;
+        for (route, filter) in listed.chain(selected) {
+            route.subnets = networks::destinations(self.of(route, filter));
+            count += route.subnets.len();
+            if count > Bgp::SUBNETS_MAX {
+                break;
+            }
+        }
     }
 
     /// Reports subnets that no VPC can have.

@@ -61,6 +61,10 @@ impl Arbiter {
                 self.observed.report_soon();
             }
             Message::Traffic(traffic) => self.observed.traffic = traffic,
+            Message::ForwardedProbes(results, reply) => {
+                self.observed.forwarded_probes = results;
+                answer(reply, self.observed.is_in_touch(now));
+            }
         }
     }
 

@@ -7,6 +7,7 @@
 
 mod address;
 mod contested;
+mod forwarded;
 mod instances;
 mod line;
 mod observed;
@@ -93,6 +94,28 @@ pub fn counted(state: &ClusterState, evidence: &Evidence, [from, to]: [&PathId; 
     let observed = observed::Observed::new(state, evidence);
     let from = observed.passage(from).filter(|passage| passage.sent > 0)?;
     Some(Counted { from, to: observed.passage(to) })
+}
+
+/// What a path that is `Up` loses of a route's forwarded probes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LostProbes {
+    Requests,
+    /// Their repair may not show while the path is a standby.
+    OnlyReplies,
+}
+
+pub fn lost_probes(
+    state: &ClusterState,
+    evidence: &Evidence,
+    route: &RouteId,
+    path: &PathId,
+) -> Option<LostProbes> {
+    let observed = observed::Observed::new(state, evidence);
+    let route = state.policy.route(route)?;
+    if !observed.loses_forwarded_probes(route, path) || !observed.path_is_up(state.policy.path(path)?, 0) {
+        return None;
+    }
+    Some(if observed.drops_requests(route, path) { LostProbes::Requests } else { LostProbes::OnlyReplies })
 }
 
 /// Whether the counters of a path speak against it.

@@ -118,6 +118,9 @@ impl<'a> Case<'a> {
     }
 
     fn failover(&self, from: &Path) -> Result<(), String> {
+        if self.observed.loses_forwarded_probes(self.route, &from.id) && self.observed.path_is_up(from, 0) {
+            return self.can_take();
+        }
         require(self.observed.path_is_down(from), || format!("path {} is not Down", from.id))?;
         if self.observed.path_is_down(self.to) {
             return require(self.is_better_than_dead(from), || {
@@ -132,7 +135,7 @@ impl<'a> Case<'a> {
     /// Its trial has failed. For an address, its path may also not have come up in time, or a route can't follow.
     fn taken_back(&self) -> Result<(), String> {
         let from = self.moves()?;
-        if self.assigned.is_some_and(|assigned| self.observed.trial_fails(assigned, self.to)) {
+        if self.assigned.is_some_and(|assigned| self.observed.trial_fails(self.route, assigned, self.to)) {
             // The path has carried traffic a moment ago, so the silence of its node is no reason to stay away.
             let may_carry = self.route.address().is_none() && !self.observed.path_is_down(self.to);
             return if may_carry { Ok(()) } else { self.can_take() };

@@ -5,7 +5,7 @@ use crate::command::Cause;
 use crate::evidence::{ProbeFact, Verdict};
 use crate::ids::{PathId, RouteId};
 use crate::line::Passage;
-use crate::policy::{Path, Subject};
+use crate::policy::{Path, Route, Subject};
 use crate::state::{Assignment, Trial};
 use crate::time::LogMs;
 use std::collections::BTreeSet;
@@ -53,10 +53,12 @@ impl<'a> Observed<'a> {
     }
 
     /// Whether the open trial of this assignment has failed, and came from `back`.
-    pub fn trial_fails(&self, assigned: &Assignment, back: &Path) -> bool {
+    pub fn trial_fails(&self, route: &Route, assigned: &Assignment, back: &Path) -> bool {
         let Some(trial) = assigned.open_trial().filter(|trial| trial.from == back.id) else { return false };
         if trial.counted.is_some() && self.is_silent(&trial.to)
             || self.state.not_forwarded.contains(&trial.to)
+            || self.loses_forwarded_probes(route, &trial.to)
+            || self.relays_replies(&trial.from, &trial.to)
         {
             return true;
         }

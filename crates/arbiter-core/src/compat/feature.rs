@@ -103,6 +103,8 @@ pub enum Feature {
     ContestedGateways,
     /// A policy may let the cluster stop and start a witness.
     WitnessRestarts,
+    /// A policy may have forwarded probes. A route fails over from a path that is `Up` and loses them.
+    ForwardedProbes,
 }
 
 impl Feature {
@@ -147,7 +149,9 @@ impl Feature {
             | Self::AccessList
             | Self::Bgp
             | Self::TypedCauses => 8,
-            Self::MemberRecords | Self::ContestedGateways | Self::WitnessRestarts => 9,
+            Self::MemberRecords | Self::ContestedGateways | Self::WitnessRestarts | Self::ForwardedProbes => {
+                9
+            }
         }
     }
 }
@@ -188,6 +192,7 @@ pub fn too_new(policy: &Policy, rules_version: u32) -> Option<&'static str> {
             !policy.restartable_witnesses.is_empty(),
             "the `instance` and `remediate` of a node need",
         ),
+        (Feature::ForwardedProbes, policy.forwarded_probes.is_some(), "`[forwarded_probes]` needs"),
     ];
     used.into_iter().find(|(feature, is_used, _)| *is_used && !feature.is_in(rules_version)).map(|it| it.2)
 }

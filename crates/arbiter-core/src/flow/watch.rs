@@ -92,7 +92,7 @@ impl Watch {
 /// For how long the node on the gateway of a path has been heard without a gap.
 fn heard_ms(inputs: &FlowInputs<'_>, path: &PathId) -> Option<u64> {
     let policy = &inputs.state.policy;
-    let node = policy.gateway(policy.path(path)?.gateway.as_ref()?)?.node;
+    let node = policy.node_of_path(path)?;
     Some(inputs.evidence.nodes.get(&node)?.heard_for_ms)
 }
 

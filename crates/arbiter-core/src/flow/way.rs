@@ -1,7 +1,9 @@
 //! What a packet meets on a path, there and back.
 
-use super::{Flow, FlowInputs, Traffic};
+use super::{Flow, FlowInputs, Traffic, WayBack};
+use crate::command::Cause;
 use crate::evidence::{Ending, ProbeFact, Verdict};
+use crate::forwarded::{Assessment, Gap, Proof};
 use crate::ids::{GatewayId, NodeId, PathId, RouteId};
 use crate::line::LineQuality;
 use crate::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
@@ -79,7 +81,7 @@ impl<'a> Ways<'a> {
                 let evidence = format!("{id} carries nothing without the address {}", address.id);
                 return Traffic { path: Some(id.clone()), ..Traffic::new(Flow::Stopped, evidence) };
             }
-            (Viability::Works, _) => self.beside_the_verdict(route, path),
+            (Viability::Works, _) => return self.of_working(route, path, judged),
             _ => {
                 self.over_detour(route, path, judged).unwrap_or_else(|| self.by_verdict(route, path, judged))
             }
@@ -143,13 +145,67 @@ impl<'a> Ways<'a> {
         Some(format!("no path works. {first}. And {second}"))
     }
 
+    fn assessment(&self, route: &Route, path: &PathId) -> Option<&'a Assessment> {
+        self.inputs.paths.get(path)?.forwarded.routes.get(&route.id)
+    }
+
+    /// A path that is `Up`: the worse of what forwarded probes and all other signs show.
+    fn of_working(&self, route: &Route, path: &Path, judged: &Judgement) -> Traffic {
+        let measured = self.by_forwarded_probes(route, &path.id);
+        let inferred = Traffic { for_ms: judged.for_ms, ..self.beside_the_verdict(route, path) };
+
+        let worse = measured.filter(|measured| measured.flow < inferred.flow).unwrap_or(inferred);
+        let is_checked = self.assessment(route, &path.id).is_some_and(Assessment::reaches_host);
+        let way_back = if is_checked { WayBack::Checked } else { WayBack::Unchecked };
+        Traffic { path: Some(path.id.clone()), way_back, ..worse }
+    }
+
+    /// `None` if they raise no doubt.
+    fn by_forwarded_probes(&self, route: &Route, path: &PathId) -> Option<Traffic> {
+        match self.assessment(route, path)? {
+            Assessment::Fails(fault) => {
+                Some(Traffic { for_ms: fault.for_ms, ..Traffic::new(Flow::Stopped, fault.to_string()) })
+            }
+            Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) }) => {
+                Some(Traffic::new(Flow::Unknown, format!("{host} no longer answers its forwarded probes")))
+            }
+            // One relayed reply does not show that all kinds pass.
+            Assessment::Passes(Proof { returns_through: Some(other), .. }) => {
+                let fault = self.assessment(route, other)?.fault()?;
+                Some(Traffic::new(Flow::Unknown, format!("its return traffic takes {other}, and {fault}")))
+            }
+            Assessment::Passes(Proof { reaches_host: false, in_use_age_ms: None, .. })
+                if self.has_left_a_fault(route) =>
+            {
+                Some(Traffic::new(
+                    Flow::Unknown,
+                    "its forwarded probes have had no reply since the failover".to_owned(),
+                ))
+            }
+            Assessment::Passes(_) | Assessment::Unmeasured(_) => None,
+        }
+    }
+
+    /// Whether the route has failed over from a path that is `Up`. The site may not have noticed that.
+    fn has_left_a_fault(&self, route: &Route) -> bool {
+        let state = self.inputs.state;
+        let has_failed = |id: &PathId| {
+            let judged = self.inputs.paths.get(id).filter(|judged| judged.verdict == Verdict::Up);
+            judged
+                .is_some_and(|judged| judged.forwarded.fault().is_some() || state.distrusted.contains_key(id))
+        };
+        state.assignments.get(&route.id).is_some_and(|last| last.cause == Some(Cause::Failover))
+            && route.paths.iter().any(has_failed)
+    }
+
     /// A path that is `Up`. Its verdict only says that no other path is needed.
     fn beside_the_verdict(&self, route: &Route, path: &Path) -> Traffic {
         let id = &path.id;
         if let Some((gateway, why)) = path.gateway.as_ref().and_then(|it| self.dropping.get_key_value(it)) {
             return does_not_forward(gateway, why);
         }
-        if let Some(doubt) = self.doubt_about_forwarding(path) {
+        let is_proved = self.assessment(route, id).is_some_and(Assessment::reaches_host);
+        if let Some(doubt) = self.doubt_about_forwarding(path).filter(|_| !is_proved) {
             return Traffic::new(Flow::Unknown, format!("{id} is Up, but {doubt}"));
         }
         if let Some(gateway) = route.paths.iter().find_map(|other| self.takes_answers_in_vain(other)) {

@@ -37,7 +37,7 @@ impl<'a> WholeWays<'a> {
         else {
             return traffic;
         };
-        let checked = if own.is_some() { WayBack::Checked } else { WayBack::Unchecked };
+        let checked = if own.is_some() { WayBack::Checked } else { traffic.way_back };
         let (flow, says) = match (fact.state, own.is_some()) {
             _ if traffic.flow == Flow::Stopped => return Traffic { way_back: checked, ..traffic },
             (Verdict::Unknown, _) if !fact.unproven => return traffic,

@@ -319,6 +319,9 @@ codes! {
     /// If that tunnel fails, the path stays `Up` and nothing moves. [sites.md](sites.md) shows how to write a further site.
     SiteUnprobed = "site-unprobed", Warning, "no probe of a path takes the tunnel to one of its destinations",
         "give that destination a `[[site]]` of its own. If it is behind the same tunnel, add a probe of a host in it";
+    /// A gateway can't send its [forwarded probes](forwarded-probes.md), or their hosts are silent on all paths. No route moves for this.
+    Unmeasured = "unmeasured", Warning, "forwarded probes can't show whether traffic reaches the site",
+        "read the reason in the alarm. Each gateway needs `systemctl enable --now arbiterd-inject`";
     /// The other probes decide alone, and failover works. But the router notices a failure later, or never: see [return-path.md](return-path.md).
     WithoutBfd = "without-bfd", Info, "a BFD session has never been up",
         "configure BFD at the router, or remove the probe if the router has no BFD";

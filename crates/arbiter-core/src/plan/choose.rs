@@ -4,6 +4,7 @@ use super::{Choice, Plan, Situation};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::follow::Preference;
+use crate::forwarded::{Assessment, Fault, Loss, Place};
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Path, Route};
@@ -34,9 +35,15 @@ struct Candidate<'a> {
     avoided: bool,
     /// Its BGP session is not established, and that of another path is. The answers could not follow the route here.
     lacks_bgp: bool,
+    /// What the forwarded probes have found against it.
+    fault: Option<&'a Fault>,
 }
 
 impl Candidate<'_> {
+    fn loss(&self) -> Option<Loss> {
+        self.fault.map(|fault| fault.loss)
+    }
+
     /// Whether a route may come here although nothing forces it to.
     fn is_open(&self) -> bool {
         self.judgement.viability.can_take()
@@ -44,6 +51,7 @@ impl Candidate<'_> {
             && !self.drained
             && !self.avoided
             && !self.lacks_bgp
+            && !self.judgement.forwarded.is_pending()
     }
 
     /// Whether a route has nothing to gain by leaving it.
@@ -69,6 +77,11 @@ impl<'a> Chooser<'a> {
         let bgp = |id: &PathId| Some(BgpStatus::of(&state.policy, situation.evidence, id)?.state);
         let site_has_bgp =
             route.paths.iter().any(|id| bgp(id) == Some(BgpState::Established) && plan.is_up(id));
+        let is_worse = |id: &PathId| {
+            let assignment = state.assignments.get(&route.id);
+            assignment
+                .is_some_and(|present| plan.fault_beyond(&state.policy, route, id, &present.path).is_some())
+        };
         let option = |(rank, id): (usize, &PathId)| {
             let path = state.policy.path(id)?;
             let gateway = path.gateway.as_ref();
@@ -78,7 +91,10 @@ impl<'a> Chooser<'a> {
                 rank: if followed.is_some_and(|(followed, _)| followed == id) { 0 } else { rank + 1 },
                 blocked: gateway.is_some_and(|gateway| state.is_blocked(gateway)),
                 drained: gateway.is_some_and(|gateway| state.is_drained(gateway)),
-                avoided: state.is_avoided(id, situation.now) || plan.trials.not_forwarded.contains(id),
+                avoided: state.is_avoided(id, situation.now)
+                    || plan.trials.not_forwarded.contains(id)
+                    || is_worse(id),
+                fault: plan.paths.get(id)?.forwarded.against(&state.policy, route),
                 lacks_bgp: site_has_bgp && matches!(bgp(id), Some(BgpState::Lost | BgpState::SiteWithdrawn)),
             })
         };
@@ -103,6 +119,7 @@ impl<'a> Chooser<'a> {
             let line = (Reverse(grade), caveat);
             (
                 Reverse(viability),
+                it.loss(),
                 it.blocked,
                 it.avoided,
                 it.drained,
@@ -145,6 +162,7 @@ impl<'a> Chooser<'a> {
             Verdict::Down => self.leave(here, &mut why),
             Verdict::Up | Verdict::Unknown if self.has_just_rolled_back() => self.leave(here, &mut why),
             Verdict::Up | Verdict::Unknown => (trials.ways_back.get(id).cloned())
+                .or_else(|| self.leave_fault(here, &mut why))
                 .or_else(|| self.follow_operator(here, &mut why))
                 .or_else(|| self.drain(here, &mut why))
                 .or_else(|| trials.rescues.get(id).cloned())
@@ -233,13 +251,41 @@ impl<'a> Chooser<'a> {
         None
     }
 
+    /// A route fails over from a path that loses forwarded probes to one that loses less.
+    fn leave_fault(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
+        let fault = here.fault?;
+        let is_better = |to: &Candidate<'a>| {
+            to.judgement.verdict == Verdict::Up
+                && !to.judgement.forwarded.is_pending()
+                && to.loss() < here.loss()
+                && self
+                    .plan
+                    .fault_beyond(&self.situation.state.policy, self.route, &to.path.id, &here.path.id)
+                    .is_none()
+        };
+        let is_proved = |to: &Candidate<'a>| {
+            self.plan.assessment(&self.route.id, &to.path.id).is_some_and(Assessment::reaches_host)
+        };
+
+        // A path that was left for lost replies may lose them again as soon as it is used. The route would go back and forth.
+        let has_nothing_to_lose = fault.place == Place::Outbound && fault.loss == Loss::Everything;
+        let worth_a_try = || self.best(|to| is_better(to) && (!to.avoided || has_nothing_to_lose));
+
+        let Some(to) = self.best(|to| is_better(to) && is_proved(to)).or_else(worth_a_try) else {
+            why.push(format!("{fault}, but no other path is known to be better"));
+            return None;
+        };
+        let reasons = std::iter::once(fault.to_string()).chain(says(to)).collect();
+        Some(Choice::Move { to: to.path.id.clone(), cause: Cause::Failover, reasons })
+    }
+
     /// A path whose node is only silent probably carries traffic. One on which traffic has stopped probably does not.
     fn is_known_to_be_worse(&self, to: &Candidate<'a>, here: &Candidate<'a>) -> bool {
         let is_worse = match self.plan.trials.carries.get(&here.path.id) {
             Some(carries) => *carries && self.situation.state.is_distrusted(to.path),
             None => to.avoided,
         };
-        is_worse && here.judgement.verdict == Verdict::Unknown
+        (is_worse || to.fault.is_some()) && here.judgement.verdict == Verdict::Unknown
     }
 
     /// Only its node opens the tunnel of a gateway that gets an address. So the address stays with one that lives, and may get answers again.
@@ -475,6 +521,10 @@ impl<'a> Chooser<'a> {
                 why.push(format!("not {id}: its gateway is drained"));
             } else if self.situation.state.policy.manual_failback {
                 why.push(format!("not {id}: the policy has `failback = false`"));
+            } else if let Some(fault) = to.fault.filter(|_| to.avoided) {
+                why.push(format!("not {id}: {fault}"));
+            } else if to.judgement.forwarded.is_pending() {
+                why.push(format!("not {id} yet: its forwarded probes have no result"));
             } else if to.avoided {
                 why.push(format!("not {id} yet: traffic has lately stopped on it"));
             } else if to.judgement.verdict != Verdict::Up {

@@ -3,9 +3,10 @@
 use crate::command::{Action, Cause, Record, RestartEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
+use crate::forwarded::{Assessment, Fault};
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
-use crate::policy::{Route, Target};
+use crate::policy::{Policy, Route, Target};
 use crate::state::ClusterState;
 use crate::verdict::route::SITE_FOLLOWS_MS;
 use crate::verdict::{Caveat, Grade, Judgement, Viability};
@@ -132,6 +133,27 @@ impl Plan {
             return Some("a detour carries the traffic, and the fault may be a blip");
         }
         to.wait_before_leaving(self.paths.get(failed)?)
+    }
+
+    pub(super) fn assessment(&self, route: &RouteId, path: &PathId) -> Option<&Assessment> {
+        self.paths.get(path)?.forwarded.routes.get(route)
+    }
+
+    /// The fault for which a route is worse off on this path than on the other one.
+    pub fn fault_beyond(
+        &self,
+        policy: &Policy,
+        route: &Route,
+        path: &PathId,
+        other: &PathId,
+    ) -> Option<&Fault> {
+        let own = |id: &PathId| self.assessment(&route.id, id)?.fault();
+        let with_shared = |id: &PathId| self.paths.get(id)?.forwarded.against(policy, route);
+        let exceeds = |fault: &Fault, known: Option<&Fault>| Some(fault.loss) > known.map(|known| known.loss);
+
+        own(path)
+            .filter(|fault| exceeds(fault, own(other)))
+            .or(with_shared(path).filter(|fault| exceeds(fault, with_shared(other))))
     }
 
     /// Whether the path is `Up`, or stands by.

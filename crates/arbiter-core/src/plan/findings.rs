@@ -5,7 +5,9 @@
 use super::counters::Counters;
 use super::with_address::Together;
 use super::{Plan, Situation, forwarding};
+use crate::command::Cause;
 use crate::evidence::Verdict;
+use crate::forwarded::{Assessment, Gap, Proof};
 use crate::ids::{NodeId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Probe, Route, Subject};
@@ -13,15 +15,12 @@ use crate::probe::ProbeTiming;
 use crate::return_path;
 use crate::state::{Assignment, Drill, Trial};
 use crate::time::LogMs;
-use crate::verdict::route::{SITE_FOLLOWS_MS, Said, is_forwarded, passage, probed};
+use crate::verdict::route::{SETTLES_MS, SITE_FOLLOWS_MS, Said, is_forwarded, passage, probed};
 use crate::verdict::{Freshness, Viability, freshness};
 use std::collections::BTreeMap;
 
 /// A probe that is lost for this long after a move ends its trial. A stateful firewall drops packets for less, until the answers follow.
 const LOST_MS: u64 = 2_000;
-
-/// Answers count from this long after a move. Until then they may come from before it, or by the old return path.
-const SETTLES_MS: u64 = 3_000;
 
 /// The pings of another gateway show a new fault within this time. So do the counters of a node that learns of the move late.
 const FAULT_SHOWS_MS: u64 = 5_000;
@@ -127,14 +126,60 @@ impl<'a> Judge<'a> {
         let is_probed_there = forwarding::is_answered_on(self.situation, &self.probes, &trial.to);
         let case = Case { route, assignment, trial, counters, is_probed_there };
 
-        let of_traffic = match trial.is_watched() {
-            true if self.has_lost_its_probes(trial) => self.without_its_probes(&case),
-            true => self.by_own_probes(&case),
-            false => {
+        let measured = self.by_forwarded_probes(&case);
+        let of_traffic = match (trial.is_watched(), measured) {
+            (true, _) if self.has_lost_its_probes(trial) => self.without_its_probes(&case),
+            (true, _) => self.by_own_probes(&case),
+            (false, Some(measured)) => self.by_other_routes(&case).max(measured),
+            (false, None) => {
                 self.by_other_routes(&case).max(self.by_counters(&case)).max(self.by_node_of_target(&case))
             }
         };
-        of_traffic.max(self.by_pings(trial)).max(self.by_opening(route)).max(by_answers(&case))
+
+        let of_path = self.by_fault(&case).max(self.by_pings(trial)).max(self.by_opening(route));
+        of_traffic.max(of_path).max(self.by_return_traffic(&case))
+    }
+
+    fn by_fault(&self, case: &Case<'_>) -> Finding {
+        let Trial { from, to, .. } = case.trial;
+        let fault = self.plan.fault_beyond(&self.situation.state.policy, case.route, to, from);
+        fault.map_or(Finding::Unverified, |fault| Finding::Failed(fault.to_string()))
+    }
+
+    /// `None` if they can't tell. Then the other evidence decides.
+    fn by_forwarded_probes(&self, case: &Case<'_>) -> Option<Finding> {
+        match self.plan.assessment(&case.route.id, &case.trial.to)? {
+            Assessment::Unmeasured(Gap::NoResult | Gap::NoReply { is_in_use: true }) => None,
+            Assessment::Unmeasured(Gap::HostSilent { host, for_ms }) => {
+                let moved_ms = self.situation.now.since_ms(case.trial.began_at);
+                ((*for_ms)? < moved_ms)
+                    .then(|| Finding::Failed(format!("{host} has not answered since the move")))
+            }
+            _ if self.proof(case).is_some() => Some(Finding::Verified),
+            _ => Some(Finding::Open),
+        }
+    }
+
+    /// What the forwarded probes have shown since the move.
+    fn proof(&self, case: &Case<'_>) -> Option<&'a Proof> {
+        let Assessment::Passes(proof) = self.plan.assessment(&case.route.id, &case.trial.to)? else {
+            return None;
+        };
+        (proof.in_use_age_ms? < self.situation.now.since_ms(case.trial.began_at)).then_some(proof)
+    }
+
+    /// A drained gateway must not go while the site, although it was told, still answers through it.
+    fn by_return_traffic(&self, case: &Case<'_>) -> Finding {
+        let Some(proof) = self.proof(case).filter(|proof| proof.reaches_host) else {
+            return by_answers(case);
+        };
+        let Trial { from, to, cause, .. } = case.trial;
+        let is_told = return_path::can_tell(&self.situation.state.policy, from).is_ok();
+
+        if *cause == Cause::Drain && is_told && proof.returns_through.as_ref() == Some(from) {
+            return Finding::Failed(format!("the site still answers through {from}, and not through {to}"));
+        }
+        Finding::Unverified
     }
 
     fn by_pings(&self, trial: &Trial) -> Finding {

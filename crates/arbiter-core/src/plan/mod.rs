@@ -13,6 +13,7 @@ mod counters;
 mod decisions;
 mod findings;
 mod following;
+mod forwarded;
 mod forwarding;
 mod next;
 mod planner;

@@ -241,6 +241,9 @@ impl<'a> Case<'a> {
         if let Some(why) = kept_away(state, self.route, home) {
             return Some(format!("it stays on {on}: {why}"));
         }
+        if let Some(fault) = self.plan.fault_beyond(&state.policy, self.route, home, on) {
+            return Some(format!("it returns to {home} when this is over: {fault}"));
+        }
         if state.not_forwarded.contains(home) {
             return Some(format!("it returns when the gateway of {home} forwards packets again"));
         }

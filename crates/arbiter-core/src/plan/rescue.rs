@@ -152,7 +152,8 @@ impl<'a> Rescuer<'a> {
     fn other_path(&self, route: &'a Route, here: &PathId) -> Option<&'a PathId> {
         let state = self.situation.state;
         let suits = |id: &&PathId| {
-            let may_forward = !state.not_forwarded.contains(*id);
+            let may_forward = !state.not_forwarded.contains(*id)
+                && self.plan.fault_beyond(&state.policy, route, id, here).is_none();
             // Nothing can test a standby.
             let is_sound = route.address().is_some() || self.plan.is_sound(id);
             *id != here && may_forward && is_sound && self.plan.is_usable(state, route, id)

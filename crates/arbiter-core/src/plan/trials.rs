@@ -30,7 +30,8 @@ pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
     state.policy.addresses().for_each(|(address, _)| decide_try(&judge, address, &mut trials));
 
     plan.trials = trials;
-    plan.alarms.extend(state.policy.paths.iter().filter_map(|path| alarm(situation, &path.id)));
+    let without_fault = plan.paths.iter().filter(|(_, judged)| judged.forwarded.fault().is_none());
+    plan.alarms.extend(without_fault.filter_map(|(path, _)| alarm(situation, path)));
 }
 
 fn decide(judge: &Judge<'_>, route: &Route, trials: &mut Trials) {

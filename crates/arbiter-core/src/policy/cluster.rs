@@ -1,14 +1,15 @@
 //! The policy of a whole cluster, and the look-ups across its parts.
 
 use super::{
-    Address, Bgp, Gateway, Linux, NodePolicy, Path, Probe, ProbeKind, ProbeRole, Receiver, Remediation,
-    Replacements, Resource, Role, Route, Routes, Selection, Subject, Target, Timing,
+    Address, Bgp, ForwardedProbes, Gateway, Linux, NodePolicy, Path, Probe, ProbeKind, ProbeRole, Receiver,
+    Remediation, Replacements, Resource, Role, Route, Routes, Selection, Subject, Target, Timing,
 };
 use crate::destination::Destination;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, RouteId, RouteKey};
 use crate::probe::ProbeTiming;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 
 /// A BFD session that can come up has done so within this time. The handshake needs two or three packets, which are a second apart.
 const BFD_DECIDES_MS: u64 = 5_000;
@@ -48,6 +49,9 @@ pub struct Policy {
     /// Since rules version 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bgp: Option<Bgp>,
+    /// Since rules version 9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forwarded_probes: Option<ForwardedProbes>,
 }
 
 impl Policy {
@@ -138,6 +142,16 @@ impl Policy {
         self.paths.iter().find(|path| path.id == *id)
     }
 
+    /// The node on the gateway of a path.
+    pub fn node_of_path(&self, id: &PathId) -> Option<NodeId> {
+        Some(self.gateway(self.path(id)?.gateway.as_ref()?)?.node)
+    }
+
+    /// Whether the target of a forwarded probe is a host of the site, and not the far end of a tunnel.
+    pub fn is_probed_host(&self, target: Ipv4Addr) -> bool {
+        self.forwarded_probes.as_ref().is_some_and(|settings| settings.hosts.contains(&target))
+    }
+
     pub fn route(&self, id: &RouteId) -> Option<&Route> {
         self.routes.named(id)
     }
@@ -204,6 +218,15 @@ impl Policy {
         if route.paths.iter().any(|path| self.bgp_session(path).is_none()) {
             return &[];
         }
+        self.subnets_of(route)
+    }
+
+    /// Whether anything in the cluster needs the subnets of the routes. Otherwise only the file has them.
+    pub const fn has_subnets(&self) -> bool {
+        self.bgp.is_some() || self.forwarded_probes.is_some()
+    }
+
+    pub fn subnets_of<'a>(&'a self, route: &'a Route) -> &'a [Destination] {
         let mut selections = self.selections.iter().map(|selection| &selection.route);
         let selection = selections.find(|selection| route.selected_by.as_ref() == Some(&selection.id));
         &selection.unwrap_or(route).subnets

@@ -35,7 +35,7 @@ pub struct Route {
     pub role: Option<Role>,
     /// The selection for which the leader has added this route. It is in no file.
     pub selected_by: Option<RouteId>,
-    /// The networks of the subnets that use its table. Only a policy with BGP has them. Those of a selected route are in its selection.
+    /// The networks of the subnets that use its table. Only a policy with BGP or forwarded probes has them. Those of a selected route are in its selection.
     pub subnets: Vec<Destination>,
 }
 

@@ -15,6 +15,7 @@ use crate::command::Notice;
 use crate::destination::Destination;
 use crate::evidence::{Ending, Verdict};
 use crate::follow::Heard;
+use crate::forwarded;
 use crate::ids::{GatewayId, LogIndex, NodeId, PathId, ProbeId, Term};
 use crate::line::{LineQuality, Passage};
 use crate::time::{MonoMs, UnixMs};
@@ -164,6 +165,8 @@ pub struct Report {
     /// What the tunnels of the sender's gateway carry.
     #[serde(default)]
     pub traffic: BTreeMap<PathId, Carries>,
+    #[serde(default)]
+    pub forwarded_probes: forwarded::Results,
 }
 
 /// What a tunnel carries now, in bytes per second.

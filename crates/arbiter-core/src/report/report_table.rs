@@ -335,6 +335,7 @@ impl ReportTable {
                     .iter()
                     .filter_map(|(id, it)| Some((id.clone(), it.passage?)))
                     .collect(),
+                forwarded_probes: report.forwarded_probes.facts_at(report.stamp),
                 forwarded: report.detour.forwarded.clone(),
                 detours: report.detour.through.clone(),
             }
@@ -354,6 +355,7 @@ fn differs(old: &Report, new: &Report) -> bool {
         || old.leader.map(|(node, _)| node) != new.leader.map(|(node, _)| node)
         || old.handing_over_to != new.handing_over_to
         || old.detour != new.detour
+        || old.forwarded_probes.differs(&new.forwarded_probes)
         || old.is_slow() != new.is_slow()
         || old.heard.as_ref().map(|heard| &heard.routes) != new.heard.as_ref().map(|heard| &heard.routes)
         || old.probes.len() != new.probes.len()

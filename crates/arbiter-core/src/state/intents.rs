@@ -156,7 +156,7 @@ impl ClusterState {
                 if let Some(from) = &from {
                     self.follow_move(at, route, from, intent.cause, evidence);
                     self.note_failure_in_drill(route, from, intent);
-                    self.count_failover(wall_ms, route, from, intent);
+                    self.count_failover(wall_ms, route, from, intent, evidence);
                 }
                 from
             }

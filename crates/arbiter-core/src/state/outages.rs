@@ -2,7 +2,9 @@
 
 use super::ClusterState;
 use crate::availability::{Ledger, Period};
+use crate::check;
 use crate::command::{Cause, IncidentRecord, Intent};
+use crate::evidence::Evidence;
 use crate::ids::{PathId, RouteId};
 use crate::problems::TRAFFIC;
 use crate::time::UnixMs;
@@ -50,8 +52,12 @@ impl ClusterState {
         route: &RouteId,
         from: &PathId,
         intent: &Intent,
+        evidence: &Evidence,
     ) {
         let fault = match intent.cause {
+            Cause::Failover if check::lost_probes(self, evidence, route, from).is_some() => {
+                "was Up, and lost forwarded probes"
+            }
             Cause::Failover => "was Down",
             Cause::UnknownGrace => "was Unknown for too long",
             Cause::BadLine => "had a bad line",

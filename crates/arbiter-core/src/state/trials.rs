@@ -7,7 +7,7 @@
 
 use super::assignment::WAIT_MAX_MS;
 use super::{Assignment, ClusterState, Event, FailedTry, Trial};
-use crate::check;
+use crate::check::{self, LostProbes};
 use crate::command::{Applied, Cause, EntryId, Operation, Refusal, TrialResult};
 use crate::evidence::Evidence;
 use crate::ids::{GatewayId, LogIndex, PathId, RouteId};
@@ -98,6 +98,12 @@ impl ClusterState {
         let to = assignment.path.clone();
         let reversed =
             assignment.open_trial().filter(|trial| cause.is_failure() && trial.from == to).cloned();
+
+        if cause == Cause::Failover
+            && check::lost_probes(self, evidence, route, from) == Some(LostProbes::OnlyReplies)
+        {
+            self.distrust(from);
+        }
 
         let trial = match reversed {
             Some(trial) => {

@@ -11,6 +11,9 @@ use std::collections::BTreeMap;
 /// A site has changed its routes within this time after a move, if it changes them at all.
 pub const SITE_FOLLOWS_MS: u64 = 5_000;
 
+/// Answers count from this long after a move. Until then they may come from before it, or by the old return path.
+pub const SETTLES_MS: u64 = 3_000;
+
 /// A probe, and what one of its observers says.
 pub type Said<'a> = (&'a Probe, &'a ProbeFact);
 
@@ -30,7 +33,7 @@ pub fn probed<'a>(policy: &'a Policy, evidence: &'a Evidence) -> BTreeMap<&'a Ro
 
 /// What the counters of a path show, if the node of its gateway is heard.
 pub fn passage(policy: &Policy, evidence: &Evidence, path: &PathId) -> Option<Passage> {
-    let node = policy.gateway(policy.path(path)?.gateway.as_ref()?)?.node;
+    let node = policy.node_of_path(path)?;
     let facts =
         evidence.nodes.get(&node).filter(|_| freshness(policy, evidence, node) == Freshness::Fresh)?;
     facts.passages.get(path).copied()

@@ -30,12 +30,13 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
 
     let (id, on) = (&route.id, &here.id);
     let is_back = if route.observed == *on { "is back on" } else { "is on its way back to" };
-    let rolled_back = match failed.not_forwarded {
-        true => format!(
+    let rolled_back = match &failed.fault {
+        Some(fault) => format!("{fault}. {id} stays on {on} for now"),
+        None if failed.not_forwarded => format!(
             "{} forwards no packets into {}. {id} stays on {on} until that is repaired",
             failed.gateway, failed.id
         ),
-        false => {
+        None => {
             format!(
                 "the move to {} was rolled back, and {id} {is_back} {on}. `arbiterctl history {id}` says why",
                 failed.id

@@ -63,6 +63,7 @@ fn path(number: u64, verdict: Verdict, for_ms: u64) -> PathStatus {
         day: Some(LineDay { for_ms: 7_800_000, mean: of(1, 12), worst: of(20, 31) }),
         distrusted: false,
         not_forwarded: false,
+        fault: None,
     }
 }
 

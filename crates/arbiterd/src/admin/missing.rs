@@ -2,8 +2,14 @@
 
 use crate::trust::Trust;
 use arbiter_config::LocalConfig;
+use arbiter_core::forwarded::{Targets, Uncovered};
 use arbiter_core::policy::{Path, Policy, Subject};
+use arbiter_core::words::name_list;
 use arbiter_proto::v1::MissingFeature;
+use std::collections::BTreeMap;
+
+/// So many routes are named; the rest is counted.
+const NAMED: usize = 5;
 
 /// What only the configuration of a node says.
 #[derive(Debug, Clone, Copy)]
@@ -45,6 +51,12 @@ pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> 
             "docs/bfd.md",
         ),
         (
+            !tunnels.is_empty() && policy.linux.is_none() && policy.forwarded_probes.is_none(),
+            "forwarded-probes",
+            "a gateway that drops one subnet, new connections or large packets counts as healthy",
+            "docs/forwarded-probes.md",
+        ),
+        (
             tunnels.len() > 1 && !local.has_detour,
             "detour",
             "after a cut, packets are lost until EC2 has moved the route, and for as long as EC2 does not answer",
@@ -66,7 +78,33 @@ pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> 
             costs: costs.into(),
             remedy: remedy.into(),
         })
+        .chain(coverage(policy))
         .collect()
+}
+
+/// The routes that forwarded probes leave out, once for each reason.
+fn coverage(policy: &Policy) -> Vec<MissingFeature> {
+    let targets = Targets::of(policy);
+    let mut by_reason: BTreeMap<Uncovered, Vec<&str>> = BTreeMap::new();
+    for (route, reason) in &targets.uncovered {
+        by_reason.entry(*reason).or_default().push(route.as_str());
+    }
+
+    let feature = |(reason, routes): (Uncovered, Vec<&str>)| {
+        let routes = name_list(routes.into_iter(), NAMED);
+        let costs = match reason {
+            Uncovered::NoHost => format!("nothing behind the site's router is measured for {routes}"),
+            _ => format!("no forwarded probe measures {routes}"),
+        };
+        let remedy = match reason {
+            Uncovered::Unsupported => "a probe of the route: docs/return-path.md",
+            Uncovered::NoSubnets => "`subnets` in `[[route]]`",
+            Uncovered::TooMany => "one network in `subnets` for several that are next to each other",
+            Uncovered::NoHost => "a host of that destination in `hosts` of `[forwarded_probes]`",
+        };
+        MissingFeature { name: "coverage".into(), costs, remedy: remedy.into() }
+    };
+    by_reason.into_iter().map(feature).collect()
 }
 
 /// The paths of gateways to a site, unless they share one tunnel. NAT instances have no router at the far end.

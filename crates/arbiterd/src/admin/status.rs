@@ -118,7 +118,12 @@ fn route_status(
         since_wall_ms: assignment.map_or(0, |assignment| assignment.wall_ms.0),
         cause: assignment.and_then(|a| a.cause).map(|cause| cause.to_string()).unwrap_or_default(),
         why: view.why.clone(),
-        paths: route.paths.iter().filter_map(|id| paths.get(id).cloned()).collect(),
+        paths: route
+            .paths
+            .iter()
+            .filter_map(|id| paths.get(id))
+            .map(|path| for_route(snapshot, route, path))
+            .collect(),
         overrides: [("pinned", pinned, &pin_reason), ("switched", switched, &switchover_reason)]
             .into_iter()
             .filter_map(|(how, path, reason)| {
@@ -179,6 +184,19 @@ fn path_status(snapshot: &Snapshot, days: &LineDays, path: &Path) -> v1::PathSta
         day: days.get(&path.id).copied(),
         distrusted: snapshot.state.is_distrusted(path),
         not_forwarded: snapshot.state.not_forwarded.contains(&path.id),
+        fault: None,
+    }
+}
+
+/// Adds what the forwarded probes say against a path for this route.
+fn for_route(snapshot: &Snapshot, route: &Route, path: &v1::PathStatus) -> v1::PathStatus {
+    let fault = snapshot.state.assignments.get(&route.id).and_then(|present| {
+        snapshot.plan.fault_beyond(&snapshot.state.policy, route, &path.id.as_str().into(), &present.path)
+    });
+    v1::PathStatus {
+        distrusted: path.distrusted || fault.is_some(),
+        fault: fault.map(ToString::to_string),
+        ..path.clone()
     }
 }
 

@@ -106,7 +106,7 @@ async fn mode_act_names_the_missing_permission_and_says_whether_restarts_are_on(
     );
     let missing = admin.json("doctor").await["missing"].clone();
     let names: Vec<_> = missing.as_array().unwrap().iter().map(|it| it["name"].clone()).collect();
-    assert_eq!(names, ["receiver", "bfd", "detour", "restarts", "page"]);
+    assert_eq!(names, ["receiver", "bfd", "forwarded-probes", "detour", "restarts", "page"]);
 
     admin.ctl("policy edit").await.says(0, "policy version 2");
     admin.ctl("mode act --dry-run").await.says(0, "failed gateways are restarted");

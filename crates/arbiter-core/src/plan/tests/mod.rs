@@ -11,6 +11,7 @@ mod choosing;
 mod drift;
 mod failback;
 mod following;
+mod forwarded;
 mod half_bad;
 mod operators;
 mod outlook;

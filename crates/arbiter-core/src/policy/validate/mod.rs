@@ -15,6 +15,7 @@ mod bgp;
 mod cidr;
 mod detours;
 mod findings;
+mod forwarded;
 mod lines;
 mod names;
 mod nearest;
@@ -78,6 +79,7 @@ impl Policy {
             detours::check(policy, &mut findings);
             bfd::check(policy, &mut findings);
             bgp::check(policy, &mut findings);
+            forwarded::check(policy, &mut findings);
             numbers::check(policy, &mut findings);
             receivers::check(policy, &mut findings);
             addresses::check(policy, &mut findings);

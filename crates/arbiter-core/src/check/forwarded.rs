@@ -1,0 +1,65 @@
+//! The conditions on forwarded probes. Since rules version 9.
+
+use super::observed::Observed;
+use crate::forwarded::{Measurement, Packets, Reach, Role, sources};
+use crate::ids::PathId;
+use crate::policy::Route;
+use crate::return_path;
+
+impl<'a> Observed<'a> {
+    fn measurements(&self, path: &PathId) -> impl Iterator<Item = &'a Measurement> {
+        let node = self
+            .policy
+            .node_of_path(path)
+            .filter(|node| self.hears(*node) && self.policy.forwarded_probes.is_some());
+        let facts = node.and_then(|node| self.evidence.nodes.get(&node));
+        facts
+            .into_iter()
+            .flat_map(|facts| &facts.forwarded_probes.measured)
+            .filter(move |result| result.key.path == *path)
+    }
+
+    /// Those from the route's own subnets, and from all with which it shares its return traffic.
+    fn measurements_for(&self, route: &Route, path: &PathId) -> Vec<&'a Measurement> {
+        let is_shared = return_path::shares_way_back(self.policy, route)
+            && return_path::can_tell(self.policy, path).is_ok();
+        let is_own =
+            |result: &Measurement| sources(self.policy, route).any(|source| source == result.key.source);
+        self.measurements(path).filter(|result| is_shared || is_own(result)).collect()
+    }
+
+    /// Whether a packet is missing at a stage that one from the same source has reached on some path.
+    fn misses(&self, route: &Route, result: &Measurement, stage: fn(Reach) -> Packets) -> bool {
+        let mut all = route.paths.iter().flat_map(|path| self.measurements(path));
+        all.any(|other| {
+            other.key.source == result.key.source
+                && !stage(result.outcome.reach).covers(stage(other.outcome.best))
+        })
+    }
+
+    pub fn drops_requests(&self, route: &Route, path: &PathId) -> bool {
+        self.measurements_for(route, path)
+            .into_iter()
+            .any(|result| self.misses(route, result, |reach| reach.forwarded))
+    }
+
+    pub fn loses_forwarded_probes(&self, route: &Route, path: &PathId) -> bool {
+        let lacks_replies = |result: &Measurement| {
+            let outcome = result.outcome;
+            let are_due =
+                outcome.role == Role::InUse || !(outcome.expected | outcome.reach.returned).is_empty();
+            are_due && self.misses(route, result, |reach| reach.delivered)
+        };
+        self.drops_requests(route, path) || self.measurements_for(route, path).into_iter().any(lacks_replies)
+    }
+
+    /// Whether the gateway of `old` delivers the replies to probes that take `new`.
+    pub fn relays_replies(&self, old: &PathId, new: &PathId) -> bool {
+        let facts = self.policy.node_of_path(old).and_then(|node| self.evidence.nodes.get(&node));
+        let mut relayed = facts.into_iter().flat_map(|facts| &facts.forwarded_probes.relayed);
+        relayed.any(|reply| {
+            let mut in_use = self.measurements(new).filter(|result| result.outcome.role == Role::InUse);
+            in_use.any(|result| result.key == reply.key && reply.age_ms <= result.age_ms)
+        })
+    }
+}

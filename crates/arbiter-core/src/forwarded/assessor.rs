@@ -1,0 +1,234 @@
+//! Turns the results of all gateways into assessments. Only [`crate::check`] reads these results a second time.
+
+use super::assessment::{Assessment, Assessments, Fault, Gap, Place, Proof};
+use super::facts::{Measurement, Outcome, ProbeKey, Role};
+use super::packets::{Packets, Reach};
+use super::targets::Targets;
+use crate::evidence::{Evidence, NodeFacts, Verdict};
+use crate::ids::PathId;
+use crate::planted::{Bug, planted};
+use crate::policy::{Policy, Route};
+use crate::verdict::{Freshness, Judgement, freshness};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+
+/// A node that has just started has found its peers, and has lost its first probes, within this time.
+const FIRST_RESULTS_MS: u64 = 10_000;
+
+/// Adds the assessments to the verdicts.
+pub fn assess(paths: &mut BTreeMap<PathId, Judgement>, policy: &Policy, evidence: &Evidence) {
+    let targets = Targets::of(policy);
+    let assessor = Assessor::new(policy, evidence, paths);
+
+    let mut all: BTreeMap<&PathId, Assessments> = BTreeMap::new();
+    for (id, keys) in &targets.of_routes {
+        let Some(route) = policy.route(id).filter(|_| !planted(Bug::ForwardedProbesIgnored)) else {
+            continue;
+        };
+        for path in &route.paths {
+            if let Some(assessment) = assessor.of_route(route, path, keys) {
+                all.entry(path).or_default().insert(policy, route, assessment);
+            }
+        }
+    }
+
+    for (path, judgement) in paths {
+        judgement.forwarded = all.remove(path).unwrap_or_default();
+    }
+}
+
+struct Assessor<'a> {
+    policy: &'a Policy,
+    evidence: &'a Evidence,
+    paths: &'a BTreeMap<PathId, Judgement>,
+    /// Those of the gateways that are heard.
+    measured: BTreeMap<&'a ProbeKey, &'a Measurement>,
+}
+
+impl<'a> Assessor<'a> {
+    fn new(policy: &'a Policy, evidence: &'a Evidence, paths: &'a BTreeMap<PathId, Judgement>) -> Self {
+        let mut measured = BTreeMap::new();
+        for (node, facts) in
+            evidence.nodes.iter().filter(|(node, _)| freshness(policy, evidence, **node) == Freshness::Fresh)
+        {
+            let own = facts
+                .forwarded_probes
+                .measured
+                .iter()
+                .filter(|result| policy.node_of_path(&result.key.path) == Some(*node));
+            measured.extend(own.map(|result| (&result.key, result)));
+        }
+        Self { policy, evidence, paths, measured }
+    }
+
+    /// `keys`: the probes of the route on all its paths.
+    fn of_route(&self, route: &Route, path: &PathId, keys: &BTreeSet<ProbeKey>) -> Option<Assessment> {
+        let is_new = self.up_ms(path)? < FIRST_RESULTS_MS;
+        let without_result = Assessment::Unmeasured(if is_new { Gap::Pending } else { Gap::NoResult });
+
+        let mut subnets: BTreeMap<Ipv4Addr, Subnet> = BTreeMap::new();
+        for key in keys.iter().filter(|key| key.path == *path) {
+            let assessment = match self.measured.get(key) {
+                Some(result) => self.of_probe(route, result, self.best_on_any_path(key, keys)),
+                None => without_result.clone(),
+            };
+
+            let subnet = subnets.entry(key.source).or_default();
+            if self.policy.is_probed_host(key.target) {
+                subnet.hosts.push(assessment);
+            } else {
+                subnet.far_end = Some(assessment);
+            }
+        }
+        subnets.values().filter_map(Subnet::assessment).reduce(Assessment::and)
+    }
+
+    /// What has ever passed from this source to this host, or to a far end. So a new instance is held to the standard of the others.
+    fn best_on_any_path(&self, key: &ProbeKey, keys: &BTreeSet<ProbeKey>) -> Reach {
+        let host = |key: &ProbeKey| self.policy.is_probed_host(key.target).then_some(key.target);
+        let alike = keys.iter().filter(|other| other.source == key.source && host(other) == host(key));
+        alike
+            .filter_map(|other| self.measured.get(other))
+            .fold(Reach::default(), |best, result| best | result.outcome.best)
+    }
+
+    fn of_probe(&self, route: &Route, result: &Measurement, best: Reach) -> Assessment {
+        let Measurement { key, outcome, .. } = result;
+        let is_host = self.policy.is_probed_host(key.target);
+        let is_in_use = outcome.role == Role::InUse;
+        let fails =
+            |loss, place| Assessment::Fails(Fault { loss, place, key: key.clone(), for_ms: result.for_ms });
+        let passes = |returns_through| {
+            let in_use_age_ms = is_in_use.then_some(result.age_ms);
+            Assessment::Passes(Proof { reaches_host: is_host, in_use_age_ms, returns_through })
+        };
+
+        if let Some(loss) = outcome.reach.forwarded.loss(best.forwarded) {
+            return fails(loss, Place::Outbound);
+        }
+        if let Some(loss) = outcome.reach.delivered.loss(best.delivered & outcome.reach.returned) {
+            return fails(loss, Place::Inbound);
+        }
+        if let Some(other) = self.relaying_path(route, result).filter(|_| outcome.reach != Reach::ALL) {
+            return passes(Some(other.clone()));
+        }
+
+        let expected = match outcome.role {
+            Role::InUse if is_host => best.delivered,
+            Role::Standby if !self.was_steady_before(route, result) => Packets::NONE,
+            _ => outcome.expected,
+        };
+        let silent = |for_ms| Assessment::Unmeasured(Gap::HostSilent { host: key.target, for_ms });
+        match outcome.reach.delivered.loss(expected) {
+            None if !outcome.reach.delivered.is_empty() => passes(None),
+            _ if !self.sees_all_replies(route, result) => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
+            Some(_) if is_host && !self.is_answered_elsewhere(result) => silent(self.silent_ms(key.target)),
+            Some(loss) => fails(loss, Place::Beyond),
+            None if is_host && is_in_use => silent(None),
+            None => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
+        }
+    }
+
+    /// The path whose gateway has delivered a reply since the last attempt began.
+    fn relaying_path<'r>(&self, route: &'r Route, result: &Measurement) -> Option<&'r PathId> {
+        route.paths.iter().find(|path| {
+            let mut relayed =
+                self.heard_gateway(path).into_iter().flat_map(|facts| &facts.forwarded_probes.relayed);
+            relayed.any(|reply| reply.key == result.key && reply.age_ms <= result.age_ms)
+        })
+    }
+
+    /// Whether a reply would have been seen on each path that could carry it.
+    fn sees_all_replies(&self, route: &Route, result: &Measurement) -> bool {
+        route.paths.iter().filter(|path| **path != result.key.path).all(|path| {
+            let is_down = self.paths.get(path).is_some_and(|judged| judged.verdict == Verdict::Down);
+            let watches = |facts: &NodeFacts| {
+                facts.heard_for_ms >= result.age_ms && !facts.forwarded_probes.measured.is_empty()
+            };
+            is_down || self.heard_gateway(path).is_some_and(watches)
+        })
+    }
+
+    fn probes_to(&self, host: Ipv4Addr) -> impl Iterator<Item = &'a Measurement> {
+        self.measured.values().copied().filter(move |result| result.key.target == host)
+    }
+
+    /// For how long all probes that this host has ever answered have lacked replies.
+    fn silent_ms(&self, host: Ipv4Addr) -> Option<u64> {
+        let lost_ms = |result: &Measurement| {
+            let Outcome { reach, best, .. } = result.outcome;
+            reach.delivered.loss(best.delivered).map_or(0, |_| result.for_ms)
+        };
+        self.probes_to(host).filter(|result| !result.outcome.best.delivered.is_empty()).map(lost_ms).min()
+    }
+
+    /// Whether the same host answers more through another path, or for another subnet.
+    fn is_answered_elsewhere(&self, result: &Measurement) -> bool {
+        self.probes_to(result.key.target).any(|other| {
+            let is_better = result.outcome.reach.delivered.loss(other.outcome.reach.delivered).is_some();
+            is_better && (other.overlaps(result) || planted(Bug::DeadHostMovesRoutes))
+        })
+    }
+
+    /// A standby may have had its replies only because another path was away.
+    fn was_steady_before(&self, route: &Route, result: &Measurement) -> bool {
+        let needed_ms = result.for_ms.saturating_add(self.policy.timing.failback_after_ms);
+        route.paths.iter().all(|path| self.up_ms(path) >= Some(needed_ms))
+    }
+
+    fn up_ms(&self, path: &PathId) -> Option<u64> {
+        self.paths.get(path).filter(|judged| judged.verdict == Verdict::Up).map(|judged| judged.for_ms)
+    }
+
+    fn heard_gateway(&self, path: &PathId) -> Option<&'a NodeFacts> {
+        let node = self.policy.node_of_path(path)?;
+        self.evidence
+            .nodes
+            .get(&node)
+            .filter(|_| freshness(self.policy, self.evidence, node) == Freshness::Fresh)
+    }
+}
+
+/// The probes from one subnet through one path.
+#[derive(Default)]
+struct Subnet {
+    hosts: Vec<Assessment>,
+    far_end: Option<Assessment>,
+}
+
+impl Subnet {
+    /// Users talk to hosts, so one that answers through this path outranks all else.
+    fn assessment(&self) -> Option<Assessment> {
+        // A firewall may well permit only the site's networks. The requests to hosts show what users meet.
+        let is_filtered =
+            |far_end: &Assessment| far_end.fault().is_some_and(|fault| fault.place == Place::Outbound);
+        let far_end = self.far_end.as_ref().filter(|far_end| self.hosts.is_empty() || !is_filtered(far_end));
+        let all = || self.hosts.iter().chain(far_end);
+
+        // On a standby, a reply through the path in use hides a missing return route.
+        let is_proof = |assessment: &&Assessment| matches!(assessment, Assessment::Passes(proof) if proof.in_use_age_ms.is_some() || proof.returns_through.is_none());
+        let is_open = |assessment: &&Assessment| match assessment {
+            Assessment::Unmeasured(Gap::NoReply { is_in_use }) => *is_in_use,
+            other => matches!(other, Assessment::Unmeasured(_)),
+        };
+
+        let deciding = self
+            .hosts
+            .iter()
+            .find(is_proof)
+            .or_else(|| {
+                all()
+                    .filter(|assessment| assessment.fault().is_some())
+                    .max_by_key(|assessment| assessment.fault())
+            })
+            .or_else(|| self.hosts.iter().find(is_open));
+        match (deciding, far_end) {
+            (Some(deciding), _) => Some(deciding.clone()),
+            // With hosts, only they verify a move.
+            (None, Some(Assessment::Passes(proof))) if !self.hosts.is_empty() => {
+                Some(Assessment::Passes(Proof { in_use_age_ms: None, ..proof.clone() }))
+            }
+            (None, far_end) => far_end.or(self.hosts.first()).cloned(),
+        }
+    }
+}

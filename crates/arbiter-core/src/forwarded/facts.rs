@@ -1,0 +1,128 @@
+//! What a gateway has measured: with the readings of its clock in a report, and with ages in the evidence.
+
+use super::packets::{Packets, Reach};
+use crate::ids::PathId;
+use crate::time::MonoMs;
+use serde::{Deserialize, Serialize};
+use std::net::Ipv4Addr;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ProbeKey {
+    pub path: PathId,
+    pub source: Ipv4Addr,
+    pub target: Ipv4Addr,
+}
+
+/// What a path was to a subnet during a measurement. The site's return route depends on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Role {
+    InUse,
+    Standby,
+    /// Routes had just moved, so no reply was expected.
+    Converging,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outcome {
+    pub role: Role,
+    pub reach: Reach,
+    /// All that has passed since the node's start.
+    pub best: Reach,
+    /// The replies that this gateway has learnt to expect in this role.
+    pub expected: Packets,
+}
+
+/// The newest result of a probe.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Measured {
+    pub key: ProbeKey,
+    pub outcome: Outcome,
+    /// The end of the first attempt with this reach.
+    pub since: MonoMs,
+    /// The beginning of the last one.
+    pub checked: MonoMs,
+}
+
+/// The part of a report.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Results {
+    pub measured: Vec<Measured>,
+    /// When this gateway last delivered a reply to a probe of another one.
+    pub relayed: Vec<(ProbeKey, MonoMs)>,
+    /// Why some probes can't be sent, for people.
+    pub problem: Option<String>,
+}
+
+impl Results {
+    /// Whether an assessment may differ. A probe without replies depends on what other gateways have relayed since its last attempt.
+    pub fn differs(&self, other: &Self) -> bool {
+        let is_news = |(old, new): (&Measured, &Measured)| {
+            let is_unanswered = new.outcome.role == Role::InUse && new.outcome.reach.delivered.is_empty();
+            old.key != new.key || old.outcome != new.outcome || is_unanswered && old.checked != new.checked
+        };
+
+        self.problem != other.problem
+            || self.measured.len() != other.measured.len()
+            || self.measured.iter().zip(&other.measured).any(is_news)
+    }
+
+    /// `now` is a reading of the sender's clock.
+    pub fn facts_at(&self, now: MonoMs) -> Facts {
+        let measured = self.measured.iter().map(|measured| Measurement {
+            key: measured.key.clone(),
+            outcome: measured.outcome,
+            for_ms: now.since_ms(measured.since),
+            age_ms: now.since_ms(measured.checked),
+        });
+        let relayed =
+            self.relayed.iter().map(|(key, at)| Relayed { key: key.clone(), age_ms: now.since_ms(*at) });
+
+        Facts { measured: measured.collect(), relayed: relayed.collect(), problem: self.problem.clone() }
+    }
+}
+
+/// [`Measured`], as evidence.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Measurement {
+    pub key: ProbeKey,
+    pub outcome: Outcome,
+    pub for_ms: u64,
+    pub age_ms: u64,
+}
+
+impl Measurement {
+    /// Whether each was repeated after the other had begun. So no change of their target explains a difference.
+    pub(super) const fn overlaps(&self, other: &Self) -> bool {
+        self.age_ms < other.for_ms && other.age_ms < self.for_ms
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Relayed {
+    pub key: ProbeKey,
+    pub age_ms: u64,
+}
+
+/// [`Results`], as evidence.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Facts {
+    pub measured: Vec<Measurement>,
+    pub relayed: Vec<Relayed>,
+    /// No rule of `apply` reads this, so the log does not have it.
+    #[serde(skip)]
+    pub problem: Option<String>,
+}
+
+impl Facts {
+    pub const fn is_empty(&self) -> bool {
+        self.measured.is_empty() && self.relayed.is_empty()
+    }
+
+    /// Keeps what the log stores about these paths.
+    pub(crate) fn restrict(&mut self, keeps: impl Fn(&PathId) -> bool) {
+        self.measured.retain(|measurement| keeps(&measurement.key.path));
+        self.relayed.retain(|relayed| keeps(&relayed.key.path));
+        self.problem = None;
+    }
+}

@@ -1,0 +1,51 @@
+//! The alarms of forwarded probes.
+
+use super::{Plan, Situation};
+use crate::forwarded::{Assessment, Fault, Gap, Place};
+use crate::health::{Alarm, Code};
+use crate::verdict::{Freshness, freshness};
+use std::collections::BTreeSet;
+
+pub(super) fn alarms(situation: &Situation<'_>, plan: &mut Plan) {
+    let faults = plan.paths.values().filter_map(|path| path.forwarded.fault());
+    plan.alarms.extend(faults.map(of_fault));
+
+    let assessments = plan.paths.values().flat_map(|path| path.forwarded.routes.values());
+    plan.alarms.extend(assessments.filter_map(of_silent_host).collect::<BTreeSet<_>>());
+    plan.alarms.extend(of_gateways(situation));
+}
+
+fn of_fault(fault: &Fault) -> Alarm {
+    let remedy = match fault.place {
+        Place::Outbound | Place::Inbound => {
+            "check the forward chain of that gateway's firewall, and its routing rules"
+        }
+        Place::Beyond => {
+            "check the site's return route for that subnet, its router's LAN and firewall, and the MTU of the line"
+        }
+    };
+    Alarm::new(Code::PathAvoided, &fault.key.path, fault.to_string()).with_remedy(remedy)
+}
+
+fn of_silent_host(assessment: &Assessment) -> Option<Alarm> {
+    let Assessment::Unmeasured(Gap::HostSilent { host, .. }) = assessment else { return None };
+    let alarm = Alarm::new(Code::Unmeasured, host.to_string(), "this host does not answer");
+    Some(alarm.with_remedy(
+        "check that host and the site's LAN, or add another one to `hosts` in `[forwarded_probes]`",
+    ))
+}
+
+fn of_gateways(situation: &Situation<'_>) -> Vec<Alarm> {
+    let Situation { state, evidence, .. } = *situation;
+    let heard = state
+        .policy
+        .gateways
+        .iter()
+        .filter(|gateway| freshness(&state.policy, evidence, gateway.node) == Freshness::Fresh);
+    heard
+        .filter_map(|gateway| {
+            let problem = evidence.nodes.get(&gateway.node)?.forwarded_probes.problem.as_ref()?;
+            Some(Alarm::new(Code::Unmeasured, &gateway.id, problem))
+        })
+        .collect()
+}

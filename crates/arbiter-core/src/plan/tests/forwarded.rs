@@ -1,0 +1,354 @@
+//! Forwarded probes, from the senders of both gateways to the moves that the log accepts.
+
+use super::trials::{acts, drain, result};
+use super::unprobed::{BUSY, SILENT, counted};
+use crate::command::{Cause, Operation, TrialResult};
+use crate::destination::Destination;
+use crate::evidence::{Evidence, Verdict};
+use crate::fixture::{Cluster, a_route, policy_with, route, tunnel};
+use crate::forwarded::{Due, Packet, Sender, Sighting, Stage, TICK_MS};
+use crate::health::Code;
+use crate::ids::NodeId;
+use crate::policy::{ForwardedProbes, Policy, Probe, ProbeKind};
+use crate::probe::ProbeStatus;
+use crate::rules::proves;
+use crate::time::MonoMs;
+use std::net::Ipv4Addr;
+
+const HOST: Ipv4Addr = Ipv4Addr::new(10, 10, 3, 10);
+
+/// Longer than a standby needs to learn its replies.
+const STEADY_MS: u64 = 60_000;
+
+const SHOWN_MS: u64 = 10_000;
+
+/// A packet that is about to reach a stage.
+struct Hop {
+    gateway: u64,
+    route: u64,
+    is_for_host: bool,
+    packet: Packet,
+    stage: Stage,
+}
+
+type Drops = fn(&Hop) -> bool;
+
+/// Each applies to one gateway, and breaks route 1. With each, whether it shows on a standby.
+const FAULTS: [(&str, Drops, bool); 7] = [
+    ("one subnet", |hop| hop.stage == Stage::Forwarded && hop.route == 1, true),
+    ("new connections", |hop| hop.stage == Stage::Forwarded && hop.packet == Packet::Syn, true),
+    ("large packets", |hop| hop.stage == Stage::Forwarded && hop.packet == Packet::FullSize, true),
+    ("replies", |hop| hop.stage == Stage::Delivered && hop.route == 1, true),
+    ("no return route", |hop| hop.stage == Stage::Returned && hop.route == 1, true),
+    ("the line's MTU", |hop| hop.stage == Stage::Returned && hop.packet == Packet::FullSize, true),
+    ("the site's firewall", |hop| hop.stage == Stage::Returned && hop.route == 1 && hop.is_for_host, false),
+];
+
+/// Routes 1 and 3 prefer the first tunnel. Each router answers through its own.
+struct Network {
+    cluster: Cluster,
+    senders: [Sender; 2],
+    now: MonoMs,
+    own_pings: [u64; 2],
+    loses_own_pings: bool,
+    is_congested: bool,
+    /// The gateway through which the host always answers. Otherwise it follows the routes.
+    preferred: Option<u64>,
+    has_firewalls: bool,
+}
+
+impl Network {
+    fn steady() -> Self {
+        Self::with(|_| ())
+    }
+
+    fn with(change: impl FnOnce(&mut Policy)) -> Self {
+        let policy = policy_with(|policy| {
+            change(policy);
+            policy.routes.push(a_route(3, &[1, 2]));
+            policy.forwarded_probes = Some(ForwardedProbes { hosts: vec![HOST] });
+            for (route, third) in policy.routes.iter_mut().zip(1..) {
+                route.subnets.extend(Destination::of_ipv4(([172, 16, third, 0].into(), 24)));
+            }
+        });
+        let mut network = Self {
+            cluster: Cluster::formed(&policy),
+            senders: [1, 2].map(|node| Sender::new(NodeId(node))),
+            now: MonoMs(0),
+            own_pings: [0; 2],
+            loses_own_pings: false,
+            is_congested: false,
+            preferred: None,
+            has_firewalls: true,
+        };
+
+        assert_eq!(network.run(STEADY_MS, |_| false), []);
+        network
+    }
+
+    /// Returns the causes of all moves.
+    fn run(&mut self, for_ms: u64, drops: impl Fn(&Hop) -> bool) -> Vec<Cause> {
+        let mut causes = Vec::new();
+        for _ in 0..for_ms / TICK_MS {
+            self.now = self.now.plus_ms(TICK_MS);
+            self.cluster.after(TICK_MS);
+            self.own_pings[0] += 10;
+            self.own_pings[1] += if self.loses_own_pings { 1 } else { 10 };
+
+            self.tick(1, &drops);
+            self.tick(2, &drops);
+            causes.extend(acts(&mut self.cluster, |cluster| evidence(cluster, &self.senders, self.now)));
+        }
+        causes
+    }
+
+    fn sender(&mut self, gateway: u64) -> &mut Sender {
+        &mut self.senders[gateway as usize - 1]
+    }
+
+    fn tick(&mut self, gateway: u64, drops: &impl Fn(&Hop) -> bool) {
+        let status = ProbeStatus {
+            state: Verdict::Up,
+            packets: self.own_pings,
+            congested: self.is_congested,
+            ..ProbeStatus::default()
+        };
+        let own =
+            self.cluster.state.policy.probes.iter().map(|probe| (probe.id.clone(), status.clone())).collect();
+
+        let sender = &mut self.senders[gateway as usize - 1];
+        sender.follow(&self.cluster.state, self.now);
+        for Due { number, packets } in sender.tick(self.now, &own) {
+            packets.iter().for_each(|packet| self.send(gateway, number, packet, drops));
+        }
+    }
+
+    fn send(&mut self, from: u64, number: usize, packet: Packet, drops: &impl Fn(&Hop) -> bool) {
+        let now = self.now;
+        let key = &self.sender(from).keys()[number];
+        let route = u64::from(key.source.octets()[2]);
+        let is_for_host = key.target == HOST;
+        let used = if self.cluster.path_of(route) == tunnel(1) { 1 } else { 2 };
+        let back = if is_for_host { self.preferred.unwrap_or(used) } else { from };
+
+        for (stage, gateway) in [
+            (Stage::Injected, from),
+            (Stage::Forwarded, from),
+            (Stage::Returned, back),
+            (Stage::Delivered, back),
+        ] {
+            if drops(&Hop { gateway, route, is_for_host, packet, stage })
+                || gateway != from && self.has_firewalls
+            {
+                return;
+            }
+            self.sender(gateway).note(Sighting { number, packet, stage }, now);
+        }
+    }
+
+    fn alarms(&self, code: Code) -> bool {
+        self.cluster.plan(&evidence(&self.cluster, &self.senders, self.now)).alarms(code)
+    }
+}
+
+fn evidence(cluster: &Cluster, senders: &[Sender; 2], now: MonoMs) -> Evidence {
+    let mut evidence = counted(cluster, [SILENT; 2]);
+    for (node, sender) in (1..).zip(senders) {
+        evidence.node(node).forwarded_probes = sender.results().facts_at(now);
+    }
+    evidence
+}
+
+#[test]
+fn a_route_leaves_each_fault_and_stays_away() {
+    proves("forwarded.fails-over");
+    for (name, drops, _) in FAULTS {
+        let mut network = Network::steady();
+        let on_first = |hop: &Hop| hop.gateway == 1 && drops(hop);
+
+        assert_eq!(network.run(SHOWN_MS, on_first).first(), Some(&Cause::Failover), "{name}");
+        assert_eq!(network.cluster.path_of(1), tunnel(2), "{name}");
+        assert_eq!(network.run(2 * STEADY_MS, on_first), [], "{name}");
+        assert!(network.alarms(Code::PathAvoided), "{name}");
+    }
+}
+
+#[test]
+fn only_the_dropped_subnet_leaves_and_it_returns_after_the_repair() {
+    let mut network = Network::steady();
+    assert_eq!(network.run(STEADY_MS, |hop| hop.gateway == 1 && FAULTS[0].1(hop)), [Cause::Failover]);
+    assert_eq!(network.run(STEADY_MS, |_| false), [Cause::Failback]);
+    assert_eq!(result(&network.cluster, 1), Some(TrialResult::Verified));
+}
+
+#[test]
+fn a_drain_onto_a_fault_is_refused_or_rolled_back() {
+    proves("forwarded.fails-over");
+    for (name, drops, shows_on_standby) in FAULTS {
+        let mut network = Network::steady();
+        let on_second = |hop: &Hop| hop.gateway == 2 && drops(hop);
+        network.run(SHOWN_MS, on_second);
+
+        network.cluster.told(drain());
+        network.run(STEADY_MS, on_second);
+        let assignment = &network.cluster.state.assignments[&route(1)];
+        assert_eq!(assignment.path, tunnel(1), "{name}");
+        assert_eq!(assignment.cause, (!shows_on_standby).then_some(Cause::TakenBack), "{name}");
+    }
+}
+
+#[test]
+fn a_new_instance_is_held_to_what_the_other_gateway_forwards() {
+    let mut network = Network::steady();
+    let drops = |hop: &Hop| hop.gateway == 2 && hop.stage == Stage::Forwarded;
+    *network.sender(2) = Sender::new(NodeId(2));
+    assert_eq!(network.run(SHOWN_MS, drops), [Cause::Failover]);
+
+    network.cluster.told(drain());
+    assert_eq!(network.run(STEADY_MS, drops), []);
+}
+
+#[test]
+fn idle_routes_are_verified_but_not_by_replies_from_before_the_move() {
+    proves("trial.newer-evidence");
+    let mut network = Network::steady();
+    network.cluster.told(drain());
+
+    assert_eq!(network.run(2_500, |_| false), [Cause::Drain; 2]);
+    assert_eq!(result(&network.cluster, 1), None);
+    network.run(5_000, |_| false);
+    assert_eq!([1, 3].map(|route| result(&network.cluster, route)), [Some(TrialResult::Verified); 2]);
+}
+
+#[test]
+fn return_traffic_that_does_not_follow_ends_a_move_only_behind_firewalls() {
+    for (has_firewalls, expected) in [(true, TrialResult::RolledBack), (false, TrialResult::Verified)] {
+        let mut network = Network { preferred: Some(1), has_firewalls, ..Network::steady() };
+        network.cluster.told(drain());
+        network.run(STEADY_MS, |_| false);
+        assert_eq!(result(&network.cluster, 1), Some(expected));
+    }
+}
+
+#[test]
+fn a_host_that_dies_and_returns_at_any_moment_moves_nothing() {
+    proves("forwarded.needs-a-difference");
+    let mut network = Network::steady();
+    for ticks in 0..20 {
+        let for_ms = SHOWN_MS + ticks * TICK_MS;
+        assert_eq!(network.run(for_ms, |hop| hop.is_for_host && hop.stage == Stage::Returned), []);
+        assert!(network.alarms(Code::Unmeasured));
+
+        assert_eq!(network.run(for_ms, |_| false), []);
+        assert!(!network.alarms(Code::Unmeasured));
+    }
+}
+
+#[test]
+fn a_host_that_blocks_one_subnet_costs_one_move() {
+    let mut network = Network::steady();
+    assert_eq!(network.run(5 * STEADY_MS, FAULTS[6].1), [Cause::Failover]);
+}
+
+#[test]
+fn a_route_returns_to_a_smaller_fault_and_stays_there() {
+    let mut network = Network { preferred: Some(1), ..Network::steady() };
+    let drops = |hop: &Hop| hop.gateway == 1 && hop.route == 1 && FAULTS[2].1(hop);
+
+    network.run(STEADY_MS, drops);
+    assert_eq!(network.cluster.path_of(1), tunnel(1));
+    assert_eq!(network.run(STEADY_MS, drops), []);
+}
+
+#[test]
+fn with_bfd_all_routes_leave_together_and_none_returns_to_its_own_fault() {
+    let mut network = Network::with(|policy| {
+        let pings = policy.probes.iter().filter(|probe| probe.measures().is_some());
+        let session = |ping: &Probe| Probe {
+            id: format!("bfd-{}", ping.id).as_str().into(),
+            kind: ProbeKind::Bfd,
+            ..ping.clone()
+        };
+        policy.probes.extend(pings.map(session).collect::<Vec<_>>());
+    });
+    assert_eq!(network.run(SHOWN_MS, |hop| hop.gateway == 1 && FAULTS[0].1(hop)), [Cause::Failover; 2]);
+
+    network.run(5 * STEADY_MS, |hop| hop.stage == Stage::Forwarded && hop.gateway == hop.route);
+    assert_eq!(network.cluster.path_of(1), tunnel(2));
+}
+
+#[test]
+fn a_silent_host_ends_a_move_only_if_it_has_answered_until_then() {
+    for (silent_before_ms, expected) in [(0, TrialResult::RolledBack), (SHOWN_MS, TrialResult::Unverified)] {
+        let mut network = Network::steady();
+        let is_lost = |hop: &Hop| hop.is_for_host && hop.stage == Stage::Returned;
+        network.run(silent_before_ms, is_lost);
+
+        network.cluster.told(drain());
+        network.run(SHOWN_MS, is_lost);
+        assert_eq!(result(&network.cluster, 1), Some(expected));
+    }
+}
+
+#[test]
+fn a_standby_that_forwards_only_to_the_sites_networks_takes_routes() {
+    let mut network = Network::steady();
+    let drops = |hop: &Hop| hop.gateway == 2 && hop.stage == Stage::Forwarded && !hop.is_for_host;
+    assert_eq!(network.run(SHOWN_MS, drops), []);
+
+    network.cluster.told(drain());
+    assert_eq!(network.run(STEADY_MS, drops), [Cause::Drain; 2]);
+}
+
+#[test]
+fn the_moves_of_other_routes_hide_no_fault() {
+    let mut network = Network::steady();
+    for to in [2, 1, 2] {
+        network.cluster.told(Operation::Switchover {
+            route: route(3),
+            path: tunnel(to),
+            reason: String::new(),
+        });
+        network.run(2_500, |hop| hop.gateway == 1 && FAULTS[4].1(hop));
+    }
+    assert_eq!(network.cluster.path_of(1), tunnel(2));
+}
+
+#[test]
+fn the_counters_decide_a_trial_whose_host_was_silent_before() {
+    let mut network = Network::steady();
+    let is_lost = |hop: &Hop| hop.is_for_host && hop.stage == Stage::Returned;
+    network.run(SHOWN_MS, is_lost);
+
+    network.cluster.told(drain());
+    network.cluster.does(&counted(&network.cluster, [BUSY, SILENT]));
+    network.run(SHOWN_MS, is_lost);
+    assert_eq!(result(&network.cluster, 1), Some(TrialResult::RolledBack));
+}
+
+#[test]
+fn congestion_explains_the_loss_of_some_packets_on_the_line_but_not_in_the_gateway() {
+    for (stage, expected) in [(Stage::Returned, 1), (Stage::Forwarded, 2)] {
+        let mut network = Network { is_congested: true, ..Network::steady() };
+        network.run(STEADY_MS, |hop| hop.gateway == 1 && hop.stage == stage && hop.packet == Packet::Syn);
+        assert_eq!(network.cluster.path_of(1), tunnel(expected));
+    }
+}
+
+#[test]
+fn losses_that_say_nothing_about_forwarding_move_nothing() {
+    proves("forwarded.needs-a-difference");
+    let cases: [(&str, Drops, u64); 3] = [
+        ("a filter for pings", |hop| hop.packet != Packet::Syn && hop.stage == Stage::Forwarded, STEADY_MS),
+        ("no injection", |hop| hop.stage == Stage::Injected, STEADY_MS),
+        ("the reload of a firewall", |hop| hop.stage == Stage::Forwarded, 1_500),
+    ];
+    for (name, drops, for_ms) in cases {
+        let mut network = Network::steady();
+        assert_eq!(network.run(for_ms, |hop| hop.gateway == 1 && drops(hop)), [], "{name}");
+        assert_eq!(network.run(SHOWN_MS, |_| false), [], "{name}");
+    }
+
+    let mut flooded = Network { loses_own_pings: true, ..Network::steady() };
+    assert_eq!(flooded.run(STEADY_MS, |hop| hop.gateway == 1 && hop.stage == Stage::Returned), []);
+}

@@ -1,0 +1,61 @@
+//! `[forwarded_probes]`.
+
+use super::super::{Bgp, ForwardedProbes, Policy, Route};
+use super::findings::Findings;
+use crate::destination::Destination;
+use std::collections::BTreeSet;
+
+/// AWS has no smaller subnet. In a smaller network, the fourth address may be that of a host.
+const PREFIX_LEN_MAX: u8 = 28;
+
+pub(super) fn check(policy: &Policy, findings: &mut Findings) {
+    let Some(settings) = &policy.forwarded_probes else { return };
+    if policy.linux.is_some() {
+        let help = "leave out `[forwarded_probes]` or `[linux]`";
+        return findings.error("forwarded_probes", "`[forwarded_probes]` is for gateways in EC2", help);
+    }
+
+    hosts(policy, settings, findings);
+    subnets(policy, findings);
+}
+
+fn hosts(policy: &Policy, settings: &ForwardedProbes, findings: &mut Findings) {
+    if settings.hosts.len() > ForwardedProbes::HOSTS_MAX {
+        let message = format!("{} hosts are too many", settings.hosts.len());
+        return findings.error(
+            "forwarded_probes.hosts",
+            message,
+            format!("at most {}", ForwardedProbes::HOSTS_MAX),
+        );
+    }
+
+    let destinations: BTreeSet<Destination> = policy.vpc_routes().filter_map(Route::network).collect();
+    for (i, host) in settings.hosts.iter().enumerate() {
+        if !destinations.iter().any(|destination| destination.contains((*host).into())) {
+            let message = format!("no route leads to `{host}`, so it is not probed");
+            findings.warning(
+                format!("forwarded_probes.hosts[{i}]"),
+                message,
+                "write a host in the destination of a route",
+            );
+        }
+    }
+}
+
+fn subnets(policy: &Policy, findings: &mut Findings) {
+    let listed = policy.routes.iter().filter(|route| route.selected_by.is_none());
+    let routes = listed.chain(policy.selections.iter().map(|selection| &selection.route));
+    let mut subnets = routes.flat_map(|route| &route.subnets);
+    if policy.bgp.is_none() && subnets.clone().count() > Bgp::SUBNETS_MAX {
+        let message = format!("all routes together have more than {} subnets", Bgp::SUBNETS_MAX);
+        findings.error(
+            "forwarded_probes",
+            message,
+            "write one network for several subnets that are next to each other",
+        );
+    }
+    if let Some(subnet) = subnets.find(|subnet| subnet.prefix_len() > PREFIX_LEN_MAX) {
+        let message = format!("`{subnet}` is no subnet of a VPC, so it has no reserved address for probes");
+        findings.error("forwarded_probes", message, "write whole subnets in `subnets`");
+    }
+}

@@ -1,0 +1,108 @@
+//! Converts the results of forwarded probes.
+
+use crate::v1;
+use arbiter_core::forwarded::{Measured, Outcome, PROBES_MAX, Packets, ProbeKey, Reach, Results, Role};
+use arbiter_core::ids::PathId;
+use arbiter_core::time::MonoMs;
+
+pub(super) fn write(results: &Results) -> Option<v1::ForwardedProbes> {
+    let relayed =
+        |(key, at): &(ProbeKey, MonoMs)| v1::RelayedReply { key: Some(write_key(key)), at_ms: at.0 };
+    (*results != Results::default()).then(|| v1::ForwardedProbes {
+        measured: results.measured.iter().map(write_result).collect(),
+        relayed: results.relayed.iter().map(relayed).collect(),
+        problem: results.problem.clone(),
+    })
+}
+
+/// `None` if they are too many, or a part is missing.
+pub(super) fn read(results: v1::ForwardedProbes) -> Option<Results> {
+    if results.measured.len() + results.relayed.len() > PROBES_MAX {
+        return None;
+    }
+
+    let relayed = |reply: v1::RelayedReply| Some((read_key(reply.key?), MonoMs(reply.at_ms)));
+    Some(Results {
+        measured: results.measured.into_iter().map(read_result).collect::<Option<_>>()?,
+        relayed: results.relayed.into_iter().map(relayed).collect::<Option<_>>()?,
+        problem: results.problem,
+    })
+}
+
+fn write_result(result: &Measured) -> v1::ForwardedResult {
+    let role = match result.outcome.role {
+        Role::InUse => v1::ForwardedRole::InUse,
+        Role::Standby => v1::ForwardedRole::Standby,
+        Role::Converging => v1::ForwardedRole::Converging,
+    };
+
+    v1::ForwardedResult {
+        key: Some(write_key(&result.key)),
+        role: role.into(),
+        reach: Some(write_reach(result.outcome.reach)),
+        best: Some(write_reach(result.outcome.best)),
+        expected: result.outcome.expected.bits(),
+        since_ms: result.since.0,
+        checked_ms: result.checked.0,
+    }
+}
+
+fn read_result(result: v1::ForwardedResult) -> Option<Measured> {
+    let role = match result.role() {
+        v1::ForwardedRole::InUse => Role::InUse,
+        v1::ForwardedRole::Standby => Role::Standby,
+        v1::ForwardedRole::Converging => Role::Converging,
+    };
+    let outcome = Outcome {
+        role,
+        reach: read_reach(result.reach?),
+        best: read_reach(result.best?),
+        expected: Packets::from_bits(result.expected),
+    };
+
+    Some(Measured {
+        key: read_key(result.key?),
+        outcome,
+        since: MonoMs(result.since_ms),
+        checked: MonoMs(result.checked_ms),
+    })
+}
+
+fn write_key(key: &ProbeKey) -> v1::ForwardedKey {
+    v1::ForwardedKey { path: key.path.0.clone(), source: key.source.into(), target: key.target.into() }
+}
+
+fn read_key(key: v1::ForwardedKey) -> ProbeKey {
+    ProbeKey { path: PathId(key.path), source: key.source.into(), target: key.target.into() }
+}
+
+const fn write_reach(reach: Reach) -> v1::ForwardedReach {
+    v1::ForwardedReach {
+        forwarded: reach.forwarded.bits(),
+        returned: reach.returned.bits(),
+        delivered: reach.delivered.bits(),
+    }
+}
+
+const fn read_reach(reach: v1::ForwardedReach) -> Reach {
+    Reach {
+        forwarded: Packets::from_bits(reach.forwarded),
+        returned: Packets::from_bits(reach.returned),
+        delivered: Packets::from_bits(reach.delivered),
+    }
+}
+
+#[cfg(test)]
+pub(super) fn example() -> Results {
+    let key =
+        ProbeKey { path: "tunnel-1".into(), source: [172, 16, 3, 3].into(), target: [10, 10, 0, 1].into() };
+    let reach =
+        Reach { forwarded: Packets::ALL, returned: Packets::from_bits(6), delivered: Packets::from_bits(2) };
+    let outcome = Outcome { role: Role::Standby, reach, best: Reach::ALL, expected: Packets::from_bits(3) };
+
+    Results {
+        measured: vec![Measured { key: key.clone(), outcome, since: MonoMs(500), checked: MonoMs(700) }],
+        relayed: vec![(key, MonoMs(900))],
+        problem: Some("no interface".to_owned()),
+    }
+}
