@@ -48,5 +48,5 @@ pub use provider::{CarriedOut, Hosts, Linux, carry_out};
 pub use reconcile::reconcile;
 pub use route::{KernelRoute, Net, PROTOCOL};
 pub use shadows::Shadows;
-pub use ways::{Arrival, LINK, has_peers, own_way};
+pub use ways::{Arrival, LINK, WITHOUT_DETOUR, has_peers, own_way};
 pub use withdraw::withdraw;

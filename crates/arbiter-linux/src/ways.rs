@@ -19,7 +19,7 @@ const FAR_AWAY: Ipv4Addr = Ipv4Addr::new(240, 0, 0, 1);
 
 /// Packets with this type of service take no detour. So the kernel can be asked what it would do without one, while one exists. It stands
 /// for the code points `xxx111` of DSCP, which are reserved for experiments (RFC 2474, section 6).
-pub(crate) const WITHOUT_DETOUR: u8 = 0x1c;
+pub const WITHOUT_DETOUR: u8 = 0x1c;
 
 /// The most parts of a network, and the most kinds of arrival, that are tried. Together they make some 500 questions, or 30 ms.
 const TRIED_MAX: usize = 16;

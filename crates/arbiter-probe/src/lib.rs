@@ -23,6 +23,7 @@ mod clients;
 mod clock;
 mod connection;
 mod driver;
+pub mod forwarded;
 mod forwarding;
 mod icmp;
 mod interfaces;

@@ -20,11 +20,11 @@ const PACKETS_PER_REPLY: u64 = 50;
 
 /// The probes that a gateway forwards into a tunnel. Its node can't count them, but the policy has their rates.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct ForwardedProbes {
+pub struct OthersProbes {
     per_window: u64,
 }
 
-impl ForwardedProbes {
+impl OthersProbes {
     /// Those for the tunnel of these paths. `has_link`: the gateways have the link for detours.
     pub fn of(me: NodeId, policy: &Policy, paths: &[&PathId], has_link: bool) -> Self {
         let mut per_window = 0;
@@ -71,7 +71,7 @@ pub struct ReplyMeter {
 }
 
 impl ReplyMeter {
-    pub fn read(&mut self, now: MonoMs, reading: Reading, forwarded: ForwardedProbes) {
+    pub fn read(&mut self, now: MonoMs, reading: Reading, forwarded: OthersProbes) {
         let (began, first) = *self.window.get_or_insert((now, reading));
         let span_ms = now.since_ms(began);
         if span_ms < WINDOW_MS {
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     /// What is sent and received in each minute, beside the node's own probes.
-    fn after(minutes: u64, per_minute: [u64; 2], forwarded: ForwardedProbes) -> ReplyMeter {
+    fn after(minutes: u64, per_minute: [u64; 2], forwarded: OthersProbes) -> ReplyMeter {
         let mut meter = ReplyMeter::default();
         for minute in 0..=minutes {
             let own = [minute * 2_200, minute * 1_900];
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn packets_without_replies_are_noticed_after_two_minutes() {
-        let none = ForwardedProbes::default();
+        let none = OthersProbes::default();
         assert!(!after(1, [100, 0], none).is_unanswered());
         assert!(after(2, [100, 0], none).is_unanswered());
 
@@ -145,14 +145,14 @@ mod tests {
         let mut policy = arbiter_reference::without_probes();
         let path = policy.paths[0].id.clone();
         policy.probes.push(arbiter_reference::probe("ping", Subject::Path(path.clone()), &[1], "10.10.0.1"));
-        let pings = ForwardedProbes::of(NodeId(1), &policy, &[&path], true);
+        let pings = OthersProbes::of(NodeId(1), &policy, &[&path], true);
 
         assert!(!after(3, [47, 0], pings).is_unanswered(), "the router has no route to the link");
         assert!(!after(3, [47, 47], pings).receives(), "it has one");
         assert!(!after(3, [47 + 45, 45], pings).is_unanswered(), "a user gets replies");
         assert!(after(3, [47 + 60, 0], pings).is_unanswered(), "a user gets none");
 
-        let without_link = ForwardedProbes::of(NodeId(1), &policy, &[&path], false);
+        let without_link = OthersProbes::of(NodeId(1), &policy, &[&path], false);
         assert!(after(3, [47, 0], without_link).is_unanswered());
     }
 
@@ -162,7 +162,7 @@ mod tests {
         let route = policy.routes[0].clone();
         let probe = arbiter_reference::probe("host", Subject::Route(route.id), &[3], "10.10.3.10");
         policy.probes.push(Probe { interval_ms: 200, ..probe });
-        let forwarded = ForwardedProbes::of(NodeId(1), &policy, &[&route.paths[0]], false);
+        let forwarded = OthersProbes::of(NodeId(1), &policy, &[&route.paths[0]], false);
 
         assert!(!after(3, [300, 0], forwarded).is_unanswered());
         assert!(after(3, [360, 0], forwarded).is_unanswered());

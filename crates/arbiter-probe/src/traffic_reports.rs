@@ -1,6 +1,7 @@
 //! Counts what the tunnels of this node's gateway carry, for its reports.
 
-use crate::replies::{ForwardedProbes, ReplyMeter};
+use crate::forwarded::Tally;
+use crate::replies::{OthersProbes, ReplyMeter};
 use crate::{Interfaces, TrafficMeter, TrafficSource};
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
@@ -48,12 +49,14 @@ struct Tunnel {
 pub async fn count(
     me: NodeId,
     has_link: bool,
+    tally: Tally,
     control: Control,
     prober: Arc<dyn Prober>,
     clock: Arc<dyn Clock>,
     states: watch::Receiver<Arc<ClusterState>>,
 ) {
-    let mut counting = Counting { me, has_link, control, prober, clock, states, tunnels: BTreeMap::new() };
+    let mut counting =
+        Counting { me, has_link, tally, control, prober, clock, states, tunnels: BTreeMap::new() };
     while counting.states.has_changed().is_ok() {
         let policy = Arc::clone(&counting.states.borrow().policy);
         let interfaces = Interfaces::read();
@@ -76,6 +79,7 @@ type Sources<'a> = BTreeMap<TrafficSource, (Vec<&'a PathId>, Vec<&'a Probe>)>;
 struct Counting {
     me: NodeId,
     has_link: bool,
+    tally: Tally,
     control: Control,
     prober: Arc<dyn Prober>,
     clock: Arc<dyn Clock>,
@@ -91,7 +95,11 @@ impl Counting {
             let tunnel = self.tunnels.entry(source.clone()).or_default();
             let Some(total) = tunnel.meter.read(source).await else { continue };
             let (states, now) = (self.prober.snapshot(), self.clock.now());
-            let own = OwnPackets::of(probes, &states);
+            let mut own = OwnPackets::of(probes, &states);
+            for [sent, received] in paths.iter().map(|path| self.tally.of(path)) {
+                own.total[0] += sent;
+                own.total[1] += received;
+            }
             let reading = Reading {
                 packets: [total.sent.packets, total.received.packets],
                 own: own.total,
@@ -101,7 +109,7 @@ impl Counting {
 
             if let Some(loads) = &mut loads {
                 let policy = Arc::clone(&self.states.borrow().policy);
-                let forwarded = ForwardedProbes::of(self.me, &policy, paths, self.has_link);
+                let forwarded = OthersProbes::of(self.me, &policy, paths, self.has_link);
                 tunnel.replies.read(now, Reading { slack: own.slack, ..reading }, forwarded);
                 tunnel.rates = tunnel.carries(total, now);
                 if let [path] = paths[..] {

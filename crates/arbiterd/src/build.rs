@@ -56,6 +56,7 @@ use arbiter_ec2::Notices;
 use arbiter_linux::{DetourTask, Link, ThisHost};
 use arbiter_maintenance::{drill, policy_trial, replacement};
 use arbiter_notify::Results;
+use arbiter_probe::forwarded::{ForwardedTask, HostWire, Tally};
 use arbiter_probe::{BoottimeClock, SocketProber, shared_tunnels, traffic_reports};
 use arbiter_proto::v1::access_peer_server::AccessPeerServer;
 use arbiter_proto::v1::admin_server::AdminServer;
@@ -304,9 +305,22 @@ fn start_followers(tasks: &Tasks, local: &LocalConfig, parts: &Parts) {
     tasks.keep("BFD withdrawals", parts.clone(), |it| {
         arbiter_bfd::withdrawal::follow(it.me, it.control, it.prober, it.states)
     });
+    let tally = Tally::default();
+    tasks.keep("forwarded probes", (parts.clone(), tally.clone()), |(node, tally)| {
+        ForwardedTask::new(node.me, Box::new(HostWire::new(tally)), node.prober, node.clock)
+            .run(node.control, node.states)
+    });
     let has_link = local.detour.is_some();
     tasks.keep("traffic counters", parts.clone(), move |node| {
-        traffic_reports::count(node.me, has_link, node.control, node.prober, node.clock, node.states)
+        traffic_reports::count(
+            node.me,
+            has_link,
+            tally.clone(),
+            node.control,
+            node.prober,
+            node.clock,
+            node.states,
+        )
     });
     tasks.keep("event log", parts.states.clone(), event_log::write_events);
     if local.log.cloudwatch {

@@ -13,7 +13,7 @@ use arbiter_core::line::{PassageMeter, Reading};
 use arbiter_core::policy::Policy;
 use arbiter_core::report::Carries;
 use arbiter_core::time::MonoMs;
-use arbiter_probe::replies::{ForwardedProbes, ReplyMeter};
+use arbiter_probe::replies::{OthersProbes, ReplyMeter};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -183,7 +183,7 @@ fn check_idle_tunnels(
     for (site, meter) in meters.iter_mut().enumerate() {
         let paths: Vec<&PathId> = own.keys().filter(|path| own[*path] == site).collect();
         let packets = counters.inner().link_pings[gateway][site];
-        let forwarded = ForwardedProbes::of(node, policy, &paths, sim.link.is_some());
+        let forwarded = OthersProbes::of(node, policy, &paths, sim.link.is_some());
         meter.read(now, Reading { packets, slack: SLACK, ..Reading::default() }, forwarded);
 
         if let Some(path) = paths.first()

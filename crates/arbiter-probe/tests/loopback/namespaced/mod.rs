@@ -2,6 +2,7 @@
 
 mod bfd;
 mod flows;
+mod forwarded;
 mod host;
 mod icmp;
 mod load;

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 const ME: NodeId = NodeId(1);
 
 /// The far end of the tunnel.
-const ROUTER: &str = "169.254.100.1";
+pub const ROUTER: &str = "169.254.100.1";
 
 /// Runs each line with `ip`.
 pub fn ip(lines: &str) {
@@ -43,7 +43,7 @@ pub fn neighbour(interface: &str, own: &str, other: &str) {
 }
 
 /// A gateway with the tunnels `ipsec1` and `ipsec2`, and no route into them.
-fn gateway() {
+pub fn gateway() {
     neighbour("vpc", "172.16.1.157", "172.16.1.1");
     neighbour("ipsec1", "169.254.100.2", ROUTER);
     neighbour("ipsec2", "169.254.200.2", "169.254.200.1");
@@ -52,7 +52,7 @@ fn gateway() {
 }
 
 /// Both routes lead to 10.10.0.0/16. The only probe is a ping.
-fn policy() -> Policy {
+pub fn policy() -> Policy {
     let mut policy = without_probes();
     policy.probes.push(Probe {
         subject: Subject::Path(tunnel(1)),

@@ -1,0 +1,9 @@
+//! Sends the [forwarded probes](arbiter_core::forwarded) of this node's gateway, and follows them through its kernel.
+
+mod frames;
+mod host;
+mod tap;
+mod task;
+
+pub use host::{HostWire, Tally};
+pub use task::{ForwardedTask, Wire};
