@@ -56,6 +56,9 @@ struct Cli {
     /// The same, and each site that can speaks BGP. Default: in a third of the everyday networks
     #[arg(long)]
     bgp: bool,
+    /// An everyday network with forwarded probes. Default: in half of the everyday networks
+    #[arg(long)]
+    forwarded: bool,
     /// An everyday network with the default waits, and one fault every five minutes, which is repaired before the next
     #[arg(long)]
     one_fault: bool,
@@ -97,9 +100,10 @@ impl Cli {
             calm_h: self.calm,
             address: self.address,
             drawn: self.drawn,
-            everyday: self.everyday || self.bgp || self.one_fault,
+            everyday: self.everyday || self.bgp || self.forwarded || self.one_fault,
             one_fault: self.one_fault,
             bgp: self.bgp,
+            forwarded: self.forwarded,
             routes: self.routes,
             ..Shape::default()
         }

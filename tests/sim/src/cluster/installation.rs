@@ -7,8 +7,8 @@ use super::receivers;
 use arbiter_core::destination::Destination;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::policy::{
-    Bgp, DriftAction, LineLimits, Path, Policy, Probe, ProbeKind, ProbeRole, Replacements, Role, Route,
-    Selection, Subject, TableFilter,
+    Bgp, DriftAction, ForwardedProbes, LineLimits, Path, Policy, Probe, ProbeKind, ProbeRole, Replacements,
+    Role, Route, Selection, Subject, TableFilter,
 };
 use arbiter_reference::{a_route, eni, gateway, probe};
 use std::collections::BTreeSet;
@@ -26,11 +26,17 @@ pub const NOBODY: u8 = 99;
 /// The same for a further target of a probe.
 pub const RETIRED: u8 = 98;
 
+/// The last byte of the host that forwarded probes and the probe of a route ask.
+pub const PROBED_HOST: u8 = 100;
+
 /// Under this last byte, a node remembers that its BGP session with a site has been established.
 pub const BGP_SESSION: u8 = 179;
 
 /// From this number of routes on, a failover waits for EC2's rate limit.
 pub const MANY_ROUTES: usize = 50;
+
+/// So many routes with a host fit into the forwarded probes of one path.
+const ROUTES_PROBED_MAX: usize = 32;
 
 /// The first thousand seeds have the reference case, because most planted bugs are looked for there. So has every third one of the others.
 pub const fn is_drawn(seed: u64) -> bool {
@@ -73,6 +79,7 @@ pub struct Given {
     pub routes: Option<u64>,
     pub everyday: bool,
     pub bgp: bool,
+    pub forwarded: bool,
 }
 
 pub fn draw(seed: u64, given: Given) -> Policy {
@@ -114,6 +121,9 @@ pub fn draw(seed: u64, given: Given) -> Policy {
     policy.manual_failback = Random::new(seed, 29).chance(60);
     if given.everyday && policy.routes.len() <= MANY_ROUTES {
         add_bgp(&mut policy, given.bgp, &mut Random::new(seed, 30));
+        if given.forwarded || is_everyday(seed) && Random::new(seed, 61).chance(500) {
+            add_forwarded_probes(&mut policy, sites, &mut Random::new(seed, 62));
+        }
     }
     Policy { receivers: receivers::draw(&policy, &mut random), ..policy }
 }
@@ -137,14 +147,38 @@ fn add_bgp(policy: &mut Policy, is_wanted: bool, random: &mut Random) {
         policy.probes.push(Probe { kind: ProbeKind::Bgp { peer_asn: None }, ..ping });
     }
 
-    let network =
-        |third: u8, length| Vec::from_iter(Destination::of_ipv4(([172, 16, third, 0].into(), length)));
-    policy.bgp = Some(Bgp { asn: 64_512, peer_asn: 65_000, networks: network(0, 16), secret: None });
+    policy.bgp = Some(Bgp { asn: 64_512, peer_asn: 65_000, networks: in_vpc(0, 16), secret: None });
     if random.chance(750) {
-        let listed =
-            policy.routes.iter_mut().filter(|route| route.is_in_table() && route.selected_by.is_none());
-        listed.zip(100..).for_each(|(route, third)| route.subnets = network(third, 24));
+        name_subnets(policy);
     }
+}
+
+/// Most sites have a host for them.
+fn add_forwarded_probes(policy: &mut Policy, sites: usize, random: &mut Random) {
+    let hosts = (0..sites).filter(|_| random.chance(850)).map(|site| host(site, PROBED_HOST));
+    policy.forwarded_probes = Some(ForwardedProbes { hosts: hosts.collect() });
+    name_subnets(policy);
+}
+
+fn name_subnets(policy: &mut Policy) {
+    let listed = policy.routes.iter_mut().filter(|route| route.is_in_table() && route.selected_by.is_none());
+    listed.zip(100..).for_each(|(route, third)| route.subnets = in_vpc(third, 24));
+}
+
+fn in_vpc(third: u8, length: u8) -> Vec<Destination> {
+    Vec::from_iter(Destination::of_ipv4(([172, 16, third, 0].into(), length)))
+}
+
+/// Whether the manual promises forwarded probes for this route on all its paths.
+pub fn has_forwarded_probes(policy: &Policy, route: &Route) -> bool {
+    let is_pinged = |path: &PathId| {
+        policy.address_of(path).is_none() && policy.probes.iter().any(|probe| probe.measures() == Some(path))
+    };
+    policy.forwarded_probes.is_some()
+        && !route.subnets.is_empty()
+        && route.destination() != "0.0.0.0/0"
+        && route.paths.iter().all(is_pinged)
+        && policy.routes.len() <= ROUTES_PROBED_MAX
 }
 
 fn can_speak_bgp(policy: &Policy, site: usize) -> bool {
@@ -162,7 +196,7 @@ fn draw_probe_of_route(policy: &Policy, random: &mut Random) -> Option<Probe> {
     let route = random.pick(&listed).filter(|_| random.chance(300))?;
     let witness = policy.nodes.iter().find(|node| policy.is_witness(node.id))?;
 
-    let target = host(site_of(route), 100).to_string();
+    let target = host(site_of(route), PROBED_HOST).to_string();
     Some(probe("whole-way", Subject::Route(route.id.clone()), &[witness.id.0], &target))
 }
 
@@ -323,6 +357,7 @@ mod tests {
                 routes: None,
                 everyday: seed >= 200,
                 bgp: false,
+                forwarded: seed >= 300,
             };
             let policy = draw(seed, given);
             assert_eq!(policy.errors(), [], "seed {seed}: {}", describe(&policy));

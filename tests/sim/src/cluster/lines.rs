@@ -367,6 +367,11 @@ impl End {
         self.with(|state| look(&mut state.bgp))
     }
 
+    /// Whether its load makes it drop packets towards the site now.
+    pub fn overflows(&self) -> bool {
+        self.with(|state| state.drops(THERE) > 0)
+    }
+
     pub fn sessions_lost(&self) -> u64 {
         self.with(|state| state.sessions_lost)
     }

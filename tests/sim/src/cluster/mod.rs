@@ -25,6 +25,7 @@ mod detours;
 mod excused;
 mod exemption;
 mod fleet;
+mod forwarded;
 mod installation;
 mod invariants;
 mod keys;

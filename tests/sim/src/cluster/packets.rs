@@ -200,6 +200,21 @@ impl World {
             .any(|dropped| dropped.includes_request(exchange) || dropped.includes_reply(exchange))
     }
 
+    pub fn forwards_request(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
+        self.forwards(gateway) && !self.dropped_at(gateway).any(|dropped| dropped.includes_request(exchange))
+    }
+
+    pub fn forwards_reply(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
+        self.forwards(gateway) && !self.dropped_at(gateway).any(|dropped| dropped.includes_reply(exchange))
+    }
+
+    /// Whether the reply is lost before it enters this gateway's tunnel.
+    pub fn lacks_return_route(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
+        self.dropped_at(gateway).any(|dropped| {
+            matches!(dropped, Dropped::ReturnTraffic { .. }) && dropped.includes_reply(exchange)
+        })
+    }
+
     fn dropped_at(&self, gateway: usize) -> impl Iterator<Item = &Dropped> {
         self.partial_faults.iter().filter(move |fault| fault.gateway == gateway).map(|fault| &fault.drops)
     }

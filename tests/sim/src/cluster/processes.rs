@@ -341,6 +341,9 @@ impl Sim {
         if let Some(lines) = self.lines.clone().filter(|_| self.policy.bgp.is_some()) {
             tasks.push(tokio::spawn(super::bird::announce(Arc::clone(self), lines, process.clone())));
         }
+        if self.policy.forwarded_probes.is_some() {
+            tasks.push(tokio::spawn(super::forwarded::send(Arc::clone(self), process.clone())));
+        }
         if self.counters.is_some() {
             let reports = super::counters::report(Arc::clone(self), process.clone());
             tasks.push(tokio::spawn(async { reports.await.unwrap_or_default() }));

@@ -49,6 +49,8 @@ pub struct Shape {
     pub everyday: bool,
     /// Each site of an everyday network speaks BGP, if it can.
     pub bgp: bool,
+    /// An everyday network has forwarded probes, whatever the seed is.
+    pub forwarded: bool,
     /// The faults last for minutes and come one at a time, and the waits have their defaults. This needs an everyday network.
     pub one_fault: bool,
     /// The installation is drawn, and has this many routes.
@@ -70,6 +72,7 @@ impl Default for Shape {
             drawn: false,
             everyday: false,
             bgp: false,
+            forwarded: false,
             one_fault: false,
             routes: None,
             nemeses: Vec::new(),
@@ -108,6 +111,7 @@ impl Shape {
                     routes: self.routes,
                     everyday: self.is_everyday(seed),
                     bgp: self.bgp,
+                    forwarded: self.forwarded,
                 },
             ),
             true => with_address(nodes),
@@ -139,6 +143,9 @@ impl Shape {
         }
         if self.bgp {
             command += " --bgp";
+        }
+        if self.forwarded {
+            command += " --forwarded";
         }
         if self.one_fault {
             command += " --one-fault";

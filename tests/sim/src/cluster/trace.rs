@@ -93,6 +93,8 @@ pub struct Record {
     pub pinged_through_ms: BTreeMap<(NodeId, usize), u64>,
     /// The sites whose lines have lately lost probes by themselves, or whose routers have ever limited them.
     pub troubled_sites: BTreeSet<usize>,
+    /// For each gateway and site, the seconds in which it has really lost the packets of a route with forwarded probes.
+    pub lost_packets_s: BTreeMap<(NodeId, usize), BTreeSet<u64>>,
     /// Which process stood still, from when, until when.
     pub halts: Vec<(NodeId, u64, u64)>,
     pub proposed: BTreeMap<IntentId, Proposed>,

@@ -6,10 +6,11 @@ use super::partial::PartialFault;
 use super::policy::GATEWAYS;
 use super::trace::Trace;
 use arbiter_bgp::SiteNetworks;
+use arbiter_core::forwarded::Sighting;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::{Probe, ProbeKind};
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The manual lets a route leave a session that has been lost for 5 s. The checker must have seen the loss before that.
@@ -35,6 +36,14 @@ pub struct Shared {
 pub struct Flaw {
     pub loses_permille: u64,
     pub delays_ms: u64,
+}
+
+/// A packet of a forwarded probe that the kernel of a gateway is about to see.
+#[derive(Debug, Clone, Copy)]
+pub struct UnderWay {
+    pub node: NodeId,
+    pub at_ms: u64,
+    pub sighting: Sighting,
 }
 
 #[derive(Debug, Default)]
@@ -83,6 +92,7 @@ struct Inner {
     detours: BTreeMap<NodeId, (Vec<Entry>, u64)>,
     /// Whether the packets of the route that has a probe get there and back.
     probed_route_works: bool,
+    probes_under_way: Vec<UnderWay>,
 }
 
 /// The BFD speaker and the guard of the detours undo what a node has set after this time. The real ones do so at once if it has ended.
@@ -119,6 +129,13 @@ impl Inner {
     fn tunnel_works(&self, node: NodeId, site: usize) -> bool {
         let own = |shared: &Shared| shared.holder == Some(node) && shared.keys == Some(node);
         self.line_works(node, site) && (site > 0 || self.shared.as_ref().is_none_or(own))
+    }
+
+    fn answers(&self, node: NodeId, site: usize, target: Ipv4Addr) -> bool {
+        self.tunnel_works(node, site)
+            && (is_router(target.into()) || !self.without_lan.contains(&(node, site)))
+            && !self.silent_sites.contains(&site)
+            && ![NOBODY, RETIRED].contains(&target.octets()[3])
     }
 
     /// Whether nothing is wrong with this gateway or with what it probes.
@@ -318,13 +335,21 @@ impl Truth {
             // A router that ignores pings still speaks BFD.
             ProbeKind::Bfd => inner.tunnel_works(node, site),
             ProbeKind::Bgp { .. } => !inner.without_lan.contains(&(node, site)),
-            ProbeKind::Icmp { .. } | ProbeKind::Tcp { .. } => {
-                inner.tunnel_works(node, site)
-                    && (is_router(probe.target) || !inner.without_lan.contains(&(node, site)))
-                    && !inner.silent_sites.contains(&site)
-                    && ![NOBODY, RETIRED].contains(&target.octets()[3])
-            }
+            ProbeKind::Icmp { .. } | ProbeKind::Tcp { .. } => inner.answers(node, site, target),
         })
+    }
+
+    /// Whether a packet through this gateway's tunnel gets to a host that answers.
+    pub fn answers_through(&self, node: NodeId, target: Ipv4Addr) -> bool {
+        site_of(target).is_some_and(|site| self.look(|inner| inner.answers(node, site, target)))
+    }
+
+    pub fn route_target_is_dead(&self) -> bool {
+        self.look(|inner| inner.route_target_is_dead)
+    }
+
+    pub fn probes_under_way<T>(&self, look: impl FnOnce(&mut Vec<UnderWay>) -> T) -> T {
+        self.look(|inner| look(&mut inner.probes_under_way))
     }
 
     pub fn set_withdrawn(&self, node: NodeId, sites: [bool; SITES]) {

@@ -3,8 +3,9 @@
 use super::counted::Counted;
 use super::shown::has_probe;
 use super::sight::{Sight, Signs};
-use crate::cluster::installation::site_of;
+use crate::cluster::installation::{has_forwarded_probes, site_of};
 use crate::cluster::packets::{MOST_GATEWAYS, SITES};
+use crate::cluster::partial::{Exchange, Packet};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use crate::cluster::sites::should_keep_answers;
@@ -89,7 +90,16 @@ impl Drops {
             || self.is_shown_by_link(sim, gateway, site) && !self.answers_may_stay(sim, route, gateway);
         is_asked && state.assignments.values().all(|it| it.vain_rescue.is_none())
             || self.counted.condemns(sim, route)
+            || is_calm && is_shown_by_forwarded_probes(sim, sight, route, gateway)
     }
+}
+
+/// Whether this gateway drops the requests of a route with forwarded probes, and no other one has a fault.
+fn is_shown_by_forwarded_probes(sim: &Sim, sight: &Sight, route: &Route, gateway: usize) -> bool {
+    let exchange = Exchange { table: route.table(), site: site_of(route), packet: Packet::Small };
+    has_forwarded_probes(&sim.wanted(), route)
+        && sight.gateways().all(|other| sight.world.forwards_request(other, exchange) == (other != gateway))
+        && sight.world.partial_faults.iter().all(|fault| fault.gateway == gateway)
 }
 
 /// Whether another gateway has had answers through this one, still reaches it, and nothing else would explain a loss.

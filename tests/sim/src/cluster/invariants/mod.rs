@@ -51,6 +51,7 @@ pub async fn follow_packets(sim: Arc<Sim>) {
         count_for_speakers(&sim, &sight.world);
         counter.look(&sim, &sight.world);
         sim.counters.iter().for_each(|counters| counters.look(&sim, &sight.world));
+        s4::note_lost_packets(&sim, &sight.world);
         drops.look(&sim, &sight);
         let losses = places.look(&sim, &sight);
         for (guarantee, broken) in [

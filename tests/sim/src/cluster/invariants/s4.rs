@@ -2,17 +2,62 @@
 //! is not `Down`. This is checked by the recorded evidence, and the evidence by the simulated world. Names have the meaning of the policy
 //! that the intent names.
 
+use crate::cluster::installation::site_of;
+use crate::cluster::packets::World;
+use crate::cluster::partial::{Exchange, Packet};
+use crate::cluster::sim::Sim;
 use crate::cluster::trace::{Proposed, Record};
 use arbiter_core::command::{Action, Cause};
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::ids::{IntentId, PathId};
-use arbiter_core::policy::{Path, Policy};
+use arbiter_core::policy::{Path, Policy, Route};
 use arbiter_core::verdict::{self, Freshness};
 use arbiter_guarantees::Violation;
 
 /// The age limit of what a node reports about its own tunnel: the longest sum of the report's age, the probes that must see the tunnel
 /// return, and the proposal.
 const OUTDATED_MS: u64 = 6_000;
+
+/// The same for a forwarded probe. Its result stays until its next turn, and while routes move.
+const FORWARDED_OUTDATED_MS: u64 = 15_000;
+
+/// Records the gateways that drop a route's packets, or on which a route has no working connections.
+pub(super) fn note_lost_packets(sim: &Sim, world: &World) {
+    if sim.policy.forwarded_probes.is_none() {
+        return;
+    }
+
+    let now_s = sim.trace.now_ms() / 1_000;
+    for route in sim.policy.routes.iter().filter(|route| !route.subnets.is_empty()) {
+        let losing =
+            sim.gateways().iter().enumerate().filter(|(gateway, _)| loses_packets(world, *gateway, route));
+        for (_, node) in losing {
+            sim.trace.with(|record| {
+                record.lost_packets_s.entry((*node, site_of(route))).or_default().insert(now_s)
+            });
+        }
+    }
+}
+
+fn loses_packets(world: &World, gateway: usize, route: &Route) -> bool {
+    let table = route.table();
+    let site = site_of(route);
+    let is_dropped = |packet| world.drops(gateway, Exchange { table, site, packet });
+
+    !world.carries(gateway, site)
+        || Packet::ALL.into_iter().any(is_dropped)
+        || world.gateway(table, site) == Some(gateway) && !world.connects_from(gateway, table, site)
+}
+
+/// Whether forwarded probes may have found a real loss on this path.
+fn has_lost_packets(record: &Record, proposed: &Proposed, route: &Route, path: &PathId) -> bool {
+    let lately_s = proposed.at_ms.saturating_sub(FORWARDED_OUTDATED_MS) / 1_000..=proposed.at_ms / 1_000;
+    let lost_s = proposed
+        .policy
+        .node_of_path(path)
+        .and_then(|node| record.lost_packets_s.get(&(node, site_of(route))));
+    lost_s.is_some_and(|seconds| seconds.range(lately_s).next().is_some())
+}
 
 /// Whether the gateway's own report was outdated, so that a path counted as `Down` that had carried traffic for long. Does not count if the
 /// proposer or the gateway's process stood still.
@@ -79,11 +124,16 @@ pub fn check(record: &Record) -> Vec<Violation> {
         let left: Vec<&PathId> = accepted.from.iter().chain(found_on).filter(|left| *left != path).collect();
         if accepted.cause == Cause::Failover {
             let down: Vec<_> = left.iter().filter(|left| says_of(left) == Some(Verdict::Down)).collect();
-            if down.is_empty() {
+            let loses_packets = left.iter().any(|left| {
+                says_of(left) == Some(Verdict::Up) && has_lost_packets(record, proposed, route, left)
+            });
+            if down.is_empty() && !loses_packets {
                 let says =
                     format!("{id} takes {} off {left:?}, which its evidence doesn't call Down", route.id);
                 found.push(Violation::new("S4", says));
-            } else if down.iter().all(|left| is_outdated(record, policy, *id, evidence, left)) {
+            } else if !loses_packets
+                && down.iter().all(|left| is_outdated(record, policy, *id, evidence, left))
+            {
                 let says = format!("{id} takes {} off {down:?}, which has long been working again", route.id);
                 found.push(Violation::new("S4", says));
             }

@@ -19,6 +19,7 @@ const fn bug(name: &'static str, says: &'static str, switches: &'static [Switch]
         address: false,
         drawn: false,
         bgp: false,
+        forwarded: false,
     }
 }
 
@@ -46,6 +47,10 @@ const fn with_second_event(event: &'static str, bug: Planted) -> Planted {
 
 const fn with_bgp(event: &'static str, bug: Planted) -> Planted {
     Planted { bgp: true, ..with_second_event(event, bug) }
+}
+
+const fn with_forwarded_probes(event: &'static str, bug: Planted) -> Planted {
+    Planted { forwarded: true, ..with_second_event(event, bug) }
 }
 
 pub const PLANTED: &[Planted] = &[
@@ -591,6 +596,24 @@ pub const PLANTED: &[Planted] = &[
             "a planned move stays although the counters show that its traffic has stopped",
             &[Guard(Bug::CountersIgnored)],
             80,
+        ),
+    ),
+    with_forwarded_probes(
+        "partial-on-standby",
+        bug(
+            "forwarded-probes-ignored",
+            "a drain moves routes to a gateway that drops their probes",
+            &[Guard(Bug::ForwardedProbesIgnored)],
+            40,
+        ),
+    ),
+    with_forwarded_probes(
+        "site-host-dead",
+        bug(
+            "dead-host-moves-routes",
+            "a route fails over because its probed host has died",
+            &[Guard(Bug::DeadHostMovesRoutes)],
+            40,
         ),
     ),
     with_second_event(

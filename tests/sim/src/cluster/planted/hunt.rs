@@ -92,7 +92,8 @@ fn shape_for(bug: &'static Planted, shape: &Shape) -> Shape {
         nodes,
         address: bug.address || shape.address,
         drawn: bug.drawn || shape.drawn,
-        everyday: needs_everyday || bug.bgp || shape.everyday,
+        everyday: needs_everyday || bug.bgp || bug.forwarded || shape.everyday,
+        forwarded: bug.forwarded || shape.forwarded,
         bgp: bug.bgp || shape.bgp,
         calm_h: bug.calm_h.max(shape.calm_h),
         ..shape.clone()

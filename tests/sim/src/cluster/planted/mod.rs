@@ -34,6 +34,8 @@ pub struct Planted {
     pub drawn: bool,
     /// It needs a site with BGP.
     pub bgp: bool,
+    /// It needs forwarded probes.
+    pub forwarded: bool,
 }
 
 /// A place where a bug is planted.

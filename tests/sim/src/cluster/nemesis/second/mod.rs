@@ -11,6 +11,7 @@ pub(super) mod leaders;
 pub(super) mod lines;
 pub(super) mod maintenance;
 pub(super) mod outages;
+pub(super) mod partial;
 pub(super) mod restarts;
 pub(super) mod tags;
 pub(super) mod trials;

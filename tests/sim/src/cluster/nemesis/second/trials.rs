@@ -176,7 +176,7 @@ impl Scene {
     }
 
     /// Where each move of a route has led since this time, and why.
-    fn moves_since(&self, route: &Route, began_ms: u64) -> Vec<(PathId, Cause)> {
+    pub(super) fn moves_since(&self, route: &Route, began_ms: u64) -> Vec<(PathId, Cause)> {
         self.sim.trace.with(|record| {
             let later = record.accepted.values().filter(|it| it.at_ms >= began_ms);
             let moves = later.filter_map(|it| match &it.action {
