@@ -109,6 +109,7 @@ FORMS["quick-start"] = [
     setting_up.gateways_are_ready_for_detours,
     quick_start.cut_line_fails_over,
     quick_start.routers_get_bfd_and_restarts_are_turned_on,
+    quick_start.gateway_that_drops_new_connections_is_left_and_refused,
     failures.benchmark_of_a_cut_line_there_and_back,
     quick_start.nodes_start_eleven_years_later,
     quick_start.cut_line_fails_over,

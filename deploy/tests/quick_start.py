@@ -111,6 +111,20 @@ def routers_get_bfd_and_restarts_are_turned_on(site: Installation):
     expect("missing", missing(site), [])
 
 
+def gateway_that_drops_new_connections_is_left_and_refused(site: Installation):
+    gateway = site.systems["gateway-1"]
+    began = time.monotonic()
+    gateway.inside("nft", "table ip fault { chain forward { type filter hook forward priority 0; tcp flags syn drop; }; }")
+    until(30, lambda: site.target() == site.nodes["gateway-2"]["private"])
+    site.notes.append(f"the route has left after {time.monotonic() - began:.1f} s")
+
+    said = type_in(site, "laptop", "! arbiterctl switchover private-1 tunnel-1 --yes --wait")
+    expect_words(said, "the gateway of tunnel-1 drops TCP SYN probes")
+
+    gateway.inside("nft", "delete table ip fault")
+    site.all_is_at_home()
+
+
 def nodes_start_eleven_years_later(site: Installation):
     """Containers share the kernel's wall clock, so a library gives the programs another one."""
     [library] = Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")

@@ -238,7 +238,7 @@ impl<'a> AnnouncementInputs<'a> {
     /// The node on the gateway of a path, if its report is fresh.
     fn heard_node(&self, path: &PathId) -> Option<NodeId> {
         let policy = &self.state.policy;
-        let node = policy.gateway(policy.path(path)?.gateway.as_ref()?)?.node;
+        let node = policy.node_of_path(path)?;
         (verdict::freshness(policy, self.evidence, node) == Freshness::Fresh).then_some(node)
     }
 }

@@ -2,10 +2,9 @@
 
 use super::found::Found;
 use anyhow::ensure;
-use arbiter_core::destination::Destination;
 use arbiter_core::policy::Bgp;
 use arbiter_core::route_table::Source;
-use arbiter_ec2::{VpcSubnet, VpcTable};
+use arbiter_ec2::VpcTable;
 use std::collections::BTreeSet;
 
 #[derive(Debug, Clone, Copy)]
@@ -16,12 +15,7 @@ pub struct AsNumbers {
 
 /// # Errors
 /// The gateways have no tunnels of their own.
-pub(super) fn add(
-    found: &mut Found,
-    numbers: AsNumbers,
-    tables: &[VpcTable],
-    subnets: &[VpcSubnet],
-) -> anyhow::Result<()> {
+pub(super) fn add(found: &mut Found, numbers: AsNumbers, tables: &[VpcTable]) -> anyhow::Result<()> {
     ensure!(
         !found.is_nat && found.address.is_none(),
         "BGP needs a tunnel from each gateway: leave out `--asn` and `--peer-asn`"
@@ -37,12 +31,6 @@ pub(super) fn add(
         secret: None,
     });
 
-    for route in &mut found.routes {
-        let own = subnets
-            .iter()
-            .filter(|subnet| subnet.table_among(tables).is_some_and(|table| table.id == route.table));
-        route.networks = own.filter_map(|subnet| Destination::of_ipv4(subnet.network)).collect();
-    }
     found.assumed.push(
         "the host that each gateway pings is its BGP neighbour, at the far end of the tunnel".to_owned(),
     );

@@ -4,7 +4,6 @@
 //! rest of the file is valid.
 
 use super::found::{Found, Gateway, Route, SharedAddress, Witness};
-use arbiter_core::destination::Destination;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::policy::{AddressId, Bgp};
 use arbiter_core::words::name_list;
@@ -90,22 +89,20 @@ pub(super) fn cluster_toml(found: &Found) -> String {
     gateways().for_each(|(i, gateway)| text += &probes(found, gateway, &path(found, i)));
     text.extend(found.witness.iter().filter(|witness| witness.is_restartable).map(probe_of_witness));
     text.extend(found.bgp.iter().map(bgp));
+    if !found.site_hosts.is_empty() {
+        text += &format!("\n[forwarded_probes]\nhosts = {}\n", list(&found.site_hosts));
+    }
     text += &further_sites(found);
     text += if found.replaces_scripts { NO_RESTARTS } else { "" };
     text + TLS
 }
 
 fn bgp(bgp: &Bgp) -> String {
-    format!(
-        "\n[bgp]\nasn = {}\npeer_asn = {}\nnetworks = {}\n",
-        bgp.asn,
-        bgp.peer_asn,
-        networks(&bgp.networks)
-    )
+    format!("\n[bgp]\nasn = {}\npeer_asn = {}\nnetworks = {}\n", bgp.asn, bgp.peer_asn, list(&bgp.networks))
 }
 
-fn networks(networks: &[Destination]) -> String {
-    let quoted: Vec<String> = networks.iter().map(|network| quoted(&network.to_string())).collect();
+fn list(values: &[impl ToString]) -> String {
+    let quoted: Vec<String> = values.iter().map(|value| quoted(&value.to_string())).collect();
     format!("[{}]", quoted.join(", "))
 }
 
@@ -246,7 +243,7 @@ fn route(found: &Found, route: &Route) -> String {
 /// How to fill in `subnets`, if the site must tell them apart. Reading their networks needs a permission that no node has.
 fn subnets(found: &Found, route: &Route) -> String {
     if !route.networks.is_empty() {
-        return format!("subnets = {}\n", networks(&route.networks));
+        return format!("subnets = {}\n", list(&route.networks));
     }
 
     let has_one_home = found.routes.iter().all(|other| other.home == route.home);

@@ -16,6 +16,7 @@ mod gateways;
 mod new_witness;
 mod output;
 mod scripts;
+mod subnets;
 #[cfg(test)]
 mod tests;
 mod wanted;
@@ -29,6 +30,7 @@ use arbiter_ec2::{Ec2, Settings};
 use found::{Found, Witness};
 use scripts::Script;
 use std::io::Write;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use wanted::{Wanted, WantedWitness};
 
@@ -47,6 +49,8 @@ pub struct Request {
     /// The monitor scripts whose settings are used.
     pub scripts: Vec<PathBuf>,
     pub bgp: Option<AsNumbers>,
+    /// The hosts for forwarded probes. Without any, there are none.
+    pub site_hosts: Vec<Ipv4Addr>,
     /// The new file.
     pub out: Option<PathBuf>,
 }
@@ -114,11 +118,20 @@ async fn look(wanted: &Wanted, request: &Request) -> anyhow::Result<Found> {
     let mut found = found::describe(&tables, &interfaces, &instances, chosen, wanted);
     address::add(&mut found, &interfaces, request.address.as_deref())?;
     if let Some(numbers) = request.bgp {
+        bgp::add(&mut found, numbers, &tables)?;
+    }
+
+    found.site_hosts.clone_from(&request.site_hosts);
+    ensure!(
+        found.site_hosts.is_empty() || !found.is_nat && found.address.is_none(),
+        "forwarded probes need a tunnel from each gateway: leave out `--site-host`"
+    );
+    if found.bgp.is_some() || !found.site_hosts.is_empty() {
         let subnets = ec2
             .subnets_in(&vpc)
             .await
-            .map_err(|why| anyhow::anyhow!("can't read the subnets for BGP: {why}"))?;
-        bgp::add(&mut found, numbers, &tables, &subnets)?;
+            .map_err(|why| anyhow::anyhow!("can't read the subnets of the routes: {why}"))?;
+        subnets::add(&mut found, &tables, &subnets);
     }
 
     let is_missing =

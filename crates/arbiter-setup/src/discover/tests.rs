@@ -573,7 +573,8 @@ fn with_two_as_numbers_each_route_announces_the_subnets_of_its_table() {
         .iter_mut()
         .zip(1..)
         .for_each(|(gateway, n)| gateway.far_end = Some([169, 254, n, 1].into()));
-    bgp::add(&mut found, AsNumbers { gateways: 64_512, routers: 65_000 }, &seen.tables, &subnets).unwrap();
+    bgp::add(&mut found, AsNumbers { gateways: 64_512, routers: 65_000 }, &seen.tables).unwrap();
+    super::subnets::add(&mut found, &seen.tables, &subnets);
 
     let policy = load(&cluster_toml(&found)).unwrap().config.policy;
     let announced = policy.routes.iter().map(|route| policy.announced_subnets(route));

@@ -104,6 +104,10 @@ pub fn join(options: &JoinOptions, file: &Path, out: &mut dyn Write) -> anyhow::
             "warning: this gateway speaks no BGP yet: {error:#}. Then run `sudo systemctl enable --now arbiterd-bgp`"
         )?;
     }
+    let injects = config.policy.forwarded_probes.is_some() && !config.policy.is_witness(config.local.id);
+    if injects && let Err(error) = service::start_injection() {
+        writeln!(out, "warning: this gateway sends no forwarded probes yet: {error:#}")?;
+    }
     service::start(&folder)?;
     writeln!(out, "{}", runtime.block_on(standing::wait_for(&config, options.patience))?)?;
     Ok(())

@@ -36,6 +36,10 @@ pub(super) fn start_bgp() -> anyhow::Result<()> {
     run(Command::new("systemctl").args(["enable", "--now", "arbiterd-bgp"]))
 }
 
+pub(super) fn start_injection() -> anyhow::Result<()> {
+    run(Command::new("systemctl").args(["enable", "--now", "arbiterd-inject"]))
+}
+
 pub(super) fn run(command: &mut Command) -> anyhow::Result<()> {
     let program = command.get_program().display().to_string();
     let output = command.output().with_context(|| format!("can't run {program}"))?;
