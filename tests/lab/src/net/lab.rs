@@ -306,6 +306,9 @@ impl Lab {
         if self.settings.detours {
             detour::prepare(host, machine).await?;
         }
+        if self.settings.day.is_some() {
+            super::injection::prepare(host, machine).await?;
+        }
         if self.settings.site.shares_address() {
             shared_address::prepare(host, machine, self.settings.site).await?;
         }

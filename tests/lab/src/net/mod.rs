@@ -25,6 +25,7 @@ mod detour;
 mod exec;
 mod faults;
 mod holders;
+mod injection;
 mod lab;
 mod line;
 mod links;

@@ -1,8 +1,8 @@
-//! The policy that the stack writes with its default parameters, with the lab's names and addresses. No time is shortened.
+//! The policy that the stack writes with its default parameters, with forwarded probes, and with the lab's names and addresses. No time is shortened.
 
 use super::Day;
 use crate::net::topology::{SIDES, SITE_NET, Side, VPC_NET};
-use crate::net::{bgp, cluster, detour, scenarios};
+use crate::net::{bgp, cluster, detour, injection, scenarios};
 use crate::reference::{GATEWAYS, Gateway, Node};
 use crate::world::example_sections;
 
@@ -26,7 +26,7 @@ impl Day {
         }
         text.extend(self.column.is_bgp().then_some(bgp::SECTION));
 
-        text + detour::SECTION + &scenarios::section()
+        text + injection::SECTION + detour::SECTION + &scenarios::section()
     }
 }
 
