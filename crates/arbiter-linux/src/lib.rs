@@ -34,7 +34,7 @@ mod withdraw;
 
 pub use detour::{
     DETOURS_TABLE, DetourHost, DetourRoutes, DetourTask, Link, ThisHost, check_link, check_own_tunnels,
-    guard_detours, masquerades, ping_over_link, present_detours, routed_within, set_detours,
+    guard_detours, masquerades, present_detours, routed_within, set_detours,
 };
 pub use fence::{Fence, FenceError};
 pub use host_routes::{AppliedRoute, HostRoutes, SetRouteError};

@@ -1,19 +1,18 @@
 //! Counts what the tunnels of this node's gateway carry, for its reports.
 
 use crate::forwarded::Tally;
-use crate::replies::{OthersProbes, ReplyMeter};
+use crate::usage::{READ_EVERY_MS, Reading, UsageMeter};
 use crate::{Interfaces, TrafficMeter, TrafficSource};
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::{Counted, Prober};
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
-use arbiter_core::line::{Carried, Passage, PassageMeter, Reading};
+use arbiter_core::line::Carried;
 use arbiter_core::policy::{Policy, Probe, ProbeKind, Subject};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::report::Carries;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
-use futures::TryFutureExt as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,40 +22,28 @@ use tokio::time::sleep;
 /// The rates are means of this time. The kernel is asked as often which interfaces the tunnels have.
 const RATES_EVERY_MS: u64 = 5_000;
 
-/// So many packets of a probe can be under way, or be counted between two readings: a burst of a round trip.
-const UNDER_WAY: u64 = 10;
-
-/// Nothing counts the packets of a BGP session. In each direction it has so many in a minute at rest, and so many for a move.
-const BGP_AT_REST: u64 = 20;
+/// Nothing counts the packets of a BGP session. It sends so many for a move.
 const BGP_FOR_MOVE: u64 = 4;
-
-/// A reading that comes so long after the last one follows a stall. They are due each second.
-const STALL_MS: u64 = 3_000;
 
 /// A tunnel and its counters.
 #[derive(Debug, Default)]
 struct Tunnel {
     meter: TrafficMeter,
     newest: Option<(MonoMs, Carried)>,
-    replies: ReplyMeter,
     rates: Option<Carries>,
-    passage: PassageMeter,
-    /// The time of the last reading, and how many probes had a count then.
-    last_read: Option<(MonoMs, usize)>,
+    usage: UsageMeter,
 }
 
-/// Sends the rates to the control loop, until the node ends. `has_link`: the gateways have the link for detours.
+/// Sends the rates to the control loop, until the node ends.
 pub async fn count(
     me: NodeId,
-    has_link: bool,
     tally: Tally,
     control: Control,
     prober: Arc<dyn Prober>,
     clock: Arc<dyn Clock>,
     states: watch::Receiver<Arc<ClusterState>>,
 ) {
-    let mut counting =
-        Counting { me, has_link, tally, control, prober, clock, states, tunnels: BTreeMap::new() };
+    let mut counting = Counting { tally, control, prober, clock, states, tunnels: BTreeMap::new() };
     while counting.states.has_changed().is_ok() {
         let policy = Arc::clone(&counting.states.borrow().policy);
         let interfaces = Interfaces::read();
@@ -77,8 +64,6 @@ pub async fn count(
 type Sources<'a> = BTreeMap<TrafficSource, (Vec<&'a PathId>, Vec<&'a Probe>)>;
 
 struct Counting {
-    me: NodeId,
-    has_link: bool,
     tally: Tally,
     control: Control,
     prober: Arc<dyn Prober>,
@@ -94,32 +79,23 @@ impl Counting {
         for (source, (paths, probes)) in sources {
             let tunnel = self.tunnels.entry(source.clone()).or_default();
             let Some(total) = tunnel.meter.read(source).await else { continue };
-            let (states, now) = (self.prober.snapshot(), self.clock.now());
-            let mut own = OwnPackets::of(probes, &states);
-            for [sent, received] in paths.iter().map(|path| self.tally.of(path)) {
-                own.total[0] += sent;
-                own.total[1] += received;
-            }
-            let reading = Reading {
-                packets: [total.sent.packets, total.received.packets],
-                own: own.total,
-                slack: own.lag,
-                is_withdrawn: probes.iter().any(|probe| states.get(&probe.id).is_some_and(|it| it.withdrawn)),
-            };
-
+            // The bytes of an interface that serves several paths belong to none of them.
+            let [path] = paths[..] else { continue };
+            let now = self.clock.now();
             if let Some(loads) = &mut loads {
-                let policy = Arc::clone(&self.states.borrow().policy);
-                let forwarded = OthersProbes::of(self.me, &policy, paths, self.has_link);
-                tunnel.replies.read(now, Reading { slack: own.slack, ..reading }, forwarded);
                 tunnel.rates = tunnel.carries(total, now);
-                if let [path] = paths[..] {
-                    loads.entry(path.clone()).or_insert(Counted::Totals(total.bytes()));
-                }
+                loads.entry(path.clone()).or_insert(Counted::Totals(total.bytes()));
             }
-            let passage = tunnel.read_passage(reading, own.probes, now);
-            traffic.extend(
-                tunnel.rates.into_iter().flat_map(|rates| booked(paths, Carries { passage, ..rates })),
-            );
+
+            let own = OwnPackets::of(probes, &self.prober.snapshot());
+            let reading = Reading {
+                at: now,
+                packets: total.sent.packets,
+                own: own.sent + self.tally.of(path),
+                slack: own.lag,
+            };
+            let is_used = tunnel.usage.is_used(reading);
+            traffic.extend(tunnel.rates.map(|rates| (path.clone(), Carries { is_used, ..rates })));
         }
 
         if let Some(loads) = loads {
@@ -128,15 +104,9 @@ impl Counting {
         self.control.report_traffic(traffic);
     }
 
-    /// Waits for the next reading, and returns its time. A trial that begins meanwhile needs one at once.
-    async fn rest(&mut self, is_idle: bool) -> MonoMs {
-        let has_open_trial = self.states.borrow().has_open_trial();
-        let every_ms = if is_idle { RATES_EVERY_MS } else { PassageMeter::every_ms(has_open_trial) };
-        tokio::select! {
-            biased;
-            Ok(()) = self.states.wait_for(|state| state.has_open_trial()).map_ok(drop), if !has_open_trial && !is_idle => {}
-            () = sleep(Duration::from_millis(every_ms)) => {}
-        }
+    /// Waits for the next reading, and returns its time.
+    async fn rest(&self, is_idle: bool) -> MonoMs {
+        sleep(Duration::from_millis(if is_idle { RATES_EVERY_MS } else { READ_EVERY_MS })).await;
         self.clock.now()
     }
 }
@@ -169,15 +139,6 @@ fn by_source<'a>(paths: BTreeMap<&'a PathId, Vec<&'a Probe>>, interfaces: &Inter
     counted
 }
 
-/// The bytes of an interface that serves several paths belong to none of them. But if nothing returns through it, that holds for all.
-fn booked(paths: &[&PathId], carries: Carries) -> Vec<(PathId, Carries)> {
-    let each = match paths {
-        [_] => Some(carries),
-        _ => carries.unanswered.then(|| Carries { unanswered: true, ..Carries::default() }),
-    };
-    paths.iter().filter_map(|path| Some(((*path).clone(), each?))).collect()
-}
-
 /// The probes that this node sends through its gateway's tunnels.
 pub(crate) fn probes_of_own_paths(me: NodeId, policy: &Policy) -> BTreeMap<&PathId, Vec<&Probe>> {
     let gateway = policy.gateway_of_node(me).map(|gateway| &gateway.id);
@@ -193,57 +154,33 @@ pub(crate) fn probes_of_own_paths(me: NodeId, policy: &Policy) -> BTreeMap<&Path
 /// The packets of this node's probes.
 #[derive(Debug, Clone, Copy, Default)]
 struct OwnPackets {
-    /// All that they have sent and received.
-    total: [u64; 2],
-    /// By how many packets this may differ from the tunnel's counters.
-    slack: u64,
-    /// The part of this that is usual: the speaker tells its count four times a second.
+    sent: u64,
+    /// By how many packets this may be behind the tunnel's counter: the BFD speaker tells its count four times a second.
     lag: u64,
-    /// How many probes have a count.
-    probes: usize,
 }
 
 impl OwnPackets {
     fn of(probes: &[&Probe], states: &BTreeMap<ProbeId, ProbeStatus>) -> Self {
         let mut own = Self::default();
         if probes.iter().any(|probe| probe.kind.is_bgp()) {
-            (own.slack, own.lag) = (BGP_AT_REST, BGP_FOR_MOVE);
+            own.lag = BGP_FOR_MOVE;
         }
 
         for probe in probes.iter().filter(|probe| probe.kind.sends_packets()) {
             let [sent, received] = states.get(&probe.id).map_or([0; 2], |status| status.packets);
-            let per_second = 1_000 / probe.interval_ms.max(1);
             match probe.kind {
-                // A session sends a third more than its interval says.
-                ProbeKind::Bfd => {
-                    own.slack += 2 * per_second;
-                    own.lag += per_second / 2;
-                }
+                ProbeKind::Bfd => own.lag += 500 / probe.interval_ms.max(1),
                 // After the answer, it completes the handshake and resets the connection.
-                ProbeKind::Tcp { .. } => own.total[0] += 2 * received,
+                ProbeKind::Tcp { .. } => own.sent += 2 * received,
                 _ => {}
             }
-            own.total[0] += sent;
-            own.total[1] += received;
-            own.slack += UNDER_WAY;
-            own.probes += usize::from(sent > 0);
+            own.sent += sent;
         }
         own
     }
 }
 
 impl Tunnel {
-    /// The BFD speaker goes on counting while this process stands still or has lost its connection. That count then jumps, and would hide
-    /// the traffic of a whole window. So the window begins anew after it.
-    fn read_passage(&mut self, reading: Reading, probes: usize, now: MonoMs) -> Option<Passage> {
-        let last_read = self.last_read.replace((now, probes));
-        if last_read.is_some_and(|(at, known)| known != probes || now.since_ms(at) >= STALL_MS) {
-            self.passage = PassageMeter::default();
-            return None;
-        }
-        self.passage.read(now, reading)
-    }
-
     /// The rates since the last count. `None` the first time.
     fn carries(&mut self, total: Carried, now: MonoMs) -> Option<Carries> {
         let (before, old) = self.newest.replace((now, total))?;
@@ -252,9 +189,7 @@ impl Tunnel {
         Some(Carries {
             received: rate(total.received.bytes, old.received.bytes),
             sent: rate(total.sent.bytes, old.sent.bytes),
-            unanswered: self.replies.is_unanswered(),
-            receives: self.replies.receives(),
-            passage: None,
+            is_used: false,
             received_total: total.received.bytes,
             sent_total: total.sent.bytes,
         })
@@ -286,30 +221,7 @@ mod tests {
         assert_eq!(probes.len(), 2);
         let own_paths = probes_of_own_paths(NodeId(1), &policy);
         assert_eq!(by_own_interface(&own_paths, &Interfaces::read()), BTreeMap::new());
-        let carries = Carries { sent: 7, ..Carries::default() };
-        assert_eq!(booked(paths, carries), []);
-        assert_eq!(booked(paths, Carries { unanswered: true, ..carries }).len(), 2);
-    }
-
-    #[test]
-    fn the_count_that_a_speaker_tells_after_a_stall_hides_no_traffic() {
-        // The session and the subnets each have a packet in 20 ms. The node stands still from 60 s to 66 s.
-        let told_ms: [fn(u64) -> u64; 2] = [
-            |now_ms| if now_ms == 66_000 { 60_000 } else { now_ms },
-            |now_ms| if (66_000..66_600).contains(&now_ms) { 0 } else { now_ms },
-        ];
-        for told_ms in told_ms {
-            let mut tunnel = Tunnel::default();
-            let mut passage = None;
-
-            for now_ms in (50_000..=60_000).step_by(200).chain((66_000..70_000).step_by(200)) {
-                let own = told_ms(now_ms) / 20;
-                let reading = Reading { packets: [now_ms / 10; 2], own: [own; 2], ..Reading::default() };
-                passage = tunnel.read_passage(reading, usize::from(own > 0), MonoMs(now_ms));
-                assert!(passage.is_none_or(|passage| passage.sent == 90), "at {now_ms} ms: {passage:?}");
-            }
-            assert!(passage.is_some());
-        }
+        assert_eq!(paths.len(), 2);
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Converts reports between gRPC messages and the types of `arbiter-core`.
 
+mod connections;
 mod forwarded;
 
 use crate::v1;
@@ -9,7 +10,7 @@ use arbiter_core::destination::Destination;
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::follow::{FollowedRoute, Heard};
 use arbiter_core::ids::{ClusterId, Epoch, LogIndex, NodeId, PathId, ProbeId, RouteId, Term};
-use arbiter_core::line::{LOSSES_KEPT, LineQuality, Losses, Passage, Spell};
+use arbiter_core::line::{LOSSES_KEPT, LineQuality, Losses, Spell};
 use arbiter_core::policy::FOLLOWING_ROUTES_MAX;
 use arbiter_core::report::{
     Carries, Denied, Detour, Detours, Echo, LogEnd, Report, ReportBatch, ReportedProbe,
@@ -124,6 +125,7 @@ fn write_report(report: &Report) -> v1::Report {
             .map(|(path, answered)| v1::ForwardedPings { path: path.0.clone(), answered: *answered })
             .collect(),
         traffic: report.traffic.iter().map(write_traffic).collect(),
+        connections: connections::write(&report.connections),
         forwarded_probes: forwarded::write(&report.forwarded_probes),
     }
 }
@@ -180,22 +182,13 @@ fn read_line(line: &v1::MeasuredLine) -> LineQuality {
 }
 
 fn write_traffic((path, carries): (&PathId, &Carries)) -> v1::PathTraffic {
-    let Carries { received, sent, unanswered, receives, .. } = *carries;
-    let passage = carries.passage.map(|passage| {
-        let Passage { sent, received, sends_steadily, receives_steadily, is_one_way, withdrawn_ms } = passage;
-        v1::Passage { sent, received, sends_steadily, receives_steadily, is_one_way, withdrawn_ms }
-    });
-    v1::PathTraffic { path: path.0.clone(), received, sent, unanswered, receives, passage }
+    let Carries { received, sent, is_used, .. } = *carries;
+    v1::PathTraffic { path: path.0.clone(), received, sent, is_used }
 }
 
 fn read_traffic(traffic: v1::PathTraffic) -> (PathId, Carries) {
-    let v1::PathTraffic { path, received, sent, unanswered, receives, passage } = traffic;
-    let passage = passage.map(|passage| {
-        let v1::Passage { sent, received, sends_steadily, receives_steadily, is_one_way, withdrawn_ms } =
-            passage;
-        Passage { sent, received, sends_steadily, receives_steadily, is_one_way, withdrawn_ms }
-    });
-    (PathId(path), Carries { received, sent, unanswered, receives, passage, ..Carries::default() })
+    let v1::PathTraffic { path, received, sent, is_used } = traffic;
+    (PathId(path), Carries { received, sent, is_used, ..Carries::default() })
 }
 
 /// Only a complete list is written.
@@ -316,6 +309,8 @@ fn read_report(report: v1::Report) -> Result<Report, BadBatch> {
             forwarded: report.forwarded.into_iter().map(|it| (PathId(it.path), it.answered)).collect(),
         },
         traffic: report.traffic.into_iter().map(read_traffic).collect(),
+        connections: connections::read(report.connections.unwrap_or_default())
+            .ok_or(BadBatch::Malformed("the connection attempts have a wrong address, or are too many"))?,
         forwarded_probes: forwarded::read(report.forwarded_probes.unwrap_or_default())
             .ok_or(BadBatch::Malformed("the results of forwarded probes are incomplete, or too many"))?,
         probes: report.probes.into_iter().map(probe).collect(),
@@ -414,22 +409,7 @@ mod tests {
         let followed = FollowedRoute { path: "tunnel-1".into(), epoch: Epoch(7), index: LogIndex(9) };
         let routes = BTreeMap::from([("private-1".into(), followed)]);
         let heard = Heard { cluster: "cloud".into(), from: "witness".to_owned(), age_ms: 20, routes };
-        let passage = Some(Passage {
-            sent: 40,
-            received: 30,
-            sends_steadily: true,
-            receives_steadily: false,
-            is_one_way: true,
-            withdrawn_ms: Some(900),
-        });
-        let carries = Carries {
-            received: 70,
-            sent: 80,
-            unanswered: true,
-            receives: true,
-            passage,
-            ..Carries::default()
-        };
+        let carries = Carries { received: 70, sent: 80, is_used: true, ..Carries::default() };
         let report = Report {
             node: NodeId(2),
             boot: 9,
@@ -466,6 +446,7 @@ mod tests {
             },
             traffic: BTreeMap::from([("tunnel-1".into(), carries)]),
             forwarded_probes: forwarded::example(),
+            connections: connections::example(),
         };
         ReportBatch { own: report.clone(), relayed: vec![Report { node: NodeId(3), leader: None, ..report }] }
     }

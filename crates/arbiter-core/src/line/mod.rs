@@ -10,7 +10,6 @@ mod facts;
 mod load;
 mod meter;
 mod pace;
-mod passage;
 mod sequential;
 mod strain;
 
@@ -25,4 +24,3 @@ pub use carried::{Carried, Count};
 pub use facts::{LOSSES_KEPT, LineQuality, Losses, Spell};
 pub use load::{Counters, Silence};
 pub use meter::Meter;
-pub use passage::{Passage, PassageMeter, Reading, STEADY_PACKETS};

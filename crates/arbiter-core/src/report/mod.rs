@@ -12,12 +12,13 @@ mod report_table;
 pub use report_table::{Change, ReportTable};
 
 use crate::command::Notice;
+use crate::connections::Sample;
 use crate::destination::Destination;
 use crate::evidence::{Ending, Verdict};
 use crate::follow::Heard;
 use crate::forwarded;
 use crate::ids::{GatewayId, LogIndex, NodeId, PathId, ProbeId, Term};
-use crate::line::{LineQuality, Passage};
+use crate::line::LineQuality;
 use crate::time::{MonoMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -167,6 +168,8 @@ pub struct Report {
     pub traffic: BTreeMap<PathId, Carries>,
     #[serde(default)]
     pub forwarded_probes: forwarded::Results,
+    #[serde(default)]
+    pub connections: Sample<MonoMs>,
 }
 
 /// What a tunnel carries now, in bytes per second.
@@ -176,14 +179,9 @@ pub struct Carries {
     pub received: u64,
     /// To the far end.
     pub sent: u64,
-    /// For some minutes, packets were sent, and nothing but answers to probes came back.
-    pub unanswered: bool,
-    /// In the last minute, more than answers to probes came from the far end.
+    /// Users' packets have entered it in the last seconds.
     #[serde(default)]
-    pub receives: bool,
-    /// The forwarded packets of the last moment. They decide trials.
-    #[serde(default)]
-    pub passage: Option<Passage>,
+    pub is_used: bool,
     /// The bytes since the start of the sender's process. Only the sender knows them: they are not sent.
     pub received_total: u64,
     pub sent_total: u64,

@@ -325,18 +325,22 @@ impl ReportTable {
                     },
                 )
             });
+            let age_ms = self.silent_ms(report.node, now);
             NodeFacts {
-                age_ms: self.silent_ms(report.node, now),
+                age_ms,
                 heard_for_ms: self.heard_for_ms(report.node, now),
                 ending: report.ending,
                 probes: probes.collect(),
-                passages: report
+                passages: BTreeMap::new(),
+                used_paths: report
                     .traffic
                     .iter()
-                    .filter_map(|(id, it)| Some((id.clone(), it.passage?)))
+                    .filter(|(_, carries)| carries.is_used)
+                    .map(|(id, _)| id.clone())
                     .collect(),
+                connections: report.connections.ages_at(report.stamp.plus_ms(age_ms.unwrap_or(0))),
                 forwarded_probes: report.forwarded_probes.facts_at(report.stamp),
-                forwarded: report.detour.forwarded.clone(),
+                link_pings: report.detour.forwarded.clone(),
                 detours: report.detour.through.clone(),
             }
         };
@@ -356,6 +360,7 @@ fn differs(old: &Report, new: &Report) -> bool {
         || old.handing_over_to != new.handing_over_to
         || old.detour != new.detour
         || old.forwarded_probes.differs(&new.forwarded_probes)
+        || old.connections.differs(&new.connections)
         || old.is_slow() != new.is_slow()
         || old.heard.as_ref().map(|heard| &heard.routes) != new.heard.as_ref().map(|heard| &heard.routes)
         || old.probes.len() != new.probes.len()

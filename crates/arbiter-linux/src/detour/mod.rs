@@ -18,7 +18,7 @@ mod task;
 pub use guard::guard_detours;
 pub use host::{DetourHost, ThisHost};
 pub use parts::routed_within;
-pub use pings::{Link, ping_over_link};
+pub use pings::Link;
 pub use readiness::{check_link, check_own_tunnels};
 pub use routes::{DETOURS_TABLE, DetourRoutes, masquerades, present_detours, set_detours};
 pub use task::DetourTask;

@@ -96,14 +96,6 @@ fn is_settled(link: &ProbeStatus) -> bool {
     link.state == Verdict::Up && !link.doubtful && has_lasted
 }
 
-/// The ping that another gateway sends over the link into this path's tunnel.
-pub fn ping_over_link(policy: &Policy, path: &PathId) -> Option<Probe> {
-    let gateway = policy.path(path)?.gateway.as_ref()?;
-    let mut nodes = policy.gateways.iter().map(|other| other.node);
-    let sender = nodes.find(|node| policy.next_gateway(*node).is_some_and(|next| next.id == *gateway))?;
-    through(sender, policy, path)
-}
-
 /// The ping to the host that the path's own pings ask. The standby of an address has no tunnel.
 fn through(me: NodeId, policy: &Policy, path: &PathId) -> Option<Probe> {
     let is_ping =

@@ -16,7 +16,7 @@ use std::net::Ipv4Addr;
 pub(super) const MAGIC: u32 = 0x5241;
 
 /// The discard service. Hardly any host runs it, so a reset answers, and no connection stays half-open.
-const PORT: u16 = 9;
+pub(crate) const PORT: u16 = 9;
 
 /// The headers of IPv4 and ICMP.
 const PING_HEADERS: usize = 28;

@@ -41,16 +41,16 @@ enum Obstacle {
     Kernel(#[from] io::Error),
 }
 
-/// For each path, the packets of forwarded probes that its tunnel has sent and received. They are no users' traffic. Clones share it.
+/// For each path, the packets of forwarded probes that its tunnel has sent. They are no users' traffic. Clones share it.
 #[derive(Debug, Clone, Default)]
-pub struct Tally(Arc<Mutex<BTreeMap<PathId, [u64; 2]>>>);
+pub struct Tally(Arc<Mutex<BTreeMap<PathId, u64>>>);
 
 impl Tally {
-    fn counts(&self) -> MutexGuard<'_, BTreeMap<PathId, [u64; 2]>> {
+    fn counts(&self) -> MutexGuard<'_, BTreeMap<PathId, u64>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn of(&self, path: &PathId) -> [u64; 2] {
+    pub(crate) fn of(&self, path: &PathId) -> u64 {
         self.counts().get(path).copied().unwrap_or_default()
     }
 }
@@ -147,8 +147,8 @@ impl Open {
         };
         let is_on_uplink = seen.interface == self.links.uplink.ifindex();
         let tunnel = self.courses.iter().find(|(_, course)| course.tunnel == seen.interface);
-        if let Some((through, _)) = tunnel {
-            tally.counts().entry(through.path.clone()).or_default()[usize::from(!seen.is_outgoing)] += 1;
+        if let Some((through, _)) = tunnel.filter(|_| seen.is_outgoing) {
+            *tally.counts().entry(through.path.clone()).or_default() += 1;
         }
 
         let stages: &[Stage] = match (seen.what.is_reply, seen.is_outgoing) {

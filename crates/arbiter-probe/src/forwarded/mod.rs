@@ -5,5 +5,6 @@ mod host;
 mod tap;
 mod task;
 
+pub(crate) use frames::PORT;
 pub use host::{HostWire, Tally};
 pub use task::{ForwardedTask, Wire};

@@ -1,28 +1,20 @@
 //! The packet sockets of forwarded probes: one injects them, and one sees them on all interfaces.
 
 use super::frames::{MAGIC, Recognised, recognise};
+use crate::packet_filter::{self, HEADERS_BYTES, READ_MAX, jump, statement};
 use nix::errno::Errno;
 use nix::libc::{
-    BPF_ABS, BPF_B, BPF_H, BPF_IND, BPF_JEQ, BPF_JMP, BPF_JSET, BPF_LD, BPF_LDX, BPF_MSH, BPF_RET, ETH_P_ALL,
-    ETH_P_IP, IPPROTO_ICMP, IPPROTO_TCP, PACKET_OUTGOING, SKF_AD_OFF, SKF_AD_PROTOCOL,
+    BPF_ABS, BPF_B, BPF_H, BPF_IND, BPF_JEQ, BPF_JSET, BPF_LD, BPF_LDX, BPF_MSH, BPF_RET, ETH_P_IP,
+    IPPROTO_ICMP, IPPROTO_TCP, PACKET_OUTGOING, SKF_AD_OFF, SKF_AD_PROTOCOL,
 };
 use nix::sys::socket::{LinkAddr, MsgFlags, recvfrom, sendto};
-use socket2::{Domain, Protocol, SockFilter, Socket, Type};
+use socket2::{Domain, SockFilter, Socket, Type};
 use std::io;
 use std::os::fd::AsRawFd;
 
-/// The longest headers of IPv4 and TCP. No more of a packet is copied.
-const HEADERS_BYTES: usize = 120;
-
-/// The most packets of one reading: more than the buffer holds. So a flood of look-alikes can't keep the node busy.
-const READ_MAX: usize = 1_024;
-
-/// Room for the replies of many tunnels. `net.core.rmem_max` may allow less.
-const BUFFER_BYTES: usize = 512 * 1_024;
-
 const SYN_OR_RST: u32 = 0x06;
 
-/// Accepts only pings, SYNs and resets with a cookie. Each jump names how many instructions it skips if it is true, and if it is false.
+/// Accepts only pings, SYNs and resets with a cookie.
 const FILTER: [SockFilter; 14] = [
     statement(BPF_LD | BPF_H | BPF_ABS, (SKF_AD_OFF + SKF_AD_PROTOCOL) as u32),
     jump(BPF_JEQ, ETH_P_IP as u32, 0, 10),
@@ -43,14 +35,6 @@ const FILTER: [SockFilter; 14] = [
     statement(BPF_RET, HEADERS_BYTES as u32),
 ];
 
-const fn statement(code: u32, value: u32) -> SockFilter {
-    SockFilter::new(code as u16, 0, 0, value)
-}
-
-const fn jump(test: u32, value: u32, if_true: u8, if_false: u8) -> SockFilter {
-    SockFilter::new((BPF_JMP | test) as u16, if_true, if_false, value)
-}
-
 pub(super) struct Seen {
     pub what: Recognised,
     /// The index of the interface.
@@ -66,13 +50,7 @@ pub(super) struct Tap {
 impl Tap {
     pub fn open() -> io::Result<Self> {
         let injecting = Socket::new(Domain::PACKET, Type::RAW.nonblocking(), None)?;
-
-        // Only a socket for all protocols sees the packets that leave.
-        let all = Protocol::from(i32::from((ETH_P_ALL as u16).to_be()));
-        let watching = Socket::new(Domain::PACKET, Type::DGRAM.nonblocking(), Some(all))?;
-        watching.attach_filter(&FILTER)?;
-        watching.set_recv_buffer_size(BUFFER_BYTES)?;
-        Ok(Self { injecting, watching })
+        Ok(Self { injecting, watching: packet_filter::open(&FILTER)? })
     }
 
     pub fn inject(&self, frame: &[u8], interface: &LinkAddr) -> io::Result<()> {

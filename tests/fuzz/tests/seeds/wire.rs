@@ -38,6 +38,7 @@ fn report(node: u64) -> Report {
         node: NodeId(node),
         boot: 9,
         seq: 4,
+        connections: Default::default(),
         forwarded_probes: Default::default(),
         stamp: MonoMs(1_000),
         echoes: BTreeMap::from([(NodeId(1), Echo { boot: 5, stamp: MonoMs(1_500) })]),

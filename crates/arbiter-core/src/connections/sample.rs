@@ -1,0 +1,165 @@
+//! What a gateway has seen of connection attempts. The times `T` are readings of its clock in a report, and ages in the evidence.
+
+use crate::destination::Destination;
+use crate::policy::{Policy, Route};
+use crate::time::MonoMs;
+use serde::{Deserialize, Serialize};
+use std::cell::LazyCell;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+
+/// A client repeats its SYN after this time (RFC 6298). So an attempt without a reply counts as lost then.
+pub const RETRANSMITTED_MS: u64 = 1_000;
+
+/// An older attempt says nothing about the present. A client that keeps trying has shorter pauses.
+pub const RECENT_MS: u64 = 60_000;
+
+/// The samples of four gateways.
+pub const PAIRS_MAX: usize = 256;
+
+/// So many pairs of a destination are reported outside of trials: enough to show a failure. Each adds 40 bytes to ten reports a second.
+const REPORTED_AT_REST: usize = 4;
+
+/// A client and a service that has answered it. A firewall may treat any other pair differently.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Pair {
+    pub client: IpAddr,
+    pub server: SocketAddr,
+}
+
+impl Pair {
+    /// The most specific one that contains the server.
+    pub(crate) fn destination<'a>(&self, all: &'a BTreeSet<Destination>) -> Option<&'a Destination> {
+        let containing = all.iter().filter(|destination| destination.contains(self.server.ip()));
+        containing.max_by_key(|destination| destination.prefix_len())
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record<T> {
+    pub pair: Pair,
+    /// When a SYN last entered this gateway.
+    pub attempted: Option<T>,
+    /// When a SYN-ACK last left it.
+    pub answered: Option<T>,
+    /// The attempts since then. Another gateway may have delivered their replies.
+    pub lost: Option<Lost<T>>,
+    /// A SYN was seen leaving. A policy-based tunnel never shows that.
+    pub was_forwarded: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lost<T> {
+    pub first: T,
+    pub last: T,
+    /// The last one has left the gateway.
+    pub was_forwarded: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sample<T> {
+    /// The gateway would have recorded each reply to a pair that another one reports.
+    pub sees_all: bool,
+    pub records: Vec<Record<T>>,
+}
+
+impl Record<MonoMs> {
+    pub(super) fn last_seen(&self) -> MonoMs {
+        self.attempted.max(self.answered).unwrap_or_default()
+    }
+
+    /// Whether attempts lack their replies here, or replies their attempts. The other gateways can tell why.
+    fn is_one_sided(&self) -> bool {
+        let lacks_attempt =
+            |answered: MonoMs| self.attempted.is_none_or(|at| answered.since_ms(at) >= RECENT_MS);
+        self.lost.is_some() || self.answered.is_some_and(lacks_attempt)
+    }
+
+    fn ages_at(&self, now: MonoMs) -> Record<u64> {
+        let age_ms = |at: MonoMs| now.since_ms(at);
+        Record {
+            pair: self.pair,
+            attempted: self.attempted.map(age_ms),
+            answered: self.answered.map(age_ms),
+            lost: self.lost.map(|lost| Lost {
+                first: age_ms(lost.first),
+                last: age_ms(lost.last),
+                was_forwarded: lost.was_forwarded,
+            }),
+            was_forwarded: self.was_forwarded,
+        }
+    }
+}
+
+impl Sample<MonoMs> {
+    /// `now` is a reading of the gateway's clock.
+    pub fn ages_at(&self, now: MonoMs) -> Sample<u64> {
+        Sample {
+            sees_all: self.sees_all,
+            records: self.records.iter().map(|record| record.ages_at(now)).collect(),
+        }
+    }
+
+    /// The pairs that other gateways should follow, too.
+    pub fn answered_pairs(&self) -> impl Iterator<Item = Pair> {
+        self.records.iter().filter(|record| record.answered.is_some()).map(|record| record.pair)
+    }
+
+    /// The pairs about which this gateway needs the word of the others.
+    pub fn questions(&self, now: MonoMs) -> impl Iterator<Item = Pair> {
+        self.recent(now).filter(|record| record.is_one_sided()).map(|record| record.pair)
+    }
+
+    /// What is reported outside of trials: a few pairs with different servers, and those that other gateways ask about.
+    #[must_use]
+    pub fn summary(&self, policy: &Policy, mut asked: BTreeSet<Pair>, now: MonoMs) -> Self {
+        let mut recent: Vec<_> = self.recent(now).collect();
+        recent.sort_by_key(|record| Reverse((record.lost.is_some(), record.is_one_sided())));
+
+        // The questions about one destination must not crowd out those about another. Reading the routes takes time, so it waits for one.
+        let destinations: LazyCell<BTreeSet<Destination>, _> =
+            LazyCell::new(|| policy.vpc_routes().filter_map(Route::network).collect());
+        let mut reported: BTreeMap<Option<&Destination>, BTreeSet<IpAddr>> = BTreeMap::new();
+        for record in recent {
+            let in_question = record.is_one_sided().then(|| record.pair.destination(&destinations));
+            let servers = reported.entry(in_question.flatten()).or_default();
+            if servers.len() < REPORTED_AT_REST && servers.insert(record.pair.server.ip()) {
+                asked.insert(record.pair);
+            }
+        }
+
+        let records = self.records.iter().filter(|record| asked.contains(&record.pair));
+        Self { sees_all: self.sees_all, records: records.copied().collect() }
+    }
+
+    /// Whether a warning may begin or end.
+    pub fn differs(&self, other: &Self) -> bool {
+        self.losses().ne(other.losses())
+    }
+
+    fn losses(&self) -> impl Iterator<Item = Lost<MonoMs>> {
+        self.records.iter().filter_map(|record| record.lost)
+    }
+
+    fn recent(&self, now: MonoMs) -> impl Iterator<Item = &Record<MonoMs>> {
+        self.records.iter().filter(move |record| now.since_ms(record.last_seen()) < RECENT_MS)
+    }
+}
+
+impl Sample<u64> {
+    pub const fn is_empty(&self) -> bool {
+        self.records.is_empty()
+    }
+
+    pub(crate) fn has_recent_replies(&self) -> bool {
+        self.records.iter().filter_map(|record| record.answered).any(|age_ms| age_ms < RECENT_MS)
+    }
+
+    /// What the log stores: the newest loss.
+    pub(crate) fn logged(&self) -> Self {
+        let lost = self.records.iter().filter_map(|record| Some((record.lost?.last, *record)));
+        let newest = lost.min_by_key(|(age_ms, _)| *age_ms).map(|(_, record)| record);
+        Self { sees_all: false, records: Vec::from_iter(newest) }
+    }
+}

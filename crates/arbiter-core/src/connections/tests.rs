@@ -1,0 +1,108 @@
+use super::{Lost, Pair, RECENT_MS, Segment, Step, Tracker};
+use crate::fixture::policy;
+use crate::time::MonoMs;
+use std::collections::BTreeSet;
+
+const CONNECTS: &[Step] = &[Step::Entered, Step::Forwarded, Step::Answered];
+const UNANSWERED: &[Step] = &[Step::Entered, Step::Forwarded];
+
+fn pair(subnet: u8, server: u16) -> Pair {
+    let [high, low] = server.to_be_bytes();
+    Pair { client: [172, 16, subnet, 10].into(), server: ([10, 10, high, low], 443).into() }
+}
+
+fn attempt(tracker: &mut Tracker, pair: Pair, steps: &[Step], at_ms: u64) {
+    let segments: Vec<_> = steps.iter().map(|&step| Segment { pair, sequence: 7, step }).collect();
+    tracker.note(&segments, &BTreeSet::new(), MonoMs(at_ms));
+}
+
+fn pairs(tracker: &Tracker) -> Vec<Pair> {
+    tracker.sample().records.iter().map(|record| record.pair).collect()
+}
+
+/// The first pair was answered, and its next three attempts were not.
+fn with_losses(steps: &[Step]) -> Tracker {
+    let mut tracker = Tracker::default();
+    attempt(&mut tracker, pair(1, 1), CONNECTS, 0);
+    for at_ms in [5_000, 6_000, 8_000] {
+        attempt(&mut tracker, pair(1, 1), steps, at_ms);
+    }
+    tracker
+}
+
+#[test]
+fn an_attempt_is_lost_after_a_second_and_until_the_next_reply() {
+    for (steps, was_forwarded) in [(UNANSWERED, true), (&[Step::Entered], false)] {
+        let mut tracker = with_losses(steps);
+        let expected = Lost { first: MonoMs(5_000), last: MonoMs(6_000), was_forwarded };
+        assert_eq!(tracker.sample().records[0].lost, Some(expected));
+
+        attempt(&mut tracker, pair(1, 1), &[Step::Answered], 20_000);
+        assert_eq!(tracker.sample().records[0].lost, None);
+        assert!(!tracker.is_waiting());
+    }
+}
+
+#[test]
+fn missed_segments_are_no_loss() {
+    let mut tracker = with_losses(UNANSWERED);
+    tracker.note_overflow(MonoMs(8_000));
+    assert!(!tracker.sample().sees_all);
+
+    attempt(&mut tracker, pair(1, 1), &[], 10_000);
+    assert!(tracker.sample().sees_all);
+    assert_eq!(tracker.sample().records[0].lost, None);
+}
+
+#[test]
+fn a_scan_displaces_no_pair_that_is_in_use_and_leaves_room_for_other_subnets() {
+    for (steps, expected) in [(UNANSWERED, 2), (CONNECTS, 64)] {
+        let mut tracker = Tracker::default();
+        attempt(&mut tracker, pair(1, 0), CONNECTS, 0);
+        (1..=5_000).for_each(|server| attempt(&mut tracker, pair(2, server), steps, 1_000));
+        attempt(&mut tracker, pair(3, 0), CONNECTS, 2_000);
+
+        let pairs = pairs(&tracker);
+        assert_eq!(pairs.len(), expected);
+        assert!(pairs.contains(&pair(1, 0)) && pairs.contains(&pair(3, 0)));
+    }
+}
+
+#[test]
+fn idle_pairs_make_room_and_are_forgotten_after_an_hour() {
+    let mut tracker = Tracker::default();
+    (0..100).for_each(|server| attempt(&mut tracker, pair(1, server), CONNECTS, 0));
+    attempt(&mut tracker, pair(1, 100), CONNECTS, RECENT_MS);
+
+    attempt(&mut tracker, pair(1, 0), &[], 3_600_000);
+    assert_eq!(pairs(&tracker), [pair(1, 100)]);
+}
+
+#[test]
+fn a_summary_has_the_losses_and_what_others_ask_about() {
+    let mut tracker = with_losses(UNANSWERED);
+    (2..50).for_each(|server| attempt(&mut tracker, pair(0, server), CONNECTS, 8_000));
+
+    let summary = tracker.sample().summary(&policy(), [pair(0, 40)].into(), MonoMs(8_000));
+    let reported: Vec<Pair> = summary.answered_pairs().collect();
+    assert_eq!(reported, [pair(0, 2), pair(0, 3), pair(0, 4), pair(0, 5), pair(0, 40), pair(1, 1)]);
+}
+
+#[test]
+fn one_site_does_not_crowd_another_out_of_a_summary() {
+    let elsewhere = Pair { server: ([10, 20, 0, 1], 443).into(), ..pair(1, 1) };
+    let dead = [CONNECTS, UNANSWERED, UNANSWERED];
+    let asymmetric: [&[Step]; 3] = [&[Step::Answered]; 3];
+
+    for rounds in [dead, asymmetric] {
+        let mut tracker = Tracker::default();
+        for (steps, at_ms) in rounds.into_iter().zip([0, 5_000, 8_000]) {
+            (1..20).for_each(|server| attempt(&mut tracker, pair(1, server), steps, at_ms));
+            attempt(&mut tracker, elsewhere, steps, at_ms);
+        }
+
+        let summary = tracker.sample().summary(&policy(), BTreeSet::new(), MonoMs(8_000));
+        let reported: Vec<Pair> = summary.answered_pairs().collect();
+        assert_eq!(reported, [pair(1, 1), pair(1, 2), pair(1, 3), pair(1, 4), elsewhere], "{rounds:?}");
+    }
+}

@@ -1,0 +1,172 @@
+//! Matches SYNs with their replies. Only a pair that has been answered is followed, so a port scan takes no room. It judges nothing.
+
+use super::sample::{Lost, PAIRS_MAX, Pair, RECENT_MS, RETRANSMITTED_MS, Record, Sample};
+use crate::time::MonoMs;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+/// The pairs that a gateway selects itself: one for each subnet of a large VPC.
+const SELECTED_MAX: usize = 64;
+
+/// A pair that has had no reply for this long is blocked on purpose, or no longer used.
+const REMEMBERED_MS: u64 = 3_600_000;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Step {
+    /// A SYN arrives.
+    Entered,
+    /// It leaves. NAT may have changed its client.
+    Forwarded,
+    /// A SYN-ACK leaves towards the client.
+    Answered,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Segment {
+    pub pair: Pair,
+    /// The sequence number of the SYN.
+    pub sequence: u32,
+    pub step: Step,
+}
+
+/// An attempt whose reply is not due yet.
+#[derive(Debug, Clone, Copy)]
+struct Pending {
+    at: MonoMs,
+    sequence: u32,
+    was_forwarded: bool,
+}
+
+#[derive(Debug)]
+struct Entry {
+    record: Record<MonoMs>,
+    added: MonoMs,
+    pending: Option<Pending>,
+}
+
+#[derive(Debug, Default)]
+pub struct Tracker {
+    entries: BTreeMap<Pair, Entry>,
+    /// When segments were last missed.
+    overflowed: Option<MonoMs>,
+}
+
+impl Tracker {
+    /// Takes the segments since the last call. `shared`: the pairs that other gateways have seen answered.
+    pub fn note(&mut self, segments: &[Segment], shared: &BTreeSet<Pair>, now: MonoMs) {
+        self.expire(now);
+
+        for segment in segments {
+            let is_shared = shared.contains(&segment.pair);
+            match segment.step {
+                Step::Entered => self.note_attempt(segment, is_shared, now),
+                Step::Forwarded => self.note_forwarding(segment),
+                Step::Answered => self.note_reply(segment.pair, is_shared, now),
+            }
+        }
+    }
+
+    /// Segments were missed, and any reply may be among them.
+    pub fn note_overflow(&mut self, now: MonoMs) {
+        self.overflowed = Some(now);
+        for entry in self.entries.values_mut() {
+            entry.pending = None;
+            entry.record.lost = None;
+        }
+    }
+
+    /// Whether the sample will soon change without a further segment.
+    pub fn is_waiting(&self) -> bool {
+        self.overflowed.is_some() || self.entries.values().any(|entry| entry.pending.is_some())
+    }
+
+    pub fn sample(&self) -> Sample<MonoMs> {
+        Sample {
+            sees_all: self.overflowed.is_none(),
+            records: self.entries.values().map(|entry| entry.record).collect(),
+        }
+    }
+
+    fn expire(&mut self, now: MonoMs) {
+        self.overflowed.take_if(|at| now.since_ms(*at) >= 2 * RETRANSMITTED_MS);
+        self.entries
+            .retain(|_, entry| now.since_ms(entry.record.answered.unwrap_or(entry.added)) < REMEMBERED_MS);
+
+        for Entry { record, pending, .. } in self.entries.values_mut() {
+            if let Some(overdue) = pending.take_if(|pending| now.since_ms(pending.at) >= RETRANSMITTED_MS) {
+                let first = record.lost.map_or(overdue.at, |lost| lost.first);
+                record.lost = Some(Lost { first, last: overdue.at, was_forwarded: overdue.was_forwarded });
+            }
+        }
+    }
+
+    fn note_attempt(&mut self, segment: &Segment, is_shared: bool, now: MonoMs) {
+        if is_shared {
+            self.admit(segment.pair, is_shared, now);
+        }
+        if let Some(entry) = self.entries.get_mut(&segment.pair) {
+            entry.record.attempted = Some(now);
+            entry.pending.get_or_insert(Pending {
+                at: now,
+                sequence: segment.sequence,
+                was_forwarded: false,
+            });
+        }
+    }
+
+    fn note_forwarding(&mut self, segment: &Segment) {
+        for Entry { record, pending, .. } in self.entries.values_mut() {
+            if let Some(pending) = pending.as_mut().filter(|pending| pending.sequence == segment.sequence) {
+                pending.was_forwarded = true;
+                record.was_forwarded = true;
+            }
+        }
+    }
+
+    fn note_reply(&mut self, pair: Pair, is_shared: bool, now: MonoMs) {
+        self.admit(pair, is_shared, now);
+        if let Some(entry) = self.entries.get_mut(&pair) {
+            entry.record.answered = Some(now);
+            entry.record.lost = None;
+            entry.pending = None;
+        }
+    }
+
+    fn admit(&mut self, pair: Pair, is_shared: bool, now: MonoMs) {
+        if self.entries.contains_key(&pair) {
+            return;
+        }
+
+        let has_room = self.entries.len() < SELECTED_MAX || self.evict_for(pair, now);
+        if has_room || is_shared && self.entries.len() < PAIRS_MAX {
+            let record = Record { pair, attempted: None, answered: None, lost: None, was_forwarded: false };
+            self.entries.insert(pair, Entry { record, added: now, pending: None });
+        } else if is_shared {
+            self.overflowed = Some(now);
+        }
+    }
+
+    /// Removes an idle pair, or one of a network that has more than its share. So the sample keeps frequent pairs of all subnets.
+    fn evict_for(&mut self, new: Pair, now: MonoMs) -> bool {
+        let mut shares: BTreeMap<u128, usize> = BTreeMap::new();
+        for pair in self.entries.keys().chain([&new]) {
+            *shares.entry(network_of(pair.client)).or_default() += 1;
+        }
+
+        let share = |pair: Pair| shares.get(&network_of(pair.client));
+        let can_go = |record: &Record<MonoMs>| {
+            now.since_ms(record.last_seen()) >= RECENT_MS || share(record.pair) > share(new)
+        };
+        let oldest =
+            self.entries.values().map(|entry| entry.record).filter(can_go).min_by_key(Record::last_seen);
+        oldest.and_then(|record| self.entries.remove(&record.pair)).is_some()
+    }
+}
+
+/// Its /24 or /64.
+const fn network_of(client: IpAddr) -> u128 {
+    match client {
+        IpAddr::V4(address) => (address.to_bits() >> 8) as u128,
+        IpAddr::V6(address) => address.to_bits() >> 64,
+    }
+}

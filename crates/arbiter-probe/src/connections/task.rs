@@ -1,0 +1,97 @@
+//! Connects the tracker of connection attempts with a kernel, and with the node's reports. The simulation runs the same task.
+
+use arbiter_control::Control;
+use arbiter_control::clock::Clock;
+use arbiter_core::connections::{RECENT_MS, Segment, Step, Tracker};
+use arbiter_core::destination::Destination;
+use arbiter_core::forwarded::TICK_MS;
+use arbiter_core::policy::{Policy, Route};
+use arbiter_core::state::ClusterState;
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch::Receiver;
+use tokio::time::sleep;
+
+/// What has passed since the last reading, in its order.
+#[derive(Debug, Default)]
+pub struct Capture {
+    pub segments: Vec<Segment>,
+    /// The kernel had no room for some.
+    pub has_overflowed: bool,
+}
+
+/// A gateway's kernel.
+pub trait Tap: Send {
+    /// Waits until there is something to read.
+    fn readable(&mut self) -> impl Future<Output = io::Result<()>> + Send;
+
+    /// Does not wait.
+    ///
+    /// # Errors
+    /// The socket has failed.
+    fn read(&mut self) -> io::Result<Capture>;
+}
+
+/// Runs until the log ends. It reads in batches, so a flood of SYNs costs no more than four full buffers a second.
+///
+/// # Errors
+/// The socket has failed.
+pub async fn watch(
+    mut tap: impl Tap,
+    control: &Control,
+    clock: &dyn Clock,
+    states: &Receiver<Arc<ClusterState>>,
+) -> io::Result<()> {
+    let mut tracker = Tracker::default();
+    let mut destinations = Destinations::default();
+
+    while states.has_changed().is_ok() {
+        let shared = control.shared_pairs().await;
+        let mut capture = tap.read()?;
+        destinations.follow(&states.borrow().policy);
+        capture
+            .segments
+            .retain(|segment| segment.step == Step::Forwarded || destinations.may_contain(segment));
+
+        tracker.note(&capture.segments, shared.as_ref().unwrap_or(&BTreeSet::new()), clock.now());
+        if capture.has_overflowed || shared.is_err() {
+            tracker.note_overflow(clock.now());
+        }
+        let is_reported = control.report_connections(tracker.sample());
+
+        sleep(Duration::from_millis(TICK_MS)).await;
+        if is_reported && !tracker.is_waiting() {
+            tokio::select! {
+                biased;
+                readable = tap.readable() => readable?,
+                () = sleep(Duration::from_millis(RECENT_MS)) => {}
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Those of a policy's routes.
+#[derive(Default)]
+struct Destinations {
+    policy: Arc<Policy>,
+    all: BTreeSet<Destination>,
+}
+
+impl Destinations {
+    fn follow(&mut self, policy: &Arc<Policy>) {
+        if !Arc::ptr_eq(&self.policy, policy) {
+            self.policy = Arc::clone(policy);
+            self.all = policy.vpc_routes().filter_map(Route::network).collect();
+        }
+    }
+
+    fn may_contain(&self, segment: &Segment) -> bool {
+        let server = segment.pair.server.ip();
+        self.all.iter().any(|destination| {
+            destination.contains(server) || matches!(destination, Destination::PrefixList(_))
+        })
+    }
+}
