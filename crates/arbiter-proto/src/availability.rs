@@ -29,9 +29,13 @@ pub const ROUTES: List<v1::RouteAvailability, 7> = List {
 
 fn available(route: &v1::RouteAvailability) -> Span {
     let style = if route.outages == 0 { Style::Good } else { Style::Warn };
-    match route.available_ppm {
-        Some(ppm) => Span::new(style, format!("{}.{:04} %", ppm / 10_000, ppm % 10_000)),
-        None => Span::plain("unknown"),
+    let Some(ppm) = route.available_ppm else { return Span::plain("unknown") };
+
+    let share = format!("{}.{:04} %", ppm / 10_000, ppm % 10_000);
+    if route.unmeasured {
+        Span::new(Style::Warn, format!("unmeasured, at most {share}"))
+    } else {
+        Span::new(style, share)
     }
 }
 
@@ -50,8 +54,7 @@ pub fn say(disruption: &v1::Disruption) -> String {
 }
 
 pub fn report(state: &ClusterState, period: Period, now: UnixMs) -> v1::AvailabilityReply {
-    let summary =
-        state.availability.as_ref().map(|it| it.summary(&state.policy, period, now)).unwrap_or_default();
+    let summary = state.availability_within(period, now);
     let mut routes: Vec<_> = summary.routes.iter().map(write_route).collect();
     routes.sort_by_key(|route| route.available_ppm);
 
@@ -76,6 +79,7 @@ fn write_route(route: &RouteAvailability) -> v1::RouteAvailability {
         longest_ms: route.longest_ms,
         outages: route.outages as u64,
         failovers: route.failovers as u64,
+        unmeasured: !route.is_measured,
     }
 }
 

@@ -65,7 +65,7 @@ pub(super) struct Records {
     /// The outages that go on. Their periods have no end yet.
     pub open: Vec<Disruption>,
     pub failovers: Series,
-    /// The times without a leader.
+    /// The times in which some routes were not measured. Those without routes had no leader, and count for all.
     pub gaps: Series,
     /// When each route came that is newer than the ledger.
     pub added: BTreeMap<RouteId, UnixMs>,
@@ -162,6 +162,10 @@ impl Ledger {
         self.records().outages.push(Disruption::new(period, routes.clone(), cause));
     }
 
+    pub fn add_gap(&mut self, period: Period, routes: BTreeSet<RouteId>) {
+        self.records().gaps.push(Disruption::new(period, routes, ""));
+    }
+
     /// The routes of one entry with one cause share a record.
     pub fn add_failover(&mut self, route: &RouteId, at: UnixMs, cause: &str) {
         let new = Disruption::new(Period { from: at, to: at }, BTreeSet::from([route.clone()]), cause);
@@ -195,7 +199,7 @@ impl Ledger {
         }
 
         let past = records.outages.records.iter_mut().chain(&mut records.failovers.records);
-        for record in past.chain(&mut records.open) {
+        for record in past.chain(&mut records.gaps.records).chain(&mut records.open) {
             let renamed = record.routes.iter().map(|name| new_names.get(name).copied().unwrap_or(name));
             record.routes = renamed.cloned().collect();
         }

@@ -1,6 +1,7 @@
 //! The availability of each route within a period.
 
 use super::{Disruption, Ledger, Period};
+use crate::forwarded::Targets;
 use crate::ids::RouteId;
 use crate::policy::Policy;
 use crate::time::UnixMs;
@@ -23,12 +24,14 @@ pub struct RouteAvailability {
     pub route: RouteId,
     /// For how long the cluster has watched it.
     pub watched_ms: u64,
-    /// For how long it has not, because it had no leader.
+    /// For how long it has not, because it had no leader, or its forwarded probes could not tell.
     pub unwatched_ms: u64,
     pub stopped_ms: u64,
     pub longest_ms: u64,
     pub outages: usize,
     pub failovers: usize,
+    /// By the present policy, a probe follows its packets to a host.
+    pub is_measured: bool,
 }
 
 impl RouteAvailability {
@@ -49,15 +52,17 @@ impl Ledger {
         let is_within = |at: UnixMs| recorded.from <= at && at < recorded.to;
         let failovers: Vec<_> =
             records.failovers.records.iter().filter(|it| is_within(it.period.from)).cloned().collect();
-        let gaps: Vec<Period> =
-            records.gaps.records.iter().map(|it| it.period).chain(self.gap_until(now)).collect();
 
+        let targets = Targets::of(policy);
         let (stops, moves) = (by_route(&outages), by_route(&failovers));
         let routes = policy.routes.iter().filter_map(|route| {
             let added = records.added.get(&route.id).copied().unwrap_or_default();
             let life = recorded.within(Period { from: added, to: now })?;
             let stops = stops.get(&route.id).map_or(&[][..], Vec::as_slice);
-            Some(availability(&route.id, life, stops, &gaps, moves.get(&route.id).map_or(0, Vec::len)))
+            let gaps = self.gaps_of(&route.id, now);
+            let counted =
+                availability(&route.id, life, stops, &gaps, moves.get(&route.id).map_or(0, Vec::len));
+            Some(RouteAvailability { is_measured: targets.covers(policy, &route.id), ..counted })
         });
         Summary {
             recorded: Some(recorded),
@@ -67,6 +72,12 @@ impl Ledger {
             outages,
             failovers,
         }
+    }
+
+    fn gaps_of(&self, route: &RouteId, now: UnixMs) -> Vec<Period> {
+        let recorded = self.records.gaps.records.iter();
+        let own = recorded.filter(|gap| gap.routes.is_empty() || gap.routes.contains(route));
+        own.map(|gap| gap.period).chain(self.gap_until(now)).collect()
     }
 
     /// The outages within a period. Those of the same routes that overlap are one: several nodes have seen it.
@@ -124,5 +135,6 @@ fn availability(
         longest_ms: stops.iter().map(|it| it.ms()).max().unwrap_or(0),
         outages: stops.len(),
         failovers,
+        is_measured: false,
     }
 }

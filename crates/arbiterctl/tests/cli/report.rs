@@ -26,6 +26,7 @@ fn a_month_with_an_outage_and_a_failover() {
         longest_ms: 42_000,
         outages: 1,
         failovers: 1,
+        unmeasured: true,
     };
     let report = AvailabilityReply {
         answered: scenes::linearizable(),

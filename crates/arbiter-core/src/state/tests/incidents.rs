@@ -1,7 +1,10 @@
+use crate::availability::Period;
 use crate::command::{Applied, Command, Incident, IncidentRecord, Refusal};
+use crate::destination::Destination;
 use crate::fixture::{Cluster, receiver};
 use crate::health::Severity;
 use crate::ids::LogIndex;
+use crate::policy::ForwardedProbes;
 use crate::policy::ReceiverKind;
 use crate::state::{Event, OPEN_INCIDENTS_MAX};
 use std::sync::Arc;
@@ -90,4 +93,36 @@ fn older_rules_record_no_problems() {
     cluster.state.rules_version = 4;
     let refused = records(&mut cluster, vec![incident("x", Severity::Warning)], &[]);
     assert!(matches!(refused, Applied::Refused(Refusal::Other(_))), "{refused:?}");
+}
+
+#[test]
+fn the_time_of_a_silent_host_is_not_counted_as_available() {
+    let policy = crate::fixture::policy_with(|policy| {
+        policy.forwarded_probes = Some(ForwardedProbes { hosts: vec![[10, 10, 3, 10].into()] });
+        policy.routes[0].subnets.extend(Destination::of_ipv4(([172, 16, 1, 0].into(), 24)));
+    });
+    let mut cluster = Cluster::formed(&policy);
+    let began = cluster.state.history.back().unwrap().wall_ms;
+    let unwatched_ms = |cluster: &Cluster| {
+        let now = began.plus_ms(60_000);
+        let summary = cluster.state.availability_within(Period { from: began, to: now }, now);
+        Vec::from_iter(summary.routes.iter().map(|route| route.unwatched_ms))
+    };
+
+    let silent = Incident {
+        code: "unmeasured".to_owned(),
+        subject: "10.10.3.10".to_owned(),
+        since_wall_ms: Some(began.plus_ms(10_000)),
+        ..incident("host", Severity::Warning)
+    };
+    records(&mut cluster, vec![silent], &[]);
+    assert_eq!(unwatched_ms(&cluster), [50_000, 0]);
+
+    let record = Box::new(IncidentRecord {
+        ended: [("host".to_owned(), String::new())].into(),
+        ended_wall_ms: [("host".to_owned(), began.plus_ms(30_000))].into(),
+        ..IncidentRecord::default()
+    });
+    cluster.applies(Command::Incidents { stamp: cluster.stamp(), record });
+    assert_eq!(unwatched_ms(&cluster), [20_000, 0]);
 }
