@@ -105,6 +105,8 @@ pub enum Feature {
     WitnessRestarts,
     /// A policy may have forwarded probes. A route fails over from a path that is `Up` and loses them.
     ForwardedProbes,
+    /// Each path has one record of its failures. The evidence has connection attempts and the pings over the link.
+    HoldDowns,
 }
 
 impl Feature {
@@ -149,9 +151,11 @@ impl Feature {
             | Self::AccessList
             | Self::Bgp
             | Self::TypedCauses => 8,
-            Self::MemberRecords | Self::ContestedGateways | Self::WitnessRestarts | Self::ForwardedProbes => {
-                9
-            }
+            Self::MemberRecords
+            | Self::ContestedGateways
+            | Self::WitnessRestarts
+            | Self::ForwardedProbes
+            | Self::HoldDowns => 9,
         }
     }
 }

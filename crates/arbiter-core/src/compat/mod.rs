@@ -4,12 +4,14 @@
 //! version is therefore a format, and must never change. No other code of the crate names a feature, or reads a sentence.
 
 mod addresses;
+pub mod counters;
 pub mod denials;
 pub mod detours;
 mod evidence;
 pub mod feature;
 mod first_rules;
 pub(crate) mod history;
+mod hold_downs;
 mod operations;
 mod outcomes;
 mod records;

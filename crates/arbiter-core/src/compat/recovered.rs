@@ -10,7 +10,11 @@ impl ClusterState {
     /// Goes on with the next rules.
     pub(crate) fn follow_rules(&mut self, at: EntryId, version: u32) {
         let had_records = self.has_member_records();
+        let had_hold_downs = self.has_hold_downs();
         self.rules_version = version;
+        if self.has_hold_downs() && !had_hold_downs {
+            self.convert_to_hold_downs();
+        }
         if self.recovered_at.is_none() || had_records || !self.has_member_records() {
             return;
         }

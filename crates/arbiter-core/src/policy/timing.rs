@@ -105,21 +105,6 @@ impl Timing {
         sum_ms.saturating_mul(million + rate_error_ppm).div_ceil(million - rate_error_ppm)
     }
 
-    /// The wait before a route returns home, with this many remembered failovers.
-    pub fn failback_wait_ms(&self, flaps: u32) -> u64 {
-        let doublings = flaps.saturating_sub(1).min(16);
-        self.failback_after_ms
-            .saturating_mul(1 << doublings)
-            .min(self.failback_max_ms.max(self.failback_after_ms))
-    }
-
-    /// For how long a line must be good before routes return to it, after it was bad so many times. With the defaults it is two minutes at
-    /// first, and an hour at most: a bad line stays bad for longer than a cut one stays cut.
-    pub fn probation_ms(&self, times_bad: u32) -> u64 {
-        let doubled = self.failback_after_ms.saturating_mul(2 << times_bad.min(16));
-        if times_bad == 0 { 0 } else { doubled.min(self.failback_max_ms.saturating_mul(6)) }
-    }
-
     /// How long a path must have been `Up` before a frozen route may leave a `Down` path for it. So a frozen route moves at most about as
     /// often as `freeze_moves` and `freeze_window` allow.
     pub fn frozen_leaves_after_ms(&self) -> u64 {

@@ -1,9 +1,9 @@
 //! The committed path of a route, with the calls and tries that are remembered of it.
 
-use super::Trial;
+use super::{HoldDown, Trial};
 use crate::command::{Cause, Outcome};
 use crate::ids::{Epoch, IntentId, LogIndex, NodeId, PathId, RouteKey};
-use crate::policy::{Address, Target};
+use crate::policy::Target;
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -31,7 +31,7 @@ pub struct Assignment {
     pub epoch: Epoch,
     /// The log times of the moves within the freeze window, newest last.
     pub moves: VecDeque<LogMs>,
-    /// The failovers that are remembered.
+    /// The recent failovers, for people. Before rules version 9, they decide the wait for a failback.
     pub flaps: u32,
     /// When the last failover was counted or forgotten.
     pub flapped: LogMs,
@@ -45,9 +45,9 @@ pub struct Assignment {
     /// The trial of its last move, or the one that this move has reversed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<Trial>,
-    /// The last rescue, if it has not helped.
+    /// The last rescue, if it has not helped. Only rules version 8 sets this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub vain_rescue: Option<FailedTry>,
+    pub vain_rescue: Option<HoldDown>,
 }
 
 impl Assignment {
@@ -128,9 +128,6 @@ impl OwnIntent {
     }
 }
 
-/// The longest wait for a try: a day. So an address whose probes never answer again is moved twice a day.
-pub(super) const WAIT_MAX_MS: u64 = 86_400_000;
-
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tries {
     /// The time of the first move since the address was last seen to carry traffic. `None` if it has done so since its last move.
@@ -138,20 +135,7 @@ pub struct Tries {
     /// The last move was a try, and it has not succeeded yet. The next move is its move back.
     pub on_trial: bool,
     /// A planned move that was no trial, and had to be taken back.
-    pub failed: Option<FailedTry>,
-}
-
-/// A move that had to be taken back, or a path that had to be left.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FailedTry {
-    /// Where the traffic has not flowed.
-    pub target: Target,
-    /// How often that has failed in a row.
-    pub times: u32,
-    /// When it was last taken back.
-    pub at: LogMs,
-    /// An operator has asked for another try since.
-    pub asked_again: bool,
+    pub failed: Option<HoldDown>,
 }
 
 impl Tries {
@@ -160,27 +144,8 @@ impl Tries {
     }
 
     /// The planned move to this target that has failed, if the last one did.
-    pub fn failed_on(&self, target: &Target) -> Option<&FailedTry> {
+    pub fn failed_on(&self, target: &Target) -> Option<&HoldDown> {
         self.failed.as_ref().filter(|failed| failed.target == *target)
-    }
-}
-
-impl FailedTry {
-    /// One more failure in a row.
-    pub(crate) fn after(before: Option<&Self>, target: Target, now: LogMs) -> Self {
-        let times = before.map_or(0, |before| before.times).saturating_add(1);
-        Self { target, times, at: now, asked_again: false }
-    }
-
-    /// The end of a wait that doubles with each failure.
-    pub fn after_wait(&self, first_wait_ms: u64) -> LogMs {
-        let wait_ms = first_wait_ms.saturating_mul(1 << self.times.saturating_sub(1).min(32));
-        self.at.plus_ms(wait_ms.min(WAIT_MAX_MS))
-    }
-
-    /// When the next planned move of an address may be made. `None` until an operator asks for one.
-    pub fn next(&self, address: &Address) -> Option<LogMs> {
-        self.asked_again.then(|| self.after_wait(address.retry_after_ms))
     }
 }
 

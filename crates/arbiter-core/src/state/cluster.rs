@@ -1,7 +1,7 @@
 //! What the replicated state contains, and the questions that it answers.
 
 use super::{
-    Assignment, Drill, Entry, Event, FailedTry, InstanceRecord, Member, Overrides, PolicyEdit, Restart,
+    Assignment, Drill, Entry, Event, HoldDown, InstanceRecord, Member, Overrides, PolicyEdit, Restart,
     RestartLock, Retired, history,
 };
 use crate::access::AccessList;
@@ -88,10 +88,10 @@ pub struct ClusterState {
     /// Those of them whose last proof was a verified trial.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub verified: BTreeSet<PathId>,
-    /// The paths on which traffic has stopped although they were `Up`.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub distrusted: BTreeMap<PathId, FailedTry>,
-    /// The paths that are `Up`, and into which their gateway does not forward the pings of another one.
+    /// What is remembered of the failures of each path.
+    #[serde(default, rename = "distrusted", skip_serializing_if = "BTreeMap::is_empty")]
+    pub hold_downs: BTreeMap<PathId, HoldDown>,
+    /// The paths that lose the pings of another gateway. Only rules version 8 sets this.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub not_forwarded: BTreeSet<PathId>,
     /// The outages and failovers since the log has kept them.

@@ -116,7 +116,7 @@ impl ClusterState {
         let Some(gateway) = self.policy.gateway_of_node(node) else { return };
         for path in self.policy.paths.iter().filter(|path| path.gateway.as_ref() == Some(&gateway.id)) {
             self.proved.remove(&path.id);
-            self.distrusted.remove(&path.id);
+            self.hold_downs.remove(&path.id);
             if let Some(address) =
                 self.policy.address_of(&path.id).and_then(|it| self.assignments.get_mut(&it.id))
             {

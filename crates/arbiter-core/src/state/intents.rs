@@ -3,6 +3,7 @@
 //! An intent is accepted only if all conditions in [`ClusterState::may_accept`] are met. From then on it is unsettled, on every node
 //! and in every snapshot. Only an `Outcome` from its own epoch or a `Settle` from a newer one settles it.
 
+use super::hold_down::Input;
 use super::remediation::{start_guards, stop_guards};
 use super::{Assignment, ClusterState, Event, OWN_INTENTS_REMEMBERED_MS, OwnIntent, Trial, Tries, Unsettled};
 use crate::check;
@@ -241,7 +242,11 @@ impl ClusterState {
             trial: old.and_then(|a| a.trial.clone()),
             vain_rescue: old.and_then(|a| a.vain_rescue.clone()),
         };
-        let from = self.assignments.insert(route.clone(), assignment).map(|old| old.path);
+        let old = self.assignments.insert(route.clone(), assignment);
+        if let Some(old) = old.as_ref().filter(|_| flap && self.has_hold_downs()) {
+            self.hold(&old.path, Input::FailedOver { since: old.since });
+        }
+        let from = old.map(|old| old.path);
         let home = self.policy.route(route).and_then(|route| self.home(route)) == Some(path);
         // A switchover holds until its path fails. One that leads home is finished. It outlasts what a drill does on other paths.
         let over = match self.drill_of(route) {

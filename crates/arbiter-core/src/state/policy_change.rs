@@ -59,7 +59,7 @@ impl ClusterState {
         };
         self.proved.retain(|id, _| is_same(id));
         self.verified.retain(is_same);
-        self.distrusted.retain(|id, _| is_same(id));
+        self.hold_downs.retain(|id, _| is_same(id));
         self.not_forwarded.retain(|id| policy.path(id).is_some());
         self.overrides.overruled.retain(|node| policy.node(*node).is_some());
         self.forget_restart();
@@ -208,7 +208,7 @@ impl ClusterState {
         for gateway in policy.machines().filter(|gateway| gateway.has_instance()) {
             if old.machine_of_instance(&gateway.instance).is_none() {
                 self.instances.entry(gateway.instance.clone()).or_default().installed = Some(now);
-                self.distrusted.retain(|id, _| {
+                self.hold_downs.retain(|id, _| {
                     policy.path(id).is_some_and(|it| it.gateway.as_ref() != Some(&gateway.id))
                 });
             }

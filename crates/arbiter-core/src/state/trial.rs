@@ -1,8 +1,8 @@
 //! A move off a path that is `Up`, and what has become of it. Since rules version 8.
 
 use crate::command::{Cause, TrialResult};
+use crate::compat::counters::Counted;
 use crate::ids::{LogIndex, PathId, RouteId};
-use crate::line::Passage;
 use crate::policy::Policy;
 use crate::time::LogMs;
 use serde::{Deserialize, Serialize};
@@ -19,21 +19,16 @@ pub struct Trial {
     /// The routes whose own probes decide it: those that were answered before the move or, for a rescue, those that were not. An address
     /// has those of its routes.
     pub watched: BTreeSet<RouteId>,
-    /// What the counters showed before the move, if the old tunnel had traffic.
+    /// It was rolled back, and forwarded probes or connection attempts were lost on the new path. Since rules version 9.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_lost_packets: bool,
+    /// Only rules version 8 sets this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counted: Option<Counted>,
     /// When EC2 acknowledged the move.
     pub arrived: Option<LogMs>,
     /// `None` while it is open.
     pub result: Option<TrialResult>,
-}
-
-/// The packets of both tunnels.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Counted {
-    pub from: Passage,
-    /// `None` if its node had not counted yet.
-    pub to: Option<Passage>,
 }
 
 impl Trial {
@@ -51,9 +46,9 @@ impl Trial {
         !self.watched.is_empty()
     }
 
-    /// Whether a probe or the counters can end it. Otherwise it goes back only with another route that has made the same move.
+    /// Whether the log has evidence of its own. Only then does its rollback take other routes along.
     pub fn has_evidence(&self) -> bool {
-        self.is_watched() || self.counted.is_some()
+        self.is_watched() || self.has_lost_packets || self.counted.is_some()
     }
 
     /// Whether both have the same cause, and lead from one interface to the same other one. Their routes may lead to different sites.

@@ -3,13 +3,14 @@
 //! No probe can test the standby, so each move of an address is a try, and interrupts the traffic. A try that fails is taken back. The next
 //! one waits longer. Since version 8, a planned move is a trial, and `trials` remembers it.
 
-use super::assignment::WAIT_MAX_MS;
-use super::{Assignment, ClusterState, FailedTry, Tries};
+use super::hold_down::Input;
+use super::{Assignment, ClusterState, HoldDown, Tries};
 use crate::command::{Applied, Cause, Operation, Refusal, TrialResult};
 use crate::ids::{GatewayId, LogIndex, NodeId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::policy::{Address, Policy, Route};
+use crate::policy::{Address, HOLD_MAX_MS, Policy, Route};
 use crate::time::{LogMs, UnixMs};
+use std::sync::Arc;
 
 impl Assignment {
     /// How long after its last call an address stays, although its probes have had no answer since it left a path that failed. A try is
@@ -19,7 +20,7 @@ impl Assignment {
         match since.filter(|_| !planted(Bug::AddressRetriesAtOnce)) {
             None => 0,
             Some(_) if self.tries.on_trial => address.opens_within_ms,
-            Some(since) => self.since.since_ms(since).min(WAIT_MAX_MS).max(address.retry_after_ms),
+            Some(since) => self.since.since_ms(since).min(HOLD_MAX_MS).max(address.retry_after_ms),
         }
     }
 
@@ -32,7 +33,7 @@ impl Assignment {
     pub(super) fn tries_after_move(&self, cause: Cause, now: LogMs) -> Tries {
         let Tries { unproved_since, on_trial, failed } = self.tries.clone();
         let plan_fails = self.tries_a_plan() && cause.is_failure() && self.open_trial().is_none();
-        let new = FailedTry::after(self.tries.failed_on(&self.target), self.target.clone(), now);
+        let new = HoldDown::after(self.tries.failed_on(&self.target), self.target.clone(), now);
         Tries {
             unproved_since: unproved_since.or(Some(now)),
             // A planned move is always a try, also if the move before it has not proved itself.
@@ -58,7 +59,7 @@ impl ClusterState {
         let path = assignment.path.clone();
         let trial = assignment.trial.as_ref().filter(|trial| trial.to == path);
         let is_verified = trial.is_some_and(|trial| trial.result == Some(TrialResult::Verified));
-        self.distrusted.remove(&path);
+        self.hold(&path, Input::Cleared { since: self.log_now() });
         self.note_proof(wall_ms, path, is_verified);
         Ok(Applied::Accepted)
     }
@@ -76,17 +77,15 @@ impl ClusterState {
     }
 
     fn allow_tries_where(&mut self, is_meant: impl Fn(&Policy, &Route, &Assignment) -> bool) {
-        for (address, _) in self.policy.addresses() {
+        for (address, _) in Arc::clone(&self.policy).addresses() {
             let Some(assignment) = self.assignments.get_mut(&address.id) else { continue };
             if !is_meant(&self.policy, address, assignment) {
                 continue;
             }
             let tries = &mut assignment.tries;
-            let of_trials = self.distrusted.iter_mut().filter(|(path, _)| address.paths.contains(path));
-            for failed in of_trials.map(|(_, failed)| failed).chain(&mut tries.failed) {
-                failed.asked_again = true;
-            }
+            tries.failed.iter_mut().for_each(|failed| failed.asked_again = true);
             tries.unproved_since.take_if(|_| !tries.on_trial);
+            address.paths.iter().for_each(|path| self.hold(path, Input::Asked));
         }
     }
 }

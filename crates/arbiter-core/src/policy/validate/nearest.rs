@@ -3,7 +3,7 @@
 /// Only this many characters are compared, because the time grows with the square of the length.
 const COMPARED_CHARS_MAX: usize = 64;
 /// How many known words a message lists. All sections of a file fit.
-const LISTED_MAX: usize = 21;
+const LISTED_MAX: usize = 22;
 
 /// The known word of which `wrong` is most likely a misspelling, if one is similar enough.
 ///
