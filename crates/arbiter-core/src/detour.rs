@@ -151,7 +151,7 @@ impl DetourInputs<'_> {
         let other = |path: &PathId| {
             let gateway = policy.path(path)?.gateway.as_ref().filter(|id| **id != self.gateway.id)?;
             let has_fault =
-                self.paths.get(path).is_some_and(|judgement| judgement.forwarded.fault().is_some());
+                self.paths.get(path).is_some_and(|judgement| judgement.assessed.fault().is_some());
             let path = self.paths.get(path).map_or(Verdict::Unknown, |judgement| judgement.verdict);
             let way = [path, self.links.get(gateway).copied().unwrap_or_default()];
             let is_good = way == [Verdict::Up; 2] && !has_fault && !self.state.is_drained(gateway);

@@ -3,11 +3,13 @@
 //! All times here are *ages* at the moment when the evidence was gathered, never clock readings. So they mean the same on every
 //! node and at any later time. The one exception is the date of a [`ScheduledEvent`], which only people read.
 
+use crate::compat::counters::Passage;
+use crate::connections::Sample;
 use crate::destination::Destination;
 use crate::follow::Heard;
 use crate::forwarded;
 use crate::ids::{GatewayId, InstanceId, NodeId, PathId, ProbeId, RouteId};
-use crate::line::{LineQuality, Passage};
+use crate::line::LineQuality;
 use crate::policy::{Policy, Subject, Target};
 use crate::route_table::TableRoute;
 use crate::time::{UnixMs, Utc};
@@ -117,15 +119,21 @@ pub struct NodeFacts {
     pub ending: Ending,
     #[serde(default)]
     pub probes: BTreeMap<ProbeId, ProbeFact>,
-    /// What the counters of its gateway's tunnels show. Set since rules version 8.
+    /// Only logs with rules version 8 have this.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub passages: BTreeMap<PathId, Passage>,
     /// Set since rules version 9.
     #[serde(default, skip_serializing_if = "forwarded::Facts::is_empty")]
     pub forwarded_probes: forwarded::Facts,
-    /// Whether its pings through another gateway are answered. No rule of `apply` reads this, so the log does not have it.
+    /// Whether its pings through another gateway are answered. Logged since rules version 9.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub link_pings: BTreeMap<PathId, bool>,
+    /// Set since rules version 9.
+    #[serde(default, skip_serializing_if = "Sample::is_empty")]
+    pub connections: Sample<u64>,
+    /// Its gateway's paths into which users' packets go. No rule of `apply` reads this, so the log does not have it.
     #[serde(skip)]
-    pub forwarded: BTreeMap<PathId, bool>,
+    pub used_paths: BTreeSet<PathId>,
     /// The gateway through which it sends the packets for each destination. The log does not have this either.
     #[serde(skip)]
     pub detours: BTreeMap<Destination, GatewayId>,
@@ -335,9 +343,10 @@ impl Evidence {
             let mut facts = facts.clone();
             facts.probes.retain(|probe, _| probes.contains(probe));
             facts.probes.values_mut().for_each(ProbeFact::keep_only_logged);
-            facts.passages.retain(|path, _| subjects.contains(&Subject::Path(path.clone())));
+            facts.link_pings.retain(|path, _| subjects.contains(&Subject::Path(path.clone())));
             facts.forwarded_probes.restrict(|path| subjects.contains(&Subject::Path(path.clone())));
-            facts.forwarded.clear();
+            facts.connections = facts.connections.logged();
+            facts.used_paths.clear();
             facts.detours.clear();
             (*id, facts)
         });

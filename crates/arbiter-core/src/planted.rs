@@ -186,15 +186,15 @@ pub enum Bug {
     RollbackForgotten,
     /// A route stays on a path that is `Up`, although its probe is lost.
     NeverRescued,
-    /// A planned move stays, although the counters show that its traffic has stopped.
-    CountersIgnored,
+    /// A planned move stays, although its connection attempts fail.
+    ConnectionsIgnored,
     /// Routes go to a gateway that no longer forwards the pings of another one.
     LinkIgnored,
     /// No assessment reads the forwarded probes.
     ForwardedProbesIgnored,
     /// A path fails when its host falls silent, because another path has had a reply before that.
     DeadHostMovesRoutes,
-    /// Routes stay on such a gateway for the sake of their answers, although the counters show that none take it.
+    /// Routes stay on such a gateway for the sake of their answers, although their connection attempts fail.
     OneWayIgnored,
     /// A planned move stays, although the node that could show its traffic has fallen silent.
     SilentTargetKept,

@@ -137,7 +137,7 @@ rules! {
     "choose.failback-grows-and-decays":
         "The wait before the return grows with each failover, and shrinks again as failovers are forgotten."
     "choose.return-together":
-        "If the site's answers follow the routes, all routes that have left a path wait equally long before they return."
+        "All routes that have left a path wait equally long before they return."
     "choose.advisory-blocks-failback":
         "While an advisory probe fails, for example one of a host behind the far router, no route returns to its path."
     "choose.leaves-bad-line":
@@ -556,9 +556,9 @@ rules! {
     "leave.person-outranks-notice":
         "A notice keeps no routes off a gateway to which an operator has since sent some."
     "trial.newer-evidence":
-        "A planned move is verified only by forwarded probes, the route's own probe or the tunnels' counters, well after the move. Without any, it is unverified."
+        "A planned move is verified only by forwarded probes, the route's own probe or its users' connections, well after the move. Without any, it is unverified."
     "trial.rolls-back":
-        "A planned move after which a probe or the counters show no traffic is taken back, with all routes without a probe that have made the same move."
+        "A planned move after which probes or connection attempts fail is taken back, with all routes without a probe that have made the same move."
     "trial.fails-before-move":
         "No planned move goes to a gateway that has ceased to forward the pings of another one. Its routes leave if their answers can."
     "trial.avoids-failed-path":

@@ -9,8 +9,8 @@
 //! Each verdict says how long it has held, and what each node reports, for people. [`crate::check`] evaluates the same evidence again
 //! with its own code.
 
+use crate::assessment::Assessments;
 use crate::evidence::{Ending, Evidence, InstanceFacts, InstanceState, NodeFacts, ProbeFact, Verdict};
-use crate::forwarded::Assessments;
 use crate::ids::{NodeId, PathId, ProbeId};
 use crate::majority::majority_of;
 use crate::planted::{Bug, planted};
@@ -75,8 +75,8 @@ pub struct Judgement {
     pub reasons: Vec<String>,
     /// The probe that decides against a path, if one does.
     pub failing: Option<FailingProbe>,
-    /// What the forwarded probes say about each route on a path.
-    pub forwarded: Assessments,
+    /// Whether the traffic of each route passes a path.
+    pub assessed: Assessments,
 }
 
 /// A probe that speaks against a path.
@@ -156,7 +156,7 @@ impl Judgement {
             for_ms,
             reasons,
             failing: None,
-            forwarded: Assessments::NONE,
+            assessed: Assessments::NONE,
         }
     }
 }

@@ -38,9 +38,15 @@ impl<'a> Observed<'a> {
     }
 
     pub fn drops_requests(&self, route: &Route, path: &PathId) -> bool {
-        self.measurements_for(route, path)
-            .into_iter()
-            .any(|result| self.misses(route, result, |reach| reach.forwarded))
+        let mut heard = self.evidence.nodes.iter().filter(|(node, _)| self.hears(**node));
+        let loses_pings =
+            self.state.has_hold_downs() && heard.any(|(_, facts)| facts.link_pings.get(path) == Some(&false));
+
+        loses_pings
+            || self
+                .measurements_for(route, path)
+                .into_iter()
+                .any(|result| self.misses(route, result, |reach| reach.forwarded))
     }
 
     pub fn loses_forwarded_probes(&self, route: &Route, path: &PathId) -> bool {

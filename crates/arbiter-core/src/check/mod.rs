@@ -23,10 +23,11 @@ mod tests;
 pub use contested::contested_by;
 
 use crate::command::{Action, Cause, Intent, RestartEnding};
+use crate::compat::counters::Counted;
 use crate::evidence::Evidence;
 use crate::ids::{GatewayId, InstanceId, PathId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::state::{ClusterState, Counted, RestartLock};
+use crate::state::{ClusterState, RestartLock, Trial};
 use crate::time::LogMs;
 use observed::require;
 use std::collections::BTreeSet;
@@ -118,6 +119,14 @@ pub fn lost_probes(
     Some(if observed.drops_requests(route, path) { LostProbes::Requests } else { LostProbes::OnlyReplies })
 }
 
+/// Whether forwarded probes or connection attempts speak against the new path of a trial.
+pub fn loses_packets(state: &ClusterState, evidence: &Evidence, route: &RouteId, trial: &Trial) -> bool {
+    state
+        .policy
+        .route(route)
+        .is_some_and(|route| observed::Observed::new(state, evidence).loses_packets(route, trial))
+}
+
 /// Whether the counters of a path speak against it.
 pub fn is_silent(state: &ClusterState, evidence: &Evidence, path: &PathId) -> bool {
     observed::Observed::new(state, evidence).is_silent(path)
@@ -172,5 +181,5 @@ pub fn evidence_for<'a>(
     let addresses = routes.iter().filter_map(|id| policy.moves_with(policy.route(id)?));
     let mut addresses: BTreeSet<_> = addresses.map(|address| address.id.clone()).collect();
     routes.append(&mut addresses);
-    evidence.restricted_to(policy, &routes, &gateways)
+    evidence.restricted_to(policy, &routes, &gateways).for_log(state.rules_version)
 }

@@ -165,12 +165,14 @@ impl<'a> Case<'a> {
 
     /// A planned move that had to be taken back is repeated on request, or after a wait. That of an address needs both.
     fn may_try_again(&self) -> Result<(), String> {
-        require(!self.state.is_avoided(&self.to.id, self.now), || {
+        require(!self.state.is_held_down(&self.to.id, self.now), || {
             format!("traffic has lately stopped on {}", self.to.id)
         })?;
         let failed = self.state.failed_try_of_address(&self.to.id).zip(self.route.address());
         require(
-            failed.is_none_or(|(failed, address)| failed.next(address).is_some_and(|at| at <= self.now)),
+            failed.is_none_or(|(failed, address)| {
+                failed.asked_again && failed.until_for(&self.state.policy.timing, address) <= self.now
+            }),
             || format!("its last move to {} had to be taken back", self.to.id),
         )
     }
@@ -349,7 +351,7 @@ impl<'a> Case<'a> {
     }
 
     fn failback_wait_ms(&self) -> u64 {
-        self.observed.policy.timing.failback_wait_ms(self.state.flaps(&self.route.id, self.now))
+        self.state.failback_wait_ms(&self.route.id, &self.to.id, self.now)
     }
 
     fn is_not_held(&self, from: &Path) -> Result<(), String> {

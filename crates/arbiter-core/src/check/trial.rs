@@ -2,9 +2,9 @@
 
 use super::observed::{Observed, require};
 use crate::command::Cause;
+use crate::compat::counters::Passage;
 use crate::evidence::{ProbeFact, Verdict};
 use crate::ids::{PathId, RouteId};
-use crate::line::Passage;
 use crate::policy::{Path, Route, Subject};
 use crate::state::{Assignment, Trial};
 use crate::time::LogMs;
@@ -52,13 +52,27 @@ impl<'a> Observed<'a> {
         self.policy.probed_with(moved).filter(decides).cloned().collect()
     }
 
+    pub fn loses_packets(&self, route: &Route, trial: &Trial) -> bool {
+        self.loses_forwarded_probes(route, &trial.to)
+            || self.relays_replies(&trial.from, &trial.to)
+            || self.loses_connections(trial)
+    }
+
+    /// Whether the new gateway has delivered no reply to an attempt that was made after the move.
+    fn loses_connections(&self, trial: &Trial) -> bool {
+        let node = self.policy.node_of_path(&trial.to).filter(|node| self.hears(*node));
+        let Some(facts) = node.and_then(|node| self.evidence.nodes.get(&node)) else { return false };
+
+        let moved_ms = self.state.log_now().since_ms(trial.began_at);
+        facts.connections.records.iter().filter_map(|record| record.lost).any(|lost| lost.last <= moved_ms)
+    }
+
     /// Whether the open trial of this assignment has failed, and came from `back`.
     pub fn trial_fails(&self, route: &Route, assigned: &Assignment, back: &Path) -> bool {
         let Some(trial) = assigned.open_trial().filter(|trial| trial.from == back.id) else { return false };
         if trial.counted.is_some() && self.is_silent(&trial.to)
-            || self.state.not_forwarded.contains(&trial.to)
-            || self.loses_forwarded_probes(route, &trial.to)
-            || self.relays_replies(&trial.from, &trial.to)
+            || self.state.is_recorded_as_dropping(&trial.to)
+            || self.loses_packets(route, trial)
         {
             return true;
         }
@@ -82,7 +96,7 @@ impl<'a> Observed<'a> {
         to: &Path,
         now: LogMs,
     ) -> Result<(), String> {
-        if self.state.not_forwarded.contains(&assigned.path) {
+        if self.state.is_recorded_as_dropping(&assigned.path) {
             return Ok(());
         }
         let leads =
@@ -94,9 +108,6 @@ impl<'a> Observed<'a> {
         }
 
         require(self.route_is_lost(route, BEGINS_RESCUE_MS), || "its own probe is not lost".to_owned())?;
-        let wait_ms = self.policy.timing.failback_after_ms;
-        require(assigned.vain_rescue.as_ref().is_none_or(|vain| vain.after_wait(wait_ms) <= now), || {
-            "its last rescue has not helped".to_owned()
-        })
+        require(self.state.may_repeat_rescue(assigned, now), || "its last rescue has not helped".to_owned())
     }
 }

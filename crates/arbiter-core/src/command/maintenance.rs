@@ -38,7 +38,7 @@ impl fmt::Display for Notice {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TrialResult {
-    /// A probe or the counters have shown its traffic after the move.
+    /// A probe or connection attempts have shown its traffic after the move.
     Verified,
     /// Nothing could tell. The route stays.
     Unverified,

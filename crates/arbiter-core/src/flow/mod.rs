@@ -1,5 +1,5 @@
-//! What the traffic of each route does. This is the only place that decides it: the status, the page, the metrics and the messages show
-//! the result. No move depends on it: trials read the probes of routes themselves.
+//! What the outputs say about the traffic of each route: the status, the page, the metrics and the messages. It joins the route's place
+//! with the verdict and the [assessment](crate::assessment) of that path.
 //!
 //! ```text
 //!  reads, and the cluster's own calls ─► where the route points (`place`) ─┐

@@ -99,13 +99,13 @@ pub fn ways_back_broken(flows: &Flows) -> impl Iterator<Item = Alarm> {
     broken.map(|(route, traffic)| Alarm::new(Code::WayBackBroken, route, &traffic.evidence))
 }
 
-/// One alarm for each path whose answers seem to return through another one.
+/// One alarm for each path whose answers return through another one.
 pub fn asymmetric_routing(flows: &Flows) -> impl Iterator<Item = Alarm> {
     let pairs =
-        flows.values().filter_map(|traffic| traffic.path.as_ref().zip(traffic.answers_seem_to_take.as_ref()));
+        flows.values().filter_map(|traffic| traffic.path.as_ref().zip(traffic.returns_through.as_ref()));
     let pairs: BTreeMap<_, _> = pairs.collect();
     pairs.into_iter().map(|(used, other)| {
-        let detail = format!("packets leave through {used} and none return, while {other} receives some");
+        let detail = format!("connections leave through {used}, and are answered through {other}");
         Alarm::new(Code::AsymmetricRouting, used, detail)
     })
 }

@@ -284,25 +284,16 @@ fn a_probe_of_a_route_is_the_evidence_for_its_whole_way() {
 
 #[test]
 fn answers_that_arrive_through_another_tunnel_are_named() {
-    use crate::report::Carries;
-
     let (mut node, healthy) = Node::new();
-    for receives in [false, true] {
-        let carried = [
-            (1, Carries { receives, ..Carries::default() }),
-            (2, Carries { unanswered: true, ..Carries::default() }),
-        ];
-        let reports = carried.map(|(n, carries)| {
-            let traffic = [(crate::fixture::tunnel(n), carries)].into();
-            (Report { node: NodeId(n), traffic, ..Report::default() }, Some(0))
-        });
-        node.reports = reports.into();
+    node.cluster.after(LONG_MS);
+    for (answered_ms, is_named) in [(10_000, false), (0, true)] {
+        let evidence = healthy.clone().connects(1, answered_ms).loses_attempts(2, 120_000, true);
+        assert_eq!(node.sees(&evidence), [Passes, Impaired]);
 
-        assert_eq!(node.sees(&healthy), [Passes, Impaired]);
-        let named: Vec<_> = super::asymmetric_routing(&node.looks(&healthy))
+        let named: Vec<_> = super::asymmetric_routing(&node.looks(&evidence))
             .map(|alarm| (alarm.code, alarm.subject))
             .collect();
-        assert_eq!(named, Vec::from_iter(receives.then(|| (Code::AsymmetricRouting, "tunnel-2".to_owned()))));
+        assert_eq!(named, Vec::from_iter(is_named.then(|| (Code::AsymmetricRouting, "tunnel-2".to_owned()))));
     }
 }
 
@@ -391,18 +382,6 @@ fn nothing_vouches_for_a_detour_while_the_site_prefers_a_third_tunnel() {
     let detour = Detour { through, ..Detour::default() };
     node.reports = vec![(Report { node: NodeId(1), detour, ..Report::default() }, Some(0))];
     assert_eq!(node.sees(&cut)[0], Unknown);
-}
-
-#[test]
-fn a_route_that_stays_where_a_move_has_failed_flows_only_if_the_counters_show_it() {
-    let (mut node, mut evidence) = Node::new();
-    let failed = crate::state::FailedTry::after(None, eni(2), node.cluster.state.log_now());
-    node.cluster.state.distrusted.insert(tunnel(2), failed);
-
-    for (sent, flow) in [(0, Unknown), (500, Passes)] {
-        evidence.node(2).passages.insert(tunnel(2), crate::line::Passage { sent, ..Default::default() });
-        assert_eq!(node.sees(&evidence), [Passes, flow]);
-    }
 }
 
 #[test]

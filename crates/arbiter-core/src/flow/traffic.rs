@@ -55,8 +55,8 @@ pub struct Traffic {
     /// It is not known, because this node lacks a report or a read. So it may be as it was when it was last known.
     pub is_blind: bool,
     pub way_back: WayBack,
-    /// Nothing returns through its path, and this other one receives packets.
-    pub answers_seem_to_take: Option<PathId>,
+    /// The other path through which its connections are answered.
+    pub returns_through: Option<PathId>,
 }
 
 impl Traffic {

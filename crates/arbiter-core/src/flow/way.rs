@@ -1,13 +1,14 @@
 //! What a packet meets on a path, there and back.
 
 use super::{Flow, FlowInputs, Traffic, WayBack};
+use crate::assessment::{Assessment, Gap, Proof, Source};
 use crate::command::Cause;
+use crate::connections::RECENT_MS;
 use crate::evidence::{Ending, ProbeFact, Verdict};
-use crate::forwarded::{Assessment, Gap, Proof};
 use crate::ids::{GatewayId, NodeId, PathId, RouteId};
 use crate::line::LineQuality;
 use crate::policy::{Path, Probe, ProbeKind, ProbeRole, Route, Subject, Target};
-use crate::report::{Carries, Report};
+use crate::report::Report;
 use crate::return_path;
 use crate::verdict::bgp::{self, BgpState, BgpStatus};
 use crate::verdict::{self, Caveat, Freshness, Judgement, Viability};
@@ -146,7 +147,7 @@ impl<'a> Ways<'a> {
     }
 
     fn assessment(&self, route: &Route, path: &PathId) -> Option<&'a Assessment> {
-        self.inputs.paths.get(path)?.forwarded.routes.get(&route.id)
+        self.inputs.paths.get(path)?.assessed.routes.get(&route.id)
     }
 
     /// A path that is `Up`: the worse of what forwarded probes and all other signs show.
@@ -163,6 +164,9 @@ impl<'a> Ways<'a> {
     /// `None` if they raise no doubt.
     fn by_forwarded_probes(&self, route: &Route, path: &PathId) -> Option<Traffic> {
         match self.assessment(route, path)? {
+            Assessment::Fails(fault) if fault.source == Source::LinkPings => {
+                Some(Traffic::new(Flow::Unknown, fault.to_string()))
+            }
             Assessment::Fails(fault) => {
                 Some(Traffic { for_ms: fault.for_ms, ..Traffic::new(Flow::Stopped, fault.to_string()) })
             }
@@ -191,8 +195,7 @@ impl<'a> Ways<'a> {
         let state = self.inputs.state;
         let has_failed = |id: &PathId| {
             let judged = self.inputs.paths.get(id).filter(|judged| judged.verdict == Verdict::Up);
-            judged
-                .is_some_and(|judged| judged.forwarded.fault().is_some() || state.distrusted.contains_key(id))
+            judged.is_some_and(|judged| judged.assessed.fault().is_some() || state.black_hole(id).is_some())
         };
         state.assignments.get(&route.id).is_some_and(|last| last.cause == Some(Cause::Failover))
             && route.paths.iter().any(has_failed)
@@ -203,10 +206,6 @@ impl<'a> Ways<'a> {
         let id = &path.id;
         if let Some((gateway, why)) = path.gateway.as_ref().and_then(|it| self.dropping.get_key_value(it)) {
             return does_not_forward(gateway, why);
-        }
-        let is_proved = self.assessment(route, id).is_some_and(Assessment::reaches_host);
-        if let Some(doubt) = self.doubt_about_forwarding(path).filter(|_| !is_proved) {
-            return Traffic::new(Flow::Unknown, format!("{id} is Up, but {doubt}"));
         }
         if let Some(gateway) = route.paths.iter().find_map(|other| self.takes_answers_in_vain(other)) {
             let evidence = format!("answers may return through {gateway}, which does not forward packets");
@@ -234,8 +233,8 @@ impl<'a> Ways<'a> {
                 return Traffic::new(flow, format!("{id} is Up, but probe {} is Down", lost.id));
             }
         }
-        if self.carries(id).is_some_and(|carries| carries.unanswered) {
-            return self.unanswered(route, id);
+        if let Some(traffic) = self.by_connections(route, id) {
+            return traffic;
         }
 
         let is_full = self.inputs.paths.get(id).is_some_and(|judged| judged.caveat == Some(Caveat::Full));
@@ -244,19 +243,6 @@ impl<'a> Ways<'a> {
             Some(why) => Traffic::new(Flow::Impaired, why),
             None => Traffic::new(Flow::Flows, format!("{id} is Up")),
         }
-    }
-
-    /// What trials and the pings of other gateways have found against the gateway of a path.
-    fn doubt_about_forwarding(&self, path: &Path) -> Option<&'static str> {
-        let FlowInputs { state, evidence, .. } = *self.inputs;
-        if state.not_forwarded.contains(&path.id) {
-            return Some("its gateway forwards no ping into it");
-        }
-
-        let has_failed = state.is_distrusted(path) && state.policy.address_of(&path.id).is_none();
-        let is_idle =
-            || verdict::route::passage(&state.policy, evidence, &path.id).is_some_and(|it| it.sent == 0);
-        (has_failed && is_idle()).then_some("traffic has lately stopped on it, and none enters it now")
     }
 
     /// Another path through which the site would rather answer: the only one with a BGP session, or one that it prefers for this route, and
@@ -308,24 +294,17 @@ impl<'a> Ways<'a> {
             })
     }
 
-    fn carries(&self, id: &PathId) -> Option<&'a Carries> {
-        self.report(self.inputs.state.policy.path(id)?)?.traffic.get(id)
-    }
-
-    /// A path through which packets leave, and none return. If another tunnel to the site receives some, the answers may come there.
-    fn unanswered(&self, route: &Route, used: &PathId) -> Traffic {
-        let evidence = format!("only probes are answered through {used}");
-        let mut others = route.paths.iter().filter(|id| *id != used);
-        match others.find(|id| self.carries(id).is_some_and(|carries| carries.receives)) {
-            Some(other) => Traffic {
-                answers_seem_to_take: Some(other.clone()),
-                ..Traffic::new(
-                    Flow::Impaired,
-                    format!("{evidence}; the answers seem to return through {other}"),
-                )
-            },
-            None => Traffic::new(Flow::Impaired, evidence),
+    /// `None` if the users' attempts raise no doubt. Their replies may take another path for a while, for example before a failback.
+    fn by_connections(&self, route: &Route, used: &PathId) -> Option<Traffic> {
+        let connections = self.inputs.paths.get(used)?.assessed.connections.get(&route.id)?;
+        if let Some(failure) = connections.failure() {
+            return Some(Traffic::new(Flow::Impaired, format!("{used} is Up, but {failure}")));
         }
+
+        let other =
+            &connections.asymmetry.as_ref().filter(|asymmetry| asymmetry.for_ms >= 2 * RECENT_MS)?.path;
+        let evidence = format!("{used} is Up, but the return traffic takes {other}");
+        Some(Traffic { returns_through: Some(other.clone()), ..Traffic::new(Flow::Impaired, evidence) })
     }
 
     /// The bad line that the packets take, or that their answers may take because the site's router is not told of it.

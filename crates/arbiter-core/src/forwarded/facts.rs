@@ -91,13 +91,6 @@ pub struct Measurement {
     pub age_ms: u64,
 }
 
-impl Measurement {
-    /// Whether each was repeated after the other had begun. So no change of their target explains a difference.
-    pub(super) const fn overlaps(&self, other: &Self) -> bool {
-        self.age_ms < other.for_ms && other.age_ms < self.for_ms
-    }
-}
-
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Relayed {
     pub key: ProbeKey,

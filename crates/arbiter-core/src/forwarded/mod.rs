@@ -7,16 +7,12 @@
 //!                       kernel
 //! ```
 
-mod assessment;
-mod assessor;
 mod attempt;
 mod facts;
 mod packets;
 mod sender;
 mod targets;
 
-pub use assessment::{Assessment, Assessments, Fault, Gap, Place, Proof};
-pub use assessor::assess;
 pub use attempt::TICK_MS;
 pub use facts::{Facts, Measured, Measurement, Outcome, ProbeKey, Relayed, Results, Role};
 pub use packets::{Loss, Packet, Packets, Reach, Stage};

@@ -19,7 +19,7 @@ const SOURCE_OFFSET: u32 = 3;
 /// Why the probes don't measure a route up to a host of its destination.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Uncovered {
-    /// It is a default or IPv6 route, or none of its paths is a gateway's own tunnel with a ping.
+    /// They are off, it is a default or IPv6 route, or none of its paths is a gateway's own tunnel with a ping.
     Unsupported,
     NoSubnets,
     TooMany,
@@ -54,7 +54,12 @@ impl Targets {
     /// The most important routes get theirs first.
     pub fn of(policy: &Policy) -> Self {
         let mut targets = Self::default();
-        let Some(settings) = &policy.forwarded_probes else { return targets };
+        let Some(settings) = &policy.forwarded_probes else {
+            targets
+                .uncovered
+                .extend(policy.vpc_routes().map(|route| (route.id.clone(), Uncovered::Unsupported)));
+            return targets;
+        };
         let hosts = hosts_by_destination(policy, &settings.hosts);
         let far_ends = far_ends(policy);
 
@@ -75,6 +80,12 @@ impl Targets {
     /// In the same order on all nodes. A packet names its probe by its place here.
     pub fn all(&self) -> impl Iterator<Item = &ProbeKey> {
         self.all.iter()
+    }
+
+    /// Whether these probes, or one of the route itself, lead to a host of its destination.
+    pub fn covers(&self, policy: &Policy, route: &RouteId) -> bool {
+        self.of_routes.contains_key(route) && !self.uncovered.contains_key(route)
+            || policy.probed_with(route).next().is_some()
     }
 
     fn add(&mut self, route: &Route, keys: BTreeSet<ProbeKey>) -> Result<(), Uncovered> {

@@ -60,10 +60,10 @@ codes! {
     /// On the gateway, `swanctl --list-sas` shows the state of the tunnel. Check the router at the other end, too.
     PathDown = "path-down", Warning, "a path is Down",
         "see which probe fails, and since when: `arbiterctl probes`. Then repair the tunnel";
-    /// The probes come back, so the tunnel works, and no route moves. `swanctl --list-sas` on the gateway shows the selectors and the bytes
-    /// in both directions. If the hosts only send, for example logs over UDP, all is well.
-    NothingReturns = "nothing-returns", Warning, "packets are sent through a tunnel, and nothing comes back",
-        "on the far router, check the route back to each subnet, the firewall, and the traffic selectors of the tunnel";
+    /// [Connection attempts](path-health.md) that used to be answered fail, although the path is `Up`: the gateway drops them, or three servers
+    /// have fallen silent. This alone moves no route.
+    NothingReturns = "nothing-returns", Warning, "new connections through a tunnel get no reply",
+        "check the gateway's firewall. On the far router, check the route back to each subnet, the firewall, and the traffic selectors of the tunnel";
     /// The path is `Up`, and clearly worse than `max_loss` or `max_round_trip`. Its routes leave it if another path is clearly better.
     /// [bad-lines.md](bad-lines.md) has the rules, and says how to recognise a router that limits its answers to pings.
     BadLine = "bad-line", Warning, "a line loses packets, or is slow",
@@ -76,9 +76,9 @@ codes! {
     /// would not leave a bad line.
     PingsLimited = "pings-limited", Warning, "a router answers only some of the pings",
         "let the router answer 50 pings a second. If it does, the line loses large packets: ask its provider";
-    /// Packets leave through one tunnel, and nothing but answers to probes returns through it. Another tunnel to the same site receives
-    /// packets. A stateful firewall drops such answers. If the hosts only send, for example logs over UDP, all is well.
-    AsymmetricRouting = "asymmetric-routing", Warning, "the site's answers seem to return through another tunnel",
+    /// For two minutes, [connection attempts](path-health.md) have left through one tunnel, and their replies have returned through another. A
+    /// stateful firewall would drop them.
+    AsymmetricRouting = "asymmetric-routing", Warning, "the site's answers return through another tunnel",
         "give the site a return route for each subnet: add `subnets` to the routes, and install the files of `arbiterctl tunnels render`";
     /// The path of the route is `Up`, and a [probe of the route](return-path.md#check-the-whole-way) gets no answer. No move would help. If only the
     /// probed host is dead, other packets still pass: give the probe several `targets`.

@@ -1,10 +1,11 @@
 //! Selects the path of a route. The rules are applied in a fixed order.
 
 use super::{Choice, Plan, Situation};
+use crate::assessment::{Assessment, Fault, Place, Source, Suspicion};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::follow::Preference;
-use crate::forwarded::{Assessment, Fault, Loss, Place};
+use crate::forwarded::Loss;
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Path, Route};
@@ -14,7 +15,7 @@ use crate::time::HumanMs;
 use crate::verdict::bgp::{BgpState, BgpStatus};
 use crate::verdict::{self, Caveat, Freshness, Grade, Judgement, Viability};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// A path is back when it has been `Up` for this long. Paths that share a fault also return within this time of each other.
 const BACK_MS: u64 = 1_500;
@@ -35,7 +36,7 @@ struct Candidate<'a> {
     avoided: bool,
     /// Its BGP session is not established, and that of another path is. The answers could not follow the route here.
     lacks_bgp: bool,
-    /// What the forwarded probes have found against it.
+    /// What probes have found against it.
     fault: Option<&'a Fault>,
 }
 
@@ -51,7 +52,7 @@ impl Candidate<'_> {
             && !self.drained
             && !self.avoided
             && !self.lacks_bgp
-            && !self.judgement.forwarded.is_pending()
+            && !self.judgement.assessed.is_pending()
     }
 
     /// Whether a route has nothing to gain by leaving it.
@@ -91,10 +92,8 @@ impl<'a> Chooser<'a> {
                 rank: if followed.is_some_and(|(followed, _)| followed == id) { 0 } else { rank + 1 },
                 blocked: gateway.is_some_and(|gateway| state.is_blocked(gateway)),
                 drained: gateway.is_some_and(|gateway| state.is_drained(gateway)),
-                avoided: state.is_avoided(id, situation.now)
-                    || plan.trials.not_forwarded.contains(id)
-                    || is_worse(id),
-                fault: plan.paths.get(id)?.forwarded.against(&state.policy, route),
+                avoided: state.is_held_down(id, situation.now) || is_worse(id),
+                fault: plan.paths.get(id)?.assessed.against(&state.policy, route),
                 lacks_bgp: site_has_bgp && matches!(bgp(id), Some(BgpState::Lost | BgpState::SiteWithdrawn)),
             })
         };
@@ -165,7 +164,7 @@ impl<'a> Chooser<'a> {
                 .or_else(|| self.leave_fault(here, &mut why))
                 .or_else(|| self.follow_operator(here, &mut why))
                 .or_else(|| self.drain(here, &mut why))
-                .or_else(|| trials.rescues.get(id).cloned())
+                .or_else(|| self.rescue(here))
                 .or_else(|| self.follow(here, &mut why))
                 .or_else(|| self.leave(here, &mut why))
                 .or_else(|| self.improve(here, &mut why)),
@@ -184,8 +183,9 @@ impl<'a> Chooser<'a> {
     fn improve(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         let choice = self.leave_bad_line(here, why).or_else(|| self.fail_back(here, why));
         let trial = self.situation.state.assignments.get(&self.route.id).and_then(|it| it.open_trial());
-        let is_decided_soon =
-            trial.is_some_and(|it| it.arrived.is_some() && (it.has_evidence() || it.is_rescue()));
+        let is_decided_soon = trial
+            .is_some_and(|it| it.arrived.is_some() && (it.has_evidence() || it.is_rescue()))
+            || self.plan.trials.awaited.contains(&self.route.id);
         choice.filter(|_| !is_decided_soon)
     }
 
@@ -207,6 +207,11 @@ impl<'a> Chooser<'a> {
         if is_down && planted(Bug::HeldDown) && self.moved_lately() {
             return None;
         }
+        if self.plan.keeps_return_traffic(&self.route.id, id) {
+            why.push(format!("{id} is Unknown, but its return traffic still takes it"));
+            return None;
+        }
+
         let mut undecided = Vec::new();
         let to = self.best(|it| match it.judgement.viability {
             viability if viability <= here.judgement.viability || viability == Viability::Opening => false,
@@ -251,13 +256,15 @@ impl<'a> Chooser<'a> {
         None
     }
 
-    /// A route fails over from a path that loses forwarded probes to one that loses less.
+    /// A route fails over from a path that loses probes to one that loses less.
     fn leave_fault(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         let fault = here.fault?;
+        let cause = self.situation.state.cause_for(fault)?;
         let is_better = |to: &Candidate<'a>| {
             to.judgement.verdict == Verdict::Up
-                && !to.judgement.forwarded.is_pending()
+                && !to.judgement.assessed.is_pending()
                 && to.loss() < here.loss()
+                && (fault.source != Source::LinkPings || self.risks_nothing(here, to))
                 && self
                     .plan
                     .fault_beyond(&self.situation.state.policy, self.route, &to.path.id, &here.path.id)
@@ -276,13 +283,52 @@ impl<'a> Chooser<'a> {
             return None;
         };
         let reasons = std::iter::once(fault.to_string()).chain(says(to)).collect();
-        Some(Choice::Move { to: to.path.id.clone(), cause: Cause::Failover, reasons })
+        Some(Choice::Move { to: to.path.id.clone(), cause, reasons })
+    }
+
+    /// The gateway may drop only the pings. Then a move must not part the packets from their return traffic.
+    fn risks_nothing(&self, here: &Candidate<'a>, to: &Candidate<'a>) -> bool {
+        let policy = &self.situation.state.policy;
+        let keeps_answers = return_path::has_way_back(policy, self.route)
+            && return_path::preferred_to(self.route, &to.path.id).contains(&here.path.id)
+            && return_path::can_tell(policy, &here.path.id).is_err();
+        let drops_users =
+            here.judgement.assessed.connections.values().any(|connections| connections.dropped.is_some());
+
+        !keeps_answers || drops_users && !planted(Bug::OneWayIgnored)
+    }
+
+    /// The failover from a suspected path. It is a trial, because the probed host may be dead.
+    fn rescue(&self, here: &Candidate<'a>) -> Option<Choice> {
+        let state = self.situation.state;
+        let from = &here.path.id;
+        let is_usable =
+            |to: &&Candidate<'a>| to.path.id != *from && self.plan.is_usable(state, self.route, &to.path.id);
+
+        let (to, why) = match here.judgement.assessed.suspicions.get(&self.route.id)? {
+            Suspicion::Neighbour { route, to } => {
+                let to = self.option(to).filter(|to| is_usable(to) && self.plan.is_up(&to.path.id))?;
+                (to, format!("the traffic of {route} has stopped on {from}"))
+            }
+            Suspicion::OwnProbe { probe, for_ms, is_repeated } => {
+                // Nothing can test the standby of an address. And a dead host is no reason to use a gateway on which somebody works.
+                let suits = |to: &&Candidate<'a>| {
+                    (self.route.address().is_some() || to.judgement.is_sound())
+                        && to.fault.is_none()
+                        && !(*is_repeated && to.drained)
+                };
+                let others = self.options.iter().filter(is_usable).filter(suits);
+                let to = others.min_by_key(|to| (state.black_hole(&to.path.id).is_some(), to.drained))?;
+                (to, format!("{from} is Up, but probe {probe} has had no answer for {}", HumanMs(*for_ms)))
+            }
+        };
+        Some(Choice::Move { to: to.path.id.clone(), cause: Cause::Rescue, reasons: vec![why] })
     }
 
     /// A path whose node is only silent probably carries traffic. One on which traffic has stopped probably does not.
     fn is_known_to_be_worse(&self, to: &Candidate<'a>, here: &Candidate<'a>) -> bool {
-        let is_worse = match self.plan.trials.carries.get(&here.path.id) {
-            Some(carries) => *carries && self.situation.state.is_distrusted(to.path),
+        let is_worse = match here.judgement.assessed.carries {
+            Some(carries) => carries && self.situation.state.is_distrusted(to.path),
             None => to.avoided,
         };
         (is_worse || to.fault.is_some()) && here.judgement.verdict == Verdict::Unknown
@@ -310,7 +356,9 @@ impl<'a> Chooser<'a> {
     fn moved_lately(&self) -> bool {
         let Situation { state, now, .. } = self.situation;
         let last = state.assignments.get(&self.route.id).and_then(|assignment| assignment.moves.back());
-        last.is_some_and(|at| now.since_ms(*at) < self.wait_ms())
+        last.is_some_and(|at| {
+            now.since_ms(*at) < state.policy.timing.failback_wait_ms(state.flaps(&self.route.id, *now))
+        })
     }
 
     fn follow_operator(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
@@ -337,7 +385,7 @@ impl<'a> Chooser<'a> {
             return None;
         }
         // After a failover, a return to the pinned path waits like every failback. A new pin does not wait.
-        let wait_ms = self.wait_before_return_ms(to);
+        let wait_ms = self.wait_ms(to);
         if cause == Cause::Pin && self.failed_over() {
             if self.recovered_ms(to) < wait_ms {
                 let since = HumanMs(self.recovered_ms(to));
@@ -435,7 +483,7 @@ impl<'a> Chooser<'a> {
             verdict::line::is_clearly_better(&state.policy, evidence, it.path, here.path)
         };
         // A line that flaps loses nothing while it is `Up`. The route would chase it.
-        let may_flap = |it: &Candidate<'a>| self.failed_over() && it.judgement.for_ms < self.wait_ms();
+        let may_flap = |it: &Candidate<'a>| self.failed_over() && it.judgement.for_ms < self.wait_ms(it);
         let suits = |it: &Candidate<'a>| it.path.id != here.path.id && it.is_open() && !may_flap(it);
         let Some(to) = self.best(|it| suits(it) && is_better(it)) else {
             why.push("no other path that may take it is clearly better".to_owned());
@@ -459,28 +507,23 @@ impl<'a> Chooser<'a> {
         has_just_left && preferred.any(|option| option.judgement.caveat == Some(Caveat::Full))
     }
 
-    fn wait_ms(&self) -> u64 {
-        let state = self.situation.state;
-        state.policy.timing.failback_wait_ms(state.flaps(&self.route.id, self.situation.now))
+    fn wait_ms(&self, to: &Candidate<'a>) -> u64 {
+        self.situation.state.failback_wait_ms(&self.route.id, &to.path.id, self.situation.now)
     }
 
     /// For how long a path has been `Up` again. After a failover its gateway holds the BFD session down, which then says nothing. On a long
-    /// line the pings notice the fault only later, so they would say that there was none.
+    /// line the pings notice the fault only later, so they would say that there was none. Nor do they notice one of forwarding.
     fn recovered_ms(&self, to: &Candidate<'a>) -> u64 {
         let Situation { state, now, .. } = *self.situation;
         let failover =
             state.assignments.get(&self.route.id).filter(|last| last.cause == Some(Cause::Failover));
 
+        let may_have_stayed_up = return_path::can_tell(&state.policy, &to.path.id).is_ok()
+            || self.plan.assessment(&self.route.id, &to.path.id).is_some();
         match failover {
-            Some(failover) if return_path::can_tell(&state.policy, &to.path.id).is_ok() => {
-                to.judgement.for_ms.min(now.since_ms(failover.since))
-            }
+            Some(failover) if may_have_stayed_up => to.judgement.for_ms.min(now.since_ms(failover.since)),
             _ => to.judgement.for_ms,
         }
-    }
-
-    fn wait_before_return_ms(&self, to: &Candidate<'a>) -> u64 {
-        self.wait_ms().max(self.plan.common_waits_ms.get(&to.path.id).copied().unwrap_or(0))
     }
 
     /// Whether the site answers through this path anyway, so that a wait only keeps the route apart from its answers. Either other routes
@@ -498,9 +541,9 @@ impl<'a> Chooser<'a> {
             return self.plan.kept_homes.contains(&to.path.id);
         }
         let returned_together = here.judgement.verdict == Verdict::Up
-            && to.judgement.for_ms < self.wait_ms()
+            && to.judgement.for_ms < self.wait_ms(to)
             && here.judgement.for_ms.abs_diff(to.judgement.for_ms) <= BACK_MS;
-        returned_together && now.since_ms(assignment.since) >= self.wait_ms()
+        returned_together && now.since_ms(assignment.since) >= self.wait_ms(to)
     }
 
     fn fail_back(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
@@ -514,7 +557,7 @@ impl<'a> Chooser<'a> {
         for to in self.options.iter().filter(|option| option.rank < here.rank) {
             let id = &to.path.id;
             let longest_ms = if self.waits_in_vain(here, to) { BACK_MS } else { u64::MAX };
-            let wait_ms = self.wait_before_return_ms(to).min(longest_ms);
+            let wait_ms = self.wait_ms(to).min(longest_ms);
             if to.blocked {
                 why.push(format!("not {id}: its gateway is being stopped and started"));
             } else if to.drained {
@@ -523,8 +566,8 @@ impl<'a> Chooser<'a> {
                 why.push(format!("not {id}: the policy has `failback = false`"));
             } else if let Some(fault) = to.fault.filter(|_| to.avoided) {
                 why.push(format!("not {id}: {fault}"));
-            } else if to.judgement.forwarded.is_pending() {
-                why.push(format!("not {id} yet: its forwarded probes have no result"));
+            } else if to.judgement.assessed.is_pending() {
+                why.push(format!("not {id} yet: its probes have no result"));
             } else if to.avoided {
                 why.push(format!("not {id} yet: traffic has lately stopped on it"));
             } else if to.judgement.verdict != Verdict::Up {
@@ -553,21 +596,6 @@ impl<'a> Chooser<'a> {
         verdict::failback_blocked(&state.policy, evidence, to.path, wait_ms)
             .filter(|_| to.judgement.verdict == Verdict::Up)
     }
-}
-
-/// The first route that returns to a path brings the site's answers back for all. So each waits as long as the one with the longest wait.
-pub(super) fn common_waits_ms(situation: &Situation<'_>) -> BTreeMap<PathId, u64> {
-    let Situation { state, now, .. } = *situation;
-    let mut waits_ms = BTreeMap::new();
-    for (route, assignment) in free_routes(state) {
-        for path in return_path::preferred_to(route, &assignment.path) {
-            let wait_ms = state.policy.timing.failback_wait_ms(state.flaps(&route.id, now));
-            let longest_ms = waits_ms.entry(path.clone()).or_insert(0);
-            *longest_ms = wait_ms.max(*longest_ms);
-        }
-    }
-    waits_ms.retain(|path, _| return_path::can_tell(&state.policy, path).is_ok());
-    waits_ms
 }
 
 /// The paths on which a route is at home that could have left, and that no operator holds.

@@ -1,15 +1,14 @@
 //! The output of the planner: the [`Plan`] and its parts.
 
+use crate::assessment::{Assessment, Fault};
 use crate::command::{Action, Cause, Record, RestartEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
-use crate::forwarded::{Assessment, Fault};
 use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::policy::{Policy, Route, Target};
 use crate::state::ClusterState;
-use crate::verdict::route::SITE_FOLLOWS_MS;
-use crate::verdict::{Caveat, Grade, Judgement, Viability};
+use crate::verdict::{Judgement, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A call that the plan proposes.
@@ -62,18 +61,11 @@ pub enum Choice {
 /// What trials add to a plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Trials {
-    /// The results of moves that are kept, and news of gateways that forward nothing.
+    /// The results of moves that are kept.
     pub results: Vec<Record>,
-    /// The routes whose probe is still lost, and was no better on another path.
-    pub lost_anyway: BTreeSet<RouteId>,
-    /// For each path that has a route with a probe: whether all such probes have had answers within the last seconds.
-    pub(super) carries: BTreeMap<PathId, bool>,
-    /// The paths into which their gateway forwards nothing. The log may not have that yet.
-    pub(super) not_forwarded: BTreeSet<PathId>,
     /// The routes that have arrived, and whose trial may still be rolled back.
     pub(super) awaited: BTreeSet<RouteId>,
     pub(super) ways_back: BTreeMap<RouteId, Choice>,
-    pub(super) rescues: BTreeMap<RouteId, Choice>,
     /// Time alone may lead to a result, or to a move.
     pub(super) are_waiting: bool,
 }
@@ -99,8 +91,6 @@ pub struct Plan {
     /// The verdict on each gateway and restartable witness.
     pub gateways: BTreeMap<GatewayId, Judgement>,
     pub paths: BTreeMap<PathId, Judgement>,
-    /// How long a path must have been `Up` before any route returns to it, if all must return together.
-    pub common_waits_ms: BTreeMap<PathId, u64>,
     /// The paths that still have routes which prefer them. So the site's answers take them.
     pub kept_homes: BTreeSet<PathId>,
     /// The paths that have only just failed, and whose routes sit that out on a detour.
@@ -136,7 +126,7 @@ impl Plan {
     }
 
     pub(super) fn assessment(&self, route: &RouteId, path: &PathId) -> Option<&Assessment> {
-        self.paths.get(path)?.forwarded.routes.get(route)
+        self.paths.get(path)?.assessed.routes.get(route)
     }
 
     /// The fault for which a route is worse off on this path than on the other one.
@@ -148,7 +138,7 @@ impl Plan {
         other: &PathId,
     ) -> Option<&Fault> {
         let own = |id: &PathId| self.assessment(&route.id, id)?.fault();
-        let with_shared = |id: &PathId| self.paths.get(id)?.forwarded.against(policy, route);
+        let with_shared = |id: &PathId| self.paths.get(id)?.assessed.against(policy, route);
         let exceeds = |fault: &Fault, known: Option<&Fault>| Some(fault.loss) > known.map(|known| known.loss);
 
         own(path)
@@ -169,11 +159,16 @@ impl Plan {
         route.paths.contains(id) && may_carry && !gateway.is_some_and(|it| state.is_blocked(it))
     }
 
-    /// Whether a path has been `Up` for a while, on a line that does not lose probes by itself.
-    pub(super) fn is_sound(&self, path: &PathId) -> bool {
-        self.paths.get(path).is_some_and(|it| {
-            let loses = it.grade == Grade::Bad || it.caveat == Some(Caveat::Full);
-            it.verdict == Verdict::Up && it.for_ms >= SITE_FOLLOWS_MS && !loses
+    /// The routes whose own probe is still lost, and was no better on another path.
+    pub fn lost_anyway(&self) -> impl Iterator<Item = &RouteId> {
+        self.paths.values().flat_map(|path| &path.assessed.lost_anyway)
+    }
+
+    /// Whether a route stays on a path whose node is silent, because a move would part it from its return traffic.
+    pub(super) fn keeps_return_traffic(&self, route: &RouteId, path: &PathId) -> bool {
+        let judged = self.paths.get(path).filter(|judged| judged.verdict == Verdict::Unknown);
+        judged.is_some_and(|judged| {
+            judged.assessed.keeps_return_traffic.contains(route) && judged.assessed.carries != Some(false)
         })
     }
 

@@ -1,13 +1,13 @@
 //! What the evidence says about an open trial.
 //!
-//! Each kind of evidence has a finding, and the gravest one counts. A route's own probe outranks all that can only guess at its traffic.
+//! Each kind of evidence has a finding, and the gravest one counts. Only the best kind that a route has can verify its move: its own probe,
+//! else its forwarded probes, else its users' connections.
 
-use super::counters::Counters;
 use super::with_address::Together;
-use super::{Plan, Situation, forwarding};
+use super::{Plan, Situation};
+use crate::assessment::{Assessment, Connections, Failure, Gap, Proof};
 use crate::command::Cause;
 use crate::evidence::Verdict;
-use crate::forwarded::{Assessment, Gap, Proof};
 use crate::ids::{NodeId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Probe, Route, Subject};
@@ -15,18 +15,15 @@ use crate::probe::ProbeTiming;
 use crate::return_path;
 use crate::state::{Assignment, Drill, Trial};
 use crate::time::LogMs;
-use crate::verdict::route::{SETTLES_MS, SITE_FOLLOWS_MS, Said, is_forwarded, passage, probed};
+use crate::verdict::route::{SETTLES_MS, SITE_FOLLOWS_MS, Said, is_forwarded, probed};
 use crate::verdict::{Freshness, Viability, freshness};
 use std::collections::BTreeMap;
 
 /// A probe that is lost for this long after a move ends its trial. A stateful firewall drops packets for less, until the answers follow.
 const LOST_MS: u64 = 2_000;
 
-/// The pings of another gateway show a new fault within this time. So do the counters of a node that learns of the move late.
-const FAULT_SHOWS_MS: u64 = 5_000;
-
-/// A route whose trial has ended still counts as part of the same move for this long. A trial lasts at most 20 s.
-const SAME_MOVE_MS: u64 = 30_000;
+/// A trial waits this long for the users' next attempts. An unanswered SYN has been repeated three times by then.
+const ATTEMPTS_AWAITED_MS: u64 = 10_000;
 
 /// What one kind of evidence says. The gravest comes last.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -44,32 +41,28 @@ impl Finding {
     }
 }
 
-/// The best evidence that a trial has of its own.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Basis {
-    Nothing,
-    Counters,
-    Probe,
-}
-
-impl Basis {
-    fn of(trial: &Trial) -> Self {
-        match trial.counted {
-            _ if trial.is_watched() => Self::Probe,
-            Some(_) => Self::Counters,
-            None => Self::Nothing,
-        }
-    }
-}
-
 /// An open trial, with what several kinds of evidence need.
 struct Case<'a> {
     route: &'a Route,
     assignment: &'a Assignment,
     trial: &'a Trial,
-    counters: Option<Counters<'a>>,
-    /// The probe of some route is answered through the new path.
-    is_probed_there: bool,
+    /// Those of the route, or of all routes of an address.
+    connections: Vec<&'a Connections>,
+    /// Since the last route of the same move has arrived.
+    arrived_ms: Option<u64>,
+}
+
+impl Case<'_> {
+    fn awaits_attempts(&self) -> bool {
+        self.arrived_ms < Some(ATTEMPTS_AWAITED_MS)
+    }
+
+    /// Whether nothing speaks for a planned move, although the users have had their time. Then one silent server is enough.
+    fn has_no_replies(&self) -> bool {
+        !self.awaits_attempts()
+            && !self.trial.is_rescue()
+            && self.connections.iter().all(|connections| !connections.has_replies)
+    }
 }
 
 pub(super) struct Judge<'a> {
@@ -78,40 +71,20 @@ pub(super) struct Judge<'a> {
     pub probes: BTreeMap<&'a RouteId, Said<'a>>,
     /// The routes that their own evidence has sent back, each with the time of that.
     failed: Vec<(&'a RouteId, LogMs, &'a Trial)>,
-    /// One open trial for each old and new path, and each kind of evidence.
-    open: BTreeMap<(&'a PathId, &'a PathId, Basis), &'a Trial>,
     /// For each old and new path, how long ago the last route on trial has arrived. EC2 moves five in a second.
     last_arrival_ms: BTreeMap<(&'a PathId, &'a PathId), u64>,
-    /// And how many routes make this move.
-    movers: BTreeMap<(&'a PathId, &'a PathId), usize>,
 }
 
 impl<'a> Judge<'a> {
     pub fn new(situation: &'a Situation<'a>, plan: &'a Plan) -> Self {
         let Situation { state, evidence, .. } = *situation;
-        let (failed, open, last_arrival_ms, movers) = Default::default();
-        let mut judge = Self {
-            situation,
-            plan,
-            probes: probed(&state.policy, evidence),
-            failed,
-            open,
-            last_arrival_ms,
-            movers,
-        };
+        let probes = probed(&state.policy, evidence);
+        let mut judge =
+            Self { situation, plan, probes, failed: Vec::new(), last_arrival_ms: BTreeMap::new() };
 
         for (id, assignment) in &state.assignments {
             judge.failed.extend(assignment.failed_trial().map(|trial| (id, assignment.since, trial)));
-            let is_recent =
-                |trial: &&Trial| trial.is_open() || situation.now.since_ms(trial.began_at) < SAME_MOVE_MS;
-            let Some(trial) = assignment.trial.as_ref().filter(is_recent) else { continue };
-            *judge.movers.entry((&trial.from, &trial.to)).or_default() +=
-                usize::from(assignment.path == trial.to);
-            if !trial.is_open() {
-                continue;
-            }
-
-            judge.open.insert((&trial.from, &trial.to, Basis::of(trial)), trial);
+            let Some(trial) = assignment.open_trial() else { continue };
 
             let own_ms = state.policy.route(id).and_then(|route| judge.since_arrival_ms(route, assignment));
             let Some(own_ms) = own_ms else { continue };
@@ -122,22 +95,34 @@ impl<'a> Judge<'a> {
     }
 
     pub fn finding(&self, route: &Route, assignment: &Assignment, trial: &Trial) -> Finding {
-        let counters = Counters::of(self.situation, trial);
-        let is_probed_there = forwarding::is_answered_on(self.situation, &self.probes, &trial.to);
-        let case = Case { route, assignment, trial, counters, is_probed_there };
-
-        let measured = self.by_forwarded_probes(&case);
-        let of_traffic = match (trial.is_watched(), measured) {
-            (true, _) if self.has_lost_its_probes(trial) => self.without_its_probes(&case),
-            (true, _) => self.by_own_probes(&case),
-            (false, Some(measured)) => self.by_other_routes(&case).max(measured),
-            (false, None) => {
-                self.by_other_routes(&case).max(self.by_counters(&case)).max(self.by_node_of_target(&case))
-            }
+        let connections = self.connections(route, &trial.to);
+        let case = Case {
+            route,
+            assignment,
+            trial,
+            connections,
+            arrived_ms: self.since_all_arrived_ms(route, assignment, trial),
         };
 
-        let of_path = self.by_fault(&case).max(self.by_pings(trial)).max(self.by_opening(route));
-        of_traffic.max(of_path).max(self.by_return_traffic(&case))
+        let of_traffic = if !trial.is_watched() {
+            let own = self.by_forwarded_probes(&case).unwrap_or_else(|| self.without_probes(&case));
+            own.max(self.by_other_routes(&case))
+        } else if self.has_lost_its_probes(trial) {
+            self.without_its_probes(&case)
+        } else {
+            self.by_own_probes(&case)
+        };
+
+        let of_path = self.by_fault(&case).max(self.by_opening(route));
+        of_traffic.max(of_path).max(by_lost_connections(&case)).max(self.by_return_traffic(&case))
+    }
+
+    fn connections(&self, route: &Route, path: &PathId) -> Vec<&'a Connections> {
+        let Some(judged) = self.plan.paths.get(path) else { return Vec::new() };
+        match route.address() {
+            Some(_) => judged.assessed.connections.values().collect(),
+            None => Vec::from_iter(judged.assessed.connections.get(&route.id)),
+        }
     }
 
     fn by_fault(&self, case: &Case<'_>) -> Finding {
@@ -168,25 +153,37 @@ impl<'a> Judge<'a> {
         (proof.in_use_age_ms? < self.situation.now.since_ms(case.trial.began_at)).then_some(proof)
     }
 
-    /// A drained gateway must not go while the site, although it was told, still answers through it.
+    /// The old gateway must not go while the site, although it was told, still answers through it.
     fn by_return_traffic(&self, case: &Case<'_>) -> Finding {
-        let Some(proof) = self.proof(case).filter(|proof| proof.reaches_host) else {
-            return by_answers(case);
-        };
-        let Trial { from, to, cause, .. } = case.trial;
-        let is_told = return_path::can_tell(&self.situation.state.policy, from).is_ok();
+        let Trial { from, to, .. } = case.trial;
+        let relayed = self
+            .proof(case)
+            .filter(|proof| proof.reaches_host && proof.returns_through.as_ref() == Some(from));
+        let of_probes = relayed.and_then(|proof| Some(case.arrived_ms?.saturating_sub(proof.in_use_age_ms?)));
+        let asymmetries = case.connections.iter().filter_map(|connections| connections.asymmetry.as_ref());
+        let of_users =
+            asymmetries.filter(|asymmetry| asymmetry.path == *from).map(|asymmetry| asymmetry.for_ms).max();
 
-        if *cause == Cause::Drain && is_told && proof.returns_through.as_ref() == Some(from) {
-            return Finding::Failed(format!("the site still answers through {from}, and not through {to}"));
+        match of_probes.max(of_users).filter(|_| self.has_told_the_site(case)) {
+            Some(SITE_FOLLOWS_MS..) => {
+                Finding::Failed(format!("the site still answers through {from}, and not through {to}"))
+            }
+            Some(_) => Finding::open_while(of_probes.is_some() || case.awaits_attempts()),
+            None => Finding::Unverified,
         }
-        Finding::Unverified
     }
 
-    fn by_pings(&self, trial: &Trial) -> Finding {
-        match self.situation.state.not_forwarded.contains(&trial.to) && !trial.is_rescue() {
-            true => Finding::Failed(format!("the gateway of {} forwards nothing into it", trial.to)),
-            false => Finding::Unverified,
-        }
+    /// Whether somebody has asked for the move, and its old path is withdrawn. A move for another reason is better than none.
+    fn has_told_the_site(&self, case: &Case<'_>) -> bool {
+        let state = self.situation.state;
+        let Trial { from, to, cause, .. } = case.trial;
+        let is_vacated = || {
+            return_path::preferred_to(case.route, to).contains(from)
+                && state.assignments.values().all(|other| other.path != *from)
+        };
+
+        return_path::can_tell(&state.policy, from).is_ok()
+            && (*cause == Cause::Drain || cause.is_asked_for() && is_vacated())
     }
 
     /// The tunnel of an address must open, and its routes must follow.
@@ -242,8 +239,7 @@ impl<'a> Judge<'a> {
         let timing = &self.situation.state.policy.timing;
         let allowed_ms = if trial.is_rescue() { SITE_FOLLOWS_MS } else { LOST_MS };
         // The answers follow a rescue only when the last route has left.
-        let may_fail =
-            !trial.is_rescue() || self.since_all_arrived_ms(route, assignment, trial) >= Some(allowed_ms);
+        let may_fail = !trial.is_rescue() || case.arrived_ms >= Some(allowed_ms);
         let mut all_are_answered = true;
 
         for id in &trial.watched {
@@ -280,19 +276,15 @@ impl<'a> Judge<'a> {
         are_unheard && !trial.is_rescue() && senders.peek().is_some() && senders.all(is_silent)
     }
 
-    /// The old path is known to have worked. So the route stays only if the counters speak for the new one. They don't show what its probe
-    /// would have.
+    /// The old path is known to have worked.
     fn without_its_probes(&self, case: &Case<'_>) -> Finding {
-        let trial = case.trial;
-        let counted_ms = self.counted_ms(case);
-        match case.counters.as_ref().is_some_and(|counters| self.shows_its_traffic(trial, counters)) {
-            true if counted_ms >= Some(SETTLES_MS) => Finding::Unverified,
-            false if counted_ms >= Some(LOST_MS) && self.fails_by_silence(case) => Finding::Failed(format!(
-                "the node that sends its probe is silent, so nothing shows that traffic flows through {}",
-                trial.to
-            )),
-            _ => Finding::Open,
+        if case.arrived_ms < Some(LOST_MS) || !self.fails_by_silence(case) {
+            return Finding::Open;
         }
+        let to = &case.trial.to;
+        Finding::Failed(format!(
+            "the node that sends its probe is silent, so nothing shows that traffic flows through {to}"
+        ))
     }
 
     /// Whether a move is rolled back if its evidence falls silent. The return from a drill is not: that path has just carried the traffic.
@@ -312,7 +304,7 @@ impl<'a> Judge<'a> {
         is_stuck.then(|| now.since_ms(assignment.since.plus_ms(state.policy.timing.call_timeout_ms)))
     }
 
-    /// A route goes back with one that has made the same move, and waits for one that knows more. That verifies nothing.
+    /// A route goes back with one that has made the same move.
     fn by_other_routes(&self, case: &Case<'_>) -> Finding {
         let Case { route, assignment, trial, .. } = *case;
         // An address has only its own trial: each of its moves interrupts.
@@ -320,97 +312,79 @@ impl<'a> Judge<'a> {
         let is_same = |other: &Trial| route.address().is_none() && other.is_same_move(trial, policy);
 
         let failed = self.failed.iter().find(|(_, at, other)| *at >= assignment.since && is_same(other));
-        if let Some((id, ..)) = failed {
-            return Finding::Failed(format!("the traffic of {id} has not flowed after the same move"));
-        }
-        Finding::open_while(
-            self.open.values().any(|other| Basis::of(other) > Basis::of(trial) && is_same(other)),
-        )
+        failed.map_or(Finding::Unverified, |(id, ..)| {
+            Finding::Failed(format!("the traffic of {id} has not flowed after the same move"))
+        })
     }
 
-    fn by_counters(&self, case: &Case<'_>) -> Finding {
-        let Case { route, assignment, trial, is_probed_there, .. } = *case;
-        let Some(counters) = &case.counters else {
-            let arrived_ms = self.since_arrival_ms(route, assignment);
-            let awaits_counters = trial.counted.is_some() && !is_probed_there;
-            return Finding::open_while(
-                awaits_counters || arrived_ms < Some(self.wait_without_probe_ms(trial)),
-            );
+    fn without_probes(&self, case: &Case<'_>) -> Finding {
+        let silent = case.connections.iter().find_map(|connections| connections.silent.first());
+        let of_users = if case.connections.iter().any(|connections| connections.are_verified) {
+            Finding::Verified
+        } else if let Some(pair) = silent.filter(|_| case.has_no_replies()) {
+            Finding::Failed(Failure::Unanswered(*pair).to_string())
+        } else {
+            Finding::open_while(self.awaits_evidence(case))
         };
-
-        let counted_ms = self.counted_ms(case);
-        let may_fail = counted_ms >= Some(LOST_MS) && !is_probed_there && !planted(Bug::CountersIgnored);
-        // The answers in the new tunnel may all belong to the routes that are at home there.
-        let Situation { state, evidence, .. } = *self.situation;
-        let may_verify = counted_ms >= Some(SETTLES_MS)
-            && !return_path::is_unannounced(&state.policy, evidence, route, &trial.to);
-
-        match counters.why_stopped(route) {
-            Some(why) if may_fail => Finding::Failed(why),
-            _ if may_verify && self.shows_its_traffic(trial, counters) => Finding::Verified,
-            _ => Finding::open_while(counted_ms < Some(self.wait_without_probe_ms(trial))),
-        }
+        of_users.max(self.by_node_of_target(case))
     }
 
-    /// Whether the counters show the traffic of this very route on its new path. Of several routes, one may have lost it.
-    fn shows_its_traffic(&self, trial: &Trial, counters: &Counters<'_>) -> bool {
-        counters.has_taken_over() && self.movers.get(&(&trial.from, &trial.to)) == Some(&1)
-    }
-
-    /// For how long the counters should have shown the traffic of all routes. The move of an address interrupts it, and TCP then waits for up
-    /// to that time again.
-    fn counted_ms(&self, case: &Case<'_>) -> Option<u64> {
-        let Case { route, assignment, trial, .. } = *case;
-        let arrived_ms = self.since_all_arrived_ms(route, assignment, trial)?;
-        let moved_ms = self.situation.now.since_ms(trial.began_at).saturating_sub(arrived_ms);
-        arrived_ms.checked_sub(if route.address().is_some() { moved_ms } else { 0 })
-    }
-
-    /// Nothing else can tell while the node of the new path is silent, or has only just returned. The old path is known to have worked.
+    /// Nothing else can tell while the node of the new path is silent. The old path is known to have worked.
     fn by_node_of_target(&self, case: &Case<'_>) -> Finding {
-        let Case { route, trial, is_probed_there, .. } = *case;
         let Situation { state, evidence, .. } = *self.situation;
-        let Trial { from, to, .. } = trial;
-        if is_probed_there || trial.is_rescue() || route.address().is_some() {
+        let Trial { from, to, .. } = case.trial;
+        if self.is_probed_through(to) || case.trial.is_rescue() || case.route.address().is_some() {
             return Finding::Unverified;
         }
 
-        let unknown_ms =
-            self.plan.paths.get(to).filter(|it| it.verdict == Verdict::Unknown).map(|it| it.for_ms);
+        let unknown_ms = self
+            .plan
+            .paths
+            .get(to)
+            .filter(|judged| judged.verdict == Verdict::Unknown)
+            .map(|judged| judged.for_ms);
         if unknown_ms >= Some(LOST_MS) && self.plan.is_up(from) && self.fails_by_silence(case) {
             return Finding::Failed(format!(
                 "{to} has become Unknown, so nothing can show that traffic flows"
             ));
         }
-
-        let is_pinged = is_forwarded(&state.policy, evidence, to);
-        let has_traffic = passage(&state.policy, evidence, to).is_some_and(|it| it.sent > 0);
-        let awaits_pings = is_pinged == Some(false) && !has_traffic;
-        Finding::open_while(awaits_pings || unknown_ms.is_some() && is_pinged.is_some())
+        Finding::open_while(unknown_ms.is_some() && is_forwarded(&state.policy, evidence, to).is_some())
     }
 
-    /// How long anything that could end the trial needs. A route with a probe may make the same move a moment later.
-    fn wait_without_probe_ms(&self, trial: &Trial) -> u64 {
+    /// Whether the probe of any route on this path has answers.
+    fn is_probed_through(&self, path: &PathId) -> bool {
+        let is_there = |route: &RouteId| {
+            self.situation.state.assignments.get(route).is_some_and(|assignment| assignment.path == *path)
+        };
+        self.probes.iter().any(|(route, (_, fact))| fact.state == Verdict::Up && is_there(route))
+    }
+
+    /// Whether anything may still end the trial. A route with a probe may make the same move a moment later.
+    fn awaits_evidence(&self, case: &Case<'_>) -> bool {
         let Situation { state, evidence, .. } = *self.situation;
-        let is_carried = forwarding::carries_traffic(self.situation, &self.probes, &trial.to);
-        let awaits_pings = !is_carried && is_forwarded(&state.policy, evidence, &trial.to).is_some();
-        if awaits_pings || trial.counted.is_some_and(|counted| counted.from.sends_steadily) {
-            FAULT_SHOWS_MS
-        } else if trial.counted.is_some() || !self.probes.is_empty() {
+        let wait_ms = if evidence.nodes.values().any(|facts| facts.connections.has_recent_replies()) {
+            ATTEMPTS_AWAITED_MS
+        } else if is_forwarded(&state.policy, evidence, &case.trial.to).is_some() {
+            SETTLES_MS + LOST_MS
+        } else if !self.probes.is_empty() {
             SETTLES_MS
         } else {
             0
-        }
+        };
+        case.arrived_ms < Some(wait_ms)
     }
 }
 
-/// The site's answers must follow a move that somebody has asked for.
-fn by_answers(case: &Case<'_>) -> Finding {
-    let Trial { from, to, .. } = case.trial;
-    match case.counters.as_ref().and_then(Counters::answers_stay_ms) {
-        Some(SITE_FOLLOWS_MS..) => {
-            Finding::Failed(format!("the site still answers through {from}, and not through {to}"))
-        }
-        stay_ms => Finding::open_while(stay_ms.is_some()),
+/// Users meet filters that no probe does. Before a rescue, their connections have failed already.
+fn by_lost_connections(case: &Case<'_>) -> Finding {
+    if case.trial.is_rescue() {
+        return Finding::Unverified;
+    }
+
+    match case.connections.iter().find_map(|connections| connections.failure()) {
+        Some(failure) => Finding::Failed(failure.to_string()),
+        None => Finding::open_while(
+            case.awaits_attempts() && case.connections.iter().any(|connections| connections.has_losses),
+        ),
     }
 }

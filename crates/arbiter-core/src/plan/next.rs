@@ -221,6 +221,9 @@ impl<'a> Case<'a> {
         let others = self.route.paths.iter().any(|path| path != on && self.plan.can_take(path));
         match verdict {
             Verdict::Up => self.is_on_bad_line().then(|| self.stays_on_bad_line()),
+            Verdict::Unknown if self.plan.keeps_return_traffic(&self.route.id, on) => {
+                Some(format!("it stays on {on} while its return traffic takes that path"))
+            }
             Verdict::Unknown if others => {
                 let left = HumanMs(state.policy.timing.unknown_grace_ms.saturating_sub(for_ms));
                 Some(format!("if {on} stays Unknown, it moves to a path that is Up in {left}"))
@@ -244,10 +247,7 @@ impl<'a> Case<'a> {
         if let Some(fault) = self.plan.fault_beyond(&state.policy, self.route, home, on) {
             return Some(format!("it returns to {home} when this is over: {fault}"));
         }
-        if state.not_forwarded.contains(home) {
-            return Some(format!("it returns when the gateway of {home} forwards packets again"));
-        }
-        if let Some(until) = state.avoided_until(home, now) {
+        if let Some(until) = state.held_down_until(home, now) {
             return Some(format!(
                 "traffic has stopped on {home}, so it tries that again in {}",
                 HumanMs(until.since_ms(now))
@@ -261,7 +261,7 @@ impl<'a> Case<'a> {
         {
             return Some(format!("it stays on {on}: the last time, its traffic has not flowed on {home}"));
         }
-        let wait_ms = state.policy.timing.failback_wait_ms(state.flaps(&self.route.id, now));
+        let wait_ms = state.failback_wait_ms(&self.route.id, home, now);
         let (_, for_ms) = self.judged(home);
         if !self.plan.can_take(home) {
             return Some(format!("it returns to {home} when that has been Up for {}", HumanMs(wait_ms)));

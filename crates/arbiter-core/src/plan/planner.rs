@@ -1,11 +1,11 @@
 //! The steps of planning, in their order.
 
 use super::alarms::standing_alarms;
-use super::{Plan, Situation, blips, blocker, choose, following, forwarded, remediate, routes, trials};
+use super::{Plan, Situation, blips, blocker, choose, faults, following, remediate, routes, trials};
 use crate::address;
+use crate::assessment::assess;
 use crate::command::{Action, Cause};
 use crate::follow;
-use crate::forwarded::assess;
 use crate::ids::{IntentId, RouteId};
 use crate::policy::{Policy, Route};
 use crate::verdict;
@@ -26,9 +26,8 @@ pub fn plan(situation: &Situation<'_>) -> Plan {
         plan.paths.insert(path.id.clone(), of_kernel.unwrap_or(own));
     }
     address::judge(situation.state, situation.evidence, situation.now, &mut plan.paths);
-    assess(&mut plan.paths, policy, situation.evidence);
-    forwarded::alarms(situation, &mut plan);
-    plan.common_waits_ms = choose::common_waits_ms(situation);
+    assess(&mut plan.paths, situation.state, situation.evidence, situation.now);
+    faults::alarms(situation, &mut plan);
     plan.kept_homes = choose::kept_homes(situation.state);
     plan.blips = blips::sat_out(situation, &plan);
     trials::plan(situation, &mut plan);

@@ -5,6 +5,7 @@
 use super::situation::busy;
 use super::stops::{costs_majority, no_other_gateway, owes_start, still_boots, stop, unfit};
 use super::{Act, Plan, Readiness, Situation};
+use crate::assessment::Assessment;
 use crate::command::{Action, Cause, Refusal};
 use crate::evidence::{InstanceFacts, InstanceState, Verdict};
 use crate::health::{Alarm, Code};
@@ -146,6 +147,9 @@ impl Case<'_> {
         self.elsewhere
             .iter()
             .filter(open)
+            .filter(|path| {
+                self.plan.assessment(&self.route.id, &path.id).and_then(Assessment::fault).is_none()
+            })
             .find(|it| self.plan.can_take(&it.id) && !state.has_failed_try(it))
             .copied()
     }

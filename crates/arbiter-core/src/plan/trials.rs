@@ -2,17 +2,19 @@
 //!
 //! ```text
 //!  a planned move ─► open ─┬─ its traffic flows after the move ──► verified
-//!                          ├─ its traffic has stopped ──► back; rolled back, and the path is avoided for a while
+//!                          ├─ its traffic has stopped ──► back; rolled back, and the path is held down
 //!                          └─ nothing can tell ───► unverified
 //! ```
 
 use super::findings::{Finding, Judge};
 use super::with_address::Together;
-use super::{Choice, Plan, Situation, Trials, forwarding, rescue};
+use super::{Choice, Plan, Situation, Trials};
 use crate::command::{Cause, Record};
+use crate::evidence::Verdict;
 use crate::health::{Alarm, Code};
 use crate::ids::PathId;
 use crate::policy::Route;
+use crate::state::Trial;
 use crate::time::HumanMs;
 
 /// A probe that says nothing for this long will not decide. Its sender has restarted by then, if it does.
@@ -23,38 +25,78 @@ pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
     let judge = Judge::new(situation, plan);
     let mut trials = Trials::default();
     if state.has_trials() {
-        forwarding::plan(situation, plan, &judge.probes, &mut trials);
-        state.policy.routes.iter().for_each(|route| decide(&judge, route, &mut trials));
-        rescue::plan(situation, plan, &judge.probes, &mut trials);
+        trials.results = state.forwarding_records(&plan.paths);
+        trials.are_waiting = is_waiting(&judge);
+        decide_all(&judge, &mut trials);
     }
     state.policy.addresses().for_each(|(address, _)| decide_try(&judge, address, &mut trials));
 
     plan.trials = trials;
-    let without_fault = plan.paths.iter().filter(|(_, judged)| judged.forwarded.fault().is_none());
+    let without_fault = plan.paths.iter().filter(|(_, judged)| judged.assessed.fault().is_none());
     plan.alarms.extend(without_fault.filter_map(|(path, _)| alarm(situation, path)));
 }
 
-fn decide(judge: &Judge<'_>, route: &Route, trials: &mut Trials) {
-    let Some(assignment) = judge.situation.state.assignments.get(&route.id) else { return };
-    trials.are_waiting |= assignment.recovers(judge.situation.now);
-    let Some(trial) = assignment.open_trial() else { return };
-    let keep = |is_verified| Record::Trial { route: route.id.clone(), began: trial.began, is_verified };
-    let is_overdue = judge.since_all_arrived_ms(route, assignment, trial) >= Some(PATIENCE_MS);
-    trials.are_waiting = true;
+fn is_waiting(judge: &Judge<'_>) -> bool {
+    let Situation { state, now, .. } = *judge.situation;
+    state.assignments.values().any(|assignment| assignment.recovers(now) || assignment.open_trial().is_some())
+        || judge.probes.values().any(|(_, fact)| fact.state == Verdict::Down)
+        || judge.plan.paths.values().any(|path| path.assessed.is_pending())
+}
 
-    let finding = judge.finding(route, assignment, trial);
-    if matches!(finding, Finding::Open | Finding::Failed(_)) && judge.situation.has_arrived(route) {
+/// An open trial with its finding.
+struct Judged<'a> {
+    route: &'a Route,
+    trial: &'a Trial,
+    finding: Finding,
+    is_overdue: bool,
+}
+
+impl<'a> Judged<'a> {
+    fn of(judge: &Judge<'a>, route: &'a Route) -> Option<Self> {
+        let assignment = judge.situation.state.assignments.get(&route.id)?;
+        let trial = assignment.open_trial()?;
+        let is_overdue = judge.since_all_arrived_ms(route, assignment, trial) >= Some(PATIENCE_MS);
+        Some(Self { route, trial, finding: judge.finding(route, assignment, trial), is_overdue })
+    }
+}
+
+/// A route without a probe of its own returns with any other that has made the same move. So it waits for their results.
+fn decide_all(judge: &Judge<'_>, trials: &mut Trials) {
+    let policy = &judge.situation.state.policy;
+    let all: Vec<Judged<'_>> = policy.routes.iter().filter_map(|route| Judged::of(judge, route)).collect();
+
+    let mut undecided: Vec<&Trial> = Vec::new();
+    for judged in all.iter().filter(|judged| judged.finding >= Finding::Open) {
+        let may_fail = judged.trial.is_watched() || judge.situation.has_arrived(judged.route);
+        if may_fail && !undecided.iter().any(|other| other.is_same_move(judged.trial, policy)) {
+            undecided.push(judged.trial);
+        }
+    }
+
+    for mut judged in all {
+        let follows_others =
+            !judged.trial.is_watched() && judged.route.address().is_none() && !judged.is_overdue;
+        if follows_others && undecided.iter().any(|other| other.is_same_move(judged.trial, policy)) {
+            judged.finding = judged.finding.max(Finding::Open);
+        }
+        decide(judge, judged, trials);
+    }
+}
+
+fn decide(judge: &Judge<'_>, judged: Judged<'_>, trials: &mut Trials) {
+    let Judged { route, trial, finding, is_overdue } = judged;
+    let keep = |is_verified| Record::Trial { route: route.id.clone(), began: trial.began, is_verified };
+    if finding >= Finding::Open && judge.situation.has_arrived(route) {
         trials.awaited.insert(route.id.clone());
     }
+
     match finding {
         Finding::Verified => trials.results.push(keep(true)),
         Finding::Unverified => trials.results.push(keep(false)),
         Finding::Failed(why) if judge.plan.is_usable(judge.situation.state, route, &trial.from) => {
             trials.ways_back.insert(route.id.clone(), way_back(&trial.from, why));
         }
-        Finding::Open | Finding::Failed(_) => {
-            trials.results.extend(is_overdue.then(|| keep(false)));
-        }
+        Finding::Open | Finding::Failed(_) => trials.results.extend(is_overdue.then(|| keep(false))),
     }
 }
 
@@ -78,18 +120,7 @@ fn way_back(to: &PathId, why: String) -> Choice {
 }
 
 fn alarm(situation: &Situation<'_>, path: &PathId) -> Option<Alarm> {
-    if situation.state.not_forwarded.contains(path) {
-        let alarm = Alarm::new(
-            Code::PathAvoided,
-            path,
-            "its gateway no longer forwards the pings of another gateway",
-        );
-        return Some(alarm.with_remedy(
-            "check the firewall of that gateway. It must forward the site's traffic, and pings from the interface `detour`. \
-             The router must answer those through the tunnel",
-        ));
-    }
-    let left = HumanMs(situation.state.avoided_until(path, situation.now)?.since_ms(situation.now));
+    let left = HumanMs(situation.state.held_down_until(path, situation.now)?.since_ms(situation.now));
     let route = situation.state.policy.routes.iter().find(|route| route.paths.contains(path))?;
     let alarm = Alarm::new(Code::PathAvoided, path, format!("routes try it again in {left}"));
     Some(alarm.with_remedy(Code::PathAvoided.remedy().replace("ROUTE", route.id.as_str())))

@@ -127,7 +127,7 @@ impl<'a> Together<'a> {
         let failed = state.failed_try_of_address(to)?;
         let tried = format!("the last time, its traffic has not flowed on {to}");
         let alarm = |detail| Alarm::new(Code::AddressStays, &self.route.id, detail);
-        match failed.next(self.address) {
+        match failed.asked_again.then(|| failed.until_for(&state.policy.timing, self.address)) {
             None => Some(alarm(format!("{tried}; it is tried again when an operator repeats the command"))),
             Some(at) => (now < at).then(|| {
                 alarm(format!("{tried}; the next try is in {}", HumanMs(at.since_ms(now)))).with_remedy(

@@ -1,9 +1,8 @@
 //! What shows whether forwarded packets pass. Only the probes of routes take a route table, and the way from the site back to a subnet.
 
-use super::{Freshness, freshness};
+use super::{Caveat, Freshness, Grade, Judgement, freshness};
 use crate::evidence::{Evidence, ProbeFact, Verdict};
 use crate::ids::{PathId, RouteId};
-use crate::line::Passage;
 use crate::policy::{Policy, Probe, Subject};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -13,6 +12,14 @@ pub const SITE_FOLLOWS_MS: u64 = 5_000;
 
 /// Answers count from this long after a move. Until then they may come from before it, or by the old return path.
 pub const SETTLES_MS: u64 = 3_000;
+
+impl Judgement {
+    /// Whether a path has been `Up` for a while, on a line that does not lose packets by itself.
+    pub(crate) fn is_sound(&self) -> bool {
+        let loses = self.grade == Grade::Bad || self.caveat == Some(Caveat::Full);
+        self.verdict == Verdict::Up && self.for_ms >= SITE_FOLLOWS_MS && !loses
+    }
+}
 
 /// A probe, and what one of its observers says.
 pub type Said<'a> = (&'a Probe, &'a ProbeFact);
@@ -31,19 +38,18 @@ pub fn probed<'a>(policy: &'a Policy, evidence: &'a Evidence) -> BTreeMap<&'a Ro
     best
 }
 
-/// What the counters of a path show, if the node of its gateway is heard.
-pub fn passage(policy: &Policy, evidence: &Evidence, path: &PathId) -> Option<Passage> {
-    let node = policy.node_of_path(path)?;
-    let facts =
-        evidence.nodes.get(&node).filter(|_| freshness(policy, evidence, node) == Freshness::Fresh)?;
-    facts.passages.get(path).copied()
+/// Whether users' packets enter the tunnel of a path. Their absence says nothing.
+pub fn is_used(policy: &Policy, evidence: &Evidence, path: &PathId) -> bool {
+    let node =
+        policy.node_of_path(path).filter(|node| freshness(policy, evidence, *node) == Freshness::Fresh);
+    node.and_then(|node| evidence.nodes.get(&node)).is_some_and(|facts| facts.used_paths.contains(path))
 }
 
 /// Whether the pings of another gateway pass the gateway of this path. `None` if no node that is heard can tell.
 pub fn is_forwarded(policy: &Policy, evidence: &Evidence, path: &PathId) -> Option<bool> {
     let heard =
         evidence.nodes.iter().filter(|(node, _)| freshness(policy, evidence, **node) == Freshness::Fresh);
-    heard.filter_map(|(_, facts)| facts.forwarded.get(path).copied()).max()
+    heard.filter_map(|(_, facts)| facts.link_pings.get(path).copied()).max()
 }
 
 /// Of two that are lost, the one that had an answer later.

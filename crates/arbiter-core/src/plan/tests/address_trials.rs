@@ -1,8 +1,8 @@
-//! The trials of an address: its counters, and its rescue.
+//! The trials of an address: its connections, and its rescue.
 
 use super::bad_targets::{place, with_address};
 use super::trials::{acts, answered, drain, lost_for, moved, seen};
-use super::unprobed::{BUSY, SILENT, counted};
+use super::unprobed::busy;
 use crate::command::{Cause, Operation};
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, LONG_MS, policy_with, probe, route, share_address, tunnel};
@@ -34,19 +34,18 @@ fn rescued() -> Cluster {
 }
 
 #[test]
-fn the_counters_give_tcp_as_long_to_resume_as_the_move_has_interrupted_it() {
+fn connections_verify_an_address_only_after_its_tunnel_has_opened() {
     proves("trial.newer-evidence");
-    let mut cluster = Cluster::formed(&policy_with(share_address));
-    cluster.told(drain());
-    cluster.does(&open_on(counted(&cluster, [BUSY, SILENT]), 1, LONG_MS));
-    cluster.does(&closed(answered(&cluster)));
+    let mut resumed = Cluster::formed(&policy_with(share_address));
+    resumed.told(drain());
+    resumed.does(&open_on(busy(&resumed), 1, LONG_MS));
+    resumed.does(&closed(answered(&resumed)));
 
-    let silent = |for_ms| move |it: &Cluster| open_on(counted(it, [SILENT; 2]), 2, for_ms);
-    assert_eq!(acts(cluster.after(3_000 + 4_999), silent(4_999)), []);
-    let mut resumed = cluster.clone();
-    assert_eq!(acts(cluster.after(1), silent(5_000))[0], Cause::TakenBack);
+    let open = |for_ms| move |cluster: &Cluster| open_on(answered(cluster).connects(2, 0), 2, for_ms);
+    assert_eq!(acts(resumed.after(6_000), open(2_999)), []);
+    assert!(resumed.state.has_open_trial());
 
-    assert_eq!(acts(resumed.after(2_000), |it| open_on(counted(it, [SILENT, BUSY]), 2, 6_999)), []);
+    assert_eq!(acts(resumed.after(1), open(3_000)), []);
     let kept = Event::MoveKept { route: moved(&resumed), path: tunnel(2), is_verified: true };
     assert_eq!(resumed.state.history.back().unwrap().event, kept);
 }

@@ -10,7 +10,6 @@ use crate::line::LineQuality;
 use crate::plan::next;
 use crate::policy::{Probe, ProbeKind, Subject};
 use crate::rules::proves;
-use crate::state::Assignment;
 
 fn good() -> LineQuality {
     line(&[(0, 600)])
@@ -235,26 +234,18 @@ fn on_a_long_line_a_failover_waits_for_the_other_session() {
 }
 
 #[test]
-fn routes_whose_answers_return_together_wait_for_each_other() {
+fn all_routes_wait_for_the_same_hold_down() {
     proves("choose.return-together");
-    let returns_after = |has_session: bool, up_ms: u64| {
-        let (mut cluster, _) = reference();
-        let policy = std::sync::Arc::make_mut(&mut cluster.state.policy);
-        policy.routes[1].paths = vec![tunnel(1), tunnel(2)];
-        let ping = policy.probes.iter().find(|probe| probe.id.as_str() == "inner-1").unwrap().clone();
-        policy.probes.extend(has_session.then(|| Probe { id: "bfd-1".into(), kind: ProbeKind::Bfd, ..ping }));
+    let (mut cluster, healthy) = reference();
+    std::sync::Arc::make_mut(&mut cluster.state.policy).routes[1].paths = vec![tunnel(1), tunnel(2)];
 
-        // Only the first route has failed over again and again.
-        let away = cluster.state.assignments[&route(2)].clone();
-        let flapped = cluster.state.log_now();
-        cluster.state.assignments.insert(route(1), Assignment { flaps: 3, flapped, ..away });
-        let evidence = Evidence::healthy(&cluster.state.policy).points_at(1, 2).points_at(2, 2);
-        let evidence = evidence.says(1, "inner-1", Verdict::Up, up_ms);
-        [1, 2].map(|n| cluster.action_for(n, &evidence).is_some())
-    };
-    assert_eq!(returns_after(false, 31_000), [false, true]);
-    assert_eq!(returns_after(true, 31_000), [false, false]);
-    assert_eq!(returns_after(true, 600_000), [true, true]);
+    // Only the first route has failed over, for the third time.
+    cluster.does(&healthy.clone().tunnel_down(1, 500));
+    cluster.state.hold_downs.get_mut(&tunnel(1)).unwrap().failures = 3;
+    for (up_ms, returns) in [(119_999, false), (120_000, true)] {
+        let evidence = healthy.clone().points_at(1, 2).says(1, "inner-1", Verdict::Up, up_ms);
+        assert_eq!([1, 2].map(|n| cluster.action_for(n, &evidence).is_some()), [returns; 2]);
+    }
 }
 
 #[test]

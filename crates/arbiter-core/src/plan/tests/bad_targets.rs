@@ -2,10 +2,9 @@
 //! that dies half-way. No client takes part: a trigger only writes to the log.
 
 use super::trials::{TRIGGERS, Trigger, acts, answered, lost_for, moved, probed};
-use super::unprobed::{BUSY, SILENT, counted, pinged, unprobed};
+use super::unprobed::{busy, pinged, unanswered, unprobed};
 use crate::evidence::{Ending, Evidence, Verdict};
 use crate::fixture::{Cluster, LONG_MS, line, policy_with, probe, route, share_address, tunnel};
-use crate::line::Passage;
 use crate::policy::{Policy, Subject};
 use crate::rules::proves;
 
@@ -46,28 +45,25 @@ const TARGETS: [Target; 11] = [
     Target {
         name: "lets no packet into its tunnel",
         policy: unprobed,
-        before: |it| counted(it, [BUSY, SILENT]),
-        after: |it| counted(it, [SILENT, SILENT]),
+        before: busy,
+        after: |it| unanswered(it, false),
         costs_ms: 2_000,
         without: &[],
     },
     Target {
         name: "gets no answers",
         policy: unprobed,
-        before: |it| counted(it, [BUSY, SILENT]),
-        after: |it| counted(it, [SILENT, Passage { sent: 500, ..SILENT }]),
-        costs_ms: 2_000,
+        before: busy,
+        after: |it| unanswered(it, true),
+        costs_ms: 4_000,
         without: &[],
     },
     Target {
         name: "is not announced in the site",
-        policy: unprobed,
-        before: |it| counted(it, [BUSY, SILENT]),
-        after: |it| {
-            let told = Passage { received: 500, withdrawn_ms: Some(5_000), ..SILENT };
-            counted(it, [told, Passage { sent: 500, ..SILENT }])
-        },
-        costs_ms: 0,
+        policy: || policy_with(|policy| super::add_session(policy, 1)),
+        before: busy,
+        after: |cluster| busy(cluster).loses_attempts(2, LONG_MS, true),
+        costs_ms: 5_000,
         // The traffic flows, and no gateway is about to go.
         without: &["bad line", "failback"],
     },
@@ -82,8 +78,8 @@ const TARGETS: [Target; 11] = [
     Target {
         name: "falls silent",
         policy: unprobed,
-        before: |it| counted(it, [BUSY, SILENT]),
-        after: |it| counted(it, [SILENT, SILENT]).silent(2, 3_000),
+        before: busy,
+        after: |it| answered(it).silent(2, 3_000),
         costs_ms: 0,
         without: &[],
     },
@@ -106,8 +102,8 @@ const TARGETS: [Target; 11] = [
     Target {
         name: "opens the tunnel of the address, and lets no packet into it",
         policy: || policy_with(share_address),
-        before: |it| counted(it, [BUSY, SILENT]).tunnel_down(2, LONG_MS),
-        after: |it| counted(it, [SILENT, SILENT]).tunnel_down(1, 2_000).tunnel(2, Verdict::Up, 2_000),
+        before: |it| busy(it).tunnel_down(2, LONG_MS),
+        after: |it| unanswered(it, false).tunnel_down(1, 2_000).tunnel(2, Verdict::Up, 2_000),
         costs_ms: 2_000,
         without: NOT_FOR_ADDRESSES,
     },

@@ -1,13 +1,11 @@
 //! BGP sessions that are lost, or were never established.
 
 use super::preview::asks;
-use super::trials::{acts, drain, result};
-use super::unprobed::{BUSY, SILENT, counted};
-use crate::command::{Operation, TrialResult};
+use super::trials::drain;
+use crate::command::Operation;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, LONG_MS, gateway, policy_with, speak_bgp};
 use crate::health::Code;
-use crate::line::Passage;
 use crate::return_path::Untold;
 
 fn with_bgp() -> Cluster {
@@ -71,20 +69,4 @@ fn a_dry_run_warns_if_the_site_has_no_session() {
     assert_eq!(warnings(healthy.clone()), []);
     assert_eq!(warnings(healthy.never_had_bgp()), [Untold::NoBgpSession]);
     assert_eq!(warnings(both_lost), [Untold::NoBgpSession]);
-}
-
-#[test]
-fn the_counters_verify_no_move_of_which_the_site_cannot_be_told() {
-    for (has_sessions, expected) in [(true, TrialResult::Verified), (false, TrialResult::Unverified)] {
-        let seen = |cluster: &Cluster, passages| match has_sessions {
-            true => counted(cluster, passages),
-            false => counted(cluster, passages).never_had_bgp(),
-        };
-        let mut cluster = with_bgp();
-        cluster.told(drain());
-        cluster.does(&seen(&cluster, [BUSY, BUSY]));
-
-        acts(cluster.after(5_000), |cluster| seen(cluster, [SILENT, Passage { sent: 1_000, ..BUSY }]));
-        assert_eq!(result(&cluster, 1), Some(expected));
-    }
 }

@@ -1,7 +1,6 @@
 //! Forwarded probes, from the senders of both gateways to the moves that the log accepts.
 
-use super::trials::{acts, drain, result};
-use super::unprobed::{BUSY, SILENT, counted};
+use super::trials::{acts, answered, drain, result};
 use crate::command::{Cause, Operation, TrialResult};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
@@ -152,7 +151,7 @@ impl Network {
 }
 
 fn evidence(cluster: &Cluster, senders: &[Sender; 2], now: MonoMs) -> Evidence {
-    let mut evidence = counted(cluster, [SILENT; 2]);
+    let mut evidence = answered(cluster);
     for (node, sender) in (1..).zip(senders) {
         evidence.node(node).forwarded_probes = sender.results().facts_at(now);
     }
@@ -315,15 +314,26 @@ fn the_moves_of_other_routes_hide_no_fault() {
 }
 
 #[test]
-fn the_counters_decide_a_trial_whose_host_was_silent_before() {
-    let mut network = Network::steady();
-    let is_lost = |hop: &Hop| hop.is_for_host && hop.stage == Stage::Returned;
-    network.run(SHOWN_MS, is_lost);
+fn nor_does_a_dead_host_move_a_route_whose_replies_took_another_path() {
+    for ticks in 0..20 {
+        let mut network = Network { preferred: Some(1), has_firewalls: false, ..Network::steady() };
+        assert_eq!(network.run(SHOWN_MS + ticks * TICK_MS, |_| false), []);
+        assert_eq!(network.run(SHOWN_MS, |hop| hop.is_for_host && hop.stage == Stage::Returned), []);
+    }
+}
 
-    network.cluster.told(drain());
-    network.cluster.does(&counted(&network.cluster, [BUSY, SILENT]));
-    network.run(SHOWN_MS, is_lost);
-    assert_eq!(result(&network.cluster, 1), Some(TrialResult::RolledBack));
+#[test]
+fn a_route_stays_with_a_silent_node_only_while_a_living_host_answers_through_it() {
+    let away = Some((tunnel(2), Cause::UnknownGrace));
+    for (preferred, is_dead, expected) in
+        [(None, false, None), (Some(2), false, away.clone()), (None, true, away)]
+    {
+        let mut network = Network { preferred, has_firewalls: false, ..Network::steady() };
+        network.run(SHOWN_MS, |hop| is_dead && hop.is_for_host && hop.stage == Stage::Returned);
+
+        let silent = evidence(&network.cluster, &network.senders, network.now).silent(1, 2 * STEADY_MS);
+        assert_eq!(network.cluster.action_for(1, &silent), expected, "{preferred:?}, {is_dead}");
+    }
 }
 
 #[test]

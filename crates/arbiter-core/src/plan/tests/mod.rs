@@ -8,6 +8,7 @@ mod bad_targets;
 mod bgp;
 mod blips;
 mod choosing;
+mod connections;
 mod drift;
 mod failback;
 mod following;

@@ -182,7 +182,7 @@ fn a_path_is_avoided_for_longer_each_time_but_not_by_a_person_or_a_failover() {
     assert_eq!(acts(cluster.after(4_999), answered), [], "its probe may have no answers yet");
     assert_eq!(acts(cluster.after(1), answered), [Cause::Drain; 2]);
     acts(cluster.after(3_000), answered);
-    assert!(cluster.state.distrusted.is_empty());
+    assert!(cluster.state.hold_downs.is_empty());
 }
 
 #[test]
@@ -252,8 +252,8 @@ fn a_dead_probed_host_costs_one_trial_and_its_reversal() {
     let mut cluster = Cluster::formed(&probed());
     acts(cluster.after(LONG_MS), lost_for(5_000));
     assert_eq!(acts(cluster.after(5_000), lost_for(10_000)), [Cause::TakenBack; 2]);
-    assert!(cluster.state.distrusted.is_empty());
-    assert!(cluster.plan(&lost_for(10_000)(&cluster)).trials.lost_anyway.contains(&route(1)));
+    assert!(cluster.state.hold_downs.is_empty());
+    assert!(cluster.plan(&lost_for(10_000)(&cluster)).lost_anyway().eq([&route(1)]));
 
     assert_eq!(acts(cluster.after(1_799_999), lost_for(LONG_MS)), []);
     assert_eq!(acts(&mut cluster.clone(), lost_for(5_000)), [Cause::Rescue; 2], "another outage");

@@ -1,152 +1,36 @@
-//! What decides a trial without a probe of the route: the counters of the tunnels, and the pings of another gateway.
+//! What decides a trial without a probe of the route: the pings of another gateway, and the silence of a node.
 
-use super::trials::{acts, answered, drain, probed, result};
-use crate::command::{Cause, Operation, TrialResult};
+use super::trials::{acts, answered, drain, probed};
+use crate::command::{Cause, Operation};
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, route, set, tunnel};
+use crate::fixture::{Cluster, LONG_MS, a_route, policy_with, route, tunnel};
 use crate::health::Code;
-use crate::line::{LineQuality, Passage};
+use crate::line::LineQuality;
 use crate::planted::{Bug, plant};
 use crate::policy::Policy;
 use crate::rules::proves;
-
-pub(super) const SILENT: Passage = Passage {
-    sent: 0,
-    received: 0,
-    sends_steadily: false,
-    receives_steadily: false,
-    is_one_way: false,
-    withdrawn_ms: None,
-};
-pub(super) const BUSY: Passage =
-    Passage { sent: 500, received: 500, sends_steadily: true, receives_steadily: true, ..SILENT };
-const UNSTEADY: Passage = Passage { sent: 500, received: 500, ..SILENT };
 
 /// Routes 1 and 3 prefer the first tunnel.
 pub(super) fn unprobed() -> Policy {
     policy_with(|policy| policy.routes.push(a_route(3, &[1, 2])))
 }
 
-/// The counters of both tunnels show this.
-pub(super) fn counted(cluster: &Cluster, passages: [Passage; 2]) -> Evidence {
-    let mut evidence = answered(cluster);
-    for (n, passage) in (1..).zip(passages) {
-        evidence.node(n).passages.insert(tunnel(n), passage);
-    }
-    evidence
+/// The first gateway has seen connections answered.
+pub(super) fn busy(cluster: &Cluster) -> Evidence {
+    answered(cluster).connects(1, 0)
+}
+
+/// The second one has not delivered their replies since.
+pub(super) fn unanswered(cluster: &Cluster, was_forwarded: bool) -> Evidence {
+    let moved_ms = cluster.state.log_now().since_ms(cluster.state.assignments[&route(1)].since);
+    answered(cluster).connects(1, moved_ms).loses_attempts(2, moved_ms, was_forwarded)
 }
 
 /// The first gateway pings through the second one.
 pub(super) fn pinged(cluster: &Cluster, is_answered: bool) -> Evidence {
-    let mut evidence = counted(cluster, [SILENT; 2]);
-    evidence.node(1).forwarded.insert(tunnel(2), is_answered);
+    let mut evidence = answered(cluster);
+    evidence.node(1).link_pings.insert(tunnel(2), is_answered);
     evidence
-}
-
-#[test]
-fn the_counters_verify_traffic_that_arrives_and_condemn_none_that_may_have_ended() {
-    proves("trial.newer-evidence");
-    let both = Passage { sent: 1_000, ..BUSY };
-    for (before, after, expected, why) in [
-        ([BUSY, SILENT], [SILENT, BUSY], TrialResult::Verified, "the idle tunnel has taken over"),
-        ([UNSTEADY, SILENT], [SILENT, UNSTEADY], TrialResult::Verified, "it had no traffic of its own"),
-        ([UNSTEADY, BUSY], [SILENT, both], TrialResult::Unverified, "its own traffic may have grown"),
-        ([BUSY, BUSY], [SILENT, both], TrialResult::Verified, "the busy one has"),
-        ([BUSY, BUSY], [SILENT, BUSY], TrialResult::Unverified, "it may only have its own traffic"),
-        ([UNSTEADY, SILENT], [SILENT, SILENT], TrialResult::Unverified, "a burst has ended"),
-        ([SILENT, SILENT], [SILENT, SILENT], TrialResult::Unverified, "there was no traffic"),
-        ([BUSY, SILENT], [BUSY, SILENT], TrialResult::Unverified, "it belongs to a route that stays"),
-        (
-            [BUSY, SILENT],
-            [Passage { received: 500, ..SILENT }, Passage { sent: 500, ..SILENT }],
-            TrialResult::Unverified,
-            "the router can't be told, and answers through the old tunnel",
-        ),
-    ] {
-        // One of two routes may have lost its traffic.
-        for (policy, expected) in [(policy_with(|_| ()), expected), (unprobed(), TrialResult::Unverified)] {
-            let mut cluster = Cluster::formed(&policy);
-            cluster.told(drain());
-            cluster.does(&counted(&cluster, before));
-            assert_eq!(acts(cluster.after(5_000), |it| counted(it, after)), [], "{why}");
-            assert_eq!(result(&cluster, 1), Some(expected), "{why}");
-        }
-    }
-}
-
-#[test]
-fn traffic_is_steady_also_if_its_answers_take_the_other_tunnel() {
-    let sends = Passage { sent: 500, sends_steadily: true, ..SILENT };
-    let receives = Passage { received: 500, receives_steadily: true, ..SILENT };
-    for (before, after, expected, why) in [
-        ([sends, receives], [SILENT, receives], TrialResult::RolledBack, "no packet enters the new tunnel"),
-        ([sends, receives], [SILENT, sends], TrialResult::RolledBack, "the answers have stopped"),
-        ([sends, receives], [SILENT, BUSY], TrialResult::Verified, "both directions take the new tunnel"),
-        ([sends, SILENT], [SILENT, sends], TrialResult::Unverified, "it never had answers"),
-    ] {
-        let mut cluster = Cluster::formed(&policy_with(|_| ()));
-        cluster.told(drain());
-        cluster.does(&counted(&cluster, before));
-
-        acts(cluster.after(5_000), |it| counted(it, after));
-        assert_eq!(result(&cluster, 1), Some(expected), "{why}");
-    }
-}
-
-#[test]
-fn a_route_that_moves_alone_returns_if_its_share_of_the_old_tunnel_arrives_nowhere() {
-    for (stays, arrives, expected) in [
-        (250, SILENT, TrialResult::RolledBack),
-        (400, SILENT, TrialResult::Unverified),
-        (250, Passage { sent: 250, ..BUSY }, TrialResult::Verified),
-    ] {
-        let mut cluster = Cluster::formed(&unprobed());
-        cluster.told(Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() });
-        cluster.does(&counted(&cluster, [BUSY, SILENT]));
-
-        acts(cluster.after(5_000), |it| counted(it, [Passage { sent: stays, ..BUSY }, arrives]));
-        assert_eq!(result(&cluster, 1), Some(expected), "{stays} of 500 stay");
-    }
-}
-
-#[test]
-fn it_also_returns_if_the_node_of_the_old_tunnel_can_no_longer_say_what_stays() {
-    let mut cluster = Cluster::formed(&unprobed());
-    cluster.told(Operation::Switchover { route: route(1), path: tunnel(2), reason: String::new() });
-    cluster.does(&counted(&cluster, [BUSY, SILENT]));
-
-    acts(cluster.after(3_000), |it| counted(it, [BUSY, SILENT]).silent(1, 2_500));
-    assert_eq!(result(&cluster, 1), Some(TrialResult::RolledBack));
-}
-
-#[test]
-fn a_path_that_has_failed_is_condemned_again_without_steady_traffic() {
-    let mut cluster = Cluster::formed(&policy_with(|_| ()));
-    for before in [BUSY, UNSTEADY] {
-        cluster.after(20_000).told(drain());
-        cluster.does(&counted(&cluster, [before, SILENT]));
-
-        assert_eq!(acts(cluster.after(3_000), |it| counted(it, [SILENT; 2])), [Cause::TakenBack]);
-        assert_eq!(result(&cluster, 1), Some(TrialResult::RolledBack));
-    }
-
-    cluster.after(20_000).told(drain());
-    cluster.does(&counted(&cluster, [Passage { sent: 2, received: 2, ..SILENT }, SILENT]));
-    acts(cluster.after(5_000), |it| counted(it, [SILENT; 2]));
-    assert_eq!(result(&cluster, 1), Some(TrialResult::Unverified), "so few packets may not show there");
-}
-
-#[test]
-fn the_counters_stand_in_for_a_silent_probe_only_if_its_route_moves_alone() {
-    let pin = Operation::Pin { route: route(1), path: tunnel(2), reason: String::new() };
-    for (operation, expected) in [(pin, TrialResult::Unverified), (drain(), TrialResult::RolledBack)] {
-        let mut cluster = Cluster::formed(&probed());
-        cluster.told(operation);
-        cluster.does(&counted(&cluster, [BUSY, SILENT]));
-
-        acts(cluster.after(3_000), |it| counted(it, [SILENT, BUSY]).silent(3, 3_000));
-        assert_eq!(result(&cluster, 1), Some(expected));
-    }
 }
 
 #[test]
@@ -158,19 +42,18 @@ fn no_route_goes_to_a_gateway_that_forwards_no_pings_until_it_does() {
     let mut policy = unprobed();
     super::add_session(&mut policy, 2);
     let mut cluster = Cluster::formed(&policy);
-    assert_eq!(acts(cluster.after(LONG_MS), |it| pinged(it, false)), [Cause::Rescue], "its own route leaves");
+    assert_eq!(
+        acts(cluster.after(LONG_MS), |it| pinged(it, false)),
+        [Cause::Failover],
+        "its own route leaves"
+    );
     cluster.told(drain());
     assert_eq!(acts(cluster.after(LONG_MS), |it| pinged(it, false)), []);
 
     let evidence = pinged(&cluster, false);
     assert!(cluster.plan(&evidence).alarms(Code::PathAvoided));
-    assert!(cluster.clone().intends(set(1, Some(eni(1)), 2), Cause::Drain, &evidence).is_err());
     assert_eq!(cluster.action_for(1, &evidence.tunnel_down(1, 500)), Some((tunnel(2), Cause::Failover)));
 
-    let mut unheard = cluster.clone();
-    assert_eq!(acts(&mut unheard, answered), [], "nothing shows a repair");
-    unheard.told(drain());
-    assert_eq!(acts(&mut unheard, answered), [Cause::Drain; 3]);
     assert_eq!(acts(&mut cluster, |it| pinged(it, true)), [Cause::Drain; 3]);
 }
 
@@ -181,46 +64,60 @@ fn lost_pings_say_nothing_if_traffic_passes_or_the_tunnel_explains_them() {
         |it| it.tunnel(2, Verdict::Up, 4_999),
         |it| it.silent(1, 2_000),
         |mut it| {
-            it.node(2).passages.insert(tunnel(2), BUSY);
+            it.node(2).used_paths.insert(tunnel(2));
             it
         },
     ];
     for change in changes {
         let mut cluster = Cluster::formed(&unprobed());
         assert_eq!(acts(cluster.after(LONG_MS), |it| change(pinged(it, false))), []);
-        assert!(cluster.state.not_forwarded.is_empty());
+        assert!(!cluster.plan(&change(pinged(&cluster, false))).alarms(Code::PathAvoided));
     }
 }
 
 #[test]
-fn a_trial_waits_for_the_counters_of_a_gateway_that_has_just_booted() {
+fn no_detour_begins_between_a_rollback_and_the_next_trial() {
     let mut cluster = Cluster::formed(&unprobed());
     cluster.told(drain());
-    let mut before = counted(&cluster, [BUSY, SILENT]);
-    before.node(2).passages.clear();
-    cluster.does(&before);
-    assert_eq!((acts(cluster.after(5_000), answered), result(&cluster, 1)), (vec![], None));
+    cluster.does(&busy(&cluster));
+    assert_eq!(acts(cluster.after(2_000), |cluster| unanswered(cluster, false)), [Cause::TakenBack; 2]);
 
-    assert_eq!(acts(&mut cluster, |it| counted(it, [SILENT; 2])), [Cause::TakenBack; 2]);
-    cluster.state.distrusted.clear();
-    assert!(cluster.state.distrusts_any(&[tunnel(1), tunnel(2)]), "no detour begins before the next trial");
-    cluster.after(10_000).told(drain());
-    assert!(!cluster.state.distrusts_any(&[tunnel(1), tunnel(2)]), "an old rollback holds nothing back");
+    cluster.state.hold_downs.clear();
+    assert!(cluster.state.distrusts_any(&[tunnel(1), tunnel(2)]));
+    cluster.after(5_000).told(drain());
+    assert!(!cluster.state.distrusts_any(&[tunnel(1), tunnel(2)]));
+}
+
+#[test]
+fn with_rules_version_8_lost_pings_are_recorded_until_the_rules_are_raised() {
+    let mut policy = unprobed();
+    super::add_session(&mut policy, 2);
+    let mut cluster = Cluster::formed(&policy);
+    cluster.state.rules_version = 8;
+    cluster.does(&answered(&cluster).tunnel_down(1, 500));
+    assert!(cluster.state.hold_downs.is_empty());
+
+    assert_eq!(acts(cluster.after(1_000), |cluster| pinged(cluster, false)), [Cause::Rescue; 3]);
+    assert_eq!(cluster.state.not_forwarded, [tunnel(2)].into());
+
+    cluster.state.follow_rules(cluster.state.applied, 9);
+    assert!(cluster.state.not_forwarded.is_empty());
+    assert_eq!(cluster.state.hold_downs[&tunnel(1)].failures, 1);
 }
 
 #[test]
 fn one_rollback_counts_once_also_if_a_person_asks_again_before_its_last_route() {
     let mut cluster = Cluster::formed(&unprobed());
     cluster.told(drain());
-    cluster.does(&counted(&cluster, [BUSY, SILENT]));
+    cluster.does(&busy(&cluster));
 
-    let silent = counted(cluster.after(2_000), [SILENT; 2]);
+    let silent = unanswered(cluster.after(2_000), false);
     for back in cluster.plan(&silent).actions {
         cluster.grants(&back, &silent).unwrap();
         cluster.after(100).told(drain());
     }
     assert_eq!(
-        ([1, 3].map(|n| cluster.path_of(n)), cluster.state.distrusted[&tunnel(2)].times),
+        ([1, 3].map(|n| cluster.path_of(n)), cluster.state.hold_downs[&tunnel(2)].failures),
         ([1, 1].map(tunnel), 1)
     );
 }
@@ -231,24 +128,8 @@ fn only_the_rule_for_a_silent_target_takes_such_a_move_back() {
         plant(bug);
         let mut cluster = Cluster::formed(&unprobed());
         cluster.told(drain());
-        cluster.does(&counted(&cluster, [BUSY, SILENT]));
-        assert_eq!(acts(cluster.after(3_000), |it| counted(it, [SILENT; 2]).silent(2, 3_000)), causes);
-    }
-}
-
-#[test]
-fn the_traffic_of_a_target_that_had_not_counted_yet_verifies_nothing_if_it_has_routes() {
-    let alone = policy_with(|policy| policy.routes.retain(|it| it.id == route(1)));
-    for (policy, expected) in [(alone, TrialResult::Verified), (policy_with(|_| ()), TrialResult::Unverified)]
-    {
-        let mut cluster = Cluster::formed(&policy);
-        cluster.after(LONG_MS).told(drain());
-        let mut before = counted(&cluster, [BUSY, SILENT]);
-        before.node(2).passages.clear();
-        cluster.does(&before);
-
-        acts(cluster.after(5_000), |it| counted(it, [SILENT, BUSY]));
-        assert_eq!(result(&cluster, 1), Some(expected));
+        cluster.does(&busy(&cluster));
+        assert_eq!(acts(cluster.after(3_000), |it| answered(it).silent(2, 3_000)), causes);
     }
 }
 
@@ -256,28 +137,25 @@ fn the_traffic_of_a_target_that_had_not_counted_yet_verifies_nothing_if_it_has_r
 fn silence_takes_back_the_first_move_of_a_drill_but_not_its_return() {
     for policy in [unprobed(), probed()] {
         // Node 3 sends the probe of the route.
-        let silence =
-            |cluster: &Cluster, node| counted(cluster, [SILENT; 2]).silent(node, 3_000).silent(3, 3_000);
+        let silence = |cluster: &Cluster, node| answered(cluster).silent(node, 3_000).silent(3, 3_000);
         let mut cluster = Cluster::formed(&policy);
         cluster.told(Operation::Drill { route: route(1) });
-        cluster.does(&counted(&cluster, [BUSY, SILENT]));
+        cluster.does(&busy(&cluster));
         assert_eq!(acts(cluster.clone().after(3_000), |cluster| silence(cluster, 2)), [Cause::TakenBack]);
 
-        acts(cluster.after(5_000), |cluster| counted(cluster, [SILENT, BUSY]));
+        acts(cluster.after(5_000), answered);
         cluster.state.drill.as_mut().unwrap().ahead.pop_front();
-        assert_eq!(acts(&mut cluster, |cluster| counted(cluster, [SILENT, BUSY])), [Cause::Switchover]);
+        assert_eq!(acts(&mut cluster, answered), [Cause::Switchover]);
         assert_eq!(acts(cluster.after(3_000), |cluster| silence(cluster, 1)), []);
     }
 }
 
 #[test]
-fn a_route_leaves_a_gateway_that_forwards_no_pings_if_its_answers_never_took_that_way() {
+fn a_route_leaves_a_gateway_that_forwards_no_pings_if_it_also_drops_connections() {
     proves("trial.fails-before-move");
     let mut untold = Cluster::formed(&unprobed());
     let causes = acts(untold.after(LONG_MS), |cluster| {
-        let mut evidence = pinged(cluster, false);
-        evidence.node(2).passages.insert(tunnel(2), Passage { is_one_way: true, ..SILENT });
-        evidence
+        pinged(cluster, false).connects(1, 9_000).loses_attempts(2, 5_000, false)
     });
-    assert_eq!(causes, [Cause::Rescue]);
+    assert_eq!(causes, [Cause::Failover]);
 }

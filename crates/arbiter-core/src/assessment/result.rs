@@ -1,13 +1,18 @@
-//! What forwarded probes can say about a route on one of its paths.
+//! What can be said about a route on one of its paths.
 
-use super::facts::ProbeKey;
-use super::packets::Loss;
-use crate::ids::{PathId, RouteId};
+use crate::connections::Pair;
+use crate::forwarded::Loss;
+use crate::ids::{PathId, ProbeId, RouteId};
 use crate::policy::{Policy, Route};
 use crate::return_path;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::Ipv4Addr;
+
+/// So many servers don't fall silent together by chance.
+const SILENT_SERVERS: usize = 3;
+
+pub(super) type ByPath = BTreeMap<PathId, Assessments>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Assessment {
@@ -28,7 +33,7 @@ pub struct Proof {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Gap {
-    /// The path has just come up, and its first results are due.
+    /// The path has just come up, or its line loses packets. A result is due.
     Pending,
     /// Its gateway reports none.
     NoResult,
@@ -53,18 +58,33 @@ pub enum Place {
     Outbound,
 }
 
+/// The packets that show a fault.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Source {
+    /// Those of another gateway. A firewall may drop only them.
+    LinkPings,
+    ForwardedProbe {
+        source: Ipv4Addr,
+        target: Ipv4Addr,
+    },
+}
+
 /// The greater one is worse.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Fault {
     pub loss: Loss,
     pub place: Place,
-    pub key: ProbeKey,
+    pub source: Source,
+    pub path: PathId,
     pub for_ms: u64,
 }
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ProbeKey { path, source, target } = &self.key;
+        let path = &self.path;
+        let Source::ForwardedProbe { source, target } = self.source else {
+            return write!(f, "the gateway of {path} no longer forwards the pings of another gateway");
+        };
         let probes = match self.loss {
             Loss::LargePackets => "full-size probes",
             Loss::NewConnections => "TCP SYN probes",
@@ -108,22 +128,100 @@ impl Assessment {
     }
 }
 
-/// The assessments of one path that is `Up`. A route without forwarded probes has none.
+/// A route's probe can't tell a faulty path from a dead host. Only a move to another path can.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Suspicion {
+    OwnProbe {
+        probe: ProbeId,
+        for_ms: u64,
+        /// Another path was no better in this outage.
+        is_repeated: bool,
+    },
+    /// This route has left for that reason, and its return traffic follows only with all others.
+    Neighbour { route: RouteId, to: PathId },
+}
+
+/// What becomes of the connection attempts of a route, on the path that it uses.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Connections {
+    /// One was answered after the site had time to follow the last move.
+    pub has_replies: bool,
+    /// It can't have been that of another route.
+    pub are_verified: bool,
+    /// One has had no reply.
+    pub has_losses: bool,
+    /// Attempts that the gateway has repeatedly dropped.
+    pub dropped: Option<Pair>,
+    /// One pair for each server that has fallen silent, while no other one answers that client.
+    pub silent: Vec<Pair>,
+    pub asymmetry: Option<Asymmetry>,
+}
+
+/// The replies return through another path.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Asymmetry {
+    pub path: PathId,
+    /// From the first such reply since the last move to the newest one.
+    pub for_ms: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Failure {
+    Dropped(Pair),
+    Unanswered(Pair),
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (what, pair) = match self {
+            Self::Dropped(pair) => ("the gateway drops new connections", pair),
+            Self::Unanswered(pair) => ("new connections get no reply", pair),
+        };
+        write!(f, "{what}, such as those from {} to {}", pair.client, pair.server)
+    }
+}
+
+impl Connections {
+    /// A loss that no dead server explains.
+    pub fn failure(&self) -> Option<Failure> {
+        let unanswered = self.silent.first().filter(|_| self.silent.len() >= SILENT_SERVERS);
+        self.dropped.map(Failure::Dropped).or(unanswered.copied().map(Failure::Unanswered))
+    }
+}
+
+/// All that is measured on one path.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Assessments {
+    /// Only for a path that is `Up`. A route that no probe stands for has none.
     pub routes: BTreeMap<RouteId, Assessment>,
+    pub connections: BTreeMap<RouteId, Connections>,
+    pub suspicions: BTreeMap<RouteId, Suspicion>,
+    /// The routes whose own probe is still lost, and was no better on another path.
+    pub lost_anyway: BTreeSet<RouteId>,
+    /// If it has routes with a probe of their own: whether all these have had answers within the last seconds.
+    pub carries: Option<bool>,
+    /// Its node is silent, and the site still sends the return traffic of these routes through it.
+    pub keeps_return_traffic: BTreeSet<RouteId>,
     /// The worst fault of a route whose return traffic leaves this path only when all routes have.
     shared_fault: Option<Fault>,
 }
 
 impl Assessments {
-    pub const NONE: Self = Self { routes: BTreeMap::new(), shared_fault: None };
+    pub const NONE: Self = Self {
+        routes: BTreeMap::new(),
+        connections: BTreeMap::new(),
+        suspicions: BTreeMap::new(),
+        lost_anyway: BTreeSet::new(),
+        carries: None,
+        keeps_return_traffic: BTreeSet::new(),
+        shared_fault: None,
+    };
 
     pub(super) fn insert(&mut self, policy: &Policy, route: &Route, assessment: Assessment) {
         let needs_withdrawal = |fault: &&Fault| {
-            route.paths.first() == Some(&fault.key.path)
+            route.paths.first() == Some(&fault.path)
                 && return_path::shares_way_back(policy, route)
-                && return_path::can_tell(policy, &fault.key.path).is_ok()
+                && return_path::can_tell(policy, &fault.path).is_ok()
         };
         self.shared_fault =
             self.shared_fault.take().max(assessment.fault().filter(needs_withdrawal).cloned());
@@ -139,6 +237,10 @@ impl Assessments {
     /// The worst fault of any route.
     pub fn fault(&self) -> Option<&Fault> {
         self.routes.values().filter_map(Assessment::fault).max()
+    }
+
+    pub fn loses_link_pings(&self) -> bool {
+        self.fault().is_some_and(|fault| fault.source == Source::LinkPings)
     }
 
     pub fn is_pending(&self) -> bool {

@@ -1,13 +1,12 @@
-//! Turns the results of all gateways into assessments. Only [`crate::check`] reads these results a second time.
+//! What the forwarded probes of all gateways say about each route and path.
 
-use super::assessment::{Assessment, Assessments, Fault, Gap, Place, Proof};
-use super::facts::{Measurement, Outcome, ProbeKey, Role};
-use super::packets::{Packets, Reach};
-use super::targets::Targets;
+use super::result::{Assessment, ByPath, Fault, Gap, Place, Proof, Source};
 use crate::evidence::{Evidence, NodeFacts, Verdict};
+use crate::forwarded::{Measurement, Outcome, Packets, ProbeKey, Reach, Role, Targets};
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route};
+use crate::verdict::route::{SITE_FOLLOWS_MS, is_forwarded};
 use crate::verdict::{Freshness, Judgement, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -15,26 +14,31 @@ use std::net::Ipv4Addr;
 /// A node that has just started has found its peers, and has lost its first probes, within this time.
 const FIRST_RESULTS_MS: u64 = 10_000;
 
-/// Adds the assessments to the verdicts.
-pub fn assess(paths: &mut BTreeMap<PathId, Judgement>, policy: &Policy, evidence: &Evidence) {
+pub(super) fn assess(policy: &Policy, evidence: &Evidence, paths: &BTreeMap<PathId, Judgement>) -> ByPath {
+    if policy.forwarded_probes.is_none() {
+        return ByPath::new();
+    }
+
     let targets = Targets::of(policy);
     let assessor = Assessor::new(policy, evidence, paths);
 
-    let mut all: BTreeMap<&PathId, Assessments> = BTreeMap::new();
+    let mut all = ByPath::new();
     for (id, keys) in &targets.of_routes {
         let Some(route) = policy.route(id).filter(|_| !planted(Bug::ForwardedProbesIgnored)) else {
             continue;
         };
         for path in &route.paths {
             if let Some(assessment) = assessor.of_route(route, path, keys) {
-                all.entry(path).or_default().insert(policy, route, assessment);
+                all.entry(path.clone()).or_default().insert(policy, route, assessment);
             }
         }
+        if let Some(home) =
+            route.paths.first().filter(|home| assessor.keeps_return_traffic(route, home, keys))
+        {
+            all.entry(home.clone()).or_default().keeps_return_traffic.insert(id.clone());
+        }
     }
-
-    for (path, judgement) in paths {
-        judgement.forwarded = all.remove(path).unwrap_or_default();
-    }
+    all
 }
 
 struct Assessor<'a> {
@@ -96,8 +100,10 @@ impl<'a> Assessor<'a> {
         let Measurement { key, outcome, .. } = result;
         let is_host = self.policy.is_probed_host(key.target);
         let is_in_use = outcome.role == Role::InUse;
-        let fails =
-            |loss, place| Assessment::Fails(Fault { loss, place, key: key.clone(), for_ms: result.for_ms });
+        let source = Source::ForwardedProbe { source: key.source, target: key.target };
+        let fails = |loss, place| {
+            Assessment::Fails(Fault { loss, place, source, path: key.path.clone(), for_ms: result.for_ms })
+        };
         let passes = |returns_through| {
             let in_use_age_ms = is_in_use.then_some(result.age_ms);
             Assessment::Passes(Proof { reaches_host: is_host, in_use_age_ms, returns_through })
@@ -166,8 +172,41 @@ impl<'a> Assessor<'a> {
     fn is_answered_elsewhere(&self, result: &Measurement) -> bool {
         self.probes_to(result.key.target).any(|other| {
             let is_better = result.outcome.reach.delivered.loss(other.outcome.reach.delivered).is_some();
-            is_better && (other.overlaps(result) || planted(Bug::DeadHostMovesRoutes))
+            is_better && (self.overlap(result, other) || planted(Bug::DeadHostMovesRoutes))
         })
+    }
+
+    /// Whether each result was repeated after the other had begun. So no change of the host explains the difference.
+    fn overlap(&self, lost: &Measurement, answered: &Measurement) -> bool {
+        // If another gateway delivered the replies, the sender does not know when they ceased.
+        let relayed = self.evidence.nodes.values().flat_map(|facts| &facts.forwarded_probes.relayed);
+        let relayed_ms = relayed.filter(|reply| reply.key == lost.key).map(|reply| reply.age_ms).min();
+        let lost_ms = match relayed_ms {
+            Some(ms) if ms < lost.age_ms.saturating_add(SITE_FOLLOWS_MS) && ms < lost.for_ms => 0,
+            Some(ms) if ms < lost.for_ms => lost.age_ms,
+            _ => lost.for_ms,
+        };
+        answered.age_ms < lost_ms && lost.age_ms < answered.for_ms
+    }
+
+    /// Whether the node of the home path is silent, and a living host answers the route's subnets through no other one. Nobody can tell
+    /// its router, unless another gateway does so by BGP.
+    fn keeps_return_traffic(&self, route: &Route, home: &PathId, keys: &BTreeSet<ProbeKey>) -> bool {
+        if self.heard_gateway(home).is_some() || self.policy.bgp_session(home).is_some() {
+            return false;
+        }
+
+        let is_pinged = is_forwarded(self.policy, self.evidence, home) == Some(true);
+        let is_answered = |result: &Measurement| !result.outcome.reach.delivered.is_empty();
+        let returns_at_home = |key: &ProbeKey| {
+            let result = self.measured.get(key).filter(|result| self.relaying_path(route, result).is_none());
+            result.is_some_and(|result| !is_answered(result))
+                && (is_pinged || self.probes_to(key.target).any(is_answered))
+        };
+
+        let mut others =
+            keys.iter().filter(|key| key.path != *home && self.policy.is_probed_host(key.target)).peekable();
+        others.peek().is_some() && others.all(returns_at_home)
     }
 
     /// A standby may have had its replies only because another path was away.

@@ -1,22 +1,34 @@
-//! The alarms of forwarded probes.
+//! The alarms of the assessments.
 
 use super::{Plan, Situation};
-use crate::forwarded::{Assessment, Fault, Gap, Place};
+use crate::assessment::{Assessment, Assessments, Fault, Gap, Place, Source};
 use crate::health::{Alarm, Code};
+use crate::ids::PathId;
 use crate::verdict::{Freshness, freshness};
 use std::collections::BTreeSet;
 
 pub(super) fn alarms(situation: &Situation<'_>, plan: &mut Plan) {
-    let faults = plan.paths.values().filter_map(|path| path.forwarded.fault());
+    let faults = plan.paths.values().filter_map(|path| path.assessed.fault());
     plan.alarms.extend(faults.map(of_fault));
 
-    let assessments = plan.paths.values().flat_map(|path| path.forwarded.routes.values());
+    let assessments = plan.paths.values().flat_map(|path| path.assessed.routes.values());
     plan.alarms.extend(assessments.filter_map(of_silent_host).collect::<BTreeSet<_>>());
     plan.alarms.extend(of_gateways(situation));
+    plan.alarms.extend(plan.paths.iter().filter_map(|(id, path)| of_connections(id, &path.assessed)));
+}
+
+/// A fault has an alarm of its own.
+fn of_connections(path: &PathId, assessed: &Assessments) -> Option<Alarm> {
+    let failure = assessed.connections.values().find_map(|connections| connections.failure())?;
+    assessed.fault().is_none().then(|| Alarm::new(Code::NothingReturns, path, failure.to_string()))
 }
 
 fn of_fault(fault: &Fault) -> Alarm {
     let remedy = match fault.place {
+        _ if fault.source == Source::LinkPings => {
+            "check the firewall of that gateway. It must forward the site's traffic, and pings from the interface `detour`. \
+             The router must answer those through the tunnel"
+        }
         Place::Outbound | Place::Inbound => {
             "check the forward chain of that gateway's firewall, and its routing rules"
         }
@@ -24,7 +36,7 @@ fn of_fault(fault: &Fault) -> Alarm {
             "check the site's return route for that subnet, its router's LAN and firewall, and the MTU of the line"
         }
     };
-    Alarm::new(Code::PathAvoided, &fault.key.path, fault.to_string()).with_remedy(remedy)
+    Alarm::new(Code::PathAvoided, &fault.path, fault.to_string()).with_remedy(remedy)
 }
 
 fn of_silent_host(assessment: &Assessment) -> Option<Alarm> {

@@ -1,0 +1,256 @@
+//! What the users' connection attempts say about each route on the path that it uses. A reply counts whichever gateway delivers it.
+
+use super::result::{Asymmetry, ByPath, Connections};
+use crate::connections::{Lost, Pair, RECENT_MS, RETRANSMITTED_MS, Record};
+use crate::destination::Destination;
+use crate::evidence::{Evidence, Verdict};
+use crate::ids::{NodeId, PathId};
+use crate::planted::{Bug, planted};
+use crate::policy::{Policy, Route};
+use crate::state::{Assignment, ClusterState, Trial};
+use crate::time::LogMs;
+use crate::verdict::route::SETTLES_MS;
+use crate::verdict::{Freshness, Judgement, freshness};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) fn add(
+    all: &mut ByPath,
+    state: &ClusterState,
+    evidence: &Evidence,
+    paths: &BTreeMap<PathId, Judgement>,
+    now: LogMs,
+) {
+    let has_open_trial = state.has_open_trial();
+    let mut records = evidence.nodes.values().flat_map(|facts| &facts.connections.records);
+    if !records.any(|record| has_open_trial || record.lost.is_some()) || planted(Bug::ConnectionsIgnored) {
+        return;
+    }
+
+    let pairs = merge(&state.policy, evidence);
+    for (path, judged) in paths.iter().filter(|(_, judged)| judged.verdict == Verdict::Up) {
+        let Some(node) = state.policy.node_of_path(path) else { continue };
+        let routes = routes_on(state, path, now);
+        let settled_ms = routes.first().map_or(0, |newest| newest.arrived_ms).min(judged.for_ms);
+
+        let assessor =
+            Assessor { state, evidence, paths, now, pairs: &pairs, path, node, routes, settled_ms };
+        let assessed =
+            assessor.routes.iter().map(|placed| (placed.route.id.clone(), assessor.of_route(placed)));
+        all.entry(path.clone()).or_default().connections.extend(assessed);
+    }
+}
+
+/// What all gateways have seen of a pair that has been answered.
+struct Seen<'a> {
+    pair: Pair,
+    /// The most specific one that contains the server. Without one, a prefix list may.
+    destination: Option<Destination>,
+    /// The subnets of some route contain the client.
+    is_named: bool,
+    records: BTreeMap<NodeId, &'a Record<u64>>,
+    /// The age of the newest reply, and the node that has seen it.
+    answered_ms: u64,
+    answered_at: NodeId,
+}
+
+fn merge<'a>(policy: &Policy, evidence: &'a Evidence) -> Vec<Seen<'a>> {
+    let mut by_pair: BTreeMap<Pair, BTreeMap<NodeId, &Record<u64>>> = BTreeMap::new();
+    for (node, facts) in &evidence.nodes {
+        for record in &facts.connections.records {
+            by_pair.entry(record.pair).or_default().insert(*node, record);
+        }
+    }
+
+    let destinations: BTreeSet<Destination> = policy.vpc_routes().filter_map(Route::network).collect();
+    let seen = |(pair, records): (Pair, BTreeMap<NodeId, &'a Record<u64>>)| {
+        let replies = records.iter().filter_map(|(node, record)| Some((record.answered?, *node)));
+        let (answered_ms, answered_at) = replies.min()?;
+
+        let destination = pair.destination(&destinations).cloned();
+        let is_named = policy
+            .vpc_routes()
+            .any(|route| has_client(policy, route, pair) && network_of(route) == destination);
+        Some(Seen { pair, destination, is_named, records, answered_ms, answered_at })
+    };
+    by_pair.into_iter().filter_map(seen).collect()
+}
+
+fn has_client(policy: &Policy, route: &Route, pair: Pair) -> bool {
+    policy.subnets_of(route).iter().any(|subnet| subnet.contains(pair.client))
+}
+
+fn network_of(route: &Route) -> Option<Destination> {
+    route.network().filter(|destination| matches!(destination, Destination::Network(_)))
+}
+
+struct Placed<'a> {
+    route: &'a Route,
+    destination: Option<Destination>,
+    has_subnets: bool,
+    /// Its own, or that of its address.
+    trial: Option<&'a Trial>,
+    arrived_ms: u64,
+}
+
+/// The newest arrival first.
+fn routes_on<'a>(state: &'a ClusterState, path: &PathId, now: LogMs) -> Vec<Placed<'a>> {
+    let placed = |route: &'a Route| {
+        let assignment = state.assignments.get(&route.id).filter(|assignment| assignment.path == *path)?;
+        let mover = state.policy.moves_with(route).unwrap_or(route);
+        let trial = state.assignments.get(&mover.id).and_then(Assignment::open_trial);
+        let arrived = assignment.called().max(trial.and_then(|trial| trial.arrived).unwrap_or_default());
+
+        let has_subnets = !state.policy.subnets_of(route).is_empty();
+        Some(Placed {
+            route,
+            destination: network_of(route),
+            has_subnets,
+            trial,
+            arrived_ms: now.since_ms(arrived),
+        })
+    };
+
+    let mut routes: Vec<_> = state.policy.vpc_routes().filter_map(placed).collect();
+    routes.sort_by_key(|placed| placed.arrived_ms);
+    routes
+}
+
+/// For one path.
+struct Assessor<'a> {
+    state: &'a ClusterState,
+    evidence: &'a Evidence,
+    paths: &'a BTreeMap<PathId, Judgement>,
+    now: LogMs,
+    pairs: &'a [Seen<'a>],
+    path: &'a PathId,
+    node: NodeId,
+    routes: Vec<Placed<'a>>,
+    /// For how long it has been `Up`, and no route has come.
+    settled_ms: u64,
+}
+
+impl Assessor<'_> {
+    fn of_route(&self, placed: &Placed<'_>) -> Connections {
+        let mut connections = Connections::default();
+        for seen in self.pairs.iter().filter(|seen| self.may_belong_to(placed, seen)) {
+            let Some(record) = seen.records.get(&self.node) else { continue };
+            let is_answered =
+                record.attempted.is_some_and(|age_ms| self.is_settled(age_ms.max(seen.answered_ms)));
+            connections.has_replies |= is_answered;
+            connections.are_verified |= is_answered && self.belongs_to(placed, seen);
+
+            let is_news = |lost: &Lost<u64>| {
+                lost.last < placed.arrived_ms.min(RECENT_MS) && !self.failed_before_trial(placed, seen)
+            };
+            if let Some(lost) = record.lost.filter(is_news) {
+                self.add_loss(&mut connections, placed, seen, lost);
+            }
+        }
+
+        connections.silent.sort_by_key(|pair| pair.server);
+        connections.silent.dedup_by_key(|pair| pair.server.ip());
+        connections
+    }
+
+    fn add_loss(&self, connections: &mut Connections, placed: &Placed<'_>, seen: &Seen<'_>, lost: Lost<u64>) {
+        let earlier_ms = lost.last.saturating_add(RETRANSMITTED_MS);
+        if seen.answered_ms < earlier_ms {
+            let both = connections.asymmetry.take().into_iter().chain(self.asymmetry(placed, seen, lost));
+            connections.asymmetry = both.max_by_key(|asymmetry| asymmetry.for_ms);
+            return;
+        }
+
+        connections.has_losses = true;
+        let up_ms = self.paths.get(self.path).map_or(0, |judged| judged.for_ms);
+        if lost.first.min(up_ms) < earlier_ms {
+            return;
+        }
+        if !lost.was_forwarded && seen.records.values().any(|record| record.was_forwarded) {
+            connections.dropped = Some(seen.pair);
+        } else if self.is_settled(lost.last)
+            && self.sees_all_replies(placed.route)
+            && !self.has_other_replies(seen, lost)
+        {
+            connections.silent.push(seen.pair);
+        }
+    }
+
+    fn asymmetry(&self, placed: &Placed<'_>, seen: &Seen<'_>, lost: Lost<u64>) -> Option<Asymmetry> {
+        let mut others = placed.route.paths.iter().filter(|path| *path != self.path);
+        let path = others.find(|path| self.state.policy.node_of_path(path) == Some(seen.answered_at))?;
+        let for_ms = lost.first.min(self.settled_ms).saturating_sub(seen.answered_ms);
+        (seen.answered_at != self.node).then(|| Asymmetry { path: path.clone(), for_ms })
+    }
+
+    /// Whether something of this age happened after the site had time to follow.
+    const fn is_settled(&self, age_ms: u64) -> bool {
+        age_ms.saturating_add(SETTLES_MS) <= self.settled_ms
+    }
+
+    fn may_belong_to(&self, placed: &Placed<'_>, seen: &Seen<'_>) -> bool {
+        seen.destination == placed.destination
+            && if placed.has_subnets {
+                has_client(&self.state.policy, placed.route, seen.pair)
+            } else {
+                !seen.is_named
+            }
+    }
+
+    /// Without subnets, the pair must have used another gateway while all other routes that it may belong to were here.
+    fn belongs_to(&self, placed: &Placed<'_>, seen: &Seen<'_>) -> bool {
+        if placed.has_subnets || self.state.policy.moves_with(placed.route).is_some() {
+            return true;
+        }
+
+        let rival = self
+            .routes
+            .iter()
+            .find(|other| other.route.id != placed.route.id && self.may_belong_to(other, seen));
+        let mut elsewhere_ms = self.elsewhere(seen).filter_map(|record| record.attempted);
+        rival.is_none_or(|rival| {
+            elsewhere_ms.any(|age_ms| age_ms.saturating_add(SETTLES_MS) < rival.arrived_ms)
+        })
+    }
+
+    fn elsewhere<'s>(&self, seen: &'s Seen<'_>) -> impl Iterator<Item = &'s Record<u64>> {
+        seen.records.iter().filter(|(node, _)| **node != self.node).map(|(_, record)| *record)
+    }
+
+    fn failed_before_trial(&self, placed: &Placed<'_>, seen: &Seen<'_>) -> bool {
+        let Some(trial) = placed.trial else { return false };
+        let before_ms = self.now.since_ms(trial.began_at) + RETRANSMITTED_MS;
+
+        let mut losses = seen.records.values().filter_map(|record| record.lost);
+        losses.any(|lost| {
+            lost.first.min(seen.answered_ms) > before_ms
+                && lost.last.saturating_add(RETRANSMITTED_MS) <= seen.answered_ms
+        })
+    }
+
+    /// Whether the line loses nothing by itself, and a reply would have been seen on each path that could carry it.
+    fn sees_all_replies(&self, route: &Route) -> bool {
+        let policy = &self.state.policy;
+        let is_watched = |path: &PathId| {
+            let node = policy
+                .node_of_path(path)
+                .filter(|node| freshness(policy, self.evidence, *node) == Freshness::Fresh);
+            node.and_then(|node| self.evidence.nodes.get(&node))
+                .is_some_and(|facts| facts.connections.sees_all)
+        };
+        let is_down =
+            |path: &PathId| self.paths.get(path).is_some_and(|judged| judged.verdict == Verdict::Down);
+
+        self.paths.get(self.path).is_some_and(Judgement::is_sound)
+            && route.paths.iter().all(|path| is_watched(path) || is_down(path))
+    }
+
+    /// Whether another server of the destination has answered this client meanwhile. Then the path works for it.
+    fn has_other_replies(&self, seen: &Seen<'_>, lost: Lost<u64>) -> bool {
+        let silent_ms = lost.first.min(seen.answered_ms).saturating_sub(RETRANSMITTED_MS);
+        let mut alike = self
+            .pairs
+            .iter()
+            .filter(|other| other.pair.client == seen.pair.client && other.destination == seen.destination);
+        alike.any(|other| other.answered_ms < silent_ms)
+    }
+}

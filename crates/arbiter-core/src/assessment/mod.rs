@@ -1,0 +1,21 @@
+//! Whether the users' traffic passes a path. The planner, trials, BFD, detours, `may-go` and all outputs read the result from the path's
+//! [`Judgement`](crate::verdict::Judgement). Only [`crate::check`] evaluates the evidence a second time.
+//!
+//! ```text
+//!  forwarded probes ─────┬─► passes, unmeasured or fails ─► failover, refusal, rollback
+//!  pings over the link ──┘
+//!  a route's own probe ────► suspicion ─► a failover on trial
+//!  connection attempts ────► warning, rollback
+//! ```
+
+mod assess;
+mod connections;
+mod forwarded_probes;
+mod link_pings;
+mod result;
+mod route_probes;
+
+pub use assess::assess;
+pub use result::{
+    Assessment, Assessments, Asymmetry, Connections, Failure, Fault, Gap, Place, Proof, Source, Suspicion,
+};

@@ -1,0 +1,208 @@
+//! The users' connection attempts, from the trackers of both gateways to the moves that the log accepts.
+
+use super::trials::{acts, answered, drain, result};
+use super::unprobed::unprobed;
+use crate::command::{Cause, Operation, TrialResult};
+use crate::connections::{Pair, Segment, Step, Tracker};
+use crate::destination::Destination;
+use crate::evidence::Evidence;
+use crate::fixture::{Cluster, route, tunnel};
+use crate::forwarded::TICK_MS;
+use crate::health::Code;
+use crate::policy::Policy;
+use crate::rules::proves;
+use crate::time::MonoMs;
+use TrialResult::{RolledBack, Unverified, Verified};
+
+/// Longer than any trial.
+const WATCHED_MS: u64 = 24_000;
+
+/// A segment that is about to be seen.
+struct Hop {
+    gateway: usize,
+    route: u8,
+    server: u8,
+    step: Step,
+}
+
+type Drops = fn(&Hop) -> bool;
+
+const NOTHING: Drops = |_| false;
+
+/// Each applies to one gateway, and breaks route 1.
+const FAULTS: [(&str, Drops); 4] = [
+    ("everything", |hop| hop.step == Step::Forwarded),
+    ("one subnet", |hop| hop.step == Step::Forwarded && hop.route == 1),
+    ("one service", |hop| hop.step == Step::Forwarded && hop.route == 1 && hop.server == 1),
+    ("no return route", |hop| hop.step == Step::Answered && hop.route == 1),
+];
+
+/// Routes 1 and 3 prefer the first tunnel. Each has a client that connects to all servers.
+struct Office {
+    cluster: Cluster,
+    trackers: [Tracker; 2],
+    now: MonoMs,
+    every_ms: u64,
+    servers: u8,
+    /// The gateway through which the site always answers. Otherwise it follows the routes.
+    preferred: Option<usize>,
+}
+
+fn with_subnets() -> Policy {
+    let mut policy = unprobed();
+    for (route, third) in policy.routes.iter_mut().zip(1..) {
+        route.subnets.extend(Destination::of_ipv4(([172, 16, third, 0].into(), 24)));
+    }
+    policy
+}
+
+impl Office {
+    fn new(policy: &Policy, every_ms: u64, servers: u8) -> Self {
+        let cluster = Cluster::formed(policy);
+        let mut office = Self {
+            cluster,
+            trackers: Default::default(),
+            now: MonoMs(0),
+            every_ms,
+            servers,
+            preferred: None,
+        };
+        assert_eq!(office.run(NOTHING), []);
+        office
+    }
+
+    /// Returns the causes of all moves.
+    fn run(&mut self, drops: impl Fn(&Hop) -> bool) -> Vec<Cause> {
+        let mut causes = Vec::new();
+        for _ in 0..WATCHED_MS / TICK_MS {
+            self.now = self.now.plus_ms(TICK_MS);
+            self.cluster.after(TICK_MS);
+
+            for (own, segments) in self.segments(&drops).iter().enumerate() {
+                let shared = self.trackers[1 - own].sample().answered_pairs().collect();
+                self.trackers[own].note(segments, &shared, self.now);
+            }
+            causes.extend(acts(&mut self.cluster, |cluster| evidence(cluster, &self.trackers, self.now)));
+        }
+        causes
+    }
+
+    /// The results of routes 1 and 3.
+    fn drained(&mut self, drops: impl Fn(&Hop) -> bool) -> [TrialResult; 2] {
+        self.cluster.told(drain());
+        self.run(drops);
+        [1, 3].map(|route| result(&self.cluster, route).unwrap())
+    }
+
+    /// What each gateway sees now.
+    fn segments(&self, drops: &impl Fn(&Hop) -> bool) -> [Vec<Segment>; 2] {
+        let mut seen = [Vec::new(), Vec::new()];
+        let attempts = (1..=3).flat_map(|route| (1..=self.servers).map(move |server| (route, server)));
+
+        for ((route, server), sequence) in
+            attempts.zip(0..).filter(|_| self.now.0.is_multiple_of(self.every_ms))
+        {
+            let pair =
+                Pair { client: [172, 16, route, 10].into(), server: ([10, 10, 3, server], 443).into() };
+            let used = if self.cluster.path_of(route.into()) == tunnel(1) { 1 } else { 2 };
+            let steps = [
+                (Step::Entered, used),
+                (Step::Forwarded, used),
+                (Step::Answered, self.preferred.unwrap_or(used)),
+            ];
+
+            let hops = steps.into_iter().map(|(step, gateway)| Hop { gateway, route, server, step });
+            for hop in hops.take_while(|hop| !drops(hop)) {
+                seen[hop.gateway - 1].push(Segment { pair, sequence, step: hop.step });
+            }
+        }
+        seen
+    }
+
+    fn warns(&self) -> bool {
+        self.cluster.plan(&evidence(&self.cluster, &self.trackers, self.now)).alarms(Code::NothingReturns)
+    }
+}
+
+fn evidence(cluster: &Cluster, trackers: &[Tracker; 2], now: MonoMs) -> Evidence {
+    let mut evidence = answered(cluster);
+    for (node, tracker) in (1..).zip(trackers) {
+        evidence.node(node).connections = tracker.sample().ages_at(now);
+    }
+    evidence
+}
+
+#[test]
+fn a_drain_onto_each_fault_is_rolled_back_for_all_its_routes() {
+    proves("trial.rolls-back");
+    for (name, drops) in FAULTS {
+        for (policy, every_ms) in [(with_subnets(), 250), (with_subnets(), 2_000), (unprobed(), 2_000)] {
+            let mut office = Office::new(&policy, every_ms, 3);
+            assert_eq!(
+                office.drained(|hop| hop.gateway == 2 && drops(hop)),
+                [RolledBack; 2],
+                "{name}, every {every_ms} ms"
+            );
+            assert_eq!(
+                office.drained(NOTHING).map(|result| result == RolledBack),
+                [false; 2],
+                "{name} is repaired"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_same_faults_without_a_move_only_warn() {
+    for (name, drops) in FAULTS {
+        let mut office = Office::new(&unprobed(), 2_000, 3);
+        assert_eq!(office.run(|hop| hop.gateway == 1 && drops(hop)), [], "{name}");
+        assert!(office.warns(), "{name}");
+
+        office.run(NOTHING);
+        assert!(!office.warns(), "{name}");
+    }
+}
+
+#[test]
+fn only_a_routes_own_connections_verify_it_and_their_end_is_no_failure() {
+    proves("trial.newer-evidence");
+    let has_ended: Drops = |hop| hop.route == 1;
+    assert_eq!(Office::new(&with_subnets(), 2_000, 1).drained(NOTHING), [Verified; 2]);
+    assert_eq!(Office::new(&with_subnets(), 250, 3).drained(has_ended), [Unverified, Verified]);
+    assert_eq!(Office::new(&unprobed(), 250, 3).drained(has_ended), [Unverified; 2]);
+
+    for (drops, expected) in [(NOTHING, Verified), (has_ended, Unverified)] {
+        let mut office = Office::new(&unprobed(), 2_000, 1);
+        office.cluster.told(Operation::Switchover {
+            route: route(1),
+            path: tunnel(2),
+            reason: String::new(),
+        });
+        office.run(drops);
+        assert_eq!(result(&office.cluster, 1), Some(expected));
+    }
+}
+
+#[test]
+fn dead_servers_end_a_move_only_if_nothing_else_answers_since() {
+    let are_dead: Drops = |hop| hop.server <= 3 && hop.step == Step::Answered;
+    assert_eq!(Office::new(&with_subnets(), 500, 4).drained(are_dead), [Verified; 2]);
+
+    let mut office = Office::new(&with_subnets(), 500, 1);
+    assert_eq!(office.drained(are_dead), [RolledBack; 2]);
+    assert!(!office.warns());
+    assert_eq!(office.drained(are_dead), [Unverified; 2], "it was dead before");
+}
+
+#[test]
+fn replies_through_the_old_gateway_end_a_drain_only_if_its_router_was_told() {
+    let mut told = with_subnets();
+    super::add_session(&mut told, 1);
+
+    for (policy, expected) in [(with_subnets(), Verified), (told, RolledBack)] {
+        let mut office = Office { preferred: Some(1), ..Office::new(&policy, 2_000, 3) };
+        assert_eq!(office.drained(NOTHING), [expected; 2]);
+        assert!(!office.warns());
+    }
+}
