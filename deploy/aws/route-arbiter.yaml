@@ -781,7 +781,7 @@ Resources:
           legacy = ${LegacyRouters}${Neighbor}
 
           ${AddressOrTunnel2}
-          ${Sessions}${WholeWay}${Receiver}${Bgp}${Detour}
+          ${Sessions}${WholeWay}${Receiver}${Bgp}${Forwarded}${Detour}
         - Stack: !Ref AWS::StackName
           Active: !If [HasActiveTunnel, !Sub "\nactive_tunnel = \"${ActiveTunnel}\"", ""]
           Subnets: !If
@@ -796,6 +796,10 @@ Resources:
             - HasNeighbors
             - !Sub ["\npeer_neighbors = [\"${Address}\"]", {Address: !Select [0, !Split [",", !Ref PeerNeighbors]]}]
             - ""
+          Forwarded: !If
+            - OneTunnel
+            - ""
+            - !Sub ["\n#if-known [forwarded_probes]${Hosts}\n", {Hosts: !If [HasHost, !Sub "\n#if-known hosts = [\"${DataCentreHost}\"]", ""]}]
           Detour: !If [HasDetours, "\n[detour]", ""]
           Zone1: !If [AsksInstances, !GetAtt Gateway1.AvailabilityZone, !Select [0, !Split [",", !Ref Zones]]]
           Zone2: !If [AsksInstances, !GetAtt Gateway2.AvailabilityZone, !Select [1, !Split [",", !Ref Zones]]]

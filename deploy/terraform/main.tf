@@ -174,6 +174,8 @@ locals {
   receiver = templatefile("${path.module}/../aws/alarms.toml.in", {
     Arn = local.topic
   })
+  probed_hosts = var.data_centre_host == "" ? "" : "\n#if-known hosts = [\"${var.data_centre_host}\"]"
+
   whole_way = var.data_centre_host == "" ? "" : templatefile("${path.module}/../aws/whole-way.toml.in", {
     DataCentreHost = var.data_centre_host
     Source         = aws_network_interface.probe[0].private_ip
@@ -192,6 +194,7 @@ resource "aws_ssm_parameter" "configuration" {
     Subnets           = length(var.subnets_1) == 0 ? "" : "\nsubnets = [\"${join("\", \"", local.subnets_1)}\"]"
     Neighbor          = try(local.neighbors[0], "")
     Bgp               = var.asn == "" ? "" : "\n[bgp]\nasn = ${var.asn}\npeer_asn = ${var.peer_asn}\n"
+    Forwarded         = local.one_tunnel ? "" : "\n#if-known [forwarded_probes]${local.probed_hosts}\n"
     Detour            = var.detours && !local.one_tunnel ? "\n[detour]" : ""
     Zone1             = data.aws_subnet.of["gateway-1"].availability_zone
     Zone2             = data.aws_subnet.of["gateway-2"].availability_zone

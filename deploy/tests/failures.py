@@ -83,8 +83,8 @@ def broken_way_back_is_noticed_and_a_rescue_in_vain_is_taken_back(site: Installa
         return {alarm["code"] for alarm in site.answer("status")["alarms"]}
 
     def blackholes(verb: str):
-        """They are more specific than all that the routers announce."""
-        for network in ipaddress.ip_network(PROBE_NETWORK).subnets(prefixlen_diff=2):
+        """They are more specific than all that the routers announce, and spare the reserved addresses of forwarded probes."""
+        for network in list(ipaddress.ip_network(PROBE_NETWORK).subnets(prefixlen_diff=2))[1:]:
             on("data-centre", "ip", "route", verb, "blackhole", str(network))
 
     blackholes("add")

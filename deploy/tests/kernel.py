@@ -35,6 +35,13 @@ CUT_COSTS_MS = 300
 # loses the answers for 2 s, until OSPF repeats the change: see "Put the routers on a common network" in docs/tunnels.md.
 OSPF_IGNORES_S = 1
 
+SERVER = """
+import socket
+server = socket.create_server(("", 8080))
+while True:
+    server.accept()[0].close()
+"""
+
 
 class Installation:
     def __init__(self, name: str, form: kernel_forms.Rendered | kernel_forms.Vti) -> None:
@@ -165,10 +172,22 @@ def drain_fails_before_it_moves_anything_to_a_gateway_that_drops(site: Installat
     site.comes_to_rest()
 
 
+def start_connections(site: Installation) -> None:
+    """A client connects to a server twice a second. Returns when two connections have worked."""
+    connect = f"timeout 2 bash -c ': >/dev/tcp/{SITE_HOST}/8080'"
+    site.hosts["site"].start("server", f"python3 -c '{SERVER}'")
+    site.hosts["private-1"].run(f"for try in $(seq 60); do {connect} && {connect} && exit; sleep 1; done; false")
+    site.hosts["private-1"].start("load", f'sh -c "while sleep 0.5; do {connect}; done"')
+
+
+def stop_connections(site: Installation) -> None:
+    site.hosts["private-1"].stop("load")
+    site.hosts["site"].stop("server")
+
+
 def drill_fails_if_the_second_router_does_not_announce_the_vpc(site: Installation) -> None:
     site.hosts["router-2"].run("birdc disable site")
-    site.hosts["private-1"].start("load", f"ping -q -i 0.01 -s 1000 {SITE_HOST}")
-    eventually(30, lambda: (site.path("tunnel-1")["sent_per_s"] or 0) > 40_000)
+    start_connections(site)
     drill = site.cluster.ask("drill", "private-1", "--yes")
     expect(not drill["passed"], f"the drill fails: {drill}")
     expect("still answers through tunnel-1" in json.dumps(site.cluster.ask("history")), "the history says why")
@@ -177,17 +196,15 @@ def drill_fails_if_the_second_router_does_not_announce_the_vpc(site: Installatio
     eventually(90, lambda: kernel_forms.answers_are_home(site.hosts["site"]))
     drill = site.cluster.ask("drill", "private-1", "--yes")
     expect(drill["passed"], f"the drill passes after the repair: {drill}")
-    site.hosts["private-1"].stop("load")
+    stop_connections(site)
     site.comes_to_rest()
 
 
 def alarm_says_that_nothing_returns(site: Installation) -> None:
-    site.hosts["site"].run(f"ip route add blackhole {SIDES[0].private}")
-    site.hosts["private-1"].start("load", f"ping -q -i 0.2 {SITE_HOST}")
-    # The alarm needs two whole minutes.
-    time.sleep(120)
-    eventually(90, lambda: "nothing-returns" in site.alarms())
-    site.hosts["private-1"].stop("load")
+    start_connections(site)
+    site.hosts["gateway-1"].run("nft 'table ip drops { chain forward { type filter hook forward priority 0; tcp dport 8080 drop; }; }'")
+    eventually(30, lambda: "nothing-returns" in site.alarms())
+    stop_connections(site)
 
 
 def gateways_and_the_site_reach_each_other(site: Installation) -> None:

@@ -47,7 +47,7 @@ def fill(template: str, **more: str) -> str:
     """A part of the stack's cluster.toml, with the defaults of its parameters."""
     values = {"Stack": "vpn", "DataCentreNetwork": SITE, "VpcNetwork": VPC, "LegacyRouters": "false", "Probed2": SIDES[1].inside}
     values |= {"Zone3": "cn-north-1c", "Address3": WITNESS, "Interface3": ""}
-    values |= dict.fromkeys(("Role", "Spokes", "WholeWay", "Active", "Neighbor", "Receiver", "Bgp"), "")
+    values |= dict.fromkeys(("Role", "Spokes", "WholeWay", "Active", "Neighbor", "Receiver", "Bgp", "Forwarded"), "")
     for side in SIDES:
         own = {"Zone": side.zone, "Address": side.gateway, "Interface": side.interface, "Inside": side.inside}
         own |= {"RouteTable": side.table, "Public": side.elastic_ip, "Router": side.router}

@@ -39,14 +39,15 @@ pub fn init(options: &InitOptions, notes: &mut dyn Write) -> anyhow::Result<()> 
         return init.run(file, notes);
     }
     let bgp = options.asn.zip(options.peer_asn).map(|(gateways, routers)| AsNumbers { gateways, routers });
-    let request = Request { bgp, site_hosts: options.site_hosts.clone(), ..request(&options.search, None) };
+    let site_hosts = (!options.no_forwarded_probes).then(|| options.site_hosts.clone());
+    let request = Request { bgp, site_hosts, ..request(&options.search, None) };
     let discovered = runtime()?.block_on(for_new_cluster(&request, options.witness.as_deref(), notes))?;
     init.run(&init.write_configuration(&discovered, &options.name, !options.no_detour)?, notes)
 }
 
 fn request(search: &SearchOptions, out: Option<PathBuf>) -> Request {
     let SearchOptions { vpc, destinations, gateways, address, scripts } = search.clone();
-    Request { vpc, destinations, gateways, address, scripts, bgp: None, site_hosts: Vec::new(), out }
+    Request { vpc, destinations, gateways, address, scripts, bgp: None, site_hosts: None, out }
 }
 
 fn runtime() -> anyhow::Result<Runtime> {

@@ -168,9 +168,12 @@ pub struct InitOptions {
     /// Give the gateways no link for detours.
     #[arg(long)]
     pub no_detour: bool,
-    /// A host at the site that answers pings from the VPC. The gateways then send forwarded probes to it.
+    /// A host at the site that answers pings from the VPC. Without one, forwarded probes end at the site's routers.
     #[arg(long = "site-host", value_name = "ADDRESS", num_args = 1..)]
     pub site_hosts: Vec<std::net::Ipv4Addr>,
+    /// Send no forwarded probes. Policy-based tunnels can't carry them.
+    #[arg(long, conflicts_with = "site_hosts")]
+    pub no_forwarded_probes: bool,
     /// Speak BGP with the site's routers, with this AS number for the gateways.
     #[arg(long, value_name = "NUMBER", requires = "peer_asn")]
     pub asn: Option<u32>,
@@ -178,7 +181,7 @@ pub struct InitOptions {
     #[arg(long, value_name = "NUMBER", requires = "asn")]
     pub peer_asn: Option<u32>,
     /// Take this configuration, and don't read EC2.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["SearchOptions", "name", "witness", "no_detour", "site_hosts", "asn", "peer_asn"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["SearchOptions", "name", "witness", "no_detour", "site_hosts", "no_forwarded_probes", "asn", "peer_asn"])]
     pub from: Option<PathBuf>,
     /// Your name in the cluster's history.
     #[arg(long, value_name = "NAME", env = "USER", default_value = "admin", value_parser = name)]

@@ -23,8 +23,16 @@ name = "vpn"            # Give each cluster its own name. Its certificates, and 
 # A new cluster records what it would do, and changes nothing. Later run `arbiterctl mode act`, and write "act" here on all nodes: a
 # cluster that is built anew begins in this mode.
 mode = "observe"
+"#;
 
-# --- Nodes: install `arbiterd` on each of these hosts, with this file. ---
+const NO_FAILBACK: &str = "\
+# Each move resets the connections that pass NAT. So a route stays where it works, until `arbiterctl switchover` brings it home.
+failback = false
+";
+
+const PATIENT: &str = r#"# Each move resets the connections that pass NAT. So the path is Down only when all targets have been silent for 5 s.
+interval = "500ms"
+fall = 10
 "#;
 
 const TLS: &str = r#"
@@ -64,6 +72,8 @@ pub(super) fn cluster_toml(found: &Found) -> String {
     }
     text += "\nversion = 1\n";
     text += CLUSTER;
+    text += if found.is_nat { NO_FAILBACK } else { "" };
+    text += "\n# --- Nodes: install `arbiterd` on each of these hosts, with this file. ---\n";
     for (id, gateway) in (1..).zip(&found.gateways) {
         text += &node(id, &gateway.name, &gateway.zone, &SocketAddr::new(gateway.address, PORT).to_string());
     }
@@ -89,8 +99,9 @@ pub(super) fn cluster_toml(found: &Found) -> String {
     gateways().for_each(|(i, gateway)| text += &probes(found, gateway, &path(found, i)));
     text.extend(found.witness.iter().filter(|witness| witness.is_restartable).map(probe_of_witness));
     text.extend(found.bgp.iter().map(bgp));
-    if !found.site_hosts.is_empty() {
-        text += &format!("\n[forwarded_probes]\nhosts = {}\n", list(&found.site_hosts));
+    if let Some(hosts) = &found.site_hosts {
+        text += "\n[forwarded_probes]\n";
+        text.extend((!hosts.is_empty()).then(|| format!("hosts = {}\n", list(hosts))));
     }
     text += &further_sites(found);
     text += if found.replaces_scripts { NO_RESTARTS } else { "" };
@@ -145,11 +156,19 @@ fn further_sites(found: &Found) -> String {
 
 /// What the user must fill in.
 fn missing(found: &Found) -> Vec<String> {
-    let what = if found.is_nat { "a host on the internet" } else { "the far end of the tunnel" };
     let unknown = |(i, gateway): (usize, &Gateway)| {
         let path = path(found, i);
+        if found.is_nat {
+            return Some(format!(
+                "the targets of probe {path}: two hosts on the internet that answer the pings of {}",
+                gateway.name
+            ));
+        }
         gateway.far_end.is_none().then(|| {
-            format!("the target of probe {path}: the address of {what}, as {} pings it", gateway.name)
+            format!(
+                "the target of probe {path}: the address of the far end of the tunnel, as {} pings it",
+                gateway.name
+            )
         })
     };
     let mut missing: Vec<String> = found.gateways.iter().enumerate().filter_map(unknown).collect();
@@ -292,7 +311,13 @@ fn probes(found: &Found, gateway: &Gateway, path: &str) -> String {
     let what = if found.is_nat { "host behind" } else { "far end of" };
     let far_end = gateway.far_end.as_ref().map_or_else(|| format!("the {what} {path}"), IpAddr::to_string);
     let mut text = "\n[[probe]]\n".to_owned();
-    keys(&mut text, &[("name", path), ("path", path), ("target", &far_end)]);
+    keys(&mut text, &[("name", path), ("path", path)]);
+    if found.is_nat {
+        text +=
+            &format!("targets = {}\n{PATIENT}", list(&[far_end.as_str(), "the host of another operator"]));
+    } else {
+        keys(&mut text, &[("target", &far_end)]);
+    }
     if found.bgp.is_some() {
         text += "\n[[probe]]\n";
         keys(

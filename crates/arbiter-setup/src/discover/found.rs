@@ -23,7 +23,7 @@ pub(super) struct Found {
     pub routes: Vec<Route>,
     pub address: Option<SharedAddress>,
     pub bgp: Option<Bgp>,
-    pub site_hosts: Vec<std::net::Ipv4Addr>,
+    pub site_hosts: Option<Vec<std::net::Ipv4Addr>>,
     /// The routes lead everywhere, and not to a data centre.
     pub is_nat: bool,
     /// A script does the same at the moment.
@@ -137,7 +137,7 @@ pub(super) fn describe(
         routes,
         address: None,
         bgp: None,
-        site_hosts: Vec::new(),
+        site_hosts: None,
         assumed,
     }
 }

@@ -23,7 +23,7 @@ mod wanted;
 
 pub use bgp::AsNumbers;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};
 use arbiter_core::destination::Destination;
 use arbiter_ec2::{Ec2, Settings};
@@ -49,8 +49,8 @@ pub struct Request {
     /// The monitor scripts whose settings are used.
     pub scripts: Vec<PathBuf>,
     pub bgp: Option<AsNumbers>,
-    /// The hosts for forwarded probes. Without any, there are none.
-    pub site_hosts: Vec<Ipv4Addr>,
+    /// The hosts for forwarded probes. `None` if none are to be sent.
+    pub site_hosts: Option<Vec<Ipv4Addr>>,
     /// The new file.
     pub out: Option<PathBuf>,
 }
@@ -121,17 +121,30 @@ async fn look(wanted: &Wanted, request: &Request) -> anyhow::Result<Found> {
         bgp::add(&mut found, numbers, &tables)?;
     }
 
-    found.site_hosts.clone_from(&request.site_hosts);
+    let has_hosts = request.site_hosts.as_ref().is_some_and(|hosts| !hosts.is_empty());
+    let has_own_tunnels = !found.is_nat && found.address.is_none();
     ensure!(
-        found.site_hosts.is_empty() || !found.is_nat && found.address.is_none(),
+        has_own_tunnels || !has_hosts,
         "forwarded probes need a tunnel from each gateway: leave out `--site-host`"
     );
-    if found.bgp.is_some() || !found.site_hosts.is_empty() {
-        let subnets = ec2
-            .subnets_in(&vpc)
-            .await
-            .map_err(|why| anyhow::anyhow!("can't read the subnets of the routes: {why}"))?;
-        subnets::add(&mut found, &tables, &subnets);
+    found.site_hosts = request.site_hosts.clone().filter(|_| has_own_tunnels);
+
+    if found.bgp.is_some() || found.site_hosts.is_some() {
+        match ec2.subnets_in(&vpc).await {
+            Ok(subnets) => subnets::add(&mut found, &tables, &subnets),
+            Err(why) if has_hosts || found.bgp.is_some() => {
+                bail!("can't read the subnets of the routes: {why}")
+            }
+            Err(why) => found.assumed.push(format!(
+                "you add `subnets` to each route, for forwarded probes. They can't be read: {why}"
+            )),
+        }
+    }
+    if found.site_hosts.is_some() && !has_hosts {
+        found.assumed.push(
+            "forwarded probes end at the site's routers. Name a host behind them with `--site-host`"
+                .to_owned(),
+        );
     }
 
     let is_missing =

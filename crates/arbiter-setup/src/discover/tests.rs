@@ -135,6 +135,7 @@ fn filled(text: &str) -> String {
     let lines = text.lines().enumerate().map(|(i, line)| match line.split_once(" = \"the ") {
         Some((key, rest)) if rest.contains(':') => format!("{key} = \"172.16.9.{i}:7400\"\n"),
         Some((key, _)) => format!("{key} = \"169.254.0.{i}\"\n"),
+        None if line.starts_with("targets = ") => "targets = [\"192.0.2.1\", \"198.51.100.1\"]\n".to_owned(),
         None => format!("{line}\n"),
     });
     lines.collect()
@@ -305,6 +306,12 @@ fn nat_instances_are_left_out_unless_they_are_named() {
         let found = seen.found(&wanted).unwrap();
         assert_eq!((routes_of(&found), found.assumed.len()), (expected.map(str::to_owned).to_vec(), 0));
         assert_eq!(found.gateways[0].name, "nat-1");
+
+        let policy = load(&filled(&cluster_toml(&found))).unwrap().config.policy;
+        let ping = &policy.probes[0];
+        assert!(policy.manual_failback);
+        assert_eq!(ping.targets().count(), 2);
+        assert_eq!(ping.interval_ms * u64::from(ping.fall), 5_000);
     }
 }
 
