@@ -35,8 +35,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}packets are sent through a tunnel, and nothing comes back"
-          description: "on the far router, check the route back to each subnet, the firewall, and the traffic selectors of the tunnel"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}new connections through a tunnel get no reply"
+          description: "check the gateway's firewall. On the far router, check the route back to each subnet, the firewall, and the traffic selectors of the tunnel"
       - alert: RouteArbiterBadLine
         expr: max by (job, subject) (arbiter_alarm_active{code="bad-line"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
@@ -56,7 +56,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the site's answers seem to return through another tunnel"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the site's answers return through another tunnel"
           description: "give the site a return route for each subnet: add `subnets` to the routes, and install the files of `arbiterctl tunnels render`"
       - alert: RouteArbiterWayBackBroken
         expr: max by (job, subject) (arbiter_alarm_active{code="way-back-broken"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))

@@ -147,13 +147,12 @@ impl<'a> WithdrawalInputs<'a> {
 
     fn doubts_any(&self, paths: &[PathId]) -> bool {
         let mut judged = paths.iter().filter_map(|id| self.paths.get(id));
-        self.state.distrusts_any(paths) || judged.any(|path| path.forwarded.fault().is_some())
+        self.state.distrusts_any(paths) || judged.any(|path| path.assessed.fault().is_some())
     }
 
     /// Whether packets enter the tunnel of this path. If it has no routes, a gateway that is not heard may send them here on a detour.
     fn sends_packets(&self, path: &Path) -> bool {
-        let passage = self.evidence.nodes.get(&self.me).and_then(|facts| facts.passages.get(&path.id));
-        passage.is_some_and(|passage| passage.sent > 0)
+        verdict::route::is_used(&self.state.policy, self.evidence, &path.id)
     }
 
     /// Whether nothing is known against a path that is `Unknown`, and its session is up or its node is away. Its routes stay there meanwhile.

@@ -5,11 +5,13 @@ use crate::snapshot::Snapshot;
 use crate::tasks::{Answer, AskError, Reply};
 use crate::validity::Validity;
 use arbiter_core::command::{Notice, Operation, Record};
+use arbiter_core::connections::{Pair, Sample};
 use arbiter_core::evidence::Ending;
 use arbiter_core::forwarded;
 use arbiter_core::ids::{NodeId, PathId};
 use arbiter_core::report::{Carries, Detour, ReportBatch};
-use std::collections::BTreeMap;
+use arbiter_core::time::MonoMs;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{mpsc, oneshot};
@@ -33,6 +35,8 @@ pub(crate) enum Message {
     Detour(Detour),
     Traffic(BTreeMap<PathId, Carries>),
     ForwardedProbes(forwarded::Results, oneshot::Sender<bool>),
+    Connections(Sample<MonoMs>),
+    SharedPairs(oneshot::Sender<BTreeSet<Pair>>),
 }
 
 /// The handle of a running control loop.
@@ -135,6 +139,19 @@ impl Control {
     /// The control loop is busy, or has ended.
     pub async fn report_forwarded_probes(&self, results: forwarded::Results) -> Result<bool, AskError> {
         self.ask(|reply| Message::ForwardedProbes(results, reply)).await
+    }
+
+    /// Puts the connection attempts that this gateway has seen into its reports. Returns false if the mailbox is full.
+    pub fn report_connections(&self, sample: Sample<MonoMs>) -> bool {
+        self.mailbox.try_send(Message::Connections(sample)).is_ok()
+    }
+
+    /// The pairs of client and service that other gateways have seen answered.
+    ///
+    /// # Errors
+    /// The control loop is busy, or has ended.
+    pub async fn shared_pairs(&self) -> Result<BTreeSet<Pair>, AskError> {
+        self.ask(Message::SharedPairs).await
     }
 
     async fn ask<T>(&self, message: impl FnOnce(oneshot::Sender<T>) -> Message) -> Result<T, AskError> {

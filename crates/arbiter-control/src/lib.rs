@@ -19,6 +19,7 @@ mod counters;
 mod digest;
 mod dispatch;
 mod lead;
+mod log_clock;
 mod observe;
 mod permissions;
 pub mod planted;

@@ -2,6 +2,7 @@
 
 use crate::compat;
 use crate::digest::Digest;
+use crate::log_clock::LogClock;
 use crate::permissions::Permissions;
 use crate::planted::{Bug, arrival, arrived, planted};
 use crate::ports::Ports;
@@ -10,6 +11,7 @@ use crate::ports::prober::Prober;
 use crate::provider_view::{ProviderView, Reads};
 use crate::tasks::Tasks;
 use arbiter_core::command::{Note, Notice};
+use arbiter_core::connections::{Pair, Sample};
 use arbiter_core::evidence::{Ending, Evidence};
 use arbiter_core::follow;
 use arbiter_core::forwarded;
@@ -63,6 +65,7 @@ pub(crate) struct Observed {
     pub state: Arc<ClusterState>,
     /// Of that state, while this node leads.
     pub digest: Digest,
+    pub log_clock: LogClock,
     /// The state of Raft at the beginning of this step.
     pub view: View,
     /// The newest reports of all nodes.
@@ -84,6 +87,7 @@ pub(crate) struct Observed {
     /// What this node's gateway carries, for its reports.
     pub traffic: BTreeMap<PathId, Carries>,
     pub forwarded_probes: forwarded::Results,
+    pub connections: Sample<MonoMs>,
     /// The policy version that the current probes and reads belong to.
     followed_version: Option<PolicyVersion>,
     /// The probes of that version.
@@ -99,6 +103,7 @@ impl Observed {
         Self {
             state: ports.consensus.state().borrow().clone(),
             digest: Digest::default(),
+            log_clock: LogClock::default(),
             view: ports.consensus.view(),
             report_table: ReportTable::new(settings.me, settings.boot, now),
             reported: None,
@@ -113,6 +118,7 @@ impl Observed {
             detour: Detour::default(),
             traffic: BTreeMap::new(),
             forwarded_probes: forwarded::Results::default(),
+            connections: Sample::default(),
             followed_version: None,
             probes: Vec::new(),
             file_differs: false,
@@ -168,6 +174,7 @@ impl Observed {
             self.report_soon();
         }
         self.view = view;
+        self.log_clock.follow(self.state.log_now(), self.view.has_leader(self.settings.lease_ms), now);
         if self.leads() {
             self.digest.follow(&self.state, self.settings.me);
         }
@@ -257,6 +264,23 @@ impl Observed {
         reported.plus_ms(if self.urgent { interval_ms.min(REPORT_GAP_MS) } else { interval_ms })
     }
 
+    fn reports_of_others(&self) -> impl Iterator<Item = &Report> {
+        self.report_table.reports().filter(|report| report.node != self.settings.me)
+    }
+
+    pub fn shared_pairs(&self) -> BTreeSet<Pair> {
+        self.reports_of_others().flat_map(|report| report.connections.answered_pairs()).collect()
+    }
+
+    /// Only a trial needs the whole sample.
+    fn reported_connections(&self, now: MonoMs) -> Sample<MonoMs> {
+        if self.connections.records.is_empty() || self.state.has_open_trial() {
+            return self.connections.clone();
+        }
+        let asked = self.reports_of_others().flat_map(|report| report.connections.questions(report.stamp));
+        self.connections.summary(self.policy(), asked.collect(), now)
+    }
+
     /// Sends this node's report to all others, together with the newest reports that it has of them. `successor` is the node that the
     /// leadership is being transferred to.
     pub fn report(&mut self, ports: &Ports, successor: Option<NodeId>, now: MonoMs) {
@@ -278,6 +302,7 @@ impl Observed {
             detour: self.detour.clone(),
             traffic: self.traffic.clone(),
             forwarded_probes: self.forwarded_probes.clone(),
+            connections: self.reported_connections(now),
             describe_ok_age_ms: self.provider.answer_age_ms(now),
             provider_unreachable: self.provider.unreachable(),
             denied: self.permissions.denied(self.provider.route_error(), self.state.only_reads()),

@@ -254,7 +254,6 @@ pub fn alarms_about_nodes(snapshot: &Snapshot, lease_ms: u64) -> Vec<Alarm> {
     }
     alarms.extend(without_provider(snapshot));
     alarms.extend(not_storing(snapshot));
-    alarms.extend(unanswered(snapshot));
     alarms.extend(leaving(&snapshot.state));
     for (report, age_ms) in &snapshot.reports {
         let node = policy.node_name(report.node);
@@ -372,18 +371,6 @@ fn without_provider(snapshot: &Snapshot) -> impl Iterator<Item = Alarm> + '_ {
     let nodes = snapshot.without_provider.iter().filter(|node| snapshot.is_fresh(**node));
     let nodes = nodes.filter(|_| policy.linux.is_none());
     nodes.map(move |node| Alarm::new(Code::NodeWithoutProvider, policy.node_name(*node), &detail))
-}
-
-/// Alarms for paths that send packets and get nothing back, although their probes are `Up`. They never move a route: the cause can be a host
-/// that is switched off.
-fn unanswered(snapshot: &Snapshot) -> impl Iterator<Item = Alarm> + '_ {
-    let is_up = |path: &&Path| {
-        let judgement = snapshot.plan.paths.get(&path.id);
-        judgement.is_some_and(|judgement| judgement.verdict == Verdict::Up)
-    };
-    let silent = |path: &&Path| snapshot.carries(path).is_some_and(|carries| carries.unanswered);
-    let paths = snapshot.state.policy.paths.iter().filter(is_up).filter(silent);
-    paths.map(|path| Alarm::new(Code::NothingReturns, &path.id, "only probes are answered"))
 }
 
 /// Alarms for a gateway that sends packets through another gateway, or could not do so.

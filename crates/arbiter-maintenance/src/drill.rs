@@ -12,7 +12,6 @@ pub use task::run;
 use arbiter_control::Snapshot;
 use arbiter_core::ids::RouteId;
 use arbiter_core::policy::Policy;
-use arbiter_core::state::FailedTry;
 use arbiter_core::time::HumanMs;
 
 /// Why a drill would measure nothing now. `apply` has the better words for a wrong name, and for a second drill.
@@ -27,7 +26,7 @@ pub(crate) fn objection(snapshot: &Snapshot, id: &RouteId) -> Option<String> {
         return Some(format!("the traffic must flow before a drill: {why}"));
     }
     let failed = route.paths.iter().find_map(|path| state.failed_try_of_address(path))?;
-    let next = FailedTry { asked_again: true, ..failed.clone() }.next(route.address()?)?;
+    let next = failed.until_for(&state.policy.timing, route.address()?);
     (now < next).then(|| {
         format!("the last move of {id} had to be taken back: try again in {}", HumanMs(next.since_ms(now)))
     })

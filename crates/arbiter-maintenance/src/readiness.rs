@@ -1,9 +1,9 @@
 //! Whether the cluster can do without a node, and whether it is whole. Only the leader's snapshot can tell.
 
 use arbiter_control::Snapshot;
+use arbiter_core::assessment::{Assessment, Gap};
 use arbiter_core::evidence::{Ending, Verdict};
 use arbiter_core::flow::Flow;
-use arbiter_core::forwarded::{Assessment, Gap};
 use arbiter_core::ids::{GatewayId, NodeId, PathId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::policy::{Path, Probe, Route, Subject};
@@ -33,7 +33,7 @@ pub fn is_stopped_anyway(snapshot: &Snapshot, route: &Route) -> bool {
 
     let used = state.assignments.get(&route.id).and_then(|assignment| plan.paths.get(&assignment.path));
     if let Some(Assessment::Unmeasured(Gap::HostSilent { .. })) =
-        used.and_then(|path| path.forwarded.routes.get(&route.id))
+        used.and_then(|path| path.assessed.routes.get(&route.id))
     {
         return true;
     }
@@ -41,7 +41,7 @@ pub fn is_stopped_anyway(snapshot: &Snapshot, route: &Route) -> bool {
     let address = state.policy.moves_with(route).unwrap_or(route);
     let is_tried = state.assignments.get(&address.id).is_some_and(|it| it.tries.on_trial);
     let is_down = |id: &PathId| plan.paths.get(id).is_some_and(|it| it.verdict == Verdict::Down);
-    let mut lost = plan.trials.lost_anyway.iter().filter_map(|id| state.policy.route(id));
+    let mut lost = plan.lost_anyway().filter_map(|id| state.policy.route(id));
     !is_tried && route.paths.iter().all(is_down) || lost.any(|it| it.destination() == route.destination())
 }
 
@@ -50,7 +50,9 @@ fn failed_try(snapshot: &Snapshot, path: &Path) -> Option<String> {
     if state.policy.address_of(id).is_some() && state.has_failed_try(path) {
         return Some(format!("the last move to {id} had to be taken back, and no drill has passed since"));
     }
-    state.is_avoided(id, snapshot.inputs.now).then(|| format!("traffic has lately stopped on {id}"))
+    state
+        .black_hole(id)
+        .map(|_| format!("traffic has stopped on {id}, and no failback or drill has passed there since"))
 }
 
 /// The first route whose traffic is stopped, or whose move is still on trial.
@@ -134,7 +136,7 @@ fn doubt_about(snapshot: &Snapshot, path: &Path) -> Option<String> {
     let mut stopped =
         snapshot.flows.iter().filter(|(_, it)| it.flow == Flow::Stopped && it.path.as_ref() == Some(id));
     if let Some((route, traffic)) =
-        stopped.find(|(route, _)| !snapshot.plan.trials.lost_anyway.contains(route))
+        stopped.find(|(route, _)| snapshot.plan.lost_anyway().all(|lost| lost != *route))
     {
         return Some(format!("the traffic of {route} is stopped on {id}: {}", traffic.evidence));
     }
@@ -163,11 +165,11 @@ fn flaw_of_path(snapshot: &Snapshot, id: &PathId) -> Option<String> {
     if !judgement.viability.can_take() {
         return Some(format!("{id} is {}", judgement.verdict));
     }
-    if let Some(fault) = judgement.forwarded.fault() {
+    if let Some(fault) = judgement.assessed.fault() {
         return Some(fault.to_string());
     }
-    if judgement.forwarded.is_pending() {
-        return Some(format!("the forwarded probes of {id} have no result yet"));
+    if judgement.assessed.is_pending() {
+        return Some(format!("the probes of {id} have no result yet"));
     }
 
     // A standby has no session, and a drained gateway holds its own down.

@@ -56,6 +56,7 @@ use arbiter_ec2::Notices;
 use arbiter_linux::{DetourTask, Link, ThisHost};
 use arbiter_maintenance::{drill, policy_trial, replacement};
 use arbiter_notify::Results;
+use arbiter_probe::connections;
 use arbiter_probe::forwarded::{ForwardedTask, HostWire, Tally};
 use arbiter_probe::{BoottimeClock, SocketProber, shared_tunnels, traffic_reports};
 use arbiter_proto::v1::access_peer_server::AccessPeerServer;
@@ -310,24 +311,21 @@ fn start_followers(tasks: &Tasks, local: &LocalConfig, parts: &Parts) {
         ForwardedTask::new(node.me, Box::new(HostWire::new(tally)), node.prober, node.clock)
             .run(node.control, node.states)
     });
-    let has_link = local.detour.is_some();
     tasks.keep("traffic counters", parts.clone(), move |node| {
-        traffic_reports::count(
-            node.me,
-            has_link,
-            tally.clone(),
-            node.control,
-            node.prober,
-            node.clock,
-            node.states,
-        )
+        traffic_reports::count(node.me, tally.clone(), node.control, node.prober, node.clock, node.states)
     });
+    let address = local.address.parse::<SocketAddr>().ok().map(|address| address.ip());
+    // A node on loopback is no gateway of a VPC, and the host's other traffic is none of its business.
+    if !address.is_some_and(|address| address.is_loopback()) {
+        tasks.keep("connection attempts", parts.clone(), |node| {
+            connections::watch_host(node.me, node.control, node.clock, node.states)
+        });
+    }
     tasks.keep("event log", parts.states.clone(), event_log::write_events);
     if local.log.cloudwatch {
         tasks.keep("metrics for CloudWatch", parts.control.clone(), event_log::write_metrics);
     }
     if let Some(config) = local.detour {
-        let address = local.address.parse::<SocketAddr>().ok().map(|address| address.ip());
         tasks.keep("detours", parts.clone(), move |it| {
             let prober = Arc::new(SocketProber::start(it.clock));
             let pings_die = prober.death();

@@ -4,11 +4,10 @@ use arbiter_core::command::{Mode, NotSentCause};
 use arbiter_core::evidence::NodeFacts;
 use arbiter_core::flow::Traffic;
 use arbiter_core::ids::IntentId;
-use arbiter_core::line::Passage;
 use arbiter_core::policy::Bgp;
 use arbiter_core::policy::Policy;
 use arbiter_core::rules::proves;
-use arbiter_core::state::{FailedTry, OwnIntent};
+use arbiter_core::state::{HoldDown, OwnIntent, Reason};
 use arbiter_core::time::LogMs;
 use arbiter_reference::{assignment, gateway, line, probe, tunnel, without_probes};
 
@@ -260,8 +259,9 @@ fn after_a_rollback_the_drained_path_takes_the_answers_of_the_distrusted_one() {
 
     let target = case.state.policy.paths[1].target.clone();
     for asked_again in [false, true] {
-        let failed = FailedTry { target: target.clone(), times: 1, at: LogMs(0), asked_again };
-        case.state.distrusted.insert(tunnel(2), failed);
+        let failed =
+            HoldDown { asked_again, ..HoldDown::new(Reason::BlackHole, 1, target.clone(), LogMs(0)) };
+        case.state.hold_downs.insert(tunnel(2), failed);
         assert_eq!(case.withdraws(), [false, true], "asked again: {asked_again}");
     }
 }
@@ -272,8 +272,7 @@ fn a_path_takes_the_answers_again_if_a_silent_gateway_sends_packets_into_it() {
     case.evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(60_000);
     assert!(case.withdraws()[0]);
 
-    let detoured = Passage { sent: 50, ..Passage::default() };
-    case.evidence.nodes.get_mut(&NodeId(1)).unwrap().passages.insert(tunnel(1), detoured);
+    case.evidence.nodes.get_mut(&NodeId(1)).unwrap().used_paths.insert(tunnel(1));
     assert!(!case.withdraws()[0]);
 }
 

@@ -61,6 +61,8 @@ impl Arbiter {
                 self.observed.report_soon();
             }
             Message::Traffic(traffic) => self.observed.traffic = traffic,
+            Message::Connections(sample) => self.observed.connections = sample,
+            Message::SharedPairs(reply) => answer(reply, self.observed.shared_pairs()),
             Message::ForwardedProbes(results, reply) => {
                 self.observed.forwarded_probes = results;
                 answer(reply, self.observed.is_in_touch(now));

@@ -186,8 +186,11 @@ impl Arbiter {
 
     /// Log time. Only the leader knows it exactly.
     fn log_now(&self, now: MonoMs) -> LogMs {
-        let elapsed_ms = self.leadership.tenure.as_ref().map_or(0, |tenure| tenure.stamp(now).elapsed_ms);
-        self.observed.state.log_at(elapsed_ms)
+        let state = &self.observed.state;
+        match &self.leadership.tenure {
+            Some(tenure) => state.log_at(tenure.stamp(now).elapsed_ms),
+            None => self.observed.log_clock.read(state.log_now(), now),
+        }
     }
 
     fn plan_inputs(&self, now: MonoMs) -> PlanInputs {

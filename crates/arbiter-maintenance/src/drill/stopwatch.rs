@@ -105,8 +105,11 @@ impl Stopwatch {
             self.free_since = now;
             return (!is_way_back).then(|| format!("{id} was not moved to {to}: {}", held.why));
         }
-        if snapshot.state.not_forwarded.contains(to) && !is_way_back {
-            return Some(format!("{id} was not moved to {to}, into which its gateway forwards nothing"));
+        let here = snapshot.state.assignments.get(id).filter(|_| !is_way_back);
+        if let Some(fault) =
+            here.and_then(|here| snapshot.plan.fault_beyond(&snapshot.state.policy, route, to, &here.path))
+        {
+            return Some(format!("{id} was not moved to {to}: {fault}"));
         }
         let path = snapshot.plan.paths.get(to)?;
         if path.viability <= Viability::Failing && !is_way_back {

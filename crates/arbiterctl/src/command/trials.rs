@@ -31,11 +31,11 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
     let (id, on) = (&route.id, &here.id);
     let is_back = if route.observed == *on { "is back on" } else { "is on its way back to" };
     let rolled_back = match &failed.fault {
-        Some(fault) => format!("{fault}. {id} stays on {on} for now"),
-        None if failed.not_forwarded => format!(
+        _ if failed.not_forwarded => format!(
             "{} forwards no packets into {}. {id} stays on {on} until that is repaired",
             failed.gateway, failed.id
         ),
+        Some(fault) => format!("{fault}. {id} stays on {on} for now"),
         None => {
             format!(
                 "the move to {} was rolled back, and {id} {is_back} {on}. `arbiterctl history {id}` says why",
@@ -53,7 +53,10 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
 pub(super) fn kept(status: &StatusReply, index: u64) -> impl Iterator<Item = String> {
     let results = [
         (TrialResult::Verified, "verified, because traffic flows after the move"),
-        (TrialResult::Unverified, "unverified, because no probe or counter could tell whether traffic flows"),
+        (
+            TrialResult::Unverified,
+            "unverified, because no probe or connection could tell whether traffic flows",
+        ),
     ];
     compat::lack_of_trials(status).into_iter().chain(results.into_iter().filter_map(
         move |(result, words)| {

@@ -13,7 +13,7 @@ impl Readable for DrillReport {
         let result = match self.passed {
             true if self.moves.iter().any(|made| made.verified == Some(false)) => Span::new(
                 Style::Warn,
-                "passed, but unverified: no probe or counter could tell whether traffic flows",
+                "passed, but unverified: no probe or connection could tell whether traffic flows",
             ),
             true => Span::new(Style::Good, "passed"),
             false => Span::new(Style::Bad, format!("FAILED: {failure}")),

@@ -130,7 +130,7 @@ fn say_trial(trial: &RouteTrial) -> Span {
     match trial.result() {
         TrialResult::Open => Span::plain(said("is not decided yet")),
         TrialResult::Verified => Span::plain(said("is verified: traffic flows")),
-        TrialResult::Unverified => Span::plain(said("is unverified: no probe or counter could tell")),
+        TrialResult::Unverified => Span::plain(said("is unverified: no probe or connection could tell")),
         TrialResult::RolledBack => Span::new(Style::Warn, said("was rolled back")),
     }
 }

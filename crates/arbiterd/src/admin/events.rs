@@ -385,7 +385,7 @@ fn maintenance(policy: &Policy, event: &Event) -> Parts {
         Event::MoveKept { route, path, is_verified } => {
             let result = match is_verified {
                 true => "verified: its traffic flows",
-                false => "unverified: no probe or counter could tell whether its traffic flows",
+                false => "unverified: no probe or connection could tell whether its traffic flows",
             };
             simple("move-kept", route.0.clone(), format!("{route} stays on {path}, {result}"))
         }

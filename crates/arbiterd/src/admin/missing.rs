@@ -84,9 +84,14 @@ pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> 
 
 /// The routes that forwarded probes leave out, once for each reason.
 fn coverage(policy: &Policy) -> Vec<MissingFeature> {
+    // With tunnels that could carry them, turning them on is the step.
+    if policy.forwarded_probes.is_none() && !own_tunnels(policy).is_empty() {
+        return Vec::new();
+    }
+
     let targets = Targets::of(policy);
     let mut by_reason: BTreeMap<Uncovered, Vec<&str>> = BTreeMap::new();
-    for (route, reason) in &targets.uncovered {
+    for (route, reason) in targets.uncovered.iter().filter(|(route, _)| !targets.covers(policy, route)) {
         by_reason.entry(*reason).or_default().push(route.as_str());
     }
 

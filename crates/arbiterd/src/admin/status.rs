@@ -169,6 +169,7 @@ fn path_status(snapshot: &Snapshot, days: &LineDays, path: &Path) -> v1::PathSta
     let judgement = snapshot.plan.paths.get(&path.id);
     let carries = snapshot.carries(path);
     let (grade, line) = line::now(snapshot, path);
+    let not_forwarded = judgement.is_some_and(|judged| judged.assessed.loses_link_pings());
     v1::PathStatus {
         id: path.id.0.clone(),
         gateway: path.gateway.as_ref().map(|gateway| gateway.0.clone()).unwrap_or_default(),
@@ -182,8 +183,8 @@ fn path_status(snapshot: &Snapshot, days: &LineDays, path: &Path) -> v1::PathSta
         grade: grade.into(),
         line,
         day: days.get(&path.id).copied(),
-        distrusted: snapshot.state.is_distrusted(path),
-        not_forwarded: snapshot.state.not_forwarded.contains(&path.id),
+        distrusted: snapshot.state.is_distrusted(path) || not_forwarded,
+        not_forwarded,
         fault: None,
     }
 }

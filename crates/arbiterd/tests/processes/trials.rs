@@ -77,6 +77,14 @@ async fn each_command_fails_if_its_move_is_rolled_back_and_says_when_it_is_verif
         assert!(has_alarm(&status, "path-avoided", "tunnel-2") && !status.missing.is_empty(), "{line}");
     }
 
+    says(&cluster, "undrain strongswan-2 --yes", Exit::Ok, "").await;
+    let status = until_flow(&mut cluster, Flow::Flows).await;
+    assert!(!has_alarm(&status, "path-avoided", "tunnel-2"), "a command ends the hold-down");
+    assert!(
+        status.missing.iter().any(|flaw| flaw.contains("has stopped on tunnel-2")),
+        "but it proves nothing"
+    );
+
     says(
         &cluster,
         "pin private-1 tunnel-2 --wait --yes",
