@@ -59,6 +59,9 @@ struct Cli {
     /// An everyday network with forwarded probes. Default: in half of the everyday networks
     #[arg(long)]
     forwarded: bool,
+    /// An everyday network as the manual recommends it: each site has its own tunnels, BFD, and a host for forwarded probes
+    #[arg(long, conflicts_with = "address")]
+    recommended: bool,
     /// An everyday network with the default waits, and one fault every five minutes, which is repaired before the next
     #[arg(long)]
     one_fault: bool,
@@ -100,10 +103,11 @@ impl Cli {
             calm_h: self.calm,
             address: self.address,
             drawn: self.drawn,
-            everyday: self.everyday || self.bgp || self.forwarded || self.one_fault,
+            everyday: self.everyday || self.bgp || self.forwarded || self.recommended || self.one_fault,
             one_fault: self.one_fault,
             bgp: self.bgp,
-            forwarded: self.forwarded,
+            forwarded: self.forwarded || self.recommended,
+            recommended: self.recommended,
             routes: self.routes,
             ..Shape::default()
         }

@@ -51,11 +51,11 @@ exemptions! {
     "T1" AnswersElsewhere "answers-elsewhere"
         "Both paths work, and the site answers through the other one, for example while the route waits for its failback. A firewall drops these answers, and no probe of the route shows it",
     "T1" AnswersUnknown "answers-unknown"
-        "Only [pings through it](trials.md#pings-through-the-other-gateway) show that the route's home gateway drops packets, its router can't be told, and no steady traffic has shown that the answers take another tunnel. If only the pings are dropped, a move would stop the traffic behind firewalls",
+        "Only [pings through it](trials.md#pings-through-the-other-gateway) show that the route's home gateway drops packets, its router can't be told, and no connection attempt confirms it. If only the pings are dropped, a move would stop the traffic behind firewalls",
     "T1" LooksWell "looks-well"
         "The probes of the path in use are answered, and [no other evidence](trials.md) shows that its gateway drops the traffic",
     "T1" EvidenceMuted "evidence-muted"
-        "The same, while the probe of the route says nothing: the line is full or bad, or a rescue in vain is remembered",
+        "The same, while the probe of the route says nothing: the line is full or bad, or it was lost on another path too",
     "T1" NoBetter "no-better"
         "The other path looks no better to its probes",
     "T1" AddressUnanswered "address-unanswered"
@@ -67,7 +67,7 @@ exemptions! {
     "T1" NextTry "next-try"
         "After a failover of an address in vain, while its holder lives, `retry_after` comes on top, or as long as the tries have lasted",
     "T2" TargetLooksWell "target-looks-well"
-        "The new path looks well, and no ping through its gateway has shown that it carries nothing. With a probe of the route or steady traffic, a [planned move](trials.md) then costs 3 s and EC2's time, once for each wait",
+        "The new path looks well, and no ping through its gateway has shown that it carries nothing. With a probe of the route or frequent connections, a [planned move](trials.md) then costs 3 s and EC2's time, once for each wait",
     "T2" TargetJustFailed "target-just-failed"
         "The new path has carried packets within the last 6 s before the decision",
     "T2" FirewallsPart "firewalls-part"
@@ -106,8 +106,6 @@ exemptions! {
         "The loss has moved between the packets and their answers. The 5 s begin anew",
     "T3" JustMoved "just-moved"
         "The route has come to a path that failed within the same second. Probes need that time",
-    "T3" Untested "untested"
-        "Traffic has once stopped on a path whose probes were answered, and none has tested it since. It may be `unknown` although it works",
     "T4" Unknown "unknown"
         "The traffic is `unknown`, and not `stopped`. The cause is then told as a warning, or as `no-leader`",
     "T4" LeaderChanged "leader-changed"

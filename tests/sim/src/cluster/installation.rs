@@ -80,11 +80,12 @@ pub struct Given {
     pub everyday: bool,
     pub bgp: bool,
     pub forwarded: bool,
+    pub recommended: bool,
 }
 
 pub fn draw(seed: u64, given: Given) -> Policy {
     let mut random = Random::new(seed, 12);
-    let shares = random.chance(350) || given.address;
+    let shares = (random.chance(350) || given.address) && !given.recommended;
     let mut policy = if shares { with_address(given.nodes) } else { reference(given.nodes) };
     // A run takes as much longer as it has more routes. So few runs have many.
     let count = match random.between(0, 99) {
@@ -93,7 +94,9 @@ pub fn draw(seed: u64, given: Given) -> Policy {
         _ => random.between(2, 8),
     };
     let count = given.routes.unwrap_or(count);
-    let sites = random.between(1, count.min(SITES as u64)) as usize;
+    // The last site may have a default route, which no forwarded probe measures.
+    let most_sites = SITES as u64 - u64::from(given.recommended);
+    let sites = random.between(1, count.min(most_sites)) as usize;
     policy.paths.clear();
     policy.probes.retain(|probe| matches!(probe.subject, Subject::Gateway(_)));
     policy.routes.retain(|route| route.address().is_some());
@@ -103,11 +106,11 @@ pub fn draw(seed: u64, given: Given) -> Policy {
         add_third_gateway(&mut policy, given.nodes);
     }
     for site in 0..sites {
-        let is_like_the_stack = given.everyday && everyday.chance(600);
+        let is_like_the_stack = given.everyday && everyday.chance(600) || given.recommended;
         add_paths(&mut policy, site, shares && site == 0, is_like_the_stack, &mut random);
     }
     add_routes(&mut policy, sites, count, &mut random);
-    if random.chance(300) && sites > usize::from(shares) {
+    if random.chance(300) && sites > usize::from(shares) && !given.recommended {
         policy = select_by_tags(policy, sites - 1);
     }
     policy.probes.extend(draw_probe_of_route(&policy, &mut Random::new(seed, 13)));
@@ -122,7 +125,7 @@ pub fn draw(seed: u64, given: Given) -> Policy {
     if given.everyday && policy.routes.len() <= MANY_ROUTES {
         add_bgp(&mut policy, given.bgp, &mut Random::new(seed, 30));
         if given.forwarded || is_everyday(seed) && Random::new(seed, 61).chance(500) {
-            add_forwarded_probes(&mut policy, sites, &mut Random::new(seed, 62));
+            add_forwarded_probes(&mut policy, sites, given.recommended, &mut Random::new(seed, 62));
         }
     }
     Policy { receivers: receivers::draw(&policy, &mut random), ..policy }
@@ -154,8 +157,9 @@ fn add_bgp(policy: &mut Policy, is_wanted: bool, random: &mut Random) {
 }
 
 /// Most sites have a host for them.
-fn add_forwarded_probes(policy: &mut Policy, sites: usize, random: &mut Random) {
-    let hosts = (0..sites).filter(|_| random.chance(850)).map(|site| host(site, PROBED_HOST));
+fn add_forwarded_probes(policy: &mut Policy, sites: usize, all_have_hosts: bool, random: &mut Random) {
+    let hosts =
+        (0..sites).filter(|_| random.chance(850) || all_have_hosts).map(|site| host(site, PROBED_HOST));
     policy.forwarded_probes = Some(ForwardedProbes { hosts: hosts.collect() });
     name_subnets(policy);
 }
@@ -358,6 +362,7 @@ mod tests {
                 everyday: seed >= 200,
                 bgp: false,
                 forwarded: seed >= 300,
+                recommended: seed >= 380,
             };
             let policy = draw(seed, given);
             assert_eq!(policy.errors(), [], "seed {seed}: {}", describe(&policy));

@@ -84,9 +84,6 @@ impl LinkPings {
                             && passes(sim, next, &ping.probe, &mut random)
                     }
                 };
-                if matches!(ping.probe.subject, Subject::Path(_)) && reaches(sim, node, next) {
-                    count_in_tunnel(sim, next, target, is_answered);
-                }
                 if ping.note(MonoMs(now_ms), is_answered) {
                     self.transitions.send_modify(|count| *count += 1);
                 }
@@ -97,15 +94,6 @@ impl LinkPings {
                 }
             }
         }
-    }
-}
-
-fn count_in_tunnel(sim: &Sim, node: NodeId, target: IpAddr, is_answered: bool) {
-    if let Some(counters) = &sim.counters
-        && let Some(gateway) = number_of(node)
-        && let Some(site) = site_at(target)
-    {
-        counters.count_link_ping(gateway, site, is_answered);
     }
 }
 

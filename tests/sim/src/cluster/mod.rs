@@ -20,6 +20,7 @@ mod client;
 mod clock;
 mod cloud;
 mod commit_faults;
+mod connections;
 mod counters;
 mod detours;
 mod excused;

@@ -219,7 +219,7 @@ impl World {
         self.partial_faults.iter().filter(move |fault| fault.gateway == gateway).map(|fault| &fault.drops)
     }
 
-    fn follow(&self, gateway: usize, exchange: Exchange<'_>) -> Result<(), Lost> {
+    pub fn follow(&self, gateway: usize, exchange: Exchange<'_>) -> Result<(), Lost> {
         let Exchange { table, site, .. } = exchange;
         let there = self.tunnel_there(gateway, site)?;
         if self

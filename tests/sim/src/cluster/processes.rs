@@ -347,6 +347,8 @@ impl Sim {
         if self.counters.is_some() {
             let reports = super::counters::report(Arc::clone(self), process.clone());
             tasks.push(tokio::spawn(async { reports.await.unwrap_or_default() }));
+            let connections = super::connections::report(Arc::clone(self), process.clone());
+            tasks.push(tokio::spawn(async { connections.await.unwrap_or_default() }));
         }
         if self.policy.addresses().next().is_some() {
             tasks.push(tokio::spawn(shared_tunnel::keep(Arc::clone(self), process)));

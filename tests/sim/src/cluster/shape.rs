@@ -51,6 +51,8 @@ pub struct Shape {
     pub bgp: bool,
     /// An everyday network has forwarded probes, whatever the seed is.
     pub forwarded: bool,
+    /// Each site of an everyday network has its own tunnels, BFD, named subnets and a host for forwarded probes.
+    pub recommended: bool,
     /// The faults last for minutes and come one at a time, and the waits have their defaults. This needs an everyday network.
     pub one_fault: bool,
     /// The installation is drawn, and has this many routes.
@@ -73,6 +75,7 @@ impl Default for Shape {
             everyday: false,
             bgp: false,
             forwarded: false,
+            recommended: false,
             one_fault: false,
             routes: None,
             nemeses: Vec::new(),
@@ -112,6 +115,7 @@ impl Shape {
                     everyday: self.is_everyday(seed),
                     bgp: self.bgp,
                     forwarded: self.forwarded,
+                    recommended: self.recommended,
                 },
             ),
             true => with_address(nodes),
@@ -146,6 +150,9 @@ impl Shape {
         }
         if self.forwarded {
             command += " --forwarded";
+        }
+        if self.recommended {
+            command += " --recommended";
         }
         if self.one_fault {
             command += " --one-fault";

@@ -1,9 +1,9 @@
 //! The gateways whose own probes are answered and that forward nothing, as far as the nodes have evidence of it. T1 and T2 excuse the others.
 
-use super::counted::Counted;
+use super::attempts::Attempts;
 use super::shown::has_probe;
 use super::sight::{Sight, Signs};
-use crate::cluster::installation::{has_forwarded_probes, site_of};
+use crate::cluster::installation::{has_forwarded_probes, probed_route, site_of};
 use crate::cluster::packets::{MOST_GATEWAYS, SITES};
 use crate::cluster::partial::{Exchange, Packet};
 use crate::cluster::policy::GATEWAYS;
@@ -11,6 +11,8 @@ use crate::cluster::sim::Sim;
 use crate::cluster::sites::should_keep_answers;
 use crate::cluster::truth::Flaw;
 use arbiter_core::policy::Route;
+use arbiter_core::state::{Assignment, ClusterState, Trial};
+use std::collections::BTreeSet;
 
 /// The pings through a gateway have shown a fault after this time: they are lost, its tunnel has been `Up` for long enough, and a leader knows.
 pub const SHOWN_AFTER_MS: u64 = 10_000;
@@ -26,17 +28,20 @@ pub(super) struct Drops {
     /// For each gateway and site, since when the pings through it have been lost although its tunnel works.
     lost_since_ms: [[Option<u64>; SITES]; MOST_GATEWAYS],
     troubled_until_ms: [u64; SITES],
-    counted: Counted,
+    attempts: Attempts,
+    /// The gateways that looked well, and through which the probe of a route was lost since its last answer.
+    probe_lost_at: BTreeSet<usize>,
     now_ms: u64,
 }
 
 impl Drops {
     pub fn look(&mut self, sim: &Sim, sight: &Sight) {
         self.now_ms = sight.now_ms;
+        self.watch_probe(sim, sight);
         (0..SITES).for_each(|site| self.watch_lines(sim, site));
 
         let all_work = sight.majority.as_ref().is_some_and(|nodes| nodes.len() == sim.nodes().len());
-        self.counted.look(sim, sight, all_work);
+        self.attempts.look(sim, sight, all_work);
         for (gateway, site) in
             sight.gateways().flat_map(|gateway| (0..SITES).map(move |site| (gateway, site)))
         {
@@ -74,8 +79,23 @@ impl Drops {
 
     /// Whether for all that the nodes know, the site would go on answering through this gateway.
     pub fn answers_may_stay(&self, sim: &Sim, route: &Route, gateway: usize) -> bool {
-        should_keep_answers(&sim.wanted(), gateway, route)
-            && !self.counted.is_one_way(gateway, site_of(route))
+        should_keep_answers(&sim.wanted(), gateway, route) && !self.attempts.have_passed(route, gateway)
+    }
+
+    /// Whether the probe of a route has been lost across a move, or a rescue has just failed. Then its host may as well be dead.
+    fn is_lost_on_two_paths(&self, state: &ClusterState) -> bool {
+        self.probe_lost_at.len() > 1 || has_vain_rescue(state)
+    }
+
+    fn watch_probe(&mut self, sim: &Sim, sight: &Sight) {
+        let Some((route, _)) = probed_route(&sim.policy) else { return };
+        let site = site_of(route);
+        if sight.world.round_trip(route.table(), site).is_ok() && !sim.truth.route_target_is_dead() {
+            self.probe_lost_at.clear();
+        } else {
+            let used = sight.world.gateway(route.table(), site);
+            self.probe_lost_at.extend(used.filter(|gateway| sight.signs[*gateway][site] == Signs::Works));
+        }
     }
 
     /// Whether anything shows that this gateway drops the packets of a route. A probe that was lost on both paths lately shows nothing.
@@ -86,10 +106,9 @@ impl Drops {
         }
 
         let is_calm = self.now_ms >= self.troubled_until_ms[site];
-        let is_asked = is_calm && has_probe(sim, sight, route)
-            || self.is_shown_by_link(sim, gateway, site) && !self.answers_may_stay(sim, route, gateway);
-        is_asked && state.assignments.values().all(|it| it.vain_rescue.is_none())
-            || self.counted.condemns(sim, route)
+        is_calm && has_probe(sim, sight, route) && !self.is_lost_on_two_paths(state)
+            || self.is_shown_by_link(sim, gateway, site) && !self.answers_may_stay(sim, route, gateway)
+            || !sight.world.gateways[gateway].forwards && self.attempts.condemn(sim, route)
             || is_calm && is_shown_by_forwarded_probes(sim, sight, route, gateway)
     }
 }
@@ -109,4 +128,8 @@ pub fn is_pinged_through(sim: &Sim, gateway: usize, site: usize) -> bool {
         let pinged_ms = record.pinged_through_ms.get(&(GATEWAYS[gateway], site));
         pinged_ms.is_some_and(|ms| now_ms - ms <= PINGED_EVERY_MS) && !record.troubled_sites.contains(&site)
     })
+}
+
+pub fn has_vain_rescue(state: &ClusterState) -> bool {
+    state.assignments.values().filter_map(Assignment::failed_trial).any(Trial::is_rescue)
 }

@@ -2,7 +2,7 @@
 //! simulated world. `tests/guarantees` checks what needs only the calls: S1 to S3, and that no two gateways are stopped at once.
 
 mod answers;
-pub mod counted;
+pub mod attempts;
 pub mod drops;
 mod effects;
 pub mod l1;

@@ -2,12 +2,12 @@
 
 use super::shown::READ_WITHIN_MS;
 use super::sight::{LOOK_MS, Sight, Signs};
+use crate::cluster::counters::BUSY_PACKETS;
 use crate::cluster::exemption::Exemption;
 use crate::cluster::packets::{LinkSetup, MOST_GATEWAYS, SITES};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sim::Sim;
 use crate::cluster::sites::{gateways_in_order, subnets};
-use arbiter_core::line::STEADY_PACKETS;
 use arbiter_core::policy::Route;
 use std::collections::BTreeMap;
 
@@ -135,7 +135,7 @@ fn lost_ms(sim: &Sim, sight: &Sight, site: usize, is_chosen: impl Fn(usize) -> b
 }
 
 /// Whether the counters of a tunnel tell its packets from probes.
-pub(super) fn shows_traffic(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> bool {
-    let sent = sim.counters.as_ref().map(|counters| counters.rates_at(sight.now_ms)[gateway][site][0]);
-    sent.is_some_and(|packets| packets >= u64::from(STEADY_PACKETS))
+fn shows_traffic(sim: &Sim, sight: &Sight, gateway: usize, site: usize) -> bool {
+    let sent = sim.counters.as_ref().map(|counters| counters.rates_at(sight.now_ms)[gateway][site]);
+    sent.is_some_and(|packets| packets >= BUSY_PACKETS)
 }

@@ -3,13 +3,13 @@
 //! that the intent names.
 
 use crate::cluster::installation::site_of;
-use crate::cluster::packets::World;
+use crate::cluster::packets::{SITES, World};
 use crate::cluster::partial::{Exchange, Packet};
 use crate::cluster::sim::Sim;
 use crate::cluster::trace::{Proposed, Record};
 use arbiter_core::command::{Action, Cause};
 use arbiter_core::evidence::{Evidence, Verdict};
-use arbiter_core::ids::{IntentId, PathId};
+use arbiter_core::ids::{IntentId, NodeId, PathId};
 use arbiter_core::policy::{Path, Policy, Route};
 use arbiter_core::verdict::{self, Freshness};
 use arbiter_guarantees::Violation;
@@ -23,19 +23,22 @@ const FORWARDED_OUTDATED_MS: u64 = 15_000;
 
 /// Records the gateways that drop a route's packets, or on which a route has no working connections.
 pub(super) fn note_lost_packets(sim: &Sim, world: &World) {
+    let now_s = sim.trace.now_ms() / 1_000;
+    let note = |node: NodeId, site| {
+        sim.trace.with(|record| record.lost_packets_s.entry((node, site)).or_default().insert(now_s));
+    };
+
+    for (node, _) in sim.gateways().iter().zip(&world.gateways).filter(|(_, gateway)| !gateway.forwards) {
+        (0..SITES).for_each(|site| note(*node, site));
+    }
     if sim.policy.forwarded_probes.is_none() {
         return;
     }
 
-    let now_s = sim.trace.now_ms() / 1_000;
     for route in sim.policy.routes.iter().filter(|route| !route.subnets.is_empty()) {
         let losing =
             sim.gateways().iter().enumerate().filter(|(gateway, _)| loses_packets(world, *gateway, route));
-        for (_, node) in losing {
-            sim.trace.with(|record| {
-                record.lost_packets_s.entry((*node, site_of(route))).or_default().insert(now_s)
-            });
-        }
+        losing.for_each(|(_, node)| note(*node, site_of(route)));
     }
 }
 
@@ -49,7 +52,7 @@ fn loses_packets(world: &World, gateway: usize, route: &Route) -> bool {
         || world.gateway(table, site) == Some(gateway) && !world.connects_from(gateway, table, site)
 }
 
-/// Whether forwarded probes may have found a real loss on this path.
+/// Whether probes may have found a real loss on this path.
 fn has_lost_packets(record: &Record, proposed: &Proposed, route: &Route, path: &PathId) -> bool {
     let lately_s = proposed.at_ms.saturating_sub(FORWARDED_OUTDATED_MS) / 1_000..=proposed.at_ms / 1_000;
     let lost_s = proposed

@@ -5,7 +5,6 @@
 //! The status, the page and the metrics only show the snapshot. So the snapshots of all working nodes are checked, and all messages.
 
 use super::effects;
-use super::own_repairs::shows_traffic;
 use super::shown::Loss;
 use super::sight::{LOOK_MS, Sight, Signs};
 use crate::cluster::exemption::Exemption;
@@ -180,11 +179,7 @@ async fn unsaid(sim: &Sim) -> Option<String> {
         let site = site_of(route);
         let is_probed =
             sight.world.gateway(route.table(), site).is_some_and(|it| sight.signs[it][site] == Signs::Works);
-        route.is_in_table()
-            && is_probed
-            && passes(route)
-            && in_doubt != Some(site)
-            && !is_untested(sim, &sight, route)
+        route.is_in_table() && is_probed && passes(route) && in_doubt != Some(site)
     };
 
     for node in sim.nodes() {
@@ -200,20 +195,4 @@ async fn unsaid(sim: &Sim) -> Option<String> {
         }
     }
     None
-}
-
-/// Whether traffic has once stopped on the route's path although its probes were answered, and no traffic has tested it since.
-fn is_untested(sim: &Sim, sight: &Sight, route: &Route) -> bool {
-    let site = site_of(route);
-    let Some((state, gateway)) = sight.state.as_ref().zip(sight.world.gateway(route.table(), site)) else {
-        return false;
-    };
-    let path = state.assignments.get(&route.id).map(|assignment| &assignment.path);
-    let is_untested = path.is_some_and(|path| state.distrusted.contains_key(path))
-        && !shows_traffic(sim, sight, gateway, site);
-    if is_untested {
-        // No traffic is lost, so only the seed counts.
-        sim.excuse(Exemption::Untested, 0);
-    }
-    is_untested
 }

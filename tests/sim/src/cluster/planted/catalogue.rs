@@ -592,9 +592,9 @@ pub const PLANTED: &[Planted] = &[
     with_second_event(
         "bad-target",
         bug(
-            "counters-ignored",
-            "a planned move stays although the counters show that its traffic has stopped",
-            &[Guard(Bug::CountersIgnored)],
+            "connections-ignored",
+            "a planned move stays although its connection attempts fail",
+            &[Guard(Bug::ConnectionsIgnored)],
             80,
         ),
     ),
@@ -638,7 +638,7 @@ pub const PLANTED: &[Planted] = &[
         "drops-in-use",
         bug(
             "one-way-ignored",
-            "routes stay on such a gateway for the sake of answers that have never taken it",
+            "routes stay on such a gateway for the sake of their answers, although it drops their connections",
             &[Guard(Bug::OneWayIgnored)],
             0,
         ),

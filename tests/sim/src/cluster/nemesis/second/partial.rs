@@ -7,6 +7,7 @@ use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sites::{can_tell_router, gateways_in_order};
 use arbiter_core::command::{Cause, Operation};
 use arbiter_core::policy::{Policy, Route};
+use arbiter_core::state::Reason;
 
 /// A fault is told and left within this time.
 const SHOWN_WITHIN_MS: u64 = 10_000;
@@ -63,7 +64,7 @@ impl Scene {
 pub async fn in_use(mut scene: Scene) -> Option<()> {
     let route = scene.settled_route().await?;
     let home = *gateways_in_order(&scene.sim.wanted(), &route).first()?;
-    let is_free = scene.state()?.distrusted.is_empty();
+    let is_free = scene.state()?.hold_downs.values().all(|hold| hold.reason == Reason::Outage);
 
     let fault = scene.begin_partial_fault(home, &route)?;
     scene.until_shown().await;

@@ -1,13 +1,15 @@
-//! Gateways whose probes are all answered, and that forward nothing. The probe of a route, the counters, or pings over the link show that.
+//! Gateways whose probes are all answered, and that forward nothing. The probe of a route, connection attempts, or pings over the link show that.
 
 use super::{Scene, wait};
+use crate::cluster::connections::with_clients;
+use crate::cluster::counters::BUSY_PACKETS;
 use crate::cluster::installation::{probed_route, site_of};
-use crate::cluster::invariants::counted::{STEADY_AFTER_MS, STEADY_PACKETS};
-use crate::cluster::invariants::drops::{SHOWN_AFTER_MS, is_pinged_through};
+use crate::cluster::invariants::attempts::KNOWN_AFTER_MS;
+use crate::cluster::invariants::drops::{SHOWN_AFTER_MS, has_vain_rescue, is_pinged_through};
 use crate::cluster::invariants::t1::PER_ROUTE_MS;
 use crate::cluster::packets::SharedAddress;
 use crate::cluster::policy::GATEWAYS;
-use crate::cluster::sites::{can_tell_router, gateways_in_order, should_keep_answers, subnets};
+use crate::cluster::sites::{can_tell_router, gateways_in_order, should_keep_answers};
 use crate::cluster::truth::number_of;
 use arbiter_core::command::{Action, Cause, Notice, Operation};
 use arbiter_core::ids::{NodeId, PathId};
@@ -73,12 +75,12 @@ impl Scene {
         is_sent && self.probed().is_some()
     }
 
-    /// Waits until the counters have seen enough traffic. The node of an earlier event may still hang.
+    /// Waits until the gateways have seen enough traffic. The node of an earlier event may still hang.
     async fn until_steady(&self) {
         for node in self.sim.gateways() {
             self.sim.net.thawed(*node).await;
         }
-        wait(STEADY_AFTER_MS).await;
+        wait(KNOWN_AFTER_MS).await;
     }
 
     /// That route, or else any that flows.
@@ -87,18 +89,18 @@ impl Scene {
         self.probed().or_else(|| self.route(|route| world.round_trip(route.table(), site_of(route)).is_ok()))
     }
 
-    /// Whether the counters would show it if this trigger stopped the route's traffic. They can't tell routes apart, so a large share of
-    /// the tunnel's traffic must leave with it.
-    fn is_counted(&self, route: &Route, trigger: Trigger) -> bool {
-        let beside = subnets(&self.sim.policy, site_of(route)).filter(|other| {
-            other.table() != route.table() && self.gateway_of(other) == self.gateway_of(route)
-        });
-        let leaves_little = matches!(trigger, Trigger::Drain | Trigger::MayGo | Trigger::Notice)
-            || self.sim.policy.moves_with(route).is_some()
-            || beside.count() <= 1;
+    /// Whether its subnet opens connections all the time while the traffic is watched.
+    fn has_connections(&self, route: &Route) -> bool {
+        let Some(counters) =
+            self.sim.counters.as_ref().filter(|counters| counters.per_subnet >= BUSY_PACKETS)
+        else {
+            return false;
+        };
+        let now_ms = self.sim.trace.now_ms();
 
-        let is_busy = self.sim.counters.as_ref().is_some_and(|it| it.per_subnet >= STEADY_PACKETS);
-        is_busy && leaves_little && self.sim.gateways().len() == 2
+        (now_ms..now_ms + WATCHED_MS).step_by(1_000).all(|at_ms| !counters.pauses_at(at_ms))
+            && with_clients(&self.sim.policy, site_of(route)).any(|other| other.table() == route.table())
+            && self.sim.gateways().len() == 2
     }
 
     async fn begin(&self, trigger: Trigger, route: &Route, [node, target]: [NodeId; 2]) -> Option<()> {
@@ -206,7 +208,7 @@ impl Scene {
 
         let is_tested =
             route.paths.iter().all(|path| state.policy.probes.iter().any(|it| it.measures() == Some(path)));
-        let is_free = state.assignments.values().all(|it| it.vain_rescue.is_none() && it.moves.len() < 2);
+        let is_free = !has_vain_rescue(&state) && state.assignments.values().all(|it| it.moves.len() < 2);
         vacated.shared = vacated.shared.map(|_| SharedAddress { holder: Some(to), keys: Some(to) });
         Some(is_tested && is_free && vacated.round_trip_after_move(to, route.table(), site).is_ok())
     }
@@ -236,7 +238,7 @@ async fn move_to_bad_target(mut scene: Scene, second: Second) -> Option<()> {
     // The node that hangs is the one that pings through the target.
     let is_pinged =
         is_pinged_through(&sim, number_of(target)?, site_of(&route)) && !matches!(second, Second::NodeHangs);
-    let has_evidence = scene.has_route_probe() || is_pinged || scene.is_counted(&route, trigger);
+    let has_evidence = scene.has_route_probe() || is_pinged || scene.has_connections(&route);
 
     let began_ms = sim.trace.now_ms();
     sim.truth.set_dropping(target, true);
@@ -284,7 +286,7 @@ pub async fn drops_in_use(mut scene: Scene) -> Option<()> {
     let route = scene.probed_or_any()?;
     let node = scene.gateway_of(&route)?;
     let gateway = number_of(node)?;
-    // If the counters must show the way of the answers, T1's usual bound applies.
+    // If connection attempts must confirm them, T1's usual bound applies.
     let pings_suffice = is_pinged_through(&scene.sim, gateway, site_of(&route))
         && !should_keep_answers(&scene.sim.wanted(), gateway, &route);
     let has_evidence = scene.has_route_probe() || pings_suffice;
@@ -330,7 +332,7 @@ pub async fn unannounced(mut scene: Scene) -> Option<()> {
     let is_told = !sim.lines.as_ref()?.site(site).has_firewalls
         && sim.policy.moves_with(&route).is_none()
         && can_tell_router(&scene.sim.wanted(), node, &route);
-    if !(is_told && scene.is_counted(&route, Trigger::Drain)) {
+    if !(is_told && scene.has_connections(&route)) {
         return None;
     }
 
