@@ -81,9 +81,12 @@ fn idle_pairs_make_room_and_are_forgotten_after_an_hour() {
 #[test]
 fn a_summary_has_the_losses_and_what_others_ask_about() {
     let mut tracker = with_losses(UNANSWERED);
-    (2..50).for_each(|server| attempt(&mut tracker, pair(0, server), CONNECTS, 8_000));
+    // The attempts of a pair are followed from its first reply on.
+    for at_ms in [8_000, 8_100] {
+        (2..50).for_each(|server| attempt(&mut tracker, pair(0, server), CONNECTS, at_ms));
+    }
 
-    let summary = tracker.sample().summary(&policy(), [pair(0, 40)].into(), MonoMs(8_000));
+    let summary = tracker.sample().summary(&policy(), [pair(0, 40)].into(), MonoMs(8_100));
     let reported: Vec<Pair> = summary.answered_pairs().collect();
     assert_eq!(reported, [pair(0, 2), pair(0, 3), pair(0, 4), pair(0, 5), pair(0, 40), pair(1, 1)]);
 }
