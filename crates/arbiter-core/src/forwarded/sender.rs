@@ -138,11 +138,13 @@ impl Sender {
                 tunnel.reset(now);
             }
 
+            // A router that BFD or BGP sends elsewhere answers through a standby only while it has no other way, as without its LAN.
+            let has_own_route = !is_withdrawn && self.policy.bgp_session(path).is_none();
+            let steady_ms = has_own_route.then_some(self.policy.timing.failback_after_ms);
+
             let reference = far_end_probe(&self.policy, path).and_then(|probe| own.get(&probe.id));
             match reference.filter(|status| is_reference(status)) {
-                Some(reference) => {
-                    due.extend(tunnel.tick(now, reference, self.policy.timing.failback_after_ms))
-                }
+                Some(reference) => due.extend(tunnel.tick(now, reference, steady_ms)),
                 None => tunnel.pause(now),
             }
         }
@@ -228,14 +230,16 @@ impl Tunnel {
         }
     }
 
-    /// `steady_ms`: for how long a standby must get replies before they are expected.
-    fn tick(&mut self, now: MonoMs, reference: &ProbeStatus, steady_ms: u64) -> Vec<Due> {
+    /// `steady_ms`: for how long a standby must get replies before they are expected, if they ever are.
+    fn tick(&mut self, now: MonoMs, reference: &ProbeStatus, steady_ms: Option<u64>) -> Vec<Due> {
         let mut due = Vec::new();
         for (key, probe) in &mut self.probes {
             if let Step::Repeat(packets) = probe.advance(key, now, reference, self.converges_until) {
                 due.push(Due { number: probe.number, packets });
             }
-            probe.learn_standby_replies(self.converges_until, steady_ms);
+            if let Some(steady_ms) = steady_ms {
+                probe.learn_standby_replies(self.converges_until, steady_ms);
+            }
         }
 
         due.extend(self.begin_next(now, reference));

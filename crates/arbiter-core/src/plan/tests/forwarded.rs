@@ -4,7 +4,7 @@ use super::trials::{acts, answered, drain, result};
 use crate::command::{Cause, Operation, TrialResult};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{Cluster, a_route, policy_with, route, tunnel};
+use crate::fixture::{Cluster, a_route, policy_with, route, speak_bgp, tunnel};
 use crate::forwarded::{Due, Packet, Sender, Sighting, Stage, TICK_MS};
 use crate::health::Code;
 use crate::ids::NodeId;
@@ -194,6 +194,15 @@ fn a_drain_onto_a_fault_is_refused_or_rolled_back() {
         assert_eq!(assignment.path, tunnel(1), "{name}");
         assert_eq!(assignment.cause, (!shows_on_standby).then_some(Cause::TakenBack), "{name}");
     }
+}
+
+#[test]
+fn a_router_that_follows_bgp_again_is_no_fault_of_the_standby() {
+    let mut network = Network::with(speak_bgp);
+    let takes_best_route = |hop: &Hop| hop.gateway == 2 && hop.route == 1 && hop.stage == Stage::Returned;
+
+    assert_eq!(network.run(STEADY_MS, takes_best_route), []);
+    assert!(!network.alarms(Code::PathAvoided));
 }
 
 #[test]
