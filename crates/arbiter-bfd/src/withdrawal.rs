@@ -6,8 +6,8 @@
 //! - A path is withdrawn only in favour of one that has its routes, or that is better and has a session. "Better" is an order, and a path
 //!   that works is not withdrawn while routes stay on it. So never are all withdrawn.
 //! - A better path must have been reported after this one went bad. So two paths that fail at the same moment both stay.
-//! - A node that is cut off, or has just started, decides nothing. The speaker ends a withdrawal that the node does not repeat as soon as
-//!   the tunnel carries packets.
+//! - A node that is cut off, or has just started, only follows the route tables, and repeats no withdrawal. The speaker ends such a one as
+//!   soon as the tunnel carries packets.
 
 use arbiter_control::prober::Prober;
 use arbiter_control::{Control, Snapshot};
@@ -86,6 +86,47 @@ impl<'a> WithdrawalInputs<'a> {
         withdrawn.map(|(session, _)| session.id.clone()).collect()
     }
 
+    /// The sessions of the paths that the routes have left, by this node's own read. The majority takes a gateway that it does not reach for
+    /// dead, and can't tell it of the failover.
+    fn vacated_by_read(&self) -> BTreeSet<ProbeId> {
+        let placement = self.read_placement();
+        let is_vacated = |session: &Probe, path: &Path| {
+            let successors = return_path::successors(&path.id, &placement);
+            !successors.is_empty()
+                && successors.iter().all(|other| self.last_reported_session(other))
+                && !self.sends_packets(path)
+                && self.can_withdraw(session, path)
+        };
+
+        let sessions = self.sessions().filter(|_| !self.state.is_halted_by_operator());
+        let vacated = sessions.filter(|(session, path)| is_vacated(session, path));
+        vacated.map(|(session, _)| session.id.clone()).collect()
+    }
+
+    /// A route that was not just read may be on any of its paths. So one read begins at most one withdrawal.
+    fn read_placement(&self) -> Vec<(&'a Route, &'a PathId)> {
+        let policy = &self.state.policy;
+        let mut placement = Vec::new();
+        for route in &policy.routes {
+            let read =
+                self.evidence.routes.get(&route.id).filter(|read| read.age_ms < LASTS_MS && !read.blackhole);
+            match read.and_then(|read| policy.path_by_target(route, read.target.as_ref()?)) {
+                Some(path) => placement.push((route, &path.id)),
+                None => placement.extend(route.paths.iter().map(|path| (route, path))),
+            }
+        }
+        placement
+    }
+
+    /// Whether the router had a route through this path when its gateway was last heard.
+    fn last_reported_session(&self, id: &PathId) -> bool {
+        let policy = &self.state.policy;
+        policy.path(id).zip(policy.node_of_path(id)).is_some_and(|(path, node)| {
+            self.facts(path, node)
+                .any(|(probe, fact)| probe.kind == ProbeKind::Bfd && fact.state == Verdict::Up)
+        })
+    }
+
     /// Whether a withdrawal exists, or may soon be needed without any change of the log or of this node's probes.
     fn is_busy(&self) -> bool {
         let placement = self.placement();
@@ -138,9 +179,12 @@ impl<'a> WithdrawalInputs<'a> {
             works || self.is_only_undecided(other) && !self.sends_packets(path)
         });
 
-        !successors.is_empty()
-            && all_work
-            && return_path::can_tell(policy, &path.id).is_ok()
+        !successors.is_empty() && all_work && self.can_withdraw(session, path)
+    }
+
+    /// Whether the path's probes pass without the router's route, so that routes can return to it.
+    fn can_withdraw(&self, session: &Probe, path: &Path) -> bool {
+        return_path::can_tell(&self.state.policy, &path.id).is_ok()
             && !self.has_lost_hosts(session, path)
             && !planted(Bug::AnswersStayBehind)
     }
@@ -364,6 +408,7 @@ pub async fn follow(
         let Snapshot { state, evidence, plan, flows, .. } = &snapshot;
         let inputs = WithdrawalInputs { me, state, evidence, paths: &plan.paths, flows };
         if !inputs.is_in_touch() {
+            add_withdrawals(&*prober, &inputs.vacated_by_read());
             (decided, every) = (None, BUSY_EVERY);
             continue;
         }
@@ -380,6 +425,13 @@ pub async fn follow(
             every = BUSY_EVERY;
         }
         decided = Some(withdrawn);
+    }
+}
+
+fn add_withdrawals(prober: &dyn Prober, sessions: &BTreeSet<ProbeId>) {
+    let present = held_down(prober);
+    if !sessions.is_subset(&present) {
+        prober.withdraw(&present | sessions);
     }
 }
 

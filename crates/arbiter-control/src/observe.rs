@@ -96,6 +96,8 @@ pub(crate) struct Observed {
     file_differs: bool,
     /// How many routes the leader could not read, by its report at the last step.
     unread_by_leader: u32,
+    /// It heard a majority at the last step.
+    was_in_touch: bool,
 }
 
 impl Observed {
@@ -123,6 +125,7 @@ impl Observed {
             probes: Vec::new(),
             file_differs: false,
             unread_by_leader: 0,
+            was_in_touch: false,
         }
     }
 
@@ -186,6 +189,15 @@ impl Observed {
             self.follow_policy(&tasks.ports, now);
         }
         self.check_permissions(tasks, now);
+        self.read_when_cut_off(now);
+    }
+
+    /// The majority may now move this gateway's routes, and only the route tables would show it.
+    fn read_when_cut_off(&mut self, now: MonoMs) {
+        let is_in_touch = self.is_in_touch(now);
+        if std::mem::replace(&mut self.was_in_touch, is_in_touch) && !is_in_touch {
+            self.reads.request_soon(now);
+        }
     }
 
     fn follow_policy(&mut self, ports: &Ports, now: MonoMs) {

@@ -442,7 +442,7 @@ impl Reads {
         self.again = self.under_way;
     }
 
-    /// Called when this node has changed something. Requests a read soon, and more often for a while.
+    /// Called when a change is likely. Requests a read soon, and more often for a while.
     pub fn request_soon(&mut self, now: MonoMs) {
         self.often_until = now.plus_ms(OFTEN_FOR_MS);
         self.next = self.next.min(now.plus_ms(OFTEN_EVERY_MS));

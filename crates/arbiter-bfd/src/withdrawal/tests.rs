@@ -1,7 +1,7 @@
 use super::*;
 use arbiter_core::command::Outcome;
 use arbiter_core::command::{Mode, NotSentCause};
-use arbiter_core::evidence::NodeFacts;
+use arbiter_core::evidence::{NodeFacts, RouteFacts};
 use arbiter_core::flow::Traffic;
 use arbiter_core::ids::IntentId;
 use arbiter_core::policy::Bgp;
@@ -59,6 +59,22 @@ impl Case {
             by: None,
         });
         self.flows.get_mut(&route).unwrap().path = Some(tunnel(n));
+        self
+    }
+
+    /// The provider has shown the two routes on these tunnels.
+    fn read(mut self, tunnels: [u64; 2], age_ms: u64) -> Self {
+        for (route, n) in self.state.policy.routes.iter().zip(tunnels) {
+            let read = RouteFacts {
+                age_ms,
+                target: Some(assignment(n).target),
+                blackhole: false,
+                shadowed_by: None,
+                carried_by: None,
+                target_for_ms: 0,
+            };
+            self.evidence.routes.insert(route.id.clone(), read);
+        }
         self
     }
 
@@ -233,7 +249,7 @@ fn the_answers_follow_the_routes_to_a_gateway_whose_node_is_away() {
 }
 
 #[test]
-fn a_node_that_is_cut_off_or_has_just_started_decides_nothing() {
+fn a_node_that_is_cut_off_or_has_just_started_is_not_in_touch() {
     for (listening_ms, other_age_ms, decides) in
         [(60_000, 100, true), (500, 100, false), (60_000, 5_000, false)]
     {
@@ -249,6 +265,31 @@ fn a_node_that_is_cut_off_or_has_just_started_decides_nothing() {
             flows: &flows,
         };
         assert_eq!(inputs.is_in_touch(), decides, "{listening_ms} ms after its start");
+    }
+}
+
+#[test]
+fn a_node_that_is_cut_off_follows_the_route_tables() {
+    let at_home = || Case::healthy().routes_on([1, 2]);
+    let left = || at_home().read([2, 2], 100);
+    let mut still_used = left();
+    still_used.evidence.nodes.get_mut(&NodeId(1)).unwrap().used_paths.insert(tunnel(1));
+    let mut observes = left();
+    observes.state.overrides.mode = Mode::Observe;
+
+    for (why, mut case, withdraws) in [
+        ("its route has left", left(), true),
+        ("its route has stayed", at_home().read([1, 2], 100), false),
+        ("another route has come", at_home().read([2, 1], 100), false),
+        ("the read is old", at_home().read([2, 2], LASTS_MS), false),
+        ("the other router had no session", left().down("bfd", 2), false),
+        ("packets enter its tunnel", still_used, false),
+        ("nothing is to change", observes, false),
+    ] {
+        case.evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(60_000);
+        let Case { state, evidence, flows } = &case;
+        let inputs = WithdrawalInputs { me: NodeId(1), state, evidence, paths: &BTreeMap::new(), flows };
+        assert_eq!(!inputs.vacated_by_read().is_empty(), withdraws, "{why}");
     }
 }
 
