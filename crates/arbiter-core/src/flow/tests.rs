@@ -86,6 +86,17 @@ fn traffic_does_what_the_path_does_at_which_its_route_points() {
 }
 
 #[test]
+fn a_new_interface_ends_no_outage_before_the_route_points_there() {
+    let (mut node, healthy) = Node::new();
+    let dead = healthy.dead(1, 500);
+    assert_eq!(node.sees(&dead)[0], Stopped);
+
+    Arc::make_mut(&mut node.cluster.state.policy).paths[0].target = Target::of_id("eni-7");
+    assert_eq!([(); 2].map(|()| node.sees(&dead)[0]), [Stopped; 2]);
+    assert_eq!(node.sees(&dead.points_to(1, Some(Target::of_id("tgw-1")), 0))[0], Unknown);
+}
+
+#[test]
 fn an_acknowledged_call_counts_until_a_read_must_show_it() {
     let (mut node, healthy) = Node::new();
     node.has_called(Outcome::Done);

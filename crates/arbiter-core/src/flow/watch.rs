@@ -32,6 +32,20 @@ struct Watched {
     flow: Flow,
     /// When this process first saw that flow, and how long it had lasted by then.
     since: (MonoMs, u64),
+    /// The path on which its traffic has stopped, with the target that this had then.
+    stopped_on: Option<(PathId, Target)>,
+}
+
+impl Watched {
+    /// A new interface for a failed gateway ends no outage: the route must first point there.
+    fn on_replaced_target(&self, policy: &Policy, route: &Route, place: &Place<'_>) -> Option<Traffic> {
+        let (path, target) = self.stopped_on.as_ref()?;
+        let is_replaced = route.paths.contains(path) && policy.path_by_target(route, target).is_none();
+
+        (is_replaced && place.target == Some(Some(target))).then(|| {
+            Traffic::new(Flow::Stopped, format!("it points at {target}, the former target of {path}"))
+        })
+    }
 }
 
 impl Watch {
@@ -51,7 +65,19 @@ impl Watch {
             if let (Some(_), Some(Some(target))) = (route.address(), place.target) {
                 places.insert(&route.id, target);
             }
-            let mut traffic = whole_ways.correct(route, of_route(inputs, &ways, route, &place, &places));
+
+            let left_behind =
+                before.as_ref().and_then(|before| before.on_replaced_target(policy, route, &place));
+            let on_path = left_behind.unwrap_or_else(|| of_route(inputs, &ways, route, &place, &places));
+            let stopped_on = match (on_path.flow, &on_path.path) {
+                (Flow::Stopped, Some(path)) => {
+                    place.target.flatten().map(|target| (path.clone(), target.clone()))
+                }
+                (Flow::Stopped, None) => before.as_ref().and_then(|before| before.stopped_on.clone()),
+                _ => None,
+            };
+
+            let mut traffic = whole_ways.correct(route, on_path);
             if planted(if traffic.flow.passes() { Bug::FlowsUnsaid } else { Bug::StopsUnsaid }) {
                 traffic.flow = Flow::Unknown;
             }
@@ -61,7 +87,7 @@ impl Watch {
                 None => (now, traffic.for_ms),
             };
             traffic.for_ms = now.since_ms(since.0).saturating_add(since.1);
-            self.routes.insert(route.id.clone(), Watched { calls, flow: traffic.flow, since });
+            self.routes.insert(route.id.clone(), Watched { calls, flow: traffic.flow, since, stopped_on });
             flows.insert(route.id.clone(), traffic);
         }
         flows
