@@ -11,8 +11,15 @@ pub(super) fn alarms(situation: &Situation<'_>, plan: &mut Plan) {
     let faults = plan.paths.values().filter_map(|path| path.assessed.fault());
     plan.alarms.extend(faults.map(of_fault));
 
-    let assessments = plan.paths.values().flat_map(|path| path.assessed.routes.values());
-    plan.alarms.extend(assessments.filter_map(of_silent_host).collect::<BTreeSet<_>>());
+    // A path that a route has just left keeps its last result while the site converges.
+    let in_use = situation
+        .state
+        .assignments
+        .iter()
+        .filter_map(|(route, assignment)| plan.assessment(route, &assignment.path));
+    let silent_hosts: BTreeSet<Alarm> = in_use.filter_map(of_silent_host).collect();
+    plan.alarms.extend(silent_hosts);
+
     plan.alarms.extend(of_gateways(situation));
     plan.alarms.extend(plan.paths.iter().filter_map(|(id, path)| of_connections(id, &path.assessed)));
 }
