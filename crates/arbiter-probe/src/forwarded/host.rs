@@ -59,12 +59,12 @@ impl Tally {
 pub struct HostWire {
     tally: Tally,
     open: Option<Open>,
-    port: u16,
+    exchanges: usize,
 }
 
 impl HostWire {
     pub const fn new(tally: Tally) -> Self {
-        Self { tally, open: None, port: FIRST_PORT }
+        Self { tally, open: None, exchanges: 0 }
     }
 
     fn try_send(&mut self, policy: &Policy, due: Due, key: &ProbeKey) -> Result<(), Obstacle> {
@@ -75,13 +75,24 @@ impl HostWire {
         let mtu = open.course(policy, key)?.mtu;
         let uplink_mac = open.links.uplink.addr().ok_or(Obstacle::NoUplink)?;
 
-        self.port = self.port.checked_add(1).unwrap_or(FIRST_PORT);
-        let request = Request { key, number: due.number, port: self.port, uplink_mac, mtu };
+        self.exchanges = self.exchanges.wrapping_add(1);
+        let port = source_port(policy, &key.path, self.exchanges);
+        let request = Request { key, number: due.number, port, uplink_mac, mtu };
         for packet in due.packets.iter() {
             open.tap.inject(&request.frame(packet)?, &open.links.injection)?;
         }
         Ok(())
     }
+}
+
+/// It is also the identifier of the pings. Each path has a range of its own: otherwise the requests through a standby would open a stateful
+/// firewall there for the replies of the path in use, and hide asymmetric routing.
+fn source_port(policy: &Policy, path: &PathId, exchange: usize) -> u16 {
+    let mut ports = FIRST_PORT..=u16::MAX;
+    let share = (ports.len() / policy.paths.len().max(1)).max(1);
+    let place = policy.paths.iter().position(|other| other.id == *path).unwrap_or(0);
+
+    ports.nth(place * share + exchange % share).unwrap_or(FIRST_PORT)
 }
 
 impl Wire for HostWire {
@@ -223,4 +234,23 @@ fn mtu_towards(target: Ipv4Addr, interface: &str) -> io::Result<usize> {
     socket.bind_device(Some(interface.as_bytes()))?;
     socket.connect(&SocketAddrV4::new(target, FIRST_PORT).into())?;
     Ok(rustix::net::sockopt::ip_mtu(&socket)? as usize)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use arbiter_reference::{tunnel, without_probes};
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn no_two_paths_use_the_same_port() {
+        let policy = without_probes();
+        let ports = |path: PathId| -> BTreeSet<u16> {
+            (0..20_000).map(|exchange| source_port(&policy, &path, exchange)).collect()
+        };
+
+        let first = ports(tunnel(1));
+        assert_eq!(first.len(), 8_192);
+        assert!(first.is_disjoint(&ports(tunnel(2))));
+    }
 }
