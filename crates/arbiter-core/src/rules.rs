@@ -568,7 +568,7 @@ rules! {
     "forwarded.fails-over":
         "A route leaves a path that loses its forwarded probes for one that loses less, and no planned move goes to a path that loses more."
     "forwarded.needs-a-difference":
-        "A probed host that is silent on all paths, a filter for pings, and a line that loses packets by chance are no fault of forwarding."
+        "A probed host that alone is silent on all paths, a filter for pings, and a line that loses packets by chance are no fault of forwarding."
     "choose.manual-failback":
         "With `failback = false`, only an operator brings a route back to a path that it prefers."
     "leave.notice-drains":

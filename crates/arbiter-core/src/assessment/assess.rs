@@ -1,6 +1,6 @@
 //! The kinds of evidence, in their order.
 
-use super::{connections, forwarded_probes, link_pings, route_probes};
+use super::{connections, forwarded_probes, link_pings, route_probes, silent_site};
 use crate::evidence::Evidence;
 use crate::ids::PathId;
 use crate::state::ClusterState;
@@ -20,6 +20,7 @@ pub fn assess(
         link_pings::add(&mut all, state, evidence, paths);
         route_probes::add(&mut all, state, evidence, paths, now);
         connections::add(&mut all, state, evidence, paths, now);
+        silent_site::add(&mut all, &state.policy);
     }
 
     for (path, judgement) in paths {

@@ -14,6 +14,7 @@ mod forwarded_probes;
 mod link_pings;
 mod result;
 mod route_probes;
+mod silent_site;
 
 pub use assess::assess;
 pub use result::{

@@ -63,6 +63,10 @@ pub enum Place {
 pub enum Source {
     /// Those of another gateway. A firewall may drop only them.
     LinkPings,
+    /// The forwarded probes to this host, together with the users' connection attempts.
+    HostAndUsers {
+        host: Ipv4Addr,
+    },
     ForwardedProbe {
         source: Ipv4Addr,
         target: Ipv4Addr,
@@ -82,8 +86,17 @@ pub struct Fault {
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let path = &self.path;
-        let Source::ForwardedProbe { source, target } = self.source else {
-            return write!(f, "the gateway of {path} no longer forwards the pings of another gateway");
+        let (source, target) = match self.source {
+            Source::ForwardedProbe { source, target } => (source, target),
+            Source::HostAndUsers { host } => {
+                return write!(
+                    f,
+                    "neither the probes to {host} nor new connections get a reply through {path}"
+                );
+            }
+            Source::LinkPings => {
+                return write!(f, "the gateway of {path} no longer forwards the pings of another gateway");
+            }
         };
         let probes = match self.loss {
             Loss::LargePackets => "full-size probes",

@@ -2,6 +2,7 @@
 
 use super::trials::{acts, answered, drain, result};
 use crate::command::{Cause, Operation, TrialResult};
+use crate::connections::{Lost, Pair, Record};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, a_route, policy_with, route, speak_bgp, tunnel};
@@ -249,6 +250,36 @@ fn a_host_that_dies_and_returns_at_any_moment_moves_nothing() {
 
         assert_eq!(network.run(for_ms, |_| false), []);
         assert!(!network.alarms(Code::Unmeasured));
+    }
+}
+
+/// Three servers no longer answer a client of route 1.
+fn lose_connections(evidence: &mut Evidence) {
+    let unanswered = |server| Record {
+        pair: Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, server], 443).into() },
+        attempted: Some(1_000),
+        answered: Some(SHOWN_MS),
+        lost: Some(Lost { first: 5_000, last: 1_000, was_forwarded: true }),
+        was_forwarded: true,
+    };
+    evidence.node(1).connections.records = (1..=3).map(unanswered).collect();
+    for node in [1, 2] {
+        evidence.node(node).connections.sees_all = true;
+    }
+}
+
+#[test]
+fn a_silent_host_and_silent_servers_are_a_fault_of_the_only_path_in_use() {
+    for (paths_of_second, expected) in [([1, 2], Some(Cause::Failover)), ([2, 1], None)] {
+        let mut network = Network::with(|policy| policy.routes[1] = a_route(2, &paths_of_second));
+        assert_eq!(network.run(SHOWN_MS, |hop| hop.is_for_host && hop.stage == Stage::Returned), []);
+
+        let causes = acts(&mut network.cluster, |cluster| {
+            let mut seen = evidence(cluster, &network.senders, network.now);
+            lose_connections(&mut seen);
+            seen
+        });
+        assert_eq!(causes, Vec::from_iter(expected));
     }
 }
 
