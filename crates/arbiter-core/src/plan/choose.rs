@@ -482,9 +482,7 @@ impl<'a> Chooser<'a> {
         let is_better = |it: &Candidate<'a>| {
             verdict::line::is_clearly_better(&state.policy, evidence, it.path, here.path)
         };
-        // A line that flaps loses nothing while it is `Up`. The route would chase it.
-        let may_flap = |it: &Candidate<'a>| self.failed_over() && it.judgement.for_ms < self.wait_ms(it);
-        let suits = |it: &Candidate<'a>| it.path.id != here.path.id && it.is_open() && !may_flap(it);
+        let suits = |it: &Candidate<'a>| it.path.id != here.path.id && it.is_open();
         let Some(to) = self.best(|it| suits(it) && is_better(it)) else {
             why.push("no other path that may take it is clearly better".to_owned());
             why.extend(

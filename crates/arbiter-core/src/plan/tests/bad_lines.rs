@@ -247,17 +247,3 @@ fn all_routes_wait_for_the_same_hold_down() {
         assert_eq!([1, 2].map(|n| cluster.action_for(n, &evidence).is_some()), [returns; 2]);
     }
 }
-
-#[test]
-fn a_route_does_not_chase_a_better_line_that_flaps() {
-    let (mut cluster, _) = reference();
-    let bad = with(&cluster, lossy(), good());
-    cluster.does(&bad);
-    cluster.does(&bad.clone().points_at(1, 2).tunnel_down(2, 500));
-    assert_eq!(cluster.path_of(1), tunnel(1));
-
-    let up_for = |ms| bad.clone().tunnel(2, Verdict::Up, ms).measures(2, 2, good());
-    let wait_ms = cluster.state.policy.timing.failback_after_ms;
-    assert_eq!(cluster.action_for(1, &up_for(wait_ms - 1)), None);
-    assert_eq!(cluster.action_for(1, &up_for(wait_ms)), Some((tunnel(2), Cause::BadLine)));
-}
