@@ -8,8 +8,8 @@ use crate::policy::{Policy, Probe, Route};
 use crate::return_path;
 use crate::state::{Assignment, ClusterState, Trial};
 use crate::time::LogMs;
+use crate::verdict::Judgement;
 use crate::verdict::route::{SITE_FOLLOWS_MS, Said, better, probed};
-use crate::verdict::{Freshness, Judgement, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn add(
@@ -93,7 +93,7 @@ impl Assessor<'_> {
 
     /// Whether nothing but the path or the host explains a loss.
     fn is_stopped(&self, probed: &Probed<'_>) -> bool {
-        let Probed { route, assignment, probe, fact } = *probed;
+        let Probed { route, assignment, fact, .. } = *probed;
         let is_lost_there = |id: &RouteId| {
             let read = self.evidence.routes.get(id).and_then(|read| read.target.as_ref());
             read == Some(&assignment.target)
@@ -101,23 +101,11 @@ impl Assessor<'_> {
         };
 
         fact.state == Verdict::Down
-            && self.is_watched_steadily(probe)
             && assignment.open_trial().is_none()
             && !assignment.tries.on_trial
             && self.paths.get(&assignment.path).is_some_and(Judgement::is_sound)
             && is_lost_there(&route.id)
             && self.state.policy.probed_with(&route.id).all(is_lost_there)
-    }
-
-    /// A sender that has stood still reports the loss from before that, as if it had lasted.
-    fn is_watched_steadily(&self, probe: &Probe) -> bool {
-        let mut heard = probe
-            .observers
-            .iter()
-            .filter(|node| freshness(&self.state.policy, self.evidence, **node) == Freshness::Fresh);
-        heard.any(|node| {
-            self.evidence.nodes.get(node).is_some_and(|facts| facts.heard_for_ms >= SITE_FOLLOWS_MS)
-        })
     }
 
     /// Whether the probe has been lost on the route's present path for longer than a site needs to follow.

@@ -202,14 +202,6 @@ fn a_route_whose_traffic_stops_takes_the_others_to_a_path_that_works() {
 }
 
 #[test]
-fn a_loss_from_before_the_stall_of_its_sender_begins_no_rescue() {
-    let mut cluster = Cluster::formed(&probed());
-    let mut evidence = lost_for(8_000)(cluster.after(LONG_MS));
-    evidence.node(3).heard_for_ms = 4_999;
-    assert_eq!(cluster.action_for(1, &evidence), None);
-}
-
-#[test]
 fn without_failback_a_route_stays_where_a_drain_has_put_it_in_spite_of_a_switchover() {
     let mut cluster = Cluster::formed(&Policy { manual_failback: true, ..probed() });
     for operation in [
