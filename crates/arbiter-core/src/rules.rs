@@ -143,7 +143,7 @@ rules! {
     "choose.leaves-bad-line":
         "A route leaves a bad line for one that is clearly better, unless it has an address, or an operator or a followed cluster holds it."
     "choose.spares-full-line":
-        "No route leaves a bad line for a full one, or returns to one from a flawless line. A failover to one waits 2 s."
+        "No route leaves a bad line for a full one, or returns to one from a flawless line."
     "choose.blip-on-detour":
         "More than ten routes wait 2 s before they leave a failing path, if a detour carries them all."
     "choose.with-the-answers":

@@ -131,16 +131,6 @@ impl Judgement {
         self.has_lost_probe() && self.for_ms < BLIP_MS
     }
 
-    /// Why the routes of a failed path wait a moment before they come to this one, which is `Up`.
-    pub(crate) fn wait_before_leaving(&self, failed: &Self) -> Option<&'static str> {
-        if self.shares_fault_of(failed) {
-            Some("it may have the same fault")
-        } else {
-            (failed.may_be_a_blip() && self.caveat == Some(Caveat::Full))
-                .then_some("its line is full, and the fault may be a blip")
-        }
-    }
-
     pub(crate) const fn new(viability: Viability, for_ms: u64, reasons: Vec<String>) -> Self {
         let verdict = match viability {
             Viability::Dead | Viability::Failing => Verdict::Down,

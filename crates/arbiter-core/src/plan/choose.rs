@@ -199,7 +199,7 @@ impl<'a> Chooser<'a> {
     }
 
     /// A route leaves a path for any with a better viability: a `Down` one at once, an `Unknown` one after `unknown_grace`. No wait, drain or
-    /// earlier failure delays this: the second failover must be as fast as the first. Only a path that may have the same fault, or is full, is
+    /// earlier failure delays this: the second failover must be as fast as the first. Only a path that may have the same fault is
     /// no refuge for a moment.
     fn leave(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         let Situation { state, evidence, .. } = *self.situation;

@@ -122,7 +122,7 @@ impl Plan {
         if self.blips.contains(failed) {
             return Some("a detour carries the traffic, and the fault may be a blip");
         }
-        to.wait_before_leaving(self.paths.get(failed)?)
+        to.shares_fault_of(self.paths.get(failed)?).then_some("it may have the same fault")
     }
 
     pub(super) fn assessment(&self, route: &RouteId, path: &PathId) -> Option<&Assessment> {

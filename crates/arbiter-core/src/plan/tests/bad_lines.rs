@@ -152,11 +152,7 @@ fn no_healthy_route_is_piled_onto_a_full_line() {
     let full = || LineQuality { full: true, ..good() };
     assert_eq!(cluster.action_for(1, &with(&cluster, lossy(), full())), None);
 
-    let blip = with(&cluster, good(), full()).tunnel_down(1, 1_999);
-    assert_eq!(cluster.action_for(1, &blip), None);
-    assert!(!cluster.plan(&blip).alarms(Code::NoBetterPath));
-
-    let cut = blip.tunnel_down(1, 2_000);
+    let cut = with(&cluster, good(), full()).tunnel_down(1, 500);
     assert!(cluster.plan(&cut).alarms(Code::LineFull));
     assert!(moves(&cluster, &cut, 2, Cause::Failover), "a full line is better than none");
 
