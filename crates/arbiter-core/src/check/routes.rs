@@ -335,14 +335,15 @@ impl<'a> Case<'a> {
         self.has_been_up_for(self.failback_wait_ms().min(longest_ms))
     }
 
-    /// Whether the site answers through the new path already. A router that can't be told counts when the route has been away for its wait,
-    /// and its present path has failed within that time too.
+    /// Whether the site answers through the new path already. With rules version 8, a router that can't be told counts when the route has
+    /// been away for its wait, and its present path has failed within that time too.
     fn has_answers_there(&self, from: &Path) -> bool {
         let policy = self.observed.policy;
         let has_waited =
             self.assigned.is_some_and(|it| self.now.since_ms(it.since) >= self.failback_wait_ms());
         let is_taken = match return_path::can_tell(policy, &self.to.id) {
             Ok(()) => self.state.assignments.values().any(|other| other.path == self.to.id),
+            Err(_) if self.state.has_hold_downs() => false,
             Err(_) => {
                 has_waited && !self.observed.path_is_up(from, self.failback_wait_ms() + RETURNS_TO_ANSWERS_MS)
             }

@@ -17,7 +17,7 @@ use crate::verdict::{self, Caveat, Freshness, Grade, Judgement, Viability};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-/// A path is back when it has been `Up` for this long. Paths that share a fault also return within this time of each other.
+/// A path is back when it has been `Up` for this long.
 const BACK_MS: u64 = 1_500;
 
 /// Within this time after a move, its trial is over, and a load that it has brought has made the new line bad.
@@ -524,24 +524,15 @@ impl<'a> Chooser<'a> {
         }
     }
 
-    /// Whether the site answers through this path anyway, so that a wait only keeps the route apart from its answers. Either other routes
-    /// have sat out the fault there. Or the router can't be told, and only a fault of both paths has begun the wait anew.
-    fn waits_in_vain(&self, here: &Candidate<'a>, to: &Candidate<'a>) -> bool {
-        let Situation { state, now, .. } = *self.situation;
-        let applies = state.has_trials() && return_path::shares_way_back(&state.policy, self.route);
-        let Some(assignment) =
-            state.assignments.get(&self.route.id).filter(|_| applies && self.failed_over())
-        else {
-            return false;
-        };
-
-        if return_path::can_tell(&state.policy, &to.path.id).is_ok() {
-            return self.plan.kept_homes.contains(&to.path.id);
-        }
-        let returned_together = here.judgement.verdict == Verdict::Up
-            && to.judgement.for_ms < self.wait_ms(to)
-            && here.judgement.for_ms.abs_diff(to.judgement.for_ms) <= BACK_MS;
-        returned_together && now.since_ms(assignment.since) >= self.wait_ms(to)
+    /// Whether other routes have sat out the fault on this path. The site then answers through it, and a wait would only keep the route
+    /// apart from its return traffic.
+    fn waits_in_vain(&self, to: &Candidate<'a>) -> bool {
+        let state = self.situation.state;
+        state.has_trials()
+            && self.failed_over()
+            && self.plan.kept_homes.contains(&to.path.id)
+            && return_path::shares_way_back(&state.policy, self.route)
+            && return_path::can_tell(&state.policy, &to.path.id).is_ok()
     }
 
     fn fail_back(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
@@ -554,7 +545,7 @@ impl<'a> Chooser<'a> {
         }
         for to in self.options.iter().filter(|option| option.rank < here.rank) {
             let id = &to.path.id;
-            let longest_ms = if self.waits_in_vain(here, to) { BACK_MS } else { u64::MAX };
+            let longest_ms = if self.waits_in_vain(to) { BACK_MS } else { u64::MAX };
             let wait_ms = self.wait_ms(to).min(longest_ms);
             if to.blocked {
                 why.push(format!("not {id}: its gateway is being stopped and started"));

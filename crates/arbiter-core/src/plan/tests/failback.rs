@@ -98,21 +98,6 @@ fn an_advisory_probe_prevents_a_failback_and_nothing_else() {
 }
 
 #[test]
-fn a_fault_of_both_paths_does_not_begin_the_wait_anew_if_the_router_is_not_told() {
-    let (mut cluster, healthy) = super::reference();
-    cluster.does(&healthy.clone().tunnel_down(1, 500));
-    let evidence = healthy.points_at(1, 2);
-    let together = |for_ms| evidence.clone().tunnel(1, Up, for_ms).tunnel(2, Up, for_ms + 100);
-    assert_eq!(cluster.after(20_000).action_for(1, &together(1_500)), HOME);
-
-    cluster.after(10_000);
-    assert_eq!(cluster.action_for(1, &together(1_499)), HOME);
-    assert_eq!(cluster.action_for(1, &evidence.clone().tunnel(1, Up, 1_500)), HOME, "it has failed alone");
-    cluster.does(&together(1_500));
-    assert_eq!(cluster.path_of(1), tunnel(1));
-}
-
-#[test]
 fn a_route_does_not_wait_away_from_a_path_on_which_others_have_sat_out_the_fault() {
     let policy = policy_with(|policy| {
         policy.routes.push(a_route(3, &[1, 2]));

@@ -77,12 +77,7 @@ fn s4(state: &ClusterState, evidence: &Evidence, action: &Action, cause: Cause) 
             leaves.any(|it| it.verdict == Verdict::Unknown && it.for_ms >= 60_000)
                 && there.verdict == Verdict::Up
         }
-        Cause::Failback => {
-            let returned_together = there.for_ms >= 1_500 && here.for_ms.abs_diff(there.for_ms) <= 1_500;
-            rank(to) < rank(from)
-                && there.verdict == Verdict::Up
-                && (there.for_ms >= wait_ms || returned_together)
-        }
+        Cause::Failback => rank(to) < rank(from) && there.verdict == Verdict::Up && there.for_ms >= wait_ms,
         Cause::TakenBack => {
             let is_way_back = state.assignments[id].open_trial().is_some_and(|trial| trial.from == *to);
             is_way_back && here.verdict == Verdict::Unknown && there.verdict == Verdict::Up
