@@ -8,7 +8,7 @@ use crate::evidence::{FAILED_STARTS, InstanceFacts, InstanceState, READ_STALENES
 use crate::health::{Alarm, Code};
 use crate::ids::ResourceId;
 use crate::policy::Gateway;
-use crate::state::{InstanceRecord, START_SERIES_MS};
+use crate::state::{InstanceRecord, START_SERIES_MS, retry_wait_ms};
 use crate::time::HumanMs;
 use crate::verdict;
 
@@ -71,9 +71,8 @@ pub(super) fn start(situation: &Situation<'_>, gateway: &Gateway, reasons: Vec<S
 /// The time from one start to the next. It doubles with each start that did not help, up to a minute. So the gateway starts soon
 /// after the cause is removed, and one call a minute is no load for EC2.
 fn start_wait_ms(tries: u32) -> u64 {
-    const FIRST_MS: u64 = 5_000;
     const LONGEST_MS: u64 = 60_000;
-    (FIRST_MS << tries.saturating_sub(1).min(8)).min(LONGEST_MS)
+    retry_wait_ms(tries.saturating_sub(1), LONGEST_MS)
 }
 
 /// Raises an alarm while EC2 refuses to start the instance, or lets it fall back to `stopped`.

@@ -119,9 +119,14 @@ impl MissedStop {
     /// How long to wait before the next stop. A refusal usually lasts until a person changes something, so the wait is
     /// the cooldown. A stop that was not sent is repeated soon, and later less often.
     pub fn wait_ms(&self, cooldown_ms: u64) -> u64 {
-        const FIRST_MS: u64 = 5_000;
-        if self.code.is_some() { cooldown_ms } else { (FIRST_MS << self.count.min(8)).min(cooldown_ms) }
+        if self.code.is_some() { cooldown_ms } else { retry_wait_ms(self.count, cooldown_ms) }
     }
+}
+
+/// The exponential backoff of stops and starts.
+pub fn retry_wait_ms(doublings: u32, longest_ms: u64) -> u64 {
+    const FIRST_MS: u64 = 5_000;
+    (FIRST_MS << doublings.min(8)).min(longest_ms)
 }
 
 /// The instance that holds a node's recorded disk. Since rules version 7.

@@ -47,7 +47,7 @@ pub use drill::Drill;
 pub use history::{Entry, Event, HISTORY_LIMIT, complete_since};
 pub use hold_down::{HoldDown, Reason};
 pub use incidents::OPEN_INCIDENTS_MAX;
-pub use instances::{Host, InstanceRecord, MissedStop, RestartLock, START_SERIES_MS, StopEnd};
+pub use instances::{Host, InstanceRecord, MissedStop, RestartLock, START_SERIES_MS, StopEnd, retry_wait_ms};
 pub use intents::BATCH_LIMIT;
 pub use member::{Member, Membership};
 pub use overrides::{DrainTime, Leave, Overrides, Pause, Restart};
