@@ -1,6 +1,6 @@
 //! What the forwarded probes of all gateways say about each route and path.
 
-use super::result::{Assessment, ByPath, Fault, Gap, Place, Proof, Source};
+use super::result::{Assessment, ByPath, FIRST_RESULTS_MS, Fault, Gap, Place, Proof, Source};
 use crate::evidence::{Evidence, NodeFacts, Verdict};
 use crate::forwarded::{Measurement, Outcome, Packets, ProbeKey, Reach, Role, Targets};
 use crate::ids::PathId;
@@ -10,9 +10,6 @@ use crate::verdict::route::{SITE_FOLLOWS_MS, is_forwarded};
 use crate::verdict::{Freshness, Judgement, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-
-/// A node that has just started has found its peers, and has lost its first probes, within this time.
-const FIRST_RESULTS_MS: u64 = 10_000;
 
 pub(super) fn assess(policy: &Policy, evidence: &Evidence, paths: &BTreeMap<PathId, Judgement>) -> ByPath {
     if policy.forwarded_probes.is_none() {

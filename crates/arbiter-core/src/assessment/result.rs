@@ -12,6 +12,9 @@ use std::net::Ipv4Addr;
 /// So many servers don't fall silent together by chance.
 const SILENT_SERVERS: usize = 3;
 
+/// After the start of a node or the move of a route, a fault that was already there shows within this time.
+pub(super) const FIRST_RESULTS_MS: u64 = 10_000;
+
 pub(super) type ByPath = BTreeMap<PathId, Assessments>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,6 +84,13 @@ pub struct Fault {
     pub source: Source,
     pub path: PathId,
     pub for_ms: u64,
+}
+
+impl Fault {
+    /// Whether a route that came so long ago had traffic before this fault.
+    pub const fn began_after_arrival(&self, arrived_ms: u64) -> bool {
+        self.for_ms.saturating_add(FIRST_RESULTS_MS) < arrived_ms
+    }
 }
 
 impl fmt::Display for Fault {

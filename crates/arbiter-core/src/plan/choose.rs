@@ -274,8 +274,12 @@ impl<'a> Chooser<'a> {
             self.plan.assessment(&self.route.id, &to.path.id).is_some_and(Assessment::reaches_host)
         };
 
-        // A path that was left for lost replies may lose them again as soon as it is used. The route would go back and forth.
-        let has_nothing_to_lose = fault.place == Place::Outbound && fault.loss == Loss::Everything;
+        // A path that was left for lost replies may lose them again as soon as it is used. So one outage tries it at most once.
+        let Situation { state, now, .. } = *self.situation;
+        let has_worked_here =
+            fault.began_after_arrival(now.since_ms(state.assignments.get(&self.route.id)?.called()));
+        let has_nothing_to_lose =
+            fault.loss == Loss::Everything && (fault.place == Place::Outbound || has_worked_here);
         let worth_a_try = || self.best(|to| is_better(to) && (!to.avoided || has_nothing_to_lose));
 
         let Some(to) = self.best(|to| is_better(to) && is_proved(to)).or_else(worth_a_try) else {

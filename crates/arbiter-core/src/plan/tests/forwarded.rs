@@ -290,6 +290,15 @@ fn a_host_that_blocks_one_subnet_costs_one_move() {
 }
 
 #[test]
+fn the_hold_down_of_an_earlier_outage_keeps_no_route_on_a_dead_path() {
+    let mut network = Network::steady();
+    for _ in 0..3 {
+        assert_eq!(network.run(STEADY_MS, FAULTS[6].1), [Cause::Failover]);
+        assert_eq!(network.run(SHOWN_MS, |_| false), []);
+    }
+}
+
+#[test]
 fn a_route_returns_to_a_smaller_fault_and_stays_there() {
     let mut network = Network { preferred: Some(1), ..Network::steady() };
     let drops = |hop: &Hop| hop.gateway == 1 && hop.route == 1 && FAULTS[2].1(hop);
