@@ -30,11 +30,15 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
 
     let (id, on) = (&route.id, &here.id);
     let is_back = if route.observed == *on { "is back on" } else { "is on its way back to" };
+    let is_rolled_back = route.trial.as_ref().is_some_and(|trial| trial.result() == TrialResult::RolledBack);
     let rolled_back = match &failed.fault {
         _ if failed.not_forwarded => format!(
             "{} forwards no packets into {}. {id} stays on {on} until that is repaired",
             failed.gateway, failed.id
         ),
+        Some(fault) if is_rolled_back => {
+            format!("{fault}. The last move was rolled back, and {id} {is_back} {on}")
+        }
         Some(fault) => format!("{fault}. {id} stays on {on} for now"),
         None => {
             format!(
