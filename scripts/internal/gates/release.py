@@ -119,6 +119,7 @@ def virtual_time() -> Lane:
         # In parts, so that an interruption loses little.
         *(Step(f"seeds-fresh-{part}", "scripts/sim --seeds 100", group="seeds-fresh") for part in (1, 2, 3, 4, 5)),
         Step("seeds-one-fault", "scripts/sim --one-fault --seeds 165 --from 200000000 --nodes 3 --routes 4"),
+        Step("seeds-recommended", "scripts/sim --one-fault --recommended --seeds 165 --from 200000000 --nodes 3 --routes 4"),
         Step("seeds-calm", "scripts/sim --seeds 2 --trouble 0 --calm 10"),
         Step("model-full", f"{quick.SIM} --model --size full", judge=judges.model),
         Step("bench-loss", "scripts/bench loss", group="benchmarks"),
