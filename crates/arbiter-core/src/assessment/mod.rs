@@ -17,6 +17,7 @@ mod route_probes;
 mod silent_site;
 
 pub use assess::assess;
+pub(crate) use result::FIRST_RESULTS_MS;
 pub use result::{
     Assessment, Assessments, Asymmetry, Connections, Failure, Fault, Gap, Place, Proof, Source, Suspicion,
 };

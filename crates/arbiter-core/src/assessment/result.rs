@@ -12,8 +12,9 @@ use std::net::Ipv4Addr;
 /// So many servers don't fall silent together by chance.
 const SILENT_SERVERS: usize = 3;
 
-/// After the start of a node or the move of a route, a fault that was already there shows within this time.
-pub(super) const FIRST_RESULTS_MS: u64 = 10_000;
+/// After the start of a node or the move of a route, a fault that was already there shows within this time. An unanswered SYN has been
+/// repeated three times by then.
+pub(crate) const FIRST_RESULTS_MS: u64 = 10_000;
 
 pub(super) type ByPath = BTreeMap<PathId, Assessments>;
 

@@ -5,7 +5,7 @@
 
 use super::with_address::Together;
 use super::{Plan, Situation};
-use crate::assessment::{Assessment, Connections, Failure, Gap, Proof};
+use crate::assessment::{Assessment, Connections, FIRST_RESULTS_MS, Failure, Gap, Proof};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::ids::{NodeId, PathId, RouteId};
@@ -21,9 +21,6 @@ use std::collections::BTreeMap;
 
 /// A probe that is lost for this long after a move ends its trial. A stateful firewall drops packets for less, until the answers follow.
 const LOST_MS: u64 = 2_000;
-
-/// A trial waits this long for the users' next attempts. An unanswered SYN has been repeated three times by then.
-const ATTEMPTS_AWAITED_MS: u64 = 10_000;
 
 /// What one kind of evidence says. The gravest comes last.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -54,7 +51,7 @@ struct Case<'a> {
 
 impl Case<'_> {
     fn awaits_attempts(&self) -> bool {
-        self.arrived_ms < Some(ATTEMPTS_AWAITED_MS)
+        self.arrived_ms < Some(FIRST_RESULTS_MS)
     }
 
     /// Whether nothing speaks for a planned move, although the users have had their time. Then one silent server is enough.
@@ -359,11 +356,13 @@ impl<'a> Judge<'a> {
         self.probes.iter().any(|(route, (_, fact))| fact.state == Verdict::Up && is_there(route))
     }
 
-    /// Whether anything may still end the trial. A route with a probe may make the same move a moment later.
+    /// Whether anything may still end the trial. A route with a probe may make the same move a moment later, and forwarded probes have no
+    /// result while a node stalls.
     fn awaits_evidence(&self, case: &Case<'_>) -> bool {
         let Situation { state, evidence, .. } = *self.situation;
-        let wait_ms = if evidence.nodes.values().any(|facts| facts.connections.has_recent_replies()) {
-            ATTEMPTS_AWAITED_MS
+        let has_users = evidence.nodes.values().any(|facts| facts.connections.has_recent_replies());
+        let wait_ms = if has_users || state.policy.forwarded_probes.is_some() {
+            FIRST_RESULTS_MS
         } else if is_forwarded(&state.policy, evidence, &case.trial.to).is_some() {
             SETTLES_MS + LOST_MS
         } else if !self.probes.is_empty() {

@@ -240,6 +240,22 @@ fn return_traffic_that_does_not_follow_ends_a_move_only_behind_firewalls() {
 }
 
 #[test]
+fn a_node_that_stalls_during_a_trial_does_not_end_it_as_unverified() {
+    for stalling in [1, 2] {
+        let mut network = Network { preferred: Some(1), ..Network::steady() };
+        network.cluster.told(drain());
+        network.run(1_500, |_| false);
+
+        let Network { cluster, senders, now, .. } = &mut network;
+        acts(cluster, |cluster| evidence(cluster, senders, *now).silent(stalling, 500));
+        assert_eq!(result(cluster, 1), None, "node {stalling}");
+
+        network.run(STEADY_MS, |_| false);
+        assert_eq!(result(&network.cluster, 1), Some(TrialResult::RolledBack), "node {stalling}");
+    }
+}
+
+#[test]
 fn a_host_that_dies_and_returns_at_any_moment_moves_nothing() {
     proves("forwarded.needs-a-difference");
     let mut network = Network::steady();
@@ -333,7 +349,7 @@ fn a_silent_host_ends_a_move_only_if_it_has_answered_until_then() {
         network.run(silent_before_ms, is_lost);
 
         network.cluster.told(drain());
-        network.run(SHOWN_MS, is_lost);
+        network.run(STEADY_MS, is_lost);
         assert_eq!(result(&network.cluster, 1), Some(expected));
     }
 }
