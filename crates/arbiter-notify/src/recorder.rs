@@ -2,7 +2,7 @@
 
 use crate::recurrence::Recurrences;
 use arbiter_core::command::Incident;
-use arbiter_core::health::Severity;
+use arbiter_core::health::{Code, Severity};
 use arbiter_core::problems::{Problem, TRAFFIC};
 use arbiter_core::state::OpenIncident;
 use arbiter_core::time::MonoMs;
@@ -12,7 +12,10 @@ use std::collections::BTreeMap;
 /// shown, and most short faults are over. So people get one message, and not five.
 pub(crate) const LASTS_MS: u64 = 5_000;
 
-/// The same for another cause of a recorded problem. A gateway that boots passes through several, each for some seconds.
+/// A path is avoided only when its probes have been lost for this long. So that problem is as old when it first shows.
+const AVOIDED_AFTER_MS: u64 = 2_000;
+
+/// The same as `LASTS_MS` for another cause of a recorded problem. A gateway that boots passes through several, each for some seconds.
 pub(crate) const OTHER_CAUSE_LASTS_MS: u64 = 30_000;
 
 /// So many records can be written at once, and then one in each `EVERY`. A line that fails every few seconds needs no more: later changes
@@ -73,6 +76,7 @@ impl Recorder {
             Some(known) if known.urgency == problem.urgency() => news_after_ms(problem, known),
             Some(known) => (known.urgency < problem.urgency() || ends(known)).then_some(LASTS_MS),
             None if recurrences.recurs(&problem.key) => Some(0),
+            None if problem.cause.code == Code::PathAvoided => Some(LASTS_MS - AVOIDED_AFTER_MS),
             None => Some(LASTS_MS),
         };
         let before = std::mem::take(&mut self.differs);
@@ -106,7 +110,7 @@ impl Recorder {
 mod tests {
     use super::*;
     use crate::news::tests::incident;
-    use arbiter_core::health::{Alarm, Code};
+    use arbiter_core::health::Alarm;
     use arbiter_core::ids::LogIndex;
     use arbiter_core::time::LogMs;
 
@@ -148,6 +152,17 @@ mod tests {
         assert!(at(0, &down).is_empty() && at(4_999, &down).is_empty());
         assert!(at(5_000, &[]).is_empty() && at(6_000, &down).is_empty(), "it was over in between");
         assert_eq!(at(11_000, &down), ["gateway a"], "what is only for information is left out");
+    }
+
+    #[test]
+    fn the_time_in_which_probes_confirm_a_fault_counts_towards_its_problem() {
+        let mut recorder = Recorder::default();
+        let problems = [problem("a", Code::PathAvoided), problem("b", Code::PathDown)];
+        let mut at = |ms| recorder.due(&BTreeMap::new(), &problems, |_| true, |_, _| None, MonoMs(ms)).began;
+
+        assert_eq!(at(0), []);
+        assert_eq!(at(2_999), []);
+        assert_eq!(at(3_000), [(&problems[0], 3_000)]);
     }
 
     #[test]
