@@ -133,7 +133,14 @@ const TABLE: &[Allowed] = &[
     // those of users.
     allowed(
         "arbiter-lab",
-        &["arbiter-core", "arbiter-config", "arbiter-proto", "arbiter-setup", "arbiter-guarantees"],
+        &[
+            "arbiter-core",
+            "arbiter-config",
+            "arbiter-probe",
+            "arbiter-proto",
+            "arbiter-setup",
+            "arbiter-guarantees",
+        ],
     ),
     // It measures decisions, the log, and the finished programs.
     allowed(

@@ -142,6 +142,7 @@ def benchmarks() -> Lane:
         Step("bench-core", "scripts/bench core", 2 * HOURS, needs=Needs.NAMESPACES),
         Step("bench-day", f"{day} --column ours", 2 * HOURS, needs=Needs.ROOT),
         Step("bench-day-bgp", f"{day} --bgp", 2 * HOURS, needs=Needs.ROOT),
+        Step("bench-office", f"{BUILD_RELEASE}; scripts/bench office --built {RELEASE_PROGRAMS}", 2 * HOURS, needs=Needs.ROOT),
         Step("bench-production", production, 2 * HOURS, needs=Needs.ROOT),
         Step("bench-outage", outage, 6 * HOURS, needs=Needs.NAMESPACES),
     ]

@@ -7,6 +7,7 @@ use crate::figures;
 use crate::machine::Machine;
 use crate::measure::{self, Run};
 use crate::measurements::Measurements;
+use crate::office::{OfficeArgs, office};
 use crate::outage::{OutageArgs, outage};
 use crate::results::{FORMAT, Results, Verdict};
 use crate::{document, loss, reference, render};
@@ -42,6 +43,8 @@ enum Suite {
     /// Measure an ordinary day in the lab's network: full lines, short silences and firewalls, with static routes, Route Arbiter and
     /// keepalived. The exit code is 1 if Route Arbiter misses a target.
     Day(DayArgs),
+    /// Measure planned moves and partial faults under an office's traffic, in the same lab. The exit code is 1 if a target is missed.
+    Office(OfficeArgs),
     /// Execute another program, which ends with its parent process.
     #[command(hide = true)]
     Bound(BoundArgs),
@@ -122,6 +125,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<ExitCode> {
         Suite::Loss(args) => loss(&args),
         Suite::Outage(args) => unless_interrupted(outage(&args)).await,
         Suite::Day(args) => unless_interrupted(day(&args)).await,
+        Suite::Office(args) => unless_interrupted(office(&args)).await,
         Suite::Bound(args) => become_bound(&args).map(|never| match never {}),
     }
 }

@@ -10,6 +10,7 @@
 //!
 //! The suite `loss` does not depend on the machine: it simulates lines in virtual time. The suite `outage` measures outages in the lab's
 //! network, with Route Arbiter and with other tools. The suite `day` compares it with static routes there, on full lines and behind firewalls.
+//! The suite `office` makes planned moves and partial faults in that lab.
 
 pub mod command;
 mod day;
@@ -17,11 +18,13 @@ mod document;
 mod evaluation;
 mod explanations;
 mod figures;
+mod labs;
 mod loss;
 mod machine;
 mod measure;
 mod measurements;
 mod nodes;
+mod office;
 mod outage;
 mod reference;
 mod render;

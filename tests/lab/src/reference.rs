@@ -98,7 +98,7 @@ impl fmt::Display for Node {
 }
 
 /// A gateway, and the other resources of its zone.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Gateway {
     pub node: Node,
     pub instance: &'static str,

@@ -30,7 +30,8 @@ const NO_FAILBACK: &str = "\
 failback = false
 ";
 
-const PATIENT: &str = r#"# Each move resets the connections that pass NAT. So the path is Down only when all targets have been silent for 5 s.
+/// The times of the probe of a NAT instance.
+pub const NAT_PATIENCE: &str = r#"# Each move resets the connections that pass NAT. So the path is Down only when all targets have been silent for 5 s.
 interval = "500ms"
 fall = 10
 "#;
@@ -313,8 +314,10 @@ fn probes(found: &Found, gateway: &Gateway, path: &str) -> String {
     let mut text = "\n[[probe]]\n".to_owned();
     keys(&mut text, &[("name", path), ("path", path)]);
     if found.is_nat {
-        text +=
-            &format!("targets = {}\n{PATIENT}", list(&[far_end.as_str(), "the host of another operator"]));
+        text += &format!(
+            "targets = {}\n{NAT_PATIENCE}",
+            list(&[far_end.as_str(), "the host of another operator"])
+        );
     } else {
         keys(&mut text, &[("target", &far_end)]);
     }

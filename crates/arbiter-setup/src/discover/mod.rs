@@ -22,6 +22,7 @@ mod tests;
 mod wanted;
 
 pub use bgp::AsNumbers;
+pub use file::NAT_PATIENCE;
 
 use anyhow::{Context, bail, ensure};
 use arbiter_control::provider::{ProviderError, ProviderErrorKind};

@@ -2,21 +2,21 @@
 //!
 //! Each lab is a separate process (`arbiter-lab net day`), and several run at the same time.
 
-mod labs;
 mod results;
 mod table;
 mod targets;
 
 use crate::document;
+use crate::labs::{Job, Labs, chosen, word};
 use arbiter_lab::net::{Column, Row};
 use arbiter_lab::output::{print, print_json};
-use arbiter_lab::programs;
 use clap::{Args, ValueEnum};
-use labs::Labs;
 use results::Results;
+use std::cmp::Reverse;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use table::Report;
+pub(crate) use table::{counted, seconds};
 
 #[derive(Debug, Args)]
 pub(crate) struct DayArgs {
@@ -29,9 +29,8 @@ pub(crate) struct DayArgs {
     /// Measure only this column. Can be repeated
     #[arg(long, value_enum)]
     column: Vec<Column>,
-    /// The number of labs that run at the same time [default: one for each core]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=33))]
-    labs: Option<u8>,
+    #[command(flatten)]
+    labs: Labs,
     /// Give the routers stateful firewalls in all rows
     #[arg(long, conflicts_with = "write")]
     firewalls: bool,
@@ -50,29 +49,30 @@ pub(crate) struct DayArgs {
     /// Run nothing; show and evaluate the results in the file
     #[arg(long, requires = "results")]
     no_runs: bool,
-    /// The folder of the `arbiterd` and the `arbiterctl` to measure [default: the folder of this program]
-    #[arg(long, value_name = "DIR")]
-    bin_dir: Option<PathBuf>,
-    /// The folder for the logs of each lab [default: `day` in the folder of this program]
-    #[arg(long, value_name = "DIR")]
-    logs: Option<PathBuf>,
 }
 
 impl DayArgs {
-    fn labs(&self) -> anyhow::Result<Labs> {
-        let own = programs::folder(None)?;
-        // With more labs than cores, nodes stall for so long that they count as silent.
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
-
-        let mut options = vec![format!("--bin-dir={}", self.bin_dir.as_ref().unwrap_or(&own).display())];
+    fn job(&self, row: Row, column: Column) -> Job<(Row, Column)> {
+        let mut options = vec![format!("--row={}", word(&row)), format!("--column={}", word(&column))];
         options.extend(self.firewalls.then(|| "--firewalls".to_owned()));
         options.extend(self.without_subnets.then(|| "--without-subnets".to_owned()));
-        Ok(Labs {
-            program: own.join("arbiter-lab"),
-            options,
-            logs: self.logs.clone().unwrap_or_else(|| own.join("day")),
-            at_once: self.labs.map_or(cores, usize::from),
-        })
+        Job { key: (row, column), name: format!("{}.{}", word(&row), word(&column)), options }
+    }
+
+    /// Replaces these results. A lab that fails leaves none.
+    async fn measure(&self, rows: &[Row], columns: &[Column], results: &mut Results) -> anyhow::Result<()> {
+        let mut jobs: Vec<_> =
+            rows.iter().flat_map(|row| columns.iter().map(|column| self.job(*row, *column))).collect();
+        // The short ones fill the gaps at the end.
+        jobs.sort_by_key(|job| Reverse(job.key.0.lasts()));
+
+        for (cell, measured) in self.labs.measure("day", jobs, table::cell).await? {
+            match measured {
+                Some(measured) => results.0.insert(cell, measured),
+                None => results.0.remove(&cell),
+            };
+        }
+        Ok(())
     }
 }
 
@@ -89,7 +89,7 @@ pub(crate) async fn day(args: &DayArgs) -> anyhow::Result<ExitCode> {
     };
 
     if !args.no_runs {
-        args.labs()?.measure(&rows, &columns, &mut results).await?;
+        args.measure(&rows, &columns, &mut results).await?;
         if let Some(file) = &args.results {
             results.write(file)?;
         }
@@ -107,15 +107,6 @@ pub(crate) async fn day(args: &DayArgs) -> anyhow::Result<ExitCode> {
         document::put(path, if args.bgp { "day --bgp" } else { "day" }, &whole_table(&results, args.bgp))?;
     }
     Ok(if report.ok { ExitCode::SUCCESS } else { ExitCode::FAILURE })
-}
-
-/// `all` if none is named.
-fn chosen<T: ValueEnum + PartialEq>(named: &[T], all: Vec<T>) -> Vec<T> {
-    if named.is_empty() {
-        all
-    } else {
-        T::value_variants().iter().filter(|value| named.contains(value)).cloned().collect()
-    }
 }
 
 fn all_rows(bgp: bool) -> Vec<Row> {

@@ -146,7 +146,7 @@ fn traffic(measured: &Measured) -> String {
     }
 }
 
-fn seconds(ms: u64) -> String {
+pub(crate) fn seconds(ms: u64) -> String {
     let decimals = match ms {
         0 => 0,
         1..1_000 => 2,
@@ -155,6 +155,6 @@ fn seconds(ms: u64) -> String {
     format!("{:.decimals$} s", ms as f64 / 1_000.0)
 }
 
-fn counted(count: usize, thing: &str) -> String {
+pub(crate) fn counted(count: usize, thing: &str) -> String {
     format!("{count} {thing}{}", if count == 1 { "" } else { "s" })
 }

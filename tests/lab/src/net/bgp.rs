@@ -40,8 +40,18 @@ pub(super) async fn start_frr(router: &mut Machine, side: &Side, folder: &Path) 
     router.run(&["sh", "-ec", CONFIGURE], &rendered.read("frr.conf")?).await.map(drop)
 }
 
-/// The configuration of BIRD on the core router. It announces the site's network.
-pub(super) fn of_core() -> String {
+/// The configuration of BIRD on the core router. It announces the site's network. With `prefers_first`, a local preference for the first router
+/// overrules what the gateways announce for its subnet.
+pub(super) fn of_core(prefers_first: bool) -> String {
+    let Side { router_address, private_net, .. } = SIDES[0];
+    let import = if prefers_first {
+        format!(
+            "filter {{ if from = {router_address} && net ~ {private_net} then bgp_local_pref = 200; accept; }}"
+        )
+    } else {
+        "all".to_owned()
+    };
+
     let mut text = format!(
         "\
 log stderr all;
@@ -56,7 +66,7 @@ template bgp routers {{
     bfd;
     connect delay time 1;
     error wait time 1, 5;
-    ipv4 {{ import all; export where source = RTS_STATIC; next hop self; }};
+    ipv4 {{ import {import}; export where source = RTS_STATIC; next hop self; }};
 }}
 "
     );

@@ -2,7 +2,8 @@
 
 use super::cluster::{Pace, Pings};
 use super::control::{self, Answer, Request};
-use super::day_cli::DayArgs;
+use super::day::{Column, Day, Row};
+use super::day_cli::{DayArgs, OfficeArgs};
 use super::faults::{FaultName, FaultOrder, Zone};
 use super::lab::{ExtraFaults, Settings};
 use super::partition_cli::{self, PartitionArgs};
@@ -101,6 +102,9 @@ enum NetCommand {
     /// Measure one row of an ordinary day with one tool, in a lab of its own. Prints a line of JSON. `scripts/bench day` runs all of them
     /// and evaluates them
     Day(DayArgs),
+    /// Measure one case of an office's traffic, in a lab of its own. Prints a line of JSON. `scripts/bench office` runs all of them and
+    /// evaluates them
+    Office(OfficeArgs),
     /// Measure what a cluster at rest costs, beside keepalived, in a lab of its own. Prints a line of JSON, which `scripts/bench core`
     /// evaluates
     Rest(RestArgs),
@@ -187,6 +191,10 @@ struct BuildArgs {
     /// Give the route table of private-2 to another account
     #[arg(long)]
     accounts: bool,
+    /// Only for `up`: the lab of an ordinary day with this tool. It has the default waits, forwarded probes, lines of 5 Mbit/s and stateful
+    /// firewalls, and needs root
+    #[arg(long, value_enum, value_name = "COLUMN", conflicts_with_all = ["no_cluster", "site", "ikev1", "detours", "accounts"])]
+    day: Option<Column>,
 }
 
 fn host_named(name: &str) -> Result<Host, String> {
@@ -222,11 +230,18 @@ impl BuildArgs {
             words.push("--detours".to_owned());
         }
         words.extend(self.accounts.then(|| "--accounts".to_owned()));
+        words.extend(self.day.map(|column| format!("--day={}", name(column.to_possible_value()))));
         Ok(words)
     }
 
     /// The settings for these cases. Without a case, the lab stays for manual use.
     fn settings(&self, folder: &Path, cases: &[Case]) -> anyhow::Result<Settings> {
+        if let Some(column) = self.day {
+            anyhow::ensure!(cases.is_empty(), "`--day` works only with `up`");
+            anyhow::ensure!(self.pace == Pace::Default, "`--day` has the default times: leave out `--pace`");
+            return Day::new(Row::Firewalls, column, &self.bin_dir()?).settings(folder);
+        }
+
         let needed = cases.iter().find_map(|case| Some((case, case.site()?)));
         let site = self.site.or(needed.map(|(_, site)| site)).unwrap_or_default();
         if let Some((case, needed)) = needed
@@ -301,6 +316,7 @@ impl NetArgs {
             NetCommand::Race(race) => race_cli::start(&race),
             NetCommand::InsideRace { folder, race } => race_cli::inside(folder, &race).await,
             NetCommand::Day(args) => args.run().await,
+            NetCommand::Office(args) => args.run().await,
             NetCommand::Rest(args) => rest::run(&args).await,
             NetCommand::PartitionTest(test) => partition_test::run(&test).await,
             NetCommand::Partition(partition) => partition_cli::start(&partition),

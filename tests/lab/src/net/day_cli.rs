@@ -1,20 +1,17 @@
-//! `arbiter-lab net day`: measures one row of an ordinary day with one tool, in a lab of its own.
+//! `arbiter-lab net day` and `net office`: each makes one measurement in a lab of its own.
 
-use super::cluster::{Pace, Pings};
-use super::day::{Column, Day, Row};
-use super::lab::{ExtraFaults, Settings};
-use super::ospf;
-use super::peers::Peer;
+use super::day::{self, Column, Day, Row};
+use super::lab::{Lab, Settings};
+use super::office::{self, Case};
 use super::sandbox::{self, Rights};
-use super::serve;
-use super::site::SiteSide;
+use super::serve::{self, say};
 use crate::programs;
-use crate::reference::Node;
 use clap::Args;
+use serde::Serialize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// The options of a measurement.
+/// The options of one row of an ordinary day.
 #[derive(Debug, Clone, Args)]
 pub(super) struct DayArgs {
     /// What happens
@@ -29,6 +26,40 @@ pub(super) struct DayArgs {
     /// Leave `subnets` out of the routes, as in a policy from an earlier release
     #[arg(long)]
     without_subnets: bool,
+    #[command(flatten)]
+    lab: LabArgs,
+}
+
+impl DayArgs {
+    pub async fn run(&self) -> anyhow::Result<ExitCode> {
+        let mut day = Day::new(self.row, self.column, &self.lab.programs()?);
+        day.subnets = !self.without_subnets;
+        day.firewalls |= self.firewalls;
+
+        let settings = day.clone().settings(self.lab.folder())?;
+        self.lab.measure(settings, async |lab: &Lab| day::measure(lab, &day, &say).await).await
+    }
+}
+
+/// The options of one case of an office.
+#[derive(Debug, Clone, Args)]
+pub(super) struct OfficeArgs {
+    /// What happens
+    #[arg(long, value_enum)]
+    case: Case,
+    #[command(flatten)]
+    lab: LabArgs,
+}
+
+impl OfficeArgs {
+    pub async fn run(&self) -> anyhow::Result<ExitCode> {
+        let settings = self.case.settings(self.lab.folder(), &self.lab.programs()?)?;
+        self.lab.measure(settings, async |lab: &Lab| office::measure(lab, self.case, &say).await).await
+    }
+}
+
+#[derive(Debug, Clone, Args)]
+struct LabArgs {
     /// The folder with `arbiterd` and `arbiterctl` (default: the folder of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
@@ -40,14 +71,26 @@ pub(super) struct DayArgs {
     inside: Option<PathBuf>,
 }
 
-impl DayArgs {
-    pub async fn run(&self) -> anyhow::Result<ExitCode> {
-        let day = self.day()?;
-        if let Some(folder) = &self.inside {
-            return serve::day(self.settings(&day, folder)?, &day, self.logs.as_deref()).await;
+impl LabArgs {
+    fn programs(&self) -> anyhow::Result<PathBuf> {
+        Ok(std::path::absolute(programs::folder(self.bin_dir.as_deref())?)?)
+    }
+
+    /// The process outside only checks the settings, and needs no folder.
+    fn folder(&self) -> &Path {
+        self.inside.as_deref().unwrap_or(Path::new("/"))
+    }
+
+    /// Measures, or replaces this process with one that does so inside new namespaces.
+    async fn measure<T: Serialize>(
+        &self,
+        settings: Settings,
+        measure: impl AsyncFnOnce(&Lab) -> anyhow::Result<T>,
+    ) -> anyhow::Result<ExitCode> {
+        if self.inside.is_some() {
+            return serve::measure(settings, self.logs.as_deref(), measure).await;
         }
 
-        self.settings(&day, Path::new("/"))?;
         if let Some(logs) = &self.logs {
             anyhow::ensure!(!logs.exists(), "{} exists. Name a new folder for the logs", logs.display());
         }
@@ -57,55 +100,5 @@ impl DayArgs {
         let mut words: Vec<_> = std::env::args().skip(1).collect();
         words.push(format!("--inside={}", folder.display()));
         Err(rights.become_inside(&words))
-    }
-
-    fn day(&self) -> anyhow::Result<Day> {
-        Ok(Day {
-            row: self.row,
-            column: self.column,
-            arbiterctl: self.program("arbiterctl")?,
-            subnets: !self.without_subnets,
-            firewalls: self.firewalls || self.row.has_firewalls(),
-        })
-    }
-
-    fn program(&self, name: &str) -> anyhow::Result<PathBuf> {
-        let program = std::path::absolute(programs::folder(self.bin_dir.as_deref())?.join(name))?;
-        anyhow::ensure!(program.is_file(), "{} is not there; `scripts/bench` builds it", program.display());
-        Ok(program)
-    }
-
-    fn settings(&self, day: &Day, folder: &Path) -> anyhow::Result<Settings> {
-        let is_ours = self.column.is_ours();
-        anyhow::ensure!(self.column.is_bgp() || !self.row.needs_bgp(), "this row needs a column with BGP");
-
-        let site = match self.column {
-            Column::Static => SiteSide::None,
-            Column::Ours | Column::Keepalived => SiteSide::Ospf,
-            Column::BgpBird | Column::BgpFrr => SiteSide::Bgp,
-        };
-        if site != SiteSide::None {
-            ospf::check()?;
-        }
-
-        let peer = (self.column == Column::Keepalived).then_some(Peer::KeepalivedBest);
-        if let Some(peer) = peer {
-            peer.check_programs()?;
-        }
-
-        Ok(Settings {
-            folder: folder.to_owned(),
-            arbiterd: is_ours.then(|| self.program("arbiterd")).transpose()?,
-            nodes: &Node::ALL,
-            peer,
-            pace: Pace::Default,
-            pings: Pings::One,
-            site,
-            ikev1: false,
-            accounts: false,
-            detours: is_ours,
-            extra_faults: ExtraFaults::default(),
-            day: Some(day.clone()),
-        })
     }
 }

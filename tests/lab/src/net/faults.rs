@@ -21,6 +21,9 @@ use std::collections::BTreeSet;
 /// An MTU black hole drops packets that are longer than this. Small probes and keepalives pass.
 const BLACK_HOLE_BYTES: u16 = 900;
 
+/// The TCP port of an office's servers.
+pub(super) const USERS_PORT: u16 = 443;
+
 /// The faults of `scripts/lab fault`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -51,6 +54,22 @@ pub(super) enum FaultName {
     IpForwardOff,
     /// One tunnel loses long packets
     MtuBlackHole,
+    /// A gateway's forward chain drops everything, as after the installation of Docker
+    DropsAll,
+    /// It drops the packets from private-1
+    DropsSubnet,
+    /// It drops the packets to private-1
+    DropsReplies,
+    /// It drops the SYNs of new TCP connections
+    DropsSyns,
+    /// It drops long packets
+    DropsLarge,
+    /// It drops the packets to TCP port 443
+    DropsPort,
+    /// It drops the packets from the witness, which only a probe of a route sends there
+    DropsWitness,
+    /// An on-premises router can't reach private-1, and still announces it
+    ReturnRouteLost,
     /// `arbiterd` on a gateway is killed; the gateway still forwards
     ArbiterdKilled,
     /// Both tunnels lose random packets, in each direction
@@ -76,6 +95,20 @@ pub(super) enum FaultName {
 impl FaultName {
     pub fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
+    }
+
+    /// What a gateway with this fault does not forward, as a match of nftables. The empty one matches everything.
+    fn dropped(self) -> String {
+        let subnet = SIDES[0].private_net;
+        match self {
+            Self::DropsSubnet => format!("ip saddr {subnet}"),
+            Self::DropsReplies => format!("ip daddr {subnet}"),
+            Self::DropsSyns => "tcp flags & (syn | ack) == syn".to_owned(),
+            Self::DropsLarge => format!("ip length > {BLACK_HOLE_BYTES}"),
+            Self::DropsPort => format!("tcp dport {USERS_PORT}"),
+            Self::DropsWitness => format!("ip saddr {}", Host::Witness.address()),
+            _ => String::new(),
+        }
     }
 }
 
@@ -176,6 +209,14 @@ impl Lab {
                 let rules = Rules::of_tunnel(side.router, &format!("ip length > {BLACK_HOLE_BYTES} drop"));
                 inner.drop_at(Host::Internet, "mtu_black_hole", &rules).await
             }
+            FaultName::DropsAll
+            | FaultName::DropsSubnet
+            | FaultName::DropsReplies
+            | FaultName::DropsSyns
+            | FaultName::DropsLarge
+            | FaultName::DropsPort
+            | FaultName::DropsWitness => inner.drop_at(side.gateway, "drops", &Rules::forwarded(name)).await,
+            FaultName::ReturnRouteLost => inner.drop_at(side.router, "no_return", &Rules::to_subnet()).await,
             FaultName::ArbiterdKilled => inner.machine(side.gateway)?.kill(Service::Arbiterd).await,
             FaultName::Loss => inner.drop_at(Host::Internet, "loss", &Rules::of_both_tunnels(&chance)).await,
             FaultName::TunnelLoss => {
@@ -297,6 +338,8 @@ impl Inner {
 struct Rules {
     inward: String,
     outward: String,
+    /// These spare the host's own packets.
+    forward: String,
 }
 
 impl Rules {
@@ -304,7 +347,7 @@ impl Rules {
     fn at_link_of(neighbour: Host, conditions: &[&str]) -> Self {
         let line = |way: &str, condition: &&str| format!("        {way} \"{neighbour}\" {condition}\n");
         let all = |way| conditions.iter().map(|condition| line(way, condition)).collect();
-        Self { inward: all("iifname"), outward: all("oifname") }
+        Self { inward: all("iifname"), outward: all("oifname"), ..Self::default() }
     }
 
     /// Drops everything.
@@ -322,14 +365,14 @@ impl Rules {
 
     fn of_both_tunnels(verdict: &str) -> Self {
         let [a, b] = SIDES.map(|side| Self::of_tunnel(side.router, verdict));
-        Self { inward: a.inward + &b.inward, outward: a.outward + &b.outward }
+        Self { inward: a.inward + &b.inward, outward: a.outward + &b.outward, ..Self::default() }
     }
 
     fn between_gateways() -> Self {
         let [a, b] = SIDES.map(|side| side.gateway_address);
         let inward =
             format!("        ip saddr {a} ip daddr {b} drop\n        ip saddr {b} ip daddr {a} drop\n");
-        Self { inward, outward: String::new() }
+        Self { inward, ..Self::default() }
     }
 
     fn to_other_nodes(side: &Side) -> Self {
@@ -340,13 +383,21 @@ impl Rules {
     /// Drops packets to the nodes in the VPC.
     fn to_cloud_nodes() -> Self {
         let outward = format!("        ip daddr {VPC_NET} tcp dport {PORT} drop\n");
-        Self { inward: String::new(), outward }
+        Self { outward, ..Self::default() }
     }
 
     /// Drops pings to one address before they leave.
     fn pings_to(address: &str) -> Self {
         let outward = format!("        ip daddr {address} icmp type echo-request drop\n");
-        Self { inward: String::new(), outward }
+        Self { outward, ..Self::default() }
+    }
+
+    fn forwarded(fault: FaultName) -> Self {
+        Self { forward: format!("        {} drop\n", fault.dropped()), ..Self::default() }
+    }
+
+    fn to_subnet() -> Self {
+        Self { outward: format!("        ip daddr {} drop\n", SIDES[0].private_net), ..Self::default() }
     }
 
     /// The nftables table of a fault. A second fault with the same name adds rules to it.
@@ -354,7 +405,9 @@ impl Rules {
         let chain = |hook: &str, rules: &str| {
             format!("    chain {hook} {{\n        type filter hook {hook} priority -300;\n{rules}    }}\n")
         };
-        let chains = chain("prerouting", &self.inward) + &chain("postrouting", &self.outward);
+        let chains = chain("prerouting", &self.inward)
+            + &chain("forward", &self.forward)
+            + &chain("postrouting", &self.outward);
         format!("table inet {name} {{\n{chains}}}\n")
     }
 }

@@ -88,6 +88,24 @@ pub(super) struct ExtraFaults {
 }
 
 impl Settings {
+    /// Only hosts and tunnels, with the default times.
+    pub fn plain(folder: &Path, site: SiteSide) -> Self {
+        Self {
+            folder: folder.to_owned(),
+            arbiterd: None,
+            nodes: &Node::ALL,
+            peer: None,
+            pace: Pace::Default,
+            pings: Pings::One,
+            site,
+            ikev1: false,
+            accounts: false,
+            detours: false,
+            extra_faults: ExtraFaults::default(),
+            day: None,
+        }
+    }
+
     /// The hosts of this lab.
     pub fn hosts(&self) -> impl Iterator<Item = Host> {
         let more = Host::OF_FIVE.into_iter();
@@ -140,7 +158,7 @@ impl Settings {
             shared_address::render(self, secret).await?;
         }
         if let Some(day) = &self.day {
-            rendered::render(&self.folder, &day.arbiterctl).await?;
+            rendered::render(&self.folder, &day.program("arbiterctl")).await?;
         }
         Ok(())
     }
@@ -222,7 +240,8 @@ impl Lab {
         let mut machines = Machines::new();
         let folder_of = |host: Host| settings.folder.join("hosts").join(host.name());
         let vpc = Machine::switch_on(Host::Vpc, &folder_of(Host::Vpc)).await?;
-        let esp = Esp::of(&vpc).await;
+        // Forwarded probes need a tunnel with an interface. The lab's have one only if charon does ESP itself.
+        let esp = if settings.day.is_some() { Esp::Userland } else { Esp::of(&vpc).await };
         pids.set(Host::Vpc, Some(vpc.pid()));
         machines.insert(Host::Vpc, vpc);
         for host in settings.hosts().filter(|host| *host != Host::Vpc) {
@@ -318,7 +337,7 @@ impl Lab {
             && self.settings.day.is_some()
             && let Some(rendered) = Rendered::of(host, &self.settings.folder)
         {
-            rendered.install(machine, self.esp).await?;
+            rendered.install(machine).await?;
         }
         if let Some(peer) = self.settings.peer
             && self.with_peer.load(Ordering::Relaxed)

@@ -5,6 +5,7 @@
 //! ([`lab`]). [`faults`] have names, and a packet stream measures the outages ([`meter`]). [`scenarios`] check whether the cluster behaves
 //! as documented. Partition tests ([`partition`]) inject many faults while operators work, and record what happens.
 //! An ordinary [`day`] has lines with a rate and a queue ([`line`](mod@line)), routers with the rendered files ([`ospf`]), and users' [`traffic`].
+//! The same lab measures planned moves and partial faults under the traffic of an [`office`].
 //!
 //! ```text
 //!  up, run ──► sandbox (namespaces of its own) ──► serve ──► lab ──► machines ── links ── charon, nat, vpc, site
@@ -32,6 +33,7 @@ mod links;
 mod machine;
 mod meter;
 mod nat;
+mod office;
 mod ospf;
 mod partition;
 mod partition_cli;
@@ -58,4 +60,5 @@ mod wall_clock;
 
 pub use cli::NetArgs;
 pub use day::{Column, Connections, Measured, Notice, OfSubnet, Row, Severity};
+pub use office::{BadDrain, Case, Ending, Observed, Outage, Tally};
 pub use rest::CostAtRest;

@@ -28,7 +28,6 @@ pub(super) async fn render(folder: &Path, arbiterctl: &Path) -> anyhow::Result<(
 pub(super) struct Rendered {
     folder: PathBuf,
     gateway: Gateway,
-    end: End,
 }
 
 impl Rendered {
@@ -38,7 +37,7 @@ impl Rendered {
             SIDES.iter().zip(GATEWAYS).find(|(side, _)| [side.gateway, side.router].contains(&host))?;
         let end = if host == side.gateway { End::Gateway } else { End::StrongSwan };
         let folder = folder_of_lab.join("rendered").join(gateway.tunnel).join(end.folder());
-        Some(Self { folder, gateway, end })
+        Some(Self { folder, gateway })
     }
 
     pub fn read(&self, file: &str) -> anyhow::Result<String> {
@@ -47,7 +46,7 @@ impl Rendered {
     }
 
     /// Gives a host whose charon is starting its kernel settings, and the address and the routes of its tunnel.
-    pub async fn install(&self, machine: &Machine, esp: Esp) -> anyhow::Result<()> {
+    pub async fn install(&self, machine: &Machine) -> anyhow::Result<()> {
         // The main table decides, and not that of charon.
         const SCRIPT: &str = r#"
             sysctl --quiet --load "$0"/etc/sysctl.d/*.conf
@@ -56,11 +55,7 @@ impl Rendered {
             ip -batch -"#;
 
         let own = format!("ipsec{}", self.gateway.node.number());
-        let interface = if (esp, self.end) == (Esp::Kernel, End::Gateway) {
-            "eth0"
-        } else {
-            routers::tunnel_interface(esp)
-        };
+        let interface = routers::tunnel_interface(Esp::Userland);
         let unit = self.read(&format!("etc/systemd/system/{own}.service"))?;
         let commands = addresses_and_routes(&unit)?.replace(&own, interface);
 

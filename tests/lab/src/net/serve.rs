@@ -2,7 +2,7 @@
 
 use super::cluster;
 use super::control;
-use super::day::{self, Day};
+use super::day;
 use super::exec;
 use super::lab::{Lab, Settings};
 use super::partition::{self, Order};
@@ -13,6 +13,7 @@ use super::small_disk;
 use crate::output::print_json;
 use crate::signals::{INTERRUPTED, Signals};
 use anyhow::Context;
+use serde::Serialize;
 use std::convert::Infallible;
 use std::io::Write;
 use std::path::Path;
@@ -20,8 +21,12 @@ use std::process::ExitCode;
 
 /// Starts a lab and answers requests until a signal stops it.
 pub(super) async fn stay(settings: Settings) -> anyhow::Result<()> {
+    let serve = async |lab: &Lab| {
+        day::prepare(lab, &say).await?;
+        control::serve(lab).await
+    };
     // This ends only with a signal or an error.
-    let _interrupted: Option<Infallible> = live(settings, control::serve).await?;
+    let _interrupted: Option<Infallible> = live(settings, serve).await?;
     Ok(())
 }
 
@@ -36,10 +41,14 @@ pub(super) async fn race(settings: Settings, order: RaceOrder) -> anyhow::Result
     })
 }
 
-/// Starts a lab and measures one row of an ordinary day. The lab's folder is copied to `logs`, or else kept if the row could not be measured.
-pub(super) async fn day(settings: Settings, day: &Day, logs: Option<&Path>) -> anyhow::Result<ExitCode> {
+/// Starts a lab and prints one measurement. The lab's folder is copied to `logs`, or else kept if nothing could be measured.
+pub(super) async fn measure<T: Serialize>(
+    settings: Settings,
+    logs: Option<&Path>,
+    measure: impl AsyncFnOnce(&Lab) -> anyhow::Result<T>,
+) -> anyhow::Result<ExitCode> {
     let folder = settings.folder.clone();
-    let result = live(settings, async |lab: &Lab| day::measure(lab, day, &say).await).await;
+    let result = live(settings, measure).await;
 
     if let Some(logs) = logs {
         exec::run(&["cp", "--recursive", &folder.to_string_lossy(), &logs.to_string_lossy()], "").await?;
@@ -124,6 +133,6 @@ pub(super) async fn run_scenario(settings: Settings, run: &Run) -> anyhow::Resul
 }
 
 /// Ignores errors: if the reader has gone (`| head`), the run continues, and its exit code still counts.
-fn say(text: &str) {
+pub(super) fn say(text: &str) {
     let _ = writeln!(std::io::stderr().lock(), "{text}");
 }

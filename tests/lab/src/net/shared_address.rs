@@ -13,6 +13,7 @@ use crate::reference::{GATEWAYS, Gateway, gateway_of_interface};
 use crate::world::{
     Act, Destination, ELASTIC_IP_1, INTERFACE_1, INTERFACE_2, Interface, Refusal, TAG, Target, World,
 };
+use arbiter_setup::discover::NAT_PATIENCE;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
@@ -26,6 +27,9 @@ pub(super) const ALLOCATION: &str = "eipalloc-0a1b2c3d";
 pub(super) const SECONDARY: [&str; 2] = ["172.16.1.50", "172.16.2.50"];
 /// The answer to the call that moves it comes this much later than others. The VPC's router needs up to this time to follow.
 pub(super) const ANSWER_LATER_MS: u64 = 50;
+
+/// The hosts on the internet that NAT instances probe.
+pub(super) const NAT_TARGETS: [&str; 2] = ["198.51.100.2", "192.168.1.1"];
 
 /// Shorter than in the example, but longer than the lab's tunnel needs to open.
 pub(super) fn opens_within_ms(site: SiteSide) -> u64 {
@@ -59,8 +63,8 @@ pub(super) fn cluster_toml(settings: &Settings) -> String {
         text = text.replace("\nconnection =", "\n#").replace("\nvici =", "\n#");
         text = text.replace(SITE_NET, destination(settings.site));
         for source in SECONDARY {
-            let outside = format!("{}\"\nsource = \"{source}", Host::Internet.address());
-            text = text.replacen(SIDES[0].inner_router, &outside, 1);
+            let outside = format!("targets = {NAT_TARGETS:?}\nsource = \"{source}\"\n{NAT_PATIENCE}");
+            text = text.replacen(&format!("target = \"{}\"\n", SIDES[0].inner_router), &outside, 1);
         }
     }
     cluster::of_example(&text, settings.pace)

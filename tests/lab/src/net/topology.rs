@@ -19,6 +19,8 @@ use std::fmt;
 pub(super) const SITE_NET: &str = ON_PREMISES;
 /// The VPC's addresses.
 pub(super) const VPC_NET: &str = "172.16.0.0/16";
+/// The subnet of the witness.
+pub(super) const WITNESS_NET: &str = "172.16.5.0/24";
 /// The address of the EC2 endpoint. It belongs to none of the simulated networks.
 pub(super) const ENDPOINT_ADDRESS: &str = "192.0.2.254";
 /// The endpoint's port.

@@ -10,6 +10,7 @@ use futures::stream::FuturesUnordered;
 use socket2::SockRef;
 use std::convert::Infallible;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -23,7 +24,7 @@ const BACKLOG: u32 = 64;
 /// The time between two new connections, and between two messages of each end of an open one.
 const EVERY: Duration = Duration::from_millis(100);
 /// A new connection has failed if it has no answer after this time. TCP would repeat its first packet after a second, and hide the failure.
-const ANSWER_LIMIT: Duration = Duration::from_millis(950);
+pub(super) const ANSWER_LIMIT: Duration = Duration::from_millis(950);
 
 const BACKUP_FLOWS: usize = 8;
 const BACKUP_CHUNK_BYTES: usize = 16_384;
@@ -40,41 +41,47 @@ pub(super) fn tcp_socket(pids: &Pids, host: Host) -> anyhow::Result<TcpSocket> {
     Ok(socket)
 }
 
-/// A free port of the host in the data centre.
-fn listen(pids: &Pids) -> anyhow::Result<TcpListener> {
-    let socket = tcp_socket(pids, Host::OnPremises)?;
-    socket.bind(format!("{}:0", Host::OnPremises.address()).parse()?)?;
+/// A free port of a host.
+fn listen(pids: &Pids, host: Host) -> anyhow::Result<TcpListener> {
+    listen_at(pids, host, format!("{}:0", host.address()).parse()?)
+}
+
+pub(super) fn listen_at(pids: &Pids, host: Host, address: SocketAddr) -> anyhow::Result<TcpListener> {
+    let socket = tcp_socket(pids, host)?;
+    socket.bind(address)?;
     Ok(socket.listen(BACKLOG)?)
 }
 
-/// Connects this socket to the host in the data centre. Returns the near end and the far one.
-pub(super) async fn connect(pids: &Pids, near: TcpSocket) -> anyhow::Result<(TcpStream, TcpStream)> {
-    let listener = listen(pids)?;
+/// Connects this socket to a host. Returns the near end and the far one.
+pub(super) async fn connect(
+    pids: &Pids,
+    near: TcpSocket,
+    to: Host,
+) -> anyhow::Result<(TcpStream, TcpStream)> {
+    let listener = listen(pids, to)?;
     let (near, (far, _)) = tokio::try_join!(near.connect(listener.local_addr()?), listener.accept())?;
     Ok((near, far))
 }
 
 /// Opens connections until `end`, and asks one question in each. Returns for how long in all they failed.
 pub(super) async fn new_connections(pids: &Pids, from: Host, end: Instant) -> anyhow::Result<Duration> {
-    let listener = listen(pids)?;
+    let listener = listen(pids, Host::OnPremises)?;
     let server = listener.local_addr()?;
+    let mut serving = pin!(serve(&listener));
     let mut ticks = interval(EVERY);
     let mut questions = FuturesUnordered::new();
-    let mut answers = FuturesUnordered::new();
     let mut failed = Duration::ZERO;
 
     while Instant::now() < end || !questions.is_empty() {
         tokio::select! {
             _ = ticks.tick() => {
                 if Instant::now() < end {
-                    questions.push(timeout(ANSWER_LIMIT, ask(tcp_socket(pids, from)?, server)));
+                    questions.push(timeout(ANSWER_LIMIT, ask(tcp_socket(pids, from)?, server, &[0])));
                 }
             }
-            accepted = listener.accept() => answers.push(timeout(ANSWER_LIMIT, answer(accepted?.0))),
-            // The asking end notices if the answer has failed.
-            Some(_) = answers.next() => {}
+            Err(error) = &mut serving => return Err(error),
             Some(asked) = questions.next() => {
-                if !matches!(asked, Ok(Ok(_))) {
+                if !matches!(asked, Ok(Ok(()))) {
                     failed += EVERY;
                 }
             }
@@ -83,21 +90,40 @@ pub(super) async fn new_connections(pids: &Pids, from: Host, end: Instant) -> an
     Ok(failed)
 }
 
-async fn ask(socket: TcpSocket, server: SocketAddr) -> std::io::Result<u8> {
+/// Sends the question, and reads its echo.
+pub(super) async fn ask(socket: TcpSocket, server: SocketAddr, question: &[u8]) -> std::io::Result<()> {
     let mut stream = socket.connect(server).await?;
-    stream.write_u8(0).await?;
-    stream.read_u8().await
+    stream.write_all(question).await?;
+    stream.read_exact(&mut vec![0; question.len()]).await.map(drop)
 }
 
-async fn answer(mut stream: TcpStream) -> std::io::Result<()> {
-    let question = stream.read_u8().await?;
-    stream.write_u8(question).await
+/// Echoes what each connection sends.
+pub(super) async fn serve(listener: &TcpListener) -> anyhow::Result<Infallible> {
+    let mut answers = FuturesUnordered::new();
+    loop {
+        tokio::select! {
+            accepted = listener.accept() => answers.push(timeout(ANSWER_LIMIT, echo(accepted?.0))),
+            // The asking end notices if the answer has failed.
+            Some(_) = answers.next() => {}
+        }
+    }
+}
+
+async fn echo(mut stream: TcpStream) -> std::io::Result<u64> {
+    stream.set_nodelay(true)?;
+    let (mut read, mut write) = stream.split();
+    tokio::io::copy(&mut read, &mut write).await
 }
 
 /// Keeps one connection until `end`, in which both ends talk. Returns the longest time for which one of them heard nothing.
-pub(super) async fn open_connection(pids: &Pids, from: Host, end: Instant) -> anyhow::Result<Duration> {
+pub(super) async fn open_connection(
+    pids: &Pids,
+    from: Host,
+    to: Host,
+    end: Instant,
+) -> anyhow::Result<Duration> {
     let began = Instant::now();
-    let Ok(connected) = timeout_at(end, connect(pids, tcp_socket(pids, from)?)).await else {
+    let Ok(connected) = timeout_at(end, connect(pids, tcp_socket(pids, from)?, to)).await else {
         return Ok(end - began);
     };
 
@@ -142,7 +168,7 @@ pub(super) async fn backup(pids: &Pids, from: Host) -> anyhow::Result<Infallible
 }
 
 async fn backup_flow(pids: &Pids, from: Host) -> anyhow::Result<()> {
-    let (mut near, mut far) = connect(pids, tcp_socket(pids, from)?).await?;
+    let (mut near, mut far) = connect(pids, tcp_socket(pids, from)?, Host::OnPremises).await?;
     let mut data = tokio::io::BufReader::with_capacity(BACKUP_CHUNK_BYTES, tokio::io::repeat(0));
     let mut sink = tokio::io::sink();
     tokio::try_join!(tokio::io::copy_buf(&mut data, &mut near), tokio::io::copy(&mut far, &mut sink))?;
@@ -152,7 +178,9 @@ async fn backup_flow(pids: &Pids, from: Host) -> anyhow::Result<()> {
 /// Sends UDP at this rate, whatever arrives.
 pub(super) async fn stream(pids: &Pids, from: Host, kbit_per_second: u64) -> anyhow::Result<Infallible> {
     let near: SocketAddr = format!("{}:{DATAGRAM_PORT}", from.address()).parse()?;
-    let far: SocketAddr = format!("{}:{DATAGRAM_PORT}", Host::OnPremises.address()).parse()?;
+    // Each sender has a port of its own there.
+    let far: SocketAddr =
+        format!("{}:{}", Host::OnPremises.address(), DATAGRAM_PORT + from as u16).parse()?;
     let sender = socket_in(pids, from, near, far)?;
     // Nobody reads it. Without it, the host would answer that the port is closed.
     let _receiver = socket_in(pids, Host::OnPremises, far, near)?;

@@ -7,7 +7,7 @@ use super::links::Machines;
 use super::nat;
 use super::private_line;
 use super::shared_address;
-use super::topology::{Host, LINKS, VPC_NET};
+use super::topology::{Host, LINKS, SITE_NET, VPC_NET};
 use crate::world::{Destination, RouteTable, Target, World};
 use anyhow::Context;
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,6 +56,12 @@ pub(super) fn rules(world: &World) -> Vec<String> {
         lines.push(format!("rule add pref 120 iif {interface} blackhole"));
     }
     lines
+}
+
+/// The rule by which the subnet of one more host takes a table's route to the site.
+pub(super) fn association(host: Host, world: &World, table: &str) -> anyhow::Result<String> {
+    let number = world.tables.keys().position(|id| id == table).context("there is no such table")?;
+    Ok(format!("rule add pref 110 iif {host} to {SITE_NET} lookup {}", FIRST_TABLE + number))
 }
 
 /// The router's interface to the subnet that uses a table. It has the table's name.

@@ -66,7 +66,7 @@ const fn is_lost(packet: &Packet) -> bool {
     packet.arrived.is_none()
 }
 
-pub(super) fn millis(time: Duration) -> u64 {
+pub(in crate::net) fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 

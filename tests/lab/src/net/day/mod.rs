@@ -7,24 +7,14 @@ mod measured;
 mod policy;
 mod row;
 mod run;
+mod settings;
 mod setup;
 mod timeline;
 
+pub(super) use call::millis;
 pub use measured::{Column, Connections, Measured, Notice, OfSubnet, Severity};
 pub use row::Row;
 pub(super) use run::measure;
-pub(super) use timeline::LOOK_EVERY;
-
-use std::path::PathBuf;
-
-/// What a lab needs to know to play a row.
-#[derive(Debug, Clone)]
-pub(super) struct Day {
-    pub row: Row,
-    pub column: Column,
-    /// It renders the files of the routers.
-    pub arbiterctl: PathBuf,
-    /// Whether the routes of the policy name their subnets.
-    pub subnets: bool,
-    pub firewalls: bool,
-}
+pub(super) use settings::{Day, Extra};
+pub(super) use setup::prepare;
+pub(super) use timeline::{LOOK_EVERY, Timeline};

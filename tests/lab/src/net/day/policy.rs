@@ -1,21 +1,22 @@
 //! The policy that the stack writes with its default parameters, with forwarded probes, and with the lab's names and addresses. No time is shortened.
 
-use super::Day;
-use crate::net::topology::{SIDES, SITE_NET, Side, VPC_NET};
+use super::{Day, Extra};
+use crate::net::topology::{Host, SIDES, SITE_NET, Side, VPC_NET, WITNESS_NET};
 use crate::net::{bgp, cluster, detour, injection, scenarios};
 use crate::reference::{GATEWAYS, Gateway, Node};
 use crate::world::example_sections;
 
 impl Day {
     pub fn cluster_toml(&self) -> String {
-        let mut text = "version = 1\ncluster.name = \"lab\"\n".to_owned();
+        // The cluster starts before the site's routers, and would fail over to the one that is ready first.
+        let mut text = "version = 1\ncluster.name = \"lab\"\ncluster.mode = \"observe\"\n".to_owned();
         text += &cluster::nodes_toml(&Node::ALL);
         text += &example_sections(&["[[gateway]]", "[[path]]"]);
 
         for (own, other) in [(0, 1), (1, 0)] {
             text += &route(GATEWAYS[own], GATEWAYS[other]);
             if self.subnets {
-                text += &format!("subnets = [\"{}\"]\n", SIDES[own].private_net);
+                text += &format!("subnets = {:?}\n", self.subnets_of(own));
             }
             text += &probes(GATEWAYS[own], &SIDES[own]);
             text.extend(self.row.has_bfd().then(|| bfd(GATEWAYS[own], &SIDES[own])));
@@ -25,8 +26,19 @@ impl Day {
             );
         }
         text.extend(self.column.is_bgp().then_some(bgp::SECTION));
+        text.extend(self.has_route_probe().then(route_probe));
 
         text + injection::SECTION + detour::SECTION + &scenarios::section()
+    }
+
+    fn has_route_probe(&self) -> bool {
+        self.extra == Some(Extra::RouteProbe)
+    }
+
+    fn subnets_of(&self, side: usize) -> Vec<&'static str> {
+        let mut subnets = vec![SIDES[side].private_net];
+        subnets.extend((side == 0 && self.has_route_probe()).then_some(WITNESS_NET));
+        subnets
     }
 }
 
@@ -41,6 +53,12 @@ paths = ["{}", "{}"]
 "#,
         home.route, home.table, home.tunnel, other.tunnel
     )
+}
+
+fn route_probe() -> String {
+    let route = GATEWAYS[0].route;
+    let host = Host::OnPremises.address();
+    format!("\n[[probe]]\nname = \"whole-way\"\nroute = \"{route}\"\ntarget = \"{host}\"\n")
 }
 
 fn probes(gateway: Gateway, side: &Side) -> String {
@@ -126,13 +144,7 @@ mod tests {
             include_str!("../../../../../deploy/aws/cluster.toml.in"),
             include_str!("../../../../../deploy/aws/bfd.toml.in")
         );
-        let day = Day {
-            row: Row::Flood,
-            column: Column::Ours,
-            arbiterctl: "".into(),
-            subnets: true,
-            firewalls: false,
-        };
+        let day = Day::new(Row::Flood, Column::Ours, "".as_ref());
         let lab = day.cluster_toml();
 
         assert_eq!(probe_keys(&lab).len(), 8);

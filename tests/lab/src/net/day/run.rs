@@ -39,7 +39,7 @@ pub(in crate::net) async fn measure(
     day: &Day,
     say: &(dyn Fn(&str) + Sync),
 ) -> anyhow::Result<Measured> {
-    setup::prepare(lab, day, say).await?;
+    setup::prepare(lab, say).await?;
 
     let mark = lab.endpoint.calls().last_seq();
     let received_before = lab.endpoint.inbox().to(RECEIVER).len();
@@ -105,7 +105,7 @@ impl Run<'_> {
         let end = self.began + self.script.lasts;
         let (new_ones_fail, open_one_waits) = tokio::try_join!(
             traffic::new_connections(pids, from, end),
-            traffic::open_connection(pids, from, end)
+            traffic::open_connection(pids, from, Host::OnPremises, end)
         )?;
         Ok(Connections { new_ones_fail_ms: millis(new_ones_fail), open_one_waits_ms: millis(open_one_waits) })
     }

@@ -1,6 +1,6 @@
 //! Brings the site and the tool up, and waits until the day is an ordinary one.
 
-use super::{Column, Day};
+use super::{Column, Day, Extra};
 use crate::demo::snapshot::{Snapshot, Unmet, require};
 use crate::net::cluster::host_of;
 use crate::net::lab::Lab;
@@ -8,9 +8,12 @@ use crate::net::machine::Service;
 use crate::net::race::is_home;
 use crate::net::scenarios::NEW_CLUSTER;
 use crate::net::topology::{Host, SIDES};
-use crate::net::{bgp, ospf, routers};
+use crate::net::{bgp, ospf, routers, vpc};
 use crate::reference::{GATEWAYS, Node};
 use crate::waiting::{self, WaitLimits};
+use arbiter_core::health::Code;
+use arbiter_proto::v1::SetMode;
+use arbiter_proto::v1::operate_request::Operation;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -25,7 +28,9 @@ const OSPF_RESTS: Duration = Duration::from_secs(6);
 
 type Say<'a> = &'a (dyn Fn(&str) + Sync);
 
-pub(super) async fn prepare(lab: &Lab, day: &Day, say: Say<'_>) -> anyhow::Result<()> {
+/// Does nothing in a lab of another kind.
+pub(in crate::net) async fn prepare(lab: &Lab, say: Say<'_>) -> anyhow::Result<()> {
+    let Some(day) = &lab.settings.day else { return Ok(()) };
     start_site(lab, day).await?;
     if day.column == Column::Keepalived {
         start_keepalived(lab, say).await?;
@@ -39,11 +44,17 @@ pub(super) async fn prepare(lab: &Lab, day: &Day, say: Say<'_>) -> anyhow::Resul
     until(lab, "all traffic flows", say, |snapshot| {
         is_home(snapshot)?;
         if day.column.is_ours() {
-            check_cluster(snapshot)?;
+            check_cluster(day, snapshot)?;
         }
         Ok(lab.meter.check(|_| true)?)
     })
-    .await
+    .await?;
+
+    if day.column.is_ours() {
+        let act = Operation::SetMode(SetMode { observe: false });
+        lab.watch.operate(Node::Witness, act, "day-act".to_owned()).await.map_err(anyhow::Error::msg)?;
+    }
+    Ok(())
 }
 
 async fn start_site(lab: &Lab, day: &Day) -> anyhow::Result<()> {
@@ -56,9 +67,15 @@ async fn start_site(lab: &Lab, day: &Day) -> anyhow::Result<()> {
         return Ok(());
     }
 
+    if day.extra == Some(Extra::RouteProbe) {
+        let rule = vpc::association(Host::Witness, &lab.endpoint.world().snapshot(), GATEWAYS[0].table)?;
+        inner.machine(Host::Vpc)?.ip(&[rule]).await?;
+    }
+
     let core = inner.machine(Host::Core)?;
     if day.column.is_bgp() {
-        routers::start_bird(core, &lab.folder_of(Host::Core), &bgp::of_core(), None, lab.esp)?;
+        let config = bgp::of_core(day.extra == Some(Extra::LocalPreference));
+        routers::start_bird(core, &lab.folder_of(Host::Core), &config, None, lab.esp)?;
         ospf::give_priority(core, Service::Bird).await?;
     } else {
         ospf::start_core(core).await?;
@@ -104,10 +121,15 @@ async fn until_routers_are_ready(lab: &Lab, column: Column) -> anyhow::Result<()
     }
 }
 
-fn check_cluster(snapshot: &Snapshot) -> Result<(), Unmet> {
+fn check_cluster(day: &Day, snapshot: &Snapshot) -> Result<(), Unmet> {
     let leader = snapshot.check_healthy()?;
-    let is_new = snapshot.status(leader)?.alarms.iter().any(|alarm| alarm.code == NEW_CLUSTER);
-    require(!is_new, || "the new cluster waits before its first change".to_owned())
+    let status = snapshot.status(leader)?;
+    let is_new = status.alarms.iter().any(|alarm| alarm.code == NEW_CLUSTER);
+    require(!is_new, || "the new cluster waits before its first change".to_owned())?;
+
+    let is_measured = status.routes.iter().all(|route| route.packets().way_back_checked);
+    let has_fault = status.alarms.iter().any(|alarm| alarm.code == Code::PathAvoided.name());
+    require(!day.subnets || is_measured && !has_fault, || "the forwarded probes don't pass yet".to_owned())
 }
 
 async fn until(

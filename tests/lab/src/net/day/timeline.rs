@@ -17,8 +17,8 @@ use tokio::time::{Instant, interval};
 pub(in crate::net) const LOOK_EVERY: Duration = Duration::from_millis(250);
 const SECONDS_A_DAY: u64 = 86_400;
 
-/// The events of a row. They are few: each is a change, and a row lasts a minute.
-pub(super) struct Timeline {
+/// The events of a row. They are few: each is a change, and a lab lasts minutes.
+pub(in crate::net) struct Timeline {
     began: Instant,
     /// The logs of the hosts have the time of day.
     began_by_wall_clock: Duration,

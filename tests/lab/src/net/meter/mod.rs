@@ -82,7 +82,7 @@ type SharedLedger = Arc<Mutex<Ledger>>;
 #[derive(Debug)]
 pub(super) struct Meter {
     streams: BTreeMap<Direction, SharedLedger>,
-    _tasks: JoinSet<()>,
+    tasks: Mutex<JoinSet<()>>,
 }
 
 impl Meter {
@@ -107,7 +107,12 @@ impl Meter {
             tasks.spawn(receive(far_socket, there, None, packets));
             tasks.spawn(receive(near_socket, back, Some(both), packets));
         }
-        Ok(Self { streams, _tasks: tasks })
+        Ok(Self { streams, tasks: Mutex::new(tasks) })
+    }
+
+    /// Ends the streams, for a measurement with traffic of its own.
+    pub fn stop(&self) {
+        self.tasks.lock().unwrap_or_else(PoisonError::into_inner).abort_all();
     }
 
     /// The current time of the meter's clock: the start of a measurement.

@@ -434,7 +434,7 @@ fn check_cluster(lab: &Lab, snapshot: &Snapshot) -> Result<Node, Unmet> {
 }
 
 /// A fault during the trial of a planned move takes that move back. It then causes no failover, or a move where none is expected.
-pub(super) fn check_no_open_trial(snapshot: &Snapshot) -> Result<(), Unmet> {
+pub(in crate::net) fn check_no_open_trial(snapshot: &Snapshot) -> Result<(), Unmet> {
     let (_, status) = snapshot.leader_status()?;
     let mut trials = status.routes.iter().filter_map(|route| route.trial.as_ref());
     require(trials.all(|trial| trial.result() != TrialResult::Open), || "a move is on trial".to_owned())

@@ -30,7 +30,7 @@ pub(super) use planned::move_routes;
 use super::charon::Esp;
 use super::lab::Lab;
 use super::serve::Run;
-pub(super) use case_run::{CaseRun, NEW_CLUSTER};
+pub(super) use case_run::{CaseRun, NEW_CLUSTER, check_no_open_trial};
 use outcome::CaseOutcome;
 use tokio::time::Instant;
 

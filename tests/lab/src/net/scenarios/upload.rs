@@ -27,7 +27,7 @@ impl Upload {
     pub async fn connect(pids: &Pids) -> anyhow::Result<Self> {
         let near = traffic::tcp_socket(pids, Host::Private1)?;
         near.set_send_buffer_size(BUFFER_BYTES)?;
-        let connected = timeout(CONNECT_LIMIT, traffic::connect(pids, near)).await;
+        let connected = timeout(CONNECT_LIMIT, traffic::connect(pids, near, Host::OnPremises)).await;
         let (sender, receiver) = connected.context("TCP does not connect")??;
         Ok(Self { sender, receiver })
     }
