@@ -15,12 +15,12 @@ pub fn assess(
     evidence: &Evidence,
     now: LogMs,
 ) {
-    let mut all = forwarded_probes::assess(&state.policy, evidence, paths);
+    let mut all = forwarded_probes::assess(state, evidence, paths);
     if state.has_trials() {
         link_pings::add(&mut all, state, evidence, paths);
         route_probes::add(&mut all, state, evidence, paths, now);
         connections::add(&mut all, state, evidence, paths, now);
-        silent_site::add(&mut all, &state.policy);
+        silent_site::add(&mut all, state);
     }
 
     for (path, judgement) in paths {

@@ -6,18 +6,24 @@ use crate::forwarded::{Measurement, Outcome, Packets, ProbeKey, Reach, Role, Tar
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route};
+use crate::state::ClusterState;
 use crate::verdict::route::{SITE_FOLLOWS_MS, is_forwarded};
-use crate::verdict::{Freshness, Judgement, freshness};
+use crate::verdict::{Freshness, Judgement, STARTS_WITHIN_MS, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-pub(super) fn assess(policy: &Policy, evidence: &Evidence, paths: &BTreeMap<PathId, Judgement>) -> ByPath {
+pub(super) fn assess(
+    state: &ClusterState,
+    evidence: &Evidence,
+    paths: &BTreeMap<PathId, Judgement>,
+) -> ByPath {
+    let policy = &*state.policy;
     if policy.forwarded_probes.is_none() {
         return ByPath::new();
     }
 
     let targets = Targets::of(policy);
-    let assessor = Assessor::new(policy, evidence, paths);
+    let assessor = Assessor::new(state, evidence, paths);
 
     let mut all = ByPath::new();
     for (id, keys) in &targets.of_routes {
@@ -39,6 +45,7 @@ pub(super) fn assess(policy: &Policy, evidence: &Evidence, paths: &BTreeMap<Path
 }
 
 struct Assessor<'a> {
+    state: &'a ClusterState,
     policy: &'a Policy,
     evidence: &'a Evidence,
     paths: &'a BTreeMap<PathId, Judgement>,
@@ -47,7 +54,8 @@ struct Assessor<'a> {
 }
 
 impl<'a> Assessor<'a> {
-    fn new(policy: &'a Policy, evidence: &'a Evidence, paths: &'a BTreeMap<PathId, Judgement>) -> Self {
+    fn new(state: &'a ClusterState, evidence: &'a Evidence, paths: &'a BTreeMap<PathId, Judgement>) -> Self {
+        let policy = &*state.policy;
         let mut measured = BTreeMap::new();
         for (node, facts) in
             evidence.nodes.iter().filter(|(node, _)| freshness(policy, evidence, **node) == Freshness::Fresh)
@@ -59,7 +67,7 @@ impl<'a> Assessor<'a> {
                 .filter(|result| policy.node_of_path(&result.key.path) == Some(*node));
             measured.extend(own.map(|result| (&result.key, result)));
         }
-        Self { policy, evidence, paths, measured }
+        Self { state, policy, evidence, paths, measured }
     }
 
     /// `keys`: the probes of the route on all its paths.
@@ -96,7 +104,8 @@ impl<'a> Assessor<'a> {
     fn of_probe(&self, route: &Route, result: &Measurement, best: Reach) -> Assessment {
         let Measurement { key, outcome, .. } = result;
         let is_host = self.policy.is_probed_host(key.target);
-        let is_in_use = outcome.role == Role::InUse;
+        let role = self.role(route, result);
+        let is_in_use = role == Role::InUse;
         let source = Source::ForwardedProbe { source: key.source, target: key.target };
         let fails = |loss, place| {
             Assessment::Fails(Fault { loss, place, source, path: key.path.clone(), for_ms: result.for_ms })
@@ -116,7 +125,8 @@ impl<'a> Assessor<'a> {
             return passes(Some(other.clone()));
         }
 
-        let expected = match outcome.role {
+        let expected = match role {
+            Role::Converging => Packets::NONE,
             Role::InUse if is_host => best.delivered,
             Role::Standby if !self.was_steady_before(route, result) => Packets::NONE,
             _ => outcome.expected,
@@ -130,6 +140,17 @@ impl<'a> Assessor<'a> {
             None if is_host && is_in_use => silent(None),
             None => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
         }
+    }
+
+    /// A gateway assumes that a call without an answer has moved the route. That counts only when a read has confirmed it.
+    fn role(&self, route: &Route, result: &Measurement) -> Role {
+        let read = self.evidence.routes.get(&route.id).and_then(|read| read.target.as_ref());
+        let is_in_doubt = self.state.assignments.get(&route.id).is_some_and(|assignment| {
+            assignment.path == result.key.path
+                && !assignment.is_acknowledged()
+                && read != Some(&assignment.target)
+        });
+        if is_in_doubt { Role::Converging } else { result.outcome.role }
     }
 
     /// The path whose gateway has delivered a reply since the last attempt began.
@@ -189,7 +210,10 @@ impl<'a> Assessor<'a> {
     /// Whether the node of the home path is silent, and a living host answers the route's subnets through no other one. Nobody can tell
     /// its router, unless another gateway does so by BGP.
     fn keeps_return_traffic(&self, route: &Route, home: &PathId, keys: &BTreeSet<ProbeKey>) -> bool {
-        if self.heard_gateway(home).is_some() || self.policy.bgp_session(home).is_some() {
+        // A node that has just returned can't tell yet, and will in a moment.
+        let has_started =
+            self.heard_gateway(home).is_some_and(|facts| facts.heard_for_ms >= STARTS_WITHIN_MS);
+        if has_started || self.policy.bgp_session(home).is_some() {
             return false;
         }
 

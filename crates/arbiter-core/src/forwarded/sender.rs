@@ -75,10 +75,8 @@ impl Sender {
 
         let mut in_use = BTreeSet::new();
         for (route, keys) in &self.targets.of_routes {
-            let arrived = state.assignments.get(route).filter(|assignment| assignment.is_acknowledged());
-            in_use.extend(
-                keys.iter().filter(|key| arrived.is_some_and(|assignment| assignment.path == key.path)),
-            );
+            let used = place(state, route);
+            in_use.extend(keys.iter().filter(|key| used == Some(&key.path)));
         }
 
         for (path, tunnel) in &mut self.tunnels {
@@ -183,12 +181,13 @@ fn is_reference(status: &ProbeStatus) -> bool {
 type Placement = BTreeMap<RouteId, Option<PathId>>;
 
 fn placement(state: &ClusterState, path: &PathId) -> Placement {
-    let place = |route: &RouteId| {
-        let arrived = state.assignments.get(route).filter(|assignment| assignment.is_acknowledged());
-        arrived.map(|assignment| assignment.path.clone())
-    };
     let routes = state.policy.routes.iter().filter(|route| route.paths.contains(path));
-    routes.map(|route| (route.id.clone(), place(&route.id))).collect()
+    routes.map(|route| (route.id.clone(), place(state, &route.id).cloned())).collect()
+}
+
+fn place<'a>(state: &'a ClusterState, route: &RouteId) -> Option<&'a PathId> {
+    let assignment = state.assignments.get(route)?;
+    assignment.may_have_arrived(state.tenure.epoch).then_some(&assignment.path)
 }
 
 #[derive(Debug, Default)]

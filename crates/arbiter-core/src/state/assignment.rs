@@ -71,6 +71,15 @@ impl Assignment {
         self.own.back().is_none_or(|own| own.outcome == Some(Outcome::Done))
     }
 
+    /// Whether its newest call is over, and has not failed. One that has ended without an answer is repeated only if it had no effect.
+    pub(crate) fn may_have_arrived(&self, epoch: Epoch) -> bool {
+        self.own.back().is_none_or(|own| match own.outcome {
+            None => own.id.epoch < epoch,
+            Some(Outcome::Done | Outcome::NoAnswer { .. }) => true,
+            Some(_) => false,
+        })
+    }
+
     /// Where a leader has last seen the route, if no call has succeeded since.
     pub(crate) fn seen_before_vain_calls(&self) -> Option<&Target> {
         let mut in_vain = self.own.iter().rev().take_while(|own| own.outcome != Some(Outcome::Done));
