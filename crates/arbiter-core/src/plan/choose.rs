@@ -274,13 +274,8 @@ impl<'a> Chooser<'a> {
             self.plan.assessment(&self.route.id, &to.path.id).is_some_and(Assessment::reaches_host)
         };
 
-        // A path that was left for lost replies may lose them again as soon as it is used. So one outage tries it at most once.
-        let Situation { state, now, .. } = *self.situation;
-        let has_worked_here =
-            fault.began_after_arrival(now.since_ms(state.assignments.get(&self.route.id)?.called()));
-        let has_nothing_to_lose =
-            fault.loss == Loss::Everything && (fault.place == Place::Outbound || has_worked_here);
-        let worth_a_try = || self.best(|to| is_better(to) && (!to.avoided || has_nothing_to_lose));
+        let may_try_held_path = self.may_try_held_path(fault);
+        let worth_a_try = || self.best(|to| is_better(to) && (!to.avoided || may_try_held_path));
 
         let Some(to) = self.best(|to| is_better(to) && is_proved(to)).or_else(worth_a_try) else {
             why.push(format!("{fault}, but no other path is known to be better"));
@@ -288,6 +283,21 @@ impl<'a> Chooser<'a> {
         };
         let reasons = std::iter::once(fault.to_string()).chain(says(to)).collect();
         Some(Choice::Move { to: to.path.id.clone(), cause, reasons })
+    }
+
+    /// A path that was left for lost replies may lose them again as soon as it is used. So a route tries it only if it has nothing to lose,
+    /// or can come back: dropped requests make no black hole. Unless both are so, it tries once in each outage.
+    fn may_try_held_path(&self, fault: &Fault) -> bool {
+        let Situation { state, now, .. } = *self.situation;
+        let assignment = state.assignments.get(&self.route.id);
+        let is_first_try =
+            assignment.is_some_and(|assignment| fault.began_after_arrival(now.since_ms(assignment.called())));
+
+        match (fault.loss, fault.place) {
+            (Loss::Everything, Place::Outbound) => true,
+            (Loss::Everything, _) | (_, Place::Outbound) => is_first_try,
+            _ => false,
+        }
     }
 
     /// The gateway may drop only the pings. Then a move must not part the packets from their return traffic.
