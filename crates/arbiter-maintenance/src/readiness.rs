@@ -32,7 +32,7 @@ pub fn is_stopped_anyway(snapshot: &Snapshot, route: &Route) -> bool {
     }
 
     let used = state.assignments.get(&route.id).and_then(|assignment| plan.paths.get(&assignment.path));
-    if let Some(Assessment::Unmeasured(Gap::HostSilent { .. })) =
+    if let Some(Assessment::Unmeasured(Gap::HostSilent { .. } | Gap::NoReply { is_in_use: true })) =
         used.and_then(|path| path.assessed.routes.get(&route.id))
     {
         return true;

@@ -59,6 +59,14 @@ impl<'a> Observed<'a> {
         self.drops_requests(route, path) || self.measurements_for(route, path).into_iter().any(lacks_replies)
     }
 
+    /// Whether a probe of the route has had no reply through this path within this time.
+    pub fn lacks_proof(&self, route: &Route, path: &PathId, within_ms: u64) -> bool {
+        self.measurements_for(route, path).into_iter().any(|result| {
+            let outcome = result.outcome;
+            outcome.role != Role::InUse || outcome.reach.delivered.is_empty() || result.age_ms >= within_ms
+        })
+    }
+
     /// Whether the gateway of `old` delivers the replies to probes that take `new`.
     pub fn relays_replies(&self, old: &PathId, new: &PathId) -> bool {
         let facts = self.policy.node_of_path(old).and_then(|node| self.evidence.nodes.get(&node));

@@ -10,7 +10,7 @@ use crate::state::{Assignment, Trial};
 use crate::time::LogMs;
 use std::collections::BTreeSet;
 
-/// For how long a probe must be lost before a move is taken back, and before a rescue.
+/// For how long a probe must be lost before a move is taken back, and before a rescue. A trial waits at least as long for a proof.
 const ENDS_TRIAL_MS: u64 = 2_000;
 const BEGINS_RESCUE_MS: u64 = 5_000;
 
@@ -53,7 +53,9 @@ impl<'a> Observed<'a> {
     }
 
     pub fn loses_packets(&self, route: &Route, trial: &Trial) -> bool {
+        let moved_ms = self.state.log_now().since_ms(trial.began_at);
         self.loses_forwarded_probes(route, &trial.to)
+            || moved_ms >= BEGINS_RESCUE_MS && self.lacks_proof(route, &trial.to, moved_ms)
             || self.relays_replies(&trial.from, &trial.to)
             || self.loses_connections(trial)
     }

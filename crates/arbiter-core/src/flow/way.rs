@@ -173,6 +173,11 @@ impl<'a> Ways<'a> {
             Assessment::Unmeasured(Gap::HostSilent { host, for_ms: Some(_) }) => {
                 Some(Traffic::new(Flow::Unknown, format!("{host} no longer answers its forwarded probes")))
             }
+            Assessment::Unmeasured(Gap::NoReply { is_in_use: true }) => {
+                let evidence =
+                    "its forwarded probes get no reply, unless through a gateway that can't report it";
+                Some(Traffic::new(Flow::Unknown, evidence.to_owned()))
+            }
             // One relayed reply does not show that all kinds pass.
             Assessment::Passes(Proof { returns_through: Some(other), .. }) => {
                 let fault = self.assessment(route, other)?.fault()?;

@@ -28,6 +28,8 @@ pub(super) enum Finding {
     Unverified,
     Verified,
     Open,
+    /// Open, and failed if it stays so: evidence that should show the traffic does not.
+    Unproved,
     Failed(String),
 }
 
@@ -52,6 +54,10 @@ struct Case<'a> {
 impl Case<'_> {
     fn awaits_attempts(&self) -> bool {
         self.arrived_ms < Some(FIRST_RESULTS_MS)
+    }
+
+    fn has_verified_connections(&self) -> bool {
+        self.connections.iter().any(|connections| connections.are_verified)
     }
 
     /// Whether nothing speaks for a planned move, although the users have had their time. Then one silent server is enough.
@@ -131,13 +137,21 @@ impl<'a> Judge<'a> {
     /// `None` if they can't tell. Then the other evidence decides.
     fn by_forwarded_probes(&self, case: &Case<'_>) -> Option<Finding> {
         match self.plan.assessment(&case.route.id, &case.trial.to)? {
-            Assessment::Unmeasured(Gap::NoResult | Gap::NoReply { is_in_use: true }) => None,
+            Assessment::Unmeasured(Gap::NoResult) => None,
             Assessment::Unmeasured(Gap::HostSilent { host, for_ms }) => {
                 let moved_ms = self.situation.now.since_ms(case.trial.began_at);
                 ((*for_ms)? < moved_ms)
                     .then(|| Finding::Failed(format!("{host} has not answered since the move")))
             }
+            Assessment::Unmeasured(Gap::NoReply { is_in_use: true }) if case.has_verified_connections() => {
+                Some(Finding::Verified)
+            }
             _ if self.proof(case).is_some() => Some(Finding::Verified),
+            Assessment::Unmeasured(Gap::NoReply { .. }) | Assessment::Passes(_)
+                if !case.trial.is_rescue() && self.fails_by_silence(case) =>
+            {
+                Some(Finding::Unproved)
+            }
             _ => Some(Finding::Open),
         }
     }
@@ -316,7 +330,7 @@ impl<'a> Judge<'a> {
 
     fn without_probes(&self, case: &Case<'_>) -> Finding {
         let silent = case.connections.iter().find_map(|connections| connections.silent.first());
-        let of_users = if case.connections.iter().any(|connections| connections.are_verified) {
+        let of_users = if case.has_verified_connections() {
             Finding::Verified
         } else if let Some(pair) = silent.filter(|_| case.has_no_replies()) {
             Finding::Failed(Failure::Unanswered(*pair).to_string())

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  a planned move ─► open ─┬─ its traffic flows after the move ──► verified
-//!                          ├─ its traffic has stopped ──► back; rolled back, and the path is held down
+//!                          ├─ its traffic has stopped, or its probes don't pass ──► back; rolled back, and the path is held down
 //!                          └─ nothing can tell ───► unverified
 //! ```
 
@@ -56,7 +56,14 @@ impl<'a> Judged<'a> {
         let assignment = judge.situation.state.assignments.get(&route.id)?;
         let trial = assignment.open_trial()?;
         let is_overdue = judge.since_all_arrived_ms(route, assignment, trial) >= Some(PATIENCE_MS);
-        Some(Self { route, trial, finding: judge.finding(route, assignment, trial), is_overdue })
+
+        let finding = match judge.finding(route, assignment, trial) {
+            Finding::Unproved if is_overdue => {
+                Finding::Failed(format!("its forwarded probes have not passed {} since the move", trial.to))
+            }
+            finding => finding,
+        };
+        Some(Self { route, trial, finding, is_overdue })
     }
 }
 
@@ -96,7 +103,9 @@ fn decide(judge: &Judge<'_>, judged: Judged<'_>, trials: &mut Trials) {
         Finding::Failed(why) if judge.plan.is_usable(judge.situation.state, route, &trial.from) => {
             trials.ways_back.insert(route.id.clone(), way_back(&trial.from, why));
         }
-        Finding::Open | Finding::Failed(_) => trials.results.extend(is_overdue.then(|| keep(false))),
+        Finding::Open | Finding::Unproved | Finding::Failed(_) => {
+            trials.results.extend(is_overdue.then(|| keep(false)));
+        }
     }
 }
 

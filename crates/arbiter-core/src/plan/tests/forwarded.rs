@@ -1,12 +1,12 @@
 //! Forwarded probes, from the senders of both gateways to the moves that the log accepts.
 
 use super::trials::{acts, answered, drain, result};
-use crate::command::{Cause, Operation, TrialResult};
+use crate::command::{Cause, Operation, Outcome, TrialResult};
 use crate::connections::{Lost, Pair, Record};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{Cluster, a_route, policy_with, route, speak_bgp, tunnel};
-use crate::forwarded::{Due, Packet, Sender, Sighting, Stage, TICK_MS};
+use crate::fixture::{Cluster, a_route, eni, policy_with, route, speak_bgp, tunnel};
+use crate::forwarded::{Due, Facts, Packet, Sender, Sighting, Stage, TICK_MS};
 use crate::health::Code;
 use crate::ids::NodeId;
 use crate::policy::{ForwardedProbes, Policy, Probe, ProbeKind};
@@ -55,6 +55,7 @@ struct Network {
     /// The gateway through which the host always answers. Otherwise it follows the routes.
     preferred: Option<u64>,
     has_firewalls: bool,
+    silent_node: Option<u64>,
 }
 
 impl Network {
@@ -80,6 +81,7 @@ impl Network {
             is_congested: false,
             preferred: None,
             has_firewalls: true,
+            silent_node: None,
         };
 
         assert_eq!(network.run(STEADY_MS, |_| false), []);
@@ -90,16 +92,24 @@ impl Network {
     fn run(&mut self, for_ms: u64, drops: impl Fn(&Hop) -> bool) -> Vec<Cause> {
         let mut causes = Vec::new();
         for _ in 0..for_ms / TICK_MS {
-            self.now = self.now.plus_ms(TICK_MS);
-            self.cluster.after(TICK_MS);
-            self.own_pings[0] += 10;
-            self.own_pings[1] += if self.loses_own_pings { 1 } else { 10 };
-
-            self.tick(1, &drops);
-            self.tick(2, &drops);
-            causes.extend(acts(&mut self.cluster, |cluster| evidence(cluster, &self.senders, self.now)));
+            self.measure(&drops);
+            causes.extend(acts(&mut self.cluster, |cluster| {
+                let seen = evidence(cluster, &self.senders, self.now);
+                self.silent_node.iter().fold(seen, |seen, node| seen.silent(*node, SHOWN_MS))
+            }));
         }
         causes
+    }
+
+    /// One tick passes.
+    fn measure(&mut self, drops: &impl Fn(&Hop) -> bool) {
+        self.now = self.now.plus_ms(TICK_MS);
+        self.cluster.after(TICK_MS);
+        self.own_pings[0] += 10;
+        self.own_pings[1] += if self.loses_own_pings { 1 } else { 10 };
+
+        self.tick(1, drops);
+        self.tick(2, drops);
     }
 
     fn sender(&mut self, gateway: u64) -> &mut Sender {
@@ -256,6 +266,54 @@ fn a_node_that_stalls_during_a_trial_does_not_end_it_as_unverified() {
 }
 
 #[test]
+fn a_move_that_its_probes_do_not_prove_is_rolled_back() {
+    for is_congested in [true, false] {
+        let mut network = Network { is_congested, ..Network::steady() };
+        // On a full line, lost SYNs are no fault. Nor are lost replies while the other gateway can't report them.
+        let loses = |hop: &Hop| {
+            let is_hit = hop.packet == Packet::Syn || !is_congested;
+            hop.gateway == 2 && hop.route != 2 && hop.stage == Stage::Returned && hop.is_for_host && is_hit
+        };
+        network.cluster.told(drain());
+        assert_eq!(network.run(500, loses), [Cause::Drain; 2]);
+
+        network.silent_node = (!is_congested).then_some(1);
+        assert_eq!(network.run(30_000, loses), [Cause::TakenBack; 2], "congested: {is_congested}");
+    }
+}
+
+#[test]
+fn a_call_without_an_answer_is_measured_where_the_route_is_seen() {
+    for (has_moved, expected) in [(true, Some(TrialResult::Verified)), (false, None)] {
+        let mut network = Network::steady();
+        network.cluster.told(drain());
+        network.run(TICK_MS, |_| false);
+        for assignment in network.cluster.state.assignments.values_mut() {
+            assignment
+                .own
+                .iter_mut()
+                .for_each(|own| own.outcome = Some(Outcome::NoAnswer { message: String::new() }));
+        }
+
+        let drops =
+            |hop: &Hop| !has_moved && hop.gateway == 2 && hop.route != 2 && hop.stage == Stage::Returned;
+        for _ in 0..SHOWN_MS / TICK_MS {
+            network.measure(&drops);
+        }
+        let mut seen = evidence(&network.cluster, &network.senders, network.now);
+        if !has_moved {
+            seen.routes.values_mut().for_each(|read| read.target = Some(eni(1)));
+        }
+
+        assert_eq!(network.cluster.plan(&seen).paths[&tunnel(2)].assessed.fault(), None);
+        if has_moved {
+            network.run(TICK_MS, |_| false);
+        }
+        assert_eq!(result(&network.cluster, 1), expected);
+    }
+}
+
+#[test]
 fn a_host_that_dies_and_returns_at_any_moment_moves_nothing() {
     proves("forwarded.needs-a-difference");
     let mut network = Network::steady();
@@ -296,6 +354,32 @@ fn a_silent_host_and_silent_servers_are_a_fault_of_the_only_path_in_use() {
             seen
         });
         assert_eq!(causes, Vec::from_iter(expected));
+    }
+}
+
+#[test]
+fn a_site_that_fails_moves_no_route_whichever_path_shows_it_first() {
+    let mut network = Network::steady();
+    let before = evidence(&network.cluster, &network.senders, network.now).node(2).forwarded_probes.clone();
+    assert_eq!(network.run(SHOWN_MS, |hop| hop.is_for_host && hop.stage == Stage::Returned), []);
+
+    let mut seen = evidence(&network.cluster, &network.senders, network.now);
+    seen.node(2).forwarded_probes = before;
+    seen.node(2).forwarded_probes.measured.iter_mut().for_each(|result| result.age_ms += SHOWN_MS);
+    lose_connections(&mut seen);
+    assert_eq!(network.cluster.action_for(1, &seen), None);
+}
+
+#[test]
+fn a_route_whose_gateway_drops_some_requests_tries_a_held_path_once() {
+    let drops_large = |hop: &Hop| hop.gateway == 1 && hop.route == 1 && FAULTS[2].1(hop);
+    for (is_held_in_vain, moves, end) in [(true, 1, 2), (false, 2, 1)] {
+        let mut network = Network::steady();
+        network.cluster.state.note_black_hole(&tunnel(2));
+
+        let drops = |hop: &Hop| drops_large(hop) || !is_held_in_vain && hop.gateway == 2 && FAULTS[6].1(hop);
+        assert_eq!(network.run(5 * STEADY_MS, drops), vec![Cause::Failover; moves]);
+        assert_eq!(network.cluster.path_of(1), tunnel(end));
     }
 }
 
@@ -398,6 +482,22 @@ fn a_route_stays_with_a_silent_node_only_while_a_living_host_answers_through_it(
 
         let silent = evidence(&network.cluster, &network.senders, network.now).silent(1, 2 * STEADY_MS);
         assert_eq!(network.cluster.action_for(1, &silent), expected, "{preferred:?}, {is_dead}");
+    }
+}
+
+#[test]
+fn nor_does_it_leave_in_the_moment_in_which_that_node_returns() {
+    let network = Network::steady();
+    for (heard_for_ms, expected) in [(10, None), (SHOWN_MS, Some((tunnel(2), Cause::UnknownGrace)))] {
+        let mut seen = evidence(&network.cluster, &network.senders, network.now);
+        let returned = seen.node(1);
+        returned.heard_for_ms = heard_for_ms;
+        returned.forwarded_probes = Facts::default();
+        for probe in returned.probes.values_mut() {
+            probe.state = Verdict::Unknown;
+            probe.not_up_ms = Some(2 * STEADY_MS);
+        }
+        assert_eq!(network.cluster.action_for(1, &seen), expected);
     }
 }
 
