@@ -8,6 +8,10 @@ const VERIFIED_MIN_PERCENT: usize = 95;
 const NOTICED_MAX_MS: u64 = 10_000;
 const COST_MAX_PERCENT: f64 = 5.0;
 
+const BAD_DRAINS: &str = "Drains onto a path that has just begun to drop one subnet, its replies, SYNs, large packets or one port, or to lack a return route";
+const HIDDEN_FAULTS: &str =
+    "Drains onto a faulty router, while the lines are full or the drained gateway's node dies";
+
 /// A row of the table.
 #[derive(Debug, Serialize)]
 pub(super) struct Finding {
@@ -21,6 +25,7 @@ pub(super) fn of(cases: &[&Observed]) -> Vec<Finding> {
     let mut all_endings = Vec::new();
     let mut all_connections = Tally::default();
     let mut all_drains = Vec::new();
+    let mut hidden = Vec::new();
     let mut outages = Vec::new();
     let mut single = Vec::new();
 
@@ -32,7 +37,11 @@ pub(super) fn of(cases: &[&Observed]) -> Vec<Finding> {
                 all_connections.failed += connections.failed;
             }
             Observed::Drains { ref drains } => all_drains.extend(drains),
+            Observed::HiddenFault(drain) => hidden.push(drain),
             Observed::Outage(outage) => outages.push(outage),
+            Observed::SiteOutage { moves, failed_after_ms } => {
+                single.push(site_outage(moves, failed_after_ms))
+            }
             Observed::LocalPreference { ending, connections } => {
                 single.push(local_preference(ending, connections))
             }
@@ -46,7 +55,12 @@ pub(super) fn of(cases: &[&Observed]) -> Vec<Finding> {
         }
     }
 
-    let sums = [healthy_moves(&all_endings, all_connections), bad_drains(&all_drains), faults(&outages)];
+    let sums = [
+        healthy_moves(&all_endings, all_connections),
+        bad_drains(BAD_DRAINS, &all_drains),
+        bad_drains(HIDDEN_FAULTS, &hidden),
+        faults(&outages),
+    ];
     sums.into_iter().flatten().chain(single).collect()
 }
 
@@ -97,22 +111,26 @@ fn healthy_moves(endings: &[Ending], connections: Tally) -> Option<Finding> {
     })
 }
 
-fn bad_drains(drains: &[BadDrain]) -> Option<Finding> {
+fn bad_drains(input: &'static str, drains: &[BadDrain]) -> Option<Finding> {
     let longest_ms = drains.iter().map(|drain| drain.failed_for_ms).max()?;
     let endings: Vec<_> = drains.iter().map(|drain| drain.ending).collect();
     let detectable: Vec<_> =
         drains.iter().filter(|drain| drain.was_detectable).map(|drain| drain.ending).collect();
 
+    let mut happened = format!(
+        "{}: {}. Connections failed for at most {}",
+        counted(drains.len(), "drain"),
+        counts(&endings),
+        seconds(longest_ms)
+    );
+    if !detectable.is_empty() {
+        happened += &format!(". Where a probe could tell: {}", counts(&detectable));
+    }
+
     let are_undone = count(&endings, Ending::Refused) + count(&endings, Ending::RolledBack) == drains.len();
     Some(Finding {
-        input: "Drains onto a path that has just begun to drop one subnet, its replies, SYNs, large packets or one port, or to lack a return route",
-        happened: format!(
-            "{}: {}. Connections failed for at most {}. Where a probe could tell: {}",
-            counted(drains.len(), "drain"),
-            counts(&endings),
-            seconds(longest_ms),
-            if detectable.is_empty() { "nowhere".to_owned() } else { counts(&detectable) }
-        ),
+        input,
+        happened,
         to_reach: "none kept; refused where a probe can tell",
         is_reached: are_undone && count(&detectable, Ending::Refused) == detectable.len(),
     })
@@ -134,7 +152,7 @@ fn faults(outages: &[Outage]) -> Option<Finding> {
     let [alerted, left] = [alerted_ms, left_ms]
         .map(|ms| ms.map_or("not always".to_owned(), |ms| format!("within {}", seconds(ms))));
     Some(Finding {
-        input: "The same faults on the path in use, except the port. Docker's forward chain; a router without its LAN",
+        input: "The path in use drops one subnet, its replies, SYNs, large packets or everything. Or its router lacks a return route or its LAN",
         happened: format!(
             "{}: alerted {alerted}, left {left}. Connections failed for at most {}. `report` counts {}",
             counted(outages.len(), "fault"),
@@ -144,6 +162,19 @@ fn faults(outages: &[Outage]) -> Option<Finding> {
         to_reach: "alerted, and left, within 10 s; all counted",
         is_reached: is_in_time && reported == outages.len(),
     })
+}
+
+fn site_outage(moves: usize, failed_after_ms: u64) -> Finding {
+    Finding {
+        input: "The whole site fails for 8 s",
+        happened: format!(
+            "{}; connections failed for {} longer",
+            counted(moves, "move"),
+            seconds(failed_after_ms)
+        ),
+        to_reach: "as static routes",
+        is_reached: moves == 0 && failed_after_ms == 0,
+    }
 }
 
 fn local_preference(ending: Ending, connections: Tally) -> Finding {
@@ -234,6 +265,8 @@ mod tests {
             (local_preference(RolledBack, WORK), local_preference(RolledBack, ONE_FAILS)),
             (bad_return(3, 0, true), bad_return(3, 1, true)),
             (bad_return(3, 0, true), bad_return(3, 0, false)),
+            (site_outage(0, 0), site_outage(1, 0)),
+            (site_outage(0, 0), site_outage(0, 300)),
             (nat(0, WORK), nat(1, WORK)),
             (nat(0, WORK), nat(0, ONE_FAILS)),
             (throughput(200.0, 5.0, 1.0), throughput(200.0, 5.1, 1.0)),

@@ -70,6 +70,10 @@ pub(super) enum FaultName {
     DropsWitness,
     /// An on-premises router can't reach private-1, and still announces it
     ReturnRouteLost,
+    /// An on-premises router drops the SYNs of private-1
+    RouterDropsSyns,
+    /// The core router forwards nothing; both tunnels stay up
+    SiteDown,
     /// `arbiterd` on a gateway is killed; the gateway still forwards
     ArbiterdKilled,
     /// Both tunnels lose random packets, in each direction
@@ -97,13 +101,14 @@ impl FaultName {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
     }
 
-    /// What a gateway with this fault does not forward, as a match of nftables. The empty one matches everything.
+    /// What a host with this fault does not forward, as a match of nftables. The empty one matches everything.
     fn dropped(self) -> String {
         let subnet = SIDES[0].private_net;
         match self {
             Self::DropsSubnet => format!("ip saddr {subnet}"),
             Self::DropsReplies => format!("ip daddr {subnet}"),
             Self::DropsSyns => "tcp flags & (syn | ack) == syn".to_owned(),
+            Self::RouterDropsSyns => format!("ip saddr {subnet} {}", Self::DropsSyns.dropped()),
             Self::DropsLarge => format!("ip length > {BLACK_HOLE_BYTES}"),
             Self::DropsPort => format!("tcp dport {USERS_PORT}"),
             Self::DropsWitness => format!("ip saddr {}", Host::Witness.address()),
@@ -216,6 +221,8 @@ impl Lab {
             | FaultName::DropsLarge
             | FaultName::DropsPort
             | FaultName::DropsWitness => inner.drop_at(side.gateway, "drops", &Rules::forwarded(name)).await,
+            FaultName::RouterDropsSyns => inner.drop_at(side.router, "drops", &Rules::forwarded(name)).await,
+            FaultName::SiteDown => inner.drop_at(Host::Core, "drops", &Rules::forwarded(name)).await,
             FaultName::ReturnRouteLost => inner.drop_at(side.router, "no_return", &Rules::to_subnet()).await,
             FaultName::ArbiterdKilled => inner.machine(side.gateway)?.kill(Service::Arbiterd).await,
             FaultName::Loss => inner.drop_at(Host::Internet, "loss", &Rules::of_both_tunnels(&chance)).await,

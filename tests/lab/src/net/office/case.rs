@@ -39,6 +39,12 @@ pub enum Case {
     DrainsReturnRoute,
     /// The same if it drops one TCP port, which no probe shows
     DrainsPort,
+    /// A drain onto a router without a return route, during which the drained gateway's node is killed
+    HiddenByNode,
+    /// A drain onto a router that drops one subnet's SYNs, while transfers fill the lines
+    HiddenByLoad,
+    /// The whole site fails for 8 s
+    SiteDown,
     /// The gateway in use drops one subnet
     FaultSubnet,
     /// It drops the replies to that subnet
@@ -71,6 +77,9 @@ pub(super) enum Script {
     Drains(FaultName),
     /// The fault is in the first zone.
     Outage(FaultName),
+    HiddenByNode,
+    HiddenByLoad,
+    SiteDown,
     LocalPreference,
     BadReturn,
     Nat,
@@ -92,6 +101,9 @@ impl Case {
             Self::DrainsLarge => Script::Drains(FaultName::DropsLarge),
             Self::DrainsReturnRoute => Script::Drains(FaultName::ReturnRouteLost),
             Self::DrainsPort => Script::Drains(FaultName::DropsPort),
+            Self::HiddenByNode => Script::HiddenByNode,
+            Self::HiddenByLoad => Script::HiddenByLoad,
+            Self::SiteDown => Script::SiteDown,
             Self::FaultSubnet => Script::Outage(FaultName::DropsSubnet),
             Self::FaultReplies => Script::Outage(FaultName::DropsReplies),
             Self::FaultSyns => Script::Outage(FaultName::DropsSyns),

@@ -3,12 +3,14 @@
 use super::observed::{BadDrain, Ending, Observed};
 use super::run::{REASON, Run};
 use super::users::{self, DYING_SERVER, Load};
-use crate::demo::snapshot::require;
+use crate::demo::snapshot::{Snapshot, require};
 use crate::net::day::millis;
 use crate::net::faults::{FaultName, Zone};
 use crate::net::scenarios::check_no_open_trial;
 use crate::net::topology::Host;
+use crate::net::traffic;
 use crate::reference::{GATEWAYS, Gateway};
+use arbiter_core::health::Code;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -65,6 +67,42 @@ impl Run<'_> {
             self.prove_second_path().await?;
         }
         Ok(Observed::Drains { drains })
+    }
+
+    pub(super) async fn drain_and_kill_node(&self) -> anyhow::Result<Observed> {
+        sleep(WARM_UP).await;
+        self.inject(FaultName::ReturnRouteLost, Zone::B).await?;
+
+        let kill = async {
+            let has_moved = |snapshot: &Snapshot| {
+                require(snapshot.points_at(GATEWAYS[0].table) == Some(GATEWAYS[1]), || {
+                    "it has not".to_owned()
+                })
+            };
+            self.until("the route has moved", has_moved).await?;
+            self.inject(FaultName::ArbiterdKilled, Zone::A).await
+        };
+        let (drain, ()) = tokio::try_join!(self.bad_drain(false), kill)?;
+        Ok(Observed::HiddenFault(drain))
+    }
+
+    pub(super) async fn drain_under_load(&self) -> anyhow::Result<Observed> {
+        let drain = async {
+            self.until("both lines are full", |snapshot| {
+                let alarms = &snapshot.leader_status()?.1.alarms;
+                let full = alarms.iter().filter(|alarm| alarm.code == Code::LineFull.name());
+                require(full.count() == GATEWAYS.len(), || "one is not".to_owned())
+            })
+            .await?;
+            self.inject(FaultName::RouterDropsSyns, Zone::B).await?;
+            self.bad_drain(false).await
+        };
+
+        tokio::select! {
+            Err(error) = traffic::backup(&self.lab.pids, Host::Private1) => Err(error),
+            Err(error) = traffic::backup(&self.lab.pids, Host::Private2) => Err(error),
+            drain = drain => drain.map(Observed::HiddenFault),
+        }
     }
 
     async fn bad_drain(&self, was_detectable: bool) -> anyhow::Result<BadDrain> {

@@ -13,7 +13,14 @@ pub enum Observed {
     Drains {
         drains: Vec<BadDrain>,
     },
+    /// A second event keeps the probes from showing the fault.
+    HiddenFault(BadDrain),
     Outage(Outage),
+    SiteOutage {
+        moves: usize,
+        /// From the site's return to the beginning of the last connection that failed.
+        failed_after_ms: u64,
+    },
     LocalPreference {
         ending: Ending,
         /// Those that were opened after the command had ended.

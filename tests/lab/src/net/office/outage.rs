@@ -1,4 +1,4 @@
-//! A fault on the path in use, without any command.
+//! A fault on the path in use or at the site, without any command.
 
 use super::moves::WARM_UP;
 use super::observed::{Observed, Outage};
@@ -17,7 +17,23 @@ use tokio::time::{Instant, sleep};
 /// Longer than `failback_after`, so a return to the faulty path would show.
 const WATCHED: Duration = Duration::from_secs(45);
 
+/// Long enough for probes and users on both paths to fail.
+const SITE_IS_DOWN: Duration = Duration::from_secs(8);
+
 impl Run<'_> {
+    pub(super) async fn site_outage(&self) -> anyhow::Result<Observed> {
+        sleep(WARM_UP).await;
+        let mark = self.lab.endpoint.calls().last_seq();
+        self.inject(FaultName::SiteDown, Zone::A).await?;
+        sleep(SITE_IS_DOWN).await;
+        self.repair().await?;
+
+        let repaired = Instant::now();
+        sleep(2 * SITE_IS_DOWN).await;
+        let failed_after_ms = millis(users::failed_for(&self.users.since(repaired).await, repaired));
+        Ok(Observed::SiteOutage { moves: self.lab.look(mark)?.mutations.len(), failed_after_ms })
+    }
+
     pub(super) async fn outage(&self, fault: FaultName) -> anyhow::Result<Observed> {
         sleep(WARM_UP).await;
         let alerts_before = self.alerts();
