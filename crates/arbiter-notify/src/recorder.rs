@@ -12,8 +12,9 @@ use std::collections::BTreeMap;
 /// shown, and most short faults are over. So people get one message, and not five.
 pub(crate) const LASTS_MS: u64 = 5_000;
 
-/// A path is avoided only when its probes have been lost for this long. So that problem is as old when it first shows.
-const AVOIDED_AFTER_MS: u64 = 2_000;
+/// A path is avoided only when its probes have been lost for two seconds, and the next look comes half a second later on average. So that
+/// problem is this old when it first shows.
+const AVOIDED_AFTER_MS: u64 = 2_500;
 
 /// The same as `LASTS_MS` for another cause of a recorded problem. A gateway that boots passes through several, each for some seconds.
 pub(crate) const OTHER_CAUSE_LASTS_MS: u64 = 30_000;
@@ -161,8 +162,8 @@ mod tests {
         let mut at = |ms| recorder.due(&BTreeMap::new(), &problems, |_| true, |_, _| None, MonoMs(ms)).began;
 
         assert_eq!(at(0), []);
-        assert_eq!(at(2_999), []);
-        assert_eq!(at(3_000), [(&problems[0], 3_000)]);
+        assert_eq!(at(2_499), []);
+        assert_eq!(at(2_500), [(&problems[0], 2_500)]);
     }
 
     #[test]
