@@ -41,8 +41,16 @@ struct Report {
 /// # Errors
 /// A file can't be written.
 pub(crate) async fn office(args: &OfficeArgs) -> anyhow::Result<ExitCode> {
-    let jobs = chosen(&args.case, Case::value_variants().to_vec()).into_iter().map(job).collect();
-    let cases: BTreeMap<_, _> = args.labs.measure("office", jobs, words).await?.into_iter().collect();
+    // A transfer that fills a tunnel takes all processors, and would stall the nodes of other labs.
+    let (alone, together): (Vec<_>, Vec<_>) = chosen(&args.case, Case::value_variants().to_vec())
+        .into_iter()
+        .map(job)
+        .partition(|job| job.key == Case::Throughput);
+
+    let mut cases = BTreeMap::new();
+    for jobs in [together, alone].into_iter().filter(|jobs| !jobs.is_empty()) {
+        cases.extend(args.labs.measure("office", jobs, words).await?);
+    }
 
     let missing = cases.values().filter(|observed| observed.is_none()).count();
     let findings = findings::of(&cases.values().flatten().collect::<Vec<_>>());
