@@ -85,8 +85,13 @@ impl Sim {
         self.members.staying()
     }
 
-    /// Sets up a host with a new id. `None` if there are enough members.
+    /// Sets up a host with a new id. `None` if there are enough members, or if the nodes are still returning from a recovery. They return
+    /// one at a time, because a majority of empty disks that does not reach the survivor forms another cluster.
     pub fn new_member(&self) -> Option<NodeId> {
+        if self.trace.with(|record| record.recovered > 0) && self.some_disk_waits() {
+            return None;
+        }
+
         let node = self.members.with(|inner| {
             (inner.nodes.len() < MOST).then_some(())?;
             inner.newest += 1;

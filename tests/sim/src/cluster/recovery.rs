@@ -16,8 +16,12 @@ const STARTED_AFTER: Duration = Duration::from_secs(1);
 impl Sim {
     /// All other nodes lose their disks, except `keeps_disk`, and the survivor continues alone. The others start one after the other, when they are admitted: a
     /// majority of empty disks that does not reach the survivor would form another cluster. Returns false, and no disk is lost, if the
-    /// survivor's disk holds no cluster.
+    /// survivor's host is down or its disk holds no cluster.
     pub fn recover_alone(&self, survivor: NodeId, keeps_disk: Option<NodeId>, random: &mut Random) -> bool {
+        if self.truth.host_is_dead(survivor) {
+            return false;
+        }
+
         self.crash(survivor, usize::MAX, STARTED_AFTER);
         let Some(disk) = self.disk(survivor) else { return false };
         let Ok(found) = Survivor::examine(&disk, survivor, &self.policy.cluster) else { return false };
