@@ -16,5 +16,5 @@ pub use measured::{Column, Connections, Measured, Notice, OfSubnet, Severity};
 pub use row::Row;
 pub(super) use run::measure;
 pub(super) use settings::{Day, Extra};
-pub(super) use setup::prepare;
+pub(super) use setup::{TIMEOUT, prepare};
 pub(super) use timeline::{LOOK_EVERY, Timeline};

@@ -6,7 +6,7 @@ use crate::net::cluster::host_of;
 use crate::net::lab::Lab;
 use crate::net::machine::Service;
 use crate::net::race::is_home;
-use crate::net::scenarios::NEW_CLUSTER;
+use crate::net::scenarios::{NEW_CLUSTER, RECEIVER, open_problems};
 use crate::net::topology::{Host, SIDES};
 use crate::net::{bgp, ospf, routers, vpc};
 use crate::reference::{GATEWAYS, Node};
@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Longer than a route needs to return that has moved while the lab started.
-const TIMEOUT: WaitLimits =
+pub(in crate::net) const TIMEOUT: WaitLimits =
     WaitLimits { longest: Duration::from_secs(90), report_every: Duration::from_secs(30) };
 /// Each question to a router starts a program.
 const ASK_ROUTERS_EVERY: Duration = Duration::from_secs(1);
@@ -45,6 +45,7 @@ pub(in crate::net) async fn prepare(lab: &Lab, say: Say<'_>) -> anyhow::Result<(
         is_home(snapshot)?;
         if day.column.is_ours() {
             check_cluster(day, snapshot)?;
+            check_all_clear(lab)?;
         }
         Ok(lab.meter.check(|_| true)?)
     })
@@ -130,6 +131,13 @@ fn check_cluster(day: &Day, snapshot: &Snapshot) -> Result<(), Unmet> {
     let is_measured = status.routes.iter().all(|route| route.packets().way_back_checked);
     let has_fault = status.alarms.iter().any(|alarm| alarm.code == Code::PathAvoided.name());
     require(!day.subnets || is_measured && !has_fault, || "the forwarded probes don't pass yet".to_owned())
+}
+
+/// The probed host is silent until the routers have their routes, and people are told so.
+fn check_all_clear(lab: &Lab) -> Result<(), Unmet> {
+    let received = lab.endpoint.inbox().to(RECEIVER);
+    let is_open = open_problems(&received).any(|key| key.starts_with(Code::Unmeasured.name()));
+    require(!is_open, || "the silence of the probed host has had no all-clear".to_owned())
 }
 
 async fn until(

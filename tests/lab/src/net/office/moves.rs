@@ -11,6 +11,7 @@ use crate::net::topology::Host;
 use crate::net::traffic;
 use crate::reference::{GATEWAYS, Gateway};
 use arbiter_core::health::Code;
+use arbiter_core::policy::Timing;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -19,9 +20,6 @@ pub(super) const WARM_UP: Duration = Duration::from_secs(6);
 
 /// By the manual, forwarded probes show a fault within 5 s.
 const SHOWS_WITHIN: Duration = Duration::from_secs(5);
-
-/// A standby expects the replies of its router when they have come for `failback_after`, 30 s, after the first probe.
-const STANDBY_LEARNS: Duration = Duration::from_secs(35);
 
 /// The age of the fault at each drain.
 const FAULT_AGES: [Duration; 5] =
@@ -53,7 +51,9 @@ impl Run<'_> {
 
     pub(super) async fn bad_drains(&self, fault: FaultName) -> anyhow::Result<Observed> {
         let is_at_site = fault == FaultName::ReturnRouteLost;
-        sleep(if is_at_site { STANDBY_LEARNS } else { WARM_UP }).await;
+        // A standby expects the replies of its router when they have come for this long after the first probe.
+        let standby_learns = SHOWS_WITHIN + Duration::from_millis(Timing::default().failback_after_ms);
+        sleep(if is_at_site { standby_learns } else { WARM_UP }).await;
 
         let mut drains = Vec::new();
         for age in FAULT_AGES {

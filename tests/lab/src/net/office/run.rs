@@ -11,7 +11,7 @@ use crate::net::faults::{FaultName, FaultOrder, Zone};
 use crate::net::lab::Lab;
 use crate::net::topology::Host;
 use crate::reference::Gateway;
-use crate::waiting::{self, WaitLimits};
+use crate::waiting;
 use anyhow::Context;
 use arbiter_proto::v1::TrialResult;
 use std::process::{Output, Stdio};
@@ -19,10 +19,6 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::process::Command;
 use tokio::time::Instant;
-
-/// Longer than a trial, and than the hold-down after a second outage.
-const WAIT: WaitLimits =
-    WaitLimits { longest: Duration::from_secs(90), report_every: Duration::from_secs(30) };
 
 /// A trial ends after 20 s at the latest.
 const COMMAND_TIMEOUT: &str = "--timeout=30s";
@@ -113,7 +109,7 @@ impl Run<'_> {
         mut seen: impl FnMut(&Snapshot) -> Result<T, Unmet>,
     ) -> anyhow::Result<T> {
         let look = || Ok(seen(&self.lab.look(0)?));
-        waiting::until(what, WAIT, self.say, look, async || self.lab.check().await).await
+        waiting::until(what, day::TIMEOUT, self.say, look, async || self.lab.check().await).await
     }
 
     /// Runs `arbiterctl`, whatever its exit code.

@@ -4,11 +4,12 @@
 //! closes the product's own socket during one transfer, in short rounds, so that other load on the machine affects both kinds alike.
 
 use super::observed::Observed;
+use crate::net::day;
 use crate::net::lab::Lab;
 use crate::net::meter::open_in;
 use crate::net::topology::{Host, SIDES};
 use crate::net::traffic;
-use crate::waiting::{self, WaitLimits};
+use crate::waiting;
 use arbiter_probe::connections::HostTap;
 use std::convert::Infallible;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,12 +23,9 @@ const ROUND: Duration = Duration::from_millis(200);
 const PAIRS: u32 = 200;
 
 const CHUNK_BYTES: usize = 65_536;
-const START: WaitLimits =
-    WaitLimits { longest: Duration::from_secs(90), report_every: Duration::from_secs(30) };
-
 pub(super) async fn measure(lab: &Lab, say: &(dyn Fn(&str) + Sync)) -> anyhow::Result<Observed> {
     let flows = || Ok(lab.meter.check(|_| true).map_err(Into::into));
-    waiting::until("all traffic flows", START, say, flows, async || lab.check().await).await?;
+    waiting::until("all traffic flows", day::TIMEOUT, say, flows, async || lab.check().await).await?;
     lab.meter.stop();
 
     let received = AtomicUsize::new(0);

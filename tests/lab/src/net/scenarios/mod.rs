@@ -23,7 +23,7 @@ mod withdraw;
 
 pub(super) use case::Case;
 pub(super) use lossy::{Watch, counted};
-pub(super) use notified::{RECEIVER, section};
+pub(super) use notified::{RECEIVER, open_problems, section};
 pub(super) use outcome::RunOutcome;
 pub(super) use planned::move_routes;
 

@@ -77,7 +77,7 @@ fn titles(received: &[Received]) -> Vec<&str> {
 }
 
 /// The keys of the problems whose last message is no all-clear.
-fn open_problems(received: &[Received]) -> impl Iterator<Item = &str> {
+pub(in crate::net) fn open_problems(received: &[Received]) -> impl Iterator<Item = &str> {
     let last: BTreeMap<_, _> =
         received.iter().map(|message| (message.text("key"), message.text("state"))).collect();
     last.into_iter().filter(|(_, state)| *state != "over").map(|(key, _)| key)
