@@ -1,4 +1,5 @@
-//! Earlier rules count outages for each route, and have records of their own for lost pings and for rescues in vain.
+//! Earlier rules count outages for each route, and have records of their own for lost pings, for rescues in vain, and for
+//! the failed move of an address.
 
 use super::feature::Feature;
 use crate::assessment::{Fault, Source};
@@ -20,6 +21,12 @@ impl ClusterState {
         self.not_forwarded.clear();
         for (id, assignment) in &mut self.assignments {
             assignment.vain_rescue = None;
+            if let Some(failed) = assignment.tries.failed.take()
+                && let Some(path) =
+                    self.policy.route(id).and_then(|route| self.policy.path_by_target(route, &failed.target))
+            {
+                self.hold_downs.entry(path.id.clone()).or_insert(failed);
+            }
 
             let home = self.policy.route(id).and_then(|route| self.policy.path(route.paths.first()?));
             if let Some(home) = home.filter(|_| assignment.flaps > 0) {
@@ -73,6 +80,18 @@ impl ClusterState {
             _ => {}
         }
         Ok(Applied::Accepted)
+    }
+
+    /// `left`: the assignment of the address before its move back.
+    pub(crate) fn record_failed_plan(&mut self, address: &RouteId, left: &Assignment) {
+        if self.has_hold_downs() {
+            return self.note_black_hole(&left.path);
+        }
+
+        let failed = HoldDown::after(left.tries.failed_on(&left.target), left.target.clone(), self.log_now());
+        if let Some(assignment) = self.assignments.get_mut(address) {
+            assignment.tries.failed = Some(failed);
+        }
     }
 
     pub(crate) fn record_vain_rescue(&mut self, route: &RouteId, to: &PathId) {

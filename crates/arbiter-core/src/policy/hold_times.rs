@@ -6,6 +6,7 @@
 //! | a bad line | 4 × `failback_after` | 6 × `failback_max` | when the line is good again |
 //! | a black hole | `failback_max`; for an address, `retry_after` | a day | the failure |
 //! | a move that has not helped a route's probe | 3 × `failback_max` | a day | that move |
+//! | a failover of an address that has not helped | `retry_after` | a day | the move back |
 
 use super::{Address, Timing};
 
@@ -14,6 +15,13 @@ pub(crate) const HOLD_MAX_MS: u64 = 86_400_000;
 
 fn doubled(first_ms: u64, failures: u32, longest_ms: u64) -> u64 {
     first_ms.saturating_mul(1 << failures.saturating_sub(1).min(32)).min(longest_ms)
+}
+
+impl Address {
+    /// `tried_ms`: for how long all its tries have lasted so far.
+    pub(crate) fn retry_wait_ms(&self, tried_ms: u64) -> u64 {
+        tried_ms.min(HOLD_MAX_MS).max(self.retry_after_ms)
+    }
 }
 
 impl Timing {

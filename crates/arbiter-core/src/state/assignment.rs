@@ -39,7 +39,7 @@ pub struct Assignment {
     pub repairs: VecDeque<LogMs>,
     /// The cluster's own intents of the last ten minutes, newest last.
     pub own: VecDeque<OwnIntent>,
-    /// For an address: its moves that did not help.
+    /// For an address: its moves since its tunnel was last open.
     #[serde(default, skip_serializing_if = "Tries::is_empty")]
     pub tries: Tries,
     /// The trial of its last move, or the one that this move has reversed.
@@ -143,7 +143,7 @@ pub struct Tries {
     pub unproved_since: Option<LogMs>,
     /// The last move was a try, and it has not succeeded yet. The next move is its move back.
     pub on_trial: bool,
-    /// A planned move that was no trial, and had to be taken back.
+    /// A planned move that was no trial, and had to be taken back. Only rules before version 9 set this.
     pub failed: Option<HoldDown>,
 }
 

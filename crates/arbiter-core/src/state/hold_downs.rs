@@ -45,7 +45,7 @@ impl ClusterState {
         self.is_distrusted(path) || self.failed_try_of_address(&path.id).is_some()
     }
 
-    /// What is remembered against a path of an address. The rules before version 8 have kept that in its assignment.
+    /// What is remembered against a path of an address. The rules before version 9 have kept that in its assignment.
     pub fn failed_try_of_address(&self, id: &PathId) -> Option<&HoldDown> {
         let tries = &self.assignments.get(&self.policy.address_of(id)?.id)?.tries;
         let failed = self.black_hole(id).or_else(|| tries.failed_on(&self.policy.path(id)?.target));

@@ -246,6 +246,10 @@ impl ClusterState {
         if let Some(old) = old.as_ref().filter(|_| flap && self.has_hold_downs()) {
             self.hold(&old.path, Input::FailedOver { since: old.since });
         }
+        if let Some(old) = old.as_ref().filter(|old| is_try && old.plan_fails_by(cause)) {
+            self.record_failed_plan(route, old);
+        }
+
         let from = old.map(|old| old.path);
         let home = self.policy.route(route).and_then(|route| self.home(route)) == Some(path);
         // A switchover holds until its path fails. One that leads home is finished. It outlasts what a drill does on other paths.

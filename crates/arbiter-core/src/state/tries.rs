@@ -1,14 +1,14 @@
-//! How the moves of an address that did not help are remembered. Since rules version 7.
+//! The move of an address, until its tunnel has opened. Since rules version 7.
 //!
-//! No probe can test the standby, so each move of an address is a try, and interrupts the traffic. A try that fails is taken back. The next
-//! one waits longer. Since version 8, a planned move is a trial, and `trials` remembers it.
+//! No probe can test the standby, so each move of an address is a try, and interrupts the traffic. A try that fails is taken back. A
+//! planned move then leaves a [hold-down](super::hold_down). A failover leaves none, because the peer may be dead: it is repeated.
 
 use super::hold_down::Input;
-use super::{Assignment, ClusterState, HoldDown, Tries};
+use super::{Assignment, ClusterState, Tries};
 use crate::command::{Applied, Cause, Operation, Refusal, TrialResult};
 use crate::ids::{GatewayId, LogIndex, NodeId, RouteId};
 use crate::planted::{Bug, planted};
-use crate::policy::{Address, HOLD_MAX_MS, Policy, Route};
+use crate::policy::{Address, Policy, Route};
 use crate::time::{LogMs, UnixMs};
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ impl Assignment {
         match since.filter(|_| !planted(Bug::AddressRetriesAtOnce)) {
             None => 0,
             Some(_) if self.tries.on_trial => address.opens_within_ms,
-            Some(since) => self.since.since_ms(since).min(HOLD_MAX_MS).max(address.retry_after_ms),
+            Some(since) => address.retry_wait_ms(self.since.since_ms(since)),
         }
     }
 
@@ -29,16 +29,18 @@ impl Assignment {
         self.tries.on_trial && self.cause.is_some_and(Cause::is_asked_for)
     }
 
+    /// Whether a move for this cause ends a planned one whose tunnel has not opened, and no trial will record that.
+    pub(super) fn plan_fails_by(&self, cause: Cause) -> bool {
+        self.tries_a_plan() && cause.is_failure() && self.open_trial().is_none()
+    }
+
     /// The tries of an address that leaves this assignment now.
     pub(super) fn tries_after_move(&self, cause: Cause, now: LogMs) -> Tries {
-        let Tries { unproved_since, on_trial, failed } = self.tries.clone();
-        let plan_fails = self.tries_a_plan() && cause.is_failure() && self.open_trial().is_none();
-        let new = HoldDown::after(self.tries.failed_on(&self.target), self.target.clone(), now);
         Tries {
-            unproved_since: unproved_since.or(Some(now)),
+            unproved_since: self.tries.unproved_since.or(Some(now)),
             // A planned move is always a try, also if the move before it has not proved itself.
-            on_trial: cause.is_asked_for() || !on_trial,
-            failed: plan_fails.then_some(new).or(failed),
+            on_trial: cause.is_asked_for() || !self.tries.on_trial,
+            ..self.tries.clone()
         }
     }
 }
