@@ -101,6 +101,12 @@ pub(crate) fn of_problem(snapshot: &Snapshot, problem: &Problem, since: UnixMs, 
     }
 }
 
+/// For how long the path of this problem has lost forwarded probes.
+pub(crate) fn fault_ms(snapshot: &Snapshot, problem: &Problem) -> Option<u64> {
+    let path = snapshot.plan.paths.iter().find(|(id, _)| id.as_str() == problem.cause.subject)?.1;
+    path.assessed.fault().map(|fault| fault.for_ms)
+}
+
 /// `None` if no route is out.
 pub(crate) fn of_outages(snapshot: &Snapshot, outages: &Outages) -> Option<Incident> {
     let policy = &*snapshot.state.policy;

@@ -169,6 +169,12 @@ impl Leading {
             };
             after_ms.filter(|_| compat::records_changes(state))
         };
+        for problem in &problems {
+            if let Some(age_ms) = incidents::fault_ms(snapshot, problem) {
+                self.recorder.date(problem, MonoMs(now.0.saturating_sub(age_ms)));
+            }
+        }
+
         let due = self.recorder.due(&state.incidents, &problems, would_be_seen, news_after_ms, now);
         if due.is_empty() {
             return;

@@ -2,7 +2,7 @@
 
 use crate::recurrence::Recurrences;
 use arbiter_core::command::Incident;
-use arbiter_core::health::{Code, Severity};
+use arbiter_core::health::Severity;
 use arbiter_core::problems::{Problem, TRAFFIC};
 use arbiter_core::state::OpenIncident;
 use arbiter_core::time::MonoMs;
@@ -11,10 +11,6 @@ use std::collections::BTreeMap;
 /// A problem is recorded when it has lasted this long, and its end when it has been over for this long. By then its consequences have
 /// shown, and most short faults are over. So people get one message, and not five.
 pub(crate) const LASTS_MS: u64 = 5_000;
-
-/// A path is avoided only when its probes have been lost for two seconds, and the next look comes half a second later on average. So that
-/// problem is this old when it first shows.
-const AVOIDED_AFTER_MS: u64 = 2_500;
 
 /// The same as `LASTS_MS` for another cause of a recorded problem. A gateway that boots passes through several, each for some seconds.
 pub(crate) const OTHER_CAUSE_LASTS_MS: u64 = 30_000;
@@ -49,6 +45,11 @@ impl Due<'_> {
 }
 
 impl Recorder {
+    /// Probes have measured when a problem began. Otherwise it counts from the first look that shows it.
+    pub fn date(&mut self, problem: &Problem, began: MonoMs) {
+        self.differs.entry((problem.key.clone(), None, false)).or_insert(began);
+    }
+
     /// Compares the problems with the recorded ones. `is_over` says whether the absence of a recorded one proves that it is over.
     /// `news_after_ms` says whether a problem that is as urgent as its record is to be recorded again, and for how long this must be so.
     pub fn due<'a>(
@@ -77,7 +78,6 @@ impl Recorder {
             Some(known) if known.urgency == problem.urgency() => news_after_ms(problem, known),
             Some(known) => (known.urgency < problem.urgency() || ends(known)).then_some(LASTS_MS),
             None if recurrences.recurs(&problem.key) => Some(0),
-            None if problem.cause.code == Code::PathAvoided => Some(LASTS_MS - AVOIDED_AFTER_MS),
             None => Some(LASTS_MS),
         };
         let before = std::mem::take(&mut self.differs);
@@ -111,7 +111,7 @@ impl Recorder {
 mod tests {
     use super::*;
     use crate::news::tests::incident;
-    use arbiter_core::health::Alarm;
+    use arbiter_core::health::{Alarm, Code};
     use arbiter_core::ids::LogIndex;
     use arbiter_core::time::LogMs;
 
@@ -158,12 +158,15 @@ mod tests {
     #[test]
     fn the_time_in_which_probes_confirm_a_fault_counts_towards_its_problem() {
         let mut recorder = Recorder::default();
-        let problems = [problem("a", Code::PathAvoided), problem("b", Code::PathDown)];
-        let mut at = |ms| recorder.due(&BTreeMap::new(), &problems, |_| true, |_, _| None, MonoMs(ms)).began;
+        let problems = [problem("a", Code::PathAvoided), problem("b", Code::PathAvoided)];
+        let mut at = |ms| {
+            recorder.date(&problems[0], MonoMs(0));
+            recorder.due(&BTreeMap::new(), &problems, |_| true, |_, _| None, MonoMs(ms)).began
+        };
 
-        assert_eq!(at(0), []);
-        assert_eq!(at(2_499), []);
-        assert_eq!(at(2_500), [(&problems[0], 2_500)]);
+        assert_eq!(at(3_000), []);
+        assert_eq!(at(4_999), []);
+        assert_eq!(at(5_000), [(&problems[0], 5_000)]);
     }
 
     #[test]

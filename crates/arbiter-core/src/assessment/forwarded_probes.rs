@@ -107,9 +107,10 @@ impl<'a> Assessor<'a> {
         let role = self.role(route, result);
         let is_in_use = role == Role::InUse;
         let source = Source::ForwardedProbe { source: key.source, target: key.target };
-        let fails = |loss, place| {
-            Assessment::Fails(Fault { loss, place, source, path: key.path.clone(), for_ms: result.for_ms })
-        };
+        // The first attempt that shows a fault has lost packets from its beginning.
+        let for_ms = result.for_ms.max(result.age_ms);
+        let fails =
+            |loss, place| Assessment::Fails(Fault { loss, place, source, path: key.path.clone(), for_ms });
         let passes = |returns_through| {
             let in_use_age_ms = is_in_use.then_some(result.age_ms);
             Assessment::Passes(Proof { reaches_host: is_host, in_use_age_ms, returns_through })
