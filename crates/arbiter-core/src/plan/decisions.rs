@@ -125,7 +125,7 @@ impl Plan {
         to.shares_fault_of(self.paths.get(failed)?).then_some("it may have the same fault")
     }
 
-    pub(super) fn assessment(&self, route: &RouteId, path: &PathId) -> Option<&Assessment> {
+    pub fn assessment(&self, route: &RouteId, path: &PathId) -> Option<&Assessment> {
         self.paths.get(path)?.assessed.routes.get(route)
     }
 

@@ -1,6 +1,7 @@
 //! What the next failure would do: first to the traffic, then to the ability to fail over.
 
 use arbiter_control::Snapshot;
+use arbiter_core::assessment::Assessment;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::Act;
@@ -16,7 +17,10 @@ pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> Stri
     if let Some(blocker) = snapshot.situation().blocker(Act::Move) {
         return format!("there is no failover now: {}", blocker.why);
     }
-    let works = |path: &PathId| snapshot.plan.can_take(path);
+    let works = |route: &RouteId, path: &PathId| {
+        snapshot.plan.can_take(path)
+            && snapshot.plan.assessment(route, path).and_then(Assessment::fault).is_none()
+    };
     let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
     let mut sentences = last_paths(routes, works);
     let standing_by = snapshot.plan.paths.iter().filter(|(_, it)| it.viability == Viability::Standby);
@@ -34,11 +38,11 @@ pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> Stri
 /// The paths whose loss stops traffic: for some route, each is the last working one.
 fn last_paths<'a>(
     routes: impl Iterator<Item = (&'a RouteId, &'a [PathId])>,
-    works: impl Fn(&PathId) -> bool,
+    works: impl Fn(&RouteId, &PathId) -> bool,
 ) -> Vec<String> {
     let mut last: BTreeMap<&PathId, Vec<&str>> = BTreeMap::new();
     for (route, paths) in routes {
-        let mut up = paths.iter().filter(|path| works(path));
+        let mut up = paths.iter().filter(|path| works(route, path));
         if let (Some(path), None) = (up.next(), up.next()) {
             last.entry(path).or_default().push(route.as_str());
         }
@@ -83,12 +87,19 @@ mod tests {
             .map(|n| (RouteId(format!("private-{n}")), vec!["tunnel-1".into(), "tunnel-2".into()]))
             .collect();
         let said = |up: &[&str]| {
-            let works = |path: &PathId| up.contains(&path.as_str());
+            let works = |_: &RouteId, path: &PathId| up.contains(&path.as_str());
             last_paths(routes.iter().map(|(id, paths)| (id, &**paths)), works)
         };
         assert!(said(&["tunnel-1", "tunnel-2"]).is_empty() && said(&[]).is_empty());
         let last = "tunnel-2 is the last working path of private-1, private-2, private-3 and 2 more: \
                     its loss stops this traffic";
         assert_eq!(said(&["tunnel-2"]), [last]);
+
+        let drops_one_subnet =
+            |route: &RouteId, path: &PathId| (route.as_str(), path.as_str()) != ("private-4", "tunnel-2");
+        assert_eq!(
+            last_paths(routes.iter().map(|(id, paths)| (id, &**paths)), drops_one_subnet),
+            ["tunnel-1 is the last working path of private-4: its loss stops this traffic"]
+        );
     }
 }
