@@ -139,11 +139,11 @@ impl Snapshot {
         let seen = self.state.policy.routes.iter().filter_map(|route| {
             let traffic = self.flows.get(&route.id)?;
             let away_on = traffic.path.as_ref().filter(|path| self.state.home(route) != Some(path));
-            let (flow, is_detour) = (traffic.flow, traffic.is_detour);
             Some(Seen {
                 route: route.id.as_str(),
-                flow,
-                is_detour,
+                flow: traffic.flow,
+                is_detour: traffic.is_detour,
+                is_partial: traffic.is_partial,
                 away_on: away_on.map(|path| path.as_str()),
             })
         });

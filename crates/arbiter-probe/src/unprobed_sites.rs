@@ -5,7 +5,7 @@ use crate::traffic_reports::probes_of_own_paths;
 use arbiter_core::destination::Destination;
 use arbiter_core::health::{Alarm, Code};
 use arbiter_core::ids::NodeId;
-use arbiter_core::policy::{Policy, ProbeRole};
+use arbiter_core::policy::Policy;
 use arbiter_core::words::name_list;
 
 /// So many networks are named; the rest is counted.
@@ -16,7 +16,7 @@ pub fn on_this_host(me: NodeId, policy: &Policy) -> Vec<Alarm> {
     let interfaces = Interfaces::read();
     let mut alarms = Vec::new();
     for (path, mut probes) in probes_of_own_paths(me, policy) {
-        probes.retain(|probe| probe.role == ProbeRole::Required && probe.kind.sends_packets());
+        probes.retain(|probe| probe.decides_by_packets());
         let reasons = interfaces.unprobed(&policy.networks_behind(path), &probes);
         let reasons = reasons.unwrap_or_else(|error| vec![format!("the kernel can't be asked: {error}")]);
         let detail = name_list(reasons.iter().map(String::as_str), NAMED);

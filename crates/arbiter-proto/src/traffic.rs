@@ -28,6 +28,7 @@ impl From<&flow::Traffic> for v1::RouteFlow {
             path: traffic.path.as_ref().map(|path| path.0.clone()).unwrap_or_default(),
             detour: traffic.is_detour,
             way_back_checked: traffic.way_back != flow::WayBack::Unchecked,
+            partial: traffic.is_partial,
         }
     }
 }
@@ -155,7 +156,13 @@ impl v1::RouteStatus {
     pub fn seen(&self) -> Seen<'_> {
         let (traffic, path) = (self.packets(), self.flow.as_ref().map_or(&self.observed, |flow| &flow.path));
         let away_on = Some(path.as_str()).filter(|path| !path.is_empty() && *path != self.home);
-        Seen { route: &self.id, flow: traffic.flow(), is_detour: traffic.detour, away_on }
+        Seen {
+            route: &self.id,
+            flow: traffic.flow(),
+            is_detour: traffic.detour,
+            is_partial: traffic.partial,
+            away_on,
+        }
     }
 
     /// Adds the fields that no node sends.

@@ -6,10 +6,12 @@
 //!  pings over the link ──┘
 //!  a route's own probe ────► suspicion ─► a failover on trial
 //!  connection attempts ────► warning, rollback
+//!  detours, sessions, lines ► what a packet meets in each direction ─► outputs
 //! ```
 
 mod assess;
 mod connections;
+pub(crate) mod directions;
 mod forwarded_probes;
 mod link_pings;
 mod result;

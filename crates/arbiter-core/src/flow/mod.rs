@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!  reads, and the cluster's own calls ─► where the route points (`place`) ─┐
-//!  verdicts, probes, detours ──────────► what a packet meets there (`way`) ┴─► probes of routes (`whole_way`) ─► since when (`Watch`)
+//!  the assessment of that path ────────► its state, and its words (`way`) ─┴─► probes of routes (`whole_way`) ─► since when (`Watch`)
 //! ```
 
 mod place;

@@ -4,7 +4,7 @@ use super::{Flow, FlowInputs, Traffic};
 use crate::command::Outcome;
 use crate::evidence::{READ_STALENESS_MS, RouteFacts, Verdict};
 use crate::ids::IntentId;
-use crate::policy::{Route, Subject, Target};
+use crate::policy::{Probe, Route, Subject, Target};
 use crate::state::{Assignment, ClusterState, OwnIntent};
 use crate::time::MonoMs;
 
@@ -105,7 +105,7 @@ fn answered_at<'a>(inputs: &FlowInputs<'a>, route: &Route) -> Option<&'a Target>
     let mut answered = route.paths.iter().filter(|id| {
         let subject = Subject::Path((*id).clone());
         inputs.paths.get(id).is_some_and(|it| it.verdict == Verdict::Up)
-            && policy.probes_of(&subject).any(super::way::decides_by_packets)
+            && policy.probes_of(&subject).any(Probe::decides_by_packets)
     });
     let only = answered.next().filter(|_| answered.next().is_none())?;
     Some(&policy.path(only)?.target)

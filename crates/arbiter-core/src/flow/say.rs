@@ -36,6 +36,7 @@ pub struct Seen<'a> {
     pub route: &'a str,
     pub flow: Flow,
     pub is_detour: bool,
+    pub is_partial: bool,
     /// The path that it uses, if that is not its home path.
     pub away_on: Option<&'a str>,
 }
@@ -48,7 +49,10 @@ pub fn sentence(routes: &[Seen<'_>]) -> String {
     let named: Vec<_> = routes.iter().filter(|it| it.flow == worst).collect();
     let (are_all, names) = (named.len() == routes.len(), name_list(named.iter().map(|it| it.route), NAMED));
     match worst {
-        Flow::Stopped if are_all => "No traffic flows".to_owned(),
+        Flow::Stopped if named.iter().all(|it| it.is_partial) => {
+            format!("Some traffic of {names} does not flow")
+        }
+        Flow::Stopped if are_all && named.iter().all(|it| !it.is_partial) => "No traffic flows".to_owned(),
         Flow::Stopped => format!("The traffic of {names} does not flow"),
         Flow::Unknown if are_all => "It is unknown whether traffic flows".to_owned(),
         Flow::Unknown => format!("It is unknown whether the traffic of {names} flows"),

@@ -52,6 +52,8 @@ pub struct Traffic {
     pub path: Option<PathId>,
     /// The gateway of that path sends it through another gateway.
     pub is_detour: bool,
+    /// It is stopped only for new connections, or for large packets.
+    pub is_partial: bool,
     /// It is not known, because this node lacks a report or a read. So it may be as it was when it was last known.
     pub is_blind: bool,
     pub way_back: WayBack,

@@ -57,6 +57,7 @@ impl<'a> WholeWays<'a> {
             flow,
             for_ms: if flow == traffic.flow { traffic.for_ms } else { fact.for_ms },
             evidence: format!("{}; probe {id} {says}", traffic.evidence),
+            is_partial: false,
             is_blind: traffic.is_blind && flow == Flow::Unknown,
             way_back: if is_broken { WayBack::Broken } else { checked },
             ..traffic

@@ -110,6 +110,11 @@ impl Probe {
         (is_answered && self.role == ProbeRole::Required).then_some(path)
     }
 
+    /// Whether a verdict rests on its packets.
+    pub fn decides_by_packets(&self) -> bool {
+        self.role == ProbeRole::Required && self.kind.sends_packets()
+    }
+
     pub fn targets(&self) -> impl Iterator<Item = IpAddr> {
         std::iter::once(self.target).chain(self.other_targets.iter().copied())
     }

@@ -187,10 +187,9 @@ pub fn has_forwarded_probes(policy: &Policy, route: &Route) -> bool {
 
 fn can_speak_bgp(policy: &Policy, site: usize) -> bool {
     let id = path(site, 1);
-    let sends = |probe: &Probe| probe.role == ProbeRole::Required && probe.kind.sends_packets();
     policy.address_of(&id).is_none()
         && !policy.networks_behind(&id).is_empty()
-        && policy.probes_of(&Subject::Path(id)).any(sends)
+        && policy.probes_of(&Subject::Path(id)).any(Probe::decides_by_packets)
 }
 
 /// The first witness sends it.

@@ -6,6 +6,7 @@ use crate::connections::{Lost, Pair, Record};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, a_route, eni, policy_with, route, speak_bgp, tunnel};
+use crate::flow::{FlowInputs, Seen, Watch, sentence};
 use crate::forwarded::{Due, Facts, Packet, Sender, Sighting, Stage, TICK_MS};
 use crate::health::Code;
 use crate::ids::NodeId;
@@ -156,6 +157,22 @@ impl Network {
         }
     }
 
+    fn headline(&self) -> String {
+        let evidence = &evidence(&self.cluster, &self.senders, self.now);
+        let (state, paths) = (&self.cluster.state, &self.cluster.plan(evidence).paths);
+        let flows = Watch::default()
+            .look(&FlowInputs { state, evidence, paths, reports: &[], leads: true }, self.now);
+
+        let seen = flows.iter().map(|(route, traffic)| Seen {
+            route: route.as_str(),
+            flow: traffic.flow,
+            is_detour: traffic.is_detour,
+            is_partial: traffic.is_partial,
+            away_on: None,
+        });
+        sentence(&seen.collect::<Vec<_>>())
+    }
+
     fn alarms(&self, code: Code) -> bool {
         self.cluster.plan(&evidence(&self.cluster, &self.senders, self.now)).alarms(code)
     }
@@ -181,6 +198,30 @@ fn a_route_leaves_each_fault_and_stays_away() {
         assert_eq!(network.run(2 * STEADY_MS, on_first), [], "{name}");
         assert!(network.alarms(Code::PathAvoided), "{name}");
     }
+}
+
+#[test]
+fn the_headline_tells_the_loss_of_large_packets_from_that_of_all() {
+    for (drops_all, expected) in
+        [(true, "No traffic flows"), (false, "Some traffic of private-1, private-2, private-3 does not flow")]
+    {
+        let mut network = Network::steady();
+        network.run(SHOWN_MS, |hop| {
+            hop.stage == Stage::Forwarded && (drops_all || hop.packet == Packet::FullSize)
+        });
+        assert_eq!(network.headline(), expected);
+    }
+}
+
+#[test]
+fn a_fault_is_as_old_as_the_attempt_that_has_confirmed_it() {
+    let mut network = Network::steady();
+    let fault_ms = (0..SHOWN_MS / TICK_MS).find_map(|_| {
+        network.measure(&|hop| hop.gateway == 1 && FAULTS[0].1(hop));
+        let plan = network.cluster.plan(&evidence(&network.cluster, &network.senders, network.now));
+        plan.paths[&tunnel(1)].assessed.fault().map(|fault| fault.for_ms)
+    });
+    assert_eq!(fault_ms, Some(8 * TICK_MS));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! `[bgp]`, and the probes that are its sessions.
 
-use super::super::{Bgp, Policy, Probe, ProbeKind, ProbeRole, Route, Subject};
+use super::super::{Bgp, Policy, Probe, ProbeKind, Route, Subject};
 use super::findings::Findings;
 use crate::ids::PathId;
 use std::collections::BTreeSet;
@@ -107,7 +107,6 @@ fn mistake(policy: &Policy, session: &Probe) -> Option<(&'static str, &'static s
     let without_gateway = ("subject", "needs a path with a gateway", "write the tunnel's `path`");
     let Subject::Path(id) = &session.subject else { return Some(without_gateway) };
     let Some(gateway) = &policy.path(id)?.gateway else { return Some(without_gateway) };
-    let sends = |probe: &Probe| probe.role == ProbeRole::Required && probe.kind.sends_packets();
 
     if policy.address_of(id).is_some() {
         Some(("subject", "is in a shared tunnel, which is the router's only way", "remove it"))
@@ -117,7 +116,7 @@ fn mistake(policy: &Policy, session: &Probe) -> Option<(&'static str, &'static s
         Some(("target", "needs an IPv4 address", "write the router's address in the tunnel"))
     } else if session.interface.is_some() {
         Some(("interface", "can't be bound to an interface", "write `source` instead"))
-    } else if !policy.probes_of(&session.subject).any(sends) {
+    } else if !policy.probes_of(&session.subject).any(Probe::decides_by_packets) {
         Some(("subject", "would notice a cut only after 30 s", "add a required ping of the same path"))
     } else {
         None

@@ -133,11 +133,18 @@ fn a_stop_of_a_new_instance_or_without_permission_to_start_is_found() {
 #[test]
 fn the_checks_understand_each_sentence_of_the_product() {
     const ROUTES: [&str; 6] = ["a-10", "a-1", "b", "c", "d", "e"];
-    for (flow, count) in [Flow::Stopped, Flow::Unknown, Flow::Impaired]
-        .into_iter()
-        .flat_map(|flow| [0, 1, 2, 5, 6].map(|count| (flow, count)))
+    let kinds =
+        [(Flow::Stopped, false), (Flow::Stopped, true), (Flow::Unknown, false), (Flow::Impaired, false)];
+    for ((flow, is_partial), count) in
+        kinds.into_iter().flat_map(|kind| [0, 1, 2, 5, 6].map(|count| (kind, count)))
     {
-        let mut seen = ROUTES.map(|route| Seen { route, flow: Flow::Flows, is_detour: false, away_on: None });
+        let mut seen = ROUTES.map(|route| Seen {
+            route,
+            flow: Flow::Flows,
+            is_detour: false,
+            is_partial,
+            away_on: None,
+        });
         seen.iter_mut().take(count).for_each(|route| route.flow = flow);
         let effect = sentence(&seen);
 
@@ -145,7 +152,11 @@ fn the_checks_understand_each_sentence_of_the_product() {
         assert_eq!(effects::says_stopped(&effect), count > 0 && flow == Flow::Stopped, "{effect}");
         if flow == Flow::Stopped {
             assert_eq!(effects::includes(&effect, &"a-1".into()), count >= 2, "{effect}");
-            assert_eq!(effects::leaves_routes_out(&effect), count == 5, "{effect}");
+            assert_eq!(
+                effects::leaves_routes_out(&effect),
+                count == 5 || count == 6 && is_partial,
+                "{effect}"
+            );
         }
     }
 }
