@@ -17,10 +17,7 @@ pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> Stri
     if let Some(blocker) = snapshot.situation().blocker(Act::Move) {
         return format!("there is no failover now: {}", blocker.why);
     }
-    let works = |route: &RouteId, path: &PathId| {
-        snapshot.plan.can_take(path)
-            && snapshot.plan.assessment(route, path).and_then(Assessment::fault).is_none()
-    };
+    let works = |route: &RouteId, path: &PathId| may_carry(snapshot, route, path);
     let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
     let mut sentences = last_paths(routes, works);
     let standing_by = snapshot.plan.paths.iter().filter(|(_, it)| it.viability == Viability::Standby);
@@ -33,6 +30,14 @@ pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> Stri
     }
     sentences.push(voters_left(voters, heard));
     sentences.join("; ")
+}
+
+/// A path on which traffic has stopped counts only for the routes that use it.
+fn may_carry(snapshot: &Snapshot, route: &RouteId, path: &PathId) -> bool {
+    let is_used = snapshot.state.assignments.get(route).is_some_and(|assignment| assignment.path == *path);
+    snapshot.plan.can_take(path)
+        && snapshot.plan.assessment(route, path).and_then(Assessment::fault).is_none()
+        && (is_used || snapshot.state.black_hole(path).is_none())
 }
 
 /// The paths whose loss stops traffic: for some route, each is the last working one.
