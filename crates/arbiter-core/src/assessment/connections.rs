@@ -12,6 +12,7 @@ use crate::time::LogMs;
 use crate::verdict::route::SETTLES_MS;
 use crate::verdict::{Freshness, Judgement, freshness};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 pub(super) fn add(
     all: &mut ByPath,
@@ -43,9 +44,13 @@ pub(super) fn add(
 /// What all gateways have seen of a pair that has been answered.
 struct Seen<'a> {
     pair: Pair,
-    /// The most specific one that contains the server. Without one, a prefix list may.
+    /// The site has opened it.
+    is_inbound: bool,
+    /// Its end in the VPC.
+    local: IpAddr,
+    /// The most specific one that contains the other end. Without one, a prefix list may.
     destination: Option<Destination>,
-    /// The subnets of some route contain the client.
+    /// The subnets of some route contain its end in the VPC.
     is_named: bool,
     records: BTreeMap<NodeId, &'a Record<u64>>,
     /// The age of the newest reply, and the node that has seen it.
@@ -67,16 +72,17 @@ fn merge<'a>(policy: &Policy, evidence: &'a Evidence) -> Vec<Seen<'a>> {
         let (answered_ms, answered_at) = replies.min()?;
 
         let destination = pair.destination(&destinations).cloned();
-        let is_named = policy
-            .vpc_routes()
-            .any(|route| has_client(policy, route, pair) && network_of(route) == destination);
-        Some(Seen { pair, destination, is_named, records, answered_ms, answered_at })
+        let is_inbound = pair.is_inbound(&destinations);
+        let local = if is_inbound { pair.server.ip() } else { pair.client };
+        let is_named =
+            policy.vpc_routes().any(|route| serves(policy, route, local) && network_of(route) == destination);
+        Some(Seen { pair, is_inbound, local, destination, is_named, records, answered_ms, answered_at })
     };
     by_pair.into_iter().filter_map(seen).collect()
 }
 
-fn has_client(policy: &Policy, route: &Route, pair: Pair) -> bool {
-    policy.subnets_of(route).iter().any(|subnet| subnet.contains(pair.client))
+fn serves(policy: &Policy, route: &Route, address: IpAddr) -> bool {
+    policy.subnets_of(route).iter().any(|subnet| subnet.contains(address))
 }
 
 fn network_of(route: &Route) -> Option<Destination> {
@@ -134,15 +140,17 @@ impl Assessor<'_> {
         let mut connections = Connections::default();
         for seen in self.pairs.iter().filter(|seen| self.may_belong_to(placed, seen)) {
             let Some(record) = seen.records.get(&self.node) else { continue };
-            let is_answered =
-                record.attempted.is_some_and(|age_ms| self.is_settled(age_ms.max(seen.answered_ms)));
+            let is_answered = !seen.is_inbound
+                && record.attempted.is_some_and(|age_ms| self.is_settled(age_ms.max(seen.answered_ms)));
             connections.has_replies |= is_answered;
             connections.are_verified |= is_answered && self.belongs_to(placed, seen);
 
             let is_news = |lost: &Lost<u64>| {
                 lost.last < placed.arrived_ms.min(RECENT_MS) && !self.failed_before_trial(placed, seen)
             };
-            if let Some(lost) = record.lost.filter(is_news) {
+            // A server in the VPC that does not answer says nothing about the path.
+            let counts = |lost: &Lost<u64>| !(seen.is_inbound && lost.was_forwarded);
+            if let Some(lost) = record.lost.filter(counts).filter(is_news) {
                 self.add_loss(&mut connections, placed, seen, lost);
             }
         }
@@ -167,7 +175,8 @@ impl Assessor<'_> {
         }
         if !lost.was_forwarded && seen.records.values().any(|record| record.was_forwarded) {
             connections.dropped = Some(seen.pair);
-        } else if self.is_settled(lost.last)
+        } else if !seen.is_inbound
+            && self.is_settled(lost.last)
             && self.sees_all_replies(placed.route)
             && !self.has_other_replies(seen, lost)
         {
@@ -179,7 +188,7 @@ impl Assessor<'_> {
         let mut others = placed.route.paths.iter().filter(|path| *path != self.path);
         let path = others.find(|path| self.state.policy.node_of_path(path) == Some(seen.answered_at))?;
         let for_ms = lost.first.min(self.settled_ms).saturating_sub(seen.answered_ms);
-        (seen.answered_at != self.node).then(|| Asymmetry { path: path.clone(), for_ms })
+        (seen.answered_at != self.node && !seen.is_inbound).then(|| Asymmetry { path: path.clone(), for_ms })
     }
 
     /// Whether something of this age happened after the site had time to follow.
@@ -190,7 +199,7 @@ impl Assessor<'_> {
     fn may_belong_to(&self, placed: &Placed<'_>, seen: &Seen<'_>) -> bool {
         seen.destination == placed.destination
             && if placed.has_subnets {
-                has_client(&self.state.policy, placed.route, seen.pair)
+                serves(&self.state.policy, placed.route, seen.local)
             } else {
                 !seen.is_named
             }

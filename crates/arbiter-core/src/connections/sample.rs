@@ -29,11 +29,21 @@ pub struct Pair {
 }
 
 impl Pair {
-    /// The most specific one that contains the server.
-    pub(crate) fn destination<'a>(&self, all: &'a BTreeSet<Destination>) -> Option<&'a Destination> {
-        let containing = all.iter().filter(|destination| destination.contains(self.server.ip()));
-        containing.max_by_key(|destination| destination.prefix_len())
+    /// Whether a site has opened the connection, to a server in the VPC.
+    pub fn is_inbound(&self, all: &BTreeSet<Destination>) -> bool {
+        containing(all, self.server.ip()).is_none() && containing(all, self.client).is_some()
     }
+
+    /// The most specific one that contains its end at the site.
+    pub(crate) fn destination<'a>(&self, all: &'a BTreeSet<Destination>) -> Option<&'a Destination> {
+        containing(all, self.server.ip()).or_else(|| containing(all, self.client))
+    }
+}
+
+fn containing(all: &BTreeSet<Destination>, address: IpAddr) -> Option<&Destination> {
+    all.iter()
+        .filter(|destination| destination.contains(address))
+        .max_by_key(|destination| destination.prefix_len())
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,12 +127,13 @@ impl Sample<MonoMs> {
         let mut recent: Vec<_> = self.recent(now).collect();
         recent.sort_by_key(|record| Reverse((record.lost.is_some(), record.is_one_sided())));
 
-        // The questions about one destination must not crowd out those about another. Reading the routes takes time, so it waits for one.
+        // The questions about one destination and direction must not crowd out those about another. Reading the routes takes time, so it waits for one.
         let destinations: LazyCell<BTreeSet<Destination>, _> =
             LazyCell::new(|| policy.vpc_routes().filter_map(Route::network).collect());
-        let mut reported: BTreeMap<Option<&Destination>, BTreeSet<IpAddr>> = BTreeMap::new();
+        let mut reported: BTreeMap<_, BTreeSet<IpAddr>> = BTreeMap::new();
         for record in recent {
-            let in_question = record.is_one_sided().then(|| record.pair.destination(&destinations));
+            let topic = |pair: Pair| Some((pair.destination(&destinations)?, pair.is_inbound(&destinations)));
+            let in_question = record.is_one_sided().then(|| topic(record.pair));
             let servers = reported.entry(in_question.flatten()).or_default();
             if servers.len() < REPORTED_AT_REST && servers.insert(record.pair.server.ip()) {
                 asked.insert(record.pair);

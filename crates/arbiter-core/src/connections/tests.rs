@@ -31,6 +31,23 @@ fn with_losses(steps: &[Step]) -> Tracker {
 }
 
 #[test]
+fn the_networks_of_a_site_do_not_crowd_out_a_subnet() {
+    let mut tracker = Tracker::default();
+    tracker.follow(&policy());
+    for network in 0..200 {
+        let inbound = Pair { client: [10, 10, network, 10].into(), server: ([172, 16, 1, 10], 22).into() };
+        assert!(tracker.is_routed(&Segment { pair: inbound, sequence: 7, step: Step::Entered }));
+        attempt(&mut tracker, inbound, CONNECTS, 0);
+    }
+    for server in 1..=10 {
+        attempt(&mut tracker, pair(1, server), CONNECTS, 1_000);
+    }
+
+    let kept = pairs(&tracker);
+    assert!((1..=10).all(|server| kept.contains(&pair(1, server))), "{kept:?}");
+}
+
+#[test]
 fn an_attempt_is_lost_after_a_second_and_until_the_next_reply() {
     for (steps, was_forwarded) in [(UNANSWERED, true), (&[Step::Entered], false)] {
         let mut tracker = with_losses(steps);

@@ -1,6 +1,8 @@
 //! Matches SYNs with their replies. Only a pair that has been answered is followed, so a port scan takes no room. It judges nothing.
 
 use super::sample::{Lost, PAIRS_MAX, Pair, RECENT_MS, RETRANSMITTED_MS, Record, Sample};
+use crate::destination::Destination;
+use crate::policy::{Policy, Route};
 use crate::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -47,11 +49,26 @@ struct Entry {
 #[derive(Debug, Default)]
 pub struct Tracker {
     entries: BTreeMap<Pair, Entry>,
+    /// Those of the routes.
+    destinations: BTreeSet<Destination>,
     /// When segments were last missed.
     overflowed: Option<MonoMs>,
 }
 
 impl Tracker {
+    pub fn follow(&mut self, policy: &Policy) {
+        self.destinations = policy.vpc_routes().filter_map(Route::network).collect();
+    }
+
+    /// Whether this segment may take a route. NAT can have changed the addresses of one that leaves.
+    pub fn is_routed(&self, segment: &Segment) -> bool {
+        let has_prefix_list =
+            || self.destinations.iter().any(|destination| matches!(destination, Destination::PrefixList(_)));
+        segment.step == Step::Forwarded
+            || segment.pair.destination(&self.destinations).is_some()
+            || has_prefix_list()
+    }
+
     /// Takes the segments since the last call. `shared`: the pairs that other gateways have seen answered.
     pub fn note(&mut self, segments: &[Segment], shared: &BTreeSet<Pair>, now: MonoMs) {
         self.expire(now);
@@ -148,12 +165,14 @@ impl Tracker {
 
     /// Removes an idle pair, or one of a network that has more than its share. So the sample keeps frequent pairs of all subnets.
     fn evict_for(&mut self, new: Pair, now: MonoMs) -> bool {
-        let mut shares: BTreeMap<u128, usize> = BTreeMap::new();
+        // The sites have one share together, because they may have any number of networks.
+        let group = |pair: Pair| (!pair.is_inbound(&self.destinations)).then(|| network_of(pair.client));
+        let mut shares: BTreeMap<Option<u128>, usize> = BTreeMap::new();
         for pair in self.entries.keys().chain([&new]) {
-            *shares.entry(network_of(pair.client)).or_default() += 1;
+            *shares.entry(group(*pair)).or_default() += 1;
         }
 
-        let share = |pair: Pair| shares.get(&network_of(pair.client));
+        let share = |pair: Pair| shares.get(&group(pair));
         let can_go = |record: &Record<MonoMs>| {
             now.since_ms(record.last_seen()) >= RECENT_MS || share(record.pair) > share(new)
         };

@@ -2,10 +2,8 @@
 
 use arbiter_control::Control;
 use arbiter_control::clock::Clock;
-use arbiter_core::connections::{RECENT_MS, Segment, Step, Tracker};
-use arbiter_core::destination::Destination;
+use arbiter_core::connections::{RECENT_MS, Segment, Tracker};
 use arbiter_core::forwarded::TICK_MS;
-use arbiter_core::policy::{Policy, Route};
 use arbiter_core::state::ClusterState;
 use std::collections::BTreeSet;
 use std::io;
@@ -45,15 +43,17 @@ pub async fn watch(
     states: &Receiver<Arc<ClusterState>>,
 ) -> io::Result<()> {
     let mut tracker = Tracker::default();
-    let mut destinations = Destinations::default();
+    let mut policy = Arc::default();
 
     while states.has_changed().is_ok() {
         let shared = control.shared_pairs().await;
         let mut capture = tap.read()?;
-        destinations.follow(&states.borrow().policy);
-        capture
-            .segments
-            .retain(|segment| segment.step == Step::Forwarded || destinations.may_contain(segment));
+        let newest = Arc::clone(&states.borrow().policy);
+        if !Arc::ptr_eq(&policy, &newest) {
+            tracker.follow(&newest);
+            policy = newest;
+        }
+        capture.segments.retain(|segment| tracker.is_routed(segment));
 
         tracker.note(&capture.segments, shared.as_ref().unwrap_or(&BTreeSet::new()), clock.now());
         if capture.has_overflowed || shared.is_err() {
@@ -71,27 +71,4 @@ pub async fn watch(
         }
     }
     Ok(())
-}
-
-/// Those of a policy's routes.
-#[derive(Default)]
-struct Destinations {
-    policy: Arc<Policy>,
-    all: BTreeSet<Destination>,
-}
-
-impl Destinations {
-    fn follow(&mut self, policy: &Arc<Policy>) {
-        if !Arc::ptr_eq(&self.policy, policy) {
-            self.policy = Arc::clone(policy);
-            self.all = policy.vpc_routes().filter_map(Route::network).collect();
-        }
-    }
-
-    fn may_contain(&self, segment: &Segment) -> bool {
-        let server = segment.pair.server.ip();
-        self.all.iter().any(|destination| {
-            destination.contains(server) || matches!(destination, Destination::PrefixList(_))
-        })
-    }
 }
