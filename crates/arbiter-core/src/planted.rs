@@ -194,6 +194,8 @@ pub enum Bug {
     ForwardedProbesIgnored,
     /// A path fails when its host falls silent, because another path has had a reply before that.
     DeadHostMovesRoutes,
+    /// A route that has left a silent node stays away, although its return traffic has not followed.
+    UnknownGraceKept,
     /// Routes stay on such a gateway for the sake of their answers, although their connection attempts fail.
     OneWayIgnored,
     /// A planned move stays, although the node that could show its traffic has fallen silent.

@@ -569,6 +569,8 @@ rules! {
         "A route leaves a path that loses its forwarded probes for one that loses less, and no planned move goes to a path that loses more."
     "forwarded.needs-a-difference":
         "A probed host that alone is silent on all paths, a filter for pings, and a line that loses packets by chance are no fault of forwarding."
+    "forwarded.undoes-unknown-grace":
+        "A route that has left its home path for a silent node returns if a living host answers it through no other path."
     "choose.manual-failback":
         "With `failback = false`, only an operator brings a route back to a path that it prefers."
     "leave.notice-drains":

@@ -209,26 +209,43 @@ impl<'a> Assessor<'a> {
     }
 
     /// Whether the node of the home path is silent, and a living host answers the route's subnets through no other one. Nobody can tell
-    /// its router, unless another gateway does so by BGP.
+    /// its router. By BGP, a move would.
     fn keeps_return_traffic(&self, route: &Route, home: &PathId, keys: &BTreeSet<ProbeKey>) -> bool {
         // A node that has just returned can't tell yet, and will in a moment.
         let has_started =
             self.heard_gateway(home).is_some_and(|facts| facts.heard_for_ms >= STARTS_WITHIN_MS);
-        if has_started || self.policy.bgp_session(home).is_some() {
+        let is_away =
+            self.state.assignments.get(&route.id).is_some_and(|assignment| assignment.path != *home);
+        if has_started || self.policy.bgp_session(home).is_some() && !is_away {
             return false;
         }
 
-        let is_pinged = is_forwarded(self.policy, self.evidence, home) == Some(true);
-        let is_answered = |result: &Measurement| !result.outcome.reach.delivered.is_empty();
-        let returns_at_home = |key: &ProbeKey| {
-            let result = self.measured.get(key).filter(|result| self.relaying_path(route, result).is_none());
-            result.is_some_and(|result| !is_answered(result))
-                && (is_pinged || self.probes_to(key.target).any(is_answered))
+        let is_pinged = is_forwarded(self.policy, self.evidence, home);
+        let returns_at_home = |result: &Measurement| match is_pinged {
+            _ if !result.outcome.reach.delivered.is_empty()
+                || self.relaying_path(route, result).is_some() =>
+            {
+                false
+            }
+            Some(true) => true,
+            _ if is_away => is_pinged.is_none() && self.is_answered_elsewhere(result),
+            _ => self.has_lately_answered_elsewhere(result),
         };
 
         let mut others =
             keys.iter().filter(|key| key.path != *home && self.policy.is_probed_host(key.target)).peekable();
-        others.peek().is_some() && others.all(returns_at_home)
+        others.peek().is_some()
+            && others.all(|key| self.measured.get(key).is_some_and(|result| returns_at_home(result)))
+    }
+
+    /// Whether its host has answered others while this probe was lost, within `unknown_grace`. So a reboot of the host moves nothing.
+    fn has_lately_answered_elsewhere(&self, lost: &Measurement) -> bool {
+        let host = lost.key.target;
+        let is_recent = |silent_ms: u64| {
+            silent_ms < self.policy.timing.unknown_grace_ms && silent_ms + SITE_FOLLOWS_MS < lost.for_ms
+        };
+        self.probes_to(host).any(|other| !other.outcome.reach.delivered.is_empty())
+            || self.silent_ms(host).is_some_and(is_recent)
     }
 
     /// A standby may have had its replies only because another path was away.

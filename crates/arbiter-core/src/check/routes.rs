@@ -135,7 +135,11 @@ impl<'a> Case<'a> {
     /// Its trial has failed. For an address, its path may also not have come up in time, or a route can't follow.
     fn taken_back(&self) -> Result<(), String> {
         let from = self.moves()?;
-        if self.assigned.is_some_and(|assigned| self.observed.trial_fails(self.route, assigned, self.to)) {
+        let has_failed = |assigned: &Assignment| {
+            self.observed.trial_fails(self.route, assigned, self.to)
+                || self.observed.unknown_grace_fails(self.route, assigned, self.to)
+        };
+        if self.assigned.is_some_and(has_failed) {
             // The path has carried traffic a moment ago, so the silence of its node is no reason to stay away.
             let may_carry = self.route.address().is_none() && !self.observed.path_is_down(self.to);
             return if may_carry { Ok(()) } else { self.can_take() };

@@ -90,6 +90,14 @@ impl<'a> Observed<'a> {
         later.any(|other| other.failed_trial().is_some_and(|failed| failed.is_same_move(trial, self.policy)))
     }
 
+    /// Whether the route has left a path that is still `Unknown`, and loses its probes on the new one. Since rules version 9.
+    pub fn unknown_grace_fails(&self, route: &Route, assigned: &Assignment, back: &Path) -> bool {
+        assigned.cause == Some(Cause::UnknownGrace)
+            && self.state.has_hold_downs()
+            && self.path_is_unknown(back, 0)
+            && self.lacks_proof(route, &assigned.path, u64::MAX)
+    }
+
     /// The route's own probe is lost, or the route follows one whose probe was, or its gateway forwards nothing.
     pub fn may_rescue(
         &self,

@@ -1,7 +1,7 @@
 //! Selects the path of a route. The rules are applied in a fixed order.
 
 use super::{Choice, Plan, Situation};
-use crate::assessment::{Assessment, Fault, Place, Source, Suspicion};
+use crate::assessment::{Assessment, Fault, Place, Proof, Source, Suspicion};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::follow::Preference;
@@ -13,6 +13,7 @@ use crate::return_path;
 use crate::state::{Assignment, ClusterState};
 use crate::time::HumanMs;
 use crate::verdict::bgp::{BgpState, BgpStatus};
+use crate::verdict::route::SITE_FOLLOWS_MS;
 use crate::verdict::{self, Caveat, Freshness, Grade, Judgement, Viability};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -162,6 +163,7 @@ impl<'a> Chooser<'a> {
             Verdict::Up | Verdict::Unknown if self.has_just_rolled_back() => self.leave(here, &mut why),
             Verdict::Up | Verdict::Unknown => (trials.ways_back.get(id).cloned())
                 .or_else(|| self.leave_fault(here, &mut why))
+                .or_else(|| self.undo_unknown_grace(here))
                 .or_else(|| self.follow_operator(here, &mut why))
                 .or_else(|| self.drain(here, &mut why))
                 .or_else(|| self.rescue(here))
@@ -256,6 +258,24 @@ impl<'a> Chooser<'a> {
         None
     }
 
+    /// The silence of a node proves no failure. So the move that it has caused is rolled back as soon as probes speak against it.
+    fn undo_unknown_grace(&self, here: &Candidate<'a>) -> Option<Choice> {
+        let Situation { state, now, .. } = *self.situation;
+        let assignment = state.assignments.get(&self.route.id)?;
+        let home = self.option(self.route.paths.first()?)?;
+
+        let is_undone = assignment.cause == Some(Cause::UnknownGrace)
+            && now.since_ms(assignment.called()) >= SITE_FOLLOWS_MS
+            && self.plan.has_left_its_return_traffic(&self.route.id, &home.path.id, &here.path.id);
+        let may_return =
+            !home.drained && !home.blocked && !self.is_held(here) && !planted(Bug::UnknownGraceKept);
+        (is_undone && may_return).then(|| Choice::Move {
+            to: home.path.id.clone(),
+            cause: Cause::TakenBack,
+            reasons: vec![format!("its forwarded probes get no reply through {}", here.path.id)],
+        })
+    }
+
     /// A route fails over from a path that loses probes to one that loses less.
     fn leave_fault(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         let fault = here.fault?;
@@ -339,11 +359,20 @@ impl<'a> Chooser<'a> {
         Some(Choice::Move { to: to.path.id.clone(), cause: Cause::Rescue, reasons: vec![why] })
     }
 
-    /// A path whose node is only silent probably carries traffic. One on which traffic has stopped probably does not.
+    /// A path whose node is only silent probably carries traffic. One on which traffic has stopped probably does not, unless the
+    /// site now answers through it.
     fn is_known_to_be_worse(&self, to: &Candidate<'a>, here: &Candidate<'a>) -> bool {
+        let has_return_traffic = matches!(
+            self.plan.assessment(&self.route.id, &to.path.id),
+            Some(Assessment::Passes(Proof {
+                reaches_host: true,
+                in_use_age_ms: None,
+                returns_through: None
+            }))
+        );
         let is_worse = match here.judgement.assessed.carries {
             Some(carries) => carries && self.situation.state.is_distrusted(to.path),
-            None => to.avoided,
+            None => to.avoided && !has_return_traffic,
         };
         (is_worse || to.fault.is_some()) && here.judgement.verdict == Verdict::Unknown
     }

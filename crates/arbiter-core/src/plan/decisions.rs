@@ -1,6 +1,6 @@
 //! The output of the planner: the [`Plan`] and its parts.
 
-use crate::assessment::{Assessment, Fault};
+use crate::assessment::{Assessment, Fault, Gap};
 use crate::command::{Action, Cause, Record, RestartEnding};
 use crate::evidence::Verdict;
 use crate::follow::Preference;
@@ -170,6 +170,12 @@ impl Plan {
         judged.is_some_and(|judged| {
             judged.assessed.keeps_return_traffic.contains(route) && judged.assessed.carries != Some(false)
         })
+    }
+
+    /// Whether a route has left such a path, and its probes show that the return traffic has not followed.
+    pub(super) fn has_left_its_return_traffic(&self, route: &RouteId, from: &PathId, to: &PathId) -> bool {
+        self.keeps_return_traffic(route, from)
+            && self.assessment(route, to) == Some(&Assessment::Unmeasured(Gap::NoReply { is_in_use: true }))
     }
 
     /// Whether the path is `Up` or `Unknown`.

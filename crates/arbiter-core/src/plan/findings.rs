@@ -60,11 +60,12 @@ impl Case<'_> {
         self.connections.iter().any(|connections| connections.are_verified)
     }
 
-    /// Whether nothing speaks for a planned move, although the users have had their time. Then one silent server is enough.
-    fn has_no_replies(&self) -> bool {
-        !self.awaits_attempts()
-            && !self.trial.is_rescue()
-            && self.connections.iter().all(|connections| !connections.has_replies)
+    /// One silent server is enough if the users have had their time, and no reply at all.
+    fn only_server_is_silent(&self) -> Option<Failure> {
+        let has_no_replies =
+            !self.awaits_attempts() && self.connections.iter().all(|connections| !connections.has_replies);
+        let silent = self.connections.iter().find_map(|connections| connections.silent.first());
+        silent.filter(|_| has_no_replies).copied().map(Failure::Unanswered)
     }
 }
 
@@ -147,6 +148,9 @@ impl<'a> Judge<'a> {
                 Some(Finding::Verified)
             }
             _ if self.proof(case).is_some() => Some(Finding::Verified),
+            _ if self.has_left_its_return_traffic(case) => {
+                Some(Finding::Failed(format!("its forwarded probes get no reply through {}", case.trial.to)))
+            }
             Assessment::Unmeasured(Gap::NoReply { .. }) | Assessment::Passes(_)
                 if !case.trial.is_rescue() && self.fails_by_silence(case) =>
             {
@@ -154,6 +158,15 @@ impl<'a> Judge<'a> {
             }
             _ => Some(Finding::Open),
         }
+    }
+
+    /// While the old node is silent, nothing else will come to show the replies.
+    fn has_left_its_return_traffic(&self, case: &Case<'_>) -> bool {
+        let Trial { from, to, .. } = case.trial;
+        let unknown_ms = self.plan.paths.get(from).map(|judged| judged.for_ms);
+        self.plan.has_left_its_return_traffic(&case.route.id, from, to)
+            && case.arrived_ms.min(unknown_ms) >= Some(SITE_FOLLOWS_MS)
+            && !case.trial.is_rescue()
     }
 
     /// What the forwarded probes have shown since the move.
@@ -329,11 +342,8 @@ impl<'a> Judge<'a> {
     }
 
     fn without_probes(&self, case: &Case<'_>) -> Finding {
-        let silent = case.connections.iter().find_map(|connections| connections.silent.first());
         let of_users = if case.has_verified_connections() {
             Finding::Verified
-        } else if let Some(pair) = silent.filter(|_| case.has_no_replies()) {
-            Finding::Failed(Failure::Unanswered(*pair).to_string())
         } else {
             Finding::open_while(self.awaits_evidence(case))
         };
@@ -394,7 +404,8 @@ fn by_lost_connections(case: &Case<'_>) -> Finding {
         return Finding::Unverified;
     }
 
-    match case.connections.iter().find_map(|connections| connections.failure()) {
+    let failure = case.connections.iter().find_map(|connections| connections.failure());
+    match failure.or_else(|| case.only_server_is_silent()) {
         Some(failure) => Finding::Failed(failure.to_string()),
         None => Finding::open_while(
             case.awaits_attempts() && case.connections.iter().any(|connections| connections.has_losses),

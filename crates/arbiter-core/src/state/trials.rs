@@ -55,9 +55,11 @@ impl ClusterState {
         let reversed =
             assignment.open_trial().filter(|trial| cause.is_failure() && trial.from == to).cloned();
 
-        if cause == Cause::Failover
-            && check::lost_probes(self, evidence, route, from) == Some(LostProbes::OnlyReplies)
-        {
+        let loses_replies = cause == Cause::Failover
+            && check::lost_probes(self, evidence, route, from) == Some(LostProbes::OnlyReplies);
+        let undoes_unknown_grace =
+            cause == Cause::TakenBack && reversed.is_none() && self.policy.address_of(from).is_none();
+        if loses_replies || undoes_unknown_grace {
             self.note_black_hole(from);
         }
 

@@ -2,7 +2,7 @@
 
 use super::trials::{acts, answered, drain, result};
 use crate::command::{Cause, Operation, Outcome, TrialResult};
-use crate::connections::{Lost, Pair, Record};
+use crate::connections::{Lost, Pair, Record, Sample};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, a_route, eni, policy_with, route, speak_bgp, tunnel};
@@ -56,7 +56,8 @@ struct Network {
     /// The gateway through which the host always answers. Otherwise it follows the routes.
     preferred: Option<u64>,
     has_firewalls: bool,
-    silent_node: Option<u64>,
+    /// With the time of its silence.
+    silent_node: Option<(u64, u64)>,
 }
 
 impl Network {
@@ -96,7 +97,7 @@ impl Network {
             self.measure(&drops);
             causes.extend(acts(&mut self.cluster, |cluster| {
                 let seen = evidence(cluster, &self.senders, self.now);
-                self.silent_node.iter().fold(seen, |seen, node| seen.silent(*node, SHOWN_MS))
+                self.silent_node.iter().fold(seen, |seen, (node, for_ms)| seen.silent(*node, *for_ms))
             }));
         }
         causes
@@ -308,7 +309,7 @@ fn a_node_that_stalls_during_a_trial_does_not_end_it_as_unverified() {
 
 #[test]
 fn a_move_that_its_probes_do_not_prove_is_rolled_back() {
-    for is_congested in [true, false] {
+    for (is_congested, within_ms) in [(true, 30_000), (false, SHOWN_MS)] {
         let mut network = Network { is_congested, ..Network::steady() };
         // On a full line, lost SYNs are no fault. Nor are lost replies while the other gateway can't report them.
         let loses = |hop: &Hop| {
@@ -318,8 +319,8 @@ fn a_move_that_its_probes_do_not_prove_is_rolled_back() {
         network.cluster.told(drain());
         assert_eq!(network.run(500, loses), [Cause::Drain; 2]);
 
-        network.silent_node = (!is_congested).then_some(1);
-        assert_eq!(network.run(30_000, loses), [Cause::TakenBack; 2], "congested: {is_congested}");
+        network.silent_node = (!is_congested).then_some((1, SHOWN_MS));
+        assert_eq!(network.run(within_ms, loses), [Cause::TakenBack; 2], "congested: {is_congested}");
     }
 }
 
@@ -519,10 +520,83 @@ fn a_route_stays_with_a_silent_node_only_while_a_living_host_answers_through_it(
         [(None, false, None), (Some(2), false, away.clone()), (None, true, away)]
     {
         let mut network = Network { preferred, has_firewalls: false, ..Network::steady() };
-        network.run(SHOWN_MS, |hop| is_dead && hop.is_for_host && hop.stage == Stage::Returned);
+        network.run(2 * STEADY_MS, |hop| is_dead && hop.is_for_host && hop.stage == Stage::Returned);
 
         let silent = evidence(&network.cluster, &network.senders, network.now).silent(1, 2 * STEADY_MS);
         assert_eq!(network.cluster.action_for(1, &silent), expected, "{preferred:?}, {is_dead}");
+    }
+}
+
+/// The site answers routes 1 and 3 through the first gateway, whose node has long been silent.
+fn with_silent_home(network: Network) -> Network {
+    Network { silent_node: Some((1, 2 * STEADY_MS)), ..network }
+}
+
+fn stays_at_home(hop: &Hop) -> bool {
+    hop.gateway == 2 && hop.route != 2 && hop.is_for_host && hop.stage == Stage::Returned
+}
+
+#[test]
+fn a_dead_host_moves_such_a_route_only_after_unknown_grace_and_until_it_returns() {
+    proves("forwarded.undoes-unknown-grace");
+    let mut network = with_silent_home(Network::steady());
+    let is_dead = |hop: &Hop| hop.is_for_host && hop.stage == Stage::Returned;
+
+    assert_eq!(network.run(STEADY_MS - SHOWN_MS, is_dead), []);
+    assert_eq!(network.run(2 * STEADY_MS, is_dead), [Cause::UnknownGrace; 2]);
+    assert_eq!(network.run(SHOWN_MS, stays_at_home), [Cause::TakenBack; 2]);
+    assert_eq!(network.run(STEADY_MS, stays_at_home), []);
+}
+
+#[test]
+fn with_bgp_it_tries_a_broken_standby_once_and_goes_there_when_the_site_does() {
+    let mut network = with_silent_home(Network::with(speak_bgp));
+    let there_and_back = [[Cause::UnknownGrace; 2], [Cause::TakenBack; 2]].concat();
+    assert_eq!(network.run(2 * SHOWN_MS, stays_at_home), there_and_back);
+    assert_eq!(network.run(5 * STEADY_MS, stays_at_home), []);
+
+    network.preferred = Some(2);
+    assert_eq!(network.run(SHOWN_MS, |_| false), [Cause::UnknownGrace; 2]);
+}
+
+#[test]
+fn a_route_that_is_answered_away_from_a_silent_node_stays_while_its_host_comes_and_goes() {
+    let mut network = with_silent_home(Network { preferred: Some(2), ..Network::steady() });
+    assert_eq!(network.run(SHOWN_MS, |_| false), [Cause::UnknownGrace; 2]);
+    for ticks in 0..20 {
+        let for_ms = SHOWN_MS + ticks * TICK_MS;
+        assert_eq!(network.run(for_ms, |hop| hop.is_for_host && hop.stage == Stage::Returned), []);
+        assert_eq!(network.run(for_ms, |_| false), []);
+    }
+}
+
+#[test]
+fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_the_site() {
+    let outbound = Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, 1], 443).into() };
+    let inbound = Pair { client: [10, 10, 3, 1].into(), server: ([172, 16, 1, 10], 22).into() };
+    for (pair, was_forwarded, expected) in [
+        (outbound, true, TrialResult::RolledBack),
+        (inbound, false, TrialResult::RolledBack),
+        (inbound, true, TrialResult::Verified),
+    ] {
+        let mut network = Network::steady();
+        network.cluster.told(drain());
+
+        for moved_ms in (0..2 * SHOWN_MS).step_by(TICK_MS as usize) {
+            let answered = Some(moved_ms + TICK_MS);
+            let before = Record { pair, attempted: answered, answered, lost: None, was_forwarded: true };
+            let lost = (moved_ms > 1_000).then_some(Lost { first: moved_ms, last: 1_000, was_forwarded });
+            let since = Record { pair, attempted: Some(0), answered: None, lost, was_forwarded };
+
+            network.measure(&|_| false);
+            acts(&mut network.cluster, |cluster| {
+                let mut seen = evidence(cluster, &network.senders, network.now);
+                seen.node(1).connections = Sample { sees_all: true, records: vec![before] };
+                seen.node(2).connections = Sample { sees_all: true, records: vec![since] };
+                seen
+            });
+        }
+        assert_eq!(result(&network.cluster, 1), Some(expected), "{pair:?}, forwarded: {was_forwarded}");
     }
 }
 
