@@ -49,7 +49,7 @@ struct Kernel<'a> {
     gateway: usize,
     random: Random,
     every_ms: u64,
-    /// The last one that was read. In each round, each client connects to all servers.
+    /// The last one that was read. In each round, each client connects to all servers, and one of these connects to it.
     round: u64,
 }
 
@@ -71,6 +71,14 @@ impl Kernel<'_> {
                         steps.iter().filter(|step| **step != Step::Answered || self.answers(site, server));
                     segments.extend(seen.map(|&step| Segment { pair, sequence, step }));
                 }
+
+                let pair = Pair {
+                    client: host(site, SERVERS[1]).into(),
+                    server: (client_of(route, number), 22).into(),
+                };
+                let sequence = u32::from_be_bytes([self.round as u8, 0, site as u8, number]);
+                let inbound = self.inbound_steps(world, exchange);
+                segments.extend(inbound.into_iter().map(|step| Segment { pair, sequence, step }));
             }
         }
         segments
@@ -88,6 +96,24 @@ impl Kernel<'_> {
         let returns = world.way_back(exchange.table, exchange.site) == Some(self.gateway)
             && world.follow(first, exchange).is_ok();
         let steps = [(Step::Entered, enters), (Step::Forwarded, leaves), (Step::Answered, returns)];
+        steps.into_iter().filter_map(|(step, is_seen)| is_seen.then_some(step)).collect()
+    }
+
+    /// The same for an attempt of the site. Its SYN takes the way of the return traffic, and its reply takes the route.
+    fn inbound_steps(&self, world: &World, exchange: Exchange<'_>) -> Vec<Step> {
+        let Exchange { table, site, .. } = exchange;
+        let arrives =
+            |gateway: &usize| world.carries(*gateway, site) && !world.lacks_return_route(*gateway, exchange);
+        let Some(entry) = world.way_back(table, site).filter(arrives) else { return Vec::new() };
+
+        let passes = world.forwards_inbound(entry, exchange);
+        let is_answered_here = world.gateway(table, site) == Some(self.gateway)
+            && world.forwards_request(self.gateway, Exchange { packet: Packet::Small, ..exchange });
+        let steps = [
+            (Step::Entered, entry == self.gateway),
+            (Step::Forwarded, entry == self.gateway && passes),
+            (Step::Answered, passes && is_answered_here),
+        ];
         steps.into_iter().filter_map(|(step, is_seen)| is_seen.then_some(step)).collect()
     }
 

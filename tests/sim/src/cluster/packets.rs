@@ -208,6 +208,12 @@ impl World {
         self.forwards(gateway) && !self.dropped_at(gateway).any(|dropped| dropped.includes_reply(exchange))
     }
 
+    /// The same for a SYN that a site sends to the subnet.
+    pub fn forwards_inbound(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
+        self.forwards_reply(gateway, exchange)
+            && self.dropped_at(gateway).all(|dropped| *dropped != Dropped::InboundConnections)
+    }
+
     /// Whether the reply is lost before it enters this gateway's tunnel.
     pub fn lacks_return_route(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
         self.dropped_at(gateway).any(|dropped| {

@@ -28,6 +28,8 @@ pub enum Dropped {
         table: String,
     },
     NewConnections,
+    /// The SYNs of connections that a site opens. No probe meets this.
+    InboundConnections,
     LargePackets,
     /// The router still attracts the subnet's return traffic, and has no route for it into the tunnel.
     ReturnTraffic {
@@ -48,14 +50,14 @@ impl Dropped {
             Self::Subnet { table } => table == exchange.table,
             Self::NewConnections => exchange.packet == Packet::Syn,
             Self::LargePackets => exchange.packet == Packet::FullSize,
-            Self::ReturnTraffic { .. } => false,
+            Self::InboundConnections | Self::ReturnTraffic { .. } => false,
         }
     }
 
     pub fn includes_reply(&self, exchange: Exchange<'_>) -> bool {
         match self {
             Self::Subnet { .. } | Self::LargePackets => self.includes_request(exchange),
-            Self::NewConnections => false,
+            Self::NewConnections | Self::InboundConnections => false,
             Self::ReturnTraffic { table, site } => table == exchange.table && *site == exchange.site,
         }
     }

@@ -616,6 +616,24 @@ pub const PLANTED: &[Planted] = &[
             40,
         ),
     ),
+    with_forwarded_probes(
+        "silent-home",
+        bug(
+            "unknown-grace-kept",
+            "a route that has left a silent node stays where it gets no replies",
+            &[Guard(Bug::UnknownGraceKept)],
+            40,
+        ),
+    ),
+    with_forwarded_probes(
+        "inbound-dropped",
+        bug(
+            "inbound-ignored",
+            "a drain stays on a gateway that drops the connections from the site",
+            &[Guard(Bug::ConnectionsIgnored)],
+            40,
+        ),
+    ),
     with_second_event(
         "silent-target",
         bug(

@@ -1,13 +1,19 @@
-//! Faults that only forwarded probes show.
+//! Faults that only forwarded probes or connection attempts show.
 
 use super::{Scene, wait};
-use crate::cluster::installation::{has_forwarded_probes, site_of};
+use crate::cluster::connections::with_clients;
+use crate::cluster::counters::BUSY_PACKETS;
+use crate::cluster::installation::{PROBED_HOST, has_forwarded_probes, site_of};
+use crate::cluster::invariants::attempts::KNOWN_AFTER_MS;
+use crate::cluster::nemesis::until;
+use crate::cluster::packets::host;
 use crate::cluster::partial::{Dropped, PartialFault};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sites::{can_tell_router, gateways_in_order};
 use arbiter_core::command::{Cause, Operation};
 use arbiter_core::policy::{Policy, Route};
 use arbiter_core::state::Reason;
+use std::time::Duration;
 
 /// A fault is told and left within this time.
 const SHOWN_WITHIN_MS: u64 = 10_000;
@@ -42,6 +48,42 @@ impl Scene {
     /// Whether no other fault, load or limit for pings may delay the probes of this route.
     fn is_undisturbed(&self, route: &Route) -> bool {
         self.is_alone() && !self.sim.trace.with(|record| record.troubled_sites.contains(&site_of(route)))
+    }
+
+    /// Whether the probes of another route show, away from this gateway, that the host of this one lives.
+    fn has_living_host(&self, route: &Route, silent: usize) -> bool {
+        let (wanted, world, site) = (self.sim.wanted(), self.sim.world(), site_of(route));
+        let is_answered = |other: &Route| {
+            has_forwarded_probes(&wanted, other)
+                && site_of(other) == site
+                && world.way_back(other.table(), site).is_some_and(|back| back != silent)
+                && self.connects(other)
+        };
+        wanted.is_probed_host(host(site, PROBED_HOST)) && wanted.routes.iter().any(is_answered)
+    }
+
+    /// Whether both ends have opened connections without a pause around this time.
+    fn was_busy(&self, route: &Route, around_ms: u64) -> bool {
+        let Some(counters) = self.sim.counters.as_ref() else { return false };
+        counters.per_subnet >= BUSY_PACKETS
+            && with_clients(&self.sim.policy, site_of(route)).any(|other| other.id == route.id)
+            && (around_ms.saturating_sub(KNOWN_AFTER_MS)..around_ms + SHOWN_WITHIN_MS)
+                .step_by(100)
+                .all(|at_ms| !counters.pauses_at(at_ms))
+    }
+
+    /// Drains a gateway, and waits until a fault would have shown. Returns when that began.
+    async fn drain(&self, gateway: usize) -> Option<u64> {
+        let began_ms = self.sim.trace.now_ms();
+        let gateway = self.sim.gateway(GATEWAYS[gateway])?.id;
+        self.sim.ask(Operation::Drain { gateway, reason: "patches".to_owned() }).await;
+        self.until_shown().await;
+        Some(began_ms)
+    }
+
+    async fn undrain(&self, gateway: usize) -> Option<()> {
+        self.sim.retry(Operation::Undrain { gateway: self.sim.gateway(GATEWAYS[gateway])?.id }).await;
+        Some(())
     }
 
     fn begin_partial_fault(&mut self, gateway: usize, route: &Route) -> Option<PartialFault> {
@@ -83,27 +125,73 @@ pub async fn in_use(mut scene: Scene) -> Option<()> {
 pub async fn on_standby(mut scene: Scene) -> Option<()> {
     let route = scene.settled_route().await?;
     let [home, standby] = *gateways_in_order(&scene.sim.wanted(), &route).first_chunk()?;
-    let gateway = scene.sim.gateway(GATEWAYS[home])?.id;
     let bad_path = route.paths.get(1)?;
 
     let fault = scene.begin_partial_fault(standby, &route)?;
     scene.until_shown().await;
-    let began_ms = scene.sim.trace.now_ms();
-    scene.sim.ask(Operation::Drain { gateway: gateway.clone(), reason: "patches".to_owned() }).await;
-    scene.until_shown().await;
+    let began_ms = scene.drain(home).await;
 
-    let has_moved = scene.moves_since(&route, began_ms).contains(&(bad_path.clone(), Cause::Drain));
+    let has_moved =
+        began_ms.is_some_and(|ms| scene.moves_since(&route, ms).contains(&(bad_path.clone(), Cause::Drain)));
     if has_moved && scene.is_undisturbed(&route) && !matches!(fault.drops, Dropped::ReturnTraffic { .. }) {
         scene.violates("T2", format!("a drain has moved {} to {fault:?}", route.id)).await;
     }
 
     scene.sim.truth.set_partial_fault(fault, false);
-    scene
-        .sim
-        .retry(Operation::Undrain {
-            gateway: scene.sim.gateway(GATEWAYS[home]).map_or(gateway, |now| now.id),
-        })
-        .await;
+    scene.undrain(home).await
+}
+
+/// The standby drops the connections that the site opens, and the gateway in use is drained. That move must be rolled back.
+pub async fn inbound_dropped(mut scene: Scene) -> Option<()> {
+    let route = scene.settled_route().await?;
+    let [home, standby] = *gateways_in_order(&scene.sim.wanted(), &route).first_chunk()?;
+
+    let fault = PartialFault { gateway: standby, drops: Dropped::InboundConnections };
+    scene.say(&format!("{fault:?}"));
+    scene.sim.truth.set_partial_fault(fault.clone(), true);
+    let drained_ms = scene.drain(home).await;
+
+    let is_spared = || {
+        scene.gateway_of(&route) != Some(GATEWAYS[standby])
+            || scene.sim.world().way_back(route.table(), site_of(&route)) != Some(standby)
+    };
+    if !until(100, 100, is_spared).await
+        && scene.is_undisturbed(&route)
+        && drained_ms.is_some_and(|at_ms| scene.was_busy(&route, at_ms))
+    {
+        scene.violates("T2", format!("a drain has left {} on {fault:?}", route.id)).await;
+    }
+
+    scene.sim.truth.set_partial_fault(fault, false);
+    scene.undrain(home).await
+}
+
+/// The node of the gateway in use is stopped, while the standby's router lacks the return route or the probed host is dead for a while. If
+/// the route leaves, it must return.
+pub async fn silent_home(mut scene: Scene) -> Option<()> {
+    let route = scene.settled_route().await?;
+    let [home, standby] = *gateways_in_order(&scene.sim.wanted(), &route).first_chunk()?;
+    let drops = Dropped::ReturnTraffic { table: route.table().to_owned(), site: site_of(&route) };
+    let fault = PartialFault { gateway: standby, drops };
+    let kills_host = scene.random.chance(500);
+
+    scene.say(&format!("node {} is stopped; the probed host dies: {kills_host}", GATEWAYS[home]));
+    let grace_ms = scene.sim.policy.timing.unknown_grace_ms;
+    scene.sim.crash(GATEWAYS[home], usize::MAX, Duration::from_millis(2 * grace_ms + 3 * SHOWN_WITHIN_MS));
+    if kills_host {
+        scene.sim.truth.set_route_target_dead(true);
+    } else {
+        scene.sim.truth.set_partial_fault(fault.clone(), true);
+    }
+
+    wait(2 * grace_ms).await;
+    scene.sim.truth.set_route_target_dead(false);
+    let has_traffic = until(200, 100, || scene.connects(&route)).await;
+    if !has_traffic && scene.is_undisturbed(&route) && scene.has_living_host(&route, home) {
+        scene.violates("T2", format!("{} has left a silent node, and stays without traffic", route.id)).await;
+    }
+
+    scene.sim.truth.set_partial_fault(fault, false);
     Some(())
 }
 
