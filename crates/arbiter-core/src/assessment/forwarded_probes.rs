@@ -134,6 +134,9 @@ impl<'a> Assessor<'a> {
         };
         let silent = |for_ms| Assessment::Unmeasured(Gap::HostSilent { host: key.target, for_ms });
         match outcome.reach.delivered.loss(expected) {
+            _ if self.is_worse_than_at_home(route, result) && !self.sees_all_replies(route, result) => {
+                Assessment::Unmeasured(Gap::NoReply { is_in_use })
+            }
             None if !outcome.reach.delivered.is_empty() => passes(None),
             _ if !self.sees_all_replies(route, result) => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
             Some(_) if is_host && !self.is_answered_elsewhere(result) => silent(self.silent_ms(key.target)),
@@ -141,6 +144,22 @@ impl<'a> Assessor<'a> {
             None if is_host && is_in_use => silent(None),
             None => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
         }
+    }
+
+    /// Whether a route lacks replies of its host that it has had on its home path. The last report of a silent node still shows those.
+    fn is_worse_than_at_home(&self, route: &Route, result: &Measurement) -> bool {
+        let Measurement { key, outcome, .. } = result;
+        let home = route
+            .paths
+            .first()
+            .filter(|_| outcome.role == Role::InUse && self.policy.is_probed_host(key.target));
+        let facts = home.and_then(|home| self.evidence.nodes.get(&self.policy.node_of_path(home)?));
+
+        let mut at_home = facts.into_iter().flat_map(|facts| &facts.forwarded_probes.measured);
+        at_home.any(|known| {
+            (known.key.source, known.key.target) == (key.source, key.target)
+                && outcome.reach.delivered.loss(known.outcome.best.delivered).is_some()
+        })
     }
 
     /// A gateway assumes that a call without an answer has moved the route. That counts only when a read has confirmed it.
@@ -221,12 +240,11 @@ impl<'a> Assessor<'a> {
         }
 
         let is_pinged = is_forwarded(self.policy, self.evidence, home);
+        let lacks_replies = |result: &Measurement| {
+            result.outcome.reach.delivered.is_empty() || self.is_worse_than_at_home(route, result)
+        };
         let returns_at_home = |result: &Measurement| match is_pinged {
-            _ if !result.outcome.reach.delivered.is_empty()
-                || self.relaying_path(route, result).is_some() =>
-            {
-                false
-            }
+            _ if !lacks_replies(result) || self.relaying_path(route, result).is_some() => false,
             Some(true) => true,
             _ if is_away => is_pinged.is_none() && self.is_answered_elsewhere(result),
             _ => self.has_lately_answered_elsewhere(result),

@@ -59,6 +59,13 @@ impl<'a> Observed<'a> {
         self.drops_requests(route, path) || self.measurements_for(route, path).into_iter().any(lacks_replies)
     }
 
+    /// Whether some packet of the route's probes has had no reply through this path.
+    pub fn lacks_replies(&self, route: &Route, path: &PathId) -> bool {
+        self.measurements_for(route, path)
+            .into_iter()
+            .any(|result| result.outcome.reach.delivered != Packets::ALL)
+    }
+
     /// Whether a probe of the route has had no reply through this path within this time.
     pub fn lacks_proof(&self, route: &Route, path: &PathId, within_ms: u64) -> bool {
         self.measurements_for(route, path).into_iter().any(|result| {

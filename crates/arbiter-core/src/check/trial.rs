@@ -54,8 +54,12 @@ impl<'a> Observed<'a> {
 
     pub fn loses_packets(&self, route: &Route, trial: &Trial) -> bool {
         let moved_ms = self.state.log_now().since_ms(trial.began_at);
+        let is_old_node_silent =
+            self.policy.path(&trial.from).is_some_and(|from| self.path_is_unknown(from, BEGINS_RESCUE_MS));
+
         self.loses_forwarded_probes(route, &trial.to)
             || moved_ms >= BEGINS_RESCUE_MS && self.lacks_proof(route, &trial.to, moved_ms)
+            || is_old_node_silent && self.lacks_replies(route, &trial.to)
             || self.relays_replies(&trial.from, &trial.to)
             || self.loses_connections(trial)
     }
@@ -95,7 +99,7 @@ impl<'a> Observed<'a> {
         assigned.cause == Some(Cause::UnknownGrace)
             && self.state.has_hold_downs()
             && self.path_is_unknown(back, 0)
-            && self.lacks_proof(route, &assigned.path, u64::MAX)
+            && self.lacks_replies(route, &assigned.path)
     }
 
     /// The route's own probe is lost, or the route follows one whose probe was, or its gateway forwards nothing.

@@ -560,6 +560,16 @@ fn with_bgp_it_tries_a_broken_standby_once_and_goes_there_when_the_site_does() {
 }
 
 #[test]
+fn what_has_passed_a_silent_node_is_still_expected_of_the_standby() {
+    let mut network = with_silent_home(Network::with(speak_bgp));
+    let loses_syns = |hop: &Hop| stays_at_home(hop) && hop.route == 1 && hop.packet == Packet::Syn;
+
+    let causes = network.run(STEADY_MS, loses_syns);
+    assert_eq!(causes, [Cause::UnknownGrace, Cause::UnknownGrace, Cause::TakenBack]);
+    assert_eq!([1, 3].map(|route| network.cluster.path_of(route)), [tunnel(1), tunnel(2)]);
+}
+
+#[test]
 fn a_route_that_is_answered_away_from_a_silent_node_stays_while_its_host_comes_and_goes() {
     let mut network = with_silent_home(Network { preferred: Some(2), ..Network::steady() });
     assert_eq!(network.run(SHOWN_MS, |_| false), [Cause::UnknownGrace; 2]);
