@@ -50,6 +50,13 @@ impl Scene {
         self.is_alone() && !self.sim.trace.with(|record| record.troubled_sites.contains(&site_of(route)))
     }
 
+    /// Whether the route is away from this gateway, and would work there. With BGP, its return traffic would follow.
+    fn would_gain_at(&self, home: usize, route: &Route) -> bool {
+        let has_bgp = route.paths.iter().all(|path| self.sim.policy.bgp_session(path).is_some());
+        self.gateway_of(route) != Some(GATEWAYS[home])
+            && (has_bgp || self.sim.world().connects_from(home, route.table(), site_of(route)))
+    }
+
     /// Whether the probes of another route show, away from this gateway, that the host of this one lives.
     fn has_living_host(&self, route: &Route, silent: usize) -> bool {
         let (wanted, world, site) = (self.sim.wanted(), self.sim.world(), site_of(route));
@@ -186,8 +193,11 @@ pub async fn silent_home(mut scene: Scene) -> Option<()> {
 
     wait(2 * grace_ms).await;
     scene.sim.truth.set_route_target_dead(false);
-    let has_traffic = until(200, 100, || scene.connects(&route)).await;
-    if !has_traffic && scene.is_undisturbed(&route) && scene.has_living_host(&route, home) {
+    let is_settled = || scene.connects(&route) || !scene.would_gain_at(home, &route);
+    if !until(200, 100, is_settled).await
+        && scene.is_undisturbed(&route)
+        && scene.has_living_host(&route, home)
+    {
         scene.violates("T2", format!("{} has left a silent node, and stays without traffic", route.id)).await;
     }
 
