@@ -3,12 +3,12 @@
 mod outbound;
 mod return_traffic;
 
-pub(crate) use outbound::{Detour, NotForwarding, Outbound};
+pub(crate) use outbound::{Detour, Outbound};
 pub(crate) use return_traffic::ReturnRisk;
 
 use super::Assessment;
 use crate::evidence::{Evidence, ProbeFact, Verdict};
-use crate::ids::{GatewayId, NodeId, PathId};
+use crate::ids::{GatewayId, NodeId, PathId, ProbeId};
 use crate::line::LineQuality;
 use crate::policy::{Path, Policy, Probe, ProbeKind, Route, Subject};
 use crate::report::Report;
@@ -16,6 +16,13 @@ use crate::state::ClusterState;
 use crate::verdict::route::Said;
 use crate::verdict::{self, Freshness, Judgement};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// What shows that a gateway forwards no packets.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NotForwarding<'a> {
+    Probe(&'a ProbeId),
+    SourceDestCheck,
+}
 
 /// The evidence, sorted by path.
 pub(crate) struct Directions<'a> {

@@ -1,6 +1,6 @@
 //! The direction from the subnet to the site.
 
-use super::Directions;
+use super::{Directions, NotForwarding};
 use crate::assessment::Failure;
 use crate::evidence::{Ending, Verdict};
 use crate::ids::{GatewayId, PathId, ProbeId, RouteId};
@@ -36,13 +36,6 @@ pub(crate) enum Outbound<'a> {
     FullLine,
     BadLine(&'a str),
     Passes,
-}
-
-/// What shows that a gateway forwards no packets.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum NotForwarding<'a> {
-    Probe(&'a ProbeId),
-    SourceDestCheck,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
