@@ -162,15 +162,19 @@ impl<'a> Assessor<'a> {
         })
     }
 
-    /// A gateway assumes that a call without an answer has moved the route. That counts only when a read has confirmed it.
+    /// On the path of the route, a gateway's word counts only if it knew of the last move. It also assumes that a call without an answer
+    /// has moved the route, which a read must confirm.
     fn role(&self, route: &Route, result: &Measurement) -> Role {
+        let Outcome { role, assigned, .. } = result.outcome;
+        let assignment = self.state.assignments.get(&route.id);
+        let Some(assignment) = assignment.filter(|assignment| assignment.path == result.key.path) else {
+            return role;
+        };
+
         let read = self.evidence.routes.get(&route.id).and_then(|read| read.target.as_ref());
-        let is_in_doubt = self.state.assignments.get(&route.id).is_some_and(|assignment| {
-            assignment.path == result.key.path
-                && !assignment.is_acknowledged()
-                && read != Some(&assignment.target)
-        });
-        if is_in_doubt { Role::Converging } else { result.outcome.role }
+        let is_in_doubt = !assignment.is_acknowledged() && read != Some(&assignment.target);
+        let is_outdated = role == Role::InUse && assigned < assignment.since;
+        if is_in_doubt || is_outdated { Role::Converging } else { role }
     }
 
     /// The path whose gateway has delivered a reply since the last attempt began.

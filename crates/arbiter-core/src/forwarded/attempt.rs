@@ -3,7 +3,7 @@
 use super::facts::Role;
 use super::packets::{Packet, Packets, Reach, Stage};
 use crate::probe::ProbeStatus;
-use crate::time::MonoMs;
+use crate::time::{LogMs, MonoMs};
 
 /// The time between two tries. Eight of them outlast a blip of a line, and the reload of a firewall.
 pub const TICK_MS: u64 = 250;
@@ -33,6 +33,7 @@ pub(super) enum Step {
 pub(super) struct Attempt {
     pub began: MonoMs,
     pub role: Role,
+    pub assigned: LogMs,
     pub reach: Reach,
     tries: u64,
     is_injected: bool,
@@ -41,10 +42,11 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    pub fn begin(now: MonoMs, role: Role, own: &ProbeStatus) -> Self {
+    pub fn begin(now: MonoMs, role: Role, assigned: LogMs, own: &ProbeStatus) -> Self {
         Self {
             began: now,
             role,
+            assigned,
             reach: Reach::default(),
             tries: 1,
             is_injected: false,

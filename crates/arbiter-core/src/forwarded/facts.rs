@@ -2,7 +2,7 @@
 
 use super::packets::{Packets, Reach};
 use crate::ids::PathId;
-use crate::time::MonoMs;
+use crate::time::{LogMs, MonoMs};
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
 
@@ -26,6 +26,9 @@ pub enum Role {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
     pub role: Role,
+    /// When the newest of its routes was assigned to this path, as far as the gateway knew. Its log can lag behind the leader's.
+    #[serde(default)]
+    pub assigned: LogMs,
     pub reach: Reach,
     /// All that has passed since the node's start.
     pub best: Reach,

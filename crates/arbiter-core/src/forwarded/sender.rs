@@ -9,9 +9,9 @@ use crate::ids::{NodeId, PathId, ProbeId, RouteId};
 use crate::policy::{Policy, Subject};
 use crate::probe::ProbeStatus;
 use crate::state::ClusterState;
-use crate::time::MonoMs;
+use crate::time::{LogMs, MonoMs};
 use crate::verdict::route::SETTLES_MS;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The pause between two attempts of a probe. With the time of an attempt, a fault shows within 5 s.
@@ -73,16 +73,17 @@ impl Sender {
             self.follow_policy(&state.policy);
         }
 
-        let mut in_use = BTreeSet::new();
+        let mut assigned: BTreeMap<&ProbeKey, Vec<LogMs>> = BTreeMap::new();
         for (route, keys) in &self.targets.of_routes {
-            let used = place(state, route);
-            in_use.extend(keys.iter().filter(|key| used == Some(&key.path)));
+            let Some((path, since)) = place(state, route) else { continue };
+            for key in keys.iter().filter(|key| key.path == *path) {
+                assigned.entry(key).or_default().push(since);
+            }
         }
 
         for (path, tunnel) in &mut self.tunnels {
             for (key, probe) in &mut tunnel.probes {
-                probe.is_in_use = in_use.contains(key);
-                probe.has_settled &= probe.is_in_use;
+                probe.follow(assigned.get(key).map_or(&[], Vec::as_slice));
             }
 
             let placement = placement(state, path);
@@ -177,17 +178,19 @@ fn is_reference(status: &ProbeStatus) -> bool {
     status.state == Verdict::Up && !status.line.as_ref().is_some_and(|line| line.few_answers)
 }
 
-/// For each route that can take a path: where it is, or `None` while it moves.
-type Placement = BTreeMap<RouteId, Option<PathId>>;
+/// For each route that can take a path: where it is and since when, or `None` while it moves. A gateway that catches up with the log sees
+/// only by the time that a route has been away.
+type Placement = BTreeMap<RouteId, Option<(PathId, LogMs)>>;
 
 fn placement(state: &ClusterState, path: &PathId) -> Placement {
+    let placed = |route| place(state, route).map(|(path, since)| (path.clone(), since));
     let routes = state.policy.routes.iter().filter(|route| route.paths.contains(path));
-    routes.map(|route| (route.id.clone(), place(state, &route.id).cloned())).collect()
+    routes.map(|route| (route.id.clone(), placed(&route.id))).collect()
 }
 
-fn place<'a>(state: &'a ClusterState, route: &RouteId) -> Option<&'a PathId> {
+fn place<'a>(state: &'a ClusterState, route: &RouteId) -> Option<(&'a PathId, LogMs)> {
     let assignment = state.assignments.get(route)?;
-    assignment.may_have_arrived(state.tenure.epoch).then_some(&assignment.path)
+    assignment.may_have_arrived(state.tenure.epoch).then_some((&assignment.path, assignment.since))
 }
 
 #[derive(Debug, Default)]
@@ -251,14 +254,14 @@ impl Tunnel {
             return None;
         }
         let waiting = self.probes.values_mut().filter(|probe| probe.attempt.is_none() && probe.due <= now);
-        let probe = waiting.min_by_key(|probe| (probe.due, !probe.is_in_use))?;
+        let probe = waiting.min_by_key(|probe| (probe.due, probe.assigned.is_none()))?;
 
-        let role = match probe.is_in_use {
+        let role = match probe.assigned {
             _ if now < self.converges_until && !probe.has_settled => Role::Converging,
-            true => Role::InUse,
-            false => Role::Standby,
+            Some(_) => Role::InUse,
+            None => Role::Standby,
         };
-        probe.attempt = Some(Attempt::begin(now, role, reference));
+        probe.attempt = Some(Attempt::begin(now, role, probe.assigned.unwrap_or_default(), reference));
         Some(Due { number: probe.number, packets: Packets::ALL })
     }
 }
@@ -268,7 +271,8 @@ impl Tunnel {
 struct Running {
     number: usize,
     is_host: bool,
-    is_in_use: bool,
+    /// When the newest of its routes was assigned to this path. `None` on a standby.
+    assigned: Option<LogMs>,
     /// Its route has had a result on this path. So the moves of other routes excuse no loss.
     has_settled: bool,
     due: MonoMs,
@@ -281,6 +285,13 @@ struct Running {
 }
 
 impl Running {
+    /// `assigned`: the time for each of its routes that uses this path.
+    fn follow(&mut self, assigned: &[LogMs]) {
+        let has_stayed = assigned.iter().any(|since| Some(*since) <= self.assigned);
+        self.has_settled &= has_stayed;
+        self.assigned = assigned.iter().copied().max();
+    }
+
     fn advance(&mut self, key: &ProbeKey, now: MonoMs, reference: &ProbeStatus, converged: MonoMs) -> Step {
         let Some(mut attempt) = self.attempt.take() else { return Step::Wait };
         let step = attempt.step(now, self.awaited(&attempt), reference);
@@ -319,7 +330,7 @@ impl Running {
     }
 
     fn conclude(&mut self, key: &ProbeKey, attempt: &Attempt, now: MonoMs) {
-        let Attempt { role, reach, began, .. } = *attempt;
+        let Attempt { role, assigned, reach, began, .. } = *attempt;
         self.best = self.best | reach;
         self.has_settled |= role == Role::InUse;
 
@@ -343,7 +354,7 @@ impl Running {
             Role::Standby => self.standby_replies,
             Role::Converging => Packets::NONE,
         };
-        let outcome = Outcome { role, reach, best: self.best, expected };
+        let outcome = Outcome { role, assigned, reach, best: self.best, expected };
         self.result = Some(Measured { key: key.clone(), outcome, since, checked: began });
     }
 

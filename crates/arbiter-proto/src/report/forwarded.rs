@@ -3,7 +3,7 @@
 use crate::v1;
 use arbiter_core::forwarded::{Measured, Outcome, PROBES_MAX, Packets, ProbeKey, Reach, Results, Role};
 use arbiter_core::ids::PathId;
-use arbiter_core::time::MonoMs;
+use arbiter_core::time::{LogMs, MonoMs};
 
 pub(super) fn write(results: &Results) -> Option<v1::ForwardedProbes> {
     let relayed =
@@ -44,6 +44,7 @@ fn write_result(result: &Measured) -> v1::ForwardedResult {
         expected: result.outcome.expected.bits(),
         since_ms: result.since.0,
         checked_ms: result.checked.0,
+        assigned_ms: result.outcome.assigned.0,
     }
 }
 
@@ -55,6 +56,7 @@ fn read_result(result: v1::ForwardedResult) -> Option<Measured> {
     };
     let outcome = Outcome {
         role,
+        assigned: LogMs(result.assigned_ms),
         reach: read_reach(result.reach?),
         best: read_reach(result.best?),
         expected: Packets::from_bits(result.expected),
@@ -98,7 +100,13 @@ pub(super) fn example() -> Results {
         ProbeKey { path: "tunnel-1".into(), source: [172, 16, 3, 3].into(), target: [10, 10, 0, 1].into() };
     let reach =
         Reach { forwarded: Packets::ALL, returned: Packets::from_bits(6), delivered: Packets::from_bits(2) };
-    let outcome = Outcome { role: Role::Standby, reach, best: Reach::ALL, expected: Packets::from_bits(3) };
+    let outcome = Outcome {
+        role: Role::InUse,
+        assigned: LogMs(300),
+        reach,
+        best: Reach::ALL,
+        expected: Packets::from_bits(3),
+    };
 
     Results {
         measured: vec![Measured { key: key.clone(), outcome, since: MonoMs(500), checked: MonoMs(700) }],

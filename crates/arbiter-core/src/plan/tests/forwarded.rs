@@ -356,6 +356,26 @@ fn a_call_without_an_answer_is_measured_where_the_route_is_seen() {
 }
 
 #[test]
+fn a_gateway_that_has_missed_a_move_measures_again_before_its_path_fails() {
+    for (is_repaired, expected) in [(true, None), (false, Some(Cause::Failover))] {
+        let mut network = Network::steady();
+        let drops = |hop: &Hop| hop.gateway == 1 && FAULTS[6].1(hop);
+        for _ in 0..SHOWN_MS / TICK_MS {
+            network.measure(&drops);
+        }
+
+        // The route was away meanwhile, and has just returned.
+        let now = network.cluster.state.log_now();
+        network.cluster.state.assignments.get_mut(&route(1)).unwrap().since = now;
+        let seen = evidence(&network.cluster, &network.senders, network.now);
+        assert_eq!(network.cluster.action_for(1, &seen), None);
+
+        assert_eq!(network.run(2_500, drops), [], "the site has time to follow");
+        assert_eq!(network.run(SHOWN_MS, |hop| !is_repaired && drops(hop)).first().copied(), expected);
+    }
+}
+
+#[test]
 fn a_host_that_dies_and_returns_at_any_moment_moves_nothing() {
     proves("forwarded.needs-a-difference");
     let mut network = Network::steady();
