@@ -2,6 +2,7 @@
 
 use arbiter_control::Snapshot;
 use arbiter_core::assessment::Assessment;
+use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{PathId, RouteId};
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::Act;
@@ -32,10 +33,12 @@ pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> Stri
     sentences.join("; ")
 }
 
-/// A path on which traffic has stopped counts only for the routes that use it.
+/// A path that is `Unknown`, or on which traffic has stopped, counts only for the routes that use it.
 fn may_carry(snapshot: &Snapshot, route: &RouteId, path: &PathId) -> bool {
     let is_used = snapshot.state.assignments.get(route).is_some_and(|assignment| assignment.path == *path);
-    snapshot.plan.can_take(path)
+    let is_unknown = snapshot.plan.paths.get(path).is_some_and(|judged| judged.verdict == Verdict::Unknown);
+
+    (snapshot.plan.can_take(path) || is_used && is_unknown)
         && snapshot.plan.assessment(route, path).and_then(Assessment::fault).is_none()
         && (is_used || snapshot.state.black_hole(path).is_none())
 }
