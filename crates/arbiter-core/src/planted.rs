@@ -196,6 +196,8 @@ pub enum Bug {
     DeadHostMovesRoutes,
     /// A route that has left a silent node stays away, although its return traffic has not followed.
     UnknownGraceKept,
+    /// A route that loses everything stays, because the node of its standby is silent.
+    SilentStandbyUnused,
     /// Routes stay on such a gateway for the sake of their answers, although their connection attempts fail.
     OneWayIgnored,
     /// A planned move stays, although the node that could show its traffic has fallen silent.

@@ -66,6 +66,11 @@ impl<'a> Observed<'a> {
             .any(|result| result.outcome.reach.delivered != Packets::ALL)
     }
 
+    /// Whether no packet of some probe has had one.
+    pub fn lacks_all_replies(&self, route: &Route, path: &PathId) -> bool {
+        self.measurements_for(route, path).into_iter().any(|result| result.outcome.reach.delivered.is_empty())
+    }
+
     /// Whether a probe of the route has had no reply through this path within this time.
     pub fn lacks_proof(&self, route: &Route, path: &PathId, within_ms: u64) -> bool {
         self.measurements_for(route, path).into_iter().any(|result| {

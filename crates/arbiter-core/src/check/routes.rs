@@ -119,7 +119,9 @@ impl<'a> Case<'a> {
 
     fn failover(&self, from: &Path) -> Result<(), String> {
         if self.observed.loses_forwarded_probes(self.route, &from.id) && self.observed.path_is_up(from, 0) {
-            return self.can_take();
+            let is_last_resort = self.observed.lacks_all_replies(self.route, &from.id)
+                && self.observed.path_stays_unknown(self.to);
+            return if is_last_resort { Ok(()) } else { self.can_take() };
         }
         require(self.observed.path_is_down(from), || format!("path {} is not Down", from.id))?;
         if self.observed.path_is_down(self.to) {

@@ -281,7 +281,7 @@ impl<'a> Chooser<'a> {
         let fault = here.fault?;
         let cause = self.situation.state.cause_for(fault)?;
         let is_better = |to: &Candidate<'a>| {
-            to.judgement.verdict == Verdict::Up
+            (to.judgement.verdict == Verdict::Up || self.is_last_resort(to, fault))
                 && !to.judgement.assessed.is_pending()
                 && to.loss() < here.loss()
                 && (fault.source != Source::LinkPings || self.risks_nothing(here, to))
@@ -303,6 +303,16 @@ impl<'a> Chooser<'a> {
         };
         let reasons = std::iter::once(fault.to_string()).chain(says(to)).collect();
         Some(Choice::Move { to: to.path.id.clone(), cause, reasons })
+    }
+
+    /// A route that loses everything takes a path whose node is only silent, as it does when its own is `Down`.
+    fn is_last_resort(&self, to: &Candidate<'a>, fault: &Fault) -> bool {
+        let Situation { state, evidence, .. } = *self.situation;
+        fault.loss == Loss::Everything
+            && matches!(fault.source, Source::ForwardedProbe { .. })
+            && to.judgement.viability == Viability::Unsure
+            && verdict::undecided(&state.policy, evidence, to.path).is_none()
+            && !planted(Bug::SilentStandbyUnused)
     }
 
     /// A path that was left for lost replies may lose them again as soon as it is used. So a route tries it only if it has nothing to lose,

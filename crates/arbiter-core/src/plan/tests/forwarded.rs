@@ -569,6 +569,17 @@ fn a_dead_host_moves_such_a_route_only_after_unknown_grace_and_until_it_returns(
 }
 
 #[test]
+fn only_a_route_that_loses_everything_fails_over_to_a_silent_node() {
+    for (drops, expected) in [(FAULTS[0].1, vec![Cause::Failover]), (FAULTS[2].1, Vec::new())] {
+        let mut network = Network { silent_node: Some((2, 2 * STEADY_MS)), ..Network::steady() };
+        assert_eq!(
+            network.run(3 * STEADY_MS, |hop| hop.gateway == 1 && hop.route == 1 && drops(hop)),
+            expected
+        );
+    }
+}
+
+#[test]
 fn with_bgp_it_tries_a_broken_standby_once_and_goes_there_when_the_site_does() {
     let mut network = with_silent_home(Network::with(speak_bgp));
     let there_and_back = [[Cause::UnknownGrace; 2], [Cause::TakenBack; 2]].concat();

@@ -229,6 +229,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "route-target-dead" if second::has_route_probe => second::trials::target_dead,
     "partial-in-use" if second::partial::is_probed => second::partial::in_use,
     "partial-on-standby" if second::partial::is_probed => second::partial::on_standby,
+    "partial-with-silent-standby" if second::partial::is_probed => second::partial::with_silent_standby,
     "site-host-dead" if second::partial::is_probed => second::partial::host_dead,
     "silent-home" if second::partial::is_probed => second::partial::silent_home,
     "inbound-dropped" if second::partial::is_probed => second::partial::inbound_dropped,

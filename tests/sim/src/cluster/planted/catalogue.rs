@@ -626,6 +626,15 @@ pub const PLANTED: &[Planted] = &[
         ),
     ),
     with_forwarded_probes(
+        "partial-with-silent-standby",
+        bug(
+            "silent-standby-unused",
+            "a route that loses everything stays, because the node of its standby is silent",
+            &[Guard(Bug::SilentStandbyUnused)],
+            40,
+        ),
+    ),
+    with_forwarded_probes(
         "inbound-dropped",
         bug(
             "inbound-ignored",

@@ -41,8 +41,12 @@ impl Scene {
         (self.gateway_of(&route) == Some(home) && self.connects(&route)).then_some(route)
     }
 
+    fn shown_within_ms(&self) -> u64 {
+        SHOWN_WITHIN_MS + PER_ROUTE_MS * self.sim.policy.routes.len().saturating_sub(2) as u64
+    }
+
     async fn until_shown(&self) {
-        wait(SHOWN_WITHIN_MS + PER_ROUTE_MS * self.sim.policy.routes.len().saturating_sub(2) as u64).await;
+        wait(self.shown_within_ms()).await;
     }
 
     /// Whether no other fault, load or limit for pings may delay the probes of this route.
@@ -123,6 +127,28 @@ pub async fn in_use(mut scene: Scene) -> Option<()> {
     }
 
     scene.lasts().await;
+    scene.sim.truth.set_partial_fault(fault, false);
+    Some(())
+}
+
+/// The node of the standby is stopped, and then the gateway in use drops a subnet. Its route has nothing to lose by a failover.
+pub async fn with_silent_standby(mut scene: Scene) -> Option<()> {
+    let route = scene.settled_route().await?;
+    let [home, standby] = *gateways_in_order(&scene.sim.wanted(), &route).first_chunk()?;
+    let is_free = scene.state()?.hold_downs.values().all(|hold| hold.reason == Reason::Outage);
+    let fault = PartialFault { gateway: home, drops: Dropped::Subnet { table: route.table().to_owned() } };
+
+    scene.say(&format!("node {} is stopped, and then {fault:?}", GATEWAYS[standby]));
+    let stopped_ms = SHOWN_WITHIN_MS + scene.shown_within_ms();
+    scene.sim.crash(GATEWAYS[standby], usize::MAX, Duration::from_millis(stopped_ms));
+    wait(SHOWN_WITHIN_MS).await;
+
+    scene.sim.truth.set_partial_fault(fault.clone(), true);
+    scene.until_shown().await;
+    if is_free && scene.is_undisturbed(&route) && scene.gateway_of(&route) == Some(GATEWAYS[home]) {
+        scene.violates("T1", format!("{} still loses all its traffic to {fault:?}", route.id)).await;
+    }
+
     scene.sim.truth.set_partial_fault(fault, false);
     Some(())
 }
