@@ -112,7 +112,7 @@ fn far_ends(policy: &Policy) -> BTreeMap<&PathId, Ipv4Addr> {
 
 /// A host belongs to the most specific destination that contains it.
 fn hosts_by_destination(policy: &Policy, hosts: &[Ipv4Addr]) -> BTreeMap<Destination, Vec<Ipv4Addr>> {
-    let destinations: BTreeSet<Destination> = policy.vpc_routes().filter_map(Route::network).collect();
+    let destinations = policy.destinations();
 
     let mut by_destination: BTreeMap<Destination, Vec<Ipv4Addr>> = BTreeMap::new();
     for &host in hosts {

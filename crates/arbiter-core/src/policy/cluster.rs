@@ -166,6 +166,11 @@ impl Policy {
         self.routes.iter().filter(|route| matches!(route.resource, Resource::VpcRoute { .. }))
     }
 
+    /// Those of the routes in route tables of EC2.
+    pub fn destinations(&self) -> &BTreeSet<Destination> {
+        self.routes.destinations()
+    }
+
     pub fn addresses(&self) -> impl Iterator<Item = (&Route, &Address)> {
         self.routes.addresses()
     }

@@ -1,10 +1,12 @@
 //! The list of a policy's routes. Each decision about one route looks up others, so a search would make a plan quadratic.
 
 use super::address::Address;
+use super::resource::Resource;
 use super::route::Route;
+use crate::destination::Destination;
 use crate::ids::{RouteId, RouteKey};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, OnceLock};
@@ -24,6 +26,7 @@ struct Index {
     by_name: BTreeMap<RouteId, usize>,
     by_key: BTreeMap<RouteKey, usize>,
     addresses: Vec<usize>,
+    destinations: BTreeSet<Destination>,
 }
 
 impl Routes {
@@ -34,6 +37,9 @@ impl Routes {
                 index.by_name.entry(route.id.clone()).or_insert(place);
                 index.by_key.entry(route.key()).or_insert(place);
                 index.addresses.extend(route.address().map(|_| place));
+                if matches!(route.resource, Resource::VpcRoute { .. }) {
+                    index.destinations.extend(route.network());
+                }
             }
             Arc::new(index)
         })
@@ -45,6 +51,10 @@ impl Routes {
 
     pub(super) fn with_key(&self, key: &RouteKey) -> Option<&Route> {
         self.all.get(*self.index().by_key.get(key)?)
+    }
+
+    pub(super) fn destinations(&self) -> &BTreeSet<Destination> {
+        &self.index().destinations
     }
 
     pub(super) fn addresses(&self) -> impl Iterator<Item = (&Route, &Address)> {
@@ -105,7 +115,6 @@ impl fmt::Debug for Routes {
 
 #[cfg(test)]
 mod tests {
-    use super::super::resource::Resource;
     use super::*;
 
     #[test]

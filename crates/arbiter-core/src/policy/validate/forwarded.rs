@@ -1,9 +1,7 @@
 //! `[forwarded_probes]`.
 
-use super::super::{Bgp, ForwardedProbes, Policy, Route};
+use super::super::{Bgp, ForwardedProbes, Policy};
 use super::findings::Findings;
-use crate::destination::Destination;
-use std::collections::BTreeSet;
 
 /// AWS has no smaller subnet. In a smaller network, the fourth address may be that of a host.
 const PREFIX_LEN_MAX: u8 = 28;
@@ -29,7 +27,7 @@ fn hosts(policy: &Policy, settings: &ForwardedProbes, findings: &mut Findings) {
         );
     }
 
-    let destinations: BTreeSet<Destination> = policy.vpc_routes().filter_map(Route::network).collect();
+    let destinations = policy.destinations();
     for (i, host) in settings.hosts.iter().enumerate() {
         if !destinations.iter().any(|destination| destination.contains((*host).into())) {
             let message = format!("no route leads to `{host}`, so it is not probed");
