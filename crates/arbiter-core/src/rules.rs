@@ -570,7 +570,7 @@ rules! {
     "forwarded.needs-a-difference":
         "A probed host that alone is silent on all paths, a filter for pings, and a line that loses packets by chance are no fault of forwarding."
     "forwarded.undoes-unknown-grace":
-        "A route that has left its home path for a silent node returns if a living host answers it through no other path."
+        "A route that has left its home path for a silent node returns if its probes or its connections show that the return traffic has not followed."
     "choose.manual-failback":
         "With `failback = false`, only an operator brings a route back to a path that it prefers."
     "leave.notice-drains":

@@ -1,6 +1,7 @@
 //! The kinds of evidence, in their order.
 
-use super::{connections, forwarded_probes, link_pings, route_probes, silent_site};
+use super::forwarded_probes::Assessor;
+use super::{connections, link_pings, route_probes, silent_node, silent_site};
 use crate::evidence::Evidence;
 use crate::ids::PathId;
 use crate::state::ClusterState;
@@ -15,13 +16,15 @@ pub fn assess(
     evidence: &Evidence,
     now: LogMs,
 ) {
-    let mut all = forwarded_probes::assess(state, evidence, paths);
+    let probes = Assessor::of(state, evidence, paths);
+    let mut all = probes.as_ref().map(Assessor::assess).unwrap_or_default();
     if state.has_trials() {
         link_pings::add(&mut all, state, evidence, paths);
         route_probes::add(&mut all, state, evidence, paths, now);
         connections::add(&mut all, state, evidence, paths, now);
         silent_site::add(&mut all, state);
     }
+    silent_node::add(&mut all, &state.policy, evidence, probes.as_ref());
 
     for (path, judgement) in paths {
         judgement.assessed = all.remove(path).unwrap_or_default();

@@ -1,6 +1,7 @@
 //! What the users' connection attempts say about each route on the path that it uses. A reply counts whichever gateway delivers it.
 
-use super::result::{Asymmetry, ByPath, Connections};
+use super::result::{Asymmetry, ByPath, Connections, FIRST_RESULTS_MS};
+use crate::command::Cause;
 use crate::connections::{Lost, Pair, RECENT_MS, RETRANSMITTED_MS, Record};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
@@ -21,9 +22,10 @@ pub(super) fn add(
     paths: &BTreeMap<PathId, Judgement>,
     now: LogMs,
 ) {
-    let has_open_trial = state.has_open_trial();
+    let has_left_silent_node = |assignment: &Assignment| assignment.cause == Some(Cause::UnknownGrace);
+    let is_in_question = state.has_open_trial() || state.assignments.values().any(has_left_silent_node);
     let mut records = evidence.nodes.values().flat_map(|facts| &facts.connections.records);
-    if !records.any(|record| has_open_trial || record.lost.is_some()) || planted(Bug::ConnectionsIgnored) {
+    if !records.any(|record| is_in_question || record.lost.is_some()) || planted(Bug::ConnectionsIgnored) {
         return;
     }
 
@@ -58,6 +60,15 @@ struct Seen<'a> {
     answered_at: NodeId,
 }
 
+impl Seen<'_> {
+    /// Whether any gateway has seen a packet from the site within this time.
+    fn has_return_traffic_within(&self, within_ms: u64) -> bool {
+        let attempted_ms = self.records.values().filter_map(|record| record.attempted).min();
+        let from_site_ms = if self.is_inbound { attempted_ms } else { Some(self.answered_ms) };
+        from_site_ms.is_some_and(|age_ms| age_ms <= within_ms)
+    }
+}
+
 fn merge<'a>(policy: &Policy, evidence: &'a Evidence) -> Vec<Seen<'a>> {
     let mut by_pair: BTreeMap<Pair, BTreeMap<NodeId, &Record<u64>>> = BTreeMap::new();
     for (node, facts) in &evidence.nodes {
@@ -66,14 +77,14 @@ fn merge<'a>(policy: &Policy, evidence: &'a Evidence) -> Vec<Seen<'a>> {
         }
     }
 
-    let destinations: BTreeSet<Destination> = policy.vpc_routes().filter_map(Route::network).collect();
+    let destinations = policy.destinations();
     let seen = |(pair, records): (Pair, BTreeMap<NodeId, &'a Record<u64>>)| {
         let replies = records.iter().filter_map(|(node, record)| Some((record.answered?, *node)));
         let (answered_ms, answered_at) = replies.min()?;
 
-        let destination = pair.destination(&destinations).cloned();
-        let is_inbound = pair.is_inbound(&destinations);
-        let local = if is_inbound { pair.server.ip() } else { pair.client };
+        let destination = pair.destination(destinations).cloned();
+        let is_inbound = pair.is_inbound(destinations);
+        let local = pair.local(destinations);
         let is_named =
             policy.vpc_routes().any(|route| serves(policy, route, local) && network_of(route) == destination);
         Some(Seen { pair, is_inbound, local, destination, is_named, records, answered_ms, answered_at })
@@ -87,6 +98,13 @@ fn serves(policy: &Policy, route: &Route, address: IpAddr) -> bool {
 
 fn network_of(route: &Route) -> Option<Destination> {
     route.network().filter(|destination| matches!(destination, Destination::Network(_)))
+}
+
+/// Whether the gateway of this record has seen an attempt within this time, and any gateway its reply.
+fn is_answered_within(within_ms: u64, record: &Record<u64>, seen: &Seen<'_>) -> bool {
+    let Some(attempted_ms) = record.attempted.filter(|age_ms| *age_ms <= within_ms) else { return false };
+    let waited_ms = record.lost.map_or(attempted_ms, |lost| lost.first);
+    seen.answered_ms <= waited_ms.min(within_ms)
 }
 
 struct Placed<'a> {
@@ -137,8 +155,15 @@ struct Assessor<'a> {
 
 impl Assessor<'_> {
     fn of_route(&self, placed: &Placed<'_>) -> Connections {
-        let mut connections = Connections::default();
-        for seen in self.pairs.iter().filter(|seen| self.may_belong_to(placed, seen)) {
+        let pairs: Vec<_> = self.pairs.iter().filter(|seen| self.may_belong_to(placed, seen)).collect();
+        let mut connections = Connections {
+            lack_return_traffic: self.lack_return_traffic(placed, &pairs),
+            is_line_sound: self.paths.get(self.path).is_some_and(Judgement::is_sound),
+            awaits_busy_pair: pairs.iter().any(|seen| self.is_awaited(placed, seen)),
+            ..Connections::default()
+        };
+
+        for seen in pairs {
             let Some(record) = seen.records.get(&self.node) else { continue };
             let is_answered = !seen.is_inbound
                 && record.attempted.is_some_and(|age_ms| self.is_settled(age_ms.max(seen.answered_ms)));
@@ -158,6 +183,45 @@ impl Assessor<'_> {
         connections.silent.sort_by_key(|pair| pair.server);
         connections.silent.dedup_by_key(|pair| pair.server.ip());
         connections
+    }
+
+    /// Without `subnets`, a route stands for those that have sent their packets through another gateway before.
+    fn lack_return_traffic(&self, placed: &Placed<'_>, pairs: &[&Seen<'_>]) -> bool {
+        let subnet = |seen: &Seen<'_>| seen.pair.subnet(self.state.policy.destinations());
+        let has_moved = |seen: &Seen<'_>| {
+            let sent =
+                |record: &Record<u64>| if seen.is_inbound { record.answered } else { record.attempted };
+            self.elsewhere(seen).filter_map(sent).any(|age_ms| age_ms > placed.arrived_ms)
+        };
+        let moved: BTreeSet<u128> =
+            pairs.iter().filter(|seen| has_moved(seen)).map(|seen| subnet(seen)).collect();
+
+        let own = || pairs.iter().filter(|seen| placed.has_subnets || moved.contains(&subnet(seen)));
+        own().any(|seen| self.misses_return_traffic(seen))
+            && !own().any(|seen| seen.has_return_traffic_within(placed.arrived_ms))
+    }
+
+    /// Whether a client in the VPC keeps trying, or a server there answers SYNs that have come another way.
+    fn misses_return_traffic(&self, seen: &Seen<'_>) -> bool {
+        let Some(record) = seen.records.get(&self.node) else { return false };
+        let shown_ms = if seen.is_inbound {
+            // A gateway sees the first SYN only of a pair that another one has reported.
+            let was_shared = self.elsewhere(seen).any(|other| other.answered.is_some());
+            record.answered_one_way().filter(|_| was_shared)
+        } else {
+            let is_repeated = |lost: &Lost<u64>| lost.first >= lost.last.saturating_add(RETRANSMITTED_MS);
+            record.lost.filter(is_repeated).map(|lost| lost.last)
+        };
+        shown_ms.is_some_and(|age_ms| age_ms < RECENT_MS && self.is_settled(age_ms))
+    }
+
+    /// Probes pass a filter for one port, and a site may be slow to send its own SYNs through the new gateway.
+    fn is_awaited(&self, placed: &Placed<'_>, seen: &Seen<'_>) -> bool {
+        let Some(trial) = placed.trial else { return false };
+        let was_busy = seen.answered_ms < self.now.since_ms(trial.began_at) + FIRST_RESULTS_MS;
+
+        let record = seen.records.get(&self.node);
+        was_busy && !record.is_some_and(|record| is_answered_within(placed.arrived_ms, record, seen))
     }
 
     fn add_loss(&self, connections: &mut Connections, placed: &Placed<'_>, seen: &Seen<'_>, lost: Lost<u64>) {
@@ -236,7 +300,7 @@ impl Assessor<'_> {
         })
     }
 
-    /// Whether the line loses nothing by itself, and a reply would have been seen on each path that could carry it.
+    /// Whether a reply would have been seen on each path that could carry it.
     fn sees_all_replies(&self, route: &Route) -> bool {
         let policy = &self.state.policy;
         let is_watched = |path: &PathId| {
@@ -249,8 +313,7 @@ impl Assessor<'_> {
         let is_down =
             |path: &PathId| self.paths.get(path).is_some_and(|judged| judged.verdict == Verdict::Down);
 
-        self.paths.get(self.path).is_some_and(Judgement::is_sound)
-            && route.paths.iter().all(|path| is_watched(path) || is_down(path))
+        route.paths.iter().all(|path| is_watched(path) || is_down(path))
     }
 
     /// Whether another server of the destination has answered this client meanwhile. Then the path works for it.

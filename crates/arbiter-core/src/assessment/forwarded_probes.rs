@@ -7,55 +7,33 @@ use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route};
 use crate::state::ClusterState;
-use crate::verdict::route::{SITE_FOLLOWS_MS, is_forwarded};
-use crate::verdict::{Freshness, Judgement, STARTS_WITHIN_MS, freshness};
+use crate::verdict::route::SITE_FOLLOWS_MS;
+use crate::verdict::{Freshness, Judgement, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-pub(super) fn assess(
-    state: &ClusterState,
-    evidence: &Evidence,
-    paths: &BTreeMap<PathId, Judgement>,
-) -> ByPath {
-    let policy = &*state.policy;
-    if policy.forwarded_probes.is_none() {
-        return ByPath::new();
-    }
-
-    let targets = Targets::of(policy);
-    let assessor = Assessor::new(state, evidence, paths);
-
-    let mut all = ByPath::new();
-    for (id, keys) in &targets.of_routes {
-        let Some(route) = policy.route(id).filter(|_| !planted(Bug::ForwardedProbesIgnored)) else {
-            continue;
-        };
-        for path in &route.paths {
-            if let Some(assessment) = assessor.of_route(route, path, keys) {
-                all.entry(path.clone()).or_default().insert(policy, route, assessment);
-            }
-        }
-        if let Some(home) =
-            route.paths.first().filter(|home| assessor.keeps_return_traffic(route, home, keys))
-        {
-            all.entry(home.clone()).or_default().keeps_return_traffic.insert(id.clone());
-        }
-    }
-    all
-}
-
-struct Assessor<'a> {
-    state: &'a ClusterState,
-    policy: &'a Policy,
-    evidence: &'a Evidence,
+pub(super) struct Assessor<'a> {
+    pub state: &'a ClusterState,
+    pub policy: &'a Policy,
+    pub evidence: &'a Evidence,
     paths: &'a BTreeMap<PathId, Judgement>,
+    targets: Targets,
     /// Those of the gateways that are heard.
-    measured: BTreeMap<&'a ProbeKey, &'a Measurement>,
+    pub measured: BTreeMap<&'a ProbeKey, &'a Measurement>,
 }
 
 impl<'a> Assessor<'a> {
-    fn new(state: &'a ClusterState, evidence: &'a Evidence, paths: &'a BTreeMap<PathId, Judgement>) -> Self {
+    /// `None` without forwarded probes.
+    pub fn of(
+        state: &'a ClusterState,
+        evidence: &'a Evidence,
+        paths: &'a BTreeMap<PathId, Judgement>,
+    ) -> Option<Self> {
         let policy = &*state.policy;
+        if policy.forwarded_probes.is_none() || planted(Bug::ForwardedProbesIgnored) {
+            return None;
+        }
+
         let mut measured = BTreeMap::new();
         for (node, facts) in
             evidence.nodes.iter().filter(|(node, _)| freshness(policy, evidence, **node) == Freshness::Fresh)
@@ -67,10 +45,26 @@ impl<'a> Assessor<'a> {
                 .filter(|result| policy.node_of_path(&result.key.path) == Some(*node));
             measured.extend(own.map(|result| (&result.key, result)));
         }
-        Self { state, policy, evidence, paths, measured }
+        Some(Self { state, policy, evidence, paths, targets: Targets::of(policy), measured })
     }
 
-    /// `keys`: the probes of the route on all its paths.
+    pub fn assess(&self) -> ByPath {
+        let mut all = ByPath::new();
+        for (route, keys) in self.probed_routes() {
+            for path in &route.paths {
+                if let Some(assessment) = self.of_route(route, path, keys) {
+                    all.entry(path.clone()).or_default().insert(self.policy, route, assessment);
+                }
+            }
+        }
+        all
+    }
+
+    /// Each with its probes on all its paths.
+    pub fn probed_routes(&self) -> impl Iterator<Item = (&'a Route, &BTreeSet<ProbeKey>)> {
+        self.targets.of_routes.iter().filter_map(|(id, keys)| Some((self.policy.route(id)?, keys)))
+    }
+
     fn of_route(&self, route: &Route, path: &PathId, keys: &BTreeSet<ProbeKey>) -> Option<Assessment> {
         let is_new = self.up_ms(path)? < FIRST_RESULTS_MS;
         let without_result = Assessment::Unmeasured(if is_new { Gap::Pending } else { Gap::NoResult });
@@ -134,7 +128,7 @@ impl<'a> Assessor<'a> {
         };
         let silent = |for_ms| Assessment::Unmeasured(Gap::HostSilent { host: key.target, for_ms });
         match outcome.reach.delivered.loss(expected) {
-            _ if self.is_worse_than_at_home(route, result) && !self.sees_all_replies(route, result) => {
+            _ if !self.sees_all_replies(route, result) && self.is_worse_than_at_home(route, result) => {
                 Assessment::Unmeasured(Gap::NoReply { is_in_use })
             }
             None if !outcome.reach.delivered.is_empty() => passes(None),
@@ -147,7 +141,7 @@ impl<'a> Assessor<'a> {
     }
 
     /// Whether a route lacks replies of its host that it has had on its home path. The last report of a silent node still shows those.
-    fn is_worse_than_at_home(&self, route: &Route, result: &Measurement) -> bool {
+    pub fn is_worse_than_at_home(&self, route: &Route, result: &Measurement) -> bool {
         let Measurement { key, outcome, .. } = result;
         let home = route
             .paths
@@ -178,7 +172,7 @@ impl<'a> Assessor<'a> {
     }
 
     /// The path whose gateway has delivered a reply since the last attempt began.
-    fn relaying_path<'r>(&self, route: &'r Route, result: &Measurement) -> Option<&'r PathId> {
+    pub fn relaying_path<'r>(&self, route: &'r Route, result: &Measurement) -> Option<&'r PathId> {
         route.paths.iter().find(|path| {
             let mut relayed =
                 self.heard_gateway(path).into_iter().flat_map(|facts| &facts.forwarded_probes.relayed);
@@ -197,12 +191,12 @@ impl<'a> Assessor<'a> {
         })
     }
 
-    fn probes_to(&self, host: Ipv4Addr) -> impl Iterator<Item = &'a Measurement> {
+    pub fn probes_to(&self, host: Ipv4Addr) -> impl Iterator<Item = &'a Measurement> {
         self.measured.values().copied().filter(move |result| result.key.target == host)
     }
 
     /// For how long all probes that this host has ever answered have lacked replies.
-    fn silent_ms(&self, host: Ipv4Addr) -> Option<u64> {
+    pub fn silent_ms(&self, host: Ipv4Addr) -> Option<u64> {
         let lost_ms = |result: &Measurement| {
             let Outcome { reach, best, .. } = result.outcome;
             reach.delivered.loss(best.delivered).map_or(0, |_| result.for_ms)
@@ -211,7 +205,7 @@ impl<'a> Assessor<'a> {
     }
 
     /// Whether the same host answers more through another path, or for another subnet.
-    fn is_answered_elsewhere(&self, result: &Measurement) -> bool {
+    pub fn is_answered_elsewhere(&self, result: &Measurement) -> bool {
         self.probes_to(result.key.target).any(|other| {
             let is_better = result.outcome.reach.delivered.loss(other.outcome.reach.delivered).is_some();
             is_better && (self.overlap(result, other) || planted(Bug::DeadHostMovesRoutes))
@@ -229,45 +223,6 @@ impl<'a> Assessor<'a> {
             _ => lost.for_ms,
         };
         answered.age_ms < lost_ms && lost.age_ms < answered.for_ms
-    }
-
-    /// Whether the node of the home path is silent, and a living host answers the route's subnets through no other one. Nobody can tell
-    /// its router. By BGP, a move would.
-    fn keeps_return_traffic(&self, route: &Route, home: &PathId, keys: &BTreeSet<ProbeKey>) -> bool {
-        // A node that has just returned can't tell yet, and will in a moment.
-        let has_started =
-            self.heard_gateway(home).is_some_and(|facts| facts.heard_for_ms >= STARTS_WITHIN_MS);
-        let is_away =
-            self.state.assignments.get(&route.id).is_some_and(|assignment| assignment.path != *home);
-        if has_started || self.policy.bgp_session(home).is_some() && !is_away {
-            return false;
-        }
-
-        let is_pinged = is_forwarded(self.policy, self.evidence, home);
-        let lacks_replies = |result: &Measurement| {
-            result.outcome.reach.delivered.is_empty() || self.is_worse_than_at_home(route, result)
-        };
-        let returns_at_home = |result: &Measurement| match is_pinged {
-            _ if !lacks_replies(result) || self.relaying_path(route, result).is_some() => false,
-            Some(true) => true,
-            _ if is_away => is_pinged.is_none() && self.is_answered_elsewhere(result),
-            _ => self.has_lately_answered_elsewhere(result),
-        };
-
-        let mut others =
-            keys.iter().filter(|key| key.path != *home && self.policy.is_probed_host(key.target)).peekable();
-        others.peek().is_some()
-            && others.all(|key| self.measured.get(key).is_some_and(|result| returns_at_home(result)))
-    }
-
-    /// Whether its host has answered others while this probe was lost, within `unknown_grace`. So a reboot of the host moves nothing.
-    fn has_lately_answered_elsewhere(&self, lost: &Measurement) -> bool {
-        let host = lost.key.target;
-        let is_recent = |silent_ms: u64| {
-            silent_ms < self.policy.timing.unknown_grace_ms && silent_ms + SITE_FOLLOWS_MS < lost.for_ms
-        };
-        self.probes_to(host).any(|other| !other.outcome.reach.delivered.is_empty())
-            || self.silent_ms(host).is_some_and(is_recent)
     }
 
     /// A standby may have had its replies only because another path was away.

@@ -16,6 +16,7 @@ mod forwarded_probes;
 mod link_pings;
 mod result;
 mod route_probes;
+mod silent_node;
 mod silent_site;
 
 pub use assess::assess;

@@ -174,10 +174,16 @@ pub struct Connections {
     pub are_verified: bool,
     /// One has had no reply.
     pub has_losses: bool,
+    /// They go on, and none has shown a packet from the site since the route came. A gateway whose node is silent may deliver those.
+    pub lack_return_traffic: bool,
+    /// A pair that was answered just before the route's trial has yet to be answered here.
+    pub awaits_busy_pair: bool,
     /// Attempts that the gateway has repeatedly dropped.
     pub dropped: Option<Pair>,
     /// One pair for each server that has fallen silent, while no other one answers that client.
     pub silent: Vec<Pair>,
+    /// It does not lose packets by itself, as a full or a bad one does.
+    pub is_line_sound: bool,
     pub asymmetry: Option<Asymmetry>,
 }
 
@@ -206,9 +212,10 @@ impl fmt::Display for Failure {
 }
 
 impl Connections {
-    /// A loss that no dead server explains.
+    /// A loss that neither a dead server nor congestion explains.
     pub fn failure(&self) -> Option<Failure> {
-        let unanswered = self.silent.first().filter(|_| self.silent.len() >= SILENT_SERVERS);
+        let unanswered =
+            self.silent.first().filter(|_| self.is_line_sound && self.silent.len() >= SILENT_SERVERS);
         self.dropped.map(Failure::Dropped).or(unanswered.copied().map(Failure::Unanswered))
     }
 }

@@ -3,6 +3,7 @@
 use super::observed::{Observed, require};
 use crate::command::Cause;
 use crate::compat::counters::Passage;
+use crate::connections::Record;
 use crate::evidence::{ProbeFact, Verdict};
 use crate::ids::{PathId, RouteId};
 use crate::policy::{Path, Route, Subject};
@@ -61,16 +62,25 @@ impl<'a> Observed<'a> {
             || moved_ms >= BEGINS_RESCUE_MS && self.lacks_proof(route, &trial.to, moved_ms)
             || is_old_node_silent && self.lacks_replies(route, &trial.to)
             || self.relays_replies(&trial.from, &trial.to)
-            || self.loses_connections(trial)
+            || self.loses_connections(&trial.to, trial.began_at)
+    }
+
+    /// What the gateway of a path has seen of connection attempts, if its node is heard.
+    fn connections(&self, path: &PathId) -> &'a [Record<u64>] {
+        let node = self.policy.node_of_path(path).filter(|node| self.hears(*node));
+        node.and_then(|node| self.evidence.nodes.get(&node)).map_or(&[], |facts| &facts.connections.records)
     }
 
     /// Whether the new gateway has delivered no reply to an attempt that was made after the move.
-    fn loses_connections(&self, trial: &Trial) -> bool {
-        let node = self.policy.node_of_path(&trial.to).filter(|node| self.hears(*node));
-        let Some(facts) = node.and_then(|node| self.evidence.nodes.get(&node)) else { return false };
+    fn loses_connections(&self, to: &PathId, moved: LogMs) -> bool {
+        let moved_ms = self.state.log_now().since_ms(moved);
+        self.connections(to).iter().filter_map(|record| record.lost).any(|lost| lost.last <= moved_ms)
+    }
 
-        let moved_ms = self.state.log_now().since_ms(trial.began_at);
-        facts.connections.records.iter().filter_map(|record| record.lost).any(|lost| lost.last <= moved_ms)
+    /// Whether it has since forwarded a reply whose attempt it has not seen.
+    fn misses_attempts(&self, to: &PathId, moved: LogMs) -> bool {
+        let moved_ms = self.state.log_now().since_ms(moved);
+        self.connections(to).iter().filter_map(Record::answered_one_way).any(|age_ms| age_ms <= moved_ms)
     }
 
     /// Whether the open trial of this assignment has failed, and came from `back`.
@@ -94,12 +104,16 @@ impl<'a> Observed<'a> {
         later.any(|other| other.failed_trial().is_some_and(|failed| failed.is_same_move(trial, self.policy)))
     }
 
-    /// Whether the route has left a path that is still `Unknown`, and loses its probes on the new one. Since rules version 9.
+    /// Whether the route has left a path that is still `Unknown`, and lacks return traffic on the new one. Since rules version 9.
     pub fn unknown_grace_fails(&self, route: &Route, assigned: &Assignment, back: &Path) -> bool {
+        let lacks_return_traffic = self.lacks_replies(route, &assigned.path)
+            || self.loses_connections(&assigned.path, assigned.since)
+            || self.misses_attempts(&assigned.path, assigned.since);
+
         assigned.cause == Some(Cause::UnknownGrace)
             && self.state.has_hold_downs()
             && self.path_is_unknown(back, 0)
-            && self.lacks_replies(route, &assigned.path)
+            && lacks_return_traffic
     }
 
     /// The route's own probe is lost, or the route follows one whose probe was, or its gateway forwards nothing.

@@ -1,10 +1,9 @@
 //! What a gateway has seen of connection attempts. The times `T` are readings of its clock in a report, and ages in the evidence.
 
 use crate::destination::Destination;
-use crate::policy::{Policy, Route};
+use crate::policy::Policy;
 use crate::time::MonoMs;
 use serde::{Deserialize, Serialize};
-use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -32,6 +31,19 @@ impl Pair {
     /// Whether a site has opened the connection, to a server in the VPC.
     pub fn is_inbound(&self, all: &BTreeSet<Destination>) -> bool {
         containing(all, self.server.ip()).is_none() && containing(all, self.client).is_some()
+    }
+
+    /// Its end in the VPC.
+    pub(crate) fn local(&self, all: &BTreeSet<Destination>) -> IpAddr {
+        if self.is_inbound(all) { self.server.ip() } else { self.client }
+    }
+
+    /// The /24 or /64 of that end.
+    pub(crate) fn subnet(&self, all: &BTreeSet<Destination>) -> u128 {
+        match self.local(all) {
+            IpAddr::V4(address) => u128::from(address.to_bits() >> 8),
+            IpAddr::V6(address) => address.to_bits() >> 64,
+        }
     }
 
     /// The most specific one that contains its end at the site.
@@ -121,18 +133,18 @@ impl Sample<MonoMs> {
         self.recent(now).filter(|record| record.is_one_sided()).map(|record| record.pair)
     }
 
-    /// What is reported outside of trials: a few pairs with different servers, and those that other gateways ask about.
+    /// What is reported outside of trials: a few pairs with different servers, each subnet's newest reply and loss, and those that other
+    /// gateways ask about.
     #[must_use]
     pub fn summary(&self, policy: &Policy, mut asked: BTreeSet<Pair>, now: MonoMs) -> Self {
         let mut recent: Vec<_> = self.recent(now).collect();
         recent.sort_by_key(|record| Reverse((record.lost.is_some(), record.is_one_sided())));
 
-        // The questions about one destination and direction must not crowd out those about another. Reading the routes takes time, so it waits for one.
-        let destinations: LazyCell<BTreeSet<Destination>, _> =
-            LazyCell::new(|| policy.vpc_routes().filter_map(Route::network).collect());
+        // The questions about one destination and direction must not crowd out those about another.
+        let destinations = policy.destinations();
         let mut reported: BTreeMap<_, BTreeSet<IpAddr>> = BTreeMap::new();
         for record in recent {
-            let topic = |pair: Pair| Some((pair.destination(&destinations)?, pair.is_inbound(&destinations)));
+            let topic = |pair: Pair| Some((pair.destination(destinations)?, pair.is_inbound(destinations)));
             let in_question = record.is_one_sided().then(|| topic(record.pair));
             let servers = reported.entry(in_question.flatten()).or_default();
             if servers.len() < REPORTED_AT_REST && servers.insert(record.pair.server.ip()) {
@@ -140,8 +152,30 @@ impl Sample<MonoMs> {
             }
         }
 
+        // Each route is judged by its own subnets. And if this node falls silent, the others know only the pairs of its last report.
+        let recent_loss = |record: &Record<MonoMs>| {
+            record.lost.map(|lost| lost.last).filter(|at| now.since_ms(*at) < RECENT_MS)
+        };
+        asked.extend(self.newest_of_each_subnet(destinations, |record| record.answered));
+        asked.extend(self.newest_of_each_subnet(destinations, recent_loss));
+
         let records = self.records.iter().filter(|record| asked.contains(&record.pair));
         Self { sees_all: self.sees_all, records: records.copied().collect() }
+    }
+
+    /// One pair for each direction.
+    fn newest_of_each_subnet(
+        &self,
+        destinations: &BTreeSet<Destination>,
+        time: impl Fn(&Record<MonoMs>) -> Option<MonoMs>,
+    ) -> Vec<Pair> {
+        let mut dated: Vec<_> =
+            self.records.iter().filter_map(|record| Some((time(record)?, record.pair))).collect();
+        dated.sort_unstable();
+
+        let group = |pair: Pair| (pair.subnet(destinations), pair.is_inbound(destinations));
+        let newest: BTreeMap<_, Pair> = dated.into_iter().map(|(_, pair)| (group(pair), pair)).collect();
+        newest.into_values().collect()
     }
 
     /// Whether a warning may begin or end.
@@ -167,10 +201,23 @@ impl Sample<u64> {
         self.records.iter().filter_map(|record| record.answered).any(|age_ms| age_ms < RECENT_MS)
     }
 
-    /// What the log stores: the newest loss.
+    /// What the log stores: the newest loss, and the newest reply to an attempt that took another gateway.
     pub(crate) fn logged(&self) -> Self {
-        let lost = self.records.iter().filter_map(|record| Some((record.lost?.last, *record)));
-        let newest = lost.min_by_key(|(age_ms, _)| *age_ms).map(|(_, record)| record);
-        Self { sees_all: false, records: Vec::from_iter(newest) }
+        let newest = |age_ms: fn(&Record<u64>) -> Option<u64>| {
+            self.records.iter().filter(|record| age_ms(record).is_some()).min_by_key(|record| age_ms(record))
+        };
+        let lost = newest(|record| Some(record.lost?.last));
+        let one_way = newest(Record::answered_one_way);
+        Self { sees_all: false, records: lost.into_iter().chain(one_way).copied().collect() }
+    }
+}
+
+impl Record<u64> {
+    /// The age of the last reply, if this gateway has not seen its attempt.
+    pub(crate) fn answered_one_way(&self) -> Option<u64> {
+        let lacks_attempt = |answered: &u64| {
+            self.attempted.is_none_or(|attempted| attempted > answered.saturating_add(RETRANSMITTED_MS))
+        };
+        self.answered.filter(lacks_attempt)
     }
 }

@@ -96,7 +96,7 @@ fn idle_pairs_make_room_and_are_forgotten_after_an_hour() {
 }
 
 #[test]
-fn a_summary_has_the_losses_and_what_others_ask_about() {
+fn a_summary_has_the_losses_the_newest_of_each_subnet_and_what_others_ask_about() {
     let mut tracker = with_losses(UNANSWERED);
     // The attempts of a pair are followed from its first reply on.
     for at_ms in [8_000, 8_100] {
@@ -105,7 +105,8 @@ fn a_summary_has_the_losses_and_what_others_ask_about() {
 
     let summary = tracker.sample().summary(&policy(), [pair(0, 40)].into(), MonoMs(8_100));
     let reported: Vec<Pair> = summary.answered_pairs().collect();
-    assert_eq!(reported, [pair(0, 2), pair(0, 3), pair(0, 4), pair(0, 5), pair(0, 40), pair(1, 1)]);
+    let of_first_subnet = [2, 3, 4, 5, 40, 49].map(|server| pair(0, server));
+    assert_eq!(reported, [&of_first_subnet[..], &[pair(1, 1)]].concat());
 }
 
 #[test]
@@ -124,5 +125,19 @@ fn one_site_does_not_crowd_another_out_of_a_summary() {
         let summary = tracker.sample().summary(&policy(), BTreeSet::new(), MonoMs(8_000));
         let reported: Vec<Pair> = summary.answered_pairs().collect();
         assert_eq!(reported, [pair(1, 1), pair(1, 2), pair(1, 3), pair(1, 4), elsewhere], "{rounds:?}");
+    }
+}
+
+#[test]
+fn nor_does_one_subnet_crowd_out_another_that_uses_the_same_server() {
+    let pairs: Vec<Pair> = (1..=6).map(|subnet| pair(subnet, 1)).collect();
+    for rounds in [[CONNECTS; 3], [CONNECTS, UNANSWERED, UNANSWERED]] {
+        let mut tracker = Tracker::default();
+        for (steps, at_ms) in rounds.into_iter().zip([0, 5_000, 8_000]) {
+            pairs.iter().for_each(|pair| attempt(&mut tracker, *pair, steps, at_ms));
+        }
+
+        let summary = tracker.sample().summary(&policy(), BTreeSet::new(), MonoMs(8_000));
+        assert_eq!(Vec::from_iter(summary.answered_pairs()), pairs, "{rounds:?}");
     }
 }

@@ -2,10 +2,9 @@
 
 use super::sample::{Lost, PAIRS_MAX, Pair, RECENT_MS, RETRANSMITTED_MS, Record, Sample};
 use crate::destination::Destination;
-use crate::policy::{Policy, Route};
+use crate::policy::Policy;
 use crate::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 
 /// The pairs that a gateway selects itself: one for each subnet of a large VPC.
 const SELECTED_MAX: usize = 64;
@@ -57,7 +56,7 @@ pub struct Tracker {
 
 impl Tracker {
     pub fn follow(&mut self, policy: &Policy) {
-        self.destinations = policy.vpc_routes().filter_map(Route::network).collect();
+        self.destinations.clone_from(policy.destinations());
     }
 
     /// Whether this segment may take a route. NAT can have changed the addresses of one that leaves.
@@ -166,7 +165,8 @@ impl Tracker {
     /// Removes an idle pair, or one of a network that has more than its share. So the sample keeps frequent pairs of all subnets.
     fn evict_for(&mut self, new: Pair, now: MonoMs) -> bool {
         // The sites have one share together, because they may have any number of networks.
-        let group = |pair: Pair| (!pair.is_inbound(&self.destinations)).then(|| network_of(pair.client));
+        let group =
+            |pair: Pair| (!pair.is_inbound(&self.destinations)).then(|| pair.subnet(&self.destinations));
         let mut shares: BTreeMap<Option<u128>, usize> = BTreeMap::new();
         for pair in self.entries.keys().chain([&new]) {
             *shares.entry(group(*pair)).or_default() += 1;
@@ -179,13 +179,5 @@ impl Tracker {
         let oldest =
             self.entries.values().map(|entry| entry.record).filter(can_go).min_by_key(Record::last_seen);
         oldest.and_then(|record| self.entries.remove(&record.pair)).is_some()
-    }
-}
-
-/// Its /24 or /64.
-const fn network_of(client: IpAddr) -> u128 {
-    match client {
-        IpAddr::V4(address) => (address.to_bits() >> 8) as u128,
-        IpAddr::V6(address) => address.to_bits() >> 64,
     }
 }

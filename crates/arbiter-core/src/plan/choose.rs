@@ -13,7 +13,6 @@ use crate::return_path;
 use crate::state::{Assignment, ClusterState};
 use crate::time::HumanMs;
 use crate::verdict::bgp::{BgpState, BgpStatus};
-use crate::verdict::route::SITE_FOLLOWS_MS;
 use crate::verdict::{self, Caveat, Freshness, Grade, Judgement, Viability};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -258,21 +257,26 @@ impl<'a> Chooser<'a> {
         None
     }
 
-    /// The silence of a node proves no failure. So the move that it has caused is rolled back as soon as probes speak against it.
+    /// The silence of a node proves no failure. So the move that it has caused is rolled back as soon as the evidence speaks against it.
     fn undo_unknown_grace(&self, here: &Candidate<'a>) -> Option<Choice> {
         let Situation { state, now, .. } = *self.situation;
         let assignment = state.assignments.get(&self.route.id)?;
         let home = self.option(self.route.paths.first()?)?;
 
+        let arrived_ms = now.since_ms(assignment.called());
         let is_undone = assignment.cause == Some(Cause::UnknownGrace)
-            && now.since_ms(assignment.called()) >= SITE_FOLLOWS_MS
-            && self.plan.has_left_its_return_traffic(&self.route.id, &home.path.id, &here.path.id);
+            && self.plan.has_left_its_return_traffic(
+                &self.route.id,
+                &home.path.id,
+                &here.path.id,
+                arrived_ms,
+            );
         let may_return =
             !home.drained && !home.blocked && !self.is_held(here) && !planted(Bug::UnknownGraceKept);
         (is_undone && may_return).then(|| Choice::Move {
             to: home.path.id.clone(),
             cause: Cause::TakenBack,
-            reasons: vec![format!("its forwarded probes get no reply through {}", here.path.id)],
+            reasons: vec![format!("its return traffic has not followed to {}", here.path.id)],
         })
     }
 

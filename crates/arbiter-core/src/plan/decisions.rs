@@ -8,6 +8,7 @@ use crate::health::{Alarm, Code};
 use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::policy::{Policy, Route, Target};
 use crate::state::ClusterState;
+use crate::verdict::route::SITE_FOLLOWS_MS;
 use crate::verdict::{Judgement, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -172,10 +173,22 @@ impl Plan {
         })
     }
 
-    /// Whether a route has left such a path, and its probes show that the return traffic has not followed.
-    pub(super) fn has_left_its_return_traffic(&self, route: &RouteId, from: &PathId, to: &PathId) -> bool {
-        self.keeps_return_traffic(route, from)
-            && self.assessment(route, to) == Some(&Assessment::Unmeasured(Gap::NoReply { is_in_use: true }))
+    /// Whether a route has left such a path so long ago, and the return traffic has not followed in time.
+    pub(super) fn has_left_its_return_traffic(
+        &self,
+        route: &RouteId,
+        from: &PathId,
+        to: &PathId,
+        arrived_ms: u64,
+    ) -> bool {
+        let unknown_ms = self.paths.get(from).map_or(0, |judged| judged.for_ms);
+        let loses_probes =
+            self.assessment(route, to) == Some(&Assessment::Unmeasured(Gap::NoReply { is_in_use: true }));
+        let connections = self.paths.get(to).and_then(|judged| judged.assessed.connections.get(route));
+
+        arrived_ms.min(unknown_ms) >= SITE_FOLLOWS_MS
+            && self.keeps_return_traffic(route, from)
+            && (loses_probes || connections.is_some_and(|connections| connections.lack_return_traffic))
     }
 
     /// Whether the path is `Up` or `Unknown`.

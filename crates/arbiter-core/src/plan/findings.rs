@@ -60,7 +60,7 @@ impl Case<'_> {
         self.connections.iter().any(|connections| connections.are_verified)
     }
 
-    /// One silent server is enough if the users have had their time, and no reply at all.
+    /// One silent server is enough if the users have had their time, and no reply at all. Even congestion lets one pass.
     fn only_server_is_silent(&self) -> Option<Failure> {
         let has_no_replies =
             !self.awaits_attempts() && self.connections.iter().all(|connections| !connections.has_replies);
@@ -149,7 +149,7 @@ impl<'a> Judge<'a> {
             }
             _ if self.proof(case).is_some() => Some(Finding::Verified),
             _ if self.has_left_its_return_traffic(case) => {
-                Some(Finding::Failed(format!("its forwarded probes get no reply through {}", case.trial.to)))
+                Some(Finding::Failed(format!("its return traffic has not followed to {}", case.trial.to)))
             }
             Assessment::Unmeasured(Gap::NoReply { .. }) | Assessment::Passes(_)
                 if !case.trial.is_rescue() && self.fails_by_silence(case) =>
@@ -163,10 +163,9 @@ impl<'a> Judge<'a> {
     /// While the old node is silent, nothing else will come to show the replies.
     fn has_left_its_return_traffic(&self, case: &Case<'_>) -> bool {
         let Trial { from, to, .. } = case.trial;
-        let unknown_ms = self.plan.paths.get(from).map(|judged| judged.for_ms);
-        self.plan.has_left_its_return_traffic(&case.route.id, from, to)
-            && case.arrived_ms.min(unknown_ms) >= Some(SITE_FOLLOWS_MS)
-            && !case.trial.is_rescue()
+        let has_left =
+            |arrived_ms| self.plan.has_left_its_return_traffic(&case.route.id, from, to, arrived_ms);
+        case.arrived_ms.is_some_and(has_left) && !case.trial.is_rescue()
     }
 
     /// What the forwarded probes have shown since the move.
@@ -405,10 +404,9 @@ fn by_lost_connections(case: &Case<'_>) -> Finding {
     }
 
     let failure = case.connections.iter().find_map(|connections| connections.failure());
+    let is_open = |connections: &&Connections| connections.has_losses || connections.awaits_busy_pair;
     match failure.or_else(|| case.only_server_is_silent()) {
         Some(failure) => Finding::Failed(failure.to_string()),
-        None => Finding::open_while(
-            case.awaits_attempts() && case.connections.iter().any(|connections| connections.has_losses),
-        ),
+        None => Finding::open_while(case.awaits_attempts() && case.connections.iter().any(is_open)),
     }
 }

@@ -225,13 +225,30 @@ impl<'a> Case<'a> {
                 Some(format!("it stays on {on} while its return traffic takes that path"))
             }
             Verdict::Unknown if others => {
-                let left = HumanMs(state.policy.timing.unknown_grace_ms.saturating_sub(for_ms));
-                Some(format!("if {on} stays Unknown, it moves to a path that is Up in {left}"))
+                let left_ms = state.policy.timing.unknown_grace_ms.saturating_sub(for_ms);
+                Some(match self.held_down_ms().filter(|(held_ms, _)| *held_ms > left_ms) {
+                    Some((held_ms, to)) => {
+                        format!("if {on} stays Unknown, it tries {to} again in {}", HumanMs(held_ms))
+                    }
+                    None => format!(
+                        "if {on} stays Unknown, it moves to a path that is Up in {}",
+                        HumanMs(left_ms)
+                    ),
+                })
             }
             Verdict::Unknown | Verdict::Down => {
                 Some(format!("it stays on {on} until one of its paths is Up"))
             }
         }
+    }
+
+    /// Of the other paths that could take the route, the one whose hold-down ends first, with the time until then.
+    fn held_down_ms(&self) -> Option<(u64, &PathId)> {
+        let Situation { state, now, .. } = *self.situation;
+        let others = self.route.paths.iter().filter(|path| *path != self.on && self.plan.can_take(path));
+        others
+            .map(|path| (state.held_down_until(path, now).map_or(0, |until| until.since_ms(now)), path))
+            .min()
     }
 
     /// The route is on a working path, and waits for its home path.

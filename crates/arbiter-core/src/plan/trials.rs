@@ -33,7 +33,8 @@ pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
 
     plan.trials = trials;
     let without_fault = plan.paths.iter().filter(|(_, judged)| judged.assessed.fault().is_none());
-    plan.alarms.extend(without_fault.filter_map(|(path, _)| alarm(situation, path)));
+    let avoided: Vec<Alarm> = without_fault.filter_map(|(path, _)| alarm(situation, plan, path)).collect();
+    plan.alarms.extend(avoided);
 }
 
 fn is_waiting(judge: &Judge<'_>) -> bool {
@@ -128,9 +129,25 @@ fn way_back(to: &PathId, why: String) -> Choice {
     Choice::Move { to: to.clone(), cause: Cause::TakenBack, reasons: vec![why] }
 }
 
-fn alarm(situation: &Situation<'_>, path: &PathId) -> Option<Alarm> {
+fn alarm(situation: &Situation<'_>, plan: &Plan, path: &PathId) -> Option<Alarm> {
     let left = HumanMs(situation.state.held_down_until(path, situation.now)?.since_ms(situation.now));
     let route = situation.state.policy.routes.iter().find(|route| route.paths.contains(path))?;
     let alarm = Alarm::new(Code::PathAvoided, path, format!("routes try it again in {left}"));
-    Some(alarm.with_remedy(Code::PathAvoided.remedy().replace("ROUTE", route.id.as_str())))
+    let remedy = Code::PathAvoided.remedy().replace("ROUTE", route.id.as_str());
+
+    Some(alarm.with_remedy(match returned_to_silent_node(situation, plan, path) {
+        Some(home) => format!("start the node of {home}: nobody else can tell its router of a move. If that is not the cause, {remedy}"),
+        None => remedy,
+    }))
+}
+
+/// The `Unknown` path to which a route has been rolled back, if that route can also take this one.
+fn returned_to_silent_node<'a>(situation: &Situation<'a>, plan: &Plan, path: &PathId) -> Option<&'a PathId> {
+    let state = situation.state;
+    let routes = state.policy.routes.iter().filter(|route| route.paths.contains(path));
+    routes
+        .filter_map(|route| state.assignments.get(&route.id))
+        .filter(|assignment| assignment.cause == Some(Cause::TakenBack))
+        .map(|assignment| &assignment.path)
+        .find(|home| plan.path_verdict(home) == Some(Verdict::Unknown))
 }

@@ -3,12 +3,14 @@
 use super::trials::{acts, answered, drain, result};
 use super::unprobed::unprobed;
 use crate::command::{Cause, Operation, TrialResult};
-use crate::connections::{Pair, Segment, Step, Tracker};
+use crate::connections::{Pair, Record, Segment, Step, Tracker};
 use crate::destination::Destination;
 use crate::evidence::Evidence;
-use crate::fixture::{Cluster, route, tunnel};
+use crate::fixture::{Cluster, line, route, tunnel};
 use crate::forwarded::TICK_MS;
 use crate::health::Code;
+use crate::line::LineQuality;
+use crate::plan::next;
 use crate::policy::Policy;
 use crate::rules::proves;
 use crate::time::MonoMs;
@@ -37,6 +39,13 @@ const FAULTS: [(&str, Drops); 4] = [
     ("no return route", |hop| hop.step == Step::Answered && hop.route == 1),
 ];
 
+#[derive(Clone, Copy)]
+enum Trouble {
+    /// The node of the first gateway has long been silent.
+    SilentHome,
+    FullStandby,
+}
+
 /// Routes 1 and 3 prefer the first tunnel. Each has a client that connects to all servers.
 struct Office {
     cluster: Cluster,
@@ -46,6 +55,7 @@ struct Office {
     servers: u8,
     /// The gateway through which the site always answers. Otherwise it follows the routes.
     preferred: Option<usize>,
+    trouble: Option<Trouble>,
 }
 
 fn with_subnets() -> Policy {
@@ -66,6 +76,7 @@ impl Office {
             every_ms,
             servers,
             preferred: None,
+            trouble: None,
         };
         assert_eq!(office.run(NOTHING), []);
         office
@@ -82,7 +93,9 @@ impl Office {
                 let shared = self.trackers[1 - own].sample().answered_pairs().collect();
                 self.trackers[own].note(segments, &shared, self.now);
             }
-            causes.extend(acts(&mut self.cluster, |cluster| evidence(cluster, &self.trackers, self.now)));
+            causes.extend(acts(&mut self.cluster, |cluster| {
+                evidence(cluster, &self.trackers, self.now, self.trouble)
+            }));
         }
         causes
     }
@@ -120,16 +133,25 @@ impl Office {
     }
 
     fn warns(&self) -> bool {
-        self.cluster.plan(&evidence(&self.cluster, &self.trackers, self.now)).alarms(Code::NothingReturns)
+        self.cluster
+            .plan(&evidence(&self.cluster, &self.trackers, self.now, self.trouble))
+            .alarms(Code::NothingReturns)
     }
 }
 
-fn evidence(cluster: &Cluster, trackers: &[Tracker; 2], now: MonoMs) -> Evidence {
+fn evidence(cluster: &Cluster, trackers: &[Tracker; 2], now: MonoMs, trouble: Option<Trouble>) -> Evidence {
     let mut evidence = answered(cluster);
     for (node, tracker) in (1..).zip(trackers) {
         evidence.node(node).connections = tracker.sample().ages_at(now);
     }
-    evidence
+
+    match trouble {
+        Some(Trouble::SilentHome) => evidence.silent(1, 5 * WATCHED_MS),
+        Some(Trouble::FullStandby) => {
+            evidence.measures(2, 2, LineQuality { full: true, ..line(&[(0, 600)]) })
+        }
+        None => evidence,
+    }
 }
 
 #[test]
@@ -205,4 +227,62 @@ fn replies_through_the_old_gateway_end_a_drain_only_if_its_router_was_told() {
         assert_eq!(office.drained(NOTHING), [expected; 2]);
         assert!(!office.warns());
     }
+}
+
+#[test]
+fn a_route_returns_to_a_silent_node_only_if_nothing_has_been_answered_since_it_left() {
+    proves("forwarded.undoes-unknown-grace");
+    let is_lost: Drops = |hop| hop.route != 2 && hop.step == Step::Answered;
+    let left = [Cause::UnknownGrace; 2];
+
+    for policy in [with_subnets(), unprobed()] {
+        let mut office = Office { trouble: Some(Trouble::SilentHome), ..Office::new(&policy, 2_000, 1) };
+        assert_eq!(office.run(is_lost), [left, [Cause::TakenBack; 2]].concat());
+        assert_eq!(office.run(is_lost), []);
+
+        let seen = evidence(&office.cluster, &office.trackers, office.now, office.trouble);
+        let (situation, plan) = (office.cluster.situation(&seen), office.cluster.plan(&seen));
+        let said = next(&situation, &plan, &policy.routes[0]).unwrap();
+        assert!(said.starts_with("if tunnel-1 stays Unknown, it tries tunnel-2 again in 9m"), "{said}");
+        let avoided = plan.alarms.iter().find(|alarm| alarm.code == Code::PathAvoided).unwrap();
+        assert!(avoided.remedy.as_ref().unwrap().starts_with("start the node of tunnel-1"), "{avoided:?}");
+
+        let mut office = Office { trouble: Some(Trouble::SilentHome), ..Office::new(&policy, 2_000, 2) };
+        assert_eq!(office.run(|hop| is_lost(hop) && hop.server == 1), left);
+        assert_eq!(office.run(is_lost), []);
+    }
+}
+
+#[test]
+fn it_also_returns_if_the_sites_own_connections_still_arrive_there() {
+    let pair = Pair { client: [10, 10, 3, 1].into(), server: ([172, 16, 1, 10], 22).into() };
+    let seen = |attempted, answered| Record { pair, attempted, answered, lost: None, was_forwarded: true };
+    let before = seen(Some(5 * WATCHED_MS), Some(5 * WATCHED_MS));
+
+    for (at_home, attempted, expected) in [
+        (vec![before], None, vec![Cause::TakenBack]),
+        (vec![before], Some(0), Vec::new()),
+        (Vec::new(), None, Vec::new()),
+    ] {
+        let mut office =
+            Office { trouble: Some(Trouble::SilentHome), ..Office::new(&with_subnets(), 2_000, 0) };
+        assert_eq!(office.run(NOTHING), [Cause::UnknownGrace; 2]);
+
+        let causes = acts(&mut office.cluster, |cluster| {
+            let mut evidence = answered(cluster).silent(1, 5 * WATCHED_MS);
+            evidence.node(1).connections.records.clone_from(&at_home);
+            evidence.node(2).connections.records = vec![seen(attempted, Some(0))];
+            evidence
+        });
+        assert_eq!(causes, expected, "{at_home:?}, {attempted:?}");
+    }
+}
+
+#[test]
+fn a_full_line_excuses_silent_servers_but_no_move_after_which_nothing_is_answered() {
+    let is_filtered: Drops = |hop| hop.gateway == 2 && hop.step == Step::Answered;
+    let mut office = Office { trouble: Some(Trouble::FullStandby), ..Office::new(&with_subnets(), 500, 3) };
+    assert_eq!(office.run(is_filtered), []);
+    assert!(!office.warns());
+    assert_eq!(office.drained(is_filtered), [RolledBack; 2]);
 }

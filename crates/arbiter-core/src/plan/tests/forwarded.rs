@@ -615,10 +615,13 @@ fn a_route_that_is_answered_away_from_a_silent_node_stays_while_its_host_comes_a
 fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_the_site() {
     let outbound = Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, 1], 443).into() };
     let inbound = Pair { client: [10, 10, 3, 1].into(), server: ([172, 16, 1, 10], 22).into() };
-    for (pair, was_forwarded, expected) in [
-        (outbound, true, TrialResult::RolledBack),
-        (inbound, false, TrialResult::RolledBack),
-        (inbound, true, TrialResult::Verified),
+    // A slow site sends its first SYN through the new gateway when the probes have long passed.
+    for (pair, was_forwarded, first_ms, expected) in [
+        (outbound, true, 0, TrialResult::RolledBack),
+        (outbound, false, 7_000, TrialResult::RolledBack),
+        (inbound, false, 0, TrialResult::RolledBack),
+        (inbound, false, 7_000, TrialResult::RolledBack),
+        (inbound, true, 0, TrialResult::Verified),
     ] {
         let mut network = Network::steady();
         network.cluster.told(drain());
@@ -626,18 +629,20 @@ fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_th
         for moved_ms in (0..2 * SHOWN_MS).step_by(TICK_MS as usize) {
             let answered = Some(moved_ms + TICK_MS);
             let before = Record { pair, attempted: answered, answered, lost: None, was_forwarded: true };
-            let lost = (moved_ms > 1_000).then_some(Lost { first: moved_ms, last: 1_000, was_forwarded });
-            let since = Record { pair, attempted: Some(0), answered: None, lost, was_forwarded };
+            let since = moved_ms.checked_sub(first_ms).map(|tried_ms| {
+                let lost = (tried_ms > 1_000).then_some(Lost { first: tried_ms, last: 1_000, was_forwarded });
+                Record { pair, attempted: Some(0), answered: None, lost, was_forwarded }
+            });
 
             network.measure(&|_| false);
             acts(&mut network.cluster, |cluster| {
                 let mut seen = evidence(cluster, &network.senders, network.now);
                 seen.node(1).connections = Sample { sees_all: true, records: vec![before] };
-                seen.node(2).connections = Sample { sees_all: true, records: vec![since] };
+                seen.node(2).connections = Sample { sees_all: true, records: Vec::from_iter(since) };
                 seen
             });
         }
-        assert_eq!(result(&network.cluster, 1), Some(expected), "{pair:?}, forwarded: {was_forwarded}");
+        assert_eq!(result(&network.cluster, 1), Some(expected), "{pair:?}, {was_forwarded}, {first_ms} ms");
     }
 }
 

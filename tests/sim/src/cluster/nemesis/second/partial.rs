@@ -70,7 +70,11 @@ impl Scene {
                 && world.way_back(other.table(), site).is_some_and(|back| back != silent)
                 && self.connects(other)
         };
-        wanted.is_probed_host(host(site, PROBED_HOST)) && wanted.routes.iter().any(is_answered)
+        wanted.routes.iter().any(is_answered)
+    }
+
+    fn has_probed_host(&self, route: &Route) -> bool {
+        self.sim.wanted().is_probed_host(host(site_of(route), PROBED_HOST))
     }
 
     /// Whether both ends have opened connections without a pause around this time.
@@ -209,7 +213,7 @@ pub async fn silent_home(mut scene: Scene) -> Option<()> {
     let kills_host = scene.random.chance(500);
 
     scene.say(&format!("node {} is stopped; the probed host dies: {kills_host}", GATEWAYS[home]));
-    let grace_ms = scene.sim.policy.timing.unknown_grace_ms;
+    let (grace_ms, stopped_ms) = (scene.sim.policy.timing.unknown_grace_ms, scene.sim.trace.now_ms());
     scene.sim.crash(GATEWAYS[home], usize::MAX, Duration::from_millis(2 * grace_ms + 3 * SHOWN_WITHIN_MS));
     if kills_host {
         scene.sim.truth.set_route_target_dead(true);
@@ -219,10 +223,13 @@ pub async fn silent_home(mut scene: Scene) -> Option<()> {
 
     wait(2 * grace_ms).await;
     scene.sim.truth.set_route_target_dead(false);
+    let revived_ms = scene.sim.trace.now_ms();
     let is_settled = || scene.connects(&route) || !scene.would_gain_at(home, &route);
+    let has_users = || [stopped_ms, revived_ms].iter().all(|at_ms| scene.was_busy(&route, *at_ms));
     if !until(200, 100, is_settled).await
         && scene.is_undisturbed(&route)
-        && scene.has_living_host(&route, home)
+        && scene.has_probed_host(&route)
+        && (scene.has_living_host(&route, home) || has_users())
     {
         scene.violates("T2", format!("{} has left a silent node, and stays without traffic", route.id)).await;
     }
