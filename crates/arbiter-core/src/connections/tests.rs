@@ -61,6 +61,25 @@ fn an_attempt_is_lost_after_a_second_and_until_the_next_reply() {
 }
 
 #[test]
+fn a_repeated_reply_to_an_old_attempt_hides_no_loss() {
+    let (old, new) = (7, 70_000);
+    let segment = |sequence, step| Segment { pair: pair(1, 1), sequence, step };
+
+    // The second reply acknowledges data, too. The last one comes when the attempts have long taken another gateway.
+    for (reply, at_ms, counts) in
+        [(new, 21_000, true), (new + 100, 21_000, true), (old, 21_000, false), (old, 23_000, true)]
+    {
+        let mut tracker = with_losses(UNANSWERED);
+        tracker.note(&[segment(new, Step::Entered)], &BTreeSet::new(), MonoMs(20_000));
+        tracker.note(&[segment(reply, Step::Answered)], &BTreeSet::new(), MonoMs(at_ms));
+
+        let record = tracker.sample().records[0];
+        assert_eq!(record.lost.is_none(), counts, "{reply} at {at_ms}");
+        assert_eq!(record.answered == Some(MonoMs(at_ms)), counts, "{reply} at {at_ms}");
+    }
+}
+
+#[test]
 fn missed_segments_are_no_loss() {
     let mut tracker = with_losses(UNANSWERED);
     tracker.note_overflow(MonoMs(8_000));

@@ -12,6 +12,12 @@ const SELECTED_MAX: usize = 64;
 /// A pair that has had no reply for this long is blocked on purpose, or no longer used.
 const REMEMBERED_MS: u64 = 3_600_000;
 
+/// No working line has a longer round trip. A server repeats a lost SYN-ACK for half a minute.
+const ROUND_TRIP_MAX_MS: u64 = 5_000;
+
+/// With TCP Fast Open, a SYN-ACK also acknowledges the data in its SYN.
+const SYN_DATA_MAX: u32 = 1_460;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     /// A SYN arrives.
@@ -45,9 +51,19 @@ struct Entry {
     pending: Option<Pending>,
 }
 
+impl Entry {
+    /// Whether its client keeps trying through this gateway.
+    fn awaits_reply(&self, now: MonoMs) -> bool {
+        let is_open = self.pending.is_some() || self.record.lost.is_some();
+        is_open && self.record.attempted.is_some_and(|at| now.since_ms(at) < 2 * RETRANSMITTED_MS)
+    }
+}
+
 #[derive(Debug, Default)]
 pub struct Tracker {
     entries: BTreeMap<Pair, Entry>,
+    /// The attempts of the last round trip, by their sequence numbers. The socket's buffer limits how many come in that time.
+    attempts: BTreeMap<u32, MonoMs>,
     /// Those of the routes.
     destinations: BTreeSet<Destination>,
     /// When segments were last missed.
@@ -77,6 +93,7 @@ impl Tracker {
             match segment.step {
                 Step::Entered => self.note_attempt(segment, is_shared, now),
                 Step::Forwarded => self.note_forwarding(segment),
+                Step::Answered if self.is_outdated(segment, now) => {}
                 Step::Answered => self.note_reply(segment.pair, is_shared, now),
             }
         }
@@ -105,6 +122,7 @@ impl Tracker {
 
     fn expire(&mut self, now: MonoMs) {
         self.overflowed.take_if(|at| now.since_ms(*at) >= 2 * RETRANSMITTED_MS);
+        self.attempts.retain(|_, at| now.since_ms(*at) < ROUND_TRIP_MAX_MS);
         self.entries
             .retain(|_, entry| now.since_ms(entry.record.answered.unwrap_or(entry.added)) < REMEMBERED_MS);
 
@@ -121,6 +139,7 @@ impl Tracker {
             self.admit(segment.pair, is_shared, now);
         }
         if let Some(entry) = self.entries.get_mut(&segment.pair) {
+            self.attempts.insert(segment.sequence, now);
             entry.record.attempted = Some(now);
             entry.pending.get_or_insert(Pending {
                 at: now,
@@ -137,6 +156,13 @@ impl Tracker {
                 record.was_forwarded = true;
             }
         }
+    }
+
+    /// Whether a reply belongs to an attempt from an earlier outage, and would hide the loss of the present ones.
+    fn is_outdated(&self, reply: &Segment, now: MonoMs) -> bool {
+        let is_awaited = self.entries.get(&reply.pair).is_some_and(|entry| entry.awaits_reply(now));
+        let mut answered = self.attempts.range(reply.sequence.saturating_sub(SYN_DATA_MAX)..=reply.sequence);
+        is_awaited && answered.next().is_none() && self.overflowed.is_none()
     }
 
     fn note_reply(&mut self, pair: Pair, is_shared: bool, now: MonoMs) {

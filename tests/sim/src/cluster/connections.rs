@@ -1,7 +1,7 @@
 //! The SYNs of the subnets, and their replies, as a gateway's kernel sees them. The product's own task watches them.
 
 use super::counters::Counters;
-use super::packets::{SITES, World, host};
+use super::packets::{Lost, SITES, World, host};
 use super::partial::{Exchange, Packet};
 use super::policy::GATEWAYS;
 use super::random::Random;
@@ -12,6 +12,7 @@ use super::truth::number_of;
 use arbiter_core::connections::{Pair, Segment, Step};
 use arbiter_core::policy::{Policy, Route};
 use arbiter_probe::connections::{Capture, Tap, watch};
+use std::collections::VecDeque;
 use std::io;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -22,6 +23,9 @@ const CLIENTS_MAX: usize = 8;
 
 /// The last bytes of the servers' addresses. The first one is dead in every second minute, and the last one has never answered.
 const SERVERS: [u8; 5] = [101, 102, 103, 104, 105];
+
+/// Linux repeats a lost SYN-ACK for the fourth time after this long.
+const REPEATED_AFTER_MS: u64 = 15_000;
 
 /// The routes to a site whose subnets open connections.
 pub fn with_clients(policy: &Policy, site: usize) -> impl Iterator<Item = &Route> {
@@ -39,6 +43,7 @@ pub(super) async fn report(sim: Arc<Sim>, process: Process) -> Option<()> {
         random: Random::new(sim.seed, 6_000_000 + node.0),
         every_ms: counters.connects_every_ms()?,
         round: 0,
+        lost_replies: VecDeque::new(),
     };
     watch(kernel, &control, &*clock, &states).await.ok()
 }
@@ -51,15 +56,21 @@ struct Kernel<'a> {
     every_ms: u64,
     /// The last one that was read. In each round, each client connects to all servers, and one of these connects to it.
     round: u64,
+    /// Those to SYNs that this gateway has forwarded, each with the time at which its server repeats it.
+    lost_replies: VecDeque<(u64, Exchange<'a>, Segment)>,
 }
 
 impl Kernel<'_> {
     fn segments(&mut self, world: &World) -> Vec<Segment> {
-        let mut segments = Vec::new();
+        let mut segments = self.repeated_replies(world);
+        let repeated_ms = self.sim.trace.now_ms() + REPEATED_AFTER_MS;
+
         for site in 0..SITES {
             for (route, number) in with_clients(&self.sim.policy, site).zip(0..) {
                 let exchange = Exchange { table: route.table(), site, packet: Packet::Syn };
                 let steps = self.steps(world, exchange);
+                let loses_replies = steps.contains(&Step::Forwarded)
+                    && world.follow(self.gateway, exchange) == Err(Lost::WayBack);
 
                 for server in SERVERS {
                     let pair = Pair {
@@ -70,6 +81,11 @@ impl Kernel<'_> {
                     let seen =
                         steps.iter().filter(|step| **step != Step::Answered || self.answers(site, server));
                     segments.extend(seen.map(|&step| Segment { pair, sequence, step }));
+
+                    if loses_replies && server == SERVERS[1] {
+                        let reply = Segment { pair, sequence, step: Step::Answered };
+                        self.lost_replies.push_back((repeated_ms, exchange, reply));
+                    }
                 }
 
                 let pair = Pair {
@@ -82,6 +98,19 @@ impl Kernel<'_> {
             }
         }
         segments
+    }
+
+    /// Those that are due, and pass this gateway now. They do so even if it drops new SYNs.
+    fn repeated_replies(&mut self, world: &World) -> Vec<Segment> {
+        let now_ms = self.sim.trace.now_ms();
+        let due = self.lost_replies.partition_point(|(at_ms, ..)| *at_ms <= now_ms);
+        let passes = |exchange: Exchange<'_>| {
+            world.way_back(exchange.table, exchange.site) == Some(self.gateway)
+                && world.follow(self.gateway, Exchange { packet: Packet::Small, ..exchange }).is_ok()
+        };
+
+        let due = self.lost_replies.drain(..due);
+        due.filter_map(|(_, exchange, reply)| passes(exchange).then_some(reply)).collect()
     }
 
     /// What this gateway sees of an attempt, if the server lives and the line loses nothing.
