@@ -10,6 +10,7 @@ pub use settings::{Setting, settings};
 pub use task::run;
 
 use arbiter_control::Snapshot;
+use arbiter_core::forwarded::Targets;
 use arbiter_core::ids::RouteId;
 use arbiter_core::policy::Policy;
 use arbiter_core::time::HumanMs;
@@ -56,9 +57,9 @@ pub fn costs(policy: &Policy, id: &RouteId) -> Vec<String> {
         ],
     };
     if stopwatch::own_probes(policy, route).next().is_none() {
-        costs.push(format!(
-            "{id} has no probe of its own: no lost packets are counted, and a broken return path is not noticed"
-        ));
+        let is_covered = Targets::of(policy).covers(policy, id);
+        let unnoticed = if is_covered { "" } else { ", and a broken return path is not noticed" };
+        costs.push(format!("{id} has no probe of its own: no lost packets are counted{unnoticed}"));
     }
     costs
 }
