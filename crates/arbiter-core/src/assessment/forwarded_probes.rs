@@ -2,7 +2,7 @@
 
 use super::result::{Assessment, ByPath, FIRST_RESULTS_MS, Fault, Gap, Place, Proof, Source};
 use crate::evidence::{Evidence, NodeFacts, Verdict};
-use crate::forwarded::{Measurement, Outcome, Packets, ProbeKey, Reach, Role, Targets};
+use crate::forwarded::{Loss, Measurement, Outcome, Packets, ProbeKey, Reach, Role, Targets};
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route};
@@ -95,27 +95,28 @@ impl<'a> Assessor<'a> {
             .fold(Reach::default(), |best, result| best | result.outcome.best)
     }
 
+    /// The worst loss on its way, so that a small fault hides no greater one further on.
     fn of_probe(&self, route: &Route, result: &Measurement, best: Reach) -> Assessment {
+        let reach = result.outcome.reach;
+        let in_gateway = [
+            (reach.forwarded.loss(best.forwarded), Place::Outbound),
+            (reach.delivered.loss(best.delivered & reach.returned), Place::Inbound),
+        ];
+
+        let faults = in_gateway.into_iter().filter_map(|(loss, place)| Some(fails(result, loss?, place)));
+        faults.fold(self.beyond_gateway(route, result, best), Assessment::and)
+    }
+
+    fn beyond_gateway(&self, route: &Route, result: &Measurement, best: Reach) -> Assessment {
         let Measurement { key, outcome, .. } = result;
         let is_host = self.policy.is_probed_host(key.target);
         let role = self.role(route, result);
         let is_in_use = role == Role::InUse;
-        let source = Source::ForwardedProbe { source: key.source, target: key.target };
-        // The first attempt that shows a fault has lost packets from its beginning.
-        let for_ms = result.for_ms.max(result.age_ms);
-        let fails =
-            |loss, place| Assessment::Fails(Fault { loss, place, source, path: key.path.clone(), for_ms });
         let passes = |returns_through| {
             let in_use_age_ms = is_in_use.then_some(result.age_ms);
             Assessment::Passes(Proof { reaches_host: is_host, in_use_age_ms, returns_through })
         };
 
-        if let Some(loss) = outcome.reach.forwarded.loss(best.forwarded) {
-            return fails(loss, Place::Outbound);
-        }
-        if let Some(loss) = outcome.reach.delivered.loss(best.delivered & outcome.reach.returned) {
-            return fails(loss, Place::Inbound);
-        }
         if let Some(other) = self.relaying_path(route, result).filter(|_| outcome.reach != Reach::ALL) {
             return passes(Some(other.clone()));
         }
@@ -127,14 +128,14 @@ impl<'a> Assessor<'a> {
             _ => outcome.expected,
         };
         let silent = |for_ms| Assessment::Unmeasured(Gap::HostSilent { host: key.target, for_ms });
-        match outcome.reach.delivered.loss(expected) {
+        match outcome.reach.delivered.loss(expected & outcome.reach.forwarded) {
             _ if !self.sees_all_replies(route, result) && self.is_worse_than_at_home(route, result) => {
                 Assessment::Unmeasured(Gap::NoReply { is_in_use })
             }
             None if !outcome.reach.delivered.is_empty() => passes(None),
             _ if !self.sees_all_replies(route, result) => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
             Some(_) if is_host && !self.is_answered_elsewhere(result) => silent(self.silent_ms(key.target)),
-            Some(loss) => fails(loss, Place::Beyond),
+            Some(loss) => fails(result, loss, Place::Beyond),
             None if is_host && is_in_use => silent(None),
             None => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
         }
@@ -242,6 +243,14 @@ impl<'a> Assessor<'a> {
             .get(&node)
             .filter(|_| freshness(self.policy, self.evidence, node) == Freshness::Fresh)
     }
+}
+
+fn fails(result: &Measurement, loss: Loss, place: Place) -> Assessment {
+    let key = &result.key;
+    let source = Source::ForwardedProbe { source: key.source, target: key.target };
+    // The first attempt that shows a fault has lost packets from its beginning.
+    let for_ms = result.for_ms.max(result.age_ms);
+    Assessment::Fails(Fault { loss, place, source, path: key.path.clone(), for_ms })
 }
 
 /// The probes from one subnet through one path.

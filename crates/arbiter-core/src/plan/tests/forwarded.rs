@@ -471,6 +471,19 @@ fn a_route_returns_to_a_smaller_fault_and_stays_there() {
 }
 
 #[test]
+fn a_small_fault_hides_no_greater_one_of_the_same_path() {
+    let drops_large: Drops = |hop| hop.stage == Stage::Forwarded && hop.packet == Packet::FullSize;
+    for stage in [Stage::Returned, Stage::Delivered] {
+        let mut network = Network::steady();
+        network.run(2 * STEADY_MS, drops_large);
+        assert_eq!(network.cluster.path_of(1), tunnel(1), "{stage:?}");
+
+        network.run(SHOWN_MS, |hop| drops_large(hop) || (hop.gateway, hop.route, hop.stage) == (1, 1, stage));
+        assert_eq!(network.cluster.path_of(1), tunnel(2), "{stage:?}");
+    }
+}
+
+#[test]
 fn with_bfd_all_routes_leave_together_and_none_returns_to_its_own_fault() {
     let mut network = Network::with(|policy| {
         let pings = policy.probes.iter().filter(|probe| probe.measures().is_some());
