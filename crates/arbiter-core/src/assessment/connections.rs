@@ -218,10 +218,13 @@ impl Assessor<'_> {
     /// Probes pass a filter for one port, and a site may be slow to send its own SYNs through the new gateway.
     fn is_awaited(&self, placed: &Placed<'_>, seen: &Seen<'_>) -> bool {
         let Some(trial) = placed.trial else { return false };
-        let was_busy = seen.answered_ms < self.now.since_ms(trial.began_at) + FIRST_RESULTS_MS;
+        let attempts = seen.records.values().filter_map(|record| record.attempted);
+        let used_ms = attempts.fold(seen.answered_ms, u64::min);
+        let was_busy = used_ms < self.now.since_ms(trial.began_at) + FIRST_RESULTS_MS;
 
         let record = seen.records.get(&self.node);
-        was_busy && !record.is_some_and(|record| is_answered_within(placed.arrived_ms, record, seen))
+        let is_answered = record.is_some_and(|record| is_answered_within(placed.arrived_ms, record, seen));
+        was_busy && !is_answered && !self.failed_before_trial(placed, seen)
     }
 
     fn add_loss(&self, connections: &mut Connections, placed: &Placed<'_>, seen: &Seen<'_>, lost: Lost<u64>) {
@@ -289,11 +292,12 @@ impl Assessor<'_> {
         seen.records.iter().filter(|(node, _)| **node != self.node).map(|(_, record)| *record)
     }
 
+    /// Only the losses of other gateways excuse this one. Its own are those of an earlier trial.
     fn failed_before_trial(&self, placed: &Placed<'_>, seen: &Seen<'_>) -> bool {
         let Some(trial) = placed.trial else { return false };
         let before_ms = self.now.since_ms(trial.began_at) + RETRANSMITTED_MS;
 
-        let mut losses = seen.records.values().filter_map(|record| record.lost);
+        let mut losses = self.elsewhere(seen).filter_map(|record| record.lost);
         losses.any(|lost| {
             lost.first.min(seen.answered_ms) > before_ms
                 && lost.last.saturating_add(RETRANSMITTED_MS) <= seen.answered_ms

@@ -176,7 +176,7 @@ pub struct Connections {
     pub has_losses: bool,
     /// They go on, and none has shown a packet from the site since the route came. A gateway whose node is silent may deliver those.
     pub lack_return_traffic: bool,
-    /// A pair that was answered just before the route's trial has yet to be answered here.
+    /// A pair that was in use just before the route's trial has yet to be answered here.
     pub awaits_busy_pair: bool,
     /// Attempts that the gateway has repeatedly dropped.
     pub dropped: Option<Pair>,

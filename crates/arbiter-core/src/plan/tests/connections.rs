@@ -84,20 +84,18 @@ impl Office {
 
     /// Returns the causes of all moves.
     fn run(&mut self, drops: impl Fn(&Hop) -> bool) -> Vec<Cause> {
-        let mut causes = Vec::new();
-        for _ in 0..WATCHED_MS / TICK_MS {
-            self.now = self.now.plus_ms(TICK_MS);
-            self.cluster.after(TICK_MS);
+        (0..WATCHED_MS / TICK_MS).flat_map(|_| self.tick(&drops)).collect()
+    }
 
-            for (own, segments) in self.segments(&drops).iter().enumerate() {
-                let shared = self.trackers[1 - own].sample().answered_pairs().collect();
-                self.trackers[own].note(segments, &shared, self.now);
-            }
-            causes.extend(acts(&mut self.cluster, |cluster| {
-                evidence(cluster, &self.trackers, self.now, self.trouble)
-            }));
+    fn tick(&mut self, drops: &impl Fn(&Hop) -> bool) -> Vec<Cause> {
+        self.now = self.now.plus_ms(TICK_MS);
+        self.cluster.after(TICK_MS);
+
+        for (own, segments) in self.segments(drops).iter().enumerate() {
+            let shared = self.trackers[1 - own].sample().answered_pairs().collect();
+            self.trackers[own].note(segments, &shared, self.now);
         }
-        causes
+        acts(&mut self.cluster, |cluster| evidence(cluster, &self.trackers, self.now, self.trouble))
     }
 
     /// The results of routes 1 and 3.
@@ -171,6 +169,22 @@ fn a_drain_onto_each_fault_is_rolled_back_for_all_its_routes() {
                 "{name} is repaired"
             );
         }
+    }
+}
+
+#[test]
+fn the_losses_of_one_trial_excuse_none_in_the_next() {
+    let is_filtered: Drops = |hop| hop.gateway == 2 && FAULTS[2].1(hop);
+    let is_paused: Drops = |hop| (hop.gateway, hop.route, hop.server) == (1, 1, 1);
+
+    for in_between in [NOTHING, is_paused] {
+        let mut office = Office::new(&with_subnets(), 4_000, 3);
+        office.cluster.told(drain());
+        assert!((0..WATCHED_MS / TICK_MS).any(|_| office.tick(&is_filtered).contains(&Cause::TakenBack)));
+
+        office.cluster.told(drain());
+        assert!(office.run(|hop| is_filtered(hop) || in_between(hop)).contains(&Cause::Drain));
+        assert_eq!(result(&office.cluster, 1), Some(RolledBack));
     }
 }
 
