@@ -73,10 +73,11 @@ impl Attempt {
         }
 
         let overdue = self.tries.saturating_sub(round_trip_ms / TICK_MS);
-        if is_beyond_chance(overdue, self.reference_loss_permille(own)) {
-            return if self.is_due_to_congestion(expected, own) { Step::Abandon } else { Step::Conclude };
+        let is_lost = is_beyond_chance(overdue, self.reference_loss_permille(own));
+        if is_lost && !self.is_due_to_congestion(expected, own) {
+            return Step::Conclude;
         }
-        if self.tries >= TRIES_MAX {
+        if self.tries >= TRIES_MAX || is_lost && !self.lacks_only_syn() {
             return Step::Abandon;
         }
 
@@ -92,11 +93,17 @@ impl Attempt {
     }
 
     /// A policer prefers large packets, and a full queue the last of a burst. So the gateway's own pings are a reference only for the loss of
-    /// all replies.
+    /// all replies. But no congestion drops every try of a SYN that is sent alone.
     fn is_due_to_congestion(&self, expected: Reach, own: &ProbeStatus) -> bool {
         let Reach { forwarded, returned, delivered } = self.reach;
         let is_congested = own.congested || own.line.as_ref().is_some_and(|line| line.full);
-        is_congested && forwarded.covers(expected.forwarded) && !returned.is_empty() && delivered == returned
+        let is_partly_returned =
+            forwarded.covers(expected.forwarded) && !returned.is_empty() && delivered == returned;
+        is_congested && is_partly_returned && !(self.lacks_only_syn() && self.tries >= TRIES_MAX)
+    }
+
+    fn lacks_only_syn(&self) -> bool {
+        self.reach.delivered.complement() == Packet::Syn.into()
     }
 }
 

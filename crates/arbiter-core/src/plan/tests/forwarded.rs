@@ -676,11 +676,17 @@ fn nor_does_it_leave_in_the_moment_in_which_that_node_returns() {
 }
 
 #[test]
-fn congestion_explains_the_loss_of_some_packets_on_the_line_but_not_in_the_gateway() {
-    for (stage, expected) in [(Stage::Returned, 1), (Stage::Forwarded, 2)] {
+fn congestion_explains_lost_large_packets_on_the_line_and_lost_syns_for_a_while() {
+    for (stage, packet, for_ms, expected) in [
+        (Stage::Returned, Packet::FullSize, STEADY_MS, 1),
+        (Stage::Forwarded, Packet::FullSize, SHOWN_MS, 2),
+        (Stage::Returned, Packet::Syn, SHOWN_MS - TICK_MS, 1),
+        (Stage::Returned, Packet::Syn, 3 * SHOWN_MS / 2, 2),
+        (Stage::Forwarded, Packet::Syn, SHOWN_MS, 2),
+    ] {
         let mut network = Network { is_congested: true, ..Network::steady() };
-        network.run(STEADY_MS, |hop| hop.gateway == 1 && hop.stage == stage && hop.packet == Packet::Syn);
-        assert_eq!(network.cluster.path_of(1), tunnel(expected));
+        network.run(for_ms, |hop| (hop.gateway, hop.stage, hop.packet) == (1, stage, packet));
+        assert_eq!(network.cluster.path_of(1), tunnel(expected), "{stage:?}, {packet:?}, {for_ms} ms");
     }
 }
 
