@@ -178,7 +178,7 @@ pub struct Connections {
     pub lack_return_traffic: bool,
     /// A pair that was in use just before the route's trial has yet to be answered here.
     pub awaits_busy_pair: bool,
-    /// Attempts that the gateway has repeatedly dropped.
+    /// The gateway has repeatedly dropped its attempts, or their replies.
     pub dropped: Option<Pair>,
     /// One pair for each server that has fallen silent, while no other one answers that client.
     pub silent: Vec<Pair>,

@@ -75,7 +75,7 @@ pub struct Record<T> {
 pub struct Lost<T> {
     pub first: T,
     pub last: T,
-    /// The last one has left the gateway.
+    /// The gateway has dropped neither the last one nor its reply.
     pub was_forwarded: bool,
 }
 

@@ -24,7 +24,9 @@ pub enum Step {
     Entered,
     /// It leaves. NAT may have changed its client.
     Forwarded,
-    /// A SYN-ACK leaves towards the client.
+    /// A SYN-ACK arrives.
+    Returned,
+    /// It leaves towards the client.
     Answered,
 }
 
@@ -93,6 +95,7 @@ impl Tracker {
             match segment.step {
                 Step::Entered => self.note_attempt(segment, is_shared, now),
                 Step::Forwarded => self.note_forwarding(segment),
+                Step::Returned => self.note_return(segment),
                 Step::Answered if self.is_outdated(segment, now) => {}
                 Step::Answered => self.note_reply(segment.pair, is_shared, now),
             }
@@ -155,6 +158,14 @@ impl Tracker {
                 pending.was_forwarded = true;
                 record.was_forwarded = true;
             }
+        }
+    }
+
+    /// If the attempt is lost now, the gateway has dropped its reply. But one to a site can leave unseen, through a policy-based tunnel.
+    fn note_return(&mut self, reply: &Segment) {
+        let pending = self.entries.get_mut(&reply.pair).and_then(|entry| entry.pending.as_mut());
+        if let Some(pending) = pending.filter(|pending| pending.sequence == reply.sequence) {
+            pending.was_forwarded &= reply.pair.is_inbound(&self.destinations);
         }
     }
 

@@ -158,14 +158,16 @@ fn parse(headers: &[u8], direction: u8) -> Option<Segment> {
         sequence: tcp.sequence_number(),
         step,
     };
+    let reply = |step| Segment {
+        pair: Pair { client: destination.ip(), server: source },
+        sequence: tcp.acknowledgment_number().wrapping_sub(1),
+        step,
+    };
     match (tcp.ack(), direction) {
         (false, PACKET_HOST) => Some(request(Step::Entered)),
         (false, PACKET_OUTGOING) => Some(request(Step::Forwarded)),
-        (true, PACKET_OUTGOING) => Some(Segment {
-            pair: Pair { client: destination.ip(), server: source },
-            sequence: tcp.acknowledgment_number().wrapping_sub(1),
-            step: Step::Answered,
-        }),
+        (true, PACKET_HOST) => Some(reply(Step::Returned)),
+        (true, PACKET_OUTGOING) => Some(reply(Step::Answered)),
         _ => None,
     }
 }

@@ -78,8 +78,13 @@ impl Kernel<'_> {
                         server: (host(site, server), 443).into(),
                     };
                     let sequence = self.random.between(0, u32::MAX.into()) as u32;
-                    let seen =
-                        steps.iter().filter(|step| **step != Step::Answered || self.answers(site, server));
+                    let returns = steps.contains(&Step::Returned) && self.answers(site, server);
+                    let is_filtered = server == SERVERS[1] && world.drops_service_replies(self.gateway);
+                    let seen = steps.iter().filter(|step| match step {
+                        Step::Entered | Step::Forwarded => true,
+                        Step::Returned => returns,
+                        Step::Answered => returns && !is_filtered,
+                    });
                     segments.extend(seen.map(|&step| Segment { pair, sequence, step }));
 
                     if loses_replies && server == SERVERS[1] {
@@ -124,7 +129,12 @@ impl Kernel<'_> {
         let leaves = enters && world.forwards_request(self.gateway, exchange);
         let returns = world.way_back(exchange.table, exchange.site) == Some(self.gateway)
             && world.follow(first, exchange).is_ok();
-        let steps = [(Step::Entered, enters), (Step::Forwarded, leaves), (Step::Answered, returns)];
+        let steps = [
+            (Step::Entered, enters),
+            (Step::Forwarded, leaves),
+            (Step::Returned, returns),
+            (Step::Answered, returns),
+        ];
         steps.into_iter().filter_map(|(step, is_seen)| is_seen.then_some(step)).collect()
     }
 

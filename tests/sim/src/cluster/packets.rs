@@ -214,6 +214,10 @@ impl World {
             && self.dropped_at(gateway).all(|dropped| *dropped != Dropped::InboundConnections)
     }
 
+    pub fn drops_service_replies(&self, gateway: usize) -> bool {
+        self.dropped_at(gateway).any(|dropped| *dropped == Dropped::ServiceReplies)
+    }
+
     /// Whether the reply is lost before it enters this gateway's tunnel.
     pub fn lacks_return_route(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
         self.dropped_at(gateway).any(|dropped| {

@@ -30,6 +30,8 @@ pub enum Dropped {
     NewConnections,
     /// The SYNs of connections that a site opens. No probe meets this.
     InboundConnections,
+    /// The SYN-ACKs of one service at each site. Nor does any meet this.
+    ServiceReplies,
     LargePackets,
     /// The router still attracts the subnet's return traffic, and has no route for it into the tunnel.
     ReturnTraffic {
@@ -50,14 +52,14 @@ impl Dropped {
             Self::Subnet { table } => table == exchange.table,
             Self::NewConnections => exchange.packet == Packet::Syn,
             Self::LargePackets => exchange.packet == Packet::FullSize,
-            Self::InboundConnections | Self::ReturnTraffic { .. } => false,
+            Self::InboundConnections | Self::ServiceReplies | Self::ReturnTraffic { .. } => false,
         }
     }
 
     pub fn includes_reply(&self, exchange: Exchange<'_>) -> bool {
         match self {
             Self::Subnet { .. } | Self::LargePackets => self.includes_request(exchange),
-            Self::NewConnections | Self::InboundConnections => false,
+            Self::NewConnections | Self::InboundConnections | Self::ServiceReplies => false,
             Self::ReturnTraffic { table, site } => table == exchange.table && *site == exchange.site,
         }
     }

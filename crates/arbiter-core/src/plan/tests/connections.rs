@@ -32,11 +32,12 @@ type Drops = fn(&Hop) -> bool;
 const NOTHING: Drops = |_| false;
 
 /// Each applies to one gateway, and breaks route 1.
-const FAULTS: [(&str, Drops); 4] = [
+const FAULTS: [(&str, Drops); 5] = [
     ("everything", |hop| hop.step == Step::Forwarded),
     ("one subnet", |hop| hop.step == Step::Forwarded && hop.route == 1),
     ("one service", |hop| hop.step == Step::Forwarded && hop.route == 1 && hop.server == 1),
-    ("no return route", |hop| hop.step == Step::Answered && hop.route == 1),
+    ("its replies", |hop| hop.step == Step::Answered && hop.route == 1 && hop.server == 1),
+    ("no return route", |hop| hop.step == Step::Returned && hop.route == 1),
 ];
 
 #[derive(Clone, Copy)]
@@ -119,6 +120,7 @@ impl Office {
             let steps = [
                 (Step::Entered, used),
                 (Step::Forwarded, used),
+                (Step::Returned, self.preferred.unwrap_or(used)),
                 (Step::Answered, self.preferred.unwrap_or(used)),
             ];
 
@@ -222,7 +224,7 @@ fn only_a_routes_own_connections_verify_it_and_their_end_is_no_failure() {
 
 #[test]
 fn dead_servers_end_a_move_only_if_nothing_else_answers_since() {
-    let are_dead: Drops = |hop| hop.server <= 3 && hop.step == Step::Answered;
+    let are_dead: Drops = |hop| hop.server <= 3 && hop.step == Step::Returned;
     assert_eq!(Office::new(&with_subnets(), 500, 4).drained(are_dead), [Verified; 2]);
 
     let mut office = Office::new(&with_subnets(), 500, 1);
@@ -246,7 +248,7 @@ fn replies_through_the_old_gateway_end_a_drain_only_if_its_router_was_told() {
 #[test]
 fn a_route_returns_to_a_silent_node_only_if_nothing_has_been_answered_since_it_left() {
     proves("forwarded.undoes-unknown-grace");
-    let is_lost: Drops = |hop| hop.route != 2 && hop.step == Step::Answered;
+    let is_lost: Drops = |hop| hop.route != 2 && hop.step == Step::Returned;
     let left = [Cause::UnknownGrace; 2];
 
     for policy in [with_subnets(), unprobed()] {
@@ -294,7 +296,7 @@ fn it_also_returns_if_the_sites_own_connections_still_arrive_there() {
 
 #[test]
 fn a_full_line_excuses_silent_servers_but_no_move_after_which_nothing_is_answered() {
-    let is_filtered: Drops = |hop| hop.gateway == 2 && hop.step == Step::Answered;
+    let is_filtered: Drops = |hop| hop.gateway == 2 && hop.step == Step::Returned;
     let mut office = Office { trouble: Some(Trouble::FullStandby), ..Office::new(&with_subnets(), 500, 3) };
     assert_eq!(office.run(is_filtered), []);
     assert!(!office.warns());

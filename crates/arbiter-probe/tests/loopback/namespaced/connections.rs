@@ -1,7 +1,7 @@
 //! Connection attempts in the real kernel.
 
 use super::ways::{ROUTER, gateway, ip};
-use arbiter_core::connections::Step::{self, Answered, Entered, Forwarded};
+use arbiter_core::connections::Step::{self, Answered, Entered, Forwarded, Returned};
 use arbiter_isolation::{execute, in_namespaces_async};
 use arbiter_probe::connections::{HostTap, Tap};
 
@@ -40,7 +40,7 @@ async fn steps(tap: &mut HostTap, host: &str) -> Vec<Step> {
             segments.iter().filter(|segment| segment.sequence == first.sequence && segment.step == *step);
         own.any(|segment| *step == Forwarded || segment.pair == first.pair)
     };
-    [Entered, Forwarded, Answered].into_iter().filter(has).collect()
+    [Entered, Forwarded, Returned, Answered].into_iter().filter(has).collect()
 }
 
 #[tokio::test]
@@ -48,10 +48,10 @@ async fn each_fault_shows_at_its_step_also_with_nat() {
     in_namespaces_async(async {
         let mut tap = prepared();
         for (hook, rule, expected) in [
-            ("filter hook forward", "accept", &[Entered, Forwarded, Answered][..]),
+            ("filter hook forward", "accept", &[Entered, Forwarded, Returned, Answered][..]),
             ("filter hook forward", "tcp dport 443 drop", &[Entered]),
             ("filter hook forward", "tcp dport 443 reject with tcp reset", &[Entered]),
-            ("filter hook forward", "tcp sport 443 drop", &[Entered, Forwarded]),
+            ("filter hook forward", "tcp sport 443 drop", &[Entered, Forwarded, Returned]),
             ("nat hook postrouting", "oifname ipsec1 masquerade random", &[Entered, Forwarded, Answered]),
         ] {
             let table = format!("table ip f {{ chain c {{ type {hook} priority 0; {rule}; }}; }}");
@@ -74,7 +74,7 @@ async fn attempts_over_ipv6_are_seen() {
                  -n {name} route add default via {network}::1"
             ));
         }
-        assert_eq!(steps(&mut tap, "2001:db8:2::2").await, [Entered, Forwarded, Answered]);
+        assert_eq!(steps(&mut tap, "2001:db8:2::2").await, [Entered, Forwarded, Returned, Answered]);
     })
     .await;
 }

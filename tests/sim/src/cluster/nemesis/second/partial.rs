@@ -178,12 +178,14 @@ pub async fn on_standby(mut scene: Scene) -> Option<()> {
     scene.undrain(home).await
 }
 
-/// The standby drops the connections that the site opens, and the gateway in use is drained. That move must be rolled back.
+/// The standby drops the connections that the site opens, or the replies of one service, and the gateway in use is drained. That move
+/// must be rolled back.
 pub async fn inbound_dropped(mut scene: Scene) -> Option<()> {
     let route = scene.settled_route().await?;
     let [home, standby] = *gateways_in_order(&scene.sim.wanted(), &route).first_chunk()?;
 
-    let fault = PartialFault { gateway: standby, drops: Dropped::InboundConnections };
+    let drops = if scene.random.chance(500) { Dropped::InboundConnections } else { Dropped::ServiceReplies };
+    let fault = PartialFault { gateway: standby, drops };
     scene.say(&format!("{fault:?}"));
     scene.sim.truth.set_partial_fault(fault.clone(), true);
     let drained_ms = scene.drain(home).await;
