@@ -77,14 +77,13 @@ fn merge<'a>(policy: &Policy, evidence: &'a Evidence) -> Vec<Seen<'a>> {
         }
     }
 
-    let destinations = policy.destinations();
     let seen = |(pair, records): (Pair, BTreeMap<NodeId, &'a Record<u64>>)| {
         let replies = records.iter().filter_map(|(node, record)| Some((record.answered?, *node)));
         let (answered_ms, answered_at) = replies.min()?;
 
-        let destination = pair.destination(destinations).cloned();
-        let is_inbound = pair.is_inbound(destinations);
-        let local = pair.local(destinations);
+        let destination = pair.destination(policy).cloned();
+        let is_inbound = pair.is_inbound(policy);
+        let local = pair.local(policy);
         let is_named =
             policy.vpc_routes().any(|route| serves(policy, route, local) && network_of(route) == destination);
         Some(Seen { pair, is_inbound, local, destination, is_named, records, answered_ms, answered_at })
@@ -187,7 +186,7 @@ impl Assessor<'_> {
 
     /// Without `subnets`, a route stands for those that have sent their packets through another gateway before.
     fn lack_return_traffic(&self, placed: &Placed<'_>, pairs: &[&Seen<'_>]) -> bool {
-        let subnet = |seen: &Seen<'_>| seen.pair.subnet(self.state.policy.destinations());
+        let subnet = |seen: &Seen<'_>| seen.pair.subnet(&self.state.policy);
         let has_moved = |seen: &Seen<'_>| {
             let sent =
                 |record: &Record<u64>| if seen.is_inbound { record.answered } else { record.attempted };

@@ -29,33 +29,27 @@ pub struct Pair {
 
 impl Pair {
     /// Whether a site has opened the connection, to a server in the VPC.
-    pub fn is_inbound(&self, all: &BTreeSet<Destination>) -> bool {
-        containing(all, self.server.ip()).is_none() && containing(all, self.client).is_some()
+    pub fn is_inbound(&self, policy: &Policy) -> bool {
+        policy.destination_of(self.server.ip()).is_none() && policy.destination_of(self.client).is_some()
     }
 
     /// Its end in the VPC.
-    pub(crate) fn local(&self, all: &BTreeSet<Destination>) -> IpAddr {
-        if self.is_inbound(all) { self.server.ip() } else { self.client }
+    pub(crate) fn local(&self, policy: &Policy) -> IpAddr {
+        if self.is_inbound(policy) { self.server.ip() } else { self.client }
     }
 
     /// The /24 or /64 of that end.
-    pub(crate) fn subnet(&self, all: &BTreeSet<Destination>) -> u128 {
-        match self.local(all) {
+    pub(crate) fn subnet(&self, policy: &Policy) -> u128 {
+        match self.local(policy) {
             IpAddr::V4(address) => u128::from(address.to_bits() >> 8),
             IpAddr::V6(address) => address.to_bits() >> 64,
         }
     }
 
     /// The most specific one that contains its end at the site.
-    pub(crate) fn destination<'a>(&self, all: &'a BTreeSet<Destination>) -> Option<&'a Destination> {
-        containing(all, self.server.ip()).or_else(|| containing(all, self.client))
+    pub(crate) fn destination<'a>(&self, policy: &'a Policy) -> Option<&'a Destination> {
+        policy.destination_of(self.server.ip()).or_else(|| policy.destination_of(self.client))
     }
-}
-
-fn containing(all: &BTreeSet<Destination>, address: IpAddr) -> Option<&Destination> {
-    all.iter()
-        .filter(|destination| destination.contains(address))
-        .max_by_key(|destination| destination.prefix_len())
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -141,10 +135,9 @@ impl Sample<MonoMs> {
         recent.sort_by_key(|record| Reverse((record.lost.is_some(), record.is_one_sided())));
 
         // The questions about one destination and direction must not crowd out those about another.
-        let destinations = policy.destinations();
         let mut reported: BTreeMap<_, BTreeSet<IpAddr>> = BTreeMap::new();
         for record in recent {
-            let topic = |pair: Pair| Some((pair.destination(destinations)?, pair.is_inbound(destinations)));
+            let topic = |pair: Pair| Some((pair.destination(policy)?, pair.is_inbound(policy)));
             let in_question = record.is_one_sided().then(|| topic(record.pair));
             let servers = reported.entry(in_question.flatten()).or_default();
             if servers.len() < REPORTED_AT_REST && servers.insert(record.pair.server.ip()) {
@@ -156,8 +149,8 @@ impl Sample<MonoMs> {
         let recent_loss = |record: &Record<MonoMs>| {
             record.lost.map(|lost| lost.last).filter(|at| now.since_ms(*at) < RECENT_MS)
         };
-        asked.extend(self.newest_of_each_subnet(destinations, |record| record.answered));
-        asked.extend(self.newest_of_each_subnet(destinations, recent_loss));
+        asked.extend(self.newest_of_each_subnet(policy, |record| record.answered));
+        asked.extend(self.newest_of_each_subnet(policy, recent_loss));
 
         let records = self.records.iter().filter(|record| asked.contains(&record.pair));
         Self { sees_all: self.sees_all, records: records.copied().collect() }
@@ -166,14 +159,14 @@ impl Sample<MonoMs> {
     /// One pair for each direction.
     fn newest_of_each_subnet(
         &self,
-        destinations: &BTreeSet<Destination>,
+        policy: &Policy,
         time: impl Fn(&Record<MonoMs>) -> Option<MonoMs>,
     ) -> Vec<Pair> {
         let mut dated: Vec<_> =
             self.records.iter().filter_map(|record| Some((time(record)?, record.pair))).collect();
         dated.sort_unstable();
 
-        let group = |pair: Pair| (pair.subnet(destinations), pair.is_inbound(destinations));
+        let group = |pair: Pair| (pair.subnet(policy), pair.is_inbound(policy));
         let newest: BTreeMap<_, Pair> = dated.into_iter().map(|(_, pair)| (group(pair), pair)).collect();
         newest.into_values().collect()
     }

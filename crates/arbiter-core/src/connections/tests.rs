@@ -1,5 +1,7 @@
 use super::{Lost, Pair, RECENT_MS, Segment, Step, Tracker};
+use crate::destination::Destination;
 use crate::fixture::policy;
+use crate::policy::Resource;
 use crate::time::MonoMs;
 use std::collections::BTreeSet;
 
@@ -45,6 +47,20 @@ fn the_networks_of_a_site_do_not_crowd_out_a_subnet() {
 
     let kept = pairs(&tracker);
     assert!((1..=10).all(|server| kept.contains(&pair(1, server))), "{kept:?}");
+}
+
+#[test]
+fn a_default_route_does_not_turn_a_server_in_the_vpc_into_one_at_a_site() {
+    let subnet = Destination::parse("172.16.1.0/24").unwrap();
+    let mut policy = policy();
+    let site = policy.routes[0].network().unwrap();
+    policy.routes[0].subnets.push(subnet);
+    policy.routes[1].resource = Resource::in_vpc("rtb-2", "0.0.0.0/0");
+
+    let inbound = Pair { client: [10, 10, 3, 1].into(), server: ([172, 16, 1, 10], 22).into() };
+    for (pair, is_inbound) in [(inbound, true), (pair(1, 1), false)] {
+        assert_eq!((pair.is_inbound(&policy), pair.destination(&policy)), (is_inbound, Some(&site)));
+    }
 }
 
 #[test]

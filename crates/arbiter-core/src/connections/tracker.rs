@@ -66,23 +66,26 @@ pub struct Tracker {
     entries: BTreeMap<Pair, Entry>,
     /// The attempts of the last round trip, by their sequence numbers. The socket's buffer limits how many come in that time.
     attempts: BTreeMap<u32, MonoMs>,
-    /// Those of the routes.
-    destinations: BTreeSet<Destination>,
+    policy: Policy,
     /// When segments were last missed.
     overflowed: Option<MonoMs>,
 }
 
 impl Tracker {
     pub fn follow(&mut self, policy: &Policy) {
-        self.destinations.clone_from(policy.destinations());
+        self.policy.clone_from(policy);
     }
 
     /// Whether this segment may take a route. NAT can have changed the addresses of one that leaves.
     pub fn is_routed(&self, segment: &Segment) -> bool {
-        let has_prefix_list =
-            || self.destinations.iter().any(|destination| matches!(destination, Destination::PrefixList(_)));
+        let has_prefix_list = || {
+            self.policy
+                .destinations()
+                .iter()
+                .any(|destination| matches!(destination, Destination::PrefixList(_)))
+        };
         segment.step == Step::Forwarded
-            || segment.pair.destination(&self.destinations).is_some()
+            || segment.pair.destination(&self.policy).is_some()
             || has_prefix_list()
     }
 
@@ -165,7 +168,7 @@ impl Tracker {
     fn note_return(&mut self, reply: &Segment) {
         let pending = self.entries.get_mut(&reply.pair).and_then(|entry| entry.pending.as_mut());
         if let Some(pending) = pending.filter(|pending| pending.sequence == reply.sequence) {
-            pending.was_forwarded &= reply.pair.is_inbound(&self.destinations);
+            pending.was_forwarded &= reply.pair.is_inbound(&self.policy);
         }
     }
 
@@ -202,8 +205,7 @@ impl Tracker {
     /// Removes an idle pair, or one of a network that has more than its share. So the sample keeps frequent pairs of all subnets.
     fn evict_for(&mut self, new: Pair, now: MonoMs) -> bool {
         // The sites have one share together, because they may have any number of networks.
-        let group =
-            |pair: Pair| (!pair.is_inbound(&self.destinations)).then(|| pair.subnet(&self.destinations));
+        let group = |pair: Pair| (!pair.is_inbound(&self.policy)).then(|| pair.subnet(&self.policy));
         let mut shares: BTreeMap<Option<u128>, usize> = BTreeMap::new();
         for pair in self.entries.keys().chain([&new]) {
             *shares.entry(group(*pair)).or_default() += 1;

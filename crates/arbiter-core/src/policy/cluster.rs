@@ -9,7 +9,7 @@ use crate::ids::{GatewayId, InstanceId, NodeId, PathId, RouteId, RouteKey};
 use crate::probe::ProbeTiming;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 /// A BFD session that can come up has done so within this time. The handshake needs two or three packets, which are a second apart.
 const BFD_DECIDES_MS: u64 = 5_000;
@@ -169,6 +169,18 @@ impl Policy {
     /// Those of the routes in route tables of EC2.
     pub fn destinations(&self) -> &BTreeSet<Destination> {
         self.routes.destinations()
+    }
+
+    /// The most specific one that contains an address. A default route also contains the VPC, so a route's `subnets` outrank it.
+    pub fn destination_of(&self, address: IpAddr) -> Option<&Destination> {
+        let containing = self.destinations().iter().filter(|destination| destination.contains(address));
+        let destination = containing.max_by_key(|destination| destination.prefix_len())?;
+
+        let selected = self.selections.iter().flat_map(|selection| &selection.route.subnets);
+        let mut subnets = self.routes.subnets().iter().chain(selected);
+        let is_in_vpc =
+            subnets.any(|subnet| subnet.prefix_len() > destination.prefix_len() && subnet.contains(address));
+        (!is_in_vpc).then_some(destination)
     }
 
     pub fn addresses(&self) -> impl Iterator<Item = (&Route, &Address)> {

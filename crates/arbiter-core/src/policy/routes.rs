@@ -27,6 +27,7 @@ struct Index {
     by_key: BTreeMap<RouteKey, usize>,
     addresses: Vec<usize>,
     destinations: BTreeSet<Destination>,
+    subnets: BTreeSet<Destination>,
 }
 
 impl Routes {
@@ -39,6 +40,7 @@ impl Routes {
                 index.addresses.extend(route.address().map(|_| place));
                 if matches!(route.resource, Resource::VpcRoute { .. }) {
                     index.destinations.extend(route.network());
+                    index.subnets.extend(route.subnets.iter().cloned());
                 }
             }
             Arc::new(index)
@@ -55,6 +57,10 @@ impl Routes {
 
     pub(super) fn destinations(&self) -> &BTreeSet<Destination> {
         &self.index().destinations
+    }
+
+    pub(super) fn subnets(&self) -> &BTreeSet<Destination> {
+        &self.index().subnets
     }
 
     pub(super) fn addresses(&self) -> impl Iterator<Item = (&Route, &Address)> {
