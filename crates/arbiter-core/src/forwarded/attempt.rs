@@ -74,11 +74,15 @@ impl Attempt {
 
         let overdue = self.tries.saturating_sub(round_trip_ms / TICK_MS);
         let is_lost = is_beyond_chance(overdue, self.reference_loss_permille(own));
-        if is_lost && !self.is_due_to_congestion(expected, own) {
+        if is_lost && !self.may_be_congestion(expected, own) {
             return Step::Conclude;
         }
-        if self.tries >= TRIES_MAX || is_lost && !self.lacks_only_syn() {
+        // No congestion drops every try of a SYN that is sent alone.
+        if is_lost && !self.lacks_only_syn() {
             return Step::Abandon;
+        }
+        if self.tries >= TRIES_MAX {
+            return if is_lost { Step::Conclude } else { Step::Abandon };
         }
 
         self.tries += 1;
@@ -93,13 +97,13 @@ impl Attempt {
     }
 
     /// A policer prefers large packets, and a full queue the last of a burst. So the gateway's own pings are a reference only for the loss of
-    /// all replies. But no congestion drops every try of a SYN that is sent alone.
-    fn is_due_to_congestion(&self, expected: Reach, own: &ProbeStatus) -> bool {
+    /// all replies.
+    fn may_be_congestion(&self, expected: Reach, own: &ProbeStatus) -> bool {
         let Reach { forwarded, returned, delivered } = self.reach;
         let is_congested = own.congested || own.line.as_ref().is_some_and(|line| line.full);
         let is_partly_returned =
             forwarded.covers(expected.forwarded) && !returned.is_empty() && delivered == returned;
-        is_congested && is_partly_returned && !(self.lacks_only_syn() && self.tries >= TRIES_MAX)
+        is_congested && is_partly_returned
     }
 
     fn lacks_only_syn(&self) -> bool {
