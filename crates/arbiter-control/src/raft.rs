@@ -14,7 +14,7 @@ use tokio::time::Instant;
 pub struct RaftConsensus {
     raft: RaftNode,
     /// The newest view and the time when it was made. The ages in it keep growing while nothing changes.
-    newest: Arc<Mutex<(RaftView, Instant)>>,
+    newest: Arc<Mutex<(Arc<RaftView>, Instant)>>,
     changes: watch::Receiver<u64>,
 }
 
@@ -22,14 +22,14 @@ impl RaftConsensus {
     /// Starts a task that follows Raft's view, on the current runtime.
     pub fn new(raft: RaftNode) -> Self {
         let mut views = raft.view();
-        let newest = Arc::new(Mutex::new((views.borrow_and_update().clone(), Instant::now())));
+        let newest = Arc::new(Mutex::new((Arc::new(views.borrow_and_update().clone()), Instant::now())));
         let (sender, changes) = watch::channel(0);
         let kept = Arc::clone(&newest);
         tokio::spawn(async move {
             while views.changed().await.is_ok() {
-                let view = views.borrow_and_update().clone();
+                let view = Arc::new(views.borrow_and_update().clone());
                 let mut newest = kept.lock().unwrap_or_else(PoisonError::into_inner);
-                let before = std::mem::replace(&mut *newest, (view.clone(), Instant::now())).0;
+                let before = std::mem::replace(&mut *newest, (Arc::clone(&view), Instant::now())).0;
                 drop(newest);
                 // In a busy log the indexes change all the time. The control loop is woken only when one of these values changes.
                 let parts = |v: &RaftView| {
@@ -92,12 +92,12 @@ impl Consensus for RaftConsensus {
             last_log: self.raft.last_log(),
             not_admitted: matches!(view.standing, Standing::Waiting { .. } | Standing::Refused { .. }),
             applied: view.applied.0,
-            voters: view.voters,
-            learners: view.learners,
+            voters: view.voters.clone(),
+            learners: view.learners.clone(),
             members,
-            joint: view.joint,
+            joint: view.joint.clone(),
             disk_slow_ms: self.raft.disk_slow().map(millis),
-            fatal: view.fatal,
+            fatal: view.fatal.clone(),
         }
     }
 

@@ -99,29 +99,52 @@ impl DeltaReader {
     }
 }
 
-fn words(message: &[u8]) -> impl Iterator<Item = &[u8]> {
-    message.split_inclusive(|byte| *byte < 0x80)
+/// A byte with this bit is not the last one of its word, as in a varint.
+const CONTINUES: u8 = 0x80;
+
+/// Takes the words off both messages with which they begin alike, and counts them.
+fn skip_equal_words(old: &mut &[u8], new: &mut &[u8]) -> usize {
+    let (mut count, mut length) = (0, 0);
+    let mut at = 0;
+    while at < old.len() && at < new.len() && old[at] == new[at] {
+        at += 1;
+        if old[at - 1] < CONTINUES {
+            (count, length) = (count + 1, at);
+        }
+    }
+
+    (*old, *new) = (&old[length..], &new[length..]);
+    count
 }
 
-/// The number whose varint is exactly this word. Parts of texts and of floats can be other words.
-fn number(word: &[u8]) -> Option<u64> {
-    decode_varint(&mut &*word).ok().filter(|number| encoded_len_varint(*number) == word.len())
+/// Takes so many words off a message. `None` if it has fewer.
+fn take_words<'a>(message: &mut &'a [u8], mut count: u32) -> Option<&'a [u8]> {
+    let mut length = 0;
+    while count > 0 {
+        count -= u32::from(*message.get(length)? < CONTINUES);
+        length += 1;
+    }
+    message.split_off(..length)
+}
+
+/// Takes a word off a message, if it is exactly the varint of a number. Parts of texts and of floats can be other words.
+fn take_number(message: &mut &[u8]) -> Option<u64> {
+    let before = message.len();
+    decode_varint(message).ok().filter(|number| encoded_len_varint(*number) == before - message.len())
 }
 
 /// `None` if the messages differ in more than numbers.
-fn difference(old: &[u8], new: &[u8]) -> Option<Delta> {
-    let (mut delta, mut gap) = (Delta::default(), 0_u32);
-    let mut old_words = words(old);
-    for new in words(new) {
-        let old = old_words.next()?;
+fn difference(mut old: &[u8], mut new: &[u8]) -> Option<Delta> {
+    let mut delta = Delta::default();
+    loop {
+        let gap = skip_equal_words(&mut old, &mut new);
         if old == new {
-            gap = gap.checked_add(1)?;
-        } else {
-            delta.gaps.push(std::mem::take(&mut gap));
-            delta.steps.push(number(new)?.wrapping_sub(number(old)?).cast_signed());
+            return Some(delta);
         }
+
+        delta.gaps.push(gap.try_into().ok()?);
+        delta.steps.push(take_number(&mut new)?.wrapping_sub(take_number(&mut old)?).cast_signed());
     }
-    old_words.next().is_none().then_some(delta)
 }
 
 /// Each change takes two bytes of the delta and adds at most nine to the message. So the limit of a delta bounds the memory.
@@ -131,8 +154,7 @@ fn apply(old: &[u8], delta: &Delta) -> Option<Vec<u8>> {
     }
     let (mut new, mut rest) = (Vec::with_capacity(old.len() + delta.steps.len()), old);
     for (gap, step) in delta.gaps.iter().zip(&delta.steps) {
-        let unchanged = words(rest).take(usize::try_from(*gap).ok()?).map(<[u8]>::len).sum();
-        new.extend_from_slice(rest.split_off(..unchanged)?);
+        new.extend_from_slice(take_words(&mut rest, *gap)?);
         encode_varint(decode_varint(&mut rest).ok()?.wrapping_add_signed(*step), &mut new);
     }
     new.extend_from_slice(rest);

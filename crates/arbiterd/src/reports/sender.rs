@@ -47,8 +47,11 @@ const RETRY_REFUSED_AFTER: Duration = Duration::from_secs(5);
 /// A failure after this long is logged as a new one.
 const GOOD_AFTER: Duration = Duration::from_secs(3);
 
+/// Each reading of the channel makes a copy of this.
+type Newest = Option<Arc<ReportBatch>>;
+
 /// The address of a peer, and the newest batch for the task that sends to it.
-type Peer = (String, watch::Sender<Option<ReportBatch>>);
+type Peer = (String, watch::Sender<Newest>);
 
 /// Sends reports to all peers.
 pub(crate) struct ReportSender {
@@ -90,11 +93,7 @@ impl ReportSender {
     }
 
     /// Starts the task for one peer.
-    fn begin(
-        &self,
-        peer: NodeId,
-        address: &str,
-    ) -> Result<watch::Sender<Option<ReportBatch>>, tonic::transport::Error> {
+    fn begin(&self, peer: NodeId, address: &str) -> Result<watch::Sender<Newest>, tonic::transport::Error> {
         let line = self.trust.line(endpoint(address)?, CONNECT_TIMEOUT, peer);
         let (sender, newest) = watch::channel(None);
         let parts = (line, newest, self.state.clone(), self.send_errors.clone());
@@ -119,7 +118,7 @@ impl Transport for ReportSender {
             }
         }
         match peers.get(&to) {
-            Some((_, peer)) => drop(peer.send_replace(Some(batch))),
+            Some((_, peer)) => drop(peer.send_replace(Some(Arc::new(batch)))),
             None => tracing::debug!(to = to.0, "the peer's address is unknown"),
         }
     }
@@ -128,7 +127,7 @@ impl Transport for ReportSender {
 async fn keep_sending(
     peer: NodeId,
     line: Dialer,
-    mut newest: watch::Receiver<Option<ReportBatch>>,
+    mut newest: watch::Receiver<Newest>,
     state: watch::Receiver<Arc<ClusterState>>,
     send_errors: SendErrors,
 ) {
@@ -162,7 +161,7 @@ async fn keep_sending(
 async fn send_until_broken(
     line: &Dialer,
     cluster: ClusterId,
-    newest: watch::Receiver<Option<ReportBatch>>,
+    newest: watch::Receiver<Newest>,
     reached: impl Fn(),
 ) -> Status {
     let channel = match tokio::time::timeout(LOOK_UP_AND_CONNECT_TIMEOUT, line.connect()).await {
@@ -195,7 +194,7 @@ async fn send_until_broken(
 async fn send_deltas(
     channel: Channel,
     cluster: ClusterId,
-    mut newest: watch::Receiver<Option<ReportBatch>>,
+    mut newest: watch::Receiver<Newest>,
     reached: impl Fn(),
 ) -> Result<Infallible, Status> {
     let (mut client, mut writer) = (ReportDeltasClient::new(channel), DeltaWriter::default());
@@ -211,7 +210,7 @@ async fn send_deltas(
 
 /// Waits for an answer on a stream of deltas, until it is overdue.
 async fn in_time<T>(
-    newest: &mut watch::Receiver<Option<ReportBatch>>,
+    newest: &mut watch::Receiver<Newest>,
     answer: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, Status> {
     let overdue = async {
@@ -229,10 +228,7 @@ async fn in_time<T>(
 }
 
 /// The newest batch, and each later one.
-fn batches(
-    cluster: ClusterId,
-    newest: watch::Receiver<Option<ReportBatch>>,
-) -> impl Stream<Item = v1::Parcel> {
+fn batches(cluster: ClusterId, newest: watch::Receiver<Newest>) -> impl Stream<Item = v1::Parcel> {
     WatchStream::new(newest)
         .filter_map(move |batch| std::future::ready(batch.map(|batch| write_batch(&cluster, &batch))))
 }

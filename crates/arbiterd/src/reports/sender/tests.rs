@@ -66,10 +66,10 @@ async fn send_to_peer(offers: bool) -> (Code, Vec<(&'static str, u64)>) {
     let (sender, newest) = watch::channel(None);
     tokio::spawn(async move {
         for seq in 1..=u64::MAX {
-            sender.send_replace(Some(ReportBatch {
+            sender.send_replace(Some(Arc::new(ReportBatch {
                 own: Report { seq, ..Report::default() },
                 relayed: Vec::new(),
-            }));
+            })));
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     });
