@@ -38,12 +38,12 @@ struct Inner {
     /// The packets of each second in this world.
     rates: (World, Packets),
     looked_ms: u64,
-    is_healed: bool,
+    healed_ms: Option<u64>,
 }
 
 impl Inner {
-    const fn pauses_at(&self, now_ms: u64) -> bool {
-        !self.is_healed && now_ms % PAUSE_MS.1 < PAUSE_MS.0
+    fn pauses_at(&self, at_ms: u64) -> bool {
+        self.healed_ms.is_none_or(|healed_ms| at_ms < healed_ms) && at_ms % PAUSE_MS.1 < PAUSE_MS.0
     }
 
     fn rates_at(&self, now_ms: u64) -> Packets {
@@ -75,7 +75,8 @@ impl Counters {
 
     /// The traffic no longer pauses.
     pub fn heal(&self) {
-        self.inner().is_healed = true;
+        let mut inner = self.inner();
+        inner.healed_ms = Some(inner.looked_ms);
     }
 
     /// The packets of each second, at the last look.
