@@ -39,8 +39,8 @@ fn write_result(result: &Measured) -> v1::ForwardedResult {
     v1::ForwardedResult {
         key: Some(write_key(&result.key)),
         role: role.into(),
-        reach: Some(write_reach(result.outcome.reach)),
-        best: Some(write_reach(result.outcome.best)),
+        reach: write_reach(result.outcome.reach),
+        best: write_reach(result.outcome.best),
         expected: result.outcome.expected.bits(),
         since_ms: result.since.0,
         checked_ms: result.checked.0,
@@ -57,8 +57,8 @@ fn read_result(result: v1::ForwardedResult) -> Option<Measured> {
     let outcome = Outcome {
         role,
         assigned: LogMs(result.assigned_ms),
-        reach: read_reach(result.reach?),
-        best: read_reach(result.best?),
+        reach: read_reach(result.reach),
+        best: read_reach(result.best),
         expected: Packets::from_bits(result.expected),
     };
 
@@ -78,19 +78,15 @@ fn read_key(key: v1::ForwardedKey) -> ProbeKey {
     ProbeKey { path: PathId(key.path), source: key.source.into(), target: key.target.into() }
 }
 
-const fn write_reach(reach: Reach) -> v1::ForwardedReach {
-    v1::ForwardedReach {
-        forwarded: reach.forwarded.bits(),
-        returned: reach.returned.bits(),
-        delivered: reach.delivered.bits(),
-    }
+const fn write_reach(reach: Reach) -> u32 {
+    reach.forwarded.bits() | reach.returned.bits() << 8 | reach.delivered.bits() << 16
 }
 
-const fn read_reach(reach: v1::ForwardedReach) -> Reach {
+const fn read_reach(bytes: u32) -> Reach {
     Reach {
-        forwarded: Packets::from_bits(reach.forwarded),
-        returned: Packets::from_bits(reach.returned),
-        delivered: Packets::from_bits(reach.delivered),
+        forwarded: Packets::from_bits(bytes),
+        returned: Packets::from_bits(bytes >> 8),
+        delivered: Packets::from_bits(bytes >> 16),
     }
 }
 
