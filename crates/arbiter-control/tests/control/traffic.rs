@@ -28,7 +28,12 @@ async fn dropped_connections_are_a_warning_and_move_no_route() {
         pair: Pair { client: [172, 16, 3, 10].into(), server: ([10, 10, 3, 10], 443).into() },
         attempted: Some(now),
         answered: Some(MonoMs(now.0 - 5_000)),
-        lost: Some(Lost { first: MonoMs(now.0 - 3_000), last: now, was_forwarded: false }),
+        lost: Some(Lost {
+            first: MonoMs(now.0 - 3_000),
+            previous: Some(MonoMs(now.0 - 2_000)),
+            last: now,
+            was_dropped: true,
+        }),
         was_forwarded: true,
     };
     assert!(world.control(ONE).report_connections(Sample { sees_all: true, records: vec![record] }));

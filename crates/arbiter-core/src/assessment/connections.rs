@@ -50,6 +50,7 @@ struct Seen<'a> {
     is_inbound: bool,
     /// Its end in the VPC.
     local: IpAddr,
+    subnet: u128,
     /// The most specific one that contains the other end. Without one, a prefix list may.
     destination: Option<Destination>,
     /// The subnets of some route contain its end in the VPC.
@@ -66,6 +67,17 @@ impl Seen<'_> {
         let attempted_ms = self.records.values().filter_map(|record| record.attempted).min();
         let from_site_ms = if self.is_inbound { attempted_ms } else { Some(self.answered_ms) };
         from_site_ms.is_some_and(|age_ms| age_ms <= within_ms)
+    }
+
+    /// Whether no gateway has seen a reply to an attempt of this age. Their readings of one moment differ by less than a retransmission.
+    const fn is_unanswered(&self, attempted_ms: u64) -> bool {
+        attempted_ms.saturating_add(RETRANSMITTED_MS) <= self.answered_ms
+    }
+
+    /// Whether two attempts in a row have had no reply. One gateway's losses include those whose replies another one has delivered.
+    fn is_repeated(&self, lost: Lost<u64>) -> bool {
+        let began_after_reply = lost.first <= self.answered_ms;
+        lost.previous.is_some_and(|age_ms| began_after_reply || self.is_unanswered(age_ms))
     }
 }
 
@@ -86,7 +98,18 @@ fn merge<'a>(policy: &Policy, evidence: &'a Evidence) -> Vec<Seen<'a>> {
         let local = pair.local(policy);
         let is_named =
             policy.vpc_routes().any(|route| serves(policy, route, local) && network_of(route) == destination);
-        Some(Seen { pair, is_inbound, local, destination, is_named, records, answered_ms, answered_at })
+        let subnet = pair.subnet(policy);
+        Some(Seen {
+            pair,
+            is_inbound,
+            local,
+            subnet,
+            destination,
+            is_named,
+            records,
+            answered_ms,
+            answered_at,
+        })
     };
     by_pair.into_iter().filter_map(seen).collect()
 }
@@ -173,7 +196,7 @@ impl Assessor<'_> {
                 lost.last < placed.arrived_ms.min(RECENT_MS) && !self.failed_before_trial(placed, seen)
             };
             // A server in the VPC that does not answer says nothing about the path.
-            let counts = |lost: &Lost<u64>| !(seen.is_inbound && lost.was_forwarded);
+            let counts = |lost: &Lost<u64>| !seen.is_inbound || lost.was_dropped;
             if let Some(lost) = record.lost.filter(counts).filter(is_news) {
                 self.add_loss(&mut connections, placed, seen, lost);
             }
@@ -186,16 +209,15 @@ impl Assessor<'_> {
 
     /// Without `subnets`, a route stands for those that have sent their packets through another gateway before.
     fn lack_return_traffic(&self, placed: &Placed<'_>, pairs: &[&Seen<'_>]) -> bool {
-        let subnet = |seen: &Seen<'_>| seen.pair.subnet(&self.state.policy);
         let has_moved = |seen: &Seen<'_>| {
             let sent =
                 |record: &Record<u64>| if seen.is_inbound { record.answered } else { record.attempted };
             self.elsewhere(seen).filter_map(sent).any(|age_ms| age_ms > placed.arrived_ms)
         };
         let moved: BTreeSet<u128> =
-            pairs.iter().filter(|seen| has_moved(seen)).map(|seen| subnet(seen)).collect();
+            pairs.iter().filter(|seen| has_moved(seen)).map(|seen| seen.subnet).collect();
 
-        let own = || pairs.iter().filter(|seen| placed.has_subnets || moved.contains(&subnet(seen)));
+        let own = || pairs.iter().filter(|seen| placed.has_subnets || moved.contains(&seen.subnet));
         own().any(|seen| self.misses_return_traffic(seen))
             && !own().any(|seen| seen.has_return_traffic_within(placed.arrived_ms))
     }
@@ -208,8 +230,7 @@ impl Assessor<'_> {
             let was_shared = self.elsewhere(seen).any(|other| other.answered.is_some());
             record.answered_one_way().filter(|_| was_shared)
         } else {
-            let is_repeated = |lost: &Lost<u64>| lost.first >= lost.last.saturating_add(RETRANSMITTED_MS);
-            record.lost.filter(is_repeated).map(|lost| lost.last)
+            record.lost.filter(|lost| seen.is_repeated(*lost)).map(|lost| lost.last)
         };
         shown_ms.is_some_and(|age_ms| age_ms < RECENT_MS && self.is_settled(age_ms))
     }
@@ -227,8 +248,7 @@ impl Assessor<'_> {
     }
 
     fn add_loss(&self, connections: &mut Connections, placed: &Placed<'_>, seen: &Seen<'_>, lost: Lost<u64>) {
-        let earlier_ms = lost.last.saturating_add(RETRANSMITTED_MS);
-        if seen.answered_ms < earlier_ms {
+        if !seen.is_unanswered(lost.last) {
             let both = connections.asymmetry.take().into_iter().chain(self.asymmetry(placed, seen, lost));
             connections.asymmetry = both.max_by_key(|asymmetry| asymmetry.for_ms);
             return;
@@ -236,10 +256,10 @@ impl Assessor<'_> {
 
         connections.has_losses = true;
         let up_ms = self.paths.get(self.path).map_or(0, |judged| judged.for_ms);
-        if lost.first.min(up_ms) < earlier_ms {
+        if !seen.is_repeated(lost) || lost.previous > Some(up_ms) {
             return;
         }
-        if !lost.was_forwarded && seen.records.values().any(|record| record.was_forwarded) {
+        if lost.was_dropped && seen.records.values().any(|record| record.was_forwarded) {
             connections.dropped = Some(seen.pair);
         } else if !seen.is_inbound
             && self.is_settled(lost.last)
@@ -297,10 +317,7 @@ impl Assessor<'_> {
         let before_ms = self.now.since_ms(trial.began_at) + RETRANSMITTED_MS;
 
         let mut losses = self.elsewhere(seen).filter_map(|record| record.lost);
-        losses.any(|lost| {
-            lost.first.min(seen.answered_ms) > before_ms
-                && lost.last.saturating_add(RETRANSMITTED_MS) <= seen.answered_ms
-        })
+        losses.any(|lost| lost.first.min(seen.answered_ms) > before_ms && seen.is_unanswered(lost.last))
     }
 
     /// Whether a reply would have been seen on each path that could carry it.

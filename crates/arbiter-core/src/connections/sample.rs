@@ -68,9 +68,11 @@ pub struct Record<T> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lost<T> {
     pub first: T,
+    /// The one before the last, at least [`RETRANSMITTED_MS`] earlier.
+    pub previous: Option<T>,
     pub last: T,
-    /// The gateway has dropped neither the last one nor its reply.
-    pub was_forwarded: bool,
+    /// The last one or its reply has entered this gateway, and was not seen leaving.
+    pub was_dropped: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,8 +102,9 @@ impl Record<MonoMs> {
             answered: self.answered.map(age_ms),
             lost: self.lost.map(|lost| Lost {
                 first: age_ms(lost.first),
+                previous: lost.previous.map(age_ms),
                 last: age_ms(lost.last),
-                was_forwarded: lost.was_forwarded,
+                was_dropped: lost.was_dropped,
             }),
             was_forwarded: self.was_forwarded,
         }

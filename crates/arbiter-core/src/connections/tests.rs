@@ -35,7 +35,7 @@ fn with_losses(steps: &[Step]) -> Tracker {
 #[test]
 fn the_networks_of_a_site_do_not_crowd_out_a_subnet() {
     let mut tracker = Tracker::default();
-    tracker.follow(&policy());
+    tracker.follow(policy().into());
     for network in 0..200 {
         let inbound = Pair { client: [10, 10, network, 10].into(), server: ([172, 16, 1, 10], 22).into() };
         assert!(tracker.is_routed(&Segment { pair: inbound, sequence: 7, step: Step::Entered }));
@@ -65,9 +65,10 @@ fn a_default_route_does_not_turn_a_server_in_the_vpc_into_one_at_a_site() {
 
 #[test]
 fn an_attempt_is_lost_after_a_second_and_until_the_next_reply() {
-    for (steps, was_forwarded) in [(UNANSWERED, true), (&[Step::Entered], false)] {
+    for (steps, was_dropped) in [(UNANSWERED, false), (&[Step::Entered], true)] {
         let mut tracker = with_losses(steps);
-        let expected = Lost { first: MonoMs(5_000), last: MonoMs(6_000), was_forwarded };
+        let expected =
+            Lost { first: MonoMs(5_000), previous: Some(MonoMs(5_000)), last: MonoMs(6_000), was_dropped };
         assert_eq!(tracker.sample().records[0].lost, Some(expected));
 
         attempt(&mut tracker, pair(1, 1), &[Step::Answered], 20_000);

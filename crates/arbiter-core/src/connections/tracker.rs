@@ -5,6 +5,7 @@ use crate::destination::Destination;
 use crate::policy::Policy;
 use crate::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The pairs that a gateway selects itself: one for each subnet of a large VPC.
 const SELECTED_MAX: usize = 64;
@@ -43,7 +44,8 @@ pub struct Segment {
 struct Pending {
     at: MonoMs,
     sequence: u32,
-    was_forwarded: bool,
+    /// It or its reply has entered, and has not left.
+    is_inside: bool,
 }
 
 #[derive(Debug)]
@@ -66,14 +68,14 @@ pub struct Tracker {
     entries: BTreeMap<Pair, Entry>,
     /// The attempts of the last round trip, by their sequence numbers. The socket's buffer limits how many come in that time.
     attempts: BTreeMap<u32, MonoMs>,
-    policy: Policy,
+    policy: Arc<Policy>,
     /// When segments were last missed.
     overflowed: Option<MonoMs>,
 }
 
 impl Tracker {
-    pub fn follow(&mut self, policy: &Policy) {
-        self.policy.clone_from(policy);
+    pub fn follow(&mut self, policy: Arc<Policy>) {
+        self.policy = policy;
     }
 
     /// Whether this segment may take a route. NAT can have changed the addresses of one that leaves.
@@ -134,8 +136,12 @@ impl Tracker {
 
         for Entry { record, pending, .. } in self.entries.values_mut() {
             if let Some(overdue) = pending.take_if(|pending| now.since_ms(pending.at) >= RETRANSMITTED_MS) {
-                let first = record.lost.map_or(overdue.at, |lost| lost.first);
-                record.lost = Some(Lost { first, last: overdue.at, was_forwarded: overdue.was_forwarded });
+                record.lost = Some(Lost {
+                    first: record.lost.map_or(overdue.at, |lost| lost.first),
+                    previous: record.lost.map(|lost| lost.last),
+                    last: overdue.at,
+                    was_dropped: overdue.is_inside,
+                });
             }
         }
     }
@@ -147,18 +153,14 @@ impl Tracker {
         if let Some(entry) = self.entries.get_mut(&segment.pair) {
             self.attempts.insert(segment.sequence, now);
             entry.record.attempted = Some(now);
-            entry.pending.get_or_insert(Pending {
-                at: now,
-                sequence: segment.sequence,
-                was_forwarded: false,
-            });
+            entry.pending.get_or_insert(Pending { at: now, sequence: segment.sequence, is_inside: true });
         }
     }
 
     fn note_forwarding(&mut self, segment: &Segment) {
         for Entry { record, pending, .. } in self.entries.values_mut() {
             if let Some(pending) = pending.as_mut().filter(|pending| pending.sequence == segment.sequence) {
-                pending.was_forwarded = true;
+                pending.is_inside = false;
                 record.was_forwarded = true;
             }
         }
@@ -168,7 +170,7 @@ impl Tracker {
     fn note_return(&mut self, reply: &Segment) {
         let pending = self.entries.get_mut(&reply.pair).and_then(|entry| entry.pending.as_mut());
         if let Some(pending) = pending.filter(|pending| pending.sequence == reply.sequence) {
-            pending.was_forwarded &= reply.pair.is_inbound(&self.policy);
+            pending.is_inside |= !reply.pair.is_inbound(&self.policy);
         }
     }
 

@@ -43,16 +43,11 @@ pub async fn watch(
     states: &Receiver<Arc<ClusterState>>,
 ) -> io::Result<()> {
     let mut tracker = Tracker::default();
-    let mut policy = Arc::default();
 
     while states.has_changed().is_ok() {
         let shared = control.shared_pairs().await;
         let mut capture = tap.read()?;
-        let newest = Arc::clone(&states.borrow().policy);
-        if !Arc::ptr_eq(&policy, &newest) {
-            tracker.follow(&newest);
-            policy = newest;
-        }
+        tracker.follow(Arc::clone(&states.borrow().policy));
         capture.segments.retain(|segment| tracker.is_routed(segment));
 
         tracker.note(&capture.segments, shared.as_ref().unwrap_or(&BTreeSet::new()), clock.now());

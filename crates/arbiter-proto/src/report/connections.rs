@@ -32,8 +32,9 @@ fn write_record(record: &Record<MonoMs>) -> v1::ConnectionRecord {
         answered_ms: record.answered.map(|at| at.0),
         lost: record.lost.map(|lost| v1::LostAttempts {
             first_ms: lost.first.0,
+            previous_ms: lost.previous.map(|at| at.0),
             last_ms: lost.last.0,
-            was_forwarded: lost.was_forwarded,
+            was_dropped: lost.was_dropped,
         }),
         was_forwarded: record.was_forwarded,
     }
@@ -47,8 +48,9 @@ fn read_record(record: &v1::ConnectionRecord) -> Option<Record<MonoMs>> {
         answered: record.answered_ms.map(MonoMs),
         lost: record.lost.map(|lost| Lost {
             first: MonoMs(lost.first_ms),
+            previous: lost.previous_ms.map(MonoMs),
             last: MonoMs(lost.last_ms),
-            was_forwarded: lost.was_forwarded,
+            was_dropped: lost.was_dropped,
         }),
         was_forwarded: record.was_forwarded,
     })
@@ -72,7 +74,12 @@ pub(super) fn example() -> Sample<MonoMs> {
         pair: Pair { client: client.parse().unwrap(), server: server.parse().unwrap() },
         attempted: Some(MonoMs(900)),
         answered: Some(MonoMs(100)),
-        lost: Some(Lost { first: MonoMs(200), last: MonoMs(300), was_forwarded: false }),
+        lost: Some(Lost {
+            first: MonoMs(200),
+            previous: Some(MonoMs(250)),
+            last: MonoMs(300),
+            was_dropped: true,
+        }),
         was_forwarded: true,
     };
     Sample {

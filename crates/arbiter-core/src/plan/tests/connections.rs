@@ -3,7 +3,7 @@
 use super::trials::{acts, answered, drain, result};
 use super::unprobed::unprobed;
 use crate::command::{Cause, Operation, TrialResult};
-use crate::connections::{Pair, Record, Segment, Step, Tracker};
+use crate::connections::{Pair, RETRANSMITTED_MS, Record, Segment, Step, Tracker};
 use crate::destination::Destination;
 use crate::evidence::Evidence;
 use crate::fixture::{Cluster, line, route, tunnel};
@@ -187,6 +187,21 @@ fn the_losses_of_one_trial_excuse_none_in_the_next() {
         office.cluster.told(drain());
         assert!(office.run(|hop| is_filtered(hop) || in_between(hop)).contains(&Cause::Drain));
         assert_eq!(result(&office.cluster, 1), Some(RolledBack));
+    }
+}
+
+#[test]
+fn one_lost_syn_is_no_failure_when_another_gateway_delivers_the_replies() {
+    let is_dropped: Drops = |hop| hop.step == Step::Forwarded;
+    let mut office = Office { preferred: Some(2), ..Office::new(&with_subnets(), 2_000, 3) };
+    office.run(NOTHING);
+
+    // Each time ends when one more SYN counts as lost.
+    for (for_ms, expected) in [(office.every_ms + RETRANSMITTED_MS, false), (office.every_ms, true)] {
+        for _ in 0..for_ms / TICK_MS {
+            office.tick(&is_dropped);
+        }
+        assert_eq!(office.warns(), expected);
     }
 }
 

@@ -395,7 +395,7 @@ fn lose_connections(evidence: &mut Evidence) {
         pair: Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, server], 443).into() },
         attempted: Some(1_000),
         answered: Some(SHOWN_MS),
-        lost: Some(Lost { first: 5_000, last: 1_000, was_forwarded: true }),
+        lost: Some(Lost::each_second(5_000, false)),
         was_forwarded: true,
     };
     evidence.node(1).connections.records = (1..=3).map(unanswered).collect();
@@ -643,7 +643,7 @@ fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_th
             let answered = Some(moved_ms + TICK_MS);
             let before = Record { pair, attempted: answered, answered, lost: None, was_forwarded: true };
             let since = moved_ms.checked_sub(first_ms).map(|tried_ms| {
-                let lost = (tried_ms > 1_000).then_some(Lost { first: tried_ms, last: 1_000, was_forwarded });
+                let lost = (tried_ms > 1_000).then_some(Lost::each_second(tried_ms, !was_forwarded));
                 Record { pair, attempted: Some(0), answered: None, lost, was_forwarded }
             });
 
