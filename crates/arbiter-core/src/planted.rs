@@ -198,6 +198,8 @@ pub enum Bug {
     UnknownGraceKept,
     /// A route that loses everything stays, because the node of its standby is silent.
     SilentStandbyUnused,
+    /// A route that has failed over stays on the standby, although it loses more there.
+    WorseStandbyKept,
     /// Routes stay on such a gateway for the sake of their answers, although their connection attempts fail.
     OneWayIgnored,
     /// A planned move stays, although the node that could show its traffic has fallen silent.

@@ -566,7 +566,7 @@ rules! {
     "trial.rescue":
         "A route or address whose probes are lost on a path that is `Up` tries another path. If that does not help, it returns, and the next try waits."
     "forwarded.fails-over":
-        "A route leaves a path that loses its forwarded probes for one that loses less, and no planned move goes to a path that loses more."
+        "A route leaves a path that loses its forwarded probes for one that loses less, and returns if it loses more there. No planned move goes to a path that loses more."
     "forwarded.needs-a-difference":
         "A probed host that alone is silent on all paths, a filter for pings, and a line that loses packets by chance are no fault of forwarding."
     "forwarded.undoes-unknown-grace":

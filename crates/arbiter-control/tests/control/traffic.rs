@@ -1,7 +1,7 @@
 //! Gateways tell all nodes what their tunnels carry.
 
 use crate::world::{ALL, ONE, TWO, WITNESS, World, reference};
-use arbiter_core::connections::{Lost, Pair, Record, Sample};
+use arbiter_core::connections::{LastSeen, Lost, Pair, Record, Sample};
 use arbiter_core::health::Code;
 use arbiter_core::report::Carries;
 use arbiter_core::time::MonoMs;
@@ -32,7 +32,7 @@ async fn dropped_connections_are_a_warning_and_move_no_route() {
             first: MonoMs(now.0 - 3_000),
             previous: Some(MonoMs(now.0 - 2_000)),
             last: now,
-            was_dropped: true,
+            seen: LastSeen::SynEntering,
         }),
         was_forwarded: true,
     };

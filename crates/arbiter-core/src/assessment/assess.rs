@@ -22,7 +22,7 @@ pub fn assess(
         link_pings::add(&mut all, state, evidence, paths);
         route_probes::add(&mut all, state, evidence, paths, now);
         connections::add(&mut all, state, evidence, paths, now);
-        silent_site::add(&mut all, state);
+        silent_site::add(&mut all, state, evidence, now);
     }
     silent_node::add(&mut all, &state.policy, evidence, probes.as_ref());
 

@@ -2,7 +2,7 @@
 
 use super::result::{Asymmetry, ByPath, Connections, FIRST_RESULTS_MS};
 use crate::command::Cause;
-use crate::connections::{Lost, Pair, RECENT_MS, RETRANSMITTED_MS, Record};
+use crate::connections::{LastSeen, Lost, Pair, RECENT_MS, RETRANSMITTED_MS, Record};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::ids::{NodeId, PathId};
@@ -22,8 +22,8 @@ pub(super) fn add(
     paths: &BTreeMap<PathId, Judgement>,
     now: LogMs,
 ) {
-    let has_left_silent_node = |assignment: &Assignment| assignment.cause == Some(Cause::UnknownGrace);
-    let is_in_question = state.has_open_trial() || state.assignments.values().any(has_left_silent_node);
+    let may_be_undone = |it: &Assignment| it.cause == Some(Cause::UnknownGrace) || it.has_left_a_loss();
+    let is_in_question = state.has_open_trial() || state.assignments.values().any(may_be_undone);
     let mut records = evidence.nodes.values().flat_map(|facts| &facts.connections.records);
     if !records.any(|record| is_in_question || record.lost.is_some()) || planted(Bug::ConnectionsIgnored) {
         return;
@@ -196,7 +196,7 @@ impl Assessor<'_> {
                 lost.last < placed.arrived_ms.min(RECENT_MS) && !self.failed_before_trial(placed, seen)
             };
             // A server in the VPC that does not answer says nothing about the path.
-            let counts = |lost: &Lost<u64>| !seen.is_inbound || lost.was_dropped;
+            let counts = |lost: &Lost<u64>| !seen.is_inbound || self.has_dropped(seen, *lost);
             if let Some(lost) = record.lost.filter(counts).filter(is_news) {
                 self.add_loss(&mut connections, placed, seen, lost);
             }
@@ -259,7 +259,7 @@ impl Assessor<'_> {
         if !seen.is_repeated(lost) || lost.previous > Some(up_ms) {
             return;
         }
-        if lost.was_dropped && seen.records.values().any(|record| record.was_forwarded) {
+        if self.has_dropped(seen, lost) && seen.records.values().any(|record| record.was_forwarded) {
             connections.dropped = Some(seen.pair);
         } else if !seen.is_inbound
             && self.is_settled(lost.last)
@@ -267,6 +267,20 @@ impl Assessor<'_> {
             && !self.has_other_replies(seen, lost)
         {
             connections.silent.push(seen.pair);
+        }
+    }
+
+    /// A reply to a site may have left unseen, through a policy-based tunnel. Forwarded probes that are seen leaving rule that out.
+    fn has_dropped(&self, seen: &Seen<'_>, lost: Lost<u64>) -> bool {
+        let facts = self.evidence.nodes.get(&self.node);
+        let mut probes = facts.into_iter().flat_map(|facts| &facts.forwarded_probes.measured);
+
+        match lost.seen {
+            LastSeen::SynEntering => true,
+            LastSeen::SynLeaving => false,
+            LastSeen::ReplyEntering if seen.is_inbound => probes
+                .any(|result| result.key.path == *self.path && !result.outcome.reach.forwarded.is_empty()),
+            LastSeen::ReplyEntering => true,
         }
     }
 

@@ -1,25 +1,32 @@
-//! A probed host that falls silent may be dead. If the users' servers fall silent with it, the only path in use is at fault.
+//! Probes without replies may mean a dead host. But the only path in use is at fault if the users' servers fall silent, too, or if the
+//! replies have ceased with a failover.
 
 use super::result::{Assessment, ByPath, Connections, Failure, Fault, Gap, Place, Source};
-use crate::forwarded::Loss;
+use crate::evidence::Evidence;
+use crate::forwarded::{Loss, far_end_probe, loss_of, sources};
 use crate::ids::PathId;
 use crate::policy::Route;
 use crate::state::ClusterState;
+use crate::time::LogMs;
+use std::net::IpAddr;
 
-pub(super) fn add(all: &mut ByPath, state: &ClusterState) {
+pub(super) fn add(all: &mut ByPath, state: &ClusterState, evidence: &Evidence, now: LogMs) {
     let policy = &*state.policy;
     let mut faults = Vec::new();
     for route in &policy.routes {
-        faults.extend(route.paths.iter().filter_map(|path| Some((route, fault(all, route, path)?))));
+        faults.extend(route.paths.iter().filter_map(|path| Some((route, with_servers(all, route, path)?))));
     }
     faults.retain(|(route, fault)| !uses_other_path(all, state, route, &fault.path));
+    for route in &policy.routes {
+        faults.extend(since_failover(all, state, evidence, route, now).map(|fault| (route, fault)));
+    }
 
     for (route, fault) in faults {
         all.entry(fault.path.clone()).or_default().insert(policy, route, Assessment::Fails(fault));
     }
 }
 
-fn fault(all: &ByPath, route: &Route, path: &PathId) -> Option<Fault> {
+fn with_servers(all: &ByPath, route: &Route, path: &PathId) -> Option<Fault> {
     let assessed = all.get(path)?;
     let Failure::Unanswered(_) = assessed.connections.get(&route.id).and_then(Connections::failure)? else {
         return None;
@@ -30,6 +37,46 @@ fn fault(all: &ByPath, route: &Route, path: &PathId) -> Option<Fault> {
 
     let source = Source::HostAndUsers { host };
     Some(Fault { loss: Loss::Everything, place: Place::Beyond, source, path: path.clone(), for_ms: for_ms? })
+}
+
+/// The route has left a smaller loss on a path that is still measured, and has had fewer replies ever since.
+fn since_failover(
+    all: &ByPath,
+    state: &ClusterState,
+    evidence: &Evidence,
+    route: &Route,
+    now: LogMs,
+) -> Option<Fault> {
+    let policy = &*state.policy;
+    let assignment = state.assignments.get(&route.id).filter(|it| it.has_left_a_loss())?;
+    let (path, arrived_ms) = (&assignment.path, now.since_ms(assignment.called()));
+    let assessed = all.get(path)?;
+
+    let are_users_answered = assessed.connections.get(&route.id).is_some_and(|it| it.has_replies);
+    let (target, for_ms) = match *assessed.routes.get(&route.id)? {
+        Assessment::Unmeasured(Gap::HostSilent { host, for_ms })
+            if !uses_other_path(all, state, route, path) =>
+        {
+            (host, for_ms?)
+        }
+        Assessment::Unmeasured(Gap::NoReply { is_in_use: true }) if !are_users_answered => {
+            let IpAddr::V4(far_end) = far_end_probe(policy, path)?.target else { return None };
+            (far_end, arrived_ms)
+        }
+        _ => return None,
+    };
+
+    let is_measured = |path: &PathId| {
+        let assessment = all.get(path).and_then(|assessed| assessed.routes.get(&route.id));
+        assessment.is_some_and(|assessment| *assessment != Assessment::Unmeasured(Gap::NoResult))
+    };
+    let least =
+        assignment.losses.iter().filter(|(path, _)| is_measured(path)).map(|(_, loss)| *loss).min()?;
+    let loss = loss_of(policy, evidence, route, path).filter(|loss| *loss > least)?;
+
+    let source = Source::ForwardedProbe { source: sources(policy, route).next()?, target };
+    let fault = Fault { loss, place: Place::Beyond, source, path: path.clone(), for_ms };
+    (!fault.began_after_arrival(arrived_ms)).then_some(fault)
 }
 
 /// Whether a route to the same destination is probed on another path. Those probes decide, within seconds: either the host answers them,

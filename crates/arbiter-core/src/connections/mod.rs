@@ -11,5 +11,5 @@ mod sample;
 mod tests;
 mod tracker;
 
-pub use sample::{Lost, PAIRS_MAX, Pair, RECENT_MS, RETRANSMITTED_MS, Record, Sample};
+pub use sample::{LastSeen, Lost, PAIRS_MAX, Pair, RECENT_MS, RETRANSMITTED_MS, Record, Sample};
 pub use tracker::{Segment, Step, Tracker};

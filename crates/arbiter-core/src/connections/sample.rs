@@ -71,8 +71,16 @@ pub struct Lost<T> {
     /// The one before the last, at least [`RETRANSMITTED_MS`] earlier.
     pub previous: Option<T>,
     pub last: T,
-    /// The last one or its reply has entered this gateway, and was not seen leaving.
-    pub was_dropped: bool,
+    /// How far the last one got.
+    pub seen: LastSeen,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum LastSeen {
+    SynEntering,
+    SynLeaving,
+    ReplyEntering,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,7 +112,7 @@ impl Record<MonoMs> {
                 first: age_ms(lost.first),
                 previous: lost.previous.map(age_ms),
                 last: age_ms(lost.last),
-                was_dropped: lost.was_dropped,
+                seen: lost.seen,
             }),
             was_forwarded: self.was_forwarded,
         }

@@ -1,4 +1,4 @@
-use super::{Lost, Pair, RECENT_MS, Segment, Step, Tracker};
+use super::{LastSeen, Lost, Pair, RECENT_MS, Segment, Step, Tracker};
 use crate::destination::Destination;
 use crate::fixture::policy;
 use crate::policy::Resource;
@@ -65,10 +65,10 @@ fn a_default_route_does_not_turn_a_server_in_the_vpc_into_one_at_a_site() {
 
 #[test]
 fn an_attempt_is_lost_after_a_second_and_until_the_next_reply() {
-    for (steps, was_dropped) in [(UNANSWERED, false), (&[Step::Entered], true)] {
+    for (steps, seen) in [(UNANSWERED, LastSeen::SynLeaving), (&[Step::Entered], LastSeen::SynEntering)] {
         let mut tracker = with_losses(steps);
         let expected =
-            Lost { first: MonoMs(5_000), previous: Some(MonoMs(5_000)), last: MonoMs(6_000), was_dropped };
+            Lost { first: MonoMs(5_000), previous: Some(MonoMs(5_000)), last: MonoMs(6_000), seen };
         assert_eq!(tracker.sample().records[0].lost, Some(expected));
 
         attempt(&mut tracker, pair(1, 1), &[Step::Answered], 20_000);

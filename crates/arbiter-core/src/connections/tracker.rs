@@ -1,6 +1,6 @@
 //! Matches SYNs with their replies. Only a pair that has been answered is followed, so a port scan takes no room. It judges nothing.
 
-use super::sample::{Lost, PAIRS_MAX, Pair, RECENT_MS, RETRANSMITTED_MS, Record, Sample};
+use super::sample::{LastSeen, Lost, PAIRS_MAX, Pair, RECENT_MS, RETRANSMITTED_MS, Record, Sample};
 use crate::destination::Destination;
 use crate::policy::Policy;
 use crate::time::MonoMs;
@@ -44,8 +44,7 @@ pub struct Segment {
 struct Pending {
     at: MonoMs,
     sequence: u32,
-    /// It or its reply has entered, and has not left.
-    is_inside: bool,
+    seen: LastSeen,
 }
 
 #[derive(Debug)]
@@ -140,7 +139,7 @@ impl Tracker {
                     first: record.lost.map_or(overdue.at, |lost| lost.first),
                     previous: record.lost.map(|lost| lost.last),
                     last: overdue.at,
-                    was_dropped: overdue.is_inside,
+                    seen: overdue.seen,
                 });
             }
         }
@@ -153,24 +152,27 @@ impl Tracker {
         if let Some(entry) = self.entries.get_mut(&segment.pair) {
             self.attempts.insert(segment.sequence, now);
             entry.record.attempted = Some(now);
-            entry.pending.get_or_insert(Pending { at: now, sequence: segment.sequence, is_inside: true });
+            entry.pending.get_or_insert(Pending {
+                at: now,
+                sequence: segment.sequence,
+                seen: LastSeen::SynEntering,
+            });
         }
     }
 
     fn note_forwarding(&mut self, segment: &Segment) {
         for Entry { record, pending, .. } in self.entries.values_mut() {
             if let Some(pending) = pending.as_mut().filter(|pending| pending.sequence == segment.sequence) {
-                pending.is_inside = false;
+                pending.seen = LastSeen::SynLeaving;
                 record.was_forwarded = true;
             }
         }
     }
 
-    /// If the attempt is lost now, the gateway has dropped its reply. But one to a site can leave unseen, through a policy-based tunnel.
     fn note_return(&mut self, reply: &Segment) {
         let pending = self.entries.get_mut(&reply.pair).and_then(|entry| entry.pending.as_mut());
         if let Some(pending) = pending.filter(|pending| pending.sequence == reply.sequence) {
-            pending.is_inside |= !reply.pair.is_inbound(&self.policy);
+            pending.seen = LastSeen::ReplyEntering;
         }
     }
 

@@ -9,12 +9,14 @@
 
 mod attempt;
 mod facts;
+mod loss;
 mod packets;
 mod sender;
 mod targets;
 
 pub use attempt::TICK_MS;
 pub use facts::{Facts, Measured, Measurement, Outcome, ProbeKey, Relayed, Results, Role};
+pub(crate) use loss::loss_of;
 pub use packets::{Loss, Packet, Packets, Reach, Stage};
 pub use sender::{Due, Sender, Sighting};
 pub use targets::{PROBES_MAX, Targets, Uncovered, far_end_probe, sources};

@@ -91,7 +91,8 @@ impl BitAnd for Packets {
 }
 
 /// What a fault drops, the least first.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Loss {
     LargePackets,
     NewConnections,

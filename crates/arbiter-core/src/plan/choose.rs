@@ -5,7 +5,7 @@ use crate::assessment::{Assessment, Fault, Place, Proof, Source, Suspicion};
 use crate::command::Cause;
 use crate::evidence::Verdict;
 use crate::follow::Preference;
-use crate::forwarded::Loss;
+use crate::forwarded::{Loss, loss_of};
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Path, Route};
@@ -298,8 +298,8 @@ impl<'a> Chooser<'a> {
             self.plan.assessment(&self.route.id, &to.path.id).is_some_and(Assessment::reaches_host)
         };
 
-        let may_try_held_path = self.may_try_held_path(fault);
-        let worth_a_try = || self.best(|to| is_better(to) && (!to.avoided || may_try_held_path));
+        let worth_a_try =
+            || self.best(|to| is_better(to) && (!to.avoided || self.may_try_held_path(fault, to)));
 
         let Some(to) = self.best(|to| is_better(to) && is_proved(to)).or_else(worth_a_try) else {
             why.push(format!("{fault}, but no other path is known to be better"));
@@ -319,19 +319,18 @@ impl<'a> Chooser<'a> {
             && !planted(Bug::SilentStandbyUnused)
     }
 
-    /// A path that was left for lost replies may lose them again as soon as it is used. So a route tries it only if it has nothing to lose,
-    /// or can come back: dropped requests make no black hole. Unless both are so, it tries once in each outage.
-    fn may_try_held_path(&self, fault: &Fault) -> bool {
-        let Situation { state, now, .. } = *self.situation;
-        let assignment = state.assignments.get(&self.route.id);
-        let is_first_try =
-            assignment.is_some_and(|assignment| fault.began_after_arrival(now.since_ms(assignment.called())));
+    /// A held path may lose the replies again as soon as it is used. So a route that has met its fault on arrival goes only where it has lost
+    /// less, and ends on the best of its paths. One whose gateway forwards none of its packets has nothing to lose.
+    fn may_try_held_path(&self, fault: &Fault, to: &Candidate<'a>) -> bool {
+        let Situation { state, evidence, now, .. } = *self.situation;
+        let Some(assignment) = state.assignments.get(&self.route.id) else { return false };
 
-        match (fault.loss, fault.place) {
-            (Loss::Everything, Place::Outbound) => true,
-            (Loss::Everything, _) | (_, Place::Outbound) => is_first_try,
-            _ => false,
-        }
+        let lost_here = loss_of(&state.policy, evidence, self.route, &fault.path).min(Some(fault.loss));
+        let has_lost_less = assignment.losses.get(&to.path.id).copied() < lost_here;
+
+        has_lost_less && !planted(Bug::WorseStandbyKept)
+            || fault.began_after_arrival(now.since_ms(assignment.called()))
+            || (fault.loss, fault.place) == (Loss::Everything, Place::Outbound)
     }
 
     /// The gateway may drop only the pings. Then a move must not part the packets from their return traffic.

@@ -2,11 +2,12 @@
 
 use super::{HoldDown, Trial};
 use crate::command::{Cause, Outcome};
+use crate::forwarded::Loss;
 use crate::ids::{Epoch, IntentId, LogIndex, NodeId, PathId, RouteKey};
 use crate::policy::Target;
 use crate::time::{LogMs, UnixMs};
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// How long the cluster's own intents on a route are remembered, so that a late call is recognised: ten minutes.
 pub const OWN_INTENTS_REMEMBERED_MS: u64 = 600_000;
@@ -48,9 +49,17 @@ pub struct Assignment {
     /// The last rescue, if it has not helped. Only rules version 8 sets this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub vain_rescue: Option<HoldDown>,
+    /// What its forwarded probes lost on each other path when it last left that. Since rules version 9.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub losses: BTreeMap<PathId, Loss>,
 }
 
 impl Assignment {
+    /// Whether it has failed over from a path on which some of its probes still passed.
+    pub fn has_left_a_loss(&self) -> bool {
+        self.cause == Some(Cause::Failover) && self.losses.values().any(|loss| *loss < Loss::Everything)
+    }
+
     /// When its newest call was accepted, or when it was adopted.
     pub fn called(&self) -> LogMs {
         self.own.back().map_or(self.since, |own| own.at.max(self.since))

@@ -15,7 +15,7 @@ use crate::ids::{GatewayId, IntentId, PathId, RouteId};
 use crate::planted::{Bug, planted};
 use crate::policy::{Route, Target};
 use crate::time::{LogMs, UnixMs};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// The maximum number of intents in a batch: EC2's largest burst. A leader that needs more has an error.
 pub const BATCH_LIMIT: usize = 100;
@@ -241,6 +241,7 @@ impl ClusterState {
             tries: tries.unwrap_or_default(),
             trial: old.and_then(|a| a.trial.clone()),
             vain_rescue: old.and_then(|a| a.vain_rescue.clone()),
+            losses: old.map(|a| a.losses.clone()).unwrap_or_default(),
         };
         let old = self.assignments.insert(route.clone(), assignment);
         if let Some(old) = old.as_ref().filter(|_| flap && self.has_hold_downs()) {
@@ -394,6 +395,7 @@ impl ClusterState {
             tries: Tries::default(),
             trial: None,
             vain_rescue: None,
+            losses: BTreeMap::new(),
         };
         self.assignments.insert(route.clone(), assignment);
         let (route, path, reason) = (route.clone(), path.clone(), reason.to_owned());

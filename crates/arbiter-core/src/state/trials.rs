@@ -5,6 +5,7 @@ use super::{Assignment, ClusterState, Event, Trial};
 use crate::check::{self, LostProbes};
 use crate::command::{Applied, Cause, EntryId, Refusal, TrialResult};
 use crate::evidence::Evidence;
+use crate::forwarded::loss_of;
 use crate::ids::{LogIndex, PathId, RouteId};
 use crate::time::{LogMs, UnixMs};
 use crate::verdict::route::SITE_FOLLOWS_MS;
@@ -90,6 +91,16 @@ impl ClusterState {
             None => None,
         };
         self.assignments.entry(route.clone()).and_modify(|assignment| assignment.trial = trial);
+        self.note_loss(route, from, evidence);
+    }
+
+    /// A loss at the site may not show on a standby, so the route remembers it.
+    fn note_loss(&mut self, id: &RouteId, left: &PathId, evidence: &Evidence) {
+        let Some(route) = self.policy.route(id).filter(|_| self.has_hold_downs()) else { return };
+        let Some(Assignment { losses, path, .. }) = self.assignments.get_mut(id) else { return };
+
+        losses.retain(|other, _| other != left && other != path && route.paths.contains(other));
+        losses.extend(loss_of(&self.policy, evidence, route, left).map(|loss| (left.clone(), loss)));
     }
 
     fn begin(&mut self, trial: Trial) -> Trial {

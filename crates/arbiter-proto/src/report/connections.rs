@@ -1,7 +1,7 @@
 //! Converts the sample of connection attempts.
 
 use crate::v1;
-use arbiter_core::connections::{Lost, PAIRS_MAX, Pair, Record, Sample};
+use arbiter_core::connections::{LastSeen, Lost, PAIRS_MAX, Pair, Record, Sample};
 use arbiter_core::time::MonoMs;
 use std::net::{IpAddr, SocketAddr};
 
@@ -30,12 +30,7 @@ fn write_record(record: &Record<MonoMs>) -> v1::ConnectionRecord {
         port: record.pair.server.port().into(),
         attempted_ms: record.attempted.map(|at| at.0),
         answered_ms: record.answered.map(|at| at.0),
-        lost: record.lost.map(|lost| v1::LostAttempts {
-            first_ms: lost.first.0,
-            previous_ms: lost.previous.map(|at| at.0),
-            last_ms: lost.last.0,
-            was_dropped: lost.was_dropped,
-        }),
+        lost: record.lost.map(write_lost),
         was_forwarded: record.was_forwarded,
     }
 }
@@ -46,14 +41,37 @@ fn read_record(record: &v1::ConnectionRecord) -> Option<Record<MonoMs>> {
         pair: Pair { client: read_address(&record.client)?, server },
         attempted: record.attempted_ms.map(MonoMs),
         answered: record.answered_ms.map(MonoMs),
-        lost: record.lost.map(|lost| Lost {
-            first: MonoMs(lost.first_ms),
-            previous: lost.previous_ms.map(MonoMs),
-            last: MonoMs(lost.last_ms),
-            was_dropped: lost.was_dropped,
-        }),
+        lost: record.lost.map(read_lost),
         was_forwarded: record.was_forwarded,
     })
+}
+
+fn write_lost(lost: Lost<MonoMs>) -> v1::LostAttempts {
+    let seen = match lost.seen {
+        LastSeen::SynEntering => v1::LastSeen::SynEntering,
+        LastSeen::SynLeaving => v1::LastSeen::SynLeaving,
+        LastSeen::ReplyEntering => v1::LastSeen::ReplyEntering,
+    };
+    v1::LostAttempts {
+        first_ms: lost.first.0,
+        previous_ms: lost.previous.map(|at| at.0),
+        last_ms: lost.last.0,
+        seen: seen.into(),
+    }
+}
+
+fn read_lost(lost: v1::LostAttempts) -> Lost<MonoMs> {
+    let seen = match lost.seen() {
+        v1::LastSeen::SynEntering => LastSeen::SynEntering,
+        v1::LastSeen::SynLeaving => LastSeen::SynLeaving,
+        v1::LastSeen::ReplyEntering => LastSeen::ReplyEntering,
+    };
+    Lost {
+        first: MonoMs(lost.first_ms),
+        previous: lost.previous_ms.map(MonoMs),
+        last: MonoMs(lost.last_ms),
+        seen,
+    }
 }
 
 fn write_address(address: IpAddr) -> Vec<u8> {
@@ -78,7 +96,7 @@ pub(super) fn example() -> Sample<MonoMs> {
             first: MonoMs(200),
             previous: Some(MonoMs(250)),
             last: MonoMs(300),
-            was_dropped: true,
+            seen: LastSeen::ReplyEntering,
         }),
         was_forwarded: true,
     };

@@ -2,7 +2,7 @@
 
 use super::counters::Counters;
 use super::packets::{Lost, SITES, World, host};
-use super::partial::{Exchange, Packet};
+use super::partial::{Dropped, Exchange, Packet};
 use super::policy::GATEWAYS;
 use super::random::Random;
 use super::shared_tunnel::Process;
@@ -79,7 +79,8 @@ impl Kernel<'_> {
                     };
                     let sequence = self.random.between(0, u32::MAX.into()) as u32;
                     let returns = steps.contains(&Step::Returned) && self.answers(site, server);
-                    let is_filtered = server == SERVERS[1] && world.drops_service_replies(self.gateway);
+                    let is_filtered =
+                        server == SERVERS[1] && world.has_fault(self.gateway, &Dropped::ServiceReplies);
                     let seen = steps.iter().filter(|step| match step {
                         Step::Entered | Step::Forwarded => true,
                         Step::Returned => returns,
@@ -146,12 +147,14 @@ impl Kernel<'_> {
         let Some(entry) = world.way_back(table, site).filter(arrives) else { return Vec::new() };
 
         let passes = world.forwards_inbound(entry, exchange);
-        let is_answered_here = world.gateway(table, site) == Some(self.gateway)
-            && world.forwards_request(self.gateway, Exchange { packet: Packet::Small, ..exchange });
+        let returns = passes && world.gateway(table, site) == Some(self.gateway);
+        let leaves = world.forwards_request(self.gateway, Exchange { packet: Packet::Small, ..exchange })
+            && !world.has_fault(self.gateway, &Dropped::InboundReplies);
         let steps = [
             (Step::Entered, entry == self.gateway),
             (Step::Forwarded, entry == self.gateway && passes),
-            (Step::Answered, passes && is_answered_here),
+            (Step::Returned, returns),
+            (Step::Answered, returns && leaves),
         ];
         steps.into_iter().filter_map(|(step, is_seen)| is_seen.then_some(step)).collect()
     }

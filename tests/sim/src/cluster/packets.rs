@@ -210,18 +210,18 @@ impl World {
 
     /// The same for a SYN that a site sends to the subnet.
     pub fn forwards_inbound(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
-        self.forwards_reply(gateway, exchange)
-            && self.dropped_at(gateway).all(|dropped| *dropped != Dropped::InboundConnections)
+        self.forwards_reply(gateway, exchange) && !self.has_fault(gateway, &Dropped::InboundConnections)
     }
 
-    pub fn drops_service_replies(&self, gateway: usize) -> bool {
-        self.dropped_at(gateway).any(|dropped| *dropped == Dropped::ServiceReplies)
+    pub fn has_fault(&self, gateway: usize, drops: &Dropped) -> bool {
+        self.dropped_at(gateway).any(|dropped| dropped == drops)
     }
 
     /// Whether the reply is lost before it enters this gateway's tunnel.
     pub fn lacks_return_route(&self, gateway: usize, exchange: Exchange<'_>) -> bool {
         self.dropped_at(gateway).any(|dropped| {
-            matches!(dropped, Dropped::ReturnTraffic { .. }) && dropped.includes_reply(exchange)
+            matches!(dropped, Dropped::ReturnTraffic { .. } | Dropped::SynsAtRouter)
+                && dropped.includes_reply(exchange)
         })
     }
 

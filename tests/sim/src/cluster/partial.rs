@@ -30,6 +30,8 @@ pub enum Dropped {
     NewConnections,
     /// The SYNs of connections that a site opens. No probe meets this.
     InboundConnections,
+    /// The SYN-ACKs that answer those.
+    InboundReplies,
     /// The SYN-ACKs of one service at each site. Nor does any meet this.
     ServiceReplies,
     LargePackets,
@@ -38,6 +40,8 @@ pub enum Dropped {
         table: String,
         site: usize,
     },
+    /// The router lets no SYN or SYN-ACK into the tunnel.
+    SynsAtRouter,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,14 +56,21 @@ impl Dropped {
             Self::Subnet { table } => table == exchange.table,
             Self::NewConnections => exchange.packet == Packet::Syn,
             Self::LargePackets => exchange.packet == Packet::FullSize,
-            Self::InboundConnections | Self::ServiceReplies | Self::ReturnTraffic { .. } => false,
+            Self::InboundConnections
+            | Self::InboundReplies
+            | Self::ServiceReplies
+            | Self::ReturnTraffic { .. }
+            | Self::SynsAtRouter => false,
         }
     }
 
     pub fn includes_reply(&self, exchange: Exchange<'_>) -> bool {
         match self {
             Self::Subnet { .. } | Self::LargePackets => self.includes_request(exchange),
-            Self::NewConnections | Self::InboundConnections | Self::ServiceReplies => false,
+            Self::NewConnections | Self::InboundConnections | Self::InboundReplies | Self::ServiceReplies => {
+                false
+            }
+            Self::SynsAtRouter => exchange.packet == Packet::Syn,
             Self::ReturnTraffic { table, site } => table == exchange.table && *site == exchange.site,
         }
     }

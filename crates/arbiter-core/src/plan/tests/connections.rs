@@ -3,7 +3,7 @@
 use super::trials::{acts, answered, drain, result};
 use super::unprobed::unprobed;
 use crate::command::{Cause, Operation, TrialResult};
-use crate::connections::{Pair, RETRANSMITTED_MS, Record, Segment, Step, Tracker};
+use crate::connections::{LastSeen, Lost, Pair, RETRANSMITTED_MS, Record, Segment, Step, Tracker};
 use crate::destination::Destination;
 use crate::evidence::Evidence;
 use crate::fixture::{Cluster, line, route, tunnel};
@@ -306,6 +306,20 @@ fn it_also_returns_if_the_sites_own_connections_still_arrive_there() {
             evidence
         });
         assert_eq!(causes, expected, "{at_home:?}, {attempted:?}");
+    }
+}
+
+#[test]
+fn without_forwarded_probes_a_reply_to_the_site_may_have_left_unseen() {
+    let pair = Pair { client: [10, 10, 3, 1].into(), server: ([172, 16, 1, 10], 22).into() };
+    let cluster = Office::new(&with_subnets(), 2_000, 0).cluster;
+
+    for (seen, warns) in [(LastSeen::SynEntering, true), (LastSeen::ReplyEntering, false)] {
+        let lost = Some(Lost::each_second(5_000, seen));
+        let mut evidence = answered(&cluster);
+        evidence.node(1).connections.records =
+            vec![Record { pair, attempted: Some(0), answered: Some(6_000), lost, was_forwarded: true }];
+        assert_eq!(cluster.plan(&evidence).alarms(Code::NothingReturns), warns, "{seen:?}");
     }
 }
 

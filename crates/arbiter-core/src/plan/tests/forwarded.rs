@@ -2,7 +2,7 @@
 
 use super::trials::{acts, answered, drain, result};
 use crate::command::{Cause, Operation, Outcome, TrialResult};
-use crate::connections::{Lost, Pair, Record, Sample};
+use crate::connections::{LastSeen, Lost, Pair, Record, Sample};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, a_route, eni, policy_with, route, speak_bgp, tunnel};
@@ -15,6 +15,7 @@ use crate::probe::ProbeStatus;
 use crate::rules::proves;
 use crate::time::MonoMs;
 use std::net::Ipv4Addr;
+use std::sync::Arc;
 
 const HOST: Ipv4Addr = Ipv4Addr::new(10, 10, 3, 10);
 
@@ -395,7 +396,7 @@ fn lose_connections(evidence: &mut Evidence) {
         pair: Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, server], 443).into() },
         attempted: Some(1_000),
         answered: Some(SHOWN_MS),
-        lost: Some(Lost::each_second(5_000, false)),
+        lost: Some(Lost::each_second(5_000, LastSeen::SynLeaving)),
         was_forwarded: true,
     };
     evidence.node(1).connections.records = (1..=3).map(unanswered).collect();
@@ -468,6 +469,65 @@ fn a_route_returns_to_a_smaller_fault_and_stays_there() {
     network.run(STEADY_MS, drops);
     assert_eq!(network.cluster.path_of(1), tunnel(1));
     assert_eq!(network.run(STEADY_MS, drops), []);
+}
+
+#[test]
+fn of_two_faults_that_no_standby_shows_a_route_ends_on_the_smaller() {
+    proves("forwarded.fails-over");
+    let smallest_first: [&[Packet]; 3] = [&[Packet::FullSize], &[Packet::Syn], &Packet::ALL];
+    let all = (0..3).flat_map(|first| (0..3).map(move |second| [first, second]));
+
+    for (faults, is_held) in all.flat_map(|faults| [(faults, false), (faults, true)]) {
+        let mut network = Network::steady();
+        if is_held {
+            network.cluster.state.note_black_hole(&tunnel(2));
+        }
+        let drops = |hop: &Hop| {
+            let lost = smallest_first[faults[hop.gateway as usize - 1]];
+            hop.route == 1 && FAULTS[6].1(hop) && lost.contains(&hop.packet)
+        };
+
+        let (moves, end) = if faults[0] < faults[1] { (2, 1) } else { (1, 2) };
+        assert_eq!(network.run(2 * SHOWN_MS, drops), vec![Cause::Failover; moves], "{faults:?}, {is_held}");
+        assert_eq!(network.run(STEADY_MS, drops), [], "{faults:?}, {is_held}");
+        assert_eq!(network.cluster.path_of(1), tunnel(end), "{faults:?}, {is_held}");
+    }
+}
+
+#[test]
+fn a_failover_is_undone_if_the_host_falls_silent_with_it_but_not_later() {
+    let drops_large: Drops = |hop| hop.gateway == 1 && FAULTS[5].1(hop);
+    for (answers_ms, end) in [(0, 1), (STEADY_MS, 2)] {
+        let mut network = Network::with(|policy| policy.routes[1] = a_route(2, &[1, 2]));
+        while (1..=3).any(|route| network.cluster.path_of(route) == tunnel(1)) {
+            network.run(TICK_MS, drops_large);
+            assert!(network.now < MonoMs(2 * STEADY_MS));
+        }
+        network.run(answers_ms, drops_large);
+
+        let is_silent = |hop: &Hop| drops_large(hop) || hop.is_for_host && hop.stage == Stage::Returned;
+        // The leader is late, so no result from before the move is left.
+        (0..SHOWN_MS / TICK_MS).for_each(|_| network.measure(&is_silent));
+        network.run(SHOWN_MS, is_silent);
+        assert_eq!(network.run(STEADY_MS, is_silent), [], "{answers_ms} ms");
+        assert!((1..=3).all(|route| network.cluster.path_of(route) == tunnel(end)), "{answers_ms} ms");
+    }
+}
+
+#[test]
+fn so_is_one_to_a_router_that_has_never_answered() {
+    let mut network = Network::steady();
+    network.cluster.state.policy = Arc::new(Policy {
+        forwarded_probes: Some(ForwardedProbes { hosts: Vec::new() }),
+        ..Policy::clone(&network.cluster.state.policy)
+    });
+    *network.sender(2) = Sender::new(NodeId(2));
+    let lacks_route = |hop: &Hop| hop.gateway == 2 && FAULTS[4].1(hop);
+    assert_eq!(network.run(STEADY_MS, lacks_route), []);
+
+    let drops = |hop: &Hop| lacks_route(hop) || (hop.gateway, hop.route) == (1, 1) && FAULTS[5].1(hop);
+    assert_eq!(network.run(STEADY_MS, drops), [Cause::Failover; 2]);
+    assert_eq!(network.cluster.path_of(1), tunnel(1));
 }
 
 #[test]
@@ -629,12 +689,13 @@ fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_th
     let outbound = Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, 1], 443).into() };
     let inbound = Pair { client: [10, 10, 3, 1].into(), server: ([172, 16, 1, 10], 22).into() };
     // A slow site sends its first SYN through the new gateway when the probes have long passed.
-    for (pair, was_forwarded, first_ms, expected) in [
-        (outbound, true, 0, TrialResult::RolledBack),
-        (outbound, false, 7_000, TrialResult::RolledBack),
-        (inbound, false, 0, TrialResult::RolledBack),
-        (inbound, false, 7_000, TrialResult::RolledBack),
-        (inbound, true, 0, TrialResult::Verified),
+    for (pair, last_seen, first_ms, expected) in [
+        (outbound, LastSeen::SynLeaving, 0, TrialResult::RolledBack),
+        (outbound, LastSeen::SynEntering, 7_000, TrialResult::RolledBack),
+        (inbound, LastSeen::SynEntering, 0, TrialResult::RolledBack),
+        (inbound, LastSeen::SynEntering, 7_000, TrialResult::RolledBack),
+        (inbound, LastSeen::ReplyEntering, 0, TrialResult::RolledBack),
+        (inbound, LastSeen::SynLeaving, 0, TrialResult::Verified),
     ] {
         let mut network = Network::steady();
         network.cluster.told(drain());
@@ -643,7 +704,8 @@ fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_th
             let answered = Some(moved_ms + TICK_MS);
             let before = Record { pair, attempted: answered, answered, lost: None, was_forwarded: true };
             let since = moved_ms.checked_sub(first_ms).map(|tried_ms| {
-                let lost = (tried_ms > 1_000).then_some(Lost::each_second(tried_ms, !was_forwarded));
+                let lost = (tried_ms > 1_000).then_some(Lost::each_second(tried_ms, last_seen));
+                let was_forwarded = last_seen != LastSeen::SynEntering;
                 Record { pair, attempted: Some(0), answered: None, lost, was_forwarded }
             });
 
@@ -655,7 +717,7 @@ fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_th
                 seen
             });
         }
-        assert_eq!(result(&network.cluster, 1), Some(expected), "{pair:?}, {was_forwarded}, {first_ms} ms");
+        assert_eq!(result(&network.cluster, 1), Some(expected), "{pair:?}, {last_seen:?}, {first_ms} ms");
     }
 }
 

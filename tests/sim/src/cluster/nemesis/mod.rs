@@ -230,6 +230,7 @@ pub const NEMESES: &[Nemesis] = nemeses! {
     "partial-in-use" if second::partial::is_probed => second::partial::in_use,
     "partial-on-standby" if second::partial::is_probed => second::partial::on_standby,
     "partial-with-silent-standby" if second::partial::is_probed => second::partial::with_silent_standby,
+    "partial-with-worse-standby" if second::partial::is_probed => second::partial::with_worse_standby,
     "site-host-dead" if second::partial::is_probed => second::partial::host_dead,
     "silent-home" if second::partial::is_probed => second::partial::silent_home,
     "inbound-dropped" if second::partial::is_probed => second::partial::inbound_dropped,

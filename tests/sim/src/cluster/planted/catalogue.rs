@@ -635,6 +635,15 @@ pub const PLANTED: &[Planted] = &[
         ),
     ),
     with_forwarded_probes(
+        "partial-with-worse-standby",
+        bug(
+            "worse-standby-kept",
+            "a route that has failed over stays on the standby, although it loses more there",
+            &[Guard(Bug::WorseStandbyKept)],
+            40,
+        ),
+    ),
+    with_forwarded_probes(
         "inbound-dropped",
         bug(
             "inbound-ignored",

@@ -157,7 +157,36 @@ pub async fn with_silent_standby(mut scene: Scene) -> Option<()> {
     Some(())
 }
 
-/// The standby has such a fault, and the gateway in use is drained. A fault of the gateway must refuse the move. That of the router may
+/// The router in use drops SYNs, while that of the standby loses the return route. If the route fails over, it must return.
+pub async fn with_worse_standby(mut scene: Scene) -> Option<()> {
+    let route = scene.settled_route().await?;
+    let [home, standby] = *gateways_in_order(&scene.sim.wanted(), &route).first_chunk()?;
+    let (table, site) = (route.table(), site_of(&route));
+    let faults = [
+        PartialFault { gateway: home, drops: Dropped::SynsAtRouter },
+        PartialFault { gateway: standby, drops: Dropped::ReturnTraffic { table: table.to_owned(), site } },
+    ];
+
+    scene.say(&format!("{faults:?}"));
+    faults.iter().for_each(|fault| scene.sim.truth.set_partial_fault(fault.clone(), true));
+
+    let is_stranded = || {
+        scene.gateway_of(&route) == Some(GATEWAYS[standby])
+            && scene.sim.world().way_back(table, site) == Some(standby)
+    };
+    let apart_ms = scene.shown_within_ms() / 100;
+    let stays = until(100, apart_ms, is_stranded).await && !until(100, apart_ms, || !is_stranded()).await;
+    if stays && scene.is_undisturbed(&route) {
+        scene
+            .violates("T2", format!("{} has failed over, and stays where it loses everything", route.id))
+            .await;
+    }
+
+    faults.into_iter().for_each(|fault| scene.sim.truth.set_partial_fault(fault, false));
+    Some(())
+}
+
+/// The standby has a partial fault, and the gateway in use is drained. A fault of the gateway must refuse the move. That of the router may
 /// only show in the trial.
 pub async fn on_standby(mut scene: Scene) -> Option<()> {
     let route = scene.settled_route().await?;
@@ -178,13 +207,17 @@ pub async fn on_standby(mut scene: Scene) -> Option<()> {
     scene.undrain(home).await
 }
 
-/// The standby drops the connections that the site opens, or the replies of one service, and the gateway in use is drained. That move
-/// must be rolled back.
+/// The standby drops the SYNs of the site, their replies, or those of one service, and the gateway in use is drained. That move must be
+/// rolled back.
 pub async fn inbound_dropped(mut scene: Scene) -> Option<()> {
     let route = scene.settled_route().await?;
     let [home, standby] = *gateways_in_order(&scene.sim.wanted(), &route).first_chunk()?;
 
-    let drops = if scene.random.chance(500) { Dropped::InboundConnections } else { Dropped::ServiceReplies };
+    let drops = if scene.random.chance(500) {
+        Dropped::InboundConnections
+    } else {
+        scene.random.pick(&[&Dropped::InboundReplies, &Dropped::ServiceReplies])?.clone()
+    };
     let fault = PartialFault { gateway: standby, drops };
     scene.say(&format!("{fault:?}"));
     scene.sim.truth.set_partial_fault(fault.clone(), true);
