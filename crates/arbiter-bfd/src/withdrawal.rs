@@ -172,7 +172,9 @@ impl<'a> WithdrawalInputs<'a> {
         let successors = return_path::successors(&path.id, placement);
         // The same doubt keeps a drained path from giving way, so only one of the two is withdrawn.
         let is_in_doubt = self.doubts_any(std::slice::from_ref(&path.id));
-        let least = if is_in_doubt { Rank::Drained } else { Rank::Works };
+        // Nor does it give way to a path that is drained as well.
+        let is_drained = self.rank_while_up(path) == Some(Rank::Drained);
+        let least = if is_in_doubt || is_drained { Rank::Drained } else { Rank::Works };
         let all_work = successors.iter().all(|id| {
             let Some(other) = policy.path(id) else { return false };
             let works = self.other_rank(other).is_some_and(|(rank, _)| rank >= least);

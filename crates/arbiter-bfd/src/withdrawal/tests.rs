@@ -308,6 +308,13 @@ fn after_a_rollback_the_drained_path_takes_the_answers_of_the_distrusted_one() {
 }
 
 #[test]
+fn a_drain_of_the_second_gateway_leaves_the_answers_with_the_routes() {
+    for (tunnel, expected) in [(1, [false, true]), (2, [true, false])] {
+        assert_eq!(Case::healthy().routes_on([tunnel; 2]).drained(1).drained(2).withdraws(), expected);
+    }
+}
+
+#[test]
 fn a_path_takes_the_answers_again_if_a_silent_gateway_sends_packets_into_it() {
     let mut case = Case::healthy().routes_on([2, 2]);
     case.evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(60_000);
