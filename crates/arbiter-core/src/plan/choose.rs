@@ -319,18 +319,22 @@ impl<'a> Chooser<'a> {
             && !planted(Bug::SilentStandbyUnused)
     }
 
-    /// A held path may lose the replies again as soon as it is used. So a route that has met its fault on arrival goes only where it has lost
-    /// less, and ends on the best of its paths. One whose gateway forwards none of its packets has nothing to lose.
+    /// A held path may lose the replies again as soon as it is used. So a route goes there only if it has not lost as much there, and ends on
+    /// the best of its paths. One that loses everything also tries once in each outage, or always if its gateway forwards none of it.
     fn may_try_held_path(&self, fault: &Fault, to: &Candidate<'a>) -> bool {
         let Situation { state, evidence, now, .. } = *self.situation;
         let Some(assignment) = state.assignments.get(&self.route.id) else { return false };
 
         let lost_here = loss_of(&state.policy, evidence, self.route, &fault.path).min(Some(fault.loss));
-        let has_lost_less = assignment.losses.get(&to.path.id).copied() < lost_here;
+        let lost_there = assignment.losses.get(&to.path.id).copied();
+        let is_new = fault.began_after_arrival(now.since_ms(assignment.called()));
 
-        has_lost_less && !planted(Bug::WorseStandbyKept)
-            || fault.began_after_arrival(now.since_ms(assignment.called()))
-            || (fault.loss, fault.place) == (Loss::Everything, Place::Outbound)
+        match lost_there {
+            _ if fault.loss == Loss::Everything && (is_new || fault.place == Place::Outbound) => true,
+            _ if planted(Bug::WorseStandbyKept) => false,
+            None => is_new || lost_here.is_some(),
+            Some(_) => lost_there < lost_here,
+        }
     }
 
     /// The gateway may drop only the pings. Then a move must not part the packets from their return traffic.

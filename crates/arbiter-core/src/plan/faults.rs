@@ -48,7 +48,11 @@ fn of_fault(fault: &Fault) -> Alarm {
 
 fn of_silent_host(assessment: &Assessment) -> Option<Alarm> {
     let Assessment::Unmeasured(Gap::HostSilent { host, .. }) = assessment else { return None };
-    let alarm = Alarm::new(Code::Unmeasured, host.to_string(), "this host does not answer");
+    let alarm = Alarm::new(
+        Code::Unmeasured,
+        host.to_string(),
+        "some or all probes of this host get no reply on any path",
+    );
     Some(alarm.with_remedy(
         "check that host and the site's LAN, or add another one to `hosts` in `[forwarded_probes]`",
     ))

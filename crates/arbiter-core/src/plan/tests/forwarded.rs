@@ -531,6 +531,36 @@ fn so_is_one_to_a_router_that_has_never_answered() {
 }
 
 #[test]
+fn a_fault_that_is_slow_to_show_again_sends_no_route_back_to_a_worse_path() {
+    let mut network = Network { is_congested: true, ..Network::steady() };
+    let drops = |hop: &Hop| FAULTS[6].1(hop) && (hop.gateway == 2 || hop.packet == Packet::Syn);
+    assert_eq!(network.run(STEADY_MS, drops), [Cause::Failover; 2]);
+
+    assert_eq!(network.run(2 * SHOWN_MS, |_| false), []);
+    assert_eq!(network.run(STEADY_MS, drops), []);
+}
+
+#[test]
+fn a_move_that_ends_before_its_probes_have_a_result_blocks_no_failover() {
+    let mut network = Network::steady();
+    network.cluster.told(drain());
+    assert_eq!(network.run(1_000, |_| false), [Cause::Drain; 2]);
+
+    let pair = Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, 1], 443).into() };
+    let lost = Some(Lost { first: 900, previous: Some(900), last: 0, seen: LastSeen::SynEntering });
+    let record = Record { pair, attempted: Some(0), answered: Some(5_000), lost, was_forwarded: true };
+    let causes = acts(&mut network.cluster, |cluster| {
+        let mut seen = evidence(cluster, &network.senders, network.now);
+        seen.node(2).connections.records = vec![record];
+        seen
+    });
+    assert_eq!(causes, [Cause::TakenBack; 2]);
+
+    let drops = |hop: &Hop| hop.gateway == 1 && FAULTS[6].1(hop) && hop.packet == Packet::Syn;
+    assert_eq!(network.run(2 * SHOWN_MS, drops), [Cause::Failover]);
+}
+
+#[test]
 fn a_small_fault_hides_no_greater_one_of_the_same_path() {
     let drops_large: Drops = |hop| hop.stage == Stage::Forwarded && hop.packet == Packet::FullSize;
     for stage in [Stage::Returned, Stage::Delivered] {
