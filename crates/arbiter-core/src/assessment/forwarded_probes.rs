@@ -8,7 +8,7 @@ use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route};
 use crate::state::ClusterState;
 use crate::verdict::route::SITE_FOLLOWS_MS;
-use crate::verdict::{Freshness, Judgement, freshness};
+use crate::verdict::{Caveat, Freshness, Judgement, freshness};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
@@ -135,6 +135,9 @@ impl<'a> Assessor<'a> {
             None if !outcome.reach.delivered.is_empty() => passes(None),
             _ if !self.sees_all_replies(route, result) => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
             Some(_) if is_host && !self.is_answered_elsewhere(result) => silent(self.silent_ms(key.target)),
+            Some(_) if self.returns_on_full_line(route, result) => {
+                Assessment::Unmeasured(Gap::NoReply { is_in_use })
+            }
             Some(loss) => fails(result, loss, Place::Beyond),
             None if is_host && is_in_use => silent(None),
             None => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
@@ -174,11 +177,10 @@ impl<'a> Assessor<'a> {
 
     /// The path whose gateway has delivered a reply since the last attempt began.
     pub fn relaying_path<'r>(&self, route: &'r Route, result: &Measurement) -> Option<&'r PathId> {
-        route.paths.iter().find(|path| {
-            let mut relayed =
-                self.heard_gateway(path).into_iter().flat_map(|facts| &facts.forwarded_probes.relayed);
-            relayed.any(|reply| reply.key == result.key && reply.age_ms <= result.age_ms)
-        })
+        route
+            .paths
+            .iter()
+            .find(|path| self.relayed_ms(path, result).is_some_and(|age_ms| age_ms <= result.age_ms))
     }
 
     /// Whether a reply would have been seen on each path that could carry it.
@@ -190,6 +192,20 @@ impl<'a> Assessor<'a> {
             };
             is_down || self.heard_gateway(path).is_some_and(watches)
         })
+    }
+
+    /// Whether the last replies have come through another line, which is congested. An attempt allows only for the queue and the loss of its own.
+    fn returns_on_full_line(&self, route: &Route, result: &Measurement) -> bool {
+        route.paths.iter().any(|path| {
+            self.paths.get(path).is_some_and(|judged| judged.caveat == Some(Caveat::Full))
+                && self.relayed_ms(path, result).is_some_and(|age_ms| age_ms < result.for_ms)
+        })
+    }
+
+    /// How long ago the gateway of a path last delivered a reply to this probe of another one.
+    fn relayed_ms(&self, path: &PathId, result: &Measurement) -> Option<u64> {
+        let relayed = &self.heard_gateway(path)?.forwarded_probes.relayed;
+        relayed.iter().find(|reply| reply.key == result.key).map(|reply| reply.age_ms)
     }
 
     pub fn probes_to(&self, host: Ipv4Addr) -> impl Iterator<Item = &'a Measurement> {

@@ -1,4 +1,4 @@
-//! The hold-down of a path: what is remembered of its failures. It delays planned moves, and never a failover.
+//! The hold-down of a path: what is remembered of its failures. It delays planned moves, and no failover from a path that loses everything.
 //!
 //! ```text
 //!              routes fail over                      traffic stops while it is Up

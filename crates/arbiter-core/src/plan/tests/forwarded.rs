@@ -10,6 +10,7 @@ use crate::flow::{FlowInputs, Seen, Watch, sentence};
 use crate::forwarded::{Due, Facts, Packet, Sender, Sighting, Stage, TICK_MS};
 use crate::health::Code;
 use crate::ids::NodeId;
+use crate::line::LineQuality;
 use crate::policy::{ForwardedProbes, Policy, Probe, ProbeKind};
 use crate::probe::ProbeStatus;
 use crate::rules::proves;
@@ -224,6 +225,22 @@ fn a_fault_is_as_old_as_the_attempt_that_has_confirmed_it() {
         plan.paths[&tunnel(1)].assessed.fault().map(|fault| fault.for_ms)
     });
     assert_eq!(fault_ms, Some(8 * TICK_MS));
+}
+
+#[test]
+fn replies_that_take_a_congested_line_are_not_missed_on_the_other_one() {
+    let mut network = Network { preferred: Some(2), has_firewalls: false, ..Network::steady() };
+    network.run(SHOWN_MS, |_| false);
+    for _ in 0..STEADY_MS / TICK_MS {
+        network.measure(&|hop| hop.gateway == 2 && FAULTS[6].1(hop));
+    }
+
+    let has_fault = |full| {
+        let line = LineQuality { full, ..LineQuality::default() };
+        let seen = evidence(&network.cluster, &network.senders, network.now).measures(2, 2, line);
+        network.cluster.plan(&seen).paths[&tunnel(1)].assessed.fault().is_some()
+    };
+    assert_eq!([has_fault(false), has_fault(true)], [true, false]);
 }
 
 #[test]
