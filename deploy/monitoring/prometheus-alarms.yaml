@@ -427,7 +427,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a route has failed over to a path without its BGP session: its answers may be lost"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a route has failed over to a path without a working BGP session: its answers may be lost"
           description: "repair that session: the alarm `bgp-session` says how. Or remove the router's static route into the dead tunnel"
       - alert: RouteArbiterClocksDiffer
         expr: max by (job, subject) (arbiter_alarm_active{code="clocks-differ"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))

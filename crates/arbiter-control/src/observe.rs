@@ -452,6 +452,7 @@ fn own_probes(policy: &Policy, prober: &dyn Prober, now: MonoMs) -> BTreeMap<Pro
             withdrawn: status.withdrawn,
             line: status.line,
             trouble_ms: status.trouble_since.map(|since| now.since_ms(since)),
+            bgp: status.bgp,
         };
         (id, reported)
     });

@@ -16,10 +16,11 @@ use arbiter_core::ids::{Epoch, GatewayId, IntentId, LogIndex, NodeId, ProbeId, R
 use arbiter_core::majority::majority_of;
 use arbiter_core::plan::{self, Lack, Plan, Preview, Situation};
 use arbiter_core::policy::{Path, Policy, Probe, ProbeKind, Route, Subject};
-use arbiter_core::report::{Carries, Denied, Report};
+use arbiter_core::report::{Carries, Denied, Report, ReportedProbe};
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::{HumanMs, LogMs, MonoMs, UnixMs};
 use arbiter_core::verdict::Viability;
+use arbiter_core::verdict::bgp::ANNOUNCES_WITHIN_MS;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -318,13 +319,16 @@ fn fails_by_itself(snapshot: &Snapshot, report: &Report, session: &Probe) -> boo
     tunnel_works && (status.state == Verdict::Down || status.for_ms.max(not_up_ms) >= FIRST_ANSWER_WITHIN_MS)
 }
 
+/// Whether a probe is not `Up`, or is a BGP session whose router has had its time to announce the site.
+fn is_amiss(probe: &ReportedProbe) -> bool {
+    probe.state != Verdict::Up || probe.router_signal().is_some() && probe.for_ms >= ANNOUNCES_WITHIN_MS
+}
+
 /// Alarms for the probes of one node that say nothing.
 fn of_probes(snapshot: &Snapshot, report: &Report) -> Vec<Alarm> {
     let (policy, mut alarms) = (&snapshot.state.policy, Vec::new());
     let (node, is_fresh) = (policy.node_name(report.node), snapshot.is_fresh(report.node));
-    for (id, status) in
-        report.probes.iter().filter(|(id, it)| it.state != Verdict::Up && !snapshot.is_excused(id))
-    {
+    for (id, status) in report.probes.iter().filter(|(id, it)| is_amiss(it) && !snapshot.is_excused(id)) {
         if let Some(session) = policy.probes.iter().find(|probe| probe.id == *id && probe.kind.is_bgp()) {
             let why =
                 status.error.as_ref().filter(|_| is_fresh && fails_by_itself(snapshot, report, session));

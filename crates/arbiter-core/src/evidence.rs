@@ -3,6 +3,7 @@
 //! All times here are *ages* at the moment when the evidence was gathered, never clock readings. So they mean the same on every
 //! node and at any later time. The one exception is the date of a [`ScheduledEvent`], which only people read.
 
+use crate::bgp_exchange::RouterSignal;
 use crate::compat::counters::Passage;
 use crate::connections::Sample;
 use crate::destination::Destination;
@@ -66,6 +67,9 @@ pub struct ProbeFact {
     /// reads this, so the log does not have it.
     #[serde(skip)]
     pub trouble_ms: Option<u64>,
+    /// That of a BGP session. The log does not have it either.
+    #[serde(skip)]
+    pub router_signal: Option<RouterSignal>,
 }
 
 /// Why the losses of a probe say nothing about its path.
@@ -81,12 +85,22 @@ pub enum Excuse {
 impl ProbeFact {
     /// A probe that has had an answer.
     pub const fn new(state: Verdict, for_ms: u64) -> Self {
-        Self { state, for_ms, unproven: false, not_up_ms: None, excuse: None, line: None, trouble_ms: None }
+        Self {
+            state,
+            for_ms,
+            unproven: false,
+            not_up_ms: None,
+            excuse: None,
+            line: None,
+            trouble_ms: None,
+            router_signal: None,
+        }
     }
 
     /// Removes what the log does not have. The leader's copy of an entry must equal that of its followers.
     fn keep_only_logged(&mut self) {
         self.trouble_ms = None;
+        self.router_signal = None;
         if let Some(line) = &mut self.line {
             line.full = false;
             line.few_answers = false;

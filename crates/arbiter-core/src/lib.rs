@@ -14,6 +14,7 @@ pub mod address;
 pub mod assessment;
 pub mod availability;
 pub mod bad_days;
+pub mod bgp_exchange;
 pub mod by_hand;
 pub mod check;
 pub mod command;

@@ -172,6 +172,10 @@ pub enum Bug {
     LostSessionIgnored,
     /// A site without a BGP session is believed to follow a move.
     SiteBelievedToFollow,
+    /// An established BGP session is believed to steer the return traffic, whatever the router signals.
+    RouterSignalIgnored,
+    /// A route stays on a path whose router announces a graceful shutdown.
+    GracefulShutdownIgnored,
     /// An empty disk replaces one whose instance is not known to be terminated.
     ReplacedUnterminated,
     /// Routes stay on a gateway whose end is announced.

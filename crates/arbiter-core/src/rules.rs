@@ -245,6 +245,10 @@ rules! {
         "A detour takes no packets for which the gateway or the policy has a more specific route."
     "bgp.follows-the-packets":
         "By BGP, a gateway claims the subnets whose packets enter its tunnel. A newer claim beats each stale one."
+    "bgp.one-update-a-move":
+        "While all gateways reach their routers, each changes the MED of a subnet only when it begins or ends its claim."
+    "bgp.graceful-shutdown":
+        "Routes leave a router that announces a graceful shutdown. A drained gateway announces one for all that it does not claim."
     "bgp.last-resort":
         "A gateway that forwards nothing withdraws the subnets, and keeps the networks of the VPC as a last resort."
     "withdraw.for-a-better-path":

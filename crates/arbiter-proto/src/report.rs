@@ -1,5 +1,6 @@
 //! Converts reports between gRPC messages and the types of `arbiter-core`.
 
+mod bgp;
 mod connections;
 mod forwarded;
 
@@ -86,6 +87,7 @@ fn write_report(report: &Report) -> v1::Report {
         line: probe.line.as_ref().map(write_line),
         answered_age_ms: probe.answered_age_ms,
         trouble_ms: probe.trouble_ms,
+        bgp: probe.bgp.as_ref().map(bgp::write),
     };
     v1::Report {
         node: report.node.0,
@@ -274,6 +276,7 @@ fn read_report(report: v1::Report) -> Result<Report, BadBatch> {
             withdrawn: probe.withdrawn,
             line: probe.line.as_ref().map(read_line),
             trouble_ms: probe.trouble_ms,
+            bgp: probe.bgp.map(bgp::read),
         };
         (ProbeId(probe.id), read)
     };
@@ -397,6 +400,12 @@ mod tests {
                 blips: true,
             }),
             trouble_ms: Some(130),
+            bgp: Some(arbiter_core::bgp_exchange::Exchange {
+                signal: Some(arbiter_core::bgp_exchange::RouterSignal::GracefulShutdown),
+                announced: 4,
+                received: 2,
+                last_notification: Some("Administrative reset".to_owned()),
+            }),
             state: Verdict::Down,
             for_ms: 77,
             last_rtt_us: Some(1_234),

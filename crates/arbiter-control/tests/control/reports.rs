@@ -205,6 +205,12 @@ async fn a_bgp_session_is_named_with_its_reason_unless_its_tunnel_is_cut() {
         alarms.find(|alarm| alarm.code == Code::BgpSession).map(|alarm| alarm.detail)
     };
 
+    world.probers[&ONE].hears_no_routes("bgp-1");
+    world.pass(30_000).await;
+    assert_eq!(said().await, None, "a router may wait before its first update");
+    world.pass(6_000).await;
+    assert_eq!(said().await.as_deref(), Some("from strongswan-1: no routes"));
+
     world.probers[&ONE].breaks("bgp-1", "wrong AS number");
     world.pass(11_000).await;
     assert_eq!(said().await.as_deref(), Some("from strongswan-1: wrong AS number"));

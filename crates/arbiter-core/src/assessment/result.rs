@@ -137,6 +137,14 @@ impl Assessment {
         matches!(self, Self::Passes(Proof { reaches_host: true, .. }))
     }
 
+    /// Whether a host has replied through this path, with the route on it.
+    pub const fn proves_return_path(&self) -> bool {
+        matches!(
+            self,
+            Self::Passes(Proof { reaches_host: true, in_use_age_ms: Some(_), returns_through: None })
+        )
+    }
+
     /// A route is as good as the worst of its subnets.
     pub(super) fn and(self, other: Self) -> Self {
         match (self, other) {

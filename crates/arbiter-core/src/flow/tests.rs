@@ -1,4 +1,5 @@
 use super::{Flow, FlowInputs, Flows, Seen, Watch, WayBack, alarm, instead, ways_back_broken};
+use crate::bgp_exchange::RouterSignal;
 use crate::command::Outcome;
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
@@ -394,6 +395,17 @@ fn nothing_vouches_for_a_detour_while_the_site_prefers_a_third_tunnel() {
     let detour = Detour { through, ..Detour::default() };
     node.reports = vec![(Report { node: NodeId(1), detour, ..Report::default() }, Some(0))];
     assert_eq!(node.sees(&cut)[0], Unknown);
+}
+
+#[test]
+fn a_router_that_announces_nothing_is_not_believed_to_follow_a_move() {
+    let (mut node, _) = Node::new();
+    node.cluster = Cluster::formed(&policy_with(speak_bgp));
+    let healthy = Evidence::healthy(&node.cluster.state.policy);
+    let without_policy = healthy.clone().router_signals(2, RouterSignal::NoSiteRoutes);
+
+    assert_eq!(node.sees(&without_policy), [Passes; 2]);
+    assert_eq!(node.sees(&without_policy.points_at(1, 2)), [Unknown, Passes]);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::{Flow, FlowInputs, Traffic, WayBack};
 use crate::assessment::directions::{Detour, Directions, NotForwarding, Outbound, ReturnRisk};
 use crate::assessment::{Assessment, Gap, Source};
+use crate::bgp_exchange::RouterSignal;
 use crate::forwarded::Loss;
 use crate::ids::{PathId, RouteId};
 use crate::policy::{Path, Route, Target};
@@ -123,6 +124,12 @@ fn of_return_risk(risk: ReturnRisk<'_>, used: &PathId) -> Traffic {
         ReturnRisk::SiteWithdrawn => {
             unknown(format!("{used} is Up, but its router has withdrawn the site's networks"))
         }
+        ReturnRisk::Router(RouterSignal::NoSiteRoutes) => unknown(format!(
+            "the router of {used} announces no network of the site, so it may accept no route either, and reply through another path"
+        )),
+        ReturnRisk::Router(RouterSignal::GracefulShutdown) => unknown(format!(
+            "the router of {used} announces a graceful shutdown, so the site may reply through another path"
+        )),
         ReturnRisk::NotYetAnnounced(other) => unknown(format!(
             "the site may not have heard of {used} by BGP, and may answer through {other}, which is not Up"
         )),

@@ -325,14 +325,14 @@ codes! {
     /// The other probes decide alone, and failover works. But the router notices a failure later, or never: see [return-path.md](return-path.md).
     WithoutBfd = "without-bfd", Info, "a BFD session has never been up",
         "configure BFD at the router, or remove the probe if the router has no BFD";
-    /// The alarm says why: BIRD does not run, the router refuses the session, or it has withdrawn the site's networks. The site then
-    /// answers through the other gateway.
+    /// The alarm says why: BIRD does not run, or the router refuses the session. Or the router announces no network of the site, has
+    /// withdrawn them, or [shuts down](bgp.md#graceful-shutdown). The site may then reply through the other gateway.
     BgpSession = "bgp-session", Warning, "a BGP session does not work",
         "read the reason in the alarm. The router's log and `journalctl -u arbiterd-bgp` have more";
     /// Only the router's static routes decide now. Unless BFD or pings watch them, the answers take the dead tunnel. A
     /// [probe of the route](return-path.md#check-the-whole-way) shows whether they do.
     SiteUntold = "site-untold", Critical,
-        "a route has failed over to a path without its BGP session: its answers may be lost",
+        "a route has failed over to a path without a working BGP session: its answers may be lost",
         "repair that session: the alarm `bgp-session` says how. Or remove the router's static route into the dead tunnel";
     /// `chronyc tracking` shows how far a clock is off. Certificates are checked against the clock, too. Failover decisions do not compare
     /// clocks.

@@ -7,6 +7,7 @@ use super::choose::{Chooser, may_use};
 use super::next::kept_away;
 use super::with_address::Together;
 use super::{Adoption, Plan, PlannedAction, RouteView, Situation, with_address};
+use crate::assessment::Assessment;
 use crate::command::{Action, Cause, Mode, Refusal};
 use crate::evidence::{RouteFacts, Verdict};
 use crate::health::{Alarm, Code};
@@ -260,20 +261,25 @@ impl Case<'_, '_> {
             Some(Verdict::Down) if self.address_wants_to_move() || self.waits_a_moment(assignment) => {}
             Some(Verdict::Down) => self.alarm(Code::NoBetterPath, assignment.path.to_string()),
             Some(Verdict::Unknown) => self.alarm(Code::PathUnknown, assignment.path.to_string()),
-            Some(Verdict::Up) => self.tell_of_lost_session(&assignment.path),
+            Some(Verdict::Up) => self.tell_of_lost_session(assignment),
         }
         self.tell_of_last_move(assignment);
         self.away_from_home(assignment);
     }
 
-    /// A router without any session answers through the route's first path, and may not know that this one is dead.
-    fn tell_of_lost_session(&mut self, used: &PathId) {
-        let Situation { state, evidence, .. } = *self.situation;
+    /// A router without any route from BGP replies through the route's first path, and may not know that this one is dead.
+    fn tell_of_lost_session(&mut self, assignment: &Assignment) {
+        let Situation { state, evidence, now, .. } = *self.situation;
+        let used = &assignment.path;
         let has_failed = |id: &&PathId| self.plan.path_verdict(id) == Some(Verdict::Down);
         let Some(first) = self.route.paths.first().filter(has_failed) else { return };
 
-        let stays_missing = |session: BgpStatus| session.is_missing() && session.for_ms >= bgp::STAYS_LOST_MS;
-        if BgpStatus::of(&state.policy, evidence, used).is_some_and(stays_missing) {
+        let Some(session) = BgpStatus::of(&state.policy, evidence, used) else { return };
+        let stays_missing = session.is_missing() && session.for_ms >= bgp::STAYS_LOST_MS;
+        let may_be_ignored = session.signal_against(self.route, used).is_some()
+            && now.since_ms(assignment.since) >= bgp::STAYS_LOST_MS
+            && !self.plan.assessment(&self.route.id, used).is_some_and(Assessment::proves_return_path);
+        if stays_missing || may_be_ignored {
             self.alarm(
                 Code::SiteUntold,
                 format!("it uses {used}, and the site may still answer through {first}"),

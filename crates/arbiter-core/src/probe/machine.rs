@@ -332,6 +332,7 @@ impl ProbeMachine {
             may_be_limited: self.may_be_limited(),
             congested: self.meter.as_ref().is_some_and(|meter| meter.is_congested(self.now)),
             silence: self.meter.as_ref().and_then(Meter::silence),
+            bgp: None,
             withdrawn: false,
         }
     }

@@ -47,6 +47,7 @@ pub use renames::{follow_renames, sends_the_same};
 pub use sessions::{have_other_states, read_together};
 pub use timing::{BURST_FACTOR, MIN_LOST, ProbeTiming};
 
+use crate::bgp_exchange::Exchange;
 use crate::evidence::Verdict;
 use crate::line::{LineQuality, Silence};
 use crate::time::MonoMs;
@@ -105,6 +106,9 @@ pub struct ProbeStatus {
     /// The newest silence of its line.
     #[serde(skip)]
     pub silence: Option<Silence>,
+    /// Only a BGP session has this.
+    #[serde(skip)]
+    pub bgp: Option<Exchange>,
 }
 
 /// A probe that runs is answered within its window, or is `Down`. After so many windows, it can't have been running.

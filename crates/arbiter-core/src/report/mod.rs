@@ -11,6 +11,7 @@ mod report_table;
 
 pub use report_table::{Change, ReportTable};
 
+use crate::bgp_exchange::{Exchange, RouterSignal};
 use crate::command::Notice;
 use crate::connections::Sample;
 use crate::destination::Destination;
@@ -49,6 +50,9 @@ pub struct ReportedProbe {
     /// How long ago its path began to lose packets in a row, while it does so and for a moment afterwards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble_ms: Option<u64>,
+    /// Only a BGP session has this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bgp: Option<Exchange>,
 }
 
 impl ReportedProbe {
@@ -60,9 +64,14 @@ impl ReportedProbe {
         self.line.as_ref().is_some_and(|line| line.full)
     }
 
+    pub fn router_signal(&self) -> Option<RouterSignal> {
+        self.bgp.as_ref()?.signal
+    }
+
     /// Whether the two differ in anything that matters for a decision.
     fn differs(&self, other: &Self) -> bool {
         self.state != other.state
+            || self.router_signal() != other.router_signal()
             || self.finds_line_bad() != other.finds_line_bad()
             || self.finds_line_full() != other.finds_line_full()
             || self.trouble_ms.is_some() != other.trouble_ms.is_some()

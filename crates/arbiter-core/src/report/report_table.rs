@@ -322,6 +322,7 @@ impl ReportTable {
                         excuse: None,
                         line: probe.line.clone(),
                         trouble_ms: probe.trouble_ms,
+                        router_signal: probe.router_signal(),
                     },
                 )
             });

@@ -1,8 +1,10 @@
 //! The BGP session of a path, as the node of its gateway has last reported it.
 
+use crate::bgp_exchange::RouterSignal;
 use crate::evidence::{Evidence, ProbeFact, Verdict};
 use crate::ids::{NodeId, PathId};
-use crate::policy::Policy;
+use crate::planted::{Bug, planted};
+use crate::policy::{Policy, Route};
 
 /// A session ends after so many seconds of silence. With fewer, a flood would often end it. With more, it would outlast longer cuts, after
 /// which TCP holds its announcements back for as long again.
@@ -20,6 +22,9 @@ pub const LEFT_AFTER_MS: u64 = RETURNS_MS + 1_000;
 /// If they are still there another second later, no path has one.
 pub const STAYS_LOST_MS: u64 = LEFT_AFTER_MS + 1_000;
 
+/// A router sends its routes within this time of a session's start (MinRouteAdvertisementInterval, RFC 4271).
+pub const ANNOUNCES_WITHIN_MS: u64 = 35_000;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BgpState {
     /// Its node has said nothing of it yet.
@@ -27,7 +32,7 @@ pub enum BgpState {
     /// The router may speak no BGP.
     NeverEstablished,
     Established,
-    /// The router has withdrawn the site's networks, in this session or in the last one.
+    /// The router has withdrawn the site's networks, in this session or in the last one. Or it announces their graceful shutdown.
     SiteWithdrawn,
     Lost,
 }
@@ -37,6 +42,7 @@ pub struct BgpStatus {
     /// The node that reports it. Its report may be stale.
     pub node: NodeId,
     pub state: BgpState,
+    pub signal: Option<RouterSignal>,
     /// For how long its probe has had its verdict.
     pub for_ms: u64,
 }
@@ -55,11 +61,21 @@ impl BgpStatus {
             Some(ProbeFact { state: Verdict::Up, .. }) => BgpState::Established,
             Some(_) => BgpState::Lost,
         };
-        Some(Self { node, state, for_ms: fact.map_or(0, |fact| fact.for_ms) })
+        let signal = fact.and_then(|fact| fact.router_signal);
+        Some(Self { node, state, signal, for_ms: fact.map_or(0, |fact| fact.for_ms) })
     }
 
     pub fn established_ms(self) -> Option<u64> {
         (self.state == BgpState::Established).then_some(self.for_ms)
+    }
+
+    /// The signal, if it matters to a route on this session's path. A router that ignores BGP has static routes for those that are at home.
+    pub fn signal_against(self, route: &Route, used: &PathId) -> Option<RouterSignal> {
+        match self.signal? {
+            RouterSignal::NoSiteRoutes if route.paths.first() == Some(used) => None,
+            _ if planted(Bug::RouterSignalIgnored) => None,
+            signal => Some(signal),
+        }
     }
 
     /// Whether the router is known to have no route from this session, and may well have its site.

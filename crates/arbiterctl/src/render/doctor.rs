@@ -66,13 +66,23 @@ fn proof(PathProof { path, up, proved_wall_ms, unverified }: &PathProof) -> Span
 
 fn bgp_session(session: &BgpSession) -> Span {
     let (style, words) = match session.state() {
+        BgpState::Established if session.received_prefixes == Some(0) => (Style::Warn, "established"),
         BgpState::Established => (Style::Good, "established"),
         BgpState::Unknown => (Style::Warn, "unknown, because its node is not heard"),
         BgpState::NeverEstablished => (Style::Warn, "never established"),
         BgpState::Lost => (Style::Bad, "lost"),
         BgpState::SiteWithdrawn => (Style::Bad, "the router has withdrawn the site's networks"),
+        BgpState::GracefulShutdown => (Style::Warn, "the router announces a graceful shutdown"),
     };
-    Span::new(style, format!("{} with {}: {words}", session.path, session.router))
+
+    let mut text = format!("{} with {}: {words}", session.path, session.router);
+    if let Some((announced, received)) = session.announced_prefixes.zip(session.received_prefixes) {
+        text += &format!("; prefixes: {announced} announced, {received} of the site received");
+    }
+    if let Some(reason) = &session.last_notification {
+        text += &format!("; last NOTIFICATION: {reason}");
+    }
+    Span::new(style, text)
 }
 
 fn count(reply: &DoctorReply) -> Span {

@@ -61,6 +61,10 @@ fn ill() -> DoctorReply {
                 path: format!("tunnel-{number}"),
                 router: format!("169.254.{number}00.1"),
                 state: state.into(),
+                announced_prefixes: Some(4),
+                received_prefixes: Some(u32::from(state == BgpState::Established)),
+                last_notification: (state == BgpState::Lost)
+                    .then(|| "Maximum number of prefixes reached".to_owned()),
             })
             .to_vec(),
         admitted_by_hand: vec!["witness: the policy names no `interface` for this node".to_owned()],

@@ -4,6 +4,7 @@
 use super::{AdminService, drill, forwarded, missing, status, unavailable};
 use crate::admin::forward;
 use arbiter_control::{AskError, PreflightResult, Snapshot};
+use arbiter_core::bgp_exchange::RouterSignal;
 use arbiter_core::doctor::{self, Finding};
 use arbiter_core::ids::PathId;
 use arbiter_core::report::Report;
@@ -86,16 +87,31 @@ fn finding(finding: &Finding) -> v1::Finding {
 
 fn bgp_session(snapshot: &Snapshot, path: &PathId) -> Option<v1::BgpSession> {
     let policy = &snapshot.state.policy;
-    let router = policy.bgp_session(path)?.target;
+    let probe = policy.bgp_session(path)?;
     let heard =
         BgpStatus::of(policy, &snapshot.evidence, path).filter(|session| snapshot.is_fresh(session.node));
 
-    let state = match heard.map(|session| session.state) {
-        None | Some(BgpState::Unreported) => v1::BgpState::Unknown,
-        Some(BgpState::Established) => v1::BgpState::Established,
-        Some(BgpState::NeverEstablished) => v1::BgpState::NeverEstablished,
-        Some(BgpState::Lost) => v1::BgpState::Lost,
-        Some(BgpState::SiteWithdrawn) => v1::BgpState::SiteWithdrawn,
-    };
-    Some(v1::BgpSession { path: path.to_string(), router: router.to_string(), state: state.into() })
+    let exchange = heard.and_then(|session| {
+        let (report, _) = snapshot.reports.iter().find(|(report, _)| report.node == session.node)?;
+        report.probes.get(&probe.id)?.bgp.as_ref()
+    });
+    Some(v1::BgpSession {
+        path: path.to_string(),
+        router: probe.target.to_string(),
+        state: heard.map_or(v1::BgpState::Unknown, bgp_state).into(),
+        announced_prefixes: exchange.map(|exchange| exchange.announced),
+        received_prefixes: exchange.map(|exchange| exchange.received),
+        last_notification: exchange.and_then(|exchange| exchange.last_notification.clone()),
+    })
+}
+
+const fn bgp_state(session: BgpStatus) -> v1::BgpState {
+    match (session.state, session.signal) {
+        (_, Some(RouterSignal::GracefulShutdown)) => v1::BgpState::GracefulShutdown,
+        (BgpState::Unreported, _) => v1::BgpState::Unknown,
+        (BgpState::Established, _) => v1::BgpState::Established,
+        (BgpState::NeverEstablished, _) => v1::BgpState::NeverEstablished,
+        (BgpState::Lost, _) => v1::BgpState::Lost,
+        (BgpState::SiteWithdrawn, _) => v1::BgpState::SiteWithdrawn,
+    }
 }

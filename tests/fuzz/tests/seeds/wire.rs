@@ -31,6 +31,7 @@ fn report(node: u64) -> Report {
         withdrawn: false,
         lost: 3,
         trouble_ms: None,
+        bgp: None,
     };
     let followed = FollowedRoute { path: "tunnel-1".into(), epoch: Epoch(7), index: LogIndex(9) };
     let routes = BTreeMap::from([("private-1".into(), followed)]);

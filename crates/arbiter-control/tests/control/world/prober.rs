@@ -2,6 +2,7 @@
 
 use arbiter_control::clock::Clock;
 use arbiter_control::prober::{Counted, Prober};
+use arbiter_core::bgp_exchange::{Exchange, RouterSignal};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::ids::{PathId, ProbeId};
 use arbiter_core::policy::{LineLimits, Probe};
@@ -49,6 +50,15 @@ impl WorldProber {
             status.last_error = Some(why.to_owned());
         }
         self.set(probe, Verdict::Down);
+    }
+
+    /// The router of this BGP session announces nothing.
+    pub fn hears_no_routes(&self, probe: &str) {
+        if let Some(status) = self.states.lock().expect("whole").get_mut(&ProbeId::from(probe)) {
+            status.last_error = Some("no routes".to_owned());
+            status.since = self.clock.now();
+            status.bgp = Some(Exchange { signal: Some(RouterSignal::NoSiteRoutes), ..Exchange::default() });
+        }
     }
 
     /// The gateway holds this session down.

@@ -2,6 +2,7 @@
 
 use super::Directions;
 use crate::assessment::{Assessment, Fault, Proof};
+use crate::bgp_exchange::RouterSignal;
 use crate::command::Cause;
 use crate::connections::RECENT_MS;
 use crate::evidence::Verdict;
@@ -24,6 +25,8 @@ pub(crate) enum ReturnRisk<'a> {
     /// Routers that choose by BFD have no session, and can't tell this dead path from a working one.
     NoBfdSession(&'a PathId),
     SiteWithdrawn,
+    /// The router may not follow the announcement, and no probe has shown that it does.
+    Router(RouterSignal),
     /// The announcement may not have arrived, and this other path is not `Up`.
     NotYetAnnounced(&'a PathId),
     BgpSessionLost,
@@ -105,6 +108,10 @@ impl<'a> Directions<'a> {
     fn without_bgp(&self, route: &'a Route, used: &PathId) -> Option<ReturnRisk<'a>> {
         self.policy.bgp_session(used)?;
         let session = self.bgp_session(used);
+        if let Some(signal) = session.and_then(|session| session.signal_against(route, used)) {
+            let is_followed = self.round_trip(route, used).is_some_and(Assessment::proves_return_path);
+            return (!is_followed).then_some(ReturnRisk::Router(signal));
+        }
         if session.is_some_and(|session| session.state == BgpState::SiteWithdrawn) {
             return Some(ReturnRisk::SiteWithdrawn);
         }

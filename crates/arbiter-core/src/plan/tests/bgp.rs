@@ -2,11 +2,13 @@
 
 use super::preview::asks;
 use super::trials::drain;
+use crate::bgp_exchange::RouterSignal;
 use crate::command::Operation;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, LONG_MS, gateway, policy_with, speak_bgp};
 use crate::health::Code;
 use crate::return_path::Untold;
+use crate::verdict::bgp::STAYS_LOST_MS;
 
 fn with_bgp() -> Cluster {
     Cluster::formed(&policy_with(speak_bgp))
@@ -55,6 +57,20 @@ fn a_failover_is_also_critical_if_only_the_standby_never_had_its_session() {
     cluster.does(&cut);
 
     assert!(cluster.plan(&cut.points_at(1, 2)).alarms(Code::SiteUntold));
+}
+
+#[test]
+fn a_failover_is_also_critical_if_the_router_announces_nothing() {
+    let mut cluster = with_bgp();
+    let cut = Evidence::healthy(&cluster.state.policy).tunnel_down(1, 6_000);
+    cluster.does(&cut);
+    let moved = cut.points_at(1, 2);
+    let without_policy = moved.clone().router_signals(2, RouterSignal::NoSiteRoutes);
+    assert!(!cluster.plan(&without_policy).alarms(Code::SiteUntold), "probes may still show that it follows");
+
+    cluster.after(STAYS_LOST_MS);
+    assert!(cluster.plan(&without_policy).alarms(Code::SiteUntold));
+    assert!(!cluster.plan(&moved).alarms(Code::SiteUntold));
 }
 
 #[test]
