@@ -3,7 +3,7 @@
 //! A gateway that forwards nothing withdraws the subnets. It keeps the VPC's networks as a last resort, because its node may be stopped
 //! before that is repaired. So never do all gateways withdraw.
 
-use crate::preference::Generation;
+use crate::preference::{Generation, Role};
 use crate::speaker::Session;
 use crate::status::OtherSessions;
 use arbiter_core::destination::Destination;
@@ -46,6 +46,25 @@ pub(crate) struct Announcement {
     pub others: OtherSessions,
     /// A load may keep the session down, and the router's static routes do its work. A move would only take the load to another line.
     pub can_wait: bool,
+    /// Another gateway can't correct what it has announced, so this one must outweigh it.
+    has_muted_rival: bool,
+}
+
+impl Announcement {
+    /// Keeps each MED that has the same role as before. While all gateways can tell their routers, the roles alone decide. A router that
+    /// damps flaps would punish each further update (RFC 2439).
+    pub fn avoid_needless_updates(&mut self, last: &Self) {
+        if self.has_muted_rival || last.has_muted_rival {
+            return;
+        }
+
+        for (network, med) in &mut self.session.announced {
+            match last.session.announced.get(network) {
+                Some(last) if Role::of(*last) == Role::of(*med) => *med = *last,
+                _ => {}
+            }
+        }
+    }
 }
 
 /// The path into whose tunnel the packets of a route go.
@@ -71,7 +90,7 @@ impl<'a> AnnouncementInputs<'a> {
         } else {
             self.preferences(bgp, own)
         };
-        let claims = announced.values().any(|med| *med < Bgp::MED_OF_STANDBY);
+        let claims = announced.values().any(|med| Role::of(*med) == Role::Claim);
 
         // The gateway's own packets take no route table, so their answers always belong into its own tunnel.
         let address = self
@@ -79,13 +98,19 @@ impl<'a> AnnouncementInputs<'a> {
             .filter(|address| bgp.networks.iter().any(|network| network.contains((*address).into())));
         announced.extend(address.map(|address| (Destination::of(address.into()), 0)));
 
+        let expected = policy.networks_behind(own);
+        let is_within_site =
+            |network: &&Destination| expected.iter().any(|of_site| of_site.strictly_contains(network));
+        let gateway = policy.path(own).and_then(|path| path.gateway.as_ref());
         let session = Session {
             router: probe.target,
             source: probe.source,
             asn: bgp.asn,
             peer_asn: peer_asn.unwrap_or(bgp.peer_asn),
             announced,
-            expected: policy.networks_behind(own),
+            is_drained: gateway.is_some_and(|gateway| self.state.is_drained(gateway)),
+            own: bgp.networks.iter().filter(is_within_site).cloned().collect(),
+            expected,
         };
         let bfd = policy
             .probes_of(&probe.subject)
@@ -97,6 +122,7 @@ impl<'a> AnnouncementInputs<'a> {
             claims,
             others: self.other_sessions(own),
             can_wait: self.can_wait(own),
+            has_muted_rival: self.muted_rivals(own) > 0,
         })
     }
 
@@ -140,7 +166,7 @@ impl<'a> AnnouncementInputs<'a> {
 
     /// The MED of each subnet, and of the VPC's networks. These follow the routes without subnets, or else all routes.
     fn preferences(&self, bgp: &Bgp, own: &PathId) -> BTreeMap<Destination, u32> {
-        let muted = self.other_tunnels(own).into_iter().filter(|path| !self.reaches_its_router(path)).count();
+        let muted = self.muted_rivals(own);
         let exits: Vec<Exit<'_>> = self.routes(own).filter_map(|route| self.exit(route, muted)).collect();
 
         let mut by_subnet: BTreeMap<&Destination, Vec<Exit<'_>>> = BTreeMap::new();
@@ -212,6 +238,10 @@ impl<'a> AnnouncementInputs<'a> {
             self.state.policy.path(id).is_some_and(|other| other.gateway.as_ref() == Some(through))
         };
         route.paths.iter().find(leads_there)
+    }
+
+    fn muted_rivals(&self, own: &PathId) -> usize {
+        self.other_tunnels(own).into_iter().filter(|path| !self.reaches_its_router(path)).count()
     }
 
     /// Whether the gateway of a path could tell its router of a change at once.

@@ -17,5 +17,5 @@ mod status;
 mod task;
 
 pub use bird::Bird;
-pub use speaker::{Configuration, Failure, Session, SessionState, SiteNetworks, Speaker};
+pub use speaker::{Configuration, Failure, Received, Session, SessionState, SiteNetworks, Speaker};
 pub use task::Task;

@@ -23,6 +23,24 @@ const MUTED_MAX: usize = 2;
 /// Standbys after the eighth are equal.
 const RANKS: u32 = 8;
 
+/// What a MED asks of the router.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Role {
+    Claim,
+    Standby,
+    LastResort,
+}
+
+impl Role {
+    pub const fn of(med: u32) -> Self {
+        match med {
+            ..Bgp::MED_OF_STANDBY => Self::Claim,
+            Bgp::MED_OF_LAST_RESORT => Self::LastResort,
+            _ => Self::Standby,
+        }
+    }
+}
+
 /// How much a gateway knows of a route's place. It depends on nothing that a restart of the node loses.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Generation(u32);

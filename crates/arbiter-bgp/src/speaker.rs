@@ -1,9 +1,14 @@
 //! The program that speaks BGP: what it is told, and what it answers.
 
 use arbiter_core::destination::Destination;
+use arbiter_core::policy::Bgp;
 use async_trait::async_trait;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
+
+/// The names of two reasons in a NOTIFICATION (RFC 4486 and 4271).
+pub(crate) const PREFIX_LIMIT: &str = "Maximum number of prefixes reached";
+pub(crate) const BAD_PEER_AS: &str = "Bad peer AS";
 
 #[async_trait]
 pub trait Speaker: Send + Sync {
@@ -36,19 +41,41 @@ pub struct Session {
     pub peer_asn: u32,
     /// Each with its MED. The router takes the lowest.
     pub announced: BTreeMap<Destination, u32>,
-    /// The networks of the site. Only routes that contain one of them are accepted.
+    /// The gateway is drained.
+    pub is_drained: bool,
+    /// The networks of the site. Only routes that overlap one of them count.
     pub expected: Vec<Destination>,
+    /// The networks of the VPC that lie in those. A router may announce them back.
+    pub own: Vec<Destination>,
+}
+
+impl Session {
+    /// Whether a route with this MED gets the community GRACEFUL_SHUTDOWN (RFC 8326). A claim does not: the return traffic would leave
+    /// before the route.
+    pub const fn shuts_down(&self, med: u32) -> bool {
+        self.is_drained && med >= Bgp::MED_OF_STANDBY
+    }
 }
 
 /// `Ok` if it is established.
-pub type SessionState = Result<SiteNetworks, Failure>;
+pub type SessionState = Result<Received, Failure>;
+
+/// What the router announces.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Received {
+    pub networks: SiteNetworks,
+    /// How many of its prefixes overlap the expected networks.
+    pub prefixes: u32,
+}
 
 /// What the router has done with the expected networks in this session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SiteNetworks {
     NotYetAnnounced,
-    /// At least one of them.
+    /// At least a part of one of them.
     Announced,
+    /// Each route to them has the community GRACEFUL_SHUTDOWN.
+    ShuttingDown,
     Withdrawn,
 }
 
@@ -78,4 +105,23 @@ pub enum Failure {
         "the session is not established ({0}): check the tunnel, the router's neighbour, and the password"
     )]
     NotEstablished(String),
+    #[error("the router has sent the NOTIFICATION \"{0}\"")]
+    Notified(String),
+    #[error(
+        "the router has sent the NOTIFICATION \"{PREFIX_LIMIT}\", and this gateway announces {0} prefixes: raise the router's limit, and \
+         clear the session there"
+    )]
+    PrefixLimit(u32),
+}
+
+impl Failure {
+    /// The reason in the router's NOTIFICATION, if the router has ended the session.
+    pub(crate) fn notification(&self) -> Option<&str> {
+        match self {
+            Self::Notified(reason) => Some(reason),
+            Self::PrefixLimit(_) => Some(PREFIX_LIMIT),
+            Self::WrongOwnAsn(_) => Some(BAD_PEER_AS),
+            _ => None,
+        }
+    }
 }

@@ -3,20 +3,18 @@
 //! | the session | the probe |
 //! |---|---|
 //! | is established | `Up` |
-//! | had the site's networks withdrawn | `Down`: the router has lost them |
-//! | had them withdrawn, and no other tunnel is better | `Unknown`: that may be a new filter, and no move would help |
+//! | had the site's networks withdrawn, or their graceful shutdown announced | `Down`: the site uses another router |
+//! | the same, and no other tunnel is better | `Unknown`: that may be a new filter, and no move would help |
 //! | is lost, and another tunnel has one | `Down`: the site answers there, so the routes must follow |
 //! | is lost otherwise | `Unknown`: the router has its last resort, and the other probes decide |
 
-use crate::speaker::{Failure, SessionState, SiteNetworks};
+use crate::speaker::{Failure, Session, SessionState, SiteNetworks};
+use arbiter_core::bgp_exchange::{Exchange, RouterSignal};
 use arbiter_core::evidence::Verdict;
 use arbiter_core::planted::{Bug, planted};
 use arbiter_core::probe::ProbeStatus;
 use arbiter_core::time::MonoMs;
-use arbiter_core::verdict::bgp::LEFT_AFTER_MS;
-
-/// A router sends its routes within this time of a session's start (MinRouteAdvertisementInterval, RFC 4271).
-const ANNOUNCES_WITHIN_MS: u64 = 35_000;
+use arbiter_core::verdict::bgp::{ANNOUNCES_WITHIN_MS, LEFT_AFTER_MS};
 
 /// If all routers withdraw at once, each gateway has seen and reported that within this time.
 const OTHERS_REPORT_WITHIN_MS: u64 = 400;
@@ -45,6 +43,9 @@ pub(crate) struct SessionWatch {
     networks: SiteNetworks,
     /// Since when this router has withdrawn them, and another tunnel is better.
     differs_since: Option<MonoMs>,
+    /// The router's NOTIFICATION, until the next session. BIRD forgets it with the error of its next attempt.
+    ended_by: Option<Failure>,
+    exchange: Exchange,
 }
 
 impl SessionWatch {
@@ -56,11 +57,34 @@ impl SessionWatch {
             changed: now,
             networks: SiteNetworks::NotYetAnnounced,
             differs_since: None,
+            ended_by: None,
+            exchange: Exchange::default(),
         }
     }
 
     pub const fn status(&self) -> &ProbeStatus {
         &self.status
+    }
+
+    /// The status with what the two ends have exchanged.
+    pub fn report(&self, session: &Session) -> ProbeStatus {
+        let signal = match self.networks {
+            _ if !self.is_established => None,
+            SiteNetworks::NotYetAnnounced if !session.expected.is_empty() => Some(RouterSignal::NoSiteRoutes),
+            SiteNetworks::ShuttingDown => Some(RouterSignal::GracefulShutdown),
+            SiteNetworks::NotYetAnnounced | SiteNetworks::Announced | SiteNetworks::Withdrawn => None,
+        };
+        let announced = u32::try_from(session.announced.len()).unwrap_or(u32::MAX);
+
+        ProbeStatus {
+            last_error: self
+                .status
+                .last_error
+                .clone()
+                .or_else(|| signal.map(|signal| explain(signal).to_owned())),
+            bgp: Some(Exchange { signal, announced, ..self.exchange.clone() }),
+            ..self.status.clone()
+        }
     }
 
     /// Takes the state of BFD. A router ends BGP with it, and TCP would tell BIRD that only seconds after the line is back.
@@ -83,13 +107,16 @@ impl SessionWatch {
         if self.is_established != session.is_ok() {
             (self.is_established, self.changed) = (session.is_ok(), now);
         }
-        if let Ok(networks) = session {
+        self.follow_exchange(session);
+        if let Ok(received) = session {
             self.status.last_answer = Some(now);
-            self.follow_networks(now, *networks);
+            self.follow_networks(now, received.networks);
         }
 
         // The other gateways learn of a withdrawal as the trouble of this probe.
-        let withdrew = self.networks == SiteNetworks::Withdrawn;
+        let shuts_down =
+            self.networks == SiteNetworks::ShuttingDown && !planted(Bug::GracefulShutdownIgnored);
+        let withdrew = self.networks == SiteNetworks::Withdrawn || shuts_down;
         self.status.trouble_since = withdrew.then(|| self.status.trouble_since.unwrap_or(now));
         self.differs_since = (withdrew && !others.none_is_better).then(|| self.differs_since.unwrap_or(now));
 
@@ -104,9 +131,32 @@ impl SessionWatch {
             (self.status.state, self.status.since) = (state, now);
         }
         self.status.last_error = match session {
-            Ok(_) => withdrew.then(|| "the router has withdrawn the site's networks".to_owned()),
-            Err(failure) => Some(failure.to_string()),
+            Ok(_) if self.networks != SiteNetworks::Withdrawn => None,
+            Ok(_) => Some("the router has withdrawn the site's networks".to_owned()),
+            Err(failure) => Some(self.why_lost(failure)),
         };
+    }
+
+    fn follow_exchange(&mut self, session: &SessionState) {
+        self.exchange.received = session.as_ref().map_or(0, |received| received.prefixes);
+        let Err(failure) = session else {
+            self.ended_by = None;
+            return;
+        };
+
+        if let Some(reason) = failure.notification() {
+            self.exchange.last_notification = Some(reason.to_owned());
+            self.ended_by = Some(failure.clone());
+        }
+    }
+
+    fn why_lost(&self, failure: &Failure) -> String {
+        match (&self.ended_by, failure) {
+            (Some(notification), Failure::NotEstablished(error) | Failure::OtherSpeaker(error)) => {
+                format!("{notification}. The last attempt to connect has failed ({error})")
+            }
+            _ => failure.to_string(),
+        }
     }
 
     fn follow_networks(&mut self, now: MonoMs, shown: SiteNetworks) {
@@ -115,6 +165,7 @@ impl SessionWatch {
             (SiteNetworks::NotYetAnnounced, SiteNetworks::Announced) if are_overdue => {
                 SiteNetworks::Withdrawn
             }
+            (SiteNetworks::NotYetAnnounced, SiteNetworks::ShuttingDown) if are_overdue => shown,
             (SiteNetworks::NotYetAnnounced, known) => known,
             (shown, _) => shown,
         };
@@ -122,7 +173,13 @@ impl SessionWatch {
 
     fn while_lost(&self, now: MonoMs, session: &SessionState, other_session_ms: Option<u64>) -> Verdict {
         // A fault of the site can end for all sessions at once. One of this gateway does not end because another session is back.
-        let may_return_too = matches!(session, Err(Failure::NotEstablished(_) | Failure::OtherSpeaker(_)));
+        let may_return_too = matches!(
+            session,
+            Err(Failure::NotEstablished(_)
+                | Failure::OtherSpeaker(_)
+                | Failure::Notified(_)
+                | Failure::PrefixLimit(_))
+        );
         let lost_ms = now.since_ms(self.changed);
 
         let is_passed_over = other_session_ms.is_some_and(|other_ms| {
@@ -133,80 +190,15 @@ impl SessionWatch {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use SiteNetworks::{Announced, NotYetAnnounced, Withdrawn};
-    use Verdict::{Down, Unknown, Up};
-
-    const LOST: SessionState = Err(Failure::NotEstablished(String::new()));
-
-    /// Each step has its time, the session, the age of another session, and the expected state. Times are seconds.
-    fn play(steps: &[(u64, SessionState, Option<u64>, Verdict)]) {
-        let mut watch = SessionWatch::new(MonoMs(0));
-        for (at_s, session, other_s, expected) in steps {
-            let others =
-                OtherSessions { up_ms: other_s.map(|seconds| seconds * 1_000), none_is_better: false };
-            watch.look(MonoMs(at_s * 1_000), session, others);
-            assert_eq!(watch.status().state, *expected, "at {at_s} s");
+const fn explain(signal: RouterSignal) -> &'static str {
+    match signal {
+        RouterSignal::NoSiteRoutes => {
+            "the session is established, but the router announces no network of the site. Without a policy it accepts no route either \
+             (RFC 8212): give it one for each direction"
         }
-    }
-
-    #[test]
-    fn a_lost_session_counts_only_while_another_one_has_lasted() {
-        play(&[
-            (0, Ok(Announced), Some(60), Up),
-            (1, LOST, Some(61), Unknown),
-            (5, LOST, Some(65), Unknown),
-            (6, LOST, Some(66), Down),
-            (7, LOST, None, Unknown),
-            (60, LOST, Some(1), Unknown),
-            (64, LOST, Some(5), Down),
-            (65, Ok(NotYetAnnounced), Some(6), Up),
-        ]);
-    }
-
-    #[test]
-    fn networks_are_lost_only_if_they_were_announced_and_a_new_session_does_not_hide_that() {
-        play(&[
-            (0, Ok(NotYetAnnounced), None, Up),
-            (99, Ok(NotYetAnnounced), None, Up),
-            (100, Ok(Withdrawn), None, Up),
-            (101, Ok(Withdrawn), None, Down),
-            (102, LOST, Some(60), Down),
-            (103, Ok(NotYetAnnounced), None, Down),
-            (104, Ok(Announced), None, Up),
-            (105, LOST, None, Unknown),
-            (106, Ok(NotYetAnnounced), None, Up),
-            (141, Ok(NotYetAnnounced), None, Up),
-            (142, Ok(NotYetAnnounced), None, Down),
-        ]);
-    }
-
-    #[test]
-    fn no_path_is_down_while_all_routers_withdraw_and_announce_at_about_the_same_time() {
-        let mut watch = SessionWatch::new(MonoMs(0));
-        for (at_ms, networks, none_is_better, expected) in [
-            (0, Announced, false, Up),
-            (200, Withdrawn, false, Up),
-            (400, Withdrawn, true, Unknown),
-            (9_000, Withdrawn, true, Unknown),
-            (9_200, Withdrawn, false, Unknown),
-            (9_400, Announced, false, Up),
-        ] {
-            watch.look(MonoMs(at_ms), &Ok(networks), OtherSessions { up_ms: None, none_is_better });
-            assert_eq!(watch.status().state, expected, "at {at_ms} ms");
-        }
-    }
-
-    #[test]
-    fn a_bird_that_has_long_been_dead_gets_no_new_wait_when_another_session_returns() {
-        const DEAD: SessionState = Err(Failure::NotRunning);
-        play(&[
-            (0, Ok(Announced), Some(60), Up),
-            (1, DEAD, Some(61), Unknown),
-            (20, DEAD, None, Unknown),
-            (21, DEAD, Some(0), Down),
-        ]);
+        RouterSignal::GracefulShutdown => "the router announces a graceful shutdown (RFC 8326)",
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -67,6 +67,12 @@ struct Decision {
     configured: Result<(), Failure>,
 }
 
+impl Decision {
+    const fn is_announced(&self) -> bool {
+        self.is_in_touch && self.configured.is_ok()
+    }
+}
+
 impl Task {
     /// Runs until the node ends.
     pub async fn run(mut self, mut states: watch::Receiver<Arc<ClusterState>>) {
@@ -82,7 +88,7 @@ impl Task {
     async fn follow(&mut self, states: &mut watch::Receiver<Arc<ClusterState>>) -> Option<()> {
         let mut transitions = self.prober.transitions();
         let mut watches = BTreeMap::new();
-        let mut decision = self.decide(true).await?;
+        let mut decision = self.decide(None, true).await?;
         loop {
             self.look(&decision, &mut watches).await;
             let log = LogDigest::of(&states.borrow());
@@ -98,20 +104,29 @@ impl Task {
                 () = sleep(if is_behind { BEHIND_EVERY } else { LOOK_EVERY }) => Some(is_behind),
             }?;
             if has_news || self.clock.now() >= decision.holds_until {
-                decision = self.decide(has_news).await?;
+                decision = self.decide(Some(&decision), has_news).await?;
             }
         }
     }
 
     /// `has_news`: the control loop may not have taken them yet, so the decision holds only until the next look.
-    async fn decide(&mut self, has_news: bool) -> Option<Decision> {
+    async fn decide(&mut self, last: Option<&Decision>, has_news: bool) -> Option<Decision> {
         let snapshot = self.control.snapshot_in_turn().await?;
         let Snapshot { state, evidence, plan, flows, reports, .. } = &snapshot;
         let inputs =
             AnnouncementInputs { address: self.address, state, evidence, paths: &plan.paths, flows, reports };
-        let announcements: BTreeMap<ProbeId, Announcement> = own_sessions(self.me, &state.policy)
+        let mut announcements: BTreeMap<ProbeId, Announcement> = own_sessions(self.me, &state.policy)
             .filter_map(|probe| Some((probe.id.clone(), inputs.announcement(probe)?)))
             .collect();
+
+        if let Some(last) = last.filter(|last| last.is_announced() && last.log.policy == state.policy_version)
+        {
+            for (id, announcement) in &mut announcements {
+                if let Some(last) = last.announcements.get(id) {
+                    announcement.avoid_needless_updates(last);
+                }
+            }
+        }
 
         // A node that is cut off, or has just started, knows less than it did before.
         let is_in_touch = verdict::is_in_touch(&state.policy, evidence);
@@ -182,7 +197,7 @@ impl Task {
                 watch.wait(now);
             }
             watch.look(now, &session, announcement.others);
-            let status = watch.status().clone();
+            let status = watch.report(&announcement.session);
             watches.insert(router, watch);
 
             if status.state != was {

@@ -73,6 +73,10 @@ impl Case {
     }
 
     fn announced(&self, n: u64) -> BTreeMap<Destination, u32> {
+        self.announcement(n).session.announced
+    }
+
+    fn announcement(&self, n: u64) -> Announcement {
         let Self { state, evidence, flows, reports } = self;
         let policy = &state.policy;
         let paths = &policy
@@ -81,7 +85,7 @@ impl Case {
             .map(|path| (path.id.clone(), verdict::path(policy, evidence, path)))
             .collect();
         let inputs = AnnouncementInputs { address: None, state, evidence, paths, flows, reports };
-        inputs.announcement(policy.bgp_session(&tunnel(n)).unwrap()).unwrap().session.announced
+        inputs.announcement(policy.bgp_session(&tunnel(n)).unwrap()).unwrap()
     }
 }
 
@@ -146,4 +150,46 @@ fn a_standby_gives_way_to_the_static_route_of_a_working_home_without_a_session()
     assert_eq!(gives_way(&lost.clone().moved(2, 1)), [true, false]);
     assert_eq!(gives_way(&lost.clone().down("ping", 1)), [false, false]);
     assert_eq!(gives_way(&lost.down("ping", 1).down("ping", 2)), [true, false]);
+}
+
+/// What a gateway announces for the first subnet while it learns of these cases, without repetitions.
+fn updates(n: u64, cases: &[Case]) -> Vec<u32> {
+    let mut last = cases[0].announcement(n);
+    let mut meds = Vec::new();
+    for case in cases {
+        let mut next = case.announcement(n);
+        next.avoid_needless_updates(&last);
+        meds.push(next.session.announced[&network(SUBNETS[0])]);
+        last = next;
+    }
+    meds.dedup();
+    meds
+}
+
+#[test]
+fn a_move_takes_one_update_from_each_gateway() {
+    proves("bgp.one-update-a-move");
+    let home = Case::at_home();
+    let away = home.clone().moved(1, 2);
+    let cases = [
+        home.clone(),
+        home.called(1, 2, None),
+        away.clone(),
+        away.clone().called(1, 1, None),
+        away.moved(1, 1),
+    ];
+
+    let roles = |n| updates(n, &cases).into_iter().map(Role::of).collect::<Vec<_>>();
+    assert_eq!(roles(1), [Role::Claim, Role::Standby, Role::Claim]);
+    assert_eq!(roles(2), [Role::Standby, Role::Claim, Role::Standby]);
+}
+
+#[test]
+fn a_gateway_that_has_missed_a_move_outweighs_the_claim_of_a_muted_one() {
+    let away = Case::at_home().moved(1, 2);
+    let back = away.clone().moved(1, 1);
+    let stale_claim = away.announced(2)[&network(SUBNETS[0])];
+
+    let meds = updates(1, &[Case::at_home(), back.clone(), back.down("ping", 2)]);
+    assert!(meds.last().unwrap() < &stale_claim, "{meds:?}");
 }

@@ -1,14 +1,18 @@
 //! The gateway's `bird.conf`. It has no protocol `kernel`, so nothing that a router announces can change a route of the gateway.
 
 use crate::speaker::{Configuration, Session};
+use arbiter_core::destination::Destination;
 use arbiter_core::verdict::bgp::HOLD_S;
 use std::net::IpAddr;
 
 /// BIRD must listen somewhere, although the gateway opens each session. Port 179 stays free for another routing daemon.
 pub(super) const PORT: u16 = 1_179;
 
-/// The filter accepts each expected network, and those that contain it.
-const ROUTES_PER_NETWORK: usize = 32;
+/// One route is enough to show that the router has its site. With so many, 64 sessions still fit into the memory of BIRD's unit.
+const ROUTES_MAX: usize = 4_000;
+
+/// The community of RFC 8326.
+const GRACEFUL_SHUTDOWN: &str = "(65535, 0)";
 
 /// `password` has no character that would end its string.
 pub(super) fn render(configuration: &Configuration, password: Option<&str>) -> String {
@@ -44,11 +48,9 @@ fn protocols(session: &Session, password: Option<&str>) -> String {
     let name = name(*router);
     let source = session.source.map_or_else(String::new, |address| format!("{address} "));
     let password = password.map_or_else(String::new, |password| format!("    password \"{password}\";\n"));
-    let routes = session.announced.iter();
-    let routes: String = routes
-        .map(|(network, med)| format!("    route {network} blackhole {{ bgp_med = {med}; }};\n"))
-        .collect();
-    let (import, limit) = (import_filter(session), ROUTES_PER_NETWORK * session.expected.len().max(1));
+    let routes: String =
+        session.announced.iter().map(|(network, med)| route(session, network, *med)).collect();
+    let is_of_site = is_of_site(session);
 
     format!(
         "
@@ -70,19 +72,47 @@ protocol bgp router_{name} {{
     ipv4 {{
         table table_{name};
         next hop self;
-        import {import};
-        import limit {limit} action block;
+        import where {is_of_site} || (net.len = 0 && {GRACEFUL_SHUTDOWN} ~ bgp_community);
+        import limit {ROUTES_MAX} action block;
         # BIRD sends another AS only a MED that this filter has set.
         export filter {{ if source != RTS_STATIC then reject; bgp_med = bgp_med; accept; }};
     }};
+}}
+# These two only count routes.
+ipv4 table all_{name};
+protocol pipe site_{name} {{
+    table all_{name};
+    peer table table_{name};
+    import where source = RTS_BGP && net.len > 0;
+    export none;
+}}
+ipv4 table untagged_{name};
+protocol pipe lasting_{name} {{
+    table untagged_{name};
+    peer table all_{name};
+    import where {GRACEFUL_SHUTDOWN} !~ bgp_community;
+    export none;
 }}
 "
     )
 }
 
-/// A default route says nothing about the site.
-fn import_filter(session: &Session) -> String {
-    let patterns: Vec<String> =
-        session.expected.iter().map(|network| format!("{network}{{1,{}}}", network.prefix_len())).collect();
-    if patterns.is_empty() { "none".to_owned() } else { format!("where net ~ [ {} ]", patterns.join(", ")) }
+fn route(session: &Session, network: &Destination, med: u32) -> String {
+    let community = if session.shuts_down(med) {
+        format!(" bgp_community.add({GRACEFUL_SHUTDOWN});")
+    } else {
+        String::new()
+    };
+    format!("    route {network} blackhole {{ bgp_med = {med};{community} }};\n")
+}
+
+/// The condition for a route to a summary or a part of an expected network. A default route says nothing about the site.
+fn is_of_site(session: &Session) -> String {
+    format!("({} && !{})", matches_any(&session.expected, "{1,32}"), matches_any(&session.own, "+"))
+}
+
+/// `lengths`: the end of BIRD's pattern for a prefix.
+fn matches_any(networks: &[Destination], lengths: &str) -> String {
+    let patterns: Vec<String> = networks.iter().map(|network| format!("{network}{lengths}")).collect();
+    if patterns.is_empty() { "false".to_owned() } else { format!("(net ~ [ {} ])", patterns.join(", ")) }
 }

@@ -1,7 +1,7 @@
 //! Makes types of `show protocols all`. BIRD has no other output.
 
-use super::file::PORT;
-use crate::speaker::{Failure, SessionState, SiteNetworks};
+use super::file::{self, PORT};
+use crate::speaker::{BAD_PEER_AS, Failure, PREFIX_LIMIT, Received, SessionState, SiteNetworks};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -9,21 +9,48 @@ use std::net::IpAddr;
 #[derive(Default)]
 struct Protocol<'a>(BTreeMap<&'a str, &'a str>);
 
+/// The protocols that the file has for one router.
+struct OfRouter<'a> {
+    session: &'a Protocol<'a>,
+    /// The gateway's own routes.
+    announced: &'a Protocol<'a>,
+    /// The routes to the site. Its counters outlast a session.
+    site: &'a Protocol<'a>,
+    /// Those of them without the community GRACEFUL_SHUTDOWN.
+    lasting: &'a Protocol<'a>,
+}
+
 /// By the address of the router. `has_other_speaker`: whether another program of this host speaks BGP.
 pub(super) fn sessions(shown: &str, has_other_speaker: fn() -> bool) -> BTreeMap<IpAddr, SessionState> {
-    let mut protocols = Vec::new();
+    let protocols = by_name(shown);
+    let mut sessions = BTreeMap::new();
+    for session in protocols.values() {
+        let Ok(router) = session.text("Neighbor address").parse() else { continue };
+        let named = |kind: &str| protocols.get(format!("{kind}_{}", file::name(router)).as_str());
+
+        // The file of an earlier release has no pipes. Its session has accepted only routes to the site.
+        let of_router = OfRouter {
+            session,
+            announced: named("vpc").unwrap_or(session),
+            site: named("site").unwrap_or(session),
+            lasting: named("lasting").unwrap_or(session),
+        };
+        sessions.insert(router, of_router.state(has_other_speaker));
+    }
+    sessions
+}
+
+fn by_name(shown: &str) -> BTreeMap<&str, Protocol<'_>> {
+    let mut protocols: BTreeMap<&str, Protocol<'_>> = BTreeMap::new();
+    let mut name = "";
     for line in shown.lines() {
         if !line.starts_with(' ') {
-            protocols.push(Protocol::default());
-        } else if let Some((protocol, (key, value))) = protocols.last_mut().zip(line.split_once(':')) {
-            protocol.0.insert(key.trim(), value.trim());
+            name = line.split_whitespace().next().unwrap_or_default();
+        } else if let Some((key, value)) = line.split_once(':') {
+            protocols.entry(name).or_default().0.insert(key.trim(), value.trim());
         }
     }
-
-    let session = |protocol: &Protocol<'_>| {
-        Some((protocol.text("Neighbor address").parse().ok()?, protocol.state(has_other_speaker)))
-    };
-    protocols.iter().filter_map(session).collect()
+    protocols
 }
 
 impl Protocol<'_> {
@@ -35,29 +62,65 @@ impl Protocol<'_> {
         self.text(key).split_whitespace().filter_map(|word| word.parse().ok())
     }
 
+    fn number(&self, key: &str) -> u32 {
+        self.numbers(key).next().unwrap_or(0)
+    }
+
+    /// Those that it has imported, and still has.
+    fn routes(&self) -> u32 {
+        self.number("Routes")
+    }
+
+    fn accepted_updates(&self) -> u32 {
+        self.numbers("Import updates").next_back().unwrap_or(0)
+    }
+}
+
+impl OfRouter<'_> {
     fn state(&self, has_other_speaker: fn() -> bool) -> SessionState {
-        if self.text("BGP state") != "Established" {
+        if self.session.text("BGP state") != "Established" {
             return Err(self.failure(has_other_speaker));
         }
+        Ok(Received { networks: self.networks(), prefixes: self.site.routes() })
+    }
 
-        let imported = self.numbers("Routes").next().unwrap_or(0);
-        let accepted = self.numbers("Import updates").next_back().unwrap_or(0);
-        Ok(match (imported, accepted) {
-            (0, 0) => SiteNetworks::NotYetAnnounced,
-            (0, _) => SiteNetworks::Withdrawn,
-            _ => SiteNetworks::Announced,
-        })
+    fn networks(&self) -> SiteNetworks {
+        let has_lost_routes = self.session.accepted_updates() > self.session.routes();
+        let has_had_site = self.site.accepted_updates() > 0;
+
+        if self.lasting.routes() > 0 {
+            SiteNetworks::Announced
+        } else if self.site.routes() == 0 && has_had_site && has_lost_routes {
+            SiteNetworks::Withdrawn
+        } else if self.session.routes() > 0 {
+            SiteNetworks::ShuttingDown
+        } else {
+            SiteNetworks::NotYetAnnounced
+        }
     }
 
     fn failure(&self, has_other_speaker: fn() -> bool) -> Failure {
-        let asn = |key| self.numbers(key).next().unwrap_or(0);
-        match self.text("Last error") {
-            "BGP Error: Bad peer AS" => Failure::WrongPeerAsn(asn("Neighbor AS")),
-            "Received: Bad peer AS" => Failure::WrongOwnAsn(asn("Local AS")),
+        let error = self.session.text("Last error");
+        if let Some(reason) = error.strip_prefix("Received: ") {
+            return self.notification(reason);
+        }
+
+        match error {
+            "BGP Error: Bad peer AS" => Failure::WrongPeerAsn(self.session.number("Neighbor AS")),
             "Error: No listening socket" => Failure::PortTaken(PORT),
             "" => Failure::NotEstablished("no answer".to_owned()),
             other if has_other_speaker() => Failure::OtherSpeaker(other.to_owned()),
             other => Failure::NotEstablished(other.to_owned()),
+        }
+    }
+
+    /// An operator of the router can add a message (RFC 9003).
+    fn notification(&self, reason: &str) -> Failure {
+        match (reason, self.session.text("Message")) {
+            (BAD_PEER_AS, _) => Failure::WrongOwnAsn(self.session.number("Local AS")),
+            (PREFIX_LIMIT, _) => Failure::PrefixLimit(self.announced.routes()),
+            (_, "") => Failure::Notified(reason.to_owned()),
+            (_, message) => Failure::Notified(format!("{reason}: {message}")),
         }
     }
 }

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 /// BIRD reads ten thousand routes in a tenth of this.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A session takes 3 kB, and a gateway has at most 64.
+/// A session takes 5 kB, and a gateway has at most 64.
 const ANSWER_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Codes from this one on are errors.

@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "what helps a test may panic as the test may")]
 
-use arbiter_bgp::{Bird, Configuration, Failure, Session, SessionState, SiteNetworks, Speaker};
+use arbiter_bgp::{Bird, Configuration, Failure, Received, Session, SiteNetworks, Speaker};
 use arbiter_core::destination::Destination;
 use arbiter_isolation::{execute, in_namespaces_async, require_programs};
 use std::net::{IpAddr, Ipv4Addr};
@@ -11,16 +11,19 @@ use tempfile::TempDir;
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
+mod defaults;
+
 const PROGRAMS: [&str; 2] = ["/usr/sbin/bird", "/usr/sbin/birdc"];
 const ROUTER: IpAddr = IpAddr::V4(Ipv4Addr::new(169, 254, 100, 1));
 const GATEWAY: Ipv4Addr = Ipv4Addr::new(169, 254, 100, 2);
 
-/// It also announces a default route, and networks that are not the whole site.
+/// It also announces a default route, another network, and the VPC.
 const OF_ROUTER: &str = "
 router id 169.254.100.1;
 protocol device {}
 protocol static site { ipv4; route 10.0.0.0/8 blackhole; }
-protocol static { ipv4; route 0.0.0.0/0 blackhole; route 10.10.1.0/24 blackhole; route 192.168.0.0/16 blackhole; }
+protocol static parts { disabled; ipv4; route 10.10.0.0/17 blackhole; route 10.10.128.0/24 blackhole; }
+protocol static { ipv4; route 0.0.0.0/0 blackhole; route 192.168.0.0/16 blackhole; route 10.10.200.0/24 blackhole; }
 protocol bgp {
     local 169.254.100.1 as 65000;
     neighbor 169.254.100.2 as 64512;
@@ -64,26 +67,34 @@ fn configuration(asn: u32, peer_asn: u32, med: u32) -> Configuration {
         asn,
         peer_asn,
         announced: [(Destination::parse("172.16.3.0/24").unwrap(), med)].into(),
+        is_drained: false,
         expected: vec![Destination::parse("10.10.0.0/16").unwrap()],
+        own: vec![Destination::parse("10.10.200.0/24").unwrap()],
     };
     Configuration { router_id: GATEWAY, secret: None, sessions: vec![session] }
 }
 
-/// The router, and the gateway's BIRD. That finds the file which the node has written before its start.
-async fn start() -> [Process; 2] {
-    execute("ip", &["link", "set", "lo", "up"]);
+/// The gateway's BIRD finds the file which the node has written before its start.
+async fn start_gateway(configuration: &Configuration) -> Process {
     for address in [ROUTER, GATEWAY.into()] {
         execute("ip", &["address", "add", &address.to_string(), "dev", "lo"]);
     }
 
-    let [router, gateway] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    std::fs::write(router.path().join("bird.conf"), OF_ROUTER).unwrap();
-    assert!(!node(&gateway).is_configured());
-    assert_eq!(node(&gateway).configure(&configuration(64_512, 65_000, 7)).await, Err(Failure::NotRunning));
+    let folder = tempfile::tempdir().unwrap();
+    assert!(!node(&folder).is_configured());
+    assert_eq!(node(&folder).configure(configuration).await, Err(Failure::NotRunning));
+    Process::start(folder)
+}
 
-    let both = [router, gateway].map(Process::start);
-    shows(&both[1], Ok(SiteNetworks::Announced)).await;
-    both
+/// A router with BIRD, and the gateway.
+async fn start() -> [Process; 2] {
+    let gateway = start_gateway(&configuration(64_512, 65_000, 7)).await;
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("bird.conf"), OF_ROUTER).unwrap();
+    let router = Process::start(folder);
+
+    shows(&gateway, Ok(SiteNetworks::Announced)).await;
+    [router, gateway]
 }
 
 async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
@@ -95,10 +106,29 @@ async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
     assert!(timeout(Duration::from_secs(60), waiting).await.is_ok(), "never: {what}");
 }
 
-async fn shows(gateway: &Process, expected: SessionState) {
-    let is_shown =
-        async || node(&gateway.folder).sessions().await.is_ok_and(|all| all.get(&ROUTER) == Some(&expected));
+async fn shown(gateway: &Process) -> Result<Received, Failure> {
+    node(&gateway.folder).sessions().await?.remove(&ROUTER).unwrap()
+}
+
+async fn shows(gateway: &Process, expected: Result<SiteNetworks, Failure>) {
+    let is_shown = async || shown(gateway).await.map(|received| received.networks) == expected;
     until(&format!("{expected:?}"), is_shown).await;
+}
+
+#[tokio::test]
+async fn parts_of_the_site_count_like_its_summary_until_the_last_is_withdrawn() {
+    require_programs(&PROGRAMS);
+    in_namespaces_async(async {
+        let [router, gateway] = start().await;
+        router.ask("enable parts").await;
+        router.ask("disable site").await;
+        let parts = Ok(Received { networks: SiteNetworks::Announced, prefixes: 2 });
+        until("the gateway has both parts", async || shown(&gateway).await == parts).await;
+
+        router.ask("disable parts").await;
+        shows(&gateway, Ok(SiteNetworks::Withdrawn)).await;
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -117,7 +147,7 @@ async fn a_withdrawal_is_seen_and_outlasts_a_new_preference_from_a_restarted_nod
         })
         .await;
         // A new session would never have had the network.
-        assert_eq!(restarted.sessions().await.unwrap()[&ROUTER], Ok(SiteNetworks::Withdrawn));
+        assert_eq!(shown(&gateway).await.unwrap().networks, SiteNetworks::Withdrawn);
 
         restarted.restart(ROUTER).await.unwrap();
         shows(&gateway, Ok(SiteNetworks::NotYetAnnounced)).await;

@@ -2,14 +2,31 @@
 //! a session that the other one has lost.
 
 use super::random::Random;
-use arbiter_bgp::{Failure, SessionState, SiteNetworks};
+use arbiter_bgp::{Failure, Received, SessionState, SiteNetworks};
 use arbiter_core::destination::Destination;
 use arbiter_core::verdict::bgp::HOLD_S;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Each network with its MED.
-pub type Announced = Arc<BTreeMap<Destination, u32>>;
+pub type Announced = Arc<BTreeMap<Destination, Attributes>>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Attributes {
+    pub med: u32,
+    /// It has the community GRACEFUL_SHUTDOWN.
+    pub is_tagged: bool,
+}
+
+/// How a router treats the routes of its gateway, and its own.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum RouterMode {
+    #[default]
+    Normal,
+    /// It neither accepts nor sends any (RFC 8212).
+    WithoutPolicy,
+    /// It tags its own, and the site takes the gateway's only if there are no others (RFC 8326).
+    ShutsDown,
+}
 
 const HOLD_MS: u64 = HOLD_S * 1_000;
 
@@ -38,6 +55,7 @@ pub struct Step {
     /// The router's BFD session has just ended.
     pub bfd_has_ended: bool,
     pub router_has_lan: bool,
+    pub router_mode: RouterMode,
 }
 
 #[derive(Debug, Default)]
@@ -46,6 +64,7 @@ pub struct BgpSession {
     pub configured: Option<Announced>,
     /// `None` while the router has no session.
     pub at_router: Option<Announced>,
+    pub router_mode: RouterMode,
     /// `None` while the gateway has no session.
     at_gateway: Option<SiteNetworks>,
     /// The time since a message last arrived.
@@ -58,7 +77,9 @@ pub struct BgpSession {
 
 impl BgpSession {
     pub fn shown(&self) -> SessionState {
-        self.at_gateway.ok_or_else(|| Failure::NotEstablished("no answer".to_owned()))
+        let networks = self.at_gateway.ok_or_else(|| Failure::NotEstablished("no answer".to_owned()))?;
+        let has_site = matches!(networks, SiteNetworks::Announced | SiteNetworks::ShuttingDown);
+        Ok(Received { networks, prefixes: has_site.into() })
     }
 
     pub const fn restart(&mut self) {
@@ -67,6 +88,7 @@ impl BgpSession {
     }
 
     pub fn step(&mut self, step: Step, random: &mut Random) {
+        self.router_mode = step.router_mode;
         self.follow_ends(step);
         let can_connect = self.configured.is_some() && step.bird_runs;
         let wait_ms = match (&self.at_router, self.at_gateway) {
@@ -123,10 +145,11 @@ impl BgpSession {
     }
 
     const fn networks(&self, step: Step) -> SiteNetworks {
-        match self.at_gateway {
-            _ if step.router_has_lan => SiteNetworks::Announced,
-            None | Some(SiteNetworks::NotYetAnnounced) => SiteNetworks::NotYetAnnounced,
-            Some(SiteNetworks::Announced | SiteNetworks::Withdrawn) => SiteNetworks::Withdrawn,
+        match (step.router_mode, self.at_gateway) {
+            (RouterMode::Normal, _) if step.router_has_lan => SiteNetworks::Announced,
+            (RouterMode::ShutsDown, _) if step.router_has_lan => SiteNetworks::ShuttingDown,
+            (_, None | Some(SiteNetworks::NotYetAnnounced)) => SiteNetworks::NotYetAnnounced,
+            (_, Some(_)) => SiteNetworks::Withdrawn,
         }
     }
 }

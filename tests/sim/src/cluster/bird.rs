@@ -1,12 +1,12 @@
 //! BGP on a gateway. The product's own task decides, and BIRD is simulated.
 
-use super::bgp_session::BgpSession;
+use super::bgp_session::{Announced, Attributes, BgpSession};
 use super::commit_faults::Freezable;
 use super::lines::Lines;
 use super::packets::{SITES, host};
 use super::shared_tunnel::Process;
 use super::sim::Sim;
-use arbiter_bgp::{Configuration, Failure, SessionState, Speaker, Task};
+use arbiter_bgp::{Configuration, Failure, Session, SessionState, Speaker, Task};
 use arbiter_core::ids::NodeId;
 use async_trait::async_trait;
 use std::collections::BTreeMap;
@@ -20,6 +20,14 @@ pub(super) async fn announce(sim: Arc<Sim>, lines: Lines, process: Process) {
     let speaker = Box::new(Bird { sim, lines, node });
     Freezable::new(node, net, Task { me: node, address: None, control, prober, clock, speaker }.run(states))
         .await;
+}
+
+fn routes(session: &Session) -> Announced {
+    let routes = session
+        .announced
+        .iter()
+        .map(|(network, &med)| (network.clone(), Attributes { med, is_tagged: session.shuts_down(med) }));
+    Arc::new(routes.collect())
 }
 
 struct Bird {
@@ -48,10 +56,11 @@ impl Speaker for Bird {
     async fn configure(&mut self, configuration: &Configuration) -> Result<(), Failure> {
         for site in 0..SITES {
             let wanted = configuration.sessions.iter().find(|session| session.router == self.router(site));
-            let announced = wanted.map(|session| Arc::new(session.announced.clone()));
+            let announced = wanted.map(routes);
             self.lines.end(self.node, site).with_bgp(|session| {
                 if session.configured != announced {
-                    let meds: Vec<_> = announced.iter().flat_map(|all| all.values()).collect();
+                    let meds: Vec<_> =
+                        announced.iter().flat_map(|all| all.values()).map(|route| route.med).collect();
                     self.sim.trace.say(format!("node {} announces to site {site}: {meds:?}", self.node));
                     session.configured = announced;
                 }

@@ -1,6 +1,6 @@
 //! The lines of an everyday network over time: their queues and counters, and what the sites' routers believe of them.
 
-use super::bgp_session::{BgpSession, Step};
+use super::bgp_session::{BgpSession, RouterMode, Step};
 use super::packets::{self, BgpRoute, SITES};
 use super::policy::gateways_of;
 use super::random::Random;
@@ -165,12 +165,14 @@ impl State {
             bird_runs: truth.bird_runs(node),
             bfd_has_ended: had_bfd && !self.has_session && truth.speaks_bfd(site),
             router_has_lan: truth.has_lan(node, site),
+            router_mode: truth.router_mode(node, site),
         };
 
         let before = self.bgp.at_router.clone();
+        let mode_changes = self.bgp.router_mode != step.router_mode;
         self.bgp.step(step, random);
-        truth.set_bgp_session(node, site, self.bgp.shown().ok());
-        self.bgp.at_router != before
+        truth.set_bgp_session(node, site, self.bgp.shown().ok().map(|received| received.networks));
+        mode_changes || self.bgp.at_router != before
     }
 
     fn ping_gateway(&mut self, condition: Condition) {
@@ -260,11 +262,26 @@ impl Lines {
         let mut inner = self.inner();
         let mut learnt = BTreeMap::new();
         for (table, network) in &self.sites[site].bgp_networks {
-            let route = |gateway: usize| {
-                let announced = inner.states.get(&(self.gateways[gateway], site))?.bgp.at_router.as_ref()?;
-                Some(BgpRoute { med: *announced.get(network)?, gateway })
-            };
-            let mut routes: Vec<BgpRoute> = (0..self.gateways.len()).filter_map(route).collect();
+            let (mut routes, mut shutting_down) = (Vec::new(), Vec::new());
+            for (gateway, node) in self.gateways.iter().enumerate() {
+                let Some(session) = inner.states.get(&(*node, site)).map(|state| &state.bgp) else {
+                    continue;
+                };
+                let route = session.at_router.as_ref().and_then(|all| all.get(network)).map(|route| {
+                    // Unlike FRR, BIRD has no rule of its own for the community.
+                    let is_avoided = route.is_tagged && !self.sites[site].falls_back_to_bfd;
+                    BgpRoute { is_avoided, med: route.med, gateway }
+                });
+                match session.router_mode {
+                    RouterMode::Normal => routes.extend(route),
+                    RouterMode::ShutsDown => shutting_down.extend(route),
+                    RouterMode::WithoutPolicy => {}
+                }
+            }
+
+            if routes.is_empty() {
+                routes = shutting_down;
+            }
             routes.sort();
             learnt.insert(table.clone(), routes);
         }

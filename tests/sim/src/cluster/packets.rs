@@ -105,7 +105,7 @@ pub struct Site {
     pub return_routes: Arc<BTreeMap<String, Vec<usize>>>,
     /// For each gateway, whether the routers believe that its tunnel works. `None` if they know that at once.
     pub trusts: Option<Vec<bool>>,
-    /// With BGP: the tunnels through which the subnet of each table is announced, the lowest MED first.
+    /// With BGP: the tunnels through which the subnet of each table is announced, the best first.
     pub learnt: Arc<BTreeMap<String, Vec<BgpRoute>>>,
     /// Without such a route, the routers go by `trusts`.
     pub falls_back_to_bfd: bool,
@@ -113,6 +113,8 @@ pub struct Site {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BgpRoute {
+    /// It has the lowest local preference.
+    pub is_avoided: bool,
     pub med: u32,
     pub gateway: usize,
 }
@@ -260,7 +262,8 @@ impl World {
             return self.round_trip_from(gateway, table, site);
         }
         let mut moved = self.clone();
-        moved.sites[site].learnt = Arc::new([(table.to_owned(), vec![BgpRoute { med: 0, gateway }])].into());
+        moved.sites[site].learnt =
+            Arc::new([(table.to_owned(), vec![BgpRoute { is_avoided: false, med: 0, gateway }])].into());
         moved.round_trip_from(gateway, table, site)
     }
 

@@ -1,5 +1,6 @@
 //! Which hosts, tunnels and on-premises routers really work, and what a probe finds.
 
+use super::bgp_session::RouterMode;
 use super::installation::{NOBODY, RETIRED, is_router};
 use super::packets::{self, Entry, SITES, SharedAddress, site_of};
 use super::partial::PartialFault;
@@ -79,6 +80,7 @@ struct Inner {
     dead_birds: BTreeSet<NodeId>,
     /// Tunnels whose router has lost its site, and still answers.
     without_lan: BTreeSet<(NodeId, usize)>,
+    router_modes: BTreeMap<(NodeId, usize), RouterMode>,
     /// What each gateway's BGP session shows, and since when. `None` while it is not established.
     bgp_sessions: BTreeMap<(NodeId, usize), (Option<SiteNetworks>, u64)>,
     shared: Option<Shared>,
@@ -282,6 +284,14 @@ impl Truth {
         self.look(|inner| !inner.without_lan.contains(&(node, site)))
     }
 
+    pub fn set_router_mode(&self, node: NodeId, site: usize, mode: RouterMode) {
+        self.change(|inner| inner.router_modes.extend([((node, site), mode)]));
+    }
+
+    pub fn router_mode(&self, node: NodeId, site: usize) -> RouterMode {
+        self.look(|inner| inner.router_modes.get(&(node, site)).copied().unwrap_or_default())
+    }
+
     pub fn set_bgp_session(&self, node: NodeId, site: usize, shown: Option<SiteNetworks>) {
         if self.bgp_session(node, site).is_none_or(|(known, _)| known != shown) {
             self.1.say(format!("the BGP session of node {node} with site {site}: {shown:?}"));
@@ -460,6 +470,7 @@ impl Truth {
             inner.without_bfd.clear();
             inner.dead_birds.clear();
             inner.without_lan.clear();
+            inner.router_modes.clear();
         });
         self.shared(|shared| shared.wrong_key = None);
     }

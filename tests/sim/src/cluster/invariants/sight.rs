@@ -1,6 +1,7 @@
 //! What is true at one moment, and how much of it the nodes can see. T1 and T2 ask the simulated world for both, and not the cluster.
 
 use super::l2::majority_probes;
+use crate::cluster::bgp_session::RouterMode;
 use crate::cluster::installation::{BGP_SESSION, site_of};
 use crate::cluster::packets::{self, SITES, World};
 use crate::cluster::partial::{Exchange, Packet};
@@ -100,7 +101,7 @@ fn all_signs(sim: &Sim, policy: &Policy, working: &[NodeId]) -> Vec<[Signs; SITE
     all
 }
 
-/// A path also fails if its router has withdrawn the site's network and another path works, or if only other paths have had a session for a while.
+/// A path also fails if its router has withdrawn the site's network or shuts down, and another path works, or if only other paths have had a session for a while.
 fn add_signs_of_bgp(sim: &Sim, signs: &mut [[Signs; SITES]], site: usize) {
     let has_shown = |node: NodeId, what: Option<SiteNetworks>, for_ms: u64| {
         sim.truth
@@ -112,7 +113,9 @@ fn add_signs_of_bgp(sim: &Sim, signs: &mut [[Signs; SITES]], site: usize) {
     };
     let any_has_session = sim.gateways().iter().zip(&*signs).any(has_session);
     let may_reach_site = |(node, signs): (&NodeId, &[Signs; SITES])| {
-        signs[site] == Signs::Works && sim.truth.has_lan(*node, site)
+        signs[site] == Signs::Works
+            && sim.truth.has_lan(*node, site)
+            && sim.truth.router_mode(*node, site) == RouterMode::Normal
     };
     let any_is_better = sim.gateways().iter().zip(&*signs).any(may_reach_site);
 
@@ -120,9 +123,10 @@ fn add_signs_of_bgp(sim: &Sim, signs: &mut [[Signs; SITES]], site: usize) {
         let is_passed_over = any_has_session
             && has_shown(*node, None, SESSION_RETURNS_MS)
             && sim.truth.has_answered(*node, packets::host(site, BGP_SESSION).into());
-        if is_passed_over
-            || any_is_better && has_shown(*node, Some(SiteNetworks::Withdrawn), OTHERS_WITHDRAW_MS)
-        {
+        let has_left = [SiteNetworks::Withdrawn, SiteNetworks::ShuttingDown]
+            .into_iter()
+            .any(|networks| has_shown(*node, Some(networks), OTHERS_WITHDRAW_MS));
+        if is_passed_over || any_is_better && has_left {
             signs[site] = Signs::Fails;
         }
     }

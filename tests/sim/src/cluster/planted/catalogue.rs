@@ -733,6 +733,24 @@ pub const PLANTED: &[Planted] = &[
             30,
         ),
     ),
+    with_bgp(
+        "router-without-policy",
+        bug(
+            "router-signal-ignored",
+            "a router that announces nothing is believed to follow a move",
+            &[Guard(Bug::RouterSignalIgnored)],
+            30,
+        ),
+    ),
+    with_bgp(
+        "router-shuts-down",
+        bug(
+            "graceful-shutdown-ignored",
+            "a route stays on a router that announces a graceful shutdown",
+            &[Guard(Bug::GracefulShutdownIgnored)],
+            30,
+        ),
+    ),
     bug("flows-unsaid", "traffic that flows is called `unknown`", &[Guard(Bug::FlowsUnsaid)], 3),
     bug("stops-unsaid", "traffic that has stopped is called `unknown`", &[Guard(Bug::StopsUnsaid)], 10),
     bug(

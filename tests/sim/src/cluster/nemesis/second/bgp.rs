@@ -1,6 +1,7 @@
 //! What goes wrong with BGP, on a gateway or on a router.
 
 use super::{LASTS_MS, Scene, wait};
+use crate::cluster::bgp_session::RouterMode;
 use crate::cluster::installation::{BGP_SESSION, site_of};
 use crate::cluster::packets::host;
 use crate::cluster::truth::number_of;
@@ -8,6 +9,7 @@ use arbiter_core::command::Operation;
 use arbiter_core::flow::Flow;
 use arbiter_core::ids::NodeId;
 use arbiter_core::policy::Route;
+use arbiter_core::verdict::bgp::RETURNS_MS;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -17,6 +19,9 @@ const LAN_LOST_COSTS_MS: u64 = 4_000;
 /// Nodes that were all restarted have a leader again within this time.
 const ELECTS_WITHIN_MS: u64 = 5_000;
 
+/// The simulated routers apply a new mode within this time.
+const SITE_CHOOSES_MS: u64 = 100;
+
 impl Scene {
     /// Any route to a site with BGP, and the gateway at which it points.
     fn route_with_bgp(&mut self) -> Option<(Route, NodeId)> {
@@ -24,6 +29,39 @@ impl Scene {
         let route = self.route(|route| lines.site(site_of(route)).speaks_bgp())?;
         let node = self.gateway_of(&route)?;
         Some((route, node))
+    }
+
+    fn set_all_birds_run(&self, run: bool) {
+        self.sim.gateways().iter().for_each(|node| self.sim.truth.set_bird_runs(*node, run));
+    }
+
+    fn set_all_routers(&self, route: &Route, mode: RouterMode) {
+        self.sim
+            .gateways()
+            .iter()
+            .for_each(|node| self.sim.truth.set_router_mode(*node, site_of(route), mode));
+    }
+
+    /// No BIRD runs afterwards.
+    async fn forget_sessions(&self, route: &Route) {
+        self.say("no BIRD runs, and all nodes restart");
+        self.set_all_birds_run(false);
+        // Any node that went on would remember the sessions.
+        for node in self.sim.nodes() {
+            self.sim.crash(node, usize::MAX, Duration::from_secs(1));
+            self.sim.truth.forget_answer(node, host(site_of(route), BGP_SESSION).into());
+        }
+        wait(ELECTS_WITHIN_MS).await;
+    }
+
+    /// A gateway is drained for a while, and the site does not learn of it.
+    async fn drain_unheeded(&mut self, route: &Route, node: NodeId) -> Option<()> {
+        let gateway = self.sim.gateway(node)?.id;
+        self.sim.ask(Operation::Drain { gateway: gateway.clone(), reason: "patches".to_owned() }).await;
+        self.lasts().await;
+        self.check_answers_are_doubted(route, node).await;
+        self.sim.retry(Operation::Undrain { gateway }).await;
+        Some(())
     }
 
     /// Without other faults, the leader must doubt a route that has left this gateway while its answers have stayed.
@@ -60,23 +98,40 @@ pub async fn bird_dead(mut scene: Scene) -> Option<()> {
 
 /// No node knows of any session with a site, as with a wrong AS number. Then the gateway in use is drained.
 pub async fn never_up(mut scene: Scene) -> Option<()> {
-    let ((route, in_use), sim) = (scene.route_with_bgp()?, scene.sim.clone());
-    let gateway = sim.gateway(in_use)?.id;
-    scene.say("no BIRD runs, and all nodes restart");
-    sim.gateways().iter().for_each(|node| sim.truth.set_bird_runs(*node, false));
-    // Any node that went on would remember the sessions.
-    for node in sim.nodes() {
-        sim.crash(node, usize::MAX, Duration::from_secs(1));
-        sim.truth.forget_answer(node, host(site_of(&route), BGP_SESSION).into());
-    }
-    wait(ELECTS_WITHIN_MS).await;
+    let (route, in_use) = scene.route_with_bgp()?;
+    scene.forget_sessions(&route).await;
+    scene.drain_unheeded(&route, in_use).await;
+    scene.set_all_birds_run(true);
+    Some(())
+}
 
-    sim.ask(Operation::Drain { gateway: gateway.clone(), reason: "patches".to_owned() }).await;
+/// The routers of a new installation have no policy. Their sessions are established, and carry no routes.
+pub async fn without_policy(mut scene: Scene) -> Option<()> {
+    let (route, in_use) = scene.route_with_bgp()?;
+    scene.forget_sessions(&route).await;
+    scene.say("the routers have no policy, and all BIRDs start");
+    scene.set_all_routers(&route, RouterMode::WithoutPolicy);
+    scene.set_all_birds_run(true);
+    wait(RETURNS_MS).await;
+
+    scene.drain_unheeded(&route, in_use).await;
+    scene.set_all_routers(&route, RouterMode::Normal);
+    Some(())
+}
+
+/// The router of the tunnel in use announces a graceful shutdown. The tunnel that takes over may be cut meanwhile.
+pub async fn router_shuts_down(mut scene: Scene) -> Option<()> {
+    let (route, node) = scene.route_with_bgp()?;
+    scene.say(&format!("the router of node {node} announces a graceful shutdown to {}", route.id));
+    scene.sim.truth.set_router_mode(node, site_of(&route), RouterMode::ShutsDown);
+    wait(SITE_CHOOSES_MS).await;
+    scene.returns_within(&route, LAN_LOST_COSTS_MS + scene.sim.policy.timing.freeze_for_ms).await;
+
     scene.lasts().await;
-    scene.check_answers_are_doubted(&route, in_use).await;
-
-    sim.gateways().iter().for_each(|node| sim.truth.set_bird_runs(*node, true));
-    sim.retry(Operation::Undrain { gateway }).await;
+    if scene.random.chance(300) {
+        scene.cut_in_use(&route).await;
+    }
+    scene.sim.truth.set_router_mode(node, site_of(&route), RouterMode::Normal);
     Some(())
 }
 
