@@ -13,6 +13,13 @@ use std::net::IpAddr;
 /// The distance of the first tunnel's last resort, and the worst one. Routes from a neighbour have 200.
 const DISTANCES: (usize, usize) = (210, 249);
 
+/// FRR would rank the routes of a drained gateway behind the last resorts, also if it is the only one left. Here the MED is enough, so the
+/// route map removes the community: its list, and the line that uses it.
+const KEEP_LOCAL_PREFERENCE: (&str, &str) = (
+    "bgp community-list standard arbiter-drained permit graceful-shutdown\n",
+    " set comm-list arbiter-drained delete\n",
+);
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Dialect {
     Frr,
@@ -73,7 +80,7 @@ router ospf 1
 
 impl Dialect {
     fn commands(self, router: &Router<'_>) -> String {
-        let mut lines = filters(router);
+        let mut lines = self.filters(router);
         lines.push("! While no session of the site is up.".to_owned());
         lines.extend(router.sessions.iter().flat_map(|(tunnel, _)| self.static_routes(tunnel)));
 
@@ -83,6 +90,32 @@ impl Dialect {
         lines.extend(self.own_routes(router));
         lines.extend(self.exchanges(router));
         lines.join("\n") + "\n exit-address-family\nexit\n"
+    }
+
+    fn filters(self, router: &Router<'_>) -> Vec<String> {
+        let mut lines = Vec::new();
+        for (number, network) in (1..).zip(router.vpc()) {
+            lines.push(format!("ip prefix-list arbiter-vpc seq {number} permit {network} le 32"));
+        }
+        for (number, network) in (1..).zip(router.site()) {
+            lines.push(format!("ip prefix-list arbiter-site seq {number} permit {network}"));
+        }
+
+        lines.push(
+            "route-map arbiter-site permit 10\n match ip address prefix-list arbiter-site\nexit".to_owned(),
+        );
+        let (definition, untag) = if self == Self::Frr { KEEP_LOCAL_PREFERENCE } else { ("", "") };
+        lines.push(format!(
+        "{definition}route-map arbiter-gateway permit 10\n match metric {}\n set local-preference {PREFERENCE_OF_GIVING_WAY}\n{untag}exit",
+        Bgp::MED_OF_LAST_RESORT
+    ));
+        lines.push(format!("route-map arbiter-gateway permit 20\n{untag}exit"));
+        for preference in BTreeSet::from_iter(preferences(router).into_values()) {
+            lines.push(format!(
+            "route-map arbiter-last-resort-{preference} permit 10\n set local-preference {preference}\n set weight 0\nexit"
+        ));
+        }
+        lines
     }
 
     fn static_routes(self, tunnel: &Tunnel) -> impl Iterator<Item = String> {
@@ -171,31 +204,6 @@ impl Dialect {
         })
         .collect()
     }
-}
-
-fn filters(router: &Router<'_>) -> Vec<String> {
-    let mut lines = Vec::new();
-    for (number, network) in (1..).zip(router.vpc()) {
-        lines.push(format!("ip prefix-list arbiter-vpc seq {number} permit {network} le 32"));
-    }
-    for (number, network) in (1..).zip(router.site()) {
-        lines.push(format!("ip prefix-list arbiter-site seq {number} permit {network}"));
-    }
-
-    lines.push(
-        "route-map arbiter-site permit 10\n match ip address prefix-list arbiter-site\nexit".to_owned(),
-    );
-    lines.push(format!(
-        "route-map arbiter-gateway permit 10\n match metric {}\n set local-preference {PREFERENCE_OF_GIVING_WAY}\nexit",
-        Bgp::MED_OF_LAST_RESORT
-    ));
-    lines.push("route-map arbiter-gateway permit 20\nexit".to_owned());
-    for preference in BTreeSet::from_iter(preferences(router).into_values()) {
-        lines.push(format!(
-            "route-map arbiter-last-resort-{preference} permit 10\n set local-preference {preference}\n set weight 0\nexit"
-        ));
-    }
-    lines
 }
 
 /// The local preference of the router's best last resort to each network.
