@@ -35,6 +35,9 @@ def wanted(stack: Stack, form: dict) -> tuple[dict, dict]:
     """The template and the parameters of a request."""
     if form.get("Capabilities.member.1") != "CAPABILITY_IAM":
         raise Refusal("the template needs CAPABILITY_IAM")
+    if len(form.get("TemplateBody", "").encode()) > template.BYTES_MAX:
+        raise Refusal(f"templateBody must have length less than or equal to {template.BYTES_MAX}")
+
     given = {}
     for field, name in form.items():
         if field.endswith(".ParameterKey"):

@@ -1,43 +1,27 @@
-"""The CloudFormation template as data, and the texts that it copies from other files.
+"""The CloudFormation template as data, and the files that are made from its source.
 
-    python deploy/tests/template.py --write     copies the texts anew; `scripts/templates --write` does the same
+    python deploy/tests/template.py --write     makes them anew; `scripts/templates --write` does the same
 """
 
 import json
-import re
 import sys
 import tarfile
 from pathlib import Path
 from typing import Any
 
+import compact_yaml
 import yaml
 
 AWS = Path(__file__).resolve().parent.parent / "aws"
+SOURCE = AWS / "route-arbiter.yaml.in"
 FILE = AWS / "route-arbiter.yaml"
 OWNER = AWS / "owner.yaml"
 EXTRACT = AWS / "arbiter_stack/template.json"
 
-# The begin of a copied text: `- | # user-data.sh`.
-COPY = re.compile(r"^( *)- \|-? # (\S+)$")
+# CloudFormation takes a larger template only from a bucket.
+BYTES_MAX = 51_200
 
-
-def with_copies(text: str) -> str:
-    """The template with the present texts of the files that it names."""
-    lines = []
-    inside = None
-    for line in text.splitlines():
-        if inside is not None and (not line.strip() or line.startswith(inside)):
-            continue
-        inside = None
-        lines.append(line)
-        if begin := COPY.match(line):
-            inside = begin[1] + "  "
-            copied = (AWS / begin[2]).read_text().splitlines()
-            if begin[2].endswith(".sh"):
-                # Only a template of 50 KiB can be deployed without a bucket.
-                copied = [it for it in copied if not it.lstrip().startswith("# ")]
-            lines += [(inside + it).rstrip() for it in copied]
-    return "\n".join(lines) + "\n"
+HEADER = f"# Made by `scripts/templates --write`, and compact so that it needs no bucket. Read and change {SOURCE.name}.\n"
 
 
 class Loader(yaml.CSafeLoader):
@@ -57,12 +41,27 @@ def function(loader: Loader, suffix: str, node: yaml.ScalarNode | yaml.SequenceN
     return {suffix if suffix in ("Ref", "Condition") else f"Fn::{suffix}": value}
 
 
+def text_of_file(loader: Loader, node: yaml.ScalarNode) -> str:
+    """A script loses its comments, which would take room in the template and in the user data."""
+    file = AWS / node.value
+    lines = file.read_text().splitlines()
+    if file.suffix == ".sh":
+        lines = [line for line in lines if not line.lstrip().startswith("# ")]
+    return "\n".join(lines) + ("" if node.tag == "!ChompedFile" else "\n")
+
+
 Loader.add_multi_constructor("!", function)
+Loader.add_constructor("!File", text_of_file)
+Loader.add_constructor("!ChompedFile", text_of_file)
 
 
 def load(file: Path = FILE) -> dict[str, Any]:
     body: dict[str, Any] = yaml.load(file.read_text(), Loader)
     return body
+
+
+def compact() -> str:
+    return HEADER + compact_yaml.document(load(SOURCE))
 
 
 def extract() -> str:
@@ -84,5 +83,5 @@ def earlier(folder: str) -> Path:
 if __name__ == "__main__":
     if sys.argv[1:] != ["--write"]:
         sys.exit(__doc__)
-    FILE.write_text(with_copies(FILE.read_text()))
+    FILE.write_text(compact())
     EXTRACT.write_text(extract())

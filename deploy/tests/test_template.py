@@ -5,6 +5,7 @@ import re
 import subprocess
 import unittest
 
+import arbiter_stack.template
 import hcl2
 import programs
 import template
@@ -60,10 +61,9 @@ class Template(unittest.TestCase):
         given = {name: value for name, value in (GOOD | changed).items() if value is not None}
         return refusals(self.body, given, SUBNETS)
 
-    def test_the_copied_texts_are_those_of_the_files(self):
-        text = template.FILE.read_text()
-        self.assertEqual(len([line for line in text.splitlines() if template.COPY.match(line)]), 8)
-        self.assertEqual(text, template.with_copies(text), "run `scripts/templates --write`")
+    def test_the_template_says_the_same_as_its_source(self):
+        self.assertEqual(template.FILE.read_text(), template.compact(), "run `scripts/templates --write`")
+        self.assertEqual(self.body, template.load(template.SOURCE))
         self.assertEqual(template.EXTRACT.read_text(), template.extract(), "run `scripts/templates --write`")
 
     def test_a_node_may_do_what_the_program_calls_and_no_more(self):
@@ -77,7 +77,7 @@ class Template(unittest.TestCase):
         self.assertEqual([role["Properties"]["ManagedPolicyArns"] for role in roles], [both] * 3)
 
     def test_it_can_be_deployed_without_a_bucket(self):
-        self.assertLessEqual(template.FILE.stat().st_size, 51_200)
+        self.assertLessEqual(arbiter_stack.template.FILE.stat().st_size, template.BYTES_MAX)
 
     def test_at_most_twelve_parameters_are_required(self):
         required = {name for name, parameter in self.body["Parameters"].items() if "Default" not in parameter}
