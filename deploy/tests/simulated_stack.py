@@ -1,10 +1,12 @@
 """A stack of the simulated CloudFormation. The template and AWS's schemas of its resources decide what an update does.
 
 It compares the values of properties, creates a replacement before it deletes anything, rolls a failure back, and notices no drift.
+It looks up a dynamic reference only for a resource that changes anyway.
 """
 
 import base64
 import dataclasses
+import json
 import re
 import threading
 
@@ -101,12 +103,16 @@ class Change:
         """A parameter that changes no resource is no update."""
         self.made = self.stack.resources
         try:
-            return set(self.wanted) == set(self.made) and all(self.properties(name) == it.properties for name, it in self.made.items())
+            return set(self.wanted) == set(self.made) and all(self.written(name) == it.written for name, it in self.made.items())
         finally:
             self.made = {}
 
-    def properties(self, name: str) -> dict:
+    def written(self, name: str) -> dict:
         return self.value(self.wanted[name].get("Properties", {}))
+
+    def resolved(self, written: dict) -> dict:
+        text = re.sub(r"\{\{resolve:ssm:(.+?)\}\}", lambda it: self.stack.aws.parameter(it[1]), json.dumps(written))
+        return json.loads(text)
 
     def resource(self, name: str) -> Resource:
         if name in self.made:
@@ -116,7 +122,10 @@ class Change:
         earlier = self.wanted[name].get("DependsOn", [])
         for other in [earlier] if isinstance(earlier, str) else earlier:
             self.resource(other)
-        properties, it, self.at = self.properties(name), self.stack.resources.get(name), name
+
+        written = self.written(name)
+        it, self.at = self.stack.resources.get(name), name
+        properties = it.properties if it and it.written == written else self.resolved(written)
         if not it or needs_replacement(it, properties):
             it = self.stack.aws.create(f"{self.stack.name}-{name}", self.wanted[name]["Type"], properties)
             self.stack.note(name, "CREATE_COMPLETE")
@@ -124,8 +133,9 @@ class Change:
             before, it = it, dataclasses.replace(it, properties=properties)
             self.stack.aws.update(before, it)
             self.stack.note(name, "UPDATE_COMPLETE")
-        self.made[name] = it
-        return it
+
+        self.made[name] = dataclasses.replace(it, written=written)
+        return self.made[name]
 
     def named(self, name: str):
         if name in self.values:
@@ -143,8 +153,7 @@ class Change:
                 return self.value({"Fn::Sub": [text, {}]})
             case {"Fn::Sub": [text, own]}:
                 own = self.value(own)
-                text = re.sub(r"\$\{([\w:.]+)\}", lambda it: own[it[1]] if it[1] in own else self.named(it[1]), text)
-                return re.sub(r"\{\{resolve:ssm:(.+?)\}\}", lambda it: self.stack.aws.parameter(it[1]), text)
+                return re.sub(r"\$\{([\w:.]+)\}", lambda it: own[it[1]] if it[1] in own else self.named(it[1]), text)
             case {"Fn::Join": [between, parts]}:
                 return between.join(self.value(parts))
             case {"Fn::Split": [between, text]}:

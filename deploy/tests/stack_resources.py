@@ -27,6 +27,8 @@ class Resource:
     kind: str
     properties: dict
     id: str
+    # The properties before their dynamic references were looked up.
+    written: dict | None = None
 
 
 @functools.cache

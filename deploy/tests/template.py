@@ -21,6 +21,9 @@ EXTRACT = AWS / "arbiter_stack/template.json"
 # CloudFormation takes a larger template only from a bucket.
 BYTES_MAX = 51_200
 
+# The released commits that have a template, oldest first.
+RELEASED = ("4d28d03", "639a11f", "d2778bf", "fc8a32b")
+
 HEADER = f"# Made by `scripts/templates --write`, and compact so that it needs no bucket. Read and change {SOURCE.name}.\n"
 
 
@@ -78,6 +81,13 @@ def earlier(folder: str) -> Path:
     with tarfile.open(AWS.parent / "tests/templates-before-renew.tar.xz") as archive:
         archive.extractall(folder)
     return Path(folder)
+
+
+def released(commit: str, folder: str) -> Path:
+    """Unpacks the template as it was at one of the commits in RELEASED."""
+    with tarfile.open(AWS.parent / "tests/released-templates.tar.xz") as archive:
+        archive.extract(f"{commit}.yaml", folder)
+    return Path(folder, f"{commit}.yaml")
 
 
 if __name__ == "__main__":

@@ -48,7 +48,7 @@ class Renew(unittest.TestCase):
         self.assertNotIn("running", [it.state for it in self.cluster.spares])
 
     def test_a_newer_image_replaces_the_instances_once_and_nothing_else(self):
-        self.aws.resources.ssm.put_parameter(Name="/image", Type="String", Value=NEW, Overwrite=True)
+        self.publish(NEW)
         for _ in range(2):
             self.renew()
             self.assert_at_rest([NEW] * 3)
@@ -58,6 +58,24 @@ class Renew(unittest.TestCase):
         self.assertEqual(other, {*moto_stack.NODES, "ProbeInterfaceOfWitness"})
         self.assertEqual((now["configuration"], now["outputs"]), (self.made["configuration"], self.made["outputs"]))
         self.assertIn(("route-arbiter", self.name), [(it["key"], it["value"]) for it in self.cluster.instance("gateway-1").get_tags()])
+
+    def publish(self, image: str):
+        self.aws.resources.ssm.put_parameter(Name="/image", Type="String", Value=image, Overwrite=True)
+
+    def test_each_renewal_takes_the_image_of_its_month(self):
+        self.renew()
+        # The last one is a release that was withdrawn.
+        for image in (NEW, OLD):
+            self.publish(image)
+            self.renew()
+            self.assert_at_rest([image] * 3)
+
+    def test_a_stack_that_keeps_an_old_image_is_not_called_up_to_date(self):
+        self.setUp(template.released("fc8a32b", self.enterContext(tempfile.TemporaryDirectory())))
+        self.renew()
+        self.publish(NEW)
+        self.stops("", f"still launches {OLD}, although /image is {NEW}. Run `arbiter-stack update {self.name}`")
+        self.assert_at_rest([OLD] * 3)
 
     def test_a_named_node_alone_gets_a_new_package(self):
         self.renew(f"--set PackageSha256={'1' * 64} gateway-1")

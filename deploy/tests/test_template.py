@@ -214,6 +214,8 @@ class Module(unittest.TestCase):
         del snake["root_device"]
         # It can replace an instance by itself.
         del snake["gateway_1_launch"], snake["gateway_2_launch"], snake["witness_launch"], snake["zones"]
+        # Each plan looks up the image.
+        del snake["outdated_launch"]
         # It waits for no boot.
         del snake["wait_for_nodes"]
         snake["package_sha256"] = snake.pop("package_sha_256")

@@ -6,9 +6,9 @@ import ipaddress
 from collections.abc import Iterator
 from typing import Any
 
-from . import template
+from . import images, template
 from .nodes import NODES
-from .programs import Stop, aws, parameter
+from .programs import Stop, aws, describe
 
 Values = dict[str, str]
 
@@ -30,24 +30,15 @@ def problems(given: Values) -> list[str]:
     return found
 
 
-def describe(what: str, field: str, filters: dict[str, str]) -> list[Any]:
-    return list(aws(f"ec2 describe-{what}", Filters=[{"Name": name, "Values": [it]} for name, it in filters.items()])[field])
-
-
-def image_name(values: Values) -> str:
-    is_china = describe("availability-zones", "AvailabilityZones", {"state": "available"})[0]["RegionName"].startswith("cn-")
-    return template.image_in_china() if is_china and values["Image"] == template.defaults()["Image"] else values["Image"]
-
-
 def image(values: Values) -> Iterator[str]:
-    name = image_name(values)
-    image_id = name if name.startswith("ami-") else (parameter(name) or {}).get("Value")
-    images = describe("images", "Images", {"image-id": image_id}) if image_id else []
-    if not images:
+    name = images.name_in_region(values["Image"])
+    image_id = images.present_id(name)
+    listed = describe("images", "Images", {"image-id": image_id}) if image_id else []
+    if not listed:
         yield f"Image: this region has no {name}. Name the id of an image, or its SSM parameter"
         return
 
-    [found] = images
+    [found] = listed
     if found["RootDeviceName"] != values["RootDevice"]:
         yield f"RootDevice: the image has another one. Add RootDevice={found['RootDeviceName']}"
 

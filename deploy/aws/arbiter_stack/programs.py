@@ -58,6 +58,10 @@ def wait(limit_s: float, otherwise: str, reached: Callable[[], bool]) -> None:
         time.sleep(POLL_S)
 
 
+def describe(what: str, field: str, filters: dict[str, str]) -> list[Any]:
+    return list(aws(f"ec2 describe-{what}", Filters=[{"Name": name, "Values": [it]} for name, it in filters.items()])[field])
+
+
 def parameter(name: str) -> Any:
     """An SSM parameter, or None."""
     return next(iter(aws("ssm get-parameters", Names=[name], WithDecryption=True)["Parameters"]), None)

@@ -7,6 +7,7 @@ import re
 import shlex
 from typing import Any
 
+from . import images
 from .nodes import NODES, Launch, Node
 from .programs import AWS_PATIENCE_S, Stop, aws, interface, wait
 
@@ -92,8 +93,10 @@ class Stack:
         if "Image" in self.settings:
             self.settings["Image"] = as_parameter(self.name, self.settings["Image"])
         self.zones = {"Zones": ",".join(interface(it)["AvailabilityZone"] for it in self.interfaces.values())}
-        # Each update looks up the image anew. With the zones, the stack no longer asks instances that may be gone.
+        # With the zones, the stack no longer asks instances that may be gone.
         self.update(self.settings | self.zones)
+        self.take_newest_image()
+
         newest, parameters, found = self.launch_template("$Latest"), self.parameters(), {}
         self.version = str(newest["VersionNumber"])
         for node, logical in NODES.items():
@@ -101,6 +104,23 @@ class Stack:
             has = None if version == "none" else self.launch_template(version)["LaunchTemplateData"]
             found[node] = Node(self.interfaces[node], has != newest["LaunchTemplateData"], self.rollback(has))
         return found
+
+    def take_newest_image(self) -> None:
+        """CloudFormation looks up the image only if something else in the launch template changes."""
+        parameters = self.parameters()
+        name = images.name_in_region(parameters["Image"])
+        wanted = images.present_id(name)
+        if not wanted:
+            raise Stop(f"this region no longer has the SSM parameter {name}. Add `--set Image=` with another image")
+
+        newest = self.launch_template("$Latest")
+        if newest["LaunchTemplateData"]["ImageId"] != wanted and "OutdatedLaunch" in parameters:
+            self.update({"OutdatedLaunch": str(newest["VersionNumber"])})
+            newest = self.launch_template("$Latest")
+
+        if (found := newest["LaunchTemplateData"]["ImageId"]) != wanted:
+            remedy = f"Run `arbiter-stack update {self.name}`, which interrupts no node, and then this command again"
+            raise Stop(f"the stack still launches {found}, although {name} is {wanted}. {remedy}")
 
     def launch_template(self, version: str) -> Any:
         answer = aws("ec2 describe-launch-template-versions", LaunchTemplateId=self.ids["Launch"], Versions=[version])
