@@ -8,6 +8,7 @@ import moto_stack
 import simulated_aws
 import simulated_ec2
 import systems
+import used_account
 from data_centre import SERVER
 from installation import DATA_CENTRE, ROUTERS, Installation, expect
 from systems import on, run, until
@@ -47,6 +48,7 @@ def stack_is_created(site: Installation, *changes: str, **more: str):
     if site.userland:
         site.aws.services.resources.adapt = lambda text: text.replace("[[tunnel]]\n", "[[tunnel]]\npolicy_based = true\n")
         site.notes.append("this kernel has no xfrm interfaces: cluster.toml got `policy_based = true`")
+    used_account.furnish(site.aws.services.url, site.parameters)
     own = site.parameters | {"DataCentreHost": SERVER, "ProbeNetwork": PROBE_NETWORK, "Router2": ROUTERS["router-2"]}
     own |= {"Subnets1": PRIVATE_NETWORK} | more
     words, before = " ".join(f"{name}={value}" for name, value in own.items()), site.routes()
@@ -150,9 +152,9 @@ def nothing_is_left_in_aws(site: Installation):
         "ssm get-parameters-by-path --path /route-arbiter --recursive --query Parameters[].Name",
         f"s3api list-objects-v2 --bucket {simulated_aws.BUCKET} --query Contents[].Key",
         f"ec2 describe-tags --filters Name=resource-id,Values={site.table} --query Tags[].Key",
-        "ec2 describe-addresses --query Addresses[].PublicIp",
         "ec2 describe-instances --filters Name=instance-state-name,Values=running --query Reservations[].Instances[].InstanceId",
     )]
+    left += [it["PublicIp"] for it in site.ec2.describe_addresses()["Addresses"] if "ServiceManaged" not in it]
     left += [str(folder) for folder in site.folder.glob("routers")]
     if any(it not in ("", "None") for it in left):
         raise RuntimeError(f"left: {left}")

@@ -11,7 +11,7 @@ from pathlib import Path
 from unittest import mock
 
 import simulated_ec2
-from arbiter_stack import cli, note, programs
+from arbiter_stack import cli, note, programs, stack
 from botocore.exceptions import ClientError
 from simulated_ec2 import BAD_IMAGE
 from stack_resources import client
@@ -67,6 +67,8 @@ class Cluster:
         return json.dumps(answer, default=str)
 
     def aws(self, service: str, command: str, *words: str) -> dict:
+        if command == "deploy":
+            return self.deploy(*words)
         request = json.loads(words[-1])
         if command == "run-instances":
             return self.boot_spare(request)
@@ -79,6 +81,26 @@ class Cluster:
             return getattr(client(service.removesuffix("api"), self.url), command.replace("-", "_"))(**request)
         except ClientError as error:
             raise programs.Stop(str(error)) from error
+
+    def deploy(self, *words: str) -> dict:
+        """Updates a stack as `aws cloudformation deploy` does: parameters that are not given keep their values."""
+        name, file = words[words.index("--stack-name") + 1], Path(words[words.index("--template-file") + 1])
+        given = dict(word.split("=", 1) for word in words[words.index("--parameter-overrides") + 1 :])
+        kept = stack.settled(name)["Parameters"]
+        parameters = {it["ParameterKey"]: it["ParameterValue"] for it in kept} | given
+        try:
+            client("cloudformation", self.url).update_stack(
+                StackName=name,
+                TemplateBody=file.read_text(),
+                Parameters=[{"ParameterKey": key, "ParameterValue": value} for key, value in parameters.items()],
+                Capabilities=[words[words.index("--capabilities") + 1]],
+            )
+        except ClientError as error:
+            if "No updates are to be performed" not in str(error):
+                raise programs.Stop(str(error)) from error
+        if stack.settled(name)["StackStatus"] not in ("CREATE_COMPLETE", "UPDATE_COMPLETE"):
+            raise programs.Stop("Failed to create/update the stack")
+        return {}
 
     def boot_spare(self, request: dict) -> dict:
         answer = client("ec2", self.url).run_instances(**request)

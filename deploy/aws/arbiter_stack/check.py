@@ -1,25 +1,40 @@
-"""Finds what would let a new stack fail. It only reads."""
+"""Finds what would let a new stack fail, and what an update would break. It only reads."""
 
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Callable, Iterator
 
 from . import images, template
+from .networks import Values, networks, table_of, vpc
 from .nodes import NODES
 from .programs import Stop, aws, describe
 
-Values = dict[str, str]
+Check = Callable[[Values], Iterator[str]]
 
 
 def problems(given: Values) -> list[str]:
+    wrong = template.mistakes(given)
+    found = [f"{name}: {why}" for name, why in wrong.items()]
+    return found + findings([image, bgp, package, elastic_ips, subnets, networks, vpc, name_servers, routes, key_pair], given)
+
+
+def new_problems(present: Values, wanted: Values) -> list[str]:
+    """What is wrong with a stack already must not prevent its update."""
+    if wanted | {"Routes": ""} == present | {"Routes": ""}:
+        return []
+    checks: list[Check] = [bgp, networks, vpc]
+    known = findings(checks, present)
+    return [problem for problem in findings(checks, wanted) if problem not in known]
+
+
+def findings(checks: list[Check], given: Values) -> list[str]:
     """A wrong parameter, or a call that fails, hides only the checks that need it."""
     wrong = template.mistakes(given)
     values = {name: it for name, it in (template.defaults() | given).items() if name not in wrong}
 
-    found = [f"{name}: {why}" for name, why in wrong.items()]
-    for check in (image, package, elastic_ips, subnets, networks, name_servers, routes, key_pair):
+    found: list[str] = []
+    for check in checks:
         try:
             found.extend(check(values))
         except KeyError as error:
@@ -52,6 +67,15 @@ def image(values: Values) -> Iterator[str]:
             yield f"Package: the image {name} needs the {needed}"
 
 
+def bgp(values: Values) -> Iterator[str]:
+    if not values["Asn"]:
+        return
+
+    # Of all systems that the first boot accepts, only Amazon Linux takes the .rpm.
+    if values["Package"].partition("?")[0].endswith(".rpm") or "al2023" in images.name_in_region(values["Image"]):
+        yield "Asn: BGP needs BIRD, which Amazon Linux 2023 is not known to have. Take Debian or Ubuntu as Image, with the .deb"
+
+
 def package(values: Values) -> Iterator[str]:
     scheme, _, place = values["Package"].partition("://")
     bucket, _, key = place.partition("/")
@@ -62,21 +86,25 @@ def package(values: Values) -> Iterator[str]:
         yield f"Package: upload it first, or correct its address: {error}"
 
 
+def addresses_in_quota() -> int:
+    """Addresses of the customer's own pool don't count, nor do those that a service manages."""
+    addresses = aws("ec2 describe-addresses")["Addresses"]
+    own = [it for it in addresses if it.get("PublicIpv4Pool", "amazon") == "amazon" and not it.get("ServiceManaged")]
+
+    # An older AWS CLI does not show ServiceManaged. An Application Load Balancer can have no other addresses.
+    of_balancers = describe("network-interfaces", "NetworkInterfaces", {"description": "ELB app/*"})
+    interfaces = {it["NetworkInterfaceId"] for it in of_balancers}
+    return sum(it.get("NetworkInterfaceId") not in interfaces for it in own)
+
+
 def elastic_ips(values: Values) -> Iterator[str]:
     attributes = aws("ec2 describe-account-attributes")["AccountAttributes"]
     limits = [int(it["AttributeValues"][0]["AttributeValue"]) for it in attributes if it["AttributeName"] == "vpc-max-elastic-ips"]
-    # Addresses of the customer's own pool don't count.
-    used = sum(it.get("PublicIpv4Pool", "amazon") == "amazon" for it in aws("ec2 describe-addresses")["Addresses"])
+    used = addresses_in_quota()
 
     needed = len(NODES) + (not values["Router2"])
     if limits and used + needed > limits[0]:
         yield f"Elastic IPs: the stack needs {needed}, and {used} of {limits[0]} are in use. Release some, or ask AWS for a higher quota"
-
-
-def table_of(subnet: str, tables: list[Any]) -> Any:
-    associations = [(it, table) for table in tables for it in table["Associations"]]
-    own = [table for it, table in associations if it.get("SubnetId") == subnet]
-    return next(iter(own + [table for it, table in associations if it["Main"]]), {"Routes": []})
 
 
 def subnets(values: Values) -> Iterator[str]:
@@ -96,28 +124,13 @@ def subnets(values: Values) -> Iterator[str]:
         yield f"Gateway2Subnet: both gateways are in {zone}. Take a subnet of another zone"
 
 
-def networks(values: Values) -> Iterator[str]:
-    vpc = ipaddress.IPv4Network(values["VpcNetwork"])
-    if vpc.overlaps(ipaddress.IPv4Network(values["DataCentreNetwork"])):
-        yield "DataCentreNetwork: it overlaps VpcNetwork"
-
-    known = [vpc, *(ipaddress.IPv4Network(it) for name, it in values.items() if name.startswith("SpokeNetwork") and it)]
-    for name in ("Subnets1", "Subnets2"):
-        for subnet in filter(None, values[name].split(",")):
-            if not any(map(ipaddress.IPv4Network(subnet).subnet_of, known)):
-                yield f"{name}: {subnet} is not in VpcNetwork"
-
-    if values["Router2"] and values["Inside1"] == values["Inside2"]:
-        yield "Inside2: it is the same as Inside1. Each tunnel needs its own network"
-
-
 def name_servers(values: Values) -> Iterator[str]:
     """Nodes also ask the resolver of the VPC. Without it, they need a server that is not behind their own tunnel."""
     if aws("ec2 describe-vpc-attribute", VpcId=values["Vpc"], Attribute="enableDnsSupport")["EnableDnsSupport"]["Value"]:
         return
 
-    [vpc] = aws("ec2 describe-vpcs", VpcIds=[values["Vpc"]])["Vpcs"]
-    options = describe("dhcp-options", "DhcpOptions", {"dhcp-options-id": vpc["DhcpOptionsId"]})
+    [described] = aws("ec2 describe-vpcs", VpcIds=[values["Vpc"]])["Vpcs"]
+    options = describe("dhcp-options", "DhcpOptions", {"dhcp-options-id": described["DhcpOptionsId"]})
     settings = [it for one in options for it in one["DhcpConfigurations"] if it["Key"] == "domain-name-servers"]
     servers = {it["Value"] for setting in settings for it in setting["Values"]} - {"AmazonProvidedDNS"}
     if all(ipaddress.ip_address(it) in ipaddress.ip_network(values["DataCentreNetwork"]) for it in servers):

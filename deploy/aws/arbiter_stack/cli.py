@@ -107,7 +107,8 @@ def add_first_steps(commands: argparse._SubParsersAction[argparse.ArgumentParser
     command.set_defaults(run=lambda given: keys.render_routers(given.stack, given.out))
 
     command = commands.add_parser("update", parents=[stack, parameters], help="take this version's template; keeps all other parameters")
-    command.set_defaults(run=lambda given: deploy.update(given.stack, dict(given.parameters)))
+    command.add_argument("--no-check", action="store_true", help="leave out the check of the networks and of BGP")
+    command.set_defaults(run=lambda given: deploy.update(given.stack, dict(given.parameters), not given.no_check))
 
 
 def run(words: list[str]) -> None:

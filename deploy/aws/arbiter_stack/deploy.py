@@ -63,12 +63,14 @@ def harms(present: dict[str, str], wanted: dict[str, str]) -> Iterator[str]:
                 yield f"{name}: CloudFormation would delete routes that are in use. If you want that, update with Routes=later first"
 
 
-def update(name: str, given: dict[str, str]) -> None:
+def update(name: str, given: dict[str, str], with_check: bool) -> None:
     present = {it["ParameterKey"]: it["ParameterValue"] for it in settled(name)["Parameters"]}
     if "PackageSha256" not in present:
         raise Stop(f"{name} is no stack of Route Arbiter")
     given = {"Routes": present["Routes"] or "later"} | given
     refuse(list(harms(present, present | given)))
+    if with_check:
+        refuse(check.new_problems(present, present | given))
 
     if has_failed(name):
         deploy(name, given | AFTER_FAILURE, "--disable-rollback")
