@@ -31,20 +31,32 @@ locals {
 
   spokes      = compact([var.spoke_network_1, var.spoke_network_2, var.spoke_network_3])
   spokes_text = join("", [for network in local.spokes : ", \"${network}\""])
+}
+
+data "aws_vpc" "it" {
+  id = var.vpc
+}
+
+locals {
+  vpc_blocks = [for it in data.aws_vpc.it.cidr_block_associations : it.cidr_block if it.state == "associated"]
 
   # Two networks overlap if they are the same with the shorter of both prefixes.
-  networks = [split("/", var.vpc_network), split("/", var.data_centre_network)]
-  shorter  = min(tonumber(local.networks[0][1]), tonumber(local.networks[1][1]))
-  overlap  = length(distinct([for it in local.networks : cidrhost("${it[0]}/${local.shorter}", 0)])) == 1
+  overlaps_vpc_network = {
+    for other in distinct(concat([var.data_centre_network], local.vpc_blocks)) : other => 1 == length(distinct([
+      for it in [other, var.vpc_network] :
+      cidrhost("${split("/", it)[0]}/${min(split("/", other)[1], split("/", var.vpc_network)[1])}", 0)
+    ]))
+  }
 }
 
 locals {
   # Debian publishes no parameter in China.
   lacks_debian = data.aws_partition.current.partition == "aws-cn" && var.image == "/aws/service/debian/release/12/latest/amd64"
+  image        = local.lacks_debian ? "/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64" : var.image
 }
 
 data "aws_ssm_parameter" "image" {
-  name = local.lacks_debian ? "/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64" : var.image
+  name = local.image
 }
 
 data "aws_subnet" "of" {

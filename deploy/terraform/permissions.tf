@@ -29,7 +29,15 @@ resource "aws_cloudwatch_log_group" "boot" {
       error_message = "BGP needs asn, a different peer_asn, and router_2."
     }
     precondition {
-      condition     = !local.overlap
+      condition     = var.asn == "" || !strcontains(local.image, "al2023")
+      error_message = "BGP needs BIRD, which Amazon Linux 2023 is not known to have. Take Debian or Ubuntu as image."
+    }
+    precondition {
+      condition     = anytrue([for block in local.vpc_blocks : local.overlaps_vpc_network[block]])
+      error_message = "The VPC has ${join(" and ", local.vpc_blocks)}, and not the vpc_network ${var.vpc_network}."
+    }
+    precondition {
+      condition     = !local.overlaps_vpc_network[var.data_centre_network]
       error_message = "vpc_network and data_centre_network overlap."
     }
     precondition {

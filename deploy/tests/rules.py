@@ -5,9 +5,9 @@ import re
 NO_VALUE = {"Ref": "AWS::NoValue"}
 
 
-def refusals(body: dict, given: dict, subnets: dict) -> list[str]:
+def refusals(body: dict, given: dict, subnets: dict, region: str) -> list[str]:
     """Why these parameters are refused. `subnets` has the attributes `VpcId` and `AvailabilityZone` of each subnet."""
-    said, values = [], {}
+    said, values = [], {"AWS::Region": region}
     for name, parameter in body["Parameters"].items():
         value = values[name] = given.get(name, parameter.get("Default"))
         pattern, allowed = parameter.get("AllowedPattern", ""), parameter.get("AllowedValues", [value])

@@ -44,7 +44,8 @@ class Stack:
             raise Refusal(f"the stack is {self.status}")
         subnets = {it.id: {"VpcId": it.vpc_id, "AvailabilityZone": it.availability_zone}
                    for it in simulated_ec2.backend().describe_subnets()}
-        if refused := [f"{it} is no parameter" for it in given if it not in body["Parameters"]] or rules.refusals(body, given, subnets):
+        unknown = [f"{it} is no parameter" for it in given if it not in body["Parameters"]]
+        if refused := unknown or rules.refusals(body, given, subnets, REGION):
             raise Refusal("; ".join(refused))
         parameters = {name: it.get("Default") for name, it in body["Parameters"].items()} | given
         values = parameters | {f"AWS::{name}": it for name, it in (PSEUDO | {"StackName": self.name}).items()}

@@ -57,9 +57,9 @@ class Template(unittest.TestCase):
     def setUpClass(cls):
         cls.body = template.load()
 
-    def refused(self, **changed) -> list[str]:
+    def refused(self, region: str = "eu-west-1", **changed) -> list[str]:
         given = {name: value for name, value in (GOOD | changed).items() if value is not None}
-        return refusals(self.body, given, SUBNETS)
+        return refusals(self.body, given, SUBNETS, region)
 
     def test_the_template_says_the_same_as_its_source(self):
         self.assertEqual(template.FILE.read_text(), template.compact(), "run `scripts/templates --write`")
@@ -141,6 +141,12 @@ class Template(unittest.TestCase):
         self.assertIn("/al2023-", image("aws-cn"))
         self.assertIn(f'"{image("aws-cn")}"', (DEPLOY / "terraform/main.tf").read_text())
 
+    def test_bgp_is_refused_with_the_images_of_amazon_linux(self):
+        bgp = {"Asn": "64512", "PeerAsn": "65000"}
+        self.assertEqual(self.refused(**bgp) + self.refused("cn-north-1") + self.refused("cn-north-1", Image="/debian", **bgp), [])
+        for said in (self.refused("cn-northwest-1", **bgp), self.refused(Image=arbiter_stack.template.image_in_china(), **bgp)):
+            self.assertRegex("".join(said), "^BGP needs BIRD")
+
     def test_the_nodes_may_restart_the_witness(self):
         tags = self.body["Resources"]["Witness"]["Properties"]["Tags"]
         self.assertIn({"Key": "route-arbiter", "Value": {"Ref": "AWS::StackName"}}, tags)
@@ -191,8 +197,8 @@ class Template(unittest.TestCase):
         said = self.body["Parameters"]["GatewayType"]["Description"]
         self.assertIn("A change restarts both at once", said)
 
-    def test_no_name_of_a_partition_or_region_is_in_the_template(self):
-        text = re.sub(r"(?m)^ *#.*$", "", template.FILE.read_text() + template.OWNER.read_text())
+    def test_no_resource_names_a_partition_or_region(self):
+        text = json.dumps([self.body["Resources"], self.body["Outputs"], template.load(template.OWNER)])
         self.assertNotRegex(text, r"arn:aws|amazonaws|[a-z]{2}-(north|south|east|west)")
 
 

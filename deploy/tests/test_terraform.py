@@ -8,10 +8,12 @@ import tomllib
 import unittest
 from pathlib import Path
 
+import arbiter_stack.template
 import moto_stack
 import programs
 import simulated_ec2
 import template
+import used_account
 from arbiter_stack.programs import Stop
 from simulated_cluster import Cluster
 
@@ -74,7 +76,7 @@ class WithTofu(unittest.TestCase):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         (self.folder / "tofurc").write_text(f'provider_installation {{\n  dev_overrides {{ "hashicorp/aws" = "{provider.parent}" }}\n}}\n')
 
-    def tofu(self, *words: str) -> str:
+    def tofu(self, *words: str, exit_code: int = 0) -> str:
         environment = {
             "HOME": str(self.folder),
             "TF_CLI_CONFIG_FILE": str(self.folder / "tofurc"),
@@ -84,7 +86,7 @@ class WithTofu(unittest.TestCase):
             "AWS_EC2_METADATA_DISABLED": "true",
         }
         ran = subprocess.run([self.tools / "tofu", *words], cwd=self.folder, env=environment, text=True, capture_output=True, timeout=600)
-        self.assertEqual(ran.returncode, 0, ran.stderr)
+        self.assertEqual(ran.returncode, exit_code, ran.stderr)
         return ran.stdout
 
     def configure(self, more: str, module: Path = MODULE):
@@ -116,6 +118,39 @@ class Plan(WithTofu):
         policies = {"elastic": 'module.vpn.aws_iam_role_policy.node["witness"]', "private": "module.owner.aws_iam_role_policy.owner"}
         for kind, address in policies.items():
             self.assertEqual(json.loads(planned[address]["policy"]), programs.iam_policy(f"--cluster shop --addresses {kind}"))
+
+
+class Refusals(WithTofu):
+    def test_a_mistyped_network_and_bgp_on_amazon_linux_fail_in_the_plan(self):
+        found = moto_stack.surroundings(self.url, "172.16.0.0/16")
+        used_account.furnish(self.url, found)
+        inputs = {
+            "source": "./" + os.path.relpath(MODULE, self.folder),
+            "name": "shop",
+            "image": arbiter_stack.template.image_in_china(),
+            "vpc": found["Vpc"],
+            "vpc_network": "172.61.0.0/16",
+            "gateway_1_subnet": found["Gateway1Subnet"],
+            "gateway_2_subnet": found["Gateway2Subnet"],
+            "witness_subnet": found["WitnessSubnet"],
+            "route_table_1": found["RouteTable1"],
+            "data_centre_network": "172.0.0.0/8",
+            "router_1": "52.50.130.77",
+            "router_2": "52.51.34.140",
+            "asn": "64512",
+            "peer_asn": "65000",
+            "operator_network": "198.51.100.7/32",
+            "package": "s3://releases/a.rpm",
+            "package_sha256": "0" * 64,
+        }
+        (self.folder / "main.tf.json").write_text(json.dumps({"provider": {"aws": {"region": "eu-west-1"}}, "module": {"vpn": inputs}}))
+        self.tofu("get")
+
+        lines = self.tofu("plan", "-input=false", "-json", exit_code=1).splitlines()
+        said = " ".join(it["diagnostic"]["detail"] for it in map(json.loads, lines) if "diagnostic" in it)
+        self.assertRegex(said, "The VPC has [0-9./]+ and [0-9./]+, and not the vpc_network 172.61.0.0/16")
+        self.assertIn("BGP needs BIRD", said)
+        self.assertIn("vpc_network and data_centre_network overlap", said)
 
 
 class Apply(WithTofu):
