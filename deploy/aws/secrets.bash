@@ -3,7 +3,7 @@
 #   node-1.identity   its certificate and key      node-1.public   its certificate, which all nodes read
 #   admin.identity    the same for whoever may     admin.public
 #                     read it: the first admin
-#   tunnel-1.psk      the pre-shared key
+#   tunnel-1.psk      the pre-shared key           kms-key.public  the ARN of the KMS key for the secrets
 #
 # If `arbiterctl pki publish` has stored the certificates of an authority, these count instead.
 
@@ -37,13 +37,27 @@ await() {
     done
 }
 
-# store_once NAME FILE: $work/value gets what is stored then. The other gateway may have been faster.
+# store_once NAME FILE [OPTION...]: $work/value gets what is stored then. The other gateway may have been faster.
 store_once() {
-    if aws ssm put-parameter --type SecureString --name "/route-arbiter/$stack/$1" --value "file://$2" 2>"$work/error"; then
+    if aws ssm put-parameter --type SecureString --name "/route-arbiter/$stack/$1" --value "file://$2" "${@:3}" 2>"$work/error"; then
         cp "$2" "$work/value"
     else
         grep -qF '(ParameterAlreadyExists)' "$work/error" || { cat "$work/error"; exit 1; }
         await "$1"
+    fi
+}
+
+# store_secret NAME FILE: the same, under the KMS key of the stack. An older template has none.
+store_secret() {
+    local key
+    if exists "$1"; then
+        return 0
+    elif exists kms-key.public; then
+        key=$(<"$work/value")
+        # While `arbiter-stack encrypt` moves a secret, only its copy exists.
+        exists "$1.copy" || store_once "$1" "$2" --key-id "$key"
+    else
+        store_once "$1" "$2"
     fi
 }
 
@@ -53,7 +67,7 @@ key_of() {
     echo "== reading or making the SSM parameter /route-arbiter/$stack/$1.identity"
     arbiterctl pki self-sign "$2" --cluster "$stack" --folder "$folder"
     cat "$folder"/own.{crt,key} >"$work/new"
-    store_once "$1.identity" "$work/new"
+    store_secret "$1.identity" "$work/new"
 
     sed '/END CERTIFICATE/q' "$work/value" >"$folder/own.crt"
     sed '1,/END CERTIFICATE/d' "$work/value" >"$folder/own.key"
@@ -95,9 +109,7 @@ get_identity() {
 # get_tunnel_key NAME: the first gateway makes it, unless the user has stored one.
 get_tunnel_key() {
     echo "== reading or making the SSM parameter /route-arbiter/$stack/$1"
-    if ! exists "$1"; then
-        arbiterctl tunnels secret "$work/$1"
-        store_once "$1" "$work/$1"
-    fi
+    arbiterctl tunnels secret "$work/$1"
+    store_secret "$1" "$work/$1"
     install -m 600 "$work/value" "$etc/$1"
 }

@@ -233,4 +233,6 @@ resource "aws_ssm_parameter" "configuration" {
     WholeWay          = local.whole_way
     Receiver          = var.alarms == "" ? "" : local.receiver
   })
+  # Otherwise a node could store a secret under the default key.
+  depends_on = [aws_ssm_parameter.secrets_key]
 }

@@ -8,6 +8,12 @@ locals {
   region = local.arn[3]
   # The SSM parameters of this cluster.
   secrets = "${join(":", [local.arn[0], local.arn[1], "ssm", local.region, local.arn[4]])}:parameter/route-arbiter/${var.name}"
+  own_secrets = {
+    for name, node in local.nodes : name => [
+      "${local.secrets}/node-${node.id}.*",
+      name == "witness" ? "${local.secrets}/admin.*" : "${local.secrets}/tunnel-${local.one_tunnel ? 1 : node.id}.psk*",
+    ]
+  }
   # What `arbiterd iam-policy --role` adds.
   other_accounts = {
     Version   = "2012-10-17"
@@ -105,12 +111,22 @@ resource "aws_iam_role_policy" "boot" {
           Resource = [for name in ["cluster.toml", "ca.crt", "viewer-boot.*", "*.public"] : "${local.secrets}/${name}"]
         },
         {
-          Effect = "Allow"
-          Action = ["ssm:GetParameter", "ssm:PutParameter"]
-          Resource = [
-            "${local.secrets}/node-${each.value.id}.*",
-            each.key == "witness" ? "${local.secrets}/admin.*" : "${local.secrets}/tunnel-${local.one_tunnel ? 1 : each.value.id}.psk",
-          ]
+          Effect   = "Allow"
+          Action   = ["ssm:GetParameter", "ssm:PutParameter"]
+          Resource = local.own_secrets[each.key]
+        },
+        # These name parameters, and no key: a secret can still be under the key of an earlier installation with this name.
+        {
+          Effect    = "Allow"
+          Action    = ["kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey"]
+          Resource  = ["*"]
+          Condition = { StringLike = { "kms:EncryptionContext:PARAMETER_ARN" = local.own_secrets[each.key] } }
+        },
+        {
+          Effect    = "Allow"
+          Action    = ["kms:Decrypt"]
+          Resource  = ["*"]
+          Condition = { StringLike = { "kms:EncryptionContext:PARAMETER_ARN" = ["${local.secrets}/viewer-boot.*"] } }
         },
         {
           Effect   = "Allow"

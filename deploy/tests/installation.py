@@ -15,12 +15,16 @@ import moto_stack
 import simulated_aws
 import systems
 from data_centre import SERVER, DataCentre
+from simulated_ec2 import DOMAIN, REGION
 from systems import on, run, until
 from vpc import NETWORK, PRIVATE, Vpc
 
 DATA_CENTRE = "10.10.0.0/16"
 ROUTERS = {"router-1": "52.50.130.77", "router-2": "52.51.34.140"}
 OPERATOR = "198.51.100.7"
+
+# Only the operator calls it. For the nodes, SSM does.
+KMS = f"kms.{REGION}.{DOMAIN}"
 
 
 def expect(what: str, found, wanted) -> bool:
@@ -43,7 +47,7 @@ class Installation:
             systems.connect(host, address)
         self.data_centre = DataCentre(folder, PRIVATE)
         # The operator's programs run on this machine.
-        (folder / "hosts").write_text(f"127.0.0.1 localhost\n{systems.AWS} {' '.join(self.aws.names())}\n")
+        (folder / "hosts").write_text(f"127.0.0.1 localhost\n{systems.AWS} {KMS} {' '.join(self.aws.names())}\n")
         run("mount", "--bind", str(folder / "hosts"), "/etc/hosts")
         self.environment = {
             "PATH": f"{folder}/package/usr/bin:/usr/sbin:/usr/bin:/sbin:/bin",

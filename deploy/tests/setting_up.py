@@ -59,6 +59,13 @@ def stack_is_created(site: Installation, *changes: str, **more: str):
     if "ARBITER_CA" in site.environment:
         site.environment["ARBITER_ENDPOINT"] = made["outputs"]["Endpoint"]
     expect("the routes", site.routes(), before)
+    expect("secrets under the default key", secrets_under_default_key(site), [])
+
+
+def secrets_under_default_key(site: Installation) -> list[str]:
+    default_key = {"Key": "KeyId", "Values": ["alias/aws/ssm"]}
+    listed = site.aws.services.resources.ssm.describe_parameters(MaxResults=50, ParameterFilters=[default_key])
+    return [it["Name"] for it in listed["Parameters"] if not it["Name"].endswith((".public", ".crt"))]
 
 
 def stack_is_created_and_the_old_line_loses_no_packet(site: Installation):
@@ -147,7 +154,9 @@ def gateways_are_ready_for_detours(site: Installation):
 
 
 def nothing_is_left_in_aws(site: Installation):
+    key = site.aws.services.stacks["vpn"].resources["SecretsKey"].id
     site.follow("7. Back to nothing", f"s/rtb-468f5222 rtb-4b8f522f/{site.table}/")
+    expect("the KMS key", site.aws.services.resources.kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"], "PendingDeletion")
     left = [site.operator(f"aws {ask} --output text").strip() for ask in (
         "ssm get-parameters-by-path --path /route-arbiter --recursive --query Parameters[].Name",
         f"s3api list-objects-v2 --bucket {simulated_aws.BUCKET} --query Contents[].Key",

@@ -78,6 +78,7 @@ case "$program $*" in
             echo "echo 'install.sh of $folder' >>/simulated/calls" >"$(after --out "$@")/$folder/install.sh"
         done
         ;;
+    "arbiterctl tunnels secret"*) echo "a new key" >"$3" ;;
     "arbiterctl doctor"*) cat doctor ;;
     "arbiterctl status"*) cat status ;;
 esac

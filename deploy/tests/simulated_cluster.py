@@ -11,13 +11,14 @@ from pathlib import Path
 from unittest import mock
 
 import simulated_ec2
-from arbiter_stack import cli, note, programs, stack
+from arbiter_stack import cli, encryption, note, programs, stack
 from botocore.exceptions import ClientError
 from simulated_ec2 import BAD_IMAGE
 from stack_resources import client
 
 programs.POLL_S = 0.02
 note.SILENCE_S = 0
+encryption.REUSE_AFTER_S = 0
 
 BAD_SUM = "b" * 64
 
@@ -69,7 +70,9 @@ class Cluster:
     def aws(self, service: str, command: str, *words: str) -> dict:
         if command == "deploy":
             return self.deploy(*words)
-        request = json.loads(words[-1])
+        in_file = words[-1].startswith("file://")
+        request = json.loads(Path(words[-1].removeprefix("file://")).read_text() if in_file else words[-1])
+        assert in_file or request.get("Type") != "SecureString", "a secret is on the command line"
         if command == "run-instances":
             return self.boot_spare(request)
         if command == "terminate-instances" and not set(request["InstanceIds"]) <= {it.id for it in self.spares}:
@@ -77,8 +80,12 @@ class Cluster:
             assert node == self.going, f"{node} may not go"
             if self.instance(node) and self.instance(node).state == "running":
                 self.terminated.append(node)
+
+        api, method = client(service.removesuffix("api"), self.url), command.replace("-", "_")
         try:
-            return getattr(client(service.removesuffix("api"), self.url), command.replace("-", "_"))(**request)
+            if api.can_paginate(method):
+                return api.get_paginator(method).paginate(**request).build_full_result()
+            return getattr(api, method)(**request)
         except ClientError as error:
             raise programs.Stop(str(error)) from error
 

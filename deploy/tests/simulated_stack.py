@@ -81,7 +81,7 @@ class Stack:
 
     def clean_up(self, resources: dict, kept: dict):
         for name, it in reversed(resources.items()):
-            if name not in kept or kept[name].id != it.id:
+            if not it.retained and (name not in kept or kept[name].id != it.id):
                 self.aws.delete(it)
 
     def delete(self):
@@ -135,7 +135,7 @@ class Change:
             self.stack.aws.update(before, it)
             self.stack.note(name, "UPDATE_COMPLETE")
 
-        self.made[name] = dataclasses.replace(it, written=written)
+        self.made[name] = dataclasses.replace(it, written=written, retained=self.wanted[name].get("DeletionPolicy") == "Retain")
         return self.made[name]
 
     def named(self, name: str):

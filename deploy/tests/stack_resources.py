@@ -3,6 +3,7 @@
 import copy
 import dataclasses
 import functools
+import json
 import os
 import re
 import time
@@ -29,6 +30,7 @@ class Resource:
     id: str
     # The properties before their dynamic references were looked up.
     written: dict | None = None
+    retained: bool = False
 
 
 @functools.cache
@@ -41,6 +43,7 @@ def client(service: str, url: str):
 class Resources:
     def __init__(self, url: str):
         self.ec2, self.ssm, self.of_moto = client("ec2", url), client("ssm", url), {}
+        self.kms = client("kms", url)
         # What the first boots have reported. If none runs, nothing waits for them.
         self.signals = None
         # Changes cluster.toml for the machine of the test.
@@ -90,6 +93,8 @@ class Resources:
                 if self.signals is not None:
                     wait(int(it["Timeout"]), lambda: self.successes() >= it["Count"])
                 return name
+            case "Key":
+                it["KeyPolicy"] = json.dumps(it["KeyPolicy"])
         # moto wants ports for protocols that have none.
         for rule in it.get("SecurityGroupIngress", []):
             rule.setdefault("FromPort", -1)
@@ -173,6 +178,8 @@ class Resources:
                 ec2.delete_route(**{key: it.properties[key] for key in ("RouteTableId", "DestinationCidrBlock")})
             case "Parameter":
                 self.ssm.delete_parameter(Name=it.id)
+            case "Key":
+                self.kms.schedule_key_deletion(KeyId=it.id, PendingWindowInDays=30)
 
 
 def wait(limit_s: int, reached):

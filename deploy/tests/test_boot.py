@@ -6,6 +6,7 @@ The scripts run as root on a copy of this machine's files, without a network. No
 import hashlib
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -217,7 +218,7 @@ class FirstBoot(unittest.TestCase):
             made = moto_stack.create(aws, "keyless", GOOD | moto_stack.surroundings(aws.url, GOOD["VpcNetwork"]) | {"Router2": ""})
         self.settings["STACK"] = "keyless"
         shutil.rmtree(self.world / "parameters")
-        self.write({"parameters/cluster.toml": made["configuration"]})
+        self.write({"parameters/cluster.toml": made["configuration"], "parameters/kms-key.public": "arn:of-the-key"})
 
         def boot(node: str) -> str:
             self.write({"address": made["nodes"][node]["private"]})
@@ -233,6 +234,23 @@ class FirstBoot(unittest.TestCase):
         self.assertIn(stored["tunnel-1.psk"].strip(), self.read("installed/gateway/etc/swanctl/conf.d/site-secret.conf"))
         self.assertEqual(list(tomllib.loads(self.read("cluster.toml"))["tls"]), ["folder"])
         self.assertNotIn("PRIVATE KEY", self.read("log") + stored["node-1.public"] + stored["admin.public"])
+
+        puts = re.findall(r"put-parameter .*/keyless/(\S+) --value \S+(.*)", self.read("calls"))
+        secrets = {name: options for name, options in puts if not name.endswith(".public")}
+        names = ["admin.identity", "node-1.identity", "node-2.identity", "node-3.identity", "tunnel-1.psk"]
+        self.assertEqual(secrets, dict.fromkeys(names, " --key-id arn:of-the-key"))
+
+        # As in the middle of `arbiter-stack encrypt`.
+        for name in names:
+            (self.world / "parameters" / name).rename(self.world / "parameters" / f"{name}.copy")
+        self.assertEqual(boot("gateway-1"), "no problem")
+        self.assertEqual([name for name in names if (self.world / "parameters" / name).exists()], [])
+        self.assertIn(stored["tunnel-1.psk"].strip(), self.read("installed/gateway/etc/swanctl/conf.d/site-secret.conf"))
+
+    def test_with_an_older_template_a_gateway_stores_its_key_as_before(self):
+        (self.world / "parameters/tunnel-1.psk").unlink()
+        self.assertEqual(self.boot()["Status"], "SUCCESS")
+        self.assertRegex(self.read("calls"), r"put-parameter .*/vpn/tunnel-1.psk --value \S+\n")
 
     def test_a_new_instance_takes_the_mode_of_its_cluster(self):
         self.write({"parameters/cluster.toml": f'{CONFIGURATION}[cluster]\nmode = "observe"\n'})

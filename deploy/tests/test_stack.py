@@ -221,7 +221,8 @@ class Stack(unittest.TestCase):
         stack.begin(template.load(), parameters | {"Image": "/newer"}).join()
         self.assertEqual(stack.status, "UPDATE_COMPLETE")
         changed = {name for name in before | stack.resources if before.get(name) != stack.resources.get(name)}
-        self.assertEqual({it for it in changed if not it.endswith(("Policy", "Role"))}, {"Launch", "Configuration", "Witness"})
+        expected = {"Launch", "Configuration", "Witness", "SecretsKey", "SecretsKeyArn"}
+        self.assertEqual({it for it in changed if not it.endswith(("Policy", "Role"))}, expected)
         self.assertEqual(stack.resources["Witness"].id, before["Witness"].id, "it only gets a tag")
 
     def test_an_update_that_does_not_repeat_the_parameters_deletes_no_route(self):

@@ -176,7 +176,12 @@ class Apply(WithTofu):
         self.assertEqual((witness["ami"], witness["tags"]["route-arbiter"]), (old, "shop"))
         self.assertIn("id", witness, "it is not replaced")
         changed = [it for it in planned if ".aws_iam_role_policy." not in it]
-        self.assertEqual(changed, ["module.vpn.aws_ssm_parameter.configuration", "module.vpn.terraform_data.launch"])
+        expected = ["aws_kms_key.secrets", "aws_ssm_parameter.configuration", "aws_ssm_parameter.secrets_key", "terraform_data.launch"]
+        self.assertEqual(changed, [f"module.vpn.{it}" for it in expected])
+        policy = json.loads(planned['module.vpn.aws_iam_role_policy.boot["gateway-2"]']["policy"])
+        contexts = [it["Condition"]["StringLike"] for it in policy["Statement"] if "kms:Decrypt" in it["Action"]]
+        decrypted = [arn.partition("/shop/")[2] for it in contexts for arn in it["kms:EncryptionContext:PARAMETER_ARN"]]
+        self.assertEqual(decrypted, ["node-2.*", "tunnel-2.psk*", "viewer-boot.*"])
         tags = ec2.describe_tags(Filters=[{"Name": "value", "Values": ["shop *"]}])["Tags"]
         interfaces = {it["Value"].split()[1]: it["ResourceId"] for it in tags if it["ResourceId"].startswith("eni-")}
         cluster = Cluster(self.url, interfaces, self.tofu)
@@ -184,6 +189,11 @@ class Apply(WithTofu):
             cluster.renew("--module module.vpn --terraform tofu")
 
         self.tofu("apply", "plan")
+        ssm.put_parameter(Name="/route-arbiter/shop/tunnel-1.psk", Type="SecureString", Value="of the router")
+        cluster.command("encrypt shop")
+        [version] = ssm.get_parameter_history(Name="/route-arbiter/shop/tunnel-1.psk", WithDecryption=True)["Parameters"]
+        self.assertRegex(f"{version['Value']} {version['KeyId']}", "^of the router arn:aws:kms:")
+
         simulated_ec2.end(cluster.instance("gateway-1"))
         for _ in range(2):
             cluster.renew("--module module.vpn --terraform tofu")

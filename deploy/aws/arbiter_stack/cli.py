@@ -11,6 +11,7 @@ import tempfile
 from pathlib import Path
 
 from . import deploy, keys
+from .encryption import encrypt_secrets
 from .module import Module
 from .nodes import NODES
 from .programs import Stop, status
@@ -107,8 +108,11 @@ def add_first_steps(commands: argparse._SubParsersAction[argparse.ArgumentParser
     command.set_defaults(run=lambda given: keys.render_routers(given.stack, given.out))
 
     command = commands.add_parser("update", parents=[stack, parameters], help="take this version's template; keeps all other parameters")
-    command.add_argument("--no-check", action="store_true", help="leave out the check of the networks and of BGP")
+    command.add_argument("--no-check", action="store_true", help="leave out the check of tags, networks and BGP")
     command.set_defaults(run=lambda given: deploy.update(given.stack, dict(given.parameters), not given.no_check))
+
+    command = commands.add_parser("encrypt", parents=[stack], help="move the secrets in SSM under the cluster's own KMS key")
+    command.set_defaults(run=lambda given: encrypt_secrets(given.stack))
 
 
 def run(words: list[str]) -> None:

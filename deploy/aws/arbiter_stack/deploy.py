@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from . import check, programs, template
-from .programs import Stop, say
+from .encryption import encrypt_secrets
+from .programs import Stop, describe, say
 from .stack import AFTER_FAILURE, as_parameter, failure, has_failed, settled
 
 
@@ -49,6 +50,8 @@ def create(name: str, given: dict[str, str], with_check: bool) -> None:
 
     # The rollback would delete the log of a failed boot.
     deploy(name, {"Routes": "later"} | given, "--disable-rollback")
+    # Some may have been stored before the stack, or by an older package.
+    encrypt_secrets(name)
     say(f"{name} is complete. Next: `arbiter-stack routers {name}`")
 
 
@@ -63,6 +66,14 @@ def harms(present: dict[str, str], wanted: dict[str, str]) -> Iterator[str]:
                 yield f"{name}: CloudFormation would delete routes that are in use. If you want that, update with Routes=later first"
 
 
+def old_tags(name: str, present: dict[str, str]) -> Iterator[str]:
+    """The first template let the nodes change what had the value `managed`, and this one asks for the name of the stack."""
+    for table in describe("route-tables", "RouteTables", {"tag:route-arbiter": "managed"}):
+        if name != "managed" and table["RouteTableId"] in (present["RouteTable1"], present["RouteTable2"]):
+            remedy = "Change the tag first, as deploy/README.md says"
+            yield f"{table['RouteTableId']} has the tag route-arbiter=managed, so the nodes could no longer move its route. {remedy}"
+
+
 def update(name: str, given: dict[str, str], with_check: bool) -> None:
     present = {it["ParameterKey"]: it["ParameterValue"] for it in settled(name)["Parameters"]}
     if "PackageSha256" not in present:
@@ -70,10 +81,11 @@ def update(name: str, given: dict[str, str], with_check: bool) -> None:
     given = {"Routes": present["Routes"] or "later"} | given
     refuse(list(harms(present, present | given)))
     if with_check:
-        refuse(check.new_problems(present, present | given))
+        refuse([*old_tags(name, present), *check.new_problems(present, present | given)])
 
     if has_failed(name):
         deploy(name, given | AFTER_FAILURE, "--disable-rollback")
     else:
         deploy(name, given)
     say(f"{name} is updated")
+    encrypt_secrets(name)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable
 from typing import Any
@@ -32,6 +33,14 @@ def run(*words: str, good: tuple[int, ...] = (0,), given: str = "") -> str:
 
 def aws(command: str, **request: Any) -> Any:
     return json.loads(run("aws", *command.split(), "--output", "json", "--cli-input-json", json.dumps(request)).strip() or "{}")
+
+
+def aws_with_secret(command: str, **request: Any) -> None:
+    """Other users of this host can see a command line."""
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8") as file:
+        json.dump(request, file)
+        file.flush()
+        run("aws", *command.split(), "--cli-input-json", f"file://{file.name}")
 
 
 def arbiterctl(*words: str) -> str:
