@@ -245,6 +245,8 @@ if [[ -n $tunnels ]]; then
     start_tunnels $tunnels
     start_link_and_bfd
     start_bgp
+    echo "== watching the connections that EC2 tracks"
+    "$(dirname "$0")/arbiter-stack" watch-connections --install
 elif [[ ${#tables[@]} -gt 0 && -z $owner_role ]]; then
     echo "== tagging the route tables"
     aws ec2 create-tags --resources "${tables[@]}" --tags "Key=route-arbiter,Value=$stack"

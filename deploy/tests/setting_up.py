@@ -60,6 +60,14 @@ def stack_is_created(site: Installation, *changes: str, **more: str):
         site.environment["ARBITER_ENDPOINT"] = made["outputs"]["Endpoint"]
     expect("the routes", site.routes(), before)
     expect("secrets under the default key", secrets_under_default_key(site), [])
+    connections_are_watched(site.systems["gateway-1"])
+
+
+def connections_are_watched(gateway: systems.System):
+    """The driver of a container's interface lacks the counter."""
+    gateway.inside("systemctl", "is-active", "route-arbiter-connections.timer")
+    gateway.inside("systemctl", "start", "route-arbiter-connections.service")
+    until(10, lambda: "has no counter" in gateway.inside("journalctl", "--unit=route-arbiter-connections"))
 
 
 def secrets_under_default_key(site: Installation) -> list[str]:

@@ -126,6 +126,7 @@ class FirstBoot(unittest.TestCase):
             "600 root /etc/arbiter/tunnel-1.psk",
             "600 root /etc/arbiter/viewer.key",
             "644 root /etc/systemd/system/apt-daily-upgrade.service.d/route-arbiter.conf",
+            "644 root /etc/systemd/system/route-arbiter-connections.service",
         ]:
             self.assertIn(expected, files)
         self.assertNotIn("tunnel-2", files)
@@ -133,6 +134,7 @@ class FirstBoot(unittest.TestCase):
         calls = self.read("calls").splitlines()
         for expected in ["install.sh of tunnel-1/gateway", "install.sh of link/gateway-1", "systemctl enable --now arbiterd"]:
             self.assertIn(expected, calls)
+        self.assertIn("systemctl enable --now route-arbiter-connections.timer", calls)
         self.assertNotIn("create-tags", self.read("calls"))
         # CloudWatch gets the log, and no secret is in it.
         log = [event["message"] for event in json.loads(self.read("events"))]

@@ -115,6 +115,16 @@ def add_first_steps(commands: argparse._SubParsersAction[argparse.ArgumentParser
     command.set_defaults(run=lambda given: encrypt_secrets(given.stack))
 
 
+def watch_connections(given: argparse.Namespace) -> None:
+    # Only Linux has what this module needs, and the other commands run on any system.
+    from . import connections
+
+    if given.install:
+        connections.install()
+    else:
+        connections.watch()
+
+
 def run(words: list[str]) -> None:
     parser = argparse.ArgumentParser(prog="arbiter-stack", description=ABOUT)
     commands = parser.add_subparsers(dest="command", required=True)
@@ -123,6 +133,10 @@ def run(words: list[str]) -> None:
     of_renew = commands.add_parser("renew", help="give the nodes new instances", description=RENEW, formatter_class=as_written)
     add_options_of_renew(of_renew)
     of_renew.set_defaults(run=renew)
+
+    of_watch = commands.add_parser("watch-connections", help="on a gateway: alert if EC2 can track no more of its connections")
+    of_watch.add_argument("--install", action="store_true", help="let a timer do that every five minutes, as the first boot does")
+    of_watch.set_defaults(run=watch_connections)
 
     given = parser.parse_args(words)
     if given.command == "renew":
