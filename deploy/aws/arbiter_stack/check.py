@@ -21,8 +21,10 @@ def problems(given: Values) -> list[str]:
 
 def new_problems(present: Values, wanted: Values) -> list[str]:
     """What is wrong with a stack already must not prevent its update."""
-    if wanted | {"Routes": ""} == present | {"Routes": ""}:
+    changed = {name for name, value in wanted.items() if present.get(name) != value}
+    if changed <= {"Routes"}:
         return []
+
     checks: list[Check] = [bgp, networks, vpc]
     known = findings(checks, present)
     return [problem for problem in findings(checks, wanted) if problem not in known]
