@@ -13,6 +13,7 @@ import boto3
 import simulated_ec2
 from moto.cloudformation.parsing import resource_class_from_type
 from moto.core import DEFAULT_ACCOUNT_ID
+from moto.kms.models import KmsBackend
 from simulated_ec2 import DOMAIN, REGION
 
 WAIT_CONDITION = f"cloudformation-waitcondition-{REGION}.s3.{REGION}.{DOMAIN}"
@@ -38,6 +39,12 @@ def client(service: str, url: str):
     """A client that never looks for another endpoint, credentials or the instance metadata."""
     os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
     return boto3.client(service, endpoint_url=url, region_name=REGION, aws_access_key_id="of-the-test", aws_secret_access_key="of-the-test")
+
+
+@simulated_ec2.corrects(KmsBackend)
+def schedule_key_deletion(original, kms, key: str, days: int):
+    """KMS also takes the ARN of a key."""
+    return original(kms, kms.any_id_to_key_id(key), days)
 
 
 class Resources:
