@@ -562,6 +562,13 @@ groups:
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a gateway's interface is deleted with its instance: a new instance can't take its place"
           description: "set `DeleteOnTermination` of the interface to false, and launch each new instance on it. With Auto Scaling, give each node a group of size 1, whose launch template names the interface"
+      - alert: RouteArbiterGroupMissing
+        expr: max by (job, subject) (arbiter_alarm_active{code="group-missing"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node has lost the cluster's security group: failover can end"
+          description: "run `sh aws.sh` again. If Terraform or CloudFormation manages the interface, add the group there too"
       - alert: RouteArbiterNotStoppable
         expr: max by (job, subject) (arbiter_alarm_active{code="not-stoppable"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m

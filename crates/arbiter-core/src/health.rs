@@ -35,6 +35,7 @@ impl Code {
                 | Self::NoElasticIp
                 | Self::AutoScalingMember
                 | Self::NotReplaceable
+                | Self::GroupMissing
                 | Self::NotStoppable
                 | Self::UnmanagedRoutes
                 | Self::VolumeKey

@@ -429,6 +429,10 @@ codes! {
         "a gateway's interface is deleted with its instance: a new instance can't take its place",
         "set `DeleteOnTermination` of the interface to false, and launch each new instance on it. With Auto Scaling, give \
          each node a group of size 1, whose launch template names the interface";
+    /// `aws.sh` gives all nodes the group `route-arbiter-NAME`. The alarm shows if some have it and others don't. Open connections outlast the
+    /// group, so the cluster may seem well until the next restart. If groups of your own open the ports, remove this one from all nodes.
+    GroupMissing = "group-missing", Warning, "a node has lost the cluster's security group: failover can end",
+        "run `sh aws.sh` again. If Terraform or CloudFormation manages the interface, add the group there too";
     /// The alarm names the cause: stop protection, a root volume in the instance store, or a one-time Spot request.
     NotStoppable = "not-stoppable", Warning,
         "EC2 refuses to stop a gateway's instance: it is never stopped and started",
