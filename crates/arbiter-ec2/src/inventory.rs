@@ -112,15 +112,25 @@ impl Ec2 {
             let known = self.interfaces(&[beside.to_owned()].into()).await.complete()?;
             let Some(vpc) = known.first().and_then(NetworkInterface::vpc_id) else { return Ok(None) };
 
-            let filters =
-                [filter("vpc-id", &[vpc.to_owned()]), filter("private-ip-address", &[address.to_string()])];
-            let pages = self.pages(Api::DescribeNetworkInterfaces, |token| async {
-                let page = self.client.describe_network_interfaces().set_filters(Some(filters.to_vec()));
-                let page = page.max_results(PAGE_SIZE).set_next_token(token).send().await?;
-                Ok((page.network_interfaces.unwrap_or_default(), page.next_token))
-            });
-            Ok(pages.await?.iter().find_map(attached_instance).map(InstanceId::from))
+            let interfaces = self.interfaces_at(address, vpc).await?;
+            Ok(interfaces.iter().find_map(attached_instance).map(InstanceId::from))
         })
+    }
+
+    /// The interface that has this private address, if there is one.
+    pub(crate) async fn interfaces_at(
+        &self,
+        address: IpAddr,
+        vpc: &str,
+    ) -> Result<Vec<NetworkInterface>, ProviderError> {
+        let filters =
+            [filter("vpc-id", &[vpc.to_owned()]), filter("private-ip-address", &[address.to_string()])];
+        let pages = self.pages(Api::DescribeNetworkInterfaces, |token| async {
+            let page = self.client.describe_network_interfaces().set_filters(Some(filters.to_vec()));
+            let page = page.max_results(PAGE_SIZE).set_next_token(token).send().await?;
+            Ok((page.network_interfaces.unwrap_or_default(), page.next_token))
+        });
+        pages.await
     }
 
     /// The instances with these ids, and others that run in the VPC: all of them, or the first thousand.

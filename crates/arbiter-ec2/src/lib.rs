@@ -31,6 +31,7 @@ mod provider;
 pub mod rate_limit;
 mod response_limit;
 mod route_guards;
+mod security_group;
 mod settings;
 #[cfg(test)]
 mod slow_names;

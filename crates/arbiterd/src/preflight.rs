@@ -19,7 +19,7 @@ use arbiter_probe::{shared_tunnels, unprobed_sites};
 use arbiter_proto::v1;
 use async_trait::async_trait;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +35,8 @@ pub(crate) struct Preflight {
     me: NodeId,
     /// Whether other hosts can send packets to this one. False in a trial with all nodes on loopback.
     is_reachable: bool,
+    /// Where the others reach this node. `None` if they know it by a name.
+    address: Option<SocketAddr>,
     backend: Arc<Backend>,
     peers: Peers,
     file: Arc<PolicyFile>,
@@ -68,6 +70,7 @@ impl Preflight {
         Self {
             me: local.id,
             is_reachable,
+            address: local.address.parse().ok(),
             backend,
             peers,
             file,
@@ -91,6 +94,7 @@ impl Preflight {
         let preflight = Box::pin(self.backend.preflight(self.me, policy));
         let (mut alarms, unready) = tokio::join!(preflight, Box::pin(self.of_receivers(policy)));
         alarms.extend(unready);
+        alarms.extend(Box::pin(self.of_security_group(policy)).await);
         alarms.extend(no_icmp(self.me, policy));
         alarms.extend(no_bfd(self.me, policy));
         alarms.extend(unprobed_sites::on_this_host(self.me, policy));
@@ -110,6 +114,19 @@ impl Preflight {
         alarms.extend(disk_space::alarm(&self.data_dir, &policy.node_name(self.me)));
         *last = Some(Found { at: Instant::now(), policy: policy.clone(), alarms: alarms.clone() });
         alarms
+    }
+
+    /// Only a cluster from `arbiterd init` has the group. Other findings of the examination say why reads fail.
+    async fn of_security_group(&self, policy: &Policy) -> Vec<Alarm> {
+        let (Some(ec2), Some(address)) = (self.ec2(), self.address) else { return Vec::new() };
+        if !self.trust.has_joined() {
+            return Vec::new();
+        }
+
+        ec2.nodes_without_group(policy, self.me, address.ip()).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "can't read the security groups of the nodes");
+            Vec::new()
+        })
     }
 
     /// Alarms for the receivers to which this node could send nothing.
