@@ -7,7 +7,39 @@ use arbiter_ec2::iam;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-const STEPS: &str = include_str!("aws.sh");
+const COMMANDS: &str = include_str!("aws.sh");
+
+/// The files that `COMMANDS` loads. The user gets one file with all of them.
+const PARTS: [(&str, &str); 8] = [
+    ("calls", include_str!("aws/calls.sh")),
+    ("plan", include_str!("aws/plan.sh")),
+    ("look", include_str!("aws/look.sh")),
+    ("witness", include_str!("aws/witness.sh")),
+    ("permissions", include_str!("aws/permissions.sh")),
+    ("apply", include_str!("aws/apply.sh")),
+    ("undo", include_str!("aws/undo.sh")),
+    ("terraform", include_str!("aws/terraform.sh")),
+];
+
+const INTRODUCTION: &str = "\
+# Prepares AWS for Route Arbiter. Written by `arbiterd init`; needs the AWS CLI, with the same account and region.
+#
+#   sh aws.sh              list what is missing, test that it can be added, add it, and check the result
+#   sh aws.sh plan         only list and test
+#   sh aws.sh terraform    print the same as Terraform
+#   sh aws.sh undo         remove what this script has added. It needs the file aws.changes, which a run writes beside it
+#
+# It adds a security group, an IAM policy and tags, and launches the witness if no instance has its address.
+# It changes no route, and takes nothing away. It can be run again.
+
+# For a new witness. Without an image it gets Debian 12, or Amazon Linux 2023 for Session Manager and where Debian's is not found.
+witness_type=t3.micro
+witness_image=
+# Its key pair. Empty: that of the first gateway.
+witness_key=
+# How you log in to it: `key`, `ssm` for Session Manager, or `image` if witness_image has its own way. Empty: as to the first gateway.
+witness_login=
+";
 
 /// The UDP port of the link for detours.
 const VXLAN: u16 = 4_789;
@@ -51,22 +83,15 @@ pub(super) fn render(policy: &Policy, nodes: &[Config]) -> anyhow::Result<String
 
     Ok(format!(
         "\
-# Prepares AWS for Route Arbiter. Written by `arbiterd init`; needs the AWS CLI, with the same account and region.
-#
-# It adds a security group, an IAM policy and tags, and launches the witness if no instance has its address.
-# It changes no route, and takes nothing away. It can be run again.
-
-# From where people may use arbiterctl, and read the status page. The page has no password.
+{INTRODUCTION}
+# From where people may use arbiterctl, and read the status page. The page has no password. `vpc` stands for all networks of the VPC.
 operators={operators}
-
-# For a new witness. Without an image, it gets Debian 12.
-witness_type=t3.micro
-witness_image=
 
 cluster={cluster}
 gateways={gateways}
 witnesses={witnesses}
 restartable_witnesses={restartable}
+unlaunched_witnesses={unlaunched}
 first_gateway={first_gateway}
 first_interface={first_interface}
 tagged={tagged}
@@ -82,17 +107,40 @@ policy={document}
         gateways = named(true),
         witnesses = named(false),
         restartable = words(policy.restartable_witnesses.iter().map(|witness| witness.id.to_string())),
+        unlaunched = words(unlaunched_witnesses(policy)),
         first_interface = quoted(first_interface),
         tagged = words(tagged(policy)),
         between_nodes = words(grpc().chain(link).chain([rule("icmp", -1)])),
         for_operators = words(grpc().chain(pages)),
         document = quoted(permissions(policy)?.trim_end()),
-        steps = STEPS.split_once('\n').map_or(STEPS, |(_, after_directive)| after_directive),
+        steps = steps(),
     ))
 }
 
+fn steps() -> String {
+    let mut steps = without_directive(COMMANDS).to_owned();
+    for (name, part) in PARTS {
+        steps = steps.replace(&format!(". aws/{name}.sh"), without_directive(part));
+    }
+    steps
+}
+
+/// The first line of each file is for `shellcheck`.
+fn without_directive(file: &str) -> &str {
+    file.split_once('\n').map_or(file, |(_, rest)| rest)
+}
+
 fn rule(protocol: &str, port: impl std::fmt::Display) -> String {
-    format!("IpProtocol={protocol},FromPort={port},ToPort={port}")
+    format!("{protocol},{port}")
+}
+
+/// The witnesses that are known only by an address. Another instance may have taken it since `init` found it free.
+fn unlaunched_witnesses(policy: &Policy) -> Vec<String> {
+    let witnesses = policy.restartable_witnesses.iter();
+    witnesses
+        .filter(|witness| !witness.has_instance() && policy.interface_of(witness.node).is_none())
+        .map(|witness| witness.id.to_string())
+        .collect()
 }
 
 /// What the nodes may change, apart from instances.

@@ -1,7 +1,7 @@
 //! `arbiterd init`: all that a new cluster needs before its first node runs. It changes nothing in AWS.
 //!
 //! ```text
-//!  EC2 and scripts, or a file ─► cluster.toml ─┬─► aws.sh
+//!  EC2 and scripts, or a file ─► cluster.toml ─┬─► aws.sh, which applies its plan, prints it as Terraform, or reverses it
 //!                                              ├─► a token for each node
 //!                                              └─► the admin's key and context
 //! ```
@@ -114,7 +114,11 @@ impl Init {
             Ok(script) => {
                 let path = self.out.join(SCRIPT);
                 write(&path, &script, 0o644)?;
-                format!("Read {0}, and run `sh {0}`", path.display())
+                format!(
+                    "Run `sh {0}`. `sh {0} plan` only lists its changes.\n   If Terraform manages the gateways, it would reverse them: \
+                     `sh {0} terraform` prints them for it, and says what to add",
+                    path.display()
+                )
             }
             Err(why) => format!(
                 "Open the ports and grant the permissions as in docs/installing.md. There is no {SCRIPT}: {why}"

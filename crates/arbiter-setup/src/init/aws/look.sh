@@ -1,0 +1,202 @@
+# shellcheck shell=sh disable=SC2034,SC2154
+# --- Reads the account, and plans what it lacks ---
+
+look() {
+    additions='' changes='' problems='' to_tag=$tagged image='' new_witnesses=''
+    vpc=$(aws ec2 describe-network-interfaces --network-interface-ids "$first_interface" --query 'NetworkInterfaces[].VpcId') ||
+        fail "can't read the gateway's interface $first_interface, so nothing was changed. Check AWS_PROFILE and AWS_REGION"
+    quotas=$(aws ec2 describe-account-attributes --query 'AccountAttributes[].[AttributeName,AttributeValues[0].AttributeValue]')
+
+    look_at_group
+    for node in $gateways $witnesses; do
+        look_at_node "${node%=*}" "${node#*=}"
+    done
+    look_at_tags
+}
+
+# quota ATTRIBUTE: 5 is AWS's default for both that are asked for.
+quota() { echo "$quotas" | awk -v name="$1" '$1 == name { value = $2 } END { print value ? value : 5 }'; }
+
+# The nodes keep the groups that they have, and get a further one.
+look_at_group() {
+    group=$(group_id)
+    rules=
+    if [ -z "$group" ]; then
+        plan_addition group
+        plan_addition closed
+    else
+        rules=$(group_rules)
+        own_group=$(group_id "$(marked)")
+        # Such a rule would override what the gateways' own groups forbid.
+        [ -z "$own_group" ] || [ -z "$(echo "$rules" | open_rules)" ] || plan_addition closed
+    fi
+
+    networks=$(aws ec2 describe-vpcs --vpc-ids "$vpc" \
+        --query "Vpcs[].CidrBlockAssociationSet[?CidrBlockState.State=='associated'].CidrBlock[]")
+    missing=
+    for rule in $(wanted_rules | sort -u); do
+        # shellcheck disable=SC2086 # one word for each rule
+        has "$rule" $rules || missing="$missing $rule"
+    done
+    [ -z "$missing" ] || plan_addition "rules$missing"
+}
+
+wanted_rules() {
+    for port in $between_nodes; do
+        printf '%s\n' "ingress,$port,nodes" "egress,$port,nodes"
+    done
+    for operator in $operators; do
+        [ "$operator" != vpc ] || operator=$networks
+        for network in $operator; do
+            for port in $for_operators; do
+                echo "ingress,$port,$network"
+            done
+        done
+    done
+}
+
+# look_at_node NODE ADDRESS
+look_at_node() {
+    found=$(interface_at "$2" "[NetworkInterfaceId,Status,Attachment.InstanceId,Association.PublicIp,join(' ',Groups[].GroupId)]")
+    read -r interface status instance public groups <<FOUND
+${found:-None available None None}
+FOUND
+    [ "$2" != "$first_gateway" ] || model=$instance model_groups=$groups
+    [ "$interface" = None ] || look_at_membership "$1"
+
+    # shellcheck disable=SC2086 # one word for each gateway
+    if [ "$instance" != None ]; then
+        look_at_instance "$1" "$2"
+    elif has "$1=$2" $gateways; then
+        problem "no instance has $2, the address of the gateway $1. Correct cluster.toml, and run \`arbiterd init --from\` with it"
+    elif [ "$status" != available ]; then
+        problem "$interface has $2, the address of $1. Give $1 a free one in cluster.toml, and run \`arbiterd init --from\` with it"
+    else
+        look_at_new_witness "$1" "$2"
+    fi
+}
+
+# look_at_membership NODE
+look_at_membership() {
+    # shellcheck disable=SC2086 # one word for each group
+    ! has "$group" $groups || return 0
+
+    plan_change member "$1" "$interface"
+    most=$(quota vpc-max-security-groups-per-interface)
+    [ "$(echo "$groups" | wc -w)" -lt "$most" ] ||
+        problem "$interface of $1 has $most security groups, and may have no more. Remove one, or raise that quota"
+}
+
+# look_at_instance NODE ADDRESS
+look_at_instance() {
+    found=$(aws ec2 describe-instances --instance-ids "$instance" \
+        --query "Reservations[].Instances[].[State.Name,IamInstanceProfile.Arn,Tags[?Key=='Name'].Value|[0]]")
+    read -r state profile called <<FOUND
+$found
+FOUND
+    has "$state" running stopped || problem "$instance of $1 is $state. Wait until that is over"
+
+    # shellcheck disable=SC2086 # one word for each node
+    if has "$1" $unlaunched_witnesses && ! echo "$called" | grep -qiF -e witness -e "$1"; then
+        problem "$instance has $2, the address for the new node $1. If it is that node, put \`$1\` into its tag Name." \
+            "Otherwise give $1 a free address in cluster.toml, and run \`arbiterd init --from\` with it"
+    fi
+    # shellcheck disable=SC2086 # one word for each node
+    if has "$1=$2" $gateways || has "$1" $restartable_witnesses; then
+        to_tag="$to_tag $instance"
+    fi
+
+    # An instance keeps its role, which gets one more policy.
+    if [ "$profile" = None ]; then
+        look_at_own_role "$name"
+        plan_change instance_role "$1" "$instance"
+        return
+    fi
+    role=$(role_in "${profile##*/}")
+    if [ -z "$role" ]; then
+        problem "the instance profile ${profile##*/} of $1 has no role. Add one, or take the profile off $instance"
+        return
+    fi
+    look_at_policy "$role" plan_change
+
+    [ "$role" = "$login_role" ] || return 0
+    status=$(ssm_status "$instance")
+    [ "$status" = Online ] || plan_addition online "$1" "$2"
+}
+
+# look_at_own_role ROLE: one for instances that have none, with its instance profile.
+look_at_own_role() {
+    maker=$(mark_of role "$1")
+    case $maker in
+        '')
+            plan_addition role "$1"
+            plan_addition policy "$1"
+            ;;
+        None | "$vpc/$cluster") look_at_policy "$1" plan_addition ;;
+        *) problem "the role $1 belongs to the cluster $maker. Give this one another name: \`arbiterd init --name\`" ;;
+    esac
+
+    maker=$(mark_of instance-profile "$1")
+    [ -n "$maker" ] || plan_addition profile "$1"
+    role=$(role_in "$1")
+    case $role in
+        '') plan_addition profile_role "$1" ;;
+        "$1") ;;
+        *) problem "the instance profile $1 has the role $role, and not $1. Delete that profile, or use \`arbiterd init --name\`" ;;
+    esac
+}
+
+without_spaces() { tr -d ' \t\n'; }
+
+# words_of POLICY: Terraform writes the same policy in another order.
+words_of() { echo "$1" | grep -o '"[^"]*"' | sort; }
+
+# inline_policy ROLE NAME
+inline_policy() { aws iam get-role-policy --role-name "$1" --policy-name "$2" --query PolicyDocument --output json; }
+
+# look_at_policy ROLE PLANNER: IAM allows 10,240 characters in all inline policies of a role, and does not count spaces.
+look_at_policy() {
+    names=$(aws iam list-role-policies --role-name "$1" --query 'PolicyNames[]')
+    # shellcheck disable=SC2086 # one word for each policy
+    if has "$name" $names; then
+        document=$(inline_policy "$1" "$name")
+        [ "$(words_of "$document")" != "$(words_of "$policy")" ] || return 0
+        grep -qsxF "policy $1" "$record" ||
+            problem "the role $1 has another policy with the name $name. If nothing needs it:" \
+                "aws iam delete-role-policy --role-name $1 --policy-name $name"
+    fi
+
+    documents=$policy
+    for other in $names; do
+        [ "$other" = "$name" ] || documents=$documents$(inline_policy "$1" "$other")
+    done
+    [ "$(echo "$documents" | without_spaces | wc -c)" -le 10240 ] ||
+        problem "the inline policies of the role $1 leave no room for another one. Turn one of them into a managed policy"
+    "$2" policy "$1"
+}
+
+# The policy allows changes only to what has this tag. With another value, it belongs to another cluster.
+# EC2 allows 50 tags on a resource, besides its own.
+look_at_tags() {
+    # shellcheck disable=SC2086 # one word for each resource
+    found=$(printf '%s\n' $to_tag | xargs -n 200 | tr ' ' , |
+        xargs -I '{}' aws ec2 describe-tags --filters 'Name=resource-id,Values={}' --query 'Tags[].[ResourceId,Key,Value]')
+
+    missing=
+    for resource in $to_tag; do
+        own_tags=$(echo "$found" | awk -F '\t' -v id="$resource" '$1 == id && $2 !~ /^aws:/')
+        owner=$(echo "$own_tags" | awk -F '\t' '$2 == "route-arbiter" { print "route-arbiter=" $3 }')
+        case $owner in
+            '')
+                missing="$missing $resource"
+                [ "$(echo "$own_tags" | wc -l)" -lt 50 ] || problem "$resource has 50 tags, and may have no more. Remove one"
+                ;;
+            "route-arbiter=$cluster") tagged_before=$resource ;;
+            *) problem "$resource has the tag $owner of another cluster. If that cluster is gone, remove the tag" ;;
+        esac
+    done
+    [ -z "$missing" ] || plan_change "tags$missing"
+
+    [ -z "${tagged_before:-}" ] || [ -e "$record" ] ||
+        warn "$tagged_before has the tag route-arbiter=$cluster already. If a cluster of that name runs, start no second one"
+}

@@ -1,0 +1,175 @@
+# shellcheck shell=sh disable=SC2034,SC2154
+# --- Reverses the recorded changes, the last one first. Each may have been made, or not, or reversed before ---
+
+undo() {
+    [ -e "$record" ] || fail "there is no $record, so no change is known. Run this in the folder in which aws.sh was run"
+    vpc=$(sed -n 's/^vpc //p' "$record")
+    # In another account or region, everything would seem to be gone.
+    aws ec2 describe-vpcs --vpc-ids "$vpc" >/dev/null || fail "can't read $vpc, so nothing was changed. Check AWS_PROFILE and AWS_REGION"
+    group=$(group_id)
+    problems=
+
+    trap 'echo "aws.sh: stopped half-way. Remove the cause, and run \`sh aws.sh undo\` again" >&2; exit 1' EXIT
+    trap 'exit 1' HUP INT TERM
+    echo "Removing from $vpc:"
+    each undo_change "$(grep -Ev '^(vpc|closed|online|public)( |$)' "$record" | awk '!seen[$0]++' | sed '1!G;h;$!d')"
+    trap - EXIT
+
+    [ -z "$problems" ] || fail "all is reversed, but for what others have come to use:$newline${problems}Remove that, and run this again"
+    rm "$record"
+    echo "All changes are reversed."
+}
+
+undo_change() {
+    echo "  $(describe "$@")"
+    kind=$1
+    shift
+    "undo_$kind" "$@" >/dev/null
+}
+
+# With a value, EC2 deletes only a tag that still has it. A resource that is gone would fail the call.
+undo_tags() {
+    still=$(aws ec2 describe-tags --filters Name=key,Values=route-arbiter "Name=value,Values=$cluster" --query 'Tags[].ResourceId')
+    for resource in $still; do
+        ! has "$resource" "$@" || aws ec2 delete-tags --tags "Key=route-arbiter,Value=$cluster" --resources "$resource"
+    done
+}
+
+# undo_instance_role NODE INSTANCE
+undo_instance_role() {
+    is_ours="InstanceId=='$2' && ends_with(IamInstanceProfile.Arn,'/$name') && starts_with(State,'associat')"
+    association=$(aws ec2 describe-iam-instance-profile-associations --query "IamInstanceProfileAssociations[?$is_ours].AssociationId")
+    [ -z "$association" ] || aws ec2 disassociate-iam-instance-profile --association-id "$association"
+}
+
+# undo_member NODE INTERFACE
+undo_member() {
+    groups=$(find_in_vpc network-interfaces 'NetworkInterfaces[].Groups[].GroupId' "Name=network-interface-id,Values=$2")
+    # shellcheck disable=SC2086 # one word for each group
+    has "$group" $groups || return 0
+
+    # shellcheck disable=SC2046,SC2086 # one word for each group
+    if [ "$groups" = "$group" ]; then
+        problem "$2 of $1 has no other security group than $name"
+    else
+        aws ec2 modify-network-interface-attribute --network-interface-id "$2" --groups $(other_groups $groups)
+    fi
+}
+
+# undo_instance NODE ...
+undo_instance() {
+    instances=$(aws ec2 describe-instances --filters "$(marked)" "Name=tag:Name,Values=$cluster $1" \
+        --query "Reservations[].Instances[?State.Name!='terminated'].InstanceId[]")
+    for instance in $instances; do
+        aws ec2 terminate-instances --instance-ids "$instance"
+        aws ec2 wait instance-terminated --instance-ids "$instance"
+    done
+}
+
+# undo_interface NODE ADDRESS SUBNET: its Elastic IP is free afterwards.
+undo_interface() {
+    found=$(find_in_vpc network-interfaces 'NetworkInterfaces[].[NetworkInterfaceId,Attachment.InstanceId]' "$(marked)" \
+        "Name=addresses.private-ip-address,Values=$2")
+    read -r interface instance <<FOUND
+$found
+FOUND
+    case $instance in
+        '') ;;
+        None) ec2 delete-network-interface --network-interface-id "$interface" ;;
+        *) problem "$instance has the interface $interface" ;;
+    esac
+}
+
+# undo_address NODE
+undo_address() {
+    allocations=$(own_address "$1")
+    for allocation in $allocations; do
+        release "$1" "$allocation"
+    done
+}
+
+# release NODE ALLOCATION: it may still be on an interface that was there before.
+release() {
+    found=$(aws ec2 describe-addresses --allocation-ids "$2" \
+        --query "Addresses[].[AssociationId||'None',InstanceId||'None',PrivateIpAddress]")
+    read -r association instance address <<FOUND
+$found
+FOUND
+    if [ "$association" != None ]; then
+        if [ "$instance" != None ] || ! grep -qxF "public $1 $address" "$record"; then
+            problem "the Elastic IP $2 is in use at $address"
+            return
+        fi
+        aws ec2 disassociate-address --association-id "$association"
+    fi
+    ec2 release-address --allocation-id "$2"
+}
+
+undo_rules() {
+    [ -n "$group" ] || return 0
+    rules=$(group_rules)
+
+    for direction in ingress egress; do
+        ids=$(echo "$rules" | grep "^$direction," | while read -r rule id; do ! has "$rule" "$@" || echo "$id"; done)
+        # shellcheck disable=SC2086 # one word for each rule
+        [ -z "$ids" ] || aws ec2 "revoke-security-group-$direction" --group-id "$group" --security-group-rule-ids $ids
+    done
+}
+
+undo_group() {
+    own_group=$(group_id "$(marked)")
+    [ -n "$own_group" ] || return 0
+
+    rules=$(group_rules)
+    # A run may have stopped before it removed the rules with which the group began.
+    added=$(echo "$rules" | awk 'NF && $1 !~ /^egress,-1,.*\/0$/ { print $2 }')
+    users=$(find_in_vpc network-interfaces 'NetworkInterfaces[].NetworkInterfaceId' "Name=group-id,Values=$group")
+    peers='[IpPermissions,IpPermissionsEgress][][].UserIdGroupPairs[].GroupId'
+    naming=$(find_in_vpc security-groups "SecurityGroups[?GroupId!='$group' && contains($peers,'$group')].GroupId")
+
+    if [ -n "$added$users$naming" ]; then
+        problem "the security group $group stays for $(echo "$added $users $naming" | xargs)"
+    else
+        ec2 delete-security-group --group-id "$group"
+    fi
+}
+
+undo_policy() { unless NoSuchEntity aws iam delete-role-policy --role-name "$1" --policy-name "$name"; }
+undo_login() { unless NoSuchEntity aws iam delete-role-policy --role-name "$1" --policy-name session-manager; }
+
+undo_profile_role() {
+    role=$(role_in "$1")
+    [ "$role" = "$1" ] || return 0
+
+    is_user="ends_with(IamInstanceProfile.Arn,'/$1') && starts_with(State,'associat')"
+    users=$(aws ec2 describe-iam-instance-profile-associations --query "IamInstanceProfileAssociations[?$is_user].InstanceId")
+    if [ -n "$users" ]; then
+        problem "the instance profile $1 stays for $users"
+    else
+        aws iam remove-role-from-instance-profile --instance-profile-name "$1" --role-name "$1"
+    fi
+}
+
+undo_profile() {
+    maker=$(mark_of instance-profile "$1")
+    [ "$maker" = "$vpc/$cluster" ] || return 0
+
+    role=$(role_in "$1")
+    if [ -n "$role" ]; then
+        problem "the instance profile $1 stays for the role $role"
+    else
+        aws iam delete-instance-profile --instance-profile-name "$1"
+    fi
+}
+
+# IAM refuses to delete a role that has a policy or is in a profile.
+undo_role() {
+    maker=$(mark_of role "$1")
+    [ "$maker" = "$vpc/$cluster" ] || return 0
+
+    said=$(aws iam delete-role --role-name "$1" 2>&1) && return
+    case $said in
+        *'(DeleteConflict)'*) problem "the role $1 stays, because it has another policy or is in an instance profile" ;;
+        *) fail "$said" ;;
+    esac
+}
