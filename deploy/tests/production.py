@@ -19,6 +19,7 @@ import old_gateways
 import quick_start
 import setting_up
 import steps
+import used_hosts
 from installation import Installation
 from systems import run
 
@@ -98,14 +99,18 @@ STACKS = {
 }
 FORMS = {form: [setting_up.package_is_in_a_bucket, *own, setting_up.nothing_is_left_in_aws] for form, own in STACKS.items()}
 FORMS["quick-start"] = [
-    quick_start.page_is_short,
-    old_gateways.vpc_has_two_gateways,
+    quick_start.page_is_short_and_counts_all_that_is_typed,
+    used_hosts.instances_have_cloud_init_and_a_login,
+    old_gateways.vpc_has_two_networks_a_load_balancer_and_two_gateways,
     old_gateways.laptop_reaches_the_private_addresses,
     old_gateways.gateways_have_tunnels_and_run_the_script,
+    quick_start.connection_is_opened_and_all_is_noted,
     quick_start.aws_is_prepared_and_a_second_run_changes_nothing,
     quick_start.nodes_join_and_no_packet_is_lost,
     quick_start.receiver_gets_a_message,
     quick_start.cluster_acts_and_passes_its_drill,
+    quick_start.script_ends_at_once_whoever_starts_it,
+    quick_start.doctor_finds_the_nodes_that_have_lost_the_security_group,
     setting_up.gateways_are_ready_for_detours,
     quick_start.cut_line_fails_over,
     quick_start.routers_get_bfd_and_restarts_are_turned_on,
@@ -113,6 +118,9 @@ FORMS["quick-start"] = [
     failures.benchmark_of_a_cut_line_there_and_back,
     quick_start.nodes_start_eleven_years_later,
     quick_start.cut_line_fails_over,
+    quick_start.uninstall_leaves_account_and_gateways_as_before,
+    quick_start.connection_has_never_broken,
+    quick_start.reboot_starts_the_script_and_nothing_of_the_cluster,
 ]
 LAST = [setting_up.nothing_asked_the_real_metadata_service]
 

@@ -3,6 +3,7 @@
 This module adds what only real programs need: the metadata service, the URL to which the first boots report, and a webhook of Slack.
 """
 
+import copy
 import json
 import ssl
 import subprocess
@@ -18,7 +19,7 @@ from werkzeug.utils import send_file
 from werkzeug.wrappers import Request, Response
 
 BUCKET = "my-releases"
-HOSTS = [f"{service}.{REGION}.{DOMAIN}" for service in ("cloudformation", "ec2", "logs", "s3", "sns", "ssm", f"{BUCKET}.s3")]
+HOSTS = [f"{service}.{REGION}.{DOMAIN}" for service in ("cloudformation", "ec2", "logs", "s3", "sns", "ssm", "sts", f"{BUCKET}.s3")]
 IAM, SLACK = "iam.amazonaws.com", "hooks.slack.com"
 HOSTS += [WAIT_CONDITION, IAM, SLACK]
 WEBHOOK = f"https://{SLACK}/services/of/the/test"
@@ -40,10 +41,12 @@ subjectAltName = DNS:*.{REGION}.{DOMAIN}, DNS:*.s3.{REGION}.{DOMAIN}, DNS:{IAM},
 """
 
 
-def publish_image():
+def publish_image(name: str, image: str):
     """moto lacks Debian's public parameter, and no call may write below /aws."""
     ssm = ssm_backends[DEFAULT_ACCOUNT_ID][REGION]
-    ssm._parameters[DEBIAN_IMAGE] = ssm._parameters["/aws/service/ami-amazon-linux-latest/amzn2-ami-hvm-x86_64-gp2"]
+    parameter = copy.copy(ssm._parameters["/aws/service/ami-amazon-linux-latest/amzn2-ami-hvm-x86_64-gp2"][-1])
+    parameter.name, parameter.value = name, image
+    ssm._parameters[name] = [parameter]
 
 
 class Aws:

@@ -229,13 +229,13 @@ class System:
         run("ip", "netns", "attach", self.name, self.first_process())
         connect(self.name, address)
 
-    def reboot(self, address: str):
+    def reboot(self, address: str, connect=wait_and_connect):
         """As EC2 reboots an instance: its systemd shuts it down, and it keeps its disk and its address."""
         self.inside("systemctl", "reboot")
         self.parent.wait(timeout=90)
         self.unplug()
         self.switch_on()
-        self.wait_and_connect(address)
+        connect(self, address)
 
     def shut_down(self):
         """As EC2 ends an instance, unless it has lost its power before."""

@@ -45,6 +45,8 @@ class Vpc:
     def __init__(self, table: str, new_system):
         """`table`: the route table of the private subnets. `new_system` switches on a system with a name and a disk."""
         self.table, self.new_system = table, new_system
+        # Gives a system that boots its address.
+        self.connect = systems.System.wait_and_connect
         # Changes a system before its user data runs.
         self.prepare = lambda system: None
         self.routes, self.applied, self.addresses, self.ended = {}, None, {}, threading.Event()
@@ -100,7 +102,7 @@ class Vpc:
         """The life of an instance. Its container would end with this thread."""
         name = systems.until(30, lambda: [it["value"] for it in instance.get_tags() if it["key"] == "Name"])[0].split()[-1]
         system = self.new_system(name, instance.id)
-        system.wait_and_connect(instance.private_ip)
+        self.connect(system, instance.private_ip)
         # A spare instance shares its subnet with a node.
         run("ip", "route", "add", instance.private_ip, "dev", name)
         self.prepare(system)
