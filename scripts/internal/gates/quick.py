@@ -10,6 +10,7 @@ from .step import Lane, Needs, Stage, Step, succeeds
 # What only computes takes the processor time that tests with real clocks leave.
 SIM = "nice -n 19 scripts/sim --quick-build --built --json"
 TEMPLATES = 'nice scripts/templates --bin-dir "$ARBITER_TARGET/debug"'
+AWS_CLI = "scripts/lab packages --peers"
 LAB_SLICE = "scripts/lab --built run slice --json --pace patient"
 
 # In five minutes each kind of fault is injected once. With this seed, all or nearly all of them have an effect.
@@ -57,7 +58,7 @@ def build() -> Stage:
         Step("linters", "scripts/linters", prepares=True),
         Step("moto", "scripts/internal/python-venv moto", prepares=True),
         # Each step installs what it lacks. Here that happens while the compiler works.
-        Step("packages", "scripts/lab packages --routers --clocks --keepalived", needs=Needs.NAMESPACES),
+        Step("packages", "scripts/lab packages --routers --clocks --peers", needs=Needs.NAMESPACES),
     ]
     return [compiles, installs]
 
@@ -71,6 +72,7 @@ def repository() -> Lane:
         Step("tidy", tidy, group="verify"),
         Step("gates", "python3 -m unittest gates.tests", group="verify"),
         Step("templates", f"{TEMPLATES} test_template test_check", group="verify"),
+        Step("aws-script", f"{AWS_CLI}; {TEMPLATES} test_aws_script.Quick", needs=Needs.NAMESPACES),
     ]
 
 

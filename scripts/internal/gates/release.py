@@ -46,10 +46,11 @@ def checks_can_fail(machine: Needs) -> Lane:
 
 def clients_and_templates(machine: Needs) -> Lane:
     install = "scripts/lab packages --clients"
+    templates = f"{quick.AWS_CLI}; {quick.TEMPLATES}" + (" --without-root" if machine < Needs.ROOT else "")
     return [
         Step("page", f"{install}; scripts/page-test"),
         Step("completion", f'{install}; scripts/internal/completion-test "$ARBITER_TARGET/debug/arbiterctl"'),
-        Step("templates-all", quick.TEMPLATES + (" --without-root" if machine < Needs.ROOT else ""), 1 * HOURS, group="verify"),
+        Step("templates-all", templates, 1 * HOURS, group="verify"),
     ]
 
 

@@ -1,0 +1,351 @@
+"""The `aws.sh` that `arbiterd init` writes, with the real AWS CLI, in an account that others use too."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+import moto_stack
+import programs
+import simulated_aws
+import simulated_ec2
+import used_account
+from moto.core import DEFAULT_ACCOUNT_ID
+from moto.iam.models import iam_backends
+from moto.ssm.models import ssm_backends
+from simulated_ec2 import REGION
+from stack_resources import client
+
+WARM_CLI = Path(__file__).with_name("warm_cli.py")
+AMAZON_LINUX_IMAGE = "/aws/service/ami-amazon-linux-latest/al2023-ami-kernel-default-x86_64"
+SETTINGS = "VPN_ID={other}\nVPN_RT_ID={other_table}\nMy_RT_ID={table}\nRemote_IP=169.254.{number}00.1\n"
+TRUST = json.dumps({"Version": "2012-10-17", "Statement": []})
+OTHER_POLICY = {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}]}
+GROUP = [{"Name": "group-name", "Values": ["route-arbiter-vpn"]}]
+ENVIRONMENT = {
+    "AWS_REGION": REGION,
+    "AWS_ACCESS_KEY_ID": "of-the-test",
+    "AWS_SECRET_ACCESS_KEY": "of-the-test",
+    "AWS_EC2_METADATA_DISABLED": "true",
+}
+
+
+class InAccount(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        if not Path("/usr/bin/aws").exists():
+            raise RuntimeError("these tests need the AWS CLI: apt-get install awscli")
+        cls.aws = cls.enterClassContext(moto_stack.server())
+        cls.moto, cls.url = cls.aws.moto, cls.aws.url
+        cls.ec2, cls.iam = client("ec2", cls.url), client("iam", cls.url)
+
+        cls.bin = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        words = ["/usr/bin/python3", WARM_CLI, cls.bin / "socket"]
+        server = cls.enterClassContext(subprocess.Popen(words, env=ENVIRONMENT | {"HOME": str(cls.bin)}, stdout=subprocess.PIPE))
+        cls.addClassCleanup(server.kill)
+        if not server.stdout.readline():
+            raise RuntimeError("the AWS CLI can't be loaded")
+        ask = f"{sys.executable} -IS {WARM_CLI} {cls.bin}/socket"
+        (cls.bin / "aws").write_text(f'#!/bin/sh\nexec {ask} aws --endpoint-url {cls.url} "$@"\n')
+        (cls.bin / "aws").chmod(0o755)
+
+    def setUp(self):
+        self.forget_the_last_test()
+        self.addCleanup(self.forget_the_last_test)
+        self.front = self.aws.moto = used_account.Front(self.moto)
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.environment = ENVIRONMENT | {"PATH": f"{self.bin}:/usr/bin:/bin", "HOME": str(self.folder), "AWS_ENDPOINT_URL": self.url}
+
+        self.vpc = moto_stack.surroundings(self.url, "172.16.0.0/16")
+        self.tables = [self.vpc["RouteTable1"], self.vpc["RouteTable2"]]
+        used_account.furnish(self.url, self.vpc)
+        simulated_aws.publish_image(simulated_aws.DEBIAN_IMAGE, "ami-12345678")
+        self.published = ssm_backends[DEFAULT_ACCOUNT_ID][REGION]._parameters
+        self.addCleanup(self.published.__setitem__, AMAZON_LINUX_IMAGE, self.published[AMAZON_LINUX_IMAGE])
+        simulated_aws.publish_image(AMAZON_LINUX_IMAGE, simulated_ec2.register_image(used_account.AMAZON_LINUX))
+        self.ec2.create_key_pair(KeyName="anna's key")
+        self.own_group = self.new_group("gateways")
+
+    def forget_the_last_test(self):
+        """A reset of moto's EC2 takes seconds, and would undo the corrections."""
+        ec2 = simulated_ec2.backend()
+        for things in ec2.reservations, ec2.enis, ec2.addresses, ec2.key_pairs, ec2.route_tables, ec2.iam_instance_profile_associations:
+            things.clear()
+        for backend in iam_backends[DEFAULT_ACCOUNT_ID].values():
+            backend.roles.clear()
+            backend.instance_profiles.clear()
+
+    def new_group(self, name: str) -> str:
+        return self.ec2.create_security_group(VpcId=self.vpc["Vpc"], GroupName=name, Description=name)["GroupId"]
+
+    def new_interface(self, subnet: str, address: str, group: str) -> str:
+        made = self.ec2.create_network_interface(SubnetId=self.vpc[subnet], PrivateIpAddress=address, Groups=[group])
+        return made["NetworkInterface"]["NetworkInterfaceId"]
+
+    def launch(self, name: str, interface: str, **more) -> str:
+        tags = [{"ResourceType": "instance", "Tags": [{"Key": "Name", "Value": name}]}]
+        more["NetworkInterfaces"] = [{"DeviceIndex": 0, "NetworkInterfaceId": interface}]
+        made = self.ec2.run_instances(ImageId="ami-12345678", MinCount=1, MaxCount=1, TagSpecifications=tags, **more)
+        return made["Instances"][0]["InstanceId"]
+
+    def init_with_two_gateways(self):
+        """The first has a role, and the second has none."""
+        self.iam.create_role(RoleName="gateway", AssumeRolePolicyDocument=TRUST)
+        self.iam.put_role_policy(RoleName="gateway", PolicyName="theirs", PolicyDocument=json.dumps(OTHER_POLICY))
+        self.iam.create_instance_profile(InstanceProfileName="gateway")
+        self.iam.add_role_to_instance_profile(InstanceProfileName="gateway", RoleName="gateway")
+
+        self.interfaces = [self.new_interface(f"Gateway{it}Subnet", f"172.16.{it}.100", self.own_group) for it in (1, 2)]
+        self.gateways = [
+            self.launch("gateway-1", self.interfaces[0], KeyName="anna's key", IamInstanceProfile={"Name": "gateway"}),
+            self.launch("gateway-2", self.interfaces[1], KeyName="anna's key"),
+        ]
+        self.init()
+
+    def init(self):
+        for own, other in (0, 1), (1, 0):
+            route = {"DestinationCidrBlock": "10.10.0.0/16", "NetworkInterfaceId": self.interfaces[own]}
+            self.ec2.create_route(RouteTableId=self.tables[own], **route)
+            values = {"other": self.gateways[other], "other_table": self.tables[other], "table": self.tables[own], "number": own + 1}
+            (self.folder / f"{own}.sh").write_text(SETTINGS.format(**values))
+        programs.run("arbiterd init --script 0.sh 1.sh", cwd=self.folder, env=self.environment, stderr=subprocess.DEVNULL)
+
+    def run_program(self, *words: str) -> subprocess.CompletedProcess:
+        return subprocess.run(words, cwd=self.folder, env=self.environment, text=True, capture_output=True, timeout=600)
+
+    def script(self, *words: str, code: int = 0) -> str:
+        """Returns all that it has said."""
+        self.front.changes.clear()
+        self.ran = self.run_program("sh", "aws.sh", *words)
+        said = self.ran.stdout + self.ran.stderr
+        self.assertEqual(self.ran.returncode, code, said)
+        return said
+
+    def set_at_the_top(self, name: str, value: str):
+        file = self.folder / "aws.sh"
+        file.write_text(re.sub(f"^{name}=.*", f"{name}={value}", file.read_text(), count=1, flags=re.MULTILINE))
+
+    def contents(self) -> set[str]:
+        return used_account.contents(self.url)
+
+    def refuses(self, *reasons: str):
+        said = self.script(code=1)
+        self.assertEqual(self.front.changes, [], said)
+        for reason in ("nothing was changed", *reasons):
+            self.assertIn(reason, said)
+
+    def group(self) -> dict:
+        [group] = self.ec2.describe_security_groups(Filters=[*GROUP, {"Name": "vpc-id", "Values": [self.vpc["Vpc"]]}])["SecurityGroups"]
+        return group
+
+    def witness(self) -> dict:
+        [found] = self.ec2.describe_instances(Filters=[{"Name": "tag:Name", "Values": ["vpn witness"]}])["Reservations"]
+        return found["Instances"][0]
+
+
+class WithGateways(InAccount):
+    def setUp(self):
+        super().setUp()
+        self.init_with_two_gateways()
+
+
+class Quick(WithGateways):
+    def test_the_plan_is_applied_and_the_undo_leaves_the_account_as_before(self):
+        self.ec2.create_tags(Resources=[self.tables[0]], Tags=[{"Key": "route-arbiter", "Value": "vpn"}])
+        before = self.contents()
+
+        self.assertIn("log in with the key pair anna's key: ssh admin@172.16.3.5", self.script())
+        opened = {network["CidrIp"] for rule in self.group()["IpPermissions"] for network in rule["IpRanges"]}
+        self.assertEqual(opened, {"10.10.0.0/16", "172.16.0.0/16", used_account.SECOND_BLOCK})
+        self.assertNotIn("-1", [rule["IpProtocol"] for rule in self.group()["IpPermissionsEgress"]])
+
+        self.script("undo")
+        self.assertEqual(self.contents(), before)
+
+    def test_a_region_without_an_image_changes_nothing(self):
+        for parameter in simulated_aws.DEBIAN_IMAGE, AMAZON_LINUX_IMAGE:
+            del self.published[parameter]
+        self.refuses("Set witness_image")
+
+
+class Refusals(WithGateways):
+    def test_all_that_would_fail_is_named_at_once(self):
+        groups = [self.new_group(f"group-{it}") for it in range(5)]
+        self.ec2.modify_network_interface_attribute(NetworkInterfaceId=self.interfaces[1], Groups=groups)
+        self.ec2.create_tags(Resources=[self.gateways[1]], Tags=[{"Key": "route-arbiter", "Value": "shop"}])
+        self.ec2.create_tags(Resources=[self.tables[1]], Tags=[{"Key": f"key-{it}", "Value": ""} for it in range(50)])
+        large = OTHER_POLICY | {"Id": "x" * 10_000}
+        self.iam.put_role_policy(RoleName="gateway", PolicyName="theirs", PolicyDocument=json.dumps(large))
+        self.set_at_the_top("witness_image", "ami-0000dead")
+
+        self.refuses("has 5 security groups", "route-arbiter=shop of another cluster", "has 50 tags", "no room", "no available image")
+
+    def test_each_missing_permission_is_named(self):
+        self.front.denied = {"RunInstances", "ModifyNetworkInterfaceAttribute", "CreateTags", "PutRolePolicy"}
+        self.refuses("run-instances", "modify-network-interface-attribute", "create-tags", "role/gateway: iam:PutRolePolicy")
+
+    def test_an_address_that_is_not_free_for_the_witness(self):
+        self.launch("database", self.new_interface("WitnessSubnet", "172.16.3.5", self.own_group))
+        self.refuses("the address for the new node witness")
+
+        of_balancer = used_account.address_of_load_balancer(self.ec2, self.vpc["WitnessSubnet"])
+        for address, reason in (of_balancer, "a free one"), ("172.16.3.2", "no subnet"), ("172.16.99.9", "no subnet"):
+            self.set_at_the_top("witnesses", f"witness={address}")
+            self.refuses(reason)
+
+    def test_a_policy_of_the_same_name_is_not_overwritten(self):
+        self.iam.put_role_policy(RoleName="gateway", PolicyName="route-arbiter-vpn", PolicyDocument=json.dumps(OTHER_POLICY))
+        self.refuses("another policy with the name")
+
+    def test_plan_only_lists(self):
+        self.assertIn(f"the security group route-arbiter-vpn on {self.interfaces[0]} of gateway-1", self.script("plan"))
+        self.assertEqual((self.front.changes, (self.folder / "aws.changes").exists()), ([], False))
+
+
+class Login(WithGateways):
+    def test_no_witness_is_launched_that_nobody_can_log_in_to(self):
+        self.ec2.delete_key_pair(KeyName="anna's key")
+        self.refuses("nobody could log in", "witness_key")
+
+    def test_the_witness_gets_session_manager_if_the_gateways_have_it(self):
+        self.ec2.delete_key_pair(KeyName="anna's key")
+        self.front.managed = set(self.gateways)
+        before = self.contents()
+
+        said = self.script()
+        witness = self.witness()["InstanceId"]
+        self.assertTrue(self.front.is_managed(witness))
+        self.assertIn(f"aws ssm start-session --target {witness}", said)
+        self.assertEqual(self.iam.list_role_policies(RoleName="route-arbiter-vpn")["PolicyNames"], ["route-arbiter-vpn"], "of gateway-2")
+
+        self.script("undo")
+        self.assertEqual(self.contents(), before)
+
+    def test_a_region_without_debian_gets_amazon_linux(self):
+        del self.published[simulated_aws.DEBIAN_IMAGE]
+        self.assertIn(f"with the image {used_account.AMAZON_LINUX}", self.script("plan"))
+
+
+class Undo(WithGateways):
+    def test_a_run_that_failed_half_way_is_reversed(self):
+        before = self.contents()
+        for action in "AddRoleToInstanceProfile", "RevokeSecurityGroupEgress", "RunInstances", "CreateTags":
+            with self.subTest(action):
+                self.front.failing = {action}
+                self.assertIn("sh aws.sh undo", self.script(code=1))
+                self.assertEqual(self.front.changes[-1], action)
+                if action != "CreateTags":
+                    self.assertLessEqual(before, self.contents(), "nothing that was there has changed")
+
+                self.front.failing = set()
+                self.script("undo")
+                self.assertEqual(self.contents(), before)
+
+    def test_a_change_without_effect_is_noticed_and_the_next_run_makes_only_that(self):
+        self.front.ignored = {"CreateTags"}
+        self.assertIn("has not taken effect", self.script(code=1))
+
+        self.front.ignored = set()
+        self.script()
+        self.assertEqual(self.front.changes, ["CreateTags"])
+
+    def test_what_others_have_added_stays(self):
+        before = self.contents()
+        self.script()
+        group, later = self.group()["GroupId"], self.new_group("later")
+        self.ec2.modify_network_interface_attribute(NetworkInterfaceId=self.interfaces[0], Groups=[self.own_group, group, later])
+        ssh = {"GroupId": group, "IpProtocol": "tcp", "FromPort": 22, "ToPort": 22, "CidrIp": "192.0.2.0/24"}
+        self.ec2.authorize_security_group_ingress(**ssh)
+        theirs = {"RoleName": "route-arbiter-vpn", "PolicyName": "theirs"}
+        self.iam.put_role_policy(**theirs, PolicyDocument=json.dumps(OTHER_POLICY))
+
+        self.assertIn(f"the security group {group} stays", self.script("undo", code=1))
+        self.assertEqual([rule["FromPort"] for rule in self.group()["IpPermissions"]], [22])
+        self.assertLessEqual({f"{self.interfaces[0]} in ['gateways', 'later']", "role route-arbiter-vpn: ['theirs']"}, self.contents())
+
+        self.ec2.revoke_security_group_ingress(**ssh)
+        self.iam.delete_role_policy(**theirs)
+        self.ec2.modify_network_interface_attribute(NetworkInterfaceId=self.interfaces[0], Groups=[self.own_group])
+        self.ec2.delete_security_group(GroupId=later)
+        self.script("undo")
+        self.assertEqual(self.contents(), before)
+
+
+# Gateways and route tables that Terraform owns. The words in capitals are for what the warning says to add.
+THEIR_TERRAFORM = """
+provider "aws" {{
+  PROVIDER
+}}
+resource "aws_network_interface" "gateway" {{
+  count             = 2
+  subnet_id         = ["{Gateway1Subnet}", "{Gateway2Subnet}"][count.index]
+  private_ips       = ["172.16.${{count.index + 1}}.100"]
+  security_groups   = ["{group}"]
+  source_dest_check = false
+  INTERFACE
+}}
+resource "aws_route_table" "private" {{
+  count  = 2
+  vpc_id = "{Vpc}"
+  tags   = {{ Name = "private-${{count.index + 1}}" }}
+}}
+output "ids" {{ value = [aws_network_interface.gateway[*].id, aws_route_table.private[*].id] }}
+"""
+
+
+class Terraform(InAccount):
+    def setUp(self):
+        super().setUp()
+        self.tools = Path(os.environ["ARBITER_TEST_TOOLS"])
+        [provider] = self.tools.parent.glob("plugins/**/terraform-provider-aws_*")
+        (self.folder / ".tofurc").write_text(f'provider_installation {{\n  dev_overrides {{ "hashicorp/aws" = "{provider.parent}" }}\n}}\n')
+
+        self.configure("", "")
+        self.tofu("apply", "-auto-approve")
+        self.interfaces, self.tables = json.loads(self.tofu("output", "-json", "ids"))
+        self.gateways = [self.launch(f"gateway-{it + 1}", self.interfaces[it], KeyName="anna's key") for it in (0, 1)]
+        self.init()
+
+    def tofu(self, *words: str) -> str:
+        ran = self.run_program(str(self.tools / "tofu"), *words)
+        self.assertEqual(ran.returncode, 0, ran.stderr)
+        return ran.stdout
+
+    def configure(self, provider: str, interface: str):
+        text = THEIR_TERRAFORM.format(group=self.own_group, **self.vpc)
+        (self.folder / "main.tf").write_text(text.replace("PROVIDER", provider).replace("INTERFACE", interface))
+
+    def follow_the_warning(self, said: str):
+        self.configure(*(re.search(f"to {place} +(.*)", said)[1] for place in ("the provider", "each network interface")))
+
+    def planned(self) -> set[str]:
+        self.tofu("plan", "-out=plan")
+        changes = json.loads(self.tofu("show", "-json", "plan"))["resource_changes"]
+        return {it["type"] for it in changes if it["change"]["actions"] != ["no-op"]}
+
+    def test_the_next_plan_reverses_the_script_until_the_warning_is_followed(self):
+        said = self.script()
+        self.assertEqual(self.planned(), {"aws_network_interface", "aws_route_table"})
+
+        self.follow_the_warning(said)
+        self.assertEqual(self.planned(), set())
+
+    def test_terraform_makes_what_the_script_would(self):
+        self.follow_the_warning(self.script("terraform"))
+        self.assertEqual(self.front.changes, [])
+        (self.folder / "route-arbiter.tf").write_text(self.ran.stdout)
+        commands = re.findall("After the apply, run: (.*)", self.ran.stderr)
+
+        self.tofu("apply", "-auto-approve")
+        for command in commands:
+            subprocess.run(command.split(), env=self.environment, check=True, stdout=subprocess.DEVNULL)
+        self.assertIn("AWS has all that the cluster vpn needs", self.script("plan"))
+        self.assertEqual(self.planned(), set())
+
+
+if __name__ == "__main__":
+    unittest.main()
