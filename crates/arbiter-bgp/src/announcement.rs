@@ -14,12 +14,9 @@ use arbiter_core::policy::{Bgp, Probe, ProbeKind, Route, Subject};
 use arbiter_core::report::Report;
 use arbiter_core::state::ClusterState;
 use arbiter_core::verdict::bgp::{BgpState, BgpStatus};
-use arbiter_core::verdict::{self, Caveat, Freshness, Grade, Judgement, Viability};
+use arbiter_core::verdict::{self, BLIP_MS, Caveat, Freshness, Grade, Judgement, Viability};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
-
-/// A shorter silence of a line is no reason to try a router that says that it has lost the site.
-const BLIP_MS: u64 = 2_000;
 
 /// What the node of a gateway knows.
 #[derive(Debug, Clone, Copy)]

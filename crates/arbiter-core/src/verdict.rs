@@ -24,8 +24,9 @@ const FAILS_WITHIN_MS: u64 = 1_500;
 /// a path that flaps does not keep a route on a dead one.
 const BLIPS_WITHIN_MS: u64 = 3_000;
 
-/// A path that is `Down` for less may only have had a blip. That is no reason for a move that costs more than it saves.
-const BLIP_MS: u64 = 2_000;
+/// A shorter loss of probes may only be a blip, or a stateful firewall that waits for the return traffic to follow. It ends no trial, and is no
+/// reason for a change that costs more than it saves.
+pub const BLIP_MS: u64 = 2_000;
 
 /// How likely a path is to carry traffic, the worst first. A route that must leave its path takes any that has a better viability.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

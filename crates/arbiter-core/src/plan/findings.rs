@@ -16,11 +16,8 @@ use crate::return_path;
 use crate::state::{Assignment, Drill, Trial};
 use crate::time::LogMs;
 use crate::verdict::route::{SETTLES_MS, SITE_FOLLOWS_MS, Said, is_forwarded, probed};
-use crate::verdict::{Freshness, Viability, freshness};
+use crate::verdict::{BLIP_MS, Freshness, Viability, freshness};
 use std::collections::BTreeMap;
-
-/// A probe that is lost for this long after a move ends its trial. A stateful firewall drops packets for less, until the answers follow.
-const LOST_MS: u64 = 2_000;
 
 /// What one kind of evidence says. The gravest comes last.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -260,7 +257,7 @@ impl<'a> Judge<'a> {
     fn by_own_probes(&self, case: &Case<'_>) -> Finding {
         let Case { route, assignment, trial, .. } = *case;
         let timing = &self.situation.state.policy.timing;
-        let allowed_ms = if trial.is_rescue() { SITE_FOLLOWS_MS } else { LOST_MS };
+        let allowed_ms = if trial.is_rescue() { SITE_FOLLOWS_MS } else { BLIP_MS };
         // The answers follow a rescue only when the last route has left.
         let may_fail = !trial.is_rescue() || case.arrived_ms >= Some(allowed_ms);
         let mut all_are_answered = true;
@@ -290,7 +287,7 @@ impl<'a> Judge<'a> {
         let is_watched =
             |probe: &&Probe| matches!(&probe.subject, Subject::Route(id) if trial.watched.contains(id));
         let is_silent = |node: &NodeId| {
-            matches!(freshness(&state.policy, evidence, *node), Freshness::Stale { for_ms: LOST_MS.. })
+            matches!(freshness(&state.policy, evidence, *node), Freshness::Stale { for_ms: BLIP_MS.. })
         };
 
         let are_unheard = trial.watched.iter().all(|id| !self.probes.contains_key(id));
@@ -301,7 +298,7 @@ impl<'a> Judge<'a> {
 
     /// The old path is known to have worked.
     fn without_its_probes(&self, case: &Case<'_>) -> Finding {
-        if case.arrived_ms < Some(LOST_MS) || !self.fails_by_silence(case) {
+        if case.arrived_ms < Some(BLIP_MS) || !self.fails_by_silence(case) {
             return Finding::Open;
         }
         let to = &case.trial.to;
@@ -363,7 +360,7 @@ impl<'a> Judge<'a> {
             .get(to)
             .filter(|judged| judged.verdict == Verdict::Unknown)
             .map(|judged| judged.for_ms);
-        if unknown_ms >= Some(LOST_MS) && self.plan.is_up(from) && self.fails_by_silence(case) {
+        if unknown_ms >= Some(BLIP_MS) && self.plan.is_up(from) && self.fails_by_silence(case) {
             return Finding::Failed(format!(
                 "{to} has become Unknown, so nothing can show that traffic flows"
             ));
@@ -387,7 +384,7 @@ impl<'a> Judge<'a> {
         let wait_ms = if has_users || state.policy.forwarded_probes.is_some() {
             FIRST_RESULTS_MS
         } else if is_forwarded(&state.policy, evidence, &case.trial.to).is_some() {
-            SETTLES_MS + LOST_MS
+            SETTLES_MS + BLIP_MS
         } else if !self.probes.is_empty() {
             SETTLES_MS
         } else {
