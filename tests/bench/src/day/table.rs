@@ -111,7 +111,13 @@ fn traffic(measured: &Measured) -> String {
 
     match measured.row {
         Row::Firewalls if new_ones_fail_ms <= UNTOUCHED_MS => "both subnets work".to_owned(),
-        Row::Firewalls | Row::FirewallsBlip | Row::Pinned | Row::NodeKilled | Row::BirdKilled => format!(
+        Row::Firewalls
+        | Row::FirewallsBlip
+        | Row::Pinned
+        | Row::NodeKilled
+        | Row::BirdKilled
+        | Row::RouterShutsDown
+        | Row::Damping => format!(
             "new connections fail for {}; the open one waits {}",
             seconds(new_ones_fail_ms),
             seconds(open_one_waits_ms)

@@ -24,6 +24,8 @@ const LAN_LOST_MAX_MS: u64 = 1_150;
 const MOVE_COSTS_MS: u64 = 1_000;
 /// A lost session gets five seconds to return.
 const BIRD_KILLED_MAX_MS: u64 = 7_000;
+/// The return traffic leaves at once, and the route as after a lost LAN.
+const SHUTDOWN_MAX_MS: u64 = 2_000;
 
 pub(super) const LINE_FULL: &str = "line-full";
 
@@ -74,9 +76,10 @@ pub(super) const fn words(row: Row) -> &'static str {
         Row::LossyLine => "≤ 5 s",
         Row::LossyWithoutBfd => "≤ 4 s",
         Row::Maintenance => "no packet lost",
-        Row::Pinned | Row::NodeKilled => "both subnets open connections",
+        Row::Pinned | Row::NodeKilled | Row::Damping => "both subnets open connections",
         Row::LanLost => "≤ 1 s and EC2's time",
         Row::BirdKilled => "≤ 7 s",
+        Row::RouterShutsDown => "≤ 2 s",
     }
 }
 
@@ -149,6 +152,12 @@ pub(super) fn misses(measured: &Measured) -> Vec<Miss> {
         }
         Row::LanLost => vec![(Miss::Loss, private_1.longest_silence_ms <= LAN_LOST_MAX_MS), other_subnet],
         Row::BirdKilled => vec![(Miss::NewConnections, new_ones_fail_ms <= BIRD_KILLED_MAX_MS), other_subnet],
+        Row::RouterShutsDown => {
+            vec![(Miss::NewConnections, new_ones_fail_ms <= SHUTDOWN_MAX_MS), other_subnet]
+        }
+        Row::Damping => {
+            vec![(Miss::NewConnections, new_ones_fail_ms <= MOVE_COSTS_MS), (Miss::Moves, *moves == 3)]
+        }
     };
     parts.into_iter().filter(|(_, is_reached)| !is_reached).map(|(miss, _)| miss).collect()
 }

@@ -40,6 +40,49 @@ pub(super) async fn start_frr(router: &mut Machine, side: &Side, folder: &Path) 
     router.run(&["sh", "-ec", CONFIGURE], &rendered.read("frr.conf")?).await.map(drop)
 }
 
+/// Turns on route flap damping with its default parameters, on the routers that have FRR.
+pub(super) async fn damp_flaps(inner: &mut Inner) -> anyhow::Result<()> {
+    for side in &SIDES {
+        let router = inner.machine(side.router)?;
+        if has_frr(router) {
+            configure_frr(router, "address-family ipv4 unicast\nbgp dampening").await?;
+        }
+    }
+    Ok(())
+}
+
+/// RFC 8326. BIRD has no command for it, so the filters in its file are changed. `home`: the folder of that file.
+pub(super) async fn shut_down_gracefully(router: &Machine, home: &Path) -> anyhow::Result<()> {
+    const CHANGES: [(&str, &str); 2] = [
+        ("if bgp_med < ", "bgp_local_pref = 0; if bgp_med < "),
+        (
+            "export where net ~ SITE;",
+            "export filter { if net !~ SITE then reject; bgp_community.add((65535, 0)); accept; };",
+        ),
+    ];
+    if has_frr(router) {
+        return configure_frr(router, "bgp graceful-shutdown").await;
+    }
+
+    let file = home.join("bird.conf");
+    let mut text =
+        std::fs::read_to_string(&file).with_context(|| format!("{} can't be read", file.display()))?;
+    for (old, new) in CHANGES {
+        anyhow::ensure!(text.contains(old), "the rendered bird.conf has no `{old}`, which the lab adapts");
+        text = text.replace(old, new);
+    }
+    std::fs::write(&file, text).with_context(|| format!("{} can't be written", file.display()))?;
+    routers::ask_bird(router, "configure").await.map(drop)
+}
+
+fn has_frr(router: &Machine) -> bool {
+    router.pid_of(Service::Bgpd).is_some()
+}
+
+async fn configure_frr(router: &Machine, commands: &str) -> anyhow::Result<()> {
+    router.run(&["vtysh", "-c", &format!("configure\nrouter bgp 65000\n{commands}")], "").await.map(drop)
+}
+
 /// The configuration of BIRD on the core router. It announces the site's network. With `prefers_first`, a local preference for the first router
 /// overrules what the gateways announce for its subnet.
 pub(super) fn of_core(prefers_first: bool) -> String {

@@ -45,6 +45,10 @@ pub enum Row {
     NodeKilled,
     /// BIRD on gateway 1 is killed, and stays dead. Stateful firewalls
     BirdKilled,
+    /// Router 1 announces a graceful shutdown. Stateful firewalls
+    RouterShutsDown,
+    /// Gateway 1 is drained, used again, and drained again. FRR damps flaps, which BIRD can't. Stateful firewalls
+    Damping,
 }
 
 const LINE: Shape =
@@ -103,11 +107,13 @@ pub(super) enum FaultKind {
         percent: u8,
     },
     LimitedPings,
+    Damping,
     /// These are of the first gateway, or of its router.
     Drain,
     Undrain,
     Reboot,
     LanLost,
+    GracefulShutdown,
     Kill(Service),
     /// The route of this gateway is pinned to the other one.
     Pin {
@@ -119,7 +125,13 @@ impl Row {
     pub(in crate::net) const fn has_firewalls(self) -> bool {
         matches!(
             self,
-            Self::Firewalls | Self::FirewallsBlip | Self::Pinned | Self::NodeKilled | Self::BirdKilled
+            Self::Firewalls
+                | Self::FirewallsBlip
+                | Self::Pinned
+                | Self::NodeKilled
+                | Self::BirdKilled
+                | Self::RouterShutsDown
+                | Self::Damping
         )
     }
 
@@ -128,7 +140,16 @@ impl Row {
     }
 
     pub const fn needs_bgp(self) -> bool {
-        !self.has_bfd() || matches!(self, Self::Pinned | Self::LanLost | Self::NodeKilled | Self::BirdKilled)
+        !self.has_bfd()
+            || matches!(
+                self,
+                Self::Pinned
+                    | Self::LanLost
+                    | Self::NodeKilled
+                    | Self::BirdKilled
+                    | Self::RouterShutsDown
+                    | Self::Damping
+            )
     }
 
     /// For how long its silences last together. No tool can lose less if they hit both lines.
@@ -187,6 +208,18 @@ impl Row {
             Self::LanLost => Script { call: FINE, faults: once(LEAD_MS, FaultKind::LanLost), ..quiet(8) },
             Self::NodeKilled => twice(FaultKind::Kill(Service::Arbiterd), FaultKind::Pin { gateway: 0 }),
             Self::BirdKilled => Script { faults: once(LEAD_MS, FaultKind::Kill(Service::Bird)), ..quiet(18) },
+            Self::RouterShutsDown => {
+                Script { faults: once(LEAD_MS, FaultKind::GracefulShutdown), ..quiet(15) }
+            }
+            Self::Damping => {
+                let faults = [
+                    once(0, FaultKind::Damping),
+                    once(LEAD_MS, FaultKind::Drain),
+                    once(10_000, FaultKind::Undrain),
+                    once(25_000, FaultKind::Drain),
+                ];
+                Script { faults: faults.concat(), ..quiet(40) }
+            }
         }
     }
 }

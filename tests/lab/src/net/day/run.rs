@@ -11,7 +11,7 @@ use crate::net::lab::Lab;
 use crate::net::line::SILENT;
 use crate::net::scenarios::RECEIVER;
 use crate::net::topology::{Host, SIDES};
-use crate::net::{ospf, race, traffic};
+use crate::net::{bgp, ospf, race, traffic};
 use crate::reference::{GATEWAYS, Node};
 use arbiter_proto::v1::operate_request::Operation;
 use arbiter_proto::v1::{Drain, Pin, Undrain};
@@ -128,6 +128,11 @@ impl Run<'_> {
             }
             FaultKind::Loss { percent } => self.set_loss(1, percent),
             FaultKind::LimitedPings => self.limit_pings().await?,
+            FaultKind::Damping => bgp::damp_flaps(&mut *self.lab.lock().await).await?,
+            FaultKind::GracefulShutdown => {
+                let home = self.lab.folder_of(SIDES[0].router);
+                bgp::shut_down_gracefully(self.lab.lock().await.machine(SIDES[0].router)?, &home).await?
+            }
             FaultKind::Drain => self.ask(Operation::Drain(Drain { gateway, reason })).await?,
             FaultKind::Undrain => self.ask(Operation::Undrain(Undrain { gateway })).await?,
             FaultKind::Reboot => self.lab.reboot(SIDES[0].gateway).await?,
