@@ -232,6 +232,27 @@ mod namespaced {
     }
 
     #[tokio::test]
+    async fn a_router_that_shuts_down_ranks_behind_a_working_tunnel_and_before_a_last_resort() {
+        in_namespaces_async(async {
+            let cluster = CLUSTER_WITH_BGP.replace("policy_based = true\n", "");
+            let _site = Site::start(&cluster, &gateways_with_bgp([1, 2]));
+            until_next_hops("router-2", [ROUTER_1; 4]).await;
+
+            let file = "/run/router-1.conf";
+            let last_line = "bgp_local_pref = preference;";
+            let shutdown = format!("{last_line} bgp_local_pref = 0; bgp_community.add((65535, 0));");
+            let rendered = std::fs::read_to_string(file).unwrap();
+            std::fs::write(file, rendered.replace(last_line, &shutdown)).unwrap();
+            ask("router-1", "configure");
+            until_next_hops("router-2", [GATEWAY_2; 4]).await;
+
+            ask("gateways", "disable bgp2");
+            until_next_hops("router-2", [GATEWAY_2, ROUTER_1, GATEWAY_2, GATEWAY_2]).await;
+        })
+        .await;
+    }
+
+    #[tokio::test]
     async fn ospf_keeps_no_copy_of_a_connected_network_that_would_outlast_its_link() {
         in_namespaces_async(async {
             let cluster = CLUSTER_WITH_BGP.replace(

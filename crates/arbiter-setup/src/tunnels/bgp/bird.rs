@@ -1,6 +1,6 @@
 //! The protocols of a peer with BIRD.
 
-use super::{PREFERENCE_OF_GIVING_WAY, ROUTES_MAX, Router, last_resorts};
+use super::{PREFERENCE_OF_GIVING_WAY, PREFERENCE_OF_SHUTDOWN, ROUTES_MAX, Router, last_resorts};
 use crate::tunnels::announcement::METRIC;
 use crate::tunnels::bfd;
 use crate::tunnels::tunnel::{Peering, Tunnel};
@@ -151,6 +151,7 @@ protocol bgp neighbor_{name} {{
     ipv4 {{
         import filter {{
             if net !~ VPC && net !~ SITE then reject;
+            if bgp_local_pref = 0 && bgp_path.len > 0 then bgp_local_pref = {PREFERENCE_OF_SHUTDOWN};
             if bgp_local_pref < 100 then preference = bgp_local_pref;
             ospf_metric2 = {METRIC_OF_NEIGHBOR};
             accept;

@@ -1,6 +1,6 @@
 //! The commands for FRR and for Cisco IOS XE. Most are the same.
 
-use super::{PREFERENCE_OF_GIVING_WAY, ROUTES_MAX, Router, last_resorts};
+use super::{PREFERENCE_OF_GIVING_WAY, PREFERENCE_OF_SHUTDOWN, ROUTES_MAX, Router, last_resorts};
 use crate::tunnels::announcement::{METRIC, METRIC_OF_LAST_RESORT};
 use crate::tunnels::bfd::{BFD_INTERVAL_MS, BFD_MULTIPLIER};
 use crate::tunnels::file::{MARK, RenderedFile};
@@ -110,6 +110,7 @@ impl Dialect {
         Bgp::MED_OF_LAST_RESORT
     ));
         lines.push(format!("route-map arbiter-gateway permit 20\n{untag}exit"));
+        lines.extend((self == Self::Frr).then(filter_of_neighbors));
         for preference in BTreeSet::from_iter(preferences(router).into_values()) {
             lines.push(format!(
             "route-map arbiter-last-resort-{preference} permit 10\n set local-preference {preference}\n set weight 0\nexit"
@@ -192,7 +193,8 @@ impl Dialect {
             &limit,
         ];
         of_gateway.extend((self == Self::Cisco).then_some("advertisement-interval 0"));
-        let within_site = vec!["activate", "next-hop-self", "prefix-list arbiter-vpc out"];
+        let mut within_site = vec!["activate", "next-hop-self", "prefix-list arbiter-vpc out"];
+        within_site.extend((self == Self::Frr).then_some("route-map arbiter-neighbor in"));
 
         let gateways = router
             .sessions
@@ -204,6 +206,21 @@ impl Dialect {
         })
         .collect()
     }
+}
+
+fn filter_of_neighbors() -> String {
+    format!(
+        "\
+bgp as-path access-list arbiter-external permit .+
+route-map arbiter-neighbor permit 10
+ match ip address prefix-list arbiter-vpc
+ match as-path arbiter-external
+ match local-preference 0
+ set local-preference {PREFERENCE_OF_SHUTDOWN}
+exit
+route-map arbiter-neighbor permit 20
+exit"
+    )
 }
 
 /// The local preference of the router's best last resort to each network.
