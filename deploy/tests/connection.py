@@ -4,6 +4,7 @@ import subprocess
 import sys
 
 from data_centre import HOST, SERVER
+from installation import Installation
 from systems import on, until
 
 PORT = 7
@@ -50,3 +51,11 @@ class Connection:
             raise RuntimeError(f"the connection has broken: {said}")
         self.server.communicate(timeout=30)
         return float(said)
+
+
+def connection_is_opened(site: Installation):
+    site.connection = Connection()
+
+
+def connection_has_never_broken(site: Installation):
+    site.notes.append(f"its longest wait for a reply was {site.connection.close():.1f} s")

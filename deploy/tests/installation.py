@@ -39,6 +39,8 @@ class Installation:
         self.systems, self.nodes, self.notes = {}, {}, []
         # Also the systems that others have replaced.
         self.ever = []
+        # A user's TCP connection, which must outlast the steps.
+        self.connection = None
         systems.begin()
         self.aws = simulated_aws.Aws(systems.AWS, folder, image / "mirror")
         self.userland = not systems.has_xfrm_interfaces()

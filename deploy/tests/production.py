@@ -12,6 +12,7 @@ from pathlib import Path
 
 import bgp
 import china
+import connection
 import drills
 import failures
 import new_instances
@@ -24,7 +25,7 @@ from installation import Installation
 from systems import run
 
 # The steps of each form, in this order: each builds on those before. Their names say what they show.
-FIRST = [setting_up.package_is_made]
+FIRST = [setting_up.package_is_made, used_hosts.instances_have_cloud_init_netplan_and_dhcp]
 STACKS = {
     "empty-vpc": [
         setting_up.stack_is_created,
@@ -48,6 +49,7 @@ STACKS = {
     ],
     "live-route": [
         setting_up.vpc_reaches_the_data_centre_by_an_old_line,
+        connection.connection_is_opened,
         setting_up.stack_is_created_and_the_old_line_loses_no_packet,
         setting_up.traffic_changes_from_the_old_line_to_the_tunnels_and_loses_no_packet,
         setting_up.bfd_is_up_and_the_witness_gets_answers_through_the_route,
@@ -55,6 +57,7 @@ STACKS = {
         new_instances.all_instances_get_a_new_image_and_no_packet_is_lost,
         new_instances.gateway_gets_a_spot_notice_loses_its_power_and_is_rebuilt_and_no_packet_is_lost,
         new_instances.bad_package_stops_the_renewal_and_the_rollback_loses_no_packet,
+        connection.connection_has_never_broken,
     ],
     "china": [
         china.manual_has_few_commands_up_to_the_drill,
@@ -100,11 +103,12 @@ STACKS = {
 FORMS = {form: [setting_up.package_is_in_a_bucket, *own, setting_up.nothing_is_left_in_aws] for form, own in STACKS.items()}
 FORMS["quick-start"] = [
     quick_start.page_is_short_and_counts_all_that_is_typed,
-    used_hosts.instances_have_cloud_init_and_a_login,
+    used_hosts.laptop_has_ssh_and_scp,
     old_gateways.vpc_has_two_networks_a_load_balancer_and_two_gateways,
     old_gateways.laptop_reaches_the_private_addresses,
     old_gateways.gateways_have_tunnels_and_run_the_script,
-    quick_start.connection_is_opened_and_all_is_noted,
+    connection.connection_is_opened,
+    quick_start.account_and_gateways_are_noted,
     quick_start.aws_is_prepared_and_a_second_run_changes_nothing,
     quick_start.nodes_join_and_no_packet_is_lost,
     quick_start.receiver_gets_a_message,
@@ -119,7 +123,7 @@ FORMS["quick-start"] = [
     quick_start.nodes_start_eleven_years_later,
     quick_start.cut_line_fails_over,
     quick_start.uninstall_leaves_account_and_gateways_as_before,
-    quick_start.connection_has_never_broken,
+    connection.connection_has_never_broken,
     quick_start.reboot_starts_the_script_and_nothing_of_the_cluster,
 ]
 LAST = [setting_up.nothing_asked_the_real_metadata_service]

@@ -12,7 +12,6 @@ import simulated_aws
 import systems
 import used_account
 import used_hosts
-from connection import Connection
 from installation import ROUTERS, Installation, expect
 from systems import until
 from terminal import converse
@@ -30,7 +29,7 @@ ON_THIS_MACHINE = "sudo apt install ./route-arbiter.deb"
 LATER_DAYS = 11 * 366
 CLOCK = {"FAKETIME": f"+{LATER_DAYS}d", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_DISABLE_SHM": "1"}
 
-# From before `init`: the connection, and the contents of the account and of each gateway.
+# From before `init`: the contents of the account and of each gateway.
 before = types.SimpleNamespace()
 
 
@@ -63,8 +62,9 @@ def follow(site: Installation, heading: str) -> str:
         if "PID" in command:
             command = command.replace("PID", process_of_script(said, command.split()[1]))
         if command == "arbiterctl mode act":
-            # The result of an examination is reused for some seconds. No person types that fast.
+            # The result of an examination is reused for some seconds, and a new cluster waits as long. No person types that fast.
             until(30, lambda: "script-runs" not in [it["code"] for it in site.answer("doctor")["findings"]])
+            until(30, lambda: "new-cluster" not in [it["code"] for it in site.answer("status")["alarms"]])
         if command != ON_THIS_MACHINE:
             said += type_in(site, command)
     return said
@@ -91,8 +91,7 @@ def page_is_short_and_counts_all_that_is_typed(site: Installation):
         expect_words(page.read_text(), f"takes {len(typed)} commands")
 
 
-def connection_is_opened_and_all_is_noted(site: Installation):
-    before.connection = Connection()
+def account_and_gateways_are_noted(site: Installation):
     before.account = used_account.contents(site.aws.services.url)
     before.hosts = {host: used_hosts.contents(site.systems[host]) for host in HOSTS["GATEWAY"]}
 
@@ -224,10 +223,6 @@ def uninstall_leaves_account_and_gateways_as_before(site: Installation):
     differing = {host: used_hosts.contents(site.systems[host]) ^ contents for host, contents in before.hosts.items()}
     differing["account"] = used_account.contents(site.aws.services.url) ^ before.account
     expect("what differs", {place: sorted(lines) for place, lines in differing.items() if lines}, {})
-
-
-def connection_has_never_broken(site: Installation):
-    site.notes.append(f"its longest wait for a reply was {before.connection.close():.1f} s")
 
 
 def reboot_starts_the_script_and_nothing_of_the_cluster(site: Installation):

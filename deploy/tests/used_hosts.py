@@ -62,7 +62,7 @@ def connect_by_dhcp(system: systems.System, address: str):
     system.wait()
 
 
-def instances_have_cloud_init_and_a_login(site: Installation):
+def instances_have_cloud_init_netplan_and_dhcp(site: Installation):
     def new_system(name: str, disk: str) -> systems.System:
         system = systems.System(name, site.image, site.folder / disk, site.userland)
         system.find_aws(site.aws.names(), site.aws.certificate)
@@ -73,6 +73,9 @@ def instances_have_cloud_init_and_a_login(site: Installation):
         return system
 
     site.vpc.new_system, site.vpc.connect = new_system, connect_by_dhcp
+
+
+def laptop_has_ssh_and_scp(site: Installation):
     for name, text in {"ssh": SSH, "scp": SCP}.items():
         program = site.folder / "package/usr/bin" / name
         program.write_text(text)
