@@ -62,6 +62,7 @@ class InAccount(unittest.TestCase):
 
         self.vpc = moto_stack.surroundings(self.url, "172.16.0.0/16")
         self.tables = [self.vpc["RouteTable1"], self.vpc["RouteTable2"]]
+        self.policy_name = f"route-arbiter-vpn-{self.vpc['Vpc']}"
         used_account.furnish(self.url, self.vpc)
         simulated_aws.publish_image(simulated_aws.DEBIAN_IMAGE, "ami-12345678")
         self.published = ssm_backends[DEFAULT_ACCOUNT_ID][REGION]._parameters
@@ -181,15 +182,17 @@ class Refusals(WithGateways):
         large = OTHER_POLICY | {"Id": "x" * 10_000}
         self.iam.put_role_policy(RoleName="gateway", PolicyName="theirs", PolicyDocument=json.dumps(large))
         self.set_at_the_top("witness_image", "ami-0000dead")
+        self.set_at_the_top("operators", "'10.10.0.0/61 10.10.0.1/16 vpc'")
 
-        self.refuses("has 5 security groups", "route-arbiter=shop of another cluster", "has 50 tags", "no room", "no available image")
+        networks = "10.10.0.0/61 is no IPv4 network", "10.10.0.1/16 is no IPv4 network"
+        self.refuses("has 5 security groups", "route-arbiter=shop of another", "has 50 tags", "no room", "no available image", *networks)
 
     def test_each_missing_permission_is_named(self):
         self.front.denied = {"RunInstances", "ModifyNetworkInterfaceAttribute", "CreateTags", "PutRolePolicy"}
         self.refuses("run-instances", "modify-network-interface-attribute", "create-tags", "role/gateway: iam:PutRolePolicy")
 
     def test_an_address_that_is_not_free_for_the_witness(self):
-        self.launch("database", self.new_interface("WitnessSubnet", "172.16.3.5", self.own_group))
+        self.launch("file-share-witness", self.new_interface("WitnessSubnet", "172.16.3.5", self.own_group))
         self.refuses("the address for the new node witness")
 
         of_balancer = used_account.address_of_load_balancer(self.ec2, self.vpc["WitnessSubnet"])
@@ -197,8 +200,22 @@ class Refusals(WithGateways):
             self.set_at_the_top("witnesses", f"witness={address}")
             self.refuses(reason)
 
+    def test_what_has_a_name_or_an_address_of_the_cluster_is_used_only_if_the_user_says_so(self):
+        reserve, group = self.new_interface("WitnessSubnet", "172.16.3.5", self.own_group), self.new_group("route-arbiter-vpn")
+        self.iam.create_role(RoleName="route-arbiter-vpn", AssumeRolePolicyDocument=TRUST)
+        self.refuses(f"{reserve} has 172.16.3.5", f"{group} is called route-arbiter-vpn", "route-arbiter-vpn is an IAM role")
+
+        self.set_at_the_top("reuse", f"'{reserve} {group} route-arbiter-vpn'")
+        self.assertIn(f"on {reserve} of witness", self.script("plan"))
+
+    def test_another_cluster_of_the_same_name_in_the_vpc(self):
+        group = self.new_group("route-arbiter-vpn")
+        self.ec2.create_tags(Resources=[group], Tags=[{"Key": "route-arbiter-made", "Value": f"{self.vpc['Vpc']}/vpn"}])
+        self.new_interface("Gateway1Subnet", "172.16.1.10", group)
+        self.refuses("172.16.1.10 has the group route-arbiter-vpn")
+
     def test_a_policy_of_the_same_name_is_not_overwritten(self):
-        self.iam.put_role_policy(RoleName="gateway", PolicyName="route-arbiter-vpn", PolicyDocument=json.dumps(OTHER_POLICY))
+        self.iam.put_role_policy(RoleName="gateway", PolicyName=self.policy_name, PolicyDocument=json.dumps(OTHER_POLICY))
         self.refuses("another policy with the name")
 
     def test_plan_only_lists(self):
@@ -220,7 +237,7 @@ class Login(WithGateways):
         witness = self.witness()["InstanceId"]
         self.assertTrue(self.front.is_managed(witness))
         self.assertIn(f"aws ssm start-session --target {witness}", said)
-        self.assertEqual(self.iam.list_role_policies(RoleName="route-arbiter-vpn")["PolicyNames"], ["route-arbiter-vpn"], "of gateway-2")
+        self.assertEqual(self.iam.list_role_policies(RoleName="route-arbiter-vpn")["PolicyNames"], [self.policy_name], "of gateway-2")
 
         self.script("undo")
         self.assertEqual(self.contents(), before)
@@ -252,6 +269,50 @@ class Undo(WithGateways):
         self.front.ignored = set()
         self.script()
         self.assertEqual(self.front.changes, ["CreateTags"])
+
+    def test_what_has_got_another_name_is_still_removed(self):
+        before = self.contents()
+        self.script()
+        made = [{"Name": "value", "Values": [f"{self.vpc['Vpc']}/vpn"]}]
+        ids = [tag["ResourceId"] for tag in self.ec2.describe_tags(Filters=made)["Tags"]]
+        self.assertEqual({id.partition("-")[0] for id in ids}, {"eipalloc", "eni", "i", "sg"})
+        self.ec2.create_tags(Resources=ids, Tags=[{"Key": "Name", "Value": "by our naming scheme"}])
+
+        self.script("undo")
+        self.assertEqual(self.contents(), before)
+
+    def test_what_has_lost_its_mark_is_removed_or_named(self):
+        addresses = self.ec2.describe_addresses()["Addresses"]
+        self.script()
+        [new] = [it["AllocationId"] for it in self.ec2.describe_addresses()["Addresses"] if it not in addresses]
+        group = self.group()["GroupId"]
+        self.ec2.delete_tags(Resources=[new, group], Tags=[{"Key": "route-arbiter-made"}])
+
+        self.assertIn(f"{group} stays, because it lacks the tag", self.script("undo", code=1))
+        self.assertEqual(self.ec2.describe_addresses()["Addresses"], addresses)
+
+    def test_a_cluster_of_the_same_name_in_another_vpc_keeps_its_policy_in_a_shared_role(self):
+        self.script()
+        document = self.iam.get_role_policy(RoleName="gateway", PolicyName=self.policy_name)["PolicyDocument"]
+        self.script("undo")
+        self.iam.put_role_policy(RoleName="gateway", PolicyName="route-arbiter-vpn-vpc-0123abcd", PolicyDocument=json.dumps(document))
+        before = self.contents()
+
+        self.assertIn(f"the policy {self.policy_name} in the role gateway", self.script())
+        self.script("undo")
+        self.assertEqual(self.contents(), before)
+
+    def test_a_group_and_a_role_that_others_use_stay_whole(self):
+        self.script()
+        whole = self.group()
+        theirs = self.new_interface("Gateway1Subnet", "172.16.1.77", whole["GroupId"])
+        user = self.launch("shop", theirs, IamInstanceProfile={"Name": "route-arbiter-vpn"})
+
+        said = self.script("undo", code=1)
+        self.assertIn(f"{whole['GroupId']} stays for {theirs}", said)
+        self.assertIn(f"route-arbiter-vpn stays for {user}", said)
+        self.assertEqual(self.group(), whole)
+        self.assertEqual(self.iam.list_role_policies(RoleName="route-arbiter-vpn")["PolicyNames"], [self.policy_name])
 
     def test_what_others_have_added_stays(self):
         before = self.contents()

@@ -2,7 +2,7 @@
 set -euf
 export AWS_PAGER='' AWS_DEFAULT_OUTPUT=text
 
-# Of the security group, the policy, and the role for instances that have none.
+# Of the security group, and the role for instances that have none.
 name=route-arbiter-$cluster
 # The role of a new witness with a login by Session Manager. No gateway may get that permission with a shared role.
 login_role=arbiter-login-$cluster

@@ -86,6 +86,8 @@ pub(super) fn render(policy: &Policy, nodes: &[Config]) -> anyhow::Result<String
 {INTRODUCTION}
 # From where people may use arbiterctl, and read the status page. The page has no password. `vpc` stands for all networks of the VPC.
 operators={operators}
+# What exists already under a name or address of the cluster, and is meant for it: ids, and names of roles.
+reuse={reuse}
 
 cluster={cluster}
 gateways={gateways}
@@ -108,6 +110,7 @@ policy={document}
         witnesses = named(false),
         restartable = words(policy.restartable_witnesses.iter().map(|witness| witness.id.to_string())),
         unlaunched = words(unlaunched_witnesses(policy)),
+        reuse = words(named_interfaces(policy, nodes)),
         first_interface = quoted(first_interface),
         tagged = words(tagged(policy)),
         between_nodes = words(grpc().chain(link).chain([rule("icmp", -1)])),
@@ -141,6 +144,10 @@ fn unlaunched_witnesses(policy: &Policy) -> Vec<String> {
         .filter(|witness| !witness.has_instance() && policy.interface_of(witness.node).is_none())
         .map(|witness| witness.id.to_string())
         .collect()
+}
+
+fn named_interfaces<'a>(policy: &'a Policy, nodes: &'a [Config]) -> impl Iterator<Item = String> + 'a {
+    nodes.iter().filter_map(|node| policy.interface_of(node.local.id)).cloned()
 }
 
 /// What the nodes may change, apart from instances.

@@ -43,12 +43,16 @@ check_result() {
     fail "this has not taken effect, or something has reversed it:$newline$problems$(each describe "$additions$changes")"
 }
 
-make_address() { aws ec2 allocate-address --tag-specifications "$(tags_of_new elastic-ip "$1")"; }
+# It has no name by which `undo` could find it if it loses its tags.
+make_address() {
+    allocation=$(aws ec2 allocate-address --tag-specifications "$(tags_of_new elastic-ip "$1")" --query AllocationId)
+    echo "allocated $1 $allocation" >>"$record"
+}
 
 make_role() { aws iam create-role --role-name "$1" --assume-role-policy-document "$trust" --tags "$(mark)"; }
 make_profile() { aws iam create-instance-profile --instance-profile-name "$1" --tags "$(mark)"; }
 make_profile_role() { patiently aws iam add-role-to-instance-profile --instance-profile-name "$1" --role-name "$1"; }
-make_policy() { patiently aws iam put-role-policy --role-name "$1" --policy-name "$name" --policy-document "$policy"; }
+make_policy() { patiently aws iam put-role-policy --role-name "$1" --policy-name "$(policy_name)" --policy-document "$policy"; }
 make_login() { patiently aws iam put-role-policy --role-name "$1" --policy-name session-manager --policy-document "$login_policy"; }
 
 # create_group ec2|dry_run

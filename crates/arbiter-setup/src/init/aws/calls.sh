@@ -69,12 +69,17 @@ group_rules() (
 # The ids of the rules with which a new group lets all packets out, among the lines of group_rules.
 open_rules() { awk '$1 ~ /^egress,-1,.*\/0$/ { print $2 }'; }
 
-# What this script makes has this tag from its first moment. So `undo` can tell it from anything that has the same name or address.
+# What this script makes has these tags from its first moment. Only they say that it is ours: people change the tag Name, and others may have
+# the same name or address.
 mark() { echo "Key=route-arbiter-made,Value=$vpc/$cluster"; }
 marked() { echo "Name=tag:route-arbiter-made,Values=$vpc/$cluster"; }
+made_for() { echo "Name=tag:route-arbiter-made-for,Values=$1"; }
 
 # tags_of_new TYPE NODE [TAG]
-tags_of_new() { echo "ResourceType=$1,Tags=[{Key=Name,Value=$cluster $2},{$(mark)}${3:+,{$3\}}]"; }
+tags_of_new() { echo "ResourceType=$1,Tags=[{Key=Name,Value=$cluster $2},{$(mark)},{Key=route-arbiter-made-for,Value=$2}${3:+,{$3\}}]"; }
+
+# An inline policy has no tags, so its name is its mark. Clusters of the same name in two VPCs may share a role.
+policy_name() { echo "$name-$vpc"; }
 
 # mark_of role|instance-profile NAME: nothing if it does not exist, and `None` if it has no mark.
 mark_of() (
@@ -87,7 +92,7 @@ mark_of() (
 role_in() { unless NoSuchEntity aws iam get-instance-profile --instance-profile-name "$1" --query 'InstanceProfile.Roles[].RoleName'; }
 
 # own_address NODE: the Elastic IP that this script has allocated for a witness.
-own_address() { aws ec2 describe-addresses --filters "$(marked)" "Name=tag:Name,Values=$cluster $1" --query 'Addresses[].AllocationId'; }
+own_address() { aws ec2 describe-addresses --filters "$(marked)" "$(made_for "$1")" --query 'Addresses[].AllocationId'; }
 
 # ssm_status INSTANCE: nothing if Systems Manager does not know it.
 ssm_status() {

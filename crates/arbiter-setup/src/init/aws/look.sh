@@ -25,11 +25,18 @@ look_at_group() {
         plan_addition group
         plan_addition closed
     else
+        require_ours "$group" "is called $name"
+        [ -e "$record" ] || require_no_namesake
         rules=$(group_rules)
         own_group=$(group_id "$(marked)")
         # Such a rule would override what the gateways' own groups forbid.
         [ -z "$own_group" ] || [ -z "$(echo "$rules" | open_rules)" ] || plan_addition closed
     fi
+
+    for operator in $operators; do
+        [ "$operator" = vpc ] || is_network "$operator" ||
+            problem "$operator is no IPv4 network such as 10.10.0.0/16. Correct operators at the top of this file"
+    done
 
     networks=$(aws ec2 describe-vpcs --vpc-ids "$vpc" \
         --query "Vpcs[].CidrBlockAssociationSet[?CidrBlockState.State=='associated'].CidrBlock[]")
@@ -39,6 +46,12 @@ look_at_group() {
         has "$rule" $rules || missing="$missing $rule"
     done
     [ -z "$missing" ] || plan_addition "rules$missing"
+}
+
+# is_network TEXT: in CIDR notation, and without host bits.
+is_network() {
+    octet='(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])'
+    echo "$1" | grep -qxE "($octet\.){3}$octet/(3[0-2]|[12]?[0-9])" && [ $(($(number "$1") % (1 << (32 - ${1#*/})))) = 0 ]
 }
 
 wanted_rules() {
@@ -72,8 +85,28 @@ FOUND
     elif [ "$status" != available ]; then
         problem "$interface has $2, the address of $1. Give $1 a free one in cluster.toml, and run \`arbiterd init --from\` with it"
     else
+        [ "$interface" = None ] || require_ours "$interface" "has $2, the address for the new node $1"
         look_at_new_witness "$1" "$2"
     fi
+}
+
+# require_ours ID WHY [MARK]: a name or an address proves nothing. Without the mark, only the user can say that it may be used.
+require_ours() {
+    maker=${3:-$(aws ec2 describe-tags --filters "Name=resource-id,Values=$1" Name=key,Values=route-arbiter-made --query 'Tags[].Value')}
+    # shellcheck disable=SC2086 # one word for each id
+    [ "$maker" = "$vpc/$cluster" ] || has "$1" $reuse ||
+        problem "$1 $2, but this script has not made it. If it is meant for this cluster, add it to reuse at the top of this file." \
+            "Otherwise choose another name or address in cluster.toml, and run \`arbiterd init --from\` with it"
+}
+
+# Two clusters of one name in one VPC would share all that is made here, and the undo of one would end the other.
+require_no_namesake() {
+    members=$(find_in_vpc network-interfaces 'NetworkInterfaces[].PrivateIpAddress' "Name=group-id,Values=$group")
+    for address in $members; do
+        echo " $gateways $witnesses " | grep -qF "=$address " ||
+            problem "$address has the group $name, and is no node of this cluster. If another cluster is called $cluster," \
+                "choose another name: \`arbiterd init --name\`"
+    done
 }
 
 # look_at_membership NODE
@@ -90,17 +123,14 @@ look_at_membership() {
 # look_at_instance NODE ADDRESS
 look_at_instance() {
     found=$(aws ec2 describe-instances --instance-ids "$instance" \
-        --query "Reservations[].Instances[].[State.Name,IamInstanceProfile.Arn,Tags[?Key=='Name'].Value|[0]]")
-    read -r state profile called <<FOUND
+        --query "Reservations[].Instances[].[State.Name,IamInstanceProfile.Arn]")
+    read -r state profile <<FOUND
 $found
 FOUND
     has "$state" running stopped || problem "$instance of $1 is $state. Wait until that is over"
 
     # shellcheck disable=SC2086 # one word for each node
-    if has "$1" $unlaunched_witnesses && ! echo "$called" | grep -qiF -e witness -e "$1"; then
-        problem "$instance has $2, the address for the new node $1. If it is that node, put \`$1\` into its tag Name." \
-            "Otherwise give $1 a free address in cluster.toml, and run \`arbiterd init --from\` with it"
-    fi
+    ! has "$1" $unlaunched_witnesses || require_ours "$instance" "has $2, the address for the new node $1"
     # shellcheck disable=SC2086 # one word for each node
     if has "$1=$2" $gateways || has "$1" $restartable_witnesses; then
         to_tag="$to_tag $instance"
@@ -127,17 +157,20 @@ FOUND
 # look_at_own_role ROLE: one for instances that have none, with its instance profile.
 look_at_own_role() {
     maker=$(mark_of role "$1")
-    case $maker in
-        '')
-            plan_addition role "$1"
-            plan_addition policy "$1"
-            ;;
-        None | "$vpc/$cluster") look_at_policy "$1" plan_addition ;;
-        *) problem "the role $1 belongs to the cluster $maker. Give this one another name: \`arbiterd init --name\`" ;;
-    esac
+    if [ -z "$maker" ]; then
+        plan_addition role "$1"
+        plan_addition policy "$1"
+    else
+        require_ours "$1" "is an IAM role" "$maker"
+        look_at_policy "$1" plan_addition
+    fi
 
     maker=$(mark_of instance-profile "$1")
-    [ -n "$maker" ] || plan_addition profile "$1"
+    if [ -z "$maker" ]; then
+        plan_addition profile "$1"
+    else
+        require_ours "$1" "is an instance profile" "$maker"
+    fi
     role=$(role_in "$1")
     case $role in
         '') plan_addition profile_role "$1" ;;
@@ -156,19 +189,20 @@ inline_policy() { aws iam get-role-policy --role-name "$1" --policy-name "$2" --
 
 # look_at_policy ROLE PLANNER: IAM allows 10,240 characters in all inline policies of a role, and does not count spaces.
 look_at_policy() {
+    own_policy=$(policy_name)
     names=$(aws iam list-role-policies --role-name "$1" --query 'PolicyNames[]')
     # shellcheck disable=SC2086 # one word for each policy
-    if has "$name" $names; then
-        document=$(inline_policy "$1" "$name")
+    if has "$own_policy" $names; then
+        document=$(inline_policy "$1" "$own_policy")
         [ "$(words_of "$document")" != "$(words_of "$policy")" ] || return 0
         grep -qsxF "policy $1" "$record" ||
-            problem "the role $1 has another policy with the name $name. If nothing needs it:" \
-                "aws iam delete-role-policy --role-name $1 --policy-name $name"
+            problem "the role $1 has another policy with the name $own_policy. If nothing needs it:" \
+                "aws iam delete-role-policy --role-name $1 --policy-name $own_policy"
     fi
 
     documents=$policy
     for other in $names; do
-        [ "$other" = "$name" ] || documents=$documents$(inline_policy "$1" "$other")
+        [ "$other" = "$own_policy" ] || documents=$documents$(inline_policy "$1" "$other")
     done
     [ "$(echo "$documents" | without_spaces | wc -c)" -le 10240 ] ||
         problem "the inline policies of the role $1 leave no room for another one. Turn one of them into a managed policy"

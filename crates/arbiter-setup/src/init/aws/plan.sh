@@ -36,7 +36,7 @@ describe() (
         role) echo "the IAM role $1" ;;
         profile) echo "the instance profile $1" ;;
         profile_role) echo "the role $1 in its instance profile" ;;
-        policy) echo "the policy $name in the role $1" ;;
+        policy) echo "the policy $(policy_name) in the role $1" ;;
         login) echo "the policy session-manager in the role $1" ;;
         group) echo "the security group $name" ;;
         closed) echo "no rule in $name that lets all packets out" ;;
@@ -64,6 +64,6 @@ warning: if Terraform manages the nodes or the route tables, its next run remove
   to each network interface    lifecycle { ignore_changes = [security_groups] }
   to the provider              ignore_tags { keys = ["route-arbiter"] }
   Instead of ignoring the groups, you can add $name to their list. Do that in a CloudFormation template, too.
-  A role with \`inline_policy\` or aws_iam_role_policies_exclusive must name the policy $name.
+  A role with \`inline_policy\` or aws_iam_role_policies_exclusive must name the policy $(policy_name).
 WARNING
 }

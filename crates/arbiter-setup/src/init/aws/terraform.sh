@@ -42,10 +42,19 @@ interface_reference() (
 
 json() { echo "jsonencode($(echo "$1" | without_spaces))"; }
 
-print_address() { resource aws_eip "$(label "$1")" 'domain = "vpc"' "tags   = { Name = \"$cluster $1\" }"; }
+# marking [NODE]: the tags by which `plan` knows a resource afterwards.
+marking() { echo "{ ${1:+Name = \"$cluster $1\", }route-arbiter-made = \"$vpc/$cluster\" }"; }
 
-print_role() { resource aws_iam_role "$(label "$1")" "name               = \"$1\"" "assume_role_policy = $(json "$trust")"; }
-print_profile() { resource aws_iam_instance_profile "$(label "$1")" "name = \"$1\"" "role = $(reference aws_iam_role role "$1")"; }
+print_address() { resource aws_eip "$(label "$1")" 'domain = "vpc"' "tags   = $(marking "$1")"; }
+
+print_role() {
+    resource aws_iam_role "$(label "$1")" "name               = \"$1\"" "assume_role_policy = $(json "$trust")" \
+        "tags               = $(marking)"
+}
+
+print_profile() {
+    resource aws_iam_instance_profile "$(label "$1")" "name = \"$1\"" "role = $(reference aws_iam_role role "$1")" "tags = $(marking)"
+}
 
 print_profile_role() { is_planned profile "$1" || printf '\n# Add the role %s to its instance profile.\n' "$1"; }
 
@@ -55,10 +64,13 @@ print_inline_policy() {
         "policy = $(json "$3")"
 }
 
-print_policy() { print_inline_policy "$1" "$name" "$policy"; }
+print_policy() { print_inline_policy "$1" "$(policy_name)" "$policy"; }
 print_login() { print_inline_policy "$1" session-manager "$login_policy"; }
 
-print_group() { resource aws_security_group "$(label)" "name        = \"$name\"" 'description = "Route Arbiter"' "vpc_id      = \"$vpc\""; }
+print_group() {
+    resource aws_security_group "$(label)" "name        = \"$name\"" 'description = "Route Arbiter"' "vpc_id      = \"$vpc\"" \
+        "tags        = $(marking)"
+}
 
 # Terraform removes that rule from each new group, and the instance's role and image bring the login.
 print_closed() { :; }
@@ -78,7 +90,7 @@ print_interface() {
     # shellcheck disable=SC2086 # one word for each group
     others=$(other_groups $model_groups | sed 's/.*/"&", /' | tr -d '\n')
     resource aws_network_interface "$(label "$1")" "subnet_id       = \"$3\"" "private_ips     = [\"$2\"]" \
-        "security_groups = [$others$(group_reference)]"
+        "security_groups = [$others$(group_reference)]" "tags            = $(marking "$1")"
 }
 
 print_public() {
@@ -97,7 +109,7 @@ print_instance() {
 
     resource aws_instance "$(label "$1")" "ami                  = \"$4\"" "instance_type        = \"$3\"" \
         "key_name             = $key_name" "iam_instance_profile = $(reference aws_iam_instance_profile profile "$5")" \
-        "tags                 = { Name = \"$cluster $1\" }" "depends_on           = [$before]" \
+        "tags                 = $(marking "$1")" "depends_on           = [$before]" \
         'metadata_options { http_tokens = "required" }' \
         'network_interface {' '  device_index         = 0' "  network_interface_id = $interface" '}'
     # shellcheck disable=SC2086 # one word for each node

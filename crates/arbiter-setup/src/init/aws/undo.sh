@@ -1,5 +1,7 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # --- Reverses the recorded changes, the last one first. Each may have been made, or not, or reversed before ---
+#
+# A group or role that others have come to use stays whole, with its rules or policies.
 
 undo() {
     [ -e "$record" ] || fail "there is no $record, so no change is known. Run this in the folder in which aws.sh was run"
@@ -12,10 +14,10 @@ undo() {
     trap 'echo "aws.sh: stopped half-way. Remove the cause, and run \`sh aws.sh undo\` again" >&2; exit 1' EXIT
     trap 'exit 1' HUP INT TERM
     echo "Removing from $vpc:"
-    each undo_change "$(grep -Ev '^(vpc|closed|online|public)( |$)' "$record" | awk '!seen[$0]++' | sed '1!G;h;$!d')"
+    each undo_change "$(grep -Ev '^(vpc|allocated|closed|online|public)( |$)' "$record" | awk '!seen[$0]++' | sed '1!G;h;$!d')"
     trap - EXIT
 
-    [ -z "$problems" ] || fail "all is reversed, but for what others have come to use:$newline${problems}Remove that, and run this again"
+    [ -z "$problems" ] || fail "all is reversed, but for this:$newline${problems}Remove the cause, and run this again"
     rm "$record"
     echo "All changes are reversed."
 }
@@ -25,6 +27,16 @@ undo_change() {
     kind=$1
     shift
     "undo_$kind" "$@" >/dev/null
+}
+
+# stays_unmarked WHAT: it is where this script has made something, but nothing proves that it is the same.
+stays_unmarked() { problem "$1 stays, because it lacks the tag route-arbiter-made"; }
+
+# is_still_ours role|instance-profile NAME
+is_still_ours() {
+    maker=$(mark_of "$1" "$2") || exit
+    [ "$maker" != None ] || stays_unmarked "the $1 $2"
+    [ "$maker" = "$vpc/$cluster" ]
 }
 
 # With a value, EC2 deletes only a tag that still has it. A resource that is gone would fail the call.
@@ -58,7 +70,7 @@ undo_member() {
 
 # undo_instance NODE ...
 undo_instance() {
-    instances=$(aws ec2 describe-instances --filters "$(marked)" "Name=tag:Name,Values=$cluster $1" \
+    instances=$(aws ec2 describe-instances --filters "$(marked)" "$(made_for "$1")" \
         --query "Reservations[].Instances[?State.Name!='terminated'].InstanceId[]")
     for instance in $instances; do
         aws ec2 terminate-instances --instance-ids "$instance"
@@ -74,7 +86,10 @@ undo_interface() {
 $found
 FOUND
     case $instance in
-        '') ;;
+        '')
+            interface=$(interface_at "$2" NetworkInterfaceId)
+            [ -z "$interface" ] || stays_unmarked "the network interface $interface"
+            ;;
         None) ec2 delete-network-interface --network-interface-id "$interface" ;;
         *) problem "$instance has the interface $interface" ;;
     esac
@@ -83,7 +98,10 @@ FOUND
 # undo_address NODE
 undo_address() {
     allocations=$(own_address "$1")
-    for allocation in $allocations; do
+    for allocation in $(sed -n "s/^allocated $1 //p" "$record"); do
+        allocations="$allocations $(aws ec2 describe-addresses --query "Addresses[?AllocationId=='$allocation'].AllocationId")"
+    done
+    for allocation in $(echo "$allocations" | xargs -n 1 | sort -u); do
         release "$1" "$allocation"
     done
 }
@@ -105,8 +123,19 @@ FOUND
     ec2 release-address --allocation-id "$2"
 }
 
+# The interfaces that have the group, and the other groups whose rules name it.
+users_of_group() (
+    find_in_vpc network-interfaces 'NetworkInterfaces[].NetworkInterfaceId' "Name=group-id,Values=$group" || return
+    peers='[IpPermissions,IpPermissionsEgress][][].UserIdGroupPairs[].GroupId'
+    find_in_vpc security-groups "SecurityGroups[?GroupId!='$group' && contains($peers,'$group')].GroupId"
+)
+
 undo_rules() {
     [ -n "$group" ] || return 0
+    own_group=$(group_id "$(marked)")
+    users=$(users_of_group)
+    [ -z "$own_group" ] || [ -z "$users" ] || return 0
+
     rules=$(group_rules)
 
     for direction in ingress egress; do
@@ -118,31 +147,51 @@ undo_rules() {
 
 undo_group() {
     own_group=$(group_id "$(marked)")
-    [ -n "$own_group" ] || return 0
+    if [ -z "$own_group" ]; then
+        [ -z "$group" ] || stays_unmarked "the security group $group"
+        return
+    fi
 
-    rules=$(group_rules)
-    # A run may have stopped before it removed the rules with which the group began.
-    added=$(echo "$rules" | awk 'NF && $1 !~ /^egress,-1,.*\/0$/ { print $2 }')
-    users=$(find_in_vpc network-interfaces 'NetworkInterfaces[].NetworkInterfaceId' "Name=group-id,Values=$group")
-    peers='[IpPermissions,IpPermissionsEgress][][].UserIdGroupPairs[].GroupId'
-    naming=$(find_in_vpc security-groups "SecurityGroups[?GroupId!='$group' && contains($peers,'$group')].GroupId")
+    users=$(users_of_group)
+    if [ -z "$users" ]; then
+        rules=$(group_rules)
+        # A run may have stopped before it removed the rules with which the group began.
+        users=$(echo "$rules" | awk 'NF && $1 !~ /^egress,-1,.*\/0$/ { print $2 }')
+    fi
 
-    if [ -n "$added$users$naming" ]; then
-        problem "the security group $group stays for $(echo "$added $users $naming" | xargs)"
+    if [ -n "$users" ]; then
+        problem "the security group $group stays for $(echo "$users" | xargs)"
     else
         ec2 delete-security-group --group-id "$group"
     fi
 }
 
-undo_policy() { unless NoSuchEntity aws iam delete-role-policy --role-name "$1" --policy-name "$name"; }
-undo_login() { unless NoSuchEntity aws iam delete-role-policy --role-name "$1" --policy-name session-manager; }
+# users_of_profile PROFILE
+users_of_profile() {
+    is_user="ends_with(IamInstanceProfile.Arn,'/$1') && starts_with(State,'associat')"
+    aws ec2 describe-iam-instance-profile-associations --query "IamInstanceProfileAssociations[?$is_user].InstanceId"
+}
+
+# delete_policy ROLE NAME
+delete_policy() {
+    maker=$(mark_of role "$1")
+    users=
+    if [ "$maker" = "$vpc/$cluster" ]; then
+        others="InstanceProfiles[?InstanceProfileName!='$1'].InstanceProfileName"
+        users=$(aws iam list-instance-profiles-for-role --role-name "$1" --query "$others")
+        [ -n "$users" ] || users=$(users_of_profile "$1")
+    fi
+    [ -n "$users" ] || unless NoSuchEntity aws iam delete-role-policy --role-name "$1" --policy-name "$2"
+}
+
+undo_policy() { delete_policy "$1" "$(policy_name)"; }
+undo_login() { delete_policy "$1" session-manager; }
 
 undo_profile_role() {
     role=$(role_in "$1")
     [ "$role" = "$1" ] || return 0
 
-    is_user="ends_with(IamInstanceProfile.Arn,'/$1') && starts_with(State,'associat')"
-    users=$(aws ec2 describe-iam-instance-profile-associations --query "IamInstanceProfileAssociations[?$is_user].InstanceId")
+    users=$(users_of_profile "$1")
     if [ -n "$users" ]; then
         problem "the instance profile $1 stays for $users"
     else
@@ -151,8 +200,7 @@ undo_profile_role() {
 }
 
 undo_profile() {
-    maker=$(mark_of instance-profile "$1")
-    [ "$maker" = "$vpc/$cluster" ] || return 0
+    is_still_ours instance-profile "$1" || return 0
 
     role=$(role_in "$1")
     if [ -n "$role" ]; then
@@ -164,8 +212,7 @@ undo_profile() {
 
 # IAM refuses to delete a role that has a policy or is in a profile.
 undo_role() {
-    maker=$(mark_of role "$1")
-    [ "$maker" = "$vpc/$cluster" ] || return 0
+    is_still_ours role "$1" || return 0
 
     said=$(aws iam delete-role --role-name "$1" 2>&1) && return
     case $said in
