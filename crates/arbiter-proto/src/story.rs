@@ -38,18 +38,14 @@ impl Story {
         let worst = seen.iter().map(|it| it.flow).min();
         let traffic = flow::sentence(&seen);
         let is_at_risk = status.alarms.iter().any(|alarm| alarm.code == Code::QuorumAtRisk.name());
-        let headline = match held {
-            false if is_at_risk && worst.is_some_and(Flow::passes) => {
-                format!("{traffic}, but the next failure will not fail over")
-            }
-            false => traffic,
-            true if worst.is_some_and(Flow::passes) => format!("{traffic}, but no route can move"),
-            true => format!("{traffic}, and no route can move"),
-        };
+        let survives = if is_at_risk { Some(false) } else { status.survives_next_failure };
+        let headline = headline(traffic, worst.is_some_and(Flow::passes), held, survives);
         let is_critical = status.alarms.iter().any(|alarm| alarm.urgency == Severity::Critical.name());
         let style = match worst {
             Some(Flow::Stopped) => Style::Bad,
-            Some(Flow::Flows) if !held && !is_at_risk && faults.is_empty() && !is_critical => Style::Good,
+            Some(Flow::Flows) if !held && survives != Some(false) && faults.is_empty() && !is_critical => {
+                Style::Good
+            }
             _ => Style::Warn,
         };
         let mut happened: Vec<String> = Vec::new();
@@ -69,6 +65,20 @@ impl Story {
         let of_blocker = status.blocker.as_ref().map(|it| it.remedy.as_str()).filter(|it| !it.is_empty());
         let remedy = of_blocker.or(first.map(|problem| problem.remedy)).unwrap_or_default().to_owned();
         Self { headline: Span::new(style, headline), happened, remedy }
+    }
+}
+
+/// `survives` is `None` if the node is too old to say whether the next failure would fail over.
+fn headline(traffic: String, passes: bool, is_held: bool, survives: Option<bool>) -> String {
+    if is_held {
+        let conjunction = if passes { "but" } else { "and" };
+        return format!("{traffic}, {conjunction} no route can move");
+    }
+
+    match survives {
+        Some(true) if passes => format!("{traffic}, and the next failure will fail over"),
+        Some(false) if passes => format!("{traffic}, but the next failure will not fail over"),
+        _ => traffic,
     }
 }
 
@@ -108,10 +118,10 @@ fn faults(status: &v1::StatusReply) -> Vec<String> {
         }
     }
     let bad = worst_lines_first(&status.routes).into_iter().filter(|path| path.grade() == v1::LineGrade::Bad);
-    faults.extend(bad.map(|path| format!("The line of {} is bad.", path.id)));
+    faults.extend(bad.map(|path| format!("The link of {} is degraded.", path.id)));
     let is_dead =
         |node: &str| status.gateways.iter().any(|it| it.node == node && dead.contains(it.id.as_str()));
     let silent = status.members.iter().filter(|it| !it.fresh && it.disk != "removed" && !is_dead(&it.name));
-    faults.extend(silent.map(|member| format!("{} is not heard.", member.name)));
+    faults.extend(silent.map(|member| format!("{} is unreachable.", member.name)));
     faults
 }

@@ -3,6 +3,7 @@
 mod access;
 mod backup;
 mod examples;
+mod groups;
 mod looking;
 mod maintenance;
 mod notify;
@@ -52,6 +53,7 @@ pub(crate) const TIMEOUT_RESTART: Duration = Duration::from_mins(15);
 #[derive(Debug, Parser)]
 #[command(version = arbiter_core::VERSION)]
 #[command(name = "arbiterctl", after_help = examples::PROGRAM, max_term_width = 100)]
+#[command(help_template = groups::help_template())]
 pub struct Cli {
     #[command(flatten)]
     pub global: Global,
@@ -119,23 +121,23 @@ pub enum Command {
     /// DESIRED is the path that the policy asks for, COMMITTED is the path that the nodes have agreed on, and OBSERVED
     /// is the path that EC2 showed at the last read.
     Routes(WatchArgs),
-    /// Show all nodes, their roles, and when each was last heard
+    /// Show all nodes with their roles and versions, and whether they are reachable
     Members,
     /// Show the results of all probes, for each observer
     Probes(WatchArgs),
-    /// Examine all nodes for problems that could prevent a failover
+    /// Run preflight checks on all nodes: find what could prevent a failover
     ///
     /// Every node tests its permissions with dry runs of all calls that it may have to make. It also checks the
     /// gateways and routes in EC2, whether its connection to EC2 depends on routes that Route Arbiter moves, and whether
     /// it may send pings. Nothing is changed.
     ///
-    /// This takes some seconds: the default of --timeout is 60s. The leader runs the same examination once an hour, and
+    /// This takes some seconds: the default of --timeout is 60s. The leader runs the same checks once an hour, and
     /// `status` shows what it found.
     Doctor,
     /// Show past events: each change with its rule and its reasons, newest last
     #[command(after_help = examples::HISTORY)]
     History(HistoryArgs),
-    /// Show the availability of each route over a month or a year, with outages and their causes
+    /// Show the availability of each route, with its outages and their causes
     Report(ReportArgs),
     /// Show a live screen of routes, paths, gateways, recent moves and alarms
     ///
@@ -144,7 +146,7 @@ pub enum Command {
     Watch(ScreenArgs),
     /// Print events, one per line; with --follow also new ones
     Events(EventsArgs),
-    /// Explain why a route is on its path, why a path is Down, or why a gateway is not restarted
+    /// Explain why a route is on its path, a path is Down, or a gateway is not restarted
     #[command(after_help = examples::EXPLAIN)]
     Explain(ExplainArgs),
     /// Move a route to another of its paths
@@ -170,13 +172,13 @@ pub enum Command {
     ///
     /// Its routes return as after a failure: when their home path has been Up for `failback_after`.
     Undrain(UndrainArgs),
-    /// Ask whether a node may go down now, for a reboot or a new instance
+    /// Take the maintenance lock for a node, and drain its gateway
     ///
-    /// The exit code is 0 only if the cluster can do without the node, and its routes are elsewhere. One node at a time
-    /// gets this permission. It ends with --done, when a new instance has taken the node's place, or after --for.
+    /// Use it before a reboot or a new instance. The exit code is 0 only if the cluster can do without the node, and its
+    /// routes are elsewhere. --dry-run only asks. One node at a time gets this permission to go. It ends with --done, when a new instance has taken the node's place, or after --for.
     #[command(after_help = examples::MAY_GO)]
     MayGo(MayGoArgs),
-    /// Move a route or an address to each of its other paths and back, and measure each move
+    /// Test failover: move a route or an address to each of its other paths, and back
     ///
     /// The drill stops at the first loss that lasts. The cluster runs it, so the route comes back even if this command
     /// is ended. --dry-run says what it may cost.
@@ -207,7 +209,7 @@ pub enum Command {
     /// `arbiterctl policy edit` or `arbiterctl policy apply`.
     #[command(subcommand, after_help = examples::POLICY)]
     Policy(PolicyCommand),
-    /// Save the policy, the overrides and the history to a file, or write them to the standard output
+    /// Save the policy, the overrides and the history to a file or to standard output
     Backup(BackupArgs),
     /// Restore the policy and the overrides from a backup
     ///
@@ -220,9 +222,9 @@ pub enum Command {
     /// shows it.
     #[command(after_help = examples::RESTORE)]
     Restore(RestoreArgs),
-    /// Collect the views of all nodes, the findings, the history and the policy in one file, without secrets
+    /// Collect diagnostics from all nodes in one file, without secrets
     ///
-    /// With `sudo` on the host of a node, it has that node's view and its log.
+    /// The file has the view of each node, the findings, the history and the policy. With `sudo` on the host of a node, it has that node's view and its log.
     SupportBundle(BundleArgs),
     /// List, add, promote, remove and replace nodes
     #[command(subcommand)]
@@ -230,7 +232,7 @@ pub enum Command {
     /// Add, remove and test the receivers of notifications
     #[command(subcommand)]
     Notify(NotifyCommand),
-    /// Give people access, and take it away
+    /// Grant and revoke access for people
     #[command(subcommand)]
     Access(AccessCommand),
     /// Create, renew and show certificates of nodes and people
@@ -251,7 +253,7 @@ pub enum Command {
     /// Print the completion script for a shell
     #[command(after_help = examples::COMPLETIONS)]
     Completions(CompletionsArgs),
-    /// Print the manual page, or write the pages of all commands to a folder
+    /// Print the manual page, or write the pages of all commands to a directory
     #[command(after_help = examples::MAN)]
     Man(ManArgs),
 }

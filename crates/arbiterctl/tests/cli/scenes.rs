@@ -216,6 +216,7 @@ pub fn healthy() -> StatusReply {
         stages: vec![],
         remediating: String::new(),
         next_failure: "one more node may be lost: failover goes on with two of three".into(),
+        survives_next_failure: Some(true),
         examination: None,
         following: None,
         ..StatusReply::default()
@@ -225,6 +226,7 @@ pub fn healthy() -> StatusReply {
 /// Tunnel 1 has just failed: the intent is committed, and its call is under way.
 pub fn failing_over() -> StatusReply {
     let mut status = healthy();
+    status.survives_next_failure = Some(false);
     let route = &mut status.routes[0];
     route.desired = "tunnel-2".into();
     route.committed = "tunnel-2".into();
@@ -271,6 +273,7 @@ pub fn failing_over() -> StatusReply {
 /// The router in the data centre has failed: both tunnels are down, so moving a route does not help.
 pub fn both_down() -> StatusReply {
     let mut status = healthy();
+    status.survives_next_failure = Some(false);
     for (route, number) in status.routes.iter_mut().zip([1, 2]) {
         route.right = false;
         route.why = vec![format!("tunnel-{number} is Down, and so is every other path")];
@@ -302,6 +305,7 @@ pub fn both_down() -> StatusReply {
 /// An operator has paused the cluster. The reason contains an escape code that would clear the screen.
 pub fn paused() -> StatusReply {
     let mut status = healthy();
+    status.survives_next_failure = Some(false);
     status.pause = Some(Pause {
         reason: "kernel upgrade\x1b[2J of router-1".into(),
         by: "anna@bastion".into(),
@@ -318,6 +322,7 @@ pub fn paused() -> StatusReply {
 /// Observe mode. One route was taken over where it was, and the other one points at an unknown target.
 pub fn observing() -> StatusReply {
     let mut status = healthy();
+    status.survives_next_failure = Some(false);
     status.mode = "observe".into();
     status.routes[0].cause = String::new();
     let foreign = &mut status.routes[1];
@@ -336,6 +341,7 @@ pub fn observing() -> StatusReply {
 /// A gateway that hears no other node and shows its own view.
 pub fn no_quorum() -> StatusReply {
     let mut status = healthy();
+    status.survives_next_failure = Some(false);
     status.answered = stale("strongswan-1", "no leader was heard for 12.4s");
     status.leader = String::new();
     status.voters_heard = 1;
@@ -383,6 +389,7 @@ pub fn no_quorum() -> StatusReply {
 /// Gateway 1 died two minutes ago: its route has moved, and it is being stopped and started.
 pub fn remediating() -> StatusReply {
     let mut status = healthy();
+    status.survives_next_failure = Some(false);
     let route = &mut status.routes[0];
     for field in [&mut route.desired, &mut route.committed, &mut route.observed] {
         *field = "tunnel-2".into();
@@ -424,7 +431,7 @@ pub fn remediating() -> StatusReply {
     status.alarms = vec![
         alarm(Code::GatewayDown, "strongswan-1", "for 2m11s"),
         alarm(Code::NodeSilent, "strongswan-1", "for 2m11s"),
-        alarm(Code::QuorumAtRisk, "cluster", "2 of 3 voters are heard"),
+        alarm(Code::QuorumAtRisk, "cluster", "2 of 3 voters are reachable"),
         alarm(Code::Remediating, "strongswan-1", "i-0f1e2d3c4b5a69788 is stopping"),
         alarm(Code::AwayFromHome, "private-1", "on tunnel-2"),
     ];

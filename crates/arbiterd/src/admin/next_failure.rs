@@ -18,9 +18,7 @@ pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> Stri
     if let Some(blocker) = snapshot.situation().blocker(Act::Move) {
         return format!("there is no failover now: {}", blocker.why);
     }
-    let works = |route: &RouteId, path: &PathId| may_carry(snapshot, route, path);
-    let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
-    let mut sentences = last_paths(routes, works);
+    let mut sentences = last_paths_in(snapshot);
     let standing_by = snapshot.plan.paths.iter().filter(|(_, it)| it.viability == Viability::Standby);
     sentences.extend(
         standing_by.take(NAMED).map(|(path, _)| format!("a failover would go to {path}, which is untested")),
@@ -31,6 +29,18 @@ pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> Stri
     }
     sentences.push(voters_left(voters, heard));
     sentences.join("; ")
+}
+
+/// Whether a failover would follow the loss of any one node or path.
+pub(super) fn is_survived(snapshot: &Snapshot, voters: usize, heard: usize) -> bool {
+    let situation = snapshot.situation();
+    let can_move = situation.blocker(Act::Move).is_none() && situation.only_denied_in().is_none();
+    can_move && heard > majority_of(voters) && last_paths_in(snapshot).is_empty()
+}
+
+fn last_paths_in(snapshot: &Snapshot) -> Vec<String> {
+    let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
+    last_paths(routes, |route, path| may_carry(snapshot, route, path))
 }
 
 /// A path that is `Unknown`, or on which traffic has stopped, counts only for the routes that use it.

@@ -89,10 +89,10 @@ fn each_situation_is_told_in_one_line() {
     use Style::{Bad, Good, Warn};
     let told = Situation::ALL.map(|situation| Story::of(&data(&situation.snapshot()).status).headline);
     let expected = [
-        (Good, "Traffic flows"),
-        (Warn, "Traffic flows"),
+        (Good, "Traffic flows, and the next failure will fail over"),
         (Warn, "Traffic flows, but the next failure will not fail over"),
-        (Warn, "Traffic flows over a detour"),
+        (Warn, "Traffic flows, but the next failure will not fail over"),
+        (Warn, "Traffic flows over a detour, but the next failure will not fail over"),
         (Warn, "Traffic flows, but no route can move"),
         (Warn, "It is unknown whether the traffic of private-2 flows, and no route can move"),
         (Warn, "Traffic flows, but no route can move"),
@@ -109,7 +109,7 @@ fn a_silent_witness_is_named_in_the_banner_and_a_dead_leader_is_none() {
     let status = data(&snapshot).status;
     let Story { headline, happened, .. } = Story::of(&status);
     assert_eq!(headline.style, Style::Warn);
-    assert_eq!(happened, ["witness is not heard.", "The return path is not checked."]);
+    assert_eq!(happened, ["witness is unreachable.", "The return path is not checked."]);
     assert!(status.leader.is_empty() && status.members.iter().all(|member| member.role != "leader"));
 }
 
@@ -355,8 +355,8 @@ fn a_bad_line_looks_well_nowhere() {
     for expected in [
         "<title>IMPAIRED",
         "banner warn",
-        "The line of tunnel-1 is bad.",
-        "<g class=\"impaired\"><title>tunnel-1, bad line",
+        "The link of tunnel-1 is degraded.",
+        "<g class=\"impaired\"><title>tunnel-1, degraded link",
         "<rect class=\"impaired\"",
         "tunnel-1: 30s bad in total",
         "36% loss, 12ms",
