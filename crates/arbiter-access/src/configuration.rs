@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use toml_edit::{DocumentMut, Item, Table, value};
 
-/// Where the unit of the package lets a node keep its key. It is not in the data folder, so that a node with a lost disk is still itself.
+/// Where the unit of the package lets a node keep its key. It is not in the data directory, so that a node with a lost disk is still itself.
 pub const USUAL_FOLDER: &str = "/var/lib/route-arbiter-identity";
 
 const HEADER: &str = "# Written by `arbiterd join`. The cluster holds the policy: change it with `arbiterctl policy edit`, and not here.\n\n";
@@ -85,7 +85,7 @@ fn id_of(node: &Table) -> Option<NodeId> {
     u64::try_from(node.get("id")?.as_integer()?).ok().map(NodeId)
 }
 
-/// The configuration with the key in this folder, whatever its `[tls]` has said.
+/// The configuration with the key in this directory, whatever its `[tls]` has said.
 ///
 /// # Errors
 /// It is no TOML.

@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use toml_edit::{Array, DocumentMut, Item, Table, value};
 
-/// So much of a token's id names its folder. Two of one user's tokens never share that.
+/// So much of a token's id names its directory. Two of one user's tokens never share that.
 const ID_CHARS: usize = 12;
 
 /// Where this user has the file.

@@ -1,4 +1,4 @@
-//! The folder with the key that a node or person has made for the access list.
+//! The directory with the key that a node or person has made for the access list.
 
 use crate::list_file::ListFile;
 use crate::redeem::Welcome;
@@ -26,7 +26,7 @@ impl IdentityFolder {
         Self(path.into())
     }
 
-    /// The folder to which a certificate belongs, if no authority has issued it.
+    /// The directory to which a certificate belongs, if no CA has issued it.
     pub fn of_certificate(certificate: &Path) -> Option<Self> {
         let folder = Self::at(certificate.parent()?);
         let is_ours = || folder.0.join(TOKEN_ID).exists() || matches!(ListFile::read(&folder.0), Ok(Some(_)));
@@ -49,7 +49,7 @@ impl IdentityFolder {
     /// listed it already.
     ///
     /// # Errors
-    /// The folder can't be written.
+    /// The directory can't be written.
     pub fn make_key(&self, token: &Token) -> anyhow::Result<Fingerprint> {
         if !self.is_for(token) {
             self.replace_key(&token.identity())?;
@@ -62,10 +62,10 @@ impl IdentityFolder {
     /// Makes a key, and a certificate that it signs itself.
     ///
     /// # Errors
-    /// The folder has a key, or can't be written.
+    /// The directory has a key, or can't be written.
     pub fn make_first_key(&self, identity: &Identity) -> anyhow::Result<()> {
         let key = self.files().key;
-        ensure!(!key.exists(), "{} exists already: name another folder", key.display());
+        ensure!(!key.exists(), "{} exists already: name another directory", key.display());
         self.replace_key(identity)
     }
 
@@ -83,7 +83,7 @@ impl IdentityFolder {
     /// Writes the first access list, from certificates that have come by a trusted way. Each later list of the cluster replaces it.
     ///
     /// # Errors
-    /// The folder has a list, or a certificate does not fit.
+    /// The directory has a list, or a certificate does not fit.
     pub fn trust(&self, certificates: &[PathBuf]) -> anyhow::Result<()> {
         ensure!(
             ListFile::read(&self.0)?.is_none(),
@@ -115,17 +115,17 @@ impl IdentityFolder {
     /// Stores whom to trust.
     ///
     /// # Errors
-    /// The folder can't be written.
+    /// The directory can't be written.
     pub fn store(&self, welcome: &Welcome, is_founding: bool) -> anyhow::Result<()> {
         let files = self.files();
         write(&files.ca, &(read(&files.certificate)? + &welcome.authorities))?;
         ListFile { is_founding, is_joining: welcome.is_formed, list: welcome.access.clone() }.write(&self.0)
     }
 
-    /// Keeps a token by which nodes that this folder does not know can prove themselves.
+    /// Keeps a token by which nodes that this directory does not know can prove themselves.
     ///
     /// # Errors
-    /// The folder can't be written.
+    /// The directory can't be written.
     pub fn keep_token(&self, token: &Token) -> anyhow::Result<()> {
         write(&self.0.join(KEPT_TOKEN), &token.to_string())
     }
@@ -136,7 +136,7 @@ impl IdentityFolder {
     }
 
     /// # Errors
-    /// The folder has none.
+    /// The directory has none.
     pub fn kept_token(&self) -> anyhow::Result<Token> {
         let path = self.0.join(KEPT_TOKEN);
         read(&path)?.parse().with_context(|| path.display().to_string())

@@ -26,7 +26,7 @@ struct Versioned<T> {
 }
 
 impl ListFile {
-    /// `None` if the folder has none.
+    /// `None` if the directory has none.
     ///
     /// # Errors
     /// It can't be read, or is of a later version.

@@ -138,7 +138,7 @@ impl Session {
         if self.peer.is_none() {
             self.heard_since = Some(now);
         }
-        // FRR announces a shorter interval, and keeps to it only when its poll is answered. On a full line, the session would end before.
+        // FRR announces a shorter interval, and keeps to it only when its poll is answered. On a congested link, the session would end before.
         let is_negotiating = packet.poll || packet.is_final;
         let earlier_tx_ms = self.peer.filter(|_| is_negotiating).map_or(0, |peer| peer.min_tx_ms);
         self.peer = Some(Peer {

@@ -196,7 +196,7 @@ impl<'a> WithdrawalInputs<'a> {
         self.state.distrusts_any(paths) || judged.any(|path| path.assessed.fault().is_some())
     }
 
-    /// Whether packets enter the tunnel of this path. If it has no routes, a gateway that is not heard may send them here on a detour.
+    /// Whether packets enter the tunnel of this path. If it has no routes, a gateway that is unreachable may send them here on a detour.
     fn sends_packets(&self, path: &Path) -> bool {
         verdict::route::is_used(&self.state.policy, self.evidence, &path.id)
     }

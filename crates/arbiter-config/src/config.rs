@@ -84,7 +84,7 @@ pub fn is_loopback(address: &str) -> bool {
 pub struct TlsConfig {
     /// The three files. Without them, connections are neither encrypted nor authenticated.
     pub files: Option<TlsFiles>,
-    /// The folder that has them, if the node has joined by a token.
+    /// The directory that has them, if the node has joined by a token.
     pub folder: Option<PathBuf>,
     /// The names of the clusters that may follow this one.
     pub followers: Vec<String>,
@@ -102,7 +102,7 @@ pub struct TlsFiles {
 }
 
 impl TlsFiles {
-    /// Their names in the folder of a node or person that has used a token.
+    /// Their names in the directory of a node or person that has used a token.
     pub fn in_folder(folder: &Path) -> Self {
         Self { ca: folder.join("ca.crt"), certificate: folder.join("own.crt"), key: folder.join("own.key") }
     }

@@ -1,9 +1,9 @@
-//! Paths in the file. They start at the folder of the file.
+//! Paths in the file. They start at the directory of the file.
 
 use crate::context::Context;
 use std::path::Path;
 
-/// Reports a path that begins with the home folder as it is written for a shell: `~/x`, `~anna/x` or `$HOME/x`. A folder with the name
+/// Reports a path that begins with the home directory as it is written for a shell: `~/x`, `~anna/x` or `$HOME/x`. A directory with the name
 /// `~` would be made.
 ///
 /// If the path exists as it is written, a node uses it already, and this is only a warning.

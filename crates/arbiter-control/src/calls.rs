@@ -8,7 +8,7 @@
 //! | The leader proposes the outcomes. | [`Calls::record_outcomes`] |
 //! | The outcomes are in the log, and the intents are settled. | [`Calls::outcomes_answered`] |
 //!
-//! `docs/safety.md` gives the reasons for this order.
+//! `docs/internals/proof.md` gives the reasons for this order.
 
 use crate::counters::Counters;
 use crate::dispatch::{PreparedCall, ProposedAt, role_for};

@@ -107,7 +107,7 @@ impl Control {
         self.ask(Message::Processes).await
     }
 
-    /// Examines the whole cluster, if this node leads. Clients that ask during an examination or shortly after it get the same result.
+    /// Examines the whole cluster, if this node leads. Clients that ask during a preflight check or shortly after it get the same result.
     pub async fn examine(&self) -> Result<PreflightResult, AskError> {
         self.ask(Message::Examine).await?
     }

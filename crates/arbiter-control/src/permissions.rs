@@ -21,11 +21,11 @@ const EXAMINED_EVERY_MS: u64 = 20_000;
 pub(crate) struct Permissions {
     /// The result of its newest call or examination.
     denied: Denied,
-    /// The route tables in which it was denied a move since its last examination, or by it. `None` if the denial may be wider.
+    /// The route tables in which it was denied a move since its last preflight check, or by it. `None` if the denial may be wider.
     tables: Option<BTreeSet<String>>,
     /// When it was last denied a call, or last began to examine itself.
     asked: Option<MonoMs>,
-    /// An examination of this node is in progress. It has its own time limit, whatever the provider does.
+    /// A preflight check of this node is in progress. It has its own time limit, whatever the provider does.
     under_way: bool,
     /// A dry run of a restart was refused, perhaps only to this node.
     in_doubt: bool,
@@ -88,7 +88,7 @@ impl Permissions {
         is_denied && !was_denied
     }
 
-    /// Whether this node must examine itself now. If so, the examination counts as started.
+    /// Whether this node must examine itself now. If so, the preflight check counts as started.
     pub fn begin_examination(&mut self, now: MonoMs) -> bool {
         let lately = self.asked.is_some_and(|at| now.since_ms(at) < EXAMINED_EVERY_MS);
         let in_question = self.leader_is_denied || self.in_doubt || self.denied > Denied::Nothing;
@@ -99,13 +99,13 @@ impl Permissions {
         true
     }
 
-    /// Takes the result of this node's own examination. Returns true if its permissions have changed.
+    /// Takes the result of this node's own preflight check. Returns true if its permissions have changed.
     pub fn examination_ended(&mut self, found: &Result<Vec<Alarm>, String>) -> bool {
         (self.under_way, self.in_doubt) = (false, false);
         self.examined(found)
     }
 
-    /// Takes the result of an examination of this node. If the examination failed, nothing changes. Returns true if its permissions have
+    /// Takes the result of a preflight check of this node. If the preflight check failed, nothing changes. Returns true if its permissions have
     /// changed.
     pub fn examined(&mut self, found: &Result<Vec<Alarm>, String>) -> bool {
         let Ok(alarms) = found else { return false };

@@ -1,7 +1,7 @@
 //! Examinations of the whole cluster. The leader asks every node to examine itself, once an hour and when a client asks for it.
 //!
 //! Nodes are examined one after the other, so that the provider's token buckets, which all nodes share, refill in between. The loop does
-//! not wait for an examination, so a failover is not delayed by one. The hourly examination does not start while anything is being changed.
+//! not wait for a preflight check, so a failover is not delayed by one. The hourly preflight check does not start while anything is being changed.
 
 use crate::tasks::{AskError, Found, REQUESTS_LIMIT, Reply, answer};
 use arbiter_core::doctor::{self, Finding};
@@ -14,28 +14,28 @@ use arbiter_core::time::MonoMs;
 /// The interval between two examinations. What they find changes when people change the configuration, a few times a day at most.
 const EVERY_MS: u64 = 3_600_000;
 
-/// The time from the start of a tenure to its first examination. By then the event that made this node the leader is over.
+/// The time from the start of a tenure to its first preflight check. By then the event that made this node the leader is over.
 const FIRST_MS: u64 = 60_000;
 
-/// An examination that has raised an alarm is repeated after this time, so that the alarm ends with its cause. Each makes some dry runs
+/// A preflight check that has raised an alarm is repeated after this time, so that the alarm ends with its cause. Each makes some dry runs
 /// on each node. EC2's token buckets are full again long before this time.
 const AGAIN_MS: u64 = 60_000;
 
-/// An examination that is due while something is being changed is delayed by this time.
+/// A preflight check that is due while something is being changed is delayed by this time.
 const PUT_OFF_MS: u64 = 60_000;
 
-/// Clients that ask within this time get the newest result. In a cluster of three, an examination takes three of the five tokens of
+/// Clients that ask within this time get the newest result. In a cluster of three, a preflight check takes three of the five tokens of
 /// `StartInstances`, of which two refill each second. Whoever has just repaired something must not see the old findings again.
 const COUNTS_MS: u64 = 2_000;
 
 /// The maximum number of findings of one node. With one finding for each of a thousand routes, the important ones would be hard to find.
 const FINDINGS_LIMIT: usize = 200;
 
-/// The maximum number of clients that wait for an examination, the same as for operators' commands. They all get an answer when it ends,
-/// and it always ends, because the examination of each node has a time limit.
+/// The maximum number of clients that wait for a preflight check, the same as for operators' commands. They all get an answer when it ends,
+/// and it always ends, because the preflight check of each node has a time limit.
 const WAITING_LIMIT: usize = REQUESTS_LIMIT;
 
-/// The result of an examination.
+/// The result of a preflight check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PreflightResult {
     /// How long ago it ended.
@@ -58,7 +58,7 @@ impl PreflightResult {
         Self { findings, ..self }
     }
 
-    /// The findings that only an examination can make, as alarms. The loop finds everything else itself, and sooner.
+    /// The findings that only a preflight check can make, as alarms. The loop finds everything else itself, and sooner.
     pub(crate) fn alarms(&self) -> impl Iterator<Item = Alarm> + '_ {
         let unseen = self.findings.iter().filter(|finding| finding.alarm.code.is_examined());
         unseen.map(|finding| finding.among(&self.nodes))
@@ -72,7 +72,7 @@ pub(crate) struct PreflightSchedule {
     /// When to look whether its alarms are over.
     again: Option<MonoMs>,
     under_way: bool,
-    /// The nodes that were not heard when the last examination began.
+    /// The nodes that were not heard when the last preflight check began.
     unheard: Vec<NodeId>,
     waiting: Vec<Reply<PreflightResult>>,
     newest: Option<(MonoMs, PreflightResult)>,
@@ -84,12 +84,12 @@ impl PreflightSchedule {
         Some(PreflightResult { age_ms: now.since_ms(*ended), ..examined.clone() })
     }
 
-    /// Called when the tenure has ended. The next leader starts a new examination.
+    /// Called when the tenure has ended. The next leader starts a new preflight check.
     pub fn end_tenure(&mut self) {
         (self.due, self.again, self.newest) = (None, None, None);
     }
 
-    /// Whether an examination is due. One that would only find a silent node again is not repeated.
+    /// Whether a preflight check is due. One that would only find a silent node again is not repeated.
     pub fn is_due(&mut self, hears_all: impl FnOnce() -> bool, now: MonoMs) -> bool {
         let is_repeated = self.again.is_some_and(|at| now >= at) && hears_all();
         (now >= *self.due.get_or_insert(now.plus_ms(FIRST_MS)) || is_repeated) && !self.under_way
@@ -99,10 +99,10 @@ impl PreflightSchedule {
         (self.due, self.again) = (Some(now.plus_ms(PUT_OFF_MS)), None);
     }
 
-    /// Registers a client that asks for an examination, which may be during an outage. Returns true if an examination must start.
+    /// Registers a client that asks for a preflight check, which may be during an outage. Returns true if a preflight check must start.
     pub fn ask(&mut self, reply: Reply<PreflightResult>, now: MonoMs) -> bool {
         if self.waiting.len() >= WAITING_LIMIT {
-            let why = format!("{WAITING_LIMIT} others wait for this examination already");
+            let why = format!("{WAITING_LIMIT} others wait for this preflight check already");
             answer(reply, Err(AskError::Unavailable(why)));
             return false;
         }
@@ -141,7 +141,7 @@ impl PreflightSchedule {
         self.due = Some(now.plus_ms(EVERY_MS));
     }
 
-    /// Takes the result of an examination. It is kept only if this node still leads.
+    /// Takes the result of a preflight check. It is kept only if this node still leads.
     pub fn ended(&mut self, examined: PreflightResult, state: &ClusterState, leads: bool, now: MonoMs) {
         self.under_way = false;
         let shown = examined.clone().for_state(state);
@@ -156,7 +156,7 @@ impl PreflightSchedule {
         }
     }
 
-    /// Logs the findings that are new since the last examination and are more than information.
+    /// Logs the findings that are new since the last preflight check and are more than information.
     fn log(&self, examined: &PreflightResult) {
         let known = self.newest.as_ref().map(|(_, newest)| &newest.findings);
         let is_news = |finding: &&Finding| {
@@ -164,7 +164,7 @@ impl PreflightSchedule {
                 && known.is_none_or(|known| !known.contains(finding))
         };
         let (nodes, findings) = (examined.nodes.len(), examined.findings.len());
-        tracing::info!(nodes, findings, "the cluster was examined");
+        tracing::info!(nodes, findings, "the cluster was checked");
         for Finding { alarm, said_by } in examined.findings.iter().filter(is_news) {
             tracing::warn!(code = alarm.code.name(), said_by = %said_by.join(", "), "{alarm}");
         }
@@ -201,5 +201,5 @@ fn shorten(node: &str, alarms: &mut Vec<Alarm>) -> Option<Alarm> {
     let left_out = alarms.len().checked_sub(FINDINGS_LIMIT).filter(|left_out| *left_out > 0)?;
     alarms.truncate(FINDINGS_LIMIT);
     let detail = format!("{left_out} more findings are left out");
-    Some(Alarm::new(Code::NotExamined, node, detail).with_remedy("mend the others first; then examine again"))
+    Some(Alarm::new(Code::NotExamined, node, detail).with_remedy("mend the others first; then check again"))
 }

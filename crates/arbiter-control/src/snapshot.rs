@@ -417,10 +417,10 @@ fn not_storing(snapshot: &Snapshot) -> Vec<Alarm> {
         let member = view.members.get(voter);
         let lag = member.and_then(|member| member.lag).unwrap_or_default();
         let detail = format!(
-            "it is heard, but lacks {lag} log entries: its disk is slow, or the network between it and {leader} loses large packets (MTU)"
+            "it is reachable, but lacks {lag} log entries: its disk is slow, or the network between it and {leader} loses large packets (MTU)"
         );
         if snapshot.report_of(**voter).is_some_and(|(report, _)| report.disk_slow_ms.is_some()) {
-            let detail = format!("it is heard, but lacks {lag} log entries: its disk is slow");
+            let detail = format!("it is reachable, but lacks {lag} log entries: its disk is slow");
             return Alarm::new(Code::NotStoring, policy.node_name(**voter), detail)
                 .with_remedy(Code::DiskSlow.remedy());
         }

@@ -1,6 +1,6 @@
 //! Everything that the control loop does not wait for: proposals, calls, reads, examinations and leadership transfers.
 //!
-//! The number of tasks is limited: one read of the provider, one dry run, one examination of the cluster and one of this node, one
+//! The number of tasks is limited: one read of the provider, one dry run, one preflight check of the cluster and one of this node, one
 //! leadership transfer, one proposal for each [`EntryKind`], one proposal for each batch of
 //! intents and one call for each open intent (at most 50 in each account), and [`REQUESTS_LIMIT`] proposals for operators.
 //!
@@ -32,7 +32,7 @@ const PROPOSE_TIMEOUT_MS: u64 = 3_000;
 /// would be made until the process ends.
 const PROPOSE_LIMIT: Duration = Duration::from_millis(PROPOSE_TIMEOUT_MS + 1_000);
 
-/// The time limit of a read, a dry run, a leadership transfer, and the examination of one node. They have shorter timeouts of their own,
+/// The time limit of a read, a dry run, a leadership transfer, and the preflight check of one node. They have shorter timeouts of their own,
 /// and only this limit ends one that hangs. A dry run makes two calls, so the limit is twice the longest timeout of a call.
 const LIMIT: Duration = Duration::from_secs(10);
 
@@ -114,7 +114,7 @@ pub(crate) enum AnswerTo {
 /// The result of a proposal.
 pub(crate) type Proposed = Result<(EntryId, Applied), ProposeError>;
 
-/// What the examination of a node has found, or why the node was not examined.
+/// What the preflight check of a node has found, or why the node was not checked.
 pub(crate) type Found = Result<Vec<Alarm>, String>;
 
 /// The result of a task.
@@ -253,7 +253,7 @@ impl Tasks {
             for (node, heard) in nodes {
                 let alarms = match heard {
                     true => examine(&*examiner, node, &policy).await,
-                    false => Err("it is not heard".to_owned()),
+                    false => Err("it is unreachable".to_owned()),
                 };
                 found.push((node, alarms));
             }
@@ -273,7 +273,7 @@ impl Tasks {
 
 async fn examine(examiner: &dyn PreflightCheck, node: NodeId, policy: &Policy) -> Found {
     let examination = limited(examiner.examine(node, policy)).await;
-    examination.unwrap_or_else(|without_result| Err(without_result.message("the examination")))
+    examination.unwrap_or_else(|without_result| Err(without_result.message("the preflight check")))
 }
 
 /// Why something that was waited for has no result.

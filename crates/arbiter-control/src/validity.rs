@@ -16,7 +16,7 @@ pub(crate) struct Inputs {
     applied: LogIndex,
     changes_of_reports: u64,
     ended_tasks: u64,
-    /// The nodes that are not heard, each with whether this counts as silence yet.
+    /// The nodes that are unreachable, each with whether this counts as silence yet.
     unheard: Vec<(NodeId, bool)>,
 }
 

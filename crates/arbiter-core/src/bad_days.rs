@@ -19,10 +19,10 @@ pub const BAD_DAYS: &[(&str, &str)] = &[
     ("same-address-twice", "The file is refused, with the node that already has the address."),
     // Faults when a process starts.
     ("port-in-use", "The node names the address, and ends before it changes anything."),
-    ("data-folder-unreadable", "The node names the folder and the system's error."),
+    ("data-folder-unreadable", "The node names the directory and the system's error."),
     (
         "data-folder-foreign",
-        "A folder that belongs to another cluster or node, or that is in use, is not changed.",
+        "A directory that belongs to another cluster or node, or that is in use, is not changed.",
     ),
     (
         "corrupted-store",
@@ -30,11 +30,11 @@ pub const BAD_DAYS: &[(&str, &str)] = &[
     ),
     (
         "full-disk",
-        "The node names the folder and ends, the others go on, and it works again when there is space.",
+        "The node names the directory and ends, the others go on, and it works again when there is space.",
     ),
     (
         "failing-sync",
-        "The node names the folder and ends, the others go on, and it works again after a restart.",
+        "The node names the directory and ends, the others go on, and it works again after a restart.",
     ),
     ("read-only-disk", "The node ends, and works again only when its disk is writable."),
     (

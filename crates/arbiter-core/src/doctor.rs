@@ -93,7 +93,7 @@ pub fn judge_probe_rtts<'a>(
     report: &Report,
     all: impl Iterator<Item = &'a Report>,
 ) -> Vec<Alarm> {
-    // The probes of any node may pass a full line, and its own alarm says why they are slow.
+    // The probes of any node may pass a congested link, and its own alarm says why they are slow.
     if all.flat_map(|report| report.probes.values()).any(ReportedProbe::finds_line_full) {
         return Vec::new();
     }
@@ -217,7 +217,7 @@ fn permission(alarm: &Alarm) -> String {
     }
 }
 
-/// The alarms of the control loop that no examination has found. The loop may report the same problem with another text, or with
+/// The alarms of the control loop that no preflight check has found. The loop may report the same problem with another text, or with
 /// the same text under another code. Information is left out, because it prevents nothing.
 fn not_covered<'a>(found: impl Iterator<Item = &'a Alarm>, mut seen: Vec<Alarm>) -> Vec<Alarm> {
     let (mut things, mut words) = (BTreeSet::new(), BTreeSet::new());

@@ -17,7 +17,7 @@ impl Code {
         Self::ALL.iter().copied().find(|code| code.name() == name)
     }
 
-    /// Whether only an examination finds it. The control loop finds all others without one, and sooner.
+    /// Whether only a preflight check finds it. The control loop finds all others without one, and sooner.
     pub const fn is_examined(self) -> bool {
         matches!(
             self,
@@ -46,7 +46,7 @@ impl Code {
                 | Self::Reauthentication
                 | Self::NotifyUnready
                 | Self::NotExamined
-                // Each node finds its own without an examination. A leader needs one for those of others.
+                // Each node finds its own without a preflight check. A leader needs one for those of others.
                 | Self::DiskFills
                 | Self::TaskDied
                 | Self::CertificateEnds

@@ -69,7 +69,7 @@ number_id! {
     PolicyVersion
 }
 number_id! {
-    /// Identifies the disk of a node. It is drawn at random when the data folder is created, and committed when the node is
+    /// Identifies the disk of a node. It is drawn at random when the data directory is created, and committed when the node is
     /// admitted. A node whose disk was wiped has another incarnation, and may not vote under its old id.
     Incarnation
 }

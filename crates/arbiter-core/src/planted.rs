@@ -138,7 +138,7 @@ pub enum Bug {
     AddressDoubtIgnored,
     /// A route stays on a dead gateway if the probes of all other paths are lost.
     DeadIsNoWorse,
-    /// A planned move of an address that had to be taken back is not remembered.
+    /// A planned move of an address that had to be rolled back is not remembered.
     FailedTryForgotten,
     /// The traffic of a route is judged by its committed path, wherever the route points.
     CommittedIsWhereItIs,
@@ -158,9 +158,9 @@ pub enum Bug {
     WayBackIgnored,
     /// A line that is worse than its limits is not called bad.
     BadLineIgnored,
-    /// A route leaves a bad line for any path that is `Up`.
+    /// A route leaves a degraded link for any path that is `Up`.
     AnyLineIsBetter,
-    /// The counters of a tunnel are not read, so a full line looks bad or dead.
+    /// The counters of a tunnel are not read, so a congested link looks bad or dead.
     LoadIgnored,
     /// A route leaves a failing path for one that has the same fault.
     SharedFaultIgnored,

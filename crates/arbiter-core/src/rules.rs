@@ -54,7 +54,7 @@ rules! {
     "line.limit-is-no-loss":
         "Losses between answers that come at an even pace are a limit of the router, and don't count against the line."
     "line.one-try":
-        "A bad line whose trouble ends with its load is good at once, and is only full under that load from then on."
+        "A degraded link whose trouble ends with its load is good at once, and is only full under that load from then on."
     "probe.timeout-adapts":
         "The timeout of a probe adapts to the round-trip time, within its limits."
     "probe.timeout-warns":
@@ -141,9 +141,9 @@ rules! {
     "choose.advisory-blocks-failback":
         "While an advisory probe fails, for example one of a host behind the far router, no route returns to its path."
     "choose.leaves-bad-line":
-        "A route leaves a bad line for one that is clearly better, unless it has an address, or an operator or a followed cluster holds it."
+        "A route leaves a degraded link for one that is clearly better, unless it has an address, or an operator or a followed cluster holds it."
     "choose.spares-full-line":
-        "No route leaves a bad line for a full one, or returns to one from a flawless line."
+        "No route leaves a degraded link for a full one, or returns to one from a flawless line."
     "choose.blip-on-detour":
         "More than ten routes wait 2 s before they leave a failing path, if a detour carries them all."
     "choose.with-the-answers":
@@ -175,13 +175,13 @@ rules! {
     "address.time-to-open":
         "For `opens_within` after a move, lost probes do not move the address again, but a dead gateway does."
     "address.waits-after-a-vain-move":
-        "A failover that has not helped is taken back, and the next try waits `retry_after`, or as long as all tries have lasted."
+        "A failover that has not helped is rolled back, and the next try waits `retry_after`, or as long as all tries have lasted."
     "address.failed-plan-is-not-repeated":
-        "A planned move that had to be taken back is repeated only on request, and after a wait that doubles."
+        "A planned move that had to be rolled back is repeated only on request, and after a wait that doubles."
     "address.as-one-or-not-at-all":
-        "A planned move does not begin while a route can't follow, and a move whose routes stay behind is taken back."
+        "A planned move does not begin while a route can't follow, and a move whose routes stay behind is rolled back."
     "address.lost-is-taken-back":
-        "An address that somebody has put where it does not work is taken back."
+        "An address that somebody has put where it does not work is rolled back."
     "address.restart-waits-for-the-try":
         "A gateway is restarted only when its address works on the other one."
     "address.one-answer-proves-both":
@@ -206,7 +206,7 @@ rules! {
     "follow.operators-first":
         "Pins, switchovers, drains, pauses and freezes have priority over following."
     "follow.keeps-the-last":
-        "While the followed cluster is not heard, its last assignments stay in force, also under a new leader."
+        "While the followed cluster is unreachable, its last assignments stay in force, also under a new leader."
     "follow.never-older":
         "An assignment that is older than the one that is followed is ignored."
     "follow.other-cluster":
@@ -562,7 +562,7 @@ rules! {
     "trial.newer-evidence":
         "A planned move is verified only by forwarded probes, the route's own probe or its users' connections, well after the move. Without any, it is unverified."
     "trial.rolls-back":
-        "A planned move after which probes or connection attempts fail is taken back, with all routes without a probe that have made the same move."
+        "A planned move after which probes or connection attempts fail is rolled back, with all routes without a probe that have made the same move."
     "trial.fails-before-move":
         "No planned move goes to a gateway that has ceased to forward the pings of another one. Its routes leave if their answers can."
     "trial.avoids-failed-path":

@@ -338,7 +338,7 @@ fn judge_gateway(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Jud
         );
     }
     let mut reasons = vec![silent_ms.map_or_else(
-        || format!("{name} was not heard yet"),
+        || format!("{name} has not reported yet"),
         |ms| format!("{name} is silent for {}", HumanMs(ms)),
     )];
     reasons.extend(poll.reasons.iter().cloned());
@@ -436,7 +436,7 @@ fn ungraded_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
             return Judgement::new(Viability::Unsure, for_ms, reasons);
         }
         Freshness::NotYet => {
-            return Judgement::new(Viability::Unsure, 0, vec![format!("{name} was not heard yet")]);
+            return Judgement::new(Viability::Unsure, 0, vec![format!("{name} has not reported yet")]);
         }
     }
     let states = required_states(policy, evidence, path, owner.node);
@@ -532,7 +532,7 @@ fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
             }
             Freshness::NotYet => {
                 unchanged_ms = 0;
-                reasons.push(format!("{name} was not heard yet"));
+                reasons.push(format!("{name} has not reported yet"));
                 continue;
             }
         }
@@ -555,11 +555,11 @@ fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
         }
     }
     let unchanged_ms = if path.observers.is_empty() { 0 } else { unchanged_ms };
-    reasons.insert(0, "its observers don't agree, or are not heard".to_owned());
+    reasons.insert(0, "its observers don't agree, or are unreachable".to_owned());
     Judgement::new(Viability::Unsure, unchanged_ms, reasons)
 }
 
-/// What prevents the return to a path although it is `Up`: an advisory probe, a required one without a single answer, or a bad line.
+/// What prevents the return to a path although it is `Up`: an advisory probe, a required one without a single answer, or a degraded link.
 pub fn failback_blocked(policy: &Policy, evidence: &Evidence, path: &Path, for_ms: u64) -> Option<String> {
     let subject = Subject::Path(path.id.clone());
     for probe in policy.probes_of(&subject) {

@@ -78,7 +78,7 @@ impl ApiEndpoint {
         Self { proxy, names, api: Arc::default() }
     }
 
-    /// Adds host, port and proxy to the error of a call without an answer, and slow name servers, if there are any.
+    /// Adds host, port and proxy to the error of a call without an answer, and slow DNS servers, if there are any.
     pub(crate) fn add_to_error(&self, failure: ProviderError) -> ProviderError {
         match self.api.get() {
             Some(api) if failure.kind == ProviderErrorKind::Unreachable => {
@@ -148,7 +148,7 @@ mod tests {
     use arbiter_core::policy::{DriftAction, Resource, Route};
     use std::collections::BTreeMap;
 
-    /// Whether an examination finds that the API is behind the managed route, if its table also has `other`.
+    /// Whether a preflight check finds that the API is behind the managed route, if its table also has `other`.
     async fn is_behind_the_route(other: &str) -> bool {
         let route = |destination: &str, gateway: &str| {
             format!(

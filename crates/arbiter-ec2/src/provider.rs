@@ -114,7 +114,7 @@ impl Ec2 {
         self.config.region().map_or("", |region| region.as_ref())
     }
 
-    /// Fetches credentials, and opens the connection to EC2 with one small read, so that the first mutation waits for
+    /// Fetches credentials, and opens the connection to EC2 with one small read, so that the first change waits for
     /// neither.
     ///
     /// # Errors

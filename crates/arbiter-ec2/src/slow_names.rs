@@ -1,4 +1,4 @@
-//! Tests of the client on a host whose name servers are slow.
+//! Tests of the client on a host whose DNS servers are slow.
 
 use crate::endpoint::ApiEndpoint;
 use crate::{Ec2, Settings, connect};
@@ -22,13 +22,13 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a look-up takes if the first name server is dead: longer than a connection may take.
+/// How long a look-up takes if the first DNS server is dead: longer than a connection may take.
 const DEAD_SERVER: Duration = Duration::from_secs(3);
 
 /// The longest wait, on a busy machine.
 const DEADLINE: Duration = Duration::from_secs(30);
 
-/// A host whose first name server can die. Each name leads to the lab.
+/// A host whose first DNS server can die. Each name leads to the lab.
 #[derive(Default)]
 struct OfTest {
     is_dead: AtomicBool,
@@ -118,7 +118,7 @@ async fn a_dead_name_server_does_not_cut_a_node_off_and_is_named() {
         let slow = read.as_ref().unwrap().failed.iter().find(|it| it.kind.code() == Code::NamesSlow);
         slow.is_some_and(|it| {
             it.message
-                == "ec2.test: a look-up takes longer than 1s: the name server 192.0.2.53 does not answer"
+                == "ec2.test: a look-up takes longer than 1s: the DNS server 192.0.2.53 does not answer"
         })
     };
     node.until(names_it).await;

@@ -131,7 +131,7 @@ fn let_sdk_retire_connection(request: &mut Request<SdkBody>) {
     });
 }
 
-/// How long the kernel may try to deliver written data, in milliseconds. 0 until the first mutation: the kernel's default.
+/// How long the kernel may try to deliver written data, in milliseconds. 0 until the first change: the kernel's default.
 #[derive(Debug, Clone, Default)]
 struct DeliveryLimit(Arc<AtomicU64>);
 

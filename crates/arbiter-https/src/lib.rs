@@ -1,4 +1,4 @@
-//! Connections to web servers, as this host makes them: through its proxy, by its name servers, and with its certificate authorities. The
+//! Connections to web servers, as this host makes them: through its proxy, by its DNS servers, and with its certificate authorities. The
 //! EC2 client and notifications use the same.
 
 mod authorities;

@@ -1,6 +1,6 @@
 //! The addresses of a server, found beside the connections and not within them.
 //!
-//! If the first name server of a host is dead, the C library takes five seconds for each look-up, and a connection has
+//! If the first DNS server of a host is dead, the C library takes five seconds for each look-up, and a connection has
 //! one second. So a look-up goes on when the connection that needed it has been given up, and the next one uses its
 //! result. The last good addresses are kept for the time when look-ups are slow or fail.
 
@@ -20,11 +20,11 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tower_service::Service;
 
-/// How long a connection waits for new addresses if older ones are known. A name server in the VPC answers within some
+/// How long a connection waits for new addresses if older ones are known. A DNS server in the VPC answers within some
 /// milliseconds, and a failover must not wait long.
 const PATIENCE: Duration = Duration::from_millis(100);
 
-/// A look-up that takes longer than a connection may take is slow. Then the name servers are asked which of them answer.
+/// A look-up that takes longer than a connection may take is slow. Then the DNS servers are asked which of them answer.
 const SLOW: Duration = Duration::from_secs(1);
 
 /// How often a slow look-up is repeated to see whether it is still slow. Connections stay open for long, so nothing else
@@ -38,11 +38,11 @@ type Found = Result<Vec<IpAddr>, String>;
 pub trait Resolver: Send + Sync + 'static {
     fn look_up(&self, host: &str) -> io::Result<Vec<IpAddr>>;
 
-    /// The name servers that don't answer.
+    /// The DNS servers that don't answer.
     fn silent_servers(&self, host: &str) -> Vec<String>;
 }
 
-/// The C library, with the name servers in `/etc/resolv.conf`.
+/// The C library, with the DNS servers in `/etc/resolv.conf`.
 struct OfHost;
 
 impl Resolver for OfHost {
@@ -210,10 +210,10 @@ impl Names {
 fn complaint(silent: &[String]) -> String {
     let limit = SLOW.as_secs();
     match silent {
-        [] => format!("a look-up takes longer than {limit}s, though each name server answers"),
-        [one] => format!("a look-up takes longer than {limit}s: the name server {one} does not answer"),
+        [] => format!("a look-up takes longer than {limit}s, though each DNS server answers"),
+        [one] => format!("a look-up takes longer than {limit}s: the DNS server {one} does not answer"),
         more => {
-            format!("a look-up takes longer than {limit}s: the name servers {} don't answer", more.join(", "))
+            format!("a look-up takes longer than {limit}s: the DNS servers {} don't answer", more.join(", "))
         }
     }
 }

@@ -4,7 +4,7 @@
 //! metadata service, and endpoints on this host never use a proxy.
 //!
 //! The proxy only opens a connection to the server (`CONNECT`), and TLS is inside. So it can't repeat a request, unless it decrypts
-//! TLS with an authority that this host trusts. But it has its own socket: it may deliver what it has received after the
+//! TLS with a CA that this host trusts. But it has its own socket: it may deliver what it has received after the
 //! client has given up the call.
 
 use crate::BoxError;

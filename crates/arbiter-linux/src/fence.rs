@@ -10,7 +10,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// The file is in the data folder, beside Raft's data.
+/// The file is in the data directory, beside Raft's data.
 const FILE: &str = "kernel-routes.json";
 
 /// The format version of the file.
@@ -53,7 +53,7 @@ pub struct Fence {
 }
 
 impl Fence {
-    /// Reads the fence from a node's data folder. Without a file, no route has been set yet.
+    /// Reads the fence from a node's data directory. Without a file, no route has been set yet.
     ///
     /// # Errors
     /// The file exists and can't be read.
@@ -106,7 +106,7 @@ impl Fence {
         }
         let mut next = match self.written.cluster == *cluster {
             true => self.written.clone(),
-            // Another cluster has used this data folder before, and its log indexes mean nothing here.
+            // Another cluster has used this data directory before, and its log indexes mean nothing here.
             false => FenceFile { version: VERSION, cluster: cluster.clone(), routes: BTreeMap::new() },
         };
         next.routes.insert(route.clone(), index);

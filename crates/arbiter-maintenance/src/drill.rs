@@ -29,7 +29,7 @@ pub(crate) fn objection(snapshot: &Snapshot, id: &RouteId) -> Option<String> {
     let failed = route.paths.iter().find_map(|path| state.failed_try_of_address(path))?;
     let next = failed.until_for(&state.policy.timing, route.address()?);
     (now < next).then(|| {
-        format!("the last move of {id} had to be taken back: try again in {}", HumanMs(next.since_ms(now)))
+        format!("the last move of {id} had to be rolled back: try again in {}", HumanMs(next.since_ms(now)))
     })
 }
 

@@ -177,7 +177,7 @@ impl Progress {
         let way = if matches!(subject, Subject::Path(_)) { " through that path" } else { "" };
         let (spare_ms, what) = match verdict(snapshot, probe, self.began) {
             Some(_) => (SPARE_MS, format!("gets no answer from {target}{way}")),
-            None => (SPARE_UNHEARD_MS, "has no observer that is heard".to_owned()),
+            None => (SPARE_UNHEARD_MS, "has no observer that is reachable".to_owned()),
         };
         let limit_ms = ProbeTiming::from(probe).decides_within_ms().saturating_add(spare_ms);
         (self.waited_ms > limit_ms).then(|| format!("probe {id} of {subject} {what}"))

@@ -48,7 +48,7 @@ pub fn is_stopped_anyway(snapshot: &Snapshot, route: &Route) -> bool {
 fn failed_try(snapshot: &Snapshot, path: &Path) -> Option<String> {
     let (state, id) = (&snapshot.state, &path.id);
     if state.policy.address_of(id).is_some() && state.has_failed_try(path) {
-        return Some(format!("the last move to {id} had to be taken back, and no drill has passed since"));
+        return Some(format!("the last move to {id} had to be rolled back, and no drill has passed since"));
     }
     state
         .black_hole(id)
@@ -149,7 +149,7 @@ fn doubt_about(snapshot: &Snapshot, path: &Path) -> Option<String> {
 
 fn flaw_of_node(snapshot: &Snapshot, node: NodeId) -> Option<String> {
     let flaw = match snapshot.report_of(node).filter(|_| snapshot.is_fresh(node)) {
-        None => "is not heard",
+        None => "is unreachable",
         Some((report, _)) if report.ending != Ending::None => "shuts down",
         Some((report, _)) if report.not_admitted || snapshot.state.recorded_disk(node).is_none() => {
             "has no admitted disk"

@@ -149,7 +149,7 @@ impl Leading {
     fn record_problems(&mut self, snapshot: &Snapshot, now: MonoMs, record: &mut IncidentRecord) {
         let state = &*snapshot.state;
         let problems = problems(state, &snapshot.alarms);
-        // Some alarms come from an examination, or from an attempt to send something, which a new leader has not made yet.
+        // Some alarms come from a preflight check, or from an attempt to send something, which a new leader has not made yet.
         let would_be_seen = |incident: &Incident| match Code::named(&incident.code) {
             Some(Code::NotifyFails) => {
                 self.results.is_well(&incident.subject) || !self.behind.contains(&incident.subject)
@@ -227,7 +227,7 @@ impl Leading {
     }
 }
 
-/// Whether a route is on a gateway whose node is not heard. That node may be telling of an outage by itself.
+/// Whether a route is on a gateway whose node is unreachable. That node may be telling of an outage by itself.
 fn is_unseen(snapshot: &Snapshot, traffic: &Traffic) -> bool {
     let policy = &snapshot.state.policy;
     let gateway = traffic.path.as_ref().and_then(|id| policy.gateway(policy.path(id)?.gateway.as_ref()?));

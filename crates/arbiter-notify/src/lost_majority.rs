@@ -6,7 +6,7 @@ use arbiter_core::health::{Alarm, Code};
 /// The commands of one message have at most so many bytes: four usual ones. The remedy after them must fit into the advice, too.
 const COMMANDS_BYTES_MAX: usize = 560;
 
-/// The alarm that best explains why the other nodes are not heard.
+/// The alarm that best explains why the other nodes are unreachable.
 pub(crate) fn cause(snapshot: &Snapshot) -> Option<&Alarm> {
     let alarms = &snapshot.alarms;
     let silent = alarms.iter().filter(|alarm| alarm.code == Code::NodeSilent);

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tried {
     pub node: NodeId,
-    /// How the receiver has answered. `None` if the node is not heard, so that it was not asked.
+    /// How the receiver has answered. `None` if the node is unreachable, so that it was not asked.
     pub result: Option<Result<String, String>>,
 }
 

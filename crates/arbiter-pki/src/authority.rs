@@ -1,4 +1,4 @@
-//! The authority, and the certificates that it issues.
+//! The CA, and the certificates that it issues.
 
 use crate::PkiError;
 use arbiter_tls::{Identity, SECONDS_PER_DAY, Who, authority_uri, days, wall_seconds};
@@ -96,7 +96,7 @@ pub fn self_signed(identity: &Identity) -> Result<Issued, PkiError> {
 }
 
 impl Authority {
-    /// Creates an authority for a cluster. Also returns its files' content.
+    /// Creates a CA for a cluster. Also returns its files' content.
     ///
     /// # Errors
     /// The certificate can't be created.
@@ -131,11 +131,11 @@ impl Authority {
         &self.certificate
     }
 
-    /// Shortens a validity, so that it ends with the authority at the latest: many TLS programs refuse what an expired
+    /// Shortens a validity, so that it ends with the CA at the latest: many TLS programs refuse what an expired
     /// authority has issued.
     ///
     /// # Errors
-    /// The authority has expired.
+    /// The CA has expired.
     pub fn shorten(&self, validity: Validity) -> Result<Validity, PkiError> {
         match wall_seconds().checked_sub(self.not_after) {
             Some(seconds) => Err(PkiError::AuthorityExpired(days(seconds))),

@@ -1,4 +1,4 @@
-//! The folder of an authority and the files that it has issued.
+//! The directory of a CA and the files that it has issued.
 
 use crate::{Authority, Issued, PkiError, Validity};
 use arbiter_tls::{Files, Identity, Problem, Who, certificate};
@@ -11,7 +11,7 @@ const OWNER_ONLY: u32 = 0o600;
 const WORLD_READABLE: u32 = 0o644;
 const FOLDER: u32 = 0o700;
 
-/// The folder of an authority.
+/// The directory of a CA.
 #[derive(Debug, Clone)]
 pub struct Folder {
     path: PathBuf,
@@ -29,7 +29,7 @@ impl Folder {
         Self { path: path.into() }
     }
 
-    /// The authority's own files.
+    /// The CA's own files.
     pub fn authority(&self) -> Paths {
         self.named("ca")
     }
@@ -53,10 +53,10 @@ impl Folder {
         }
     }
 
-    /// Creates a new authority in this folder.
+    /// Creates a new CA in this directory.
     ///
     /// # Errors
-    /// The folder contains an authority already, or can't be written.
+    /// The directory contains a CA already, or can't be written.
     pub fn init(&self, cluster: &str, validity: Validity) -> Result<Paths, PkiError> {
         let made = DirBuilder::new().recursive(true).mode(FOLDER).create(&self.path);
         made.map_err(|source| PkiError::File { path: self.path.clone(), source })?;
@@ -66,7 +66,7 @@ impl Folder {
         Ok(paths)
     }
 
-    /// Opens the authority in this folder.
+    /// Opens the CA in this directory.
     ///
     /// # Errors
     /// There is none, or it can't be used.
@@ -84,10 +84,10 @@ impl Folder {
         Authority::of(&cluster, pem, seen.not_after, &read_pem(&paths.key, Files::keys_in)?)
     }
 
-    /// Issues a certificate with a new key. It expires with the authority at the latest.
+    /// Issues a certificate with a new key. It expires with the CA at the latest.
     ///
     /// # Errors
-    /// The files exist already, or can't be written, or the authority has expired.
+    /// The files exist already, or can't be written, or the CA has expired.
     pub fn issue(&self, identity: &Identity, validity: Validity) -> Result<Paths, PkiError> {
         let authority = self.open()?;
         let issued = authority.issue(identity, authority.shorten(validity)?)?;
@@ -96,11 +96,11 @@ impl Folder {
         Ok(paths)
     }
 
-    /// Replaces a certificate by a new one for the same holder and key. It expires with the authority at the latest. The
+    /// Replaces a certificate by a new one for the same holder and key. It expires with the CA at the latest. The
     /// file is replaced atomically.
     ///
     /// # Errors
-    /// There is no old certificate, or the new one can't be created, or the authority has expired.
+    /// There is no old certificate, or the new one can't be created, or the CA has expired.
     pub fn renew(&self, identity: &Identity, validity: Validity) -> Result<Paths, PkiError> {
         let paths = self.of(identity);
         let unusable = |what| PkiError::Unusable { path: paths.certificate.clone(), what };

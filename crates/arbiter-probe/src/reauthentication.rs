@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-/// The time limit of the preflight. charon answers within milliseconds. A busy host may take longer, and the examination
+/// The time limit of the preflight. charon answers within milliseconds. A busy host may take longer, and the preflight check
 /// of a node may take ten seconds.
 const PREFLIGHT: Duration = Duration::from_secs(2);
 /// The first major version that sets up the new SAs first.

@@ -8,7 +8,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let root = PathBuf::from(std::env::var("CARGO_MANIFEST_DIR")?).join("../../proto");
     let folder = root.join("arbiter/v1");
     println!("cargo::rerun-if-changed=build");
-    // The folder itself is watched too, so that a new file triggers a build.
+    // The directory itself is watched too, so that a new file triggers a build.
     println!("cargo::rerun-if-changed={}", folder.display());
     let mut files = Vec::new();
     for entry in std::fs::read_dir(&folder)? {

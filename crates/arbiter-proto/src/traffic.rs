@@ -133,7 +133,7 @@ impl v1::Quorum {
     }
 
     pub fn summary(&self) -> Span {
-        let text = format!("{} of {} voters heard, {} needed", self.heard, self.voters, self.needed);
+        let text = format!("{} of {} voters reachable, {} needed", self.heard, self.voters, self.needed);
         match self.reached {
             false => Span::new(Style::Bad, format!("NO QUORUM: {text}")),
             true if self.heard < self.voters => Span::new(Style::Warn, text),
@@ -239,7 +239,7 @@ mod tests {
             let status = v1::StatusReply { voters_heard, voters, quorum, ..Default::default() };
             v1::Quorum::of(&status).summary()
         };
-        assert_eq!(heard(0, 0, 0), Span::new(Style::Bad, "NO QUORUM: 0 of 0 voters heard, 0 needed"));
+        assert_eq!(heard(0, 0, 0), Span::new(Style::Bad, "NO QUORUM: 0 of 0 voters reachable, 0 needed"));
         assert_eq!(heard(2, 3, 2).style, Style::Warn);
         assert_eq!(heard(3, 3, 2).style, Style::Plain);
     }

@@ -173,7 +173,7 @@ pub fn home(route: &v1::RouteStatus) -> Span {
 pub fn path_state(path: &v1::PathStatus) -> Span {
     let verdict = verdict(path.verdict);
     match path.grade() {
-        v1::LineGrade::Bad => Span::new(Style::Warn, format!("{} (bad line)", verdict.text)),
+        v1::LineGrade::Bad => Span::new(Style::Warn, format!("{} (degraded link)", verdict.text)),
         v1::LineGrade::OnProbation => Span::new(Style::Warn, format!("{} (on probation)", verdict.text)),
         v1::LineGrade::Good | v1::LineGrade::Unknown => verdict,
     }
@@ -212,7 +212,7 @@ pub fn line(path: &v1::PathStatus) -> Vec<Span> {
     spans
 }
 
-/// Each path of these routes once: first the bad lines, then those on probation.
+/// Each path of these routes once: first the degraded links, then those on probation.
 pub fn worst_lines_first(routes: &[v1::RouteStatus]) -> Vec<&v1::PathStatus> {
     let mut seen = BTreeSet::new();
     let mut paths: Vec<_> =

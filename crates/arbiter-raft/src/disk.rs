@@ -36,7 +36,7 @@ struct Job {
     done: Callback,
 }
 
-/// The store while it is in use. The fields are dropped in order: first the store, which releases the folder of a real
+/// The store while it is in use. The fields are dropped in order: first the store, which releases the directory of a real
 /// disk, then the sender, which signals [`Disk::released`].
 struct SharedStore {
     store: Arc<dyn Store>,
@@ -94,7 +94,7 @@ impl Disk {
         &*self.shared.store
     }
 
-    /// The channel closes (`changed` fails) when the store is no longer in use and its folder is free.
+    /// The channel closes (`changed` fails) when the store is no longer in use and its directory is free.
     pub fn released(&self) -> watch::Receiver<()> {
         self.shared.in_use.subscribe()
     }

@@ -23,7 +23,7 @@ use openraft::{RaftLogReader, RaftMetrics};
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The disk and the log while the node runs. They are taken out at shutdown, so that the folder is free.
+/// The disk and the log while the node runs. They are taken out at shutdown, so that the directory is free.
 pub(crate) type OpenDisk = Arc<Mutex<Option<(Disk, LogStore)>>>;
 
 /// openraft's handle, with the check for entries that contradict committed ones.

@@ -12,7 +12,7 @@ pub(crate) fn exclude_removed(node: &Inner) {
     let name = node.settings.name_of(node.settings.node);
     let reason = format!(
         "node {name} was removed from the cluster: stop `arbiterd` here. To use this host again, give it a new node id and \
-         an empty data folder, and run `arbiterctl member add`"
+         an empty data directory, and run `arbiterctl member add`"
     );
     node.set_standing(Standing::Refused { reason });
 }
@@ -21,7 +21,7 @@ pub(crate) fn exclude_removed(node: &Inner) {
 pub(crate) fn exclude(node: &Inner, why: &Refused) -> Duration {
     let name = node.settings.name_of(node.settings.node);
     let anew = format!(
-        "stop `arbiterd` here, move the data folder away, start with an empty one, and run \
+        "stop `arbiterd` here, move the data directory away, start with an empty one, and run \
          `arbiterctl member replace {name}` on another node"
     );
     let reason = match why {

@@ -127,7 +127,7 @@ async fn step(node: &Inner, watch: &mut ApplyWatch) -> Duration {
         let name = node.settings.name_of(identity.node);
         node.set_standing(Standing::Refused {
             reason: format!(
-                "node {name} was admitted with another disk later: use that disk, or move this data folder away, \
+                "node {name} was admitted with another disk later: use that disk, or move this data directory away, \
                  start with an empty one, and run `arbiterctl member replace {name}` on another node"
             ),
         });

@@ -1,4 +1,4 @@
-//! The identity in a data folder: which node, disk and cluster it belongs to.
+//! The identity in a data directory: which node, disk and cluster it belongs to.
 
 use crate::disk::Disk;
 use crate::planted::{Bug, planted};
@@ -9,13 +9,13 @@ use arbiter_core::ids::{ClusterId, Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The identity that is stored in a data folder. It is written when the folder is created and when its disk joins a cluster.
+/// The identity that is stored in a data directory. It is written when the directory is created and when its disk joins a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// The cluster name in the configuration when the folder was created.
+    /// The cluster name in the configuration when the directory was created.
     pub cluster_name: String,
     pub node: NodeId,
-    /// A random number that identifies the disk. It is drawn when the folder is created.
+    /// A random number that identifies the disk. It is drawn when the directory is created.
     pub incarnation: Incarnation,
     /// The cluster that this disk belongs to. Without one the disk takes no part in Raft.
     #[serde(default)]
@@ -42,12 +42,12 @@ pub struct Identity {
 pub enum IdentityError {
     #[error(
         "it belongs to node {found}, this is node {configured}: \
-         correct `--node` or the folder's path; never copy a data folder from node to node"
+         correct `--node` or the directory's path; never copy a data directory from node to node"
     )]
     OtherNode { found: NodeId, configured: NodeId },
     #[error(
         "it belongs to the cluster `{found}`, the configuration says `{configured}`: \
-         correct the cluster's name or the folder's path"
+         correct the cluster's name or the directory's path"
     )]
     OtherCluster { found: String, configured: String },
     #[error(transparent)]
@@ -55,10 +55,10 @@ pub enum IdentityError {
 }
 
 impl Identity {
-    /// Reads the identity of a folder, or creates one for a new folder.
+    /// Reads the identity of a directory, or creates one for a new directory.
     ///
     /// # Errors
-    /// [`IdentityError`]: the folder belongs to another node or cluster, or can't be read or written.
+    /// [`IdentityError`]: the directory belongs to another node or cluster, or can't be read or written.
     pub async fn open(
         disk: &Disk,
         node: NodeId,
@@ -111,7 +111,7 @@ impl Identity {
 
     pub(crate) fn read(store: &dyn Store) -> Result<Option<Self>, StoreError> {
         let bytes = store.get(&meta_key("identity"))?;
-        bytes.map(|bytes| record::decode("the folder's identity", &bytes)).transpose()
+        bytes.map(|bytes| record::decode("the directory's identity", &bytes)).transpose()
     }
 
     /// Writes the identity durably.
@@ -125,7 +125,7 @@ impl Identity {
     }
 
     pub(crate) fn put(&self, batch: &mut Batch) -> Result<(), StoreError> {
-        batch.put(meta_key("identity"), record::encode("the folder's identity", self)?);
+        batch.put(meta_key("identity"), record::encode("the directory's identity", self)?);
         Ok(())
     }
 }

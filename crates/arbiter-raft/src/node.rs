@@ -52,7 +52,7 @@ pub(crate) struct Inner {
     pub(crate) successor: watch::Sender<Option<NodeId>>,
     /// Held while the identity changes, so that forming a cluster and joining one exclude each other.
     pub(crate) identity_change: tokio::sync::Mutex<()>,
-    /// Taken out at shutdown, so that the folder is free for the next start.
+    /// Taken out at shutdown, so that the directory is free for the next start.
     disk: OpenDisk,
     elections: AtomicBool,
     /// When the last message of a leader was accepted. openraft forgets this with each new vote.
@@ -168,7 +168,7 @@ impl RaftNode {
         Arc::clone(&self.inner)
     }
 
-    /// The cluster's name, by which its certificates and data folders are known.
+    /// The cluster's name, by which its certificates and data directories are known.
     pub fn cluster_name(&self) -> &str {
         &self.inner.settings.cluster_name
     }

@@ -5,7 +5,7 @@
 //! So the node starts in the normal way.
 //!
 //! Nothing takes effect before the last batch, the switch. This one batch contains the reference to the new snapshot
-//! with its membership, the identity of the folder (with the new cluster id and a new incarnation), the vote, and the
+//! with its membership, the identity of the directory (with the new cluster id and a new incarnation), the vote, and the
 //! deletion of the log. If the power fails before the switch, the node is still a member of the old cluster. If it
 //! fails after the switch, the node is the only member of the new cluster.
 
@@ -31,14 +31,14 @@ pub enum RecoverError {
     Store(#[from] StoreError),
     #[error(
         "this node was never a member of a formed cluster, so there is nothing to recover: recover another surviving node. \
-         If there is none, move all data folders away and start the nodes; they form a new cluster"
+         If there is none, move all data directories away and start the nodes; they form a new cluster"
     )]
     NotFormed,
     #[error("node {0} was removed from the cluster: recover a node that belongs to it")]
     Removed(NodeId),
     /// The cluster has admitted another disk for this node.
     #[error(
-        "another disk was admitted for node {0} after this one, so this data folder is out of date: recover that disk, or \
+        "another disk was admitted for node {0} after this one, so this data directory is out of date: recover that disk, or \
          another surviving node"
     )]
     OtherDisk(NodeId),

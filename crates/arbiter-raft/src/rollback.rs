@@ -1,4 +1,4 @@
-//! Detects a disk that was rolled back: a data folder that was restored from a copy, or a volume that was restored from
+//! Detects a disk that was rolled back: a data directory that was restored from a copy, or a volume that was restored from
 //! a snapshot.
 //!
 //! Such a disk looks valid, but it lacks votes and entries that it has acknowledged since the copy. If it voted, a
@@ -14,7 +14,7 @@
 //!   back.
 //!
 //! A node asks its peers before it takes part in anything (see `superseded`), so it learns this at its start. It
-//! records the rollback on its disk and stays excluded until the folder is moved away and the node is admitted with an
+//! records the rollback on its disk and stays excluded until the directory is moved away and the node is admitted with an
 //! empty one, as after a lost disk.
 //!
 //! **Detected**, as soon as one peer answers that got a message from the disk after the copy was made: copies of a

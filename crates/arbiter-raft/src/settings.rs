@@ -72,7 +72,7 @@ impl Default for LogBounds {
 #[derive(Debug, Clone)]
 pub struct Settings {
     pub node: NodeId,
-    /// The cluster's name. A data folder that was created under another name is refused.
+    /// The cluster's name. A data directory that was created under another name is refused.
     pub cluster_name: String,
     pub data_dir: PathBuf,
     /// All configured members, including this node, in the order of the configuration.

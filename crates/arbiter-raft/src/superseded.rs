@@ -9,7 +9,7 @@
 //!
 //! A start waits for the answers only as long as one question may take, because an unreachable peer must not keep a
 //! cluster from starting. So a majority of the old cluster that reaches *no* node of the new one continues as before:
-//! see docs/safety.md.
+//! see docs/internals/proof.md.
 
 use crate::disk_query::query_disk;
 use crate::intervals::MEMBER_CHECK_EVERY;

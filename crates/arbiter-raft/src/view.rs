@@ -161,7 +161,7 @@ fn view_of(
     }
 }
 
-/// The first failed write, and the data folder.
+/// The first failed write, and the data directory.
 #[derive(Clone)]
 pub(crate) struct Failures {
     pub folder: PathBuf,
@@ -171,7 +171,9 @@ pub(crate) struct Failures {
 impl Failures {
     fn first(&self) -> Option<String> {
         let failure = self.disk.borrow();
-        failure.as_ref().map(|error| format!("the data folder {} has failed: {error}", self.folder.display()))
+        failure
+            .as_ref()
+            .map(|error| format!("the data directory {} has failed: {error}", self.folder.display()))
     }
 }
 

@@ -69,7 +69,7 @@ fn check(case: &str, files: Files) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(case);
     for (path, file) in files {
         let golden = folder.join(&path);
-        // expectorate makes no folder for a new case.
+        // expectorate makes no directory for a new case.
         std::fs::create_dir_all(golden.parent().unwrap()).unwrap();
         expectorate::assert_contents(golden, &file.text);
     }

@@ -1,6 +1,6 @@
 //! Verifies the other side's certificate again while a connection is open.
 //!
-//! The connection ends when neither the access list nor an authority vouches for the certificate any more. The wall
+//! The connection ends when neither the access list nor a CA vouches for the certificate any more. The wall
 //! clock is read only once, in the handshake, so a clock that jumps closes no connection.
 
 use crate::credentials::Credentials;

@@ -1,4 +1,4 @@
-//! This side's certificate and the authorities that it trusts. Changed files are used without a restart.
+//! This side's certificate and the CAs that it trusts. Changed files are used without a restart.
 
 use crate::identity::{Identity, Who};
 use crate::material::{FileContents, Files, LoadError, Material, Problem};
@@ -45,7 +45,7 @@ pub enum Holder {
     Guest,
 }
 
-/// This side's certificate and the authorities that it trusts. Clones share them.
+/// This side's certificate and the CAs that it trusts. Clones share them.
 #[derive(Clone)]
 pub struct Credentials {
     inner: Arc<Inner>,

@@ -18,7 +18,7 @@ struct Ends {
     lifetime: u64,
     /// Of the last authority that vouches for its own certificate. `None` if none does.
     issuer: Option<u64>,
-    /// Of each authority in its `ca` file.
+    /// Of each CA in its `ca` file.
     authorities: Vec<u64>,
 }
 
@@ -51,19 +51,19 @@ fn own_alarm(ends: &Ends, node: &str, now: u64) -> Option<Alarm> {
     Some(Alarm::new(code, node, detail("its own certificate", end, now)?))
 }
 
-/// The alarm for one authority. It is only a warning, because nodes accept the certificates of an expired authority.
+/// The alarm for one CA. It is only a warning, because nodes accept the certificates of an expired CA.
 fn authority_alarm(ends: &Ends, at: usize, node: &str, now: u64) -> Option<Alarm> {
     let end = *ends.authorities.get(at)?;
     let mut what = match ends.authorities.len() {
-        1 => "the authority in its `ca`".to_owned(),
+        1 => "the CA in its `ca`".to_owned(),
         count => format!("authority {} of {count} in its `ca`", at + 1),
     };
     let remedy = if ends.authorities.iter().all(|other| *other <= end) {
-        "replace the authority: add a new one to the `ca` file of every node and person, and then issue new \
-         certificates. Nodes accept those of an expired authority, but other TLS programs refuse them"
+        "replace the CA: add a new one to the `ca` file of every node and person, and then issue new \
+         certificates. Nodes accept those of an expired CA, but other TLS programs refuse them"
     } else if ends.issuer == Some(end) {
         what += ", which has issued its own certificate,";
-        "give the node a certificate from an authority that is valid longer"
+        "give the node a certificate from a CA that is valid longer"
     } else {
         "remove it from the `ca` file when nobody has a certificate from it any more"
     };
@@ -86,7 +86,7 @@ mod tests {
     const NOW: u64 = 2_000_000_000;
     const DAY: u64 = SECONDS_PER_DAY;
 
-    /// The end of the authority that has issued the node's certificate, the ends of all, and a part of the detail and of
+    /// The end of the CA that has issued the node's certificate, the ends of all, and a part of the detail and of
     /// the remedy of each alarm.
     type Case<'a> = (Option<u64>, &'a [u64], &'a [(&'a str, &'a str)]);
 
@@ -112,10 +112,10 @@ mod tests {
     #[test]
     fn the_end_of_an_authority_is_a_warning_that_says_what_to_do() {
         let (over, soon, far) = (NOW - 9 * DAY, NOW + DAY, NOW + 900 * DAY);
-        let (replace, reissue, remove) = ("replace the authority", "give the node", "remove it");
+        let (replace, reissue, remove) = ("replace the CA", "give the node", "remove it");
         let cases: [Case<'_>; 7] = [
-            (Some(soon), &[soon], &[("the authority in its `ca` expires in 24 h", replace)]),
-            (Some(over), &[over], &[("the authority in its `ca` expired 9 days ago", replace)]),
+            (Some(soon), &[soon], &[("the CA in its `ca` expires in 24 h", replace)]),
+            (Some(over), &[over], &[("the CA in its `ca` expired 9 days ago", replace)]),
             // The last one that is valid, and one that nobody needs any more.
             (
                 Some(soon),

@@ -97,13 +97,13 @@ impl FromStr for Identity {
     }
 }
 
-/// The URI in the certificate of an authority made by `arbiterctl pki init`. It names the cluster, and is not the
+/// The URI in the certificate of a CA made by `arbiterctl pki init`. It names the cluster, and is not the
 /// identity of a node or person.
 pub fn authority_uri(cluster: &str) -> String {
     format!("{SCHEME}{}/authority", encoded(cluster))
 }
 
-/// The cluster in an authority's URI.
+/// The cluster in a CA's URI.
 pub(crate) fn authority_cluster(uri: &str) -> Option<String> {
     let cluster = uri.strip_prefix(SCHEME)?.strip_suffix("/authority")?;
     decoded(cluster).ok().filter(|cluster| authority_uri(cluster) == uri)

@@ -11,7 +11,7 @@ use rustls::pki_types::pem::{self, PemObject};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Seen {
     pub identity: Option<Identity>,
-    /// The cluster, if this is the certificate of an authority made by `arbiterctl pki init`.
+    /// The cluster, if this is the certificate of a CA made by `arbiterctl pki init`.
     pub authority_of: Option<String>,
     /// When it expires, in seconds since 1970.
     pub not_after: u64,
@@ -26,7 +26,7 @@ pub fn certificate(pem: &[u8]) -> Result<Seen, String> {
     CertificateDer::from_pem_slice(pem).map_err(|error| none(&error)).and_then(|der| seen(&der))
 }
 
-/// Reads all certificates of a PEM file: the authorities of a `ca` file, or a certificate with its intermediates.
+/// Reads all certificates of a PEM file: the CAs of a `ca` file, or a certificate with its intermediates.
 ///
 /// # Errors
 /// The file contains no certificate, or one of them can't be read.

@@ -1,4 +1,4 @@
-//! The files of a node or person: the authorities, the certificate and its key.
+//! The files of a node or person: the CAs, the certificate and its key.
 
 mod der;
 mod pem;
@@ -129,12 +129,12 @@ impl ProblemList {
 }
 
 impl FileContents {
-    /// A certificate that is its own authority, and is in no file.
+    /// A certificate that is its own CA, and is in no file.
     pub fn self_signed(certificate: &str, key: &str) -> Self {
         Self { ca: certificate.into(), certificate: certificate.into(), key: key.into() }
     }
 
-    /// The authorities in plain PEM. The file may have other things beside them.
+    /// The CAs in plain PEM. The file may have other things beside them.
     pub fn authorities(&self, files: &Files) -> String {
         Files::certificates_in(&files.ca, &self.ca).unwrap_or_default()
     }
@@ -254,10 +254,10 @@ impl Material {
 const fn help_against(why: &RefusalReason) -> Option<&'static str> {
     match why {
         RefusalReason::OtherAuthority | RefusalReason::OtherPurpose | RefusalReason::Broken(_) => {
-            Some("use a certificate that an authority in `ca` has issued")
+            Some("use a certificate that a CA in `ca` has issued")
         }
         RefusalReason::NameConstraints => Some(
-            "use an authority without them; if only the root has them, put the certificate of an intermediate \
+            "use a CA without them; if only the root has them, put the certificate of an intermediate \
              authority into `ca`, in place of the root",
         ),
         _ => None,
@@ -287,7 +287,7 @@ fn certificates(path: &Path, bytes: &[u8], found: &mut ProblemList) -> Vec<Certi
     Vec::new()
 }
 
-/// The certificate with an identity comes first, as TLS needs it. Some programs write the authorities first.
+/// The certificate with an identity comes first, as TLS needs it. Some programs write the CAs first.
 fn own_first(mut chain: Vec<CertificateDer<'static>>) -> Vec<CertificateDer<'static>> {
     if let Some(own) = chain.iter().position(|certificate| verify::identity(certificate).is_ok()) {
         chain[..=own].rotate_right(1);
@@ -308,7 +308,7 @@ fn roots(path: &Path, authorities: Vec<CertificateDer<'static>>, found: &mut Pro
     let mut roots = RootCertStore::empty();
     for certificate in authorities {
         if let Err(error) = roots.add(certificate) {
-            found.add(path, format!("an authority in it can't be used: {error}"), "issue it again");
+            found.add(path, format!("a CA in it can't be used: {error}"), "issue it again");
         }
     }
     roots

@@ -30,7 +30,7 @@ pub enum RefusalReason {
     OtherAuthority,
     /// webpki does not implement constraints for URIs and directory names, and refuses every certificate under them.
     #[error(
-        "an authority in its chain has name constraints for URIs or directory names, which can't be checked, or \
+        "a CA in its chain has name constraints for URIs or directory names, which can't be checked, or \
          constraints that exclude a name in the certificate (NameConstraintViolation)"
     )]
     NameConstraints,
@@ -94,7 +94,7 @@ impl From<webpki::Error> for RefusalReason {
             Error::CertNotValidYet { time, not_before } => {
                 Self::NotYet { seconds: not_before.as_secs().saturating_sub(time.as_secs()) }
             }
-            // A wrong signature means another authority of the same name.
+            // A wrong signature means another CA of the same name.
             Error::UnknownIssuer | Error::InvalidSignatureForPublicKey => Self::OtherAuthority,
             Error::RequiredEkuNotFoundContext(_) => Self::OtherPurpose,
             Error::NameConstraintViolation => Self::NameConstraints,

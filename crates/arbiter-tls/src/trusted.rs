@@ -1,4 +1,4 @@
-//! Which certificates this side accepts: those on the cluster's access list, and those for which an authority vouches.
+//! Which certificates this side accepts: those on the cluster's access list, and those for which a CA vouches.
 
 use crate::identity::{Identity, Who};
 use crate::refusal::{RefusalReason, Refused};
@@ -19,7 +19,7 @@ pub type SharedAccess = watch::Sender<Arc<AccessList>>;
 pub enum Servers {
     #[default]
     Trusted,
-    /// Also nodes whose certificate from the cluster's own authority has expired. For a client that can't know whether they are listed.
+    /// Also nodes whose certificate from the cluster's own CA has expired. For a client that can't know whether they are listed.
     AlsoExpired,
     /// The one with this certificate.
     Only(Fingerprint),
@@ -97,7 +97,7 @@ impl Trusted {
         })
     }
 
-    /// `first` can decide before the list and the authorities are asked.
+    /// `first` can decide before the list and the CAs are asked.
     fn judge(
         &self,
         chain: &[CertificateDer<'_>],
@@ -138,7 +138,7 @@ impl Trusted {
             && self.is_of_own_authority(chain)
     }
 
-    /// Whether the cluster's own authority has issued a node's certificate, whatever the time is.
+    /// Whether the cluster's own CA has issued a node's certificate, whatever the time is.
     pub fn is_of_own_authority(&self, chain: &[CertificateDer<'_>]) -> bool {
         let last_second = chain.first().and_then(verify::not_after).map(verify::at_second);
         last_second

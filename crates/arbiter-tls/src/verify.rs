@@ -51,7 +51,7 @@ pub(crate) fn identity(certificate: &CertificateDer<'_>) -> Result<Identity, Ref
 
 /// Verifies a certificate chain at a time and for a side. The certificate itself comes first.
 ///
-/// The authorities may have expired: webpki does not check that. So a forgotten date does not cut the nodes off from each
+/// The CAs may have expired: webpki does not check that. So a forgotten date does not cut the nodes off from each
 /// other.
 pub(crate) fn chain(
     authorities: &[TrustAnchor<'_>],

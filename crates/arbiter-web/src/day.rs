@@ -59,7 +59,7 @@ pub enum Seen {
     #[default]
     Nothing,
     Up,
-    /// A bad line, or traffic that is impaired.
+    /// A degraded link, or traffic that is impaired.
     Impaired,
     /// Unknown, or interrupted between two looks.
     Unsure,

@@ -330,18 +330,18 @@ fn examination(text: &mut Exposition, snapshot: &Snapshot) {
     let examined = snapshot.examined.as_ref();
     text.gauge(
         "arbiter_examination_age_seconds",
-        "Leader only: time since the last examination of all nodes; absent before the first one.",
+        "Leader only: time since the last preflight check of all nodes; absent before the first one.",
         examined.map(|examined| seconds(examined.age_ms)),
     );
     text.gauge(
         "arbiter_examined_nodes",
-        "Leader only: nodes that the last examination reached.",
+        "Leader only: nodes that the last preflight check reached.",
         examined.map(|examined| count(examined.nodes.len())),
     );
     let mut family = text.family(
         "arbiter_examination_findings",
         GAUGE,
-        "Leader only: findings of the last examination, by urgency; `arbiterctl doctor` lists them.",
+        "Leader only: findings of the last preflight check, by urgency; `arbiterctl doctor` lists them.",
     );
     // The urgency `info` never counts as a finding.
     for urgency in Severity::ALL.into_iter().filter(|urgency| *urgency > Severity::Info) {

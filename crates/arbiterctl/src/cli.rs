@@ -74,7 +74,7 @@ pub struct Global {
     /// Ask the cluster that ~/.config/arbiterctl.toml has under this name. Default: ARBITER_CONTEXT
     #[arg(long, display_order = 100, global = true, value_name = "NAME")]
     pub context: Option<String>,
-    /// Certificates of the authorities that you trust, in PEM. TLS needs --ca, --certificate and --key
+    /// Certificates of the CAs that you trust, in PEM. TLS needs --ca, --certificate and --key
     #[arg(long, display_order = 100, global = true, value_name = "FILE")]
     pub ca: Option<PathBuf>,
     /// Your certificate, in PEM. It names you and your role

@@ -9,7 +9,7 @@ pub(crate) fn lack_of_trials(status: &StatusReply) -> Option<String> {
     (!has_trials(status)).then(|| "moves are unverified until all nodes are upgraded".to_owned())
 }
 
-/// Names a route that could use the gateway, and whose traffic is stopped. Without trials, only the move of an address is taken back.
+/// Names a route that could use the gateway, and whose traffic is stopped. Without trials, only the move of an address is rolled back.
 pub(crate) fn stopped_route(status: &StatusReply, gateway: &str) -> Option<String> {
     if has_trials(status) {
         return None;

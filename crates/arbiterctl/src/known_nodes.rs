@@ -1,4 +1,4 @@
-//! The certificates of the nodes, for a person who has used a token. No authority vouches for them, so they are kept beside the key.
+//! The certificates of the nodes, for a person who has used a token. No CA vouches for them, so they are kept beside the key.
 
 use crate::client::{Admin, Client, Kind, STATUS_WITHIN};
 use crate::failure::Failure;

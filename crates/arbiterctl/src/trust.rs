@@ -29,7 +29,7 @@ pub(crate) fn credentials(
         _ => {
             return Err(Failure::new(
                 Exit::Usage,
-                "TLS needs an authority, a certificate and its key, and one of them is missing",
+                "TLS needs a CA, a certificate and its key, and one of them is missing",
             )
             .hint("give --ca, --certificate and --key, or ARBITER_CA, ARBITER_CERTIFICATE and ARBITER_KEY"));
         }

@@ -5,8 +5,8 @@ use arbiterctl::cli::Cli;
 use clap::{CommandFactory, Parser};
 use std::path::{Path, PathBuf};
 
-/// The folders with documents, besides the top folder.
-const FOLDERS: &[&str] = &["docs", "docs/internals", "deploy"];
+/// The directories with documents, besides the top directory.
+const FOLDERS: &[&str] = &["docs", "docs/internals", "docs/zh", "deploy"];
 
 /// Commands that the documents describe but the program does not have yet.
 const ANNOUNCED: &[&str] = &[];
@@ -19,7 +19,7 @@ fn top() -> PathBuf {
 fn texts() -> Vec<(String, String)> {
     let mut texts = Vec::new();
     for folder in std::iter::once("").chain(FOLDERS.iter().copied()) {
-        let entries = std::fs::read_dir(top().join(folder)).expect("a folder of the repository");
+        let entries = std::fs::read_dir(top().join(folder)).expect("a directory of the repository");
         for path in entries.map(|entry| entry.expect("an entry").path()) {
             // The changelog also has commands of old versions.
             let is_document =

@@ -43,7 +43,7 @@ pub struct RememberingProber<P> {
 }
 
 impl<P: Prober> RememberingProber<P> {
-    /// Reads the list in the data folder. Without one, or if it can't be read, it is empty.
+    /// Reads the list in the data directory. Without one, or if it can't be read, it is empty.
     pub fn new(prober: P, clock: Arc<dyn Clock>, data_folder: &Path) -> Self {
         let path = data_folder.join(FILE);
         let list = read(&path).unwrap_or_else(|error| {

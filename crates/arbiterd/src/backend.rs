@@ -36,7 +36,7 @@ impl Backend {
         }
         let folder = &local.data_dir;
         std::fs::create_dir_all(folder)
-            .with_context(|| format!("can't create the data folder {}", folder.display()))?;
+            .with_context(|| format!("can't create the data directory {}", folder.display()))?;
         let fence = Fence::open(folder)?;
         Ok(Self::Linux(Arc::new(HostRoutes::new(local.id, Arc::new(Netlink), fence))))
     }

@@ -125,7 +125,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let tasks = Tasks::default();
     let stored = stored_list(&local);
     let trust = Trust::open(&local, &cluster, &stored.list, &tasks)?;
-    // The port first: a second process for this node must fail before it touches the data folder.
+    // The port first: a second process for this node must fail before it touches the data directory.
     let listener = port::listen(local.listen, "listen", "is arbiterd running already?").await?;
     let address = listener.local_addr()?;
     let http = status_port::listen(local.http).await?;
@@ -153,7 +153,9 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let settings = raft_settings(&local, &timing, &policy, seed, may_found);
     let raft = RaftNode::open_dialing(settings, trust.dial()).await?;
     let parts = (Arc::clone(&examination), policy, raft.state());
-    tasks.finish("first examination", parts, move |(it, policy, states)| preflight(it, policy, mode, states));
+    tasks.finish("first preflight check", parts, move |(it, policy, states)| {
+        preflight(it, policy, mode, states)
+    });
     addresses.follow(&raft);
     let access = Arc::new(Access {
         me: local.id,

@@ -7,7 +7,7 @@ use std::path::Path;
 /// else, and mostly takes hours for this.
 const LITTLE_BYTES: u64 = 2 * 1024 * 1024 * 1024;
 
-/// The alarm, if the file system with this folder is almost full.
+/// The alarm, if the file system with this directory is almost full.
 pub(crate) fn alarm(folder: &Path, node: &str) -> Option<Alarm> {
     let system = rustix::fs::statvfs(folder).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(system.f_frsize);

@@ -29,10 +29,10 @@ const PROPOSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// What a call to another node may take beyond its work.
 const ON_THE_WAY: Duration = Duration::from_secs(1);
 
-/// The folder with secrets and programs, beside the configuration file.
+/// The directory with secrets and programs, beside the configuration file.
 const FOLDER: &str = "notify";
 
-/// What this node has told without a leader, in its data folder.
+/// What this node has told without a leader, in its data directory.
 const EPISODES_FILE: &str = "told-alone.json";
 
 /// The version of that file's format. A file of another version is ignored.

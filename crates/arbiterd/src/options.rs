@@ -122,7 +122,7 @@ pub enum Subcommand {
     /// It is a process of its own, so that the sessions outlive a restart of the node. The node on the same host tells it which sessions
     /// to have. Needs neither `--node` nor a configuration file.
     Bfd {
-        /// Remember the sessions in this folder, so that they begin again before the node does
+        /// Remember the sessions in this directory, so that they begin again before the node does
         #[arg(long, value_name = "FOLDER", env = "STATE_DIRECTORY")]
         data_dir: Option<PathBuf>,
     },
@@ -189,7 +189,7 @@ pub struct InitOptions {
     /// The tokens must be used within this time, 30d at most.
     #[arg(long = "valid-for", value_name = "DURATION", default_value = "24h", value_parser = token_life_ms)]
     pub valid_ms: u64,
-    /// The folder for the new files. None is ever overwritten.
+    /// The directory for the new files. None is ever overwritten.
     #[arg(long, value_name = "FOLDER", default_value = ".")]
     pub out: PathBuf,
 }

@@ -44,7 +44,7 @@ impl OwnAlarms {
     }
 }
 
-/// Replaces what the last examination has found on this node with what is so now.
+/// Replaces what the last preflight check has found on this node with what is so now.
 pub(crate) fn replace(
     snapshot: &mut Snapshot,
     node: &str,

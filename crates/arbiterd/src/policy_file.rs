@@ -1,7 +1,7 @@
 //! Compares this node's file with the policy in force. The file only seeds a new cluster, so it can be outdated. A node
 //! reads the file again when it changes, so an update needs no restart.
 //!
-//! The node never writes that file. It puts each new policy into its data folder, and the unit `arbiterd-policy` takes it from there.
+//! The node never writes that file. It puts each new policy into its data directory, and the unit `arbiterd-policy` takes it from there.
 
 use arbiter_control::Snapshot;
 use arbiter_core::command::Mode;
@@ -24,7 +24,7 @@ const NAMED: usize = 5;
 /// after five seconds.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The newest policy, in the data folder. `deploy/arbiterd-policy.path` watches it.
+/// The newest policy, in the data directory. `deploy/arbiterd-policy.path` watches it.
 const NEWEST: &str = "policy.toml";
 
 /// The policy that this node's file holds.
@@ -199,7 +199,7 @@ impl PolicyFile {
     }
 }
 
-/// Writes each policy that comes into force from now on into the data folder. A start of the node writes nothing, and neither does the
+/// Writes each policy that comes into force from now on into the data directory. A start of the node writes nothing, and neither does the
 /// first policy of a cluster: somebody may have prepared the next one in the host's file.
 pub(crate) fn pass_on(
     data_dir: PathBuf,

@@ -26,7 +26,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// How long a result is reused for all clients. Each examination takes one of the five tokens of `StartInstances`, and EC2
+/// How long a result is reused for all clients. Each preflight check takes one of the five tokens of `StartInstances`, and EC2
 /// returns two tokens per second.
 const REUSE_FOR: Duration = Duration::from_secs(5);
 
@@ -44,7 +44,7 @@ pub(crate) struct Preflight {
     channels: Channels,
     tasks: Tasks,
     data_dir: PathBuf,
-    /// The last result. Locked during an examination, so that only one runs at a time.
+    /// The last result. Locked during a preflight check, so that only one runs at a time.
     last: Mutex<Option<Found>>,
 }
 
@@ -116,7 +116,7 @@ impl Preflight {
         alarms
     }
 
-    /// Only a cluster from `arbiterd init` has the group. Other findings of the examination say why reads fail.
+    /// Only a cluster from `arbiterd init` has the group. Other findings of the preflight check say why reads fail.
     async fn of_security_group(&self, policy: &Policy) -> Vec<Alarm> {
         let (Some(ec2), Some(address)) = (self.ec2(), self.address) else { return Vec::new() };
         if !self.trust.has_joined() {

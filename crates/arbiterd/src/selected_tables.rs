@@ -78,7 +78,7 @@ impl SelectedTables {
         }
     }
 
-    /// Adds the alarms. They replace those of the last examination, which may be an hour old.
+    /// Adds the alarms. They replace those of the last preflight check, which may be an hour old.
     pub fn warn_in(&self, snapshot: &mut Snapshot) {
         snapshot.alarms.retain(|alarm| alarm.code != Code::TablesUnselected);
         snapshot.alarms.extend(self.alarms.borrow().iter().cloned());

@@ -1,4 +1,4 @@
-//! JSON files in the data folder that only this node needs.
+//! JSON files in the data directory that only this node needs.
 
 use anyhow::Context;
 use serde::Serialize;

@@ -6,7 +6,7 @@ use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::time::Duration;
 
-/// The folder that the unit of the package makes writable. Everything else is read-only there.
+/// The directory that the unit of the package makes writable. Everything else is read-only there.
 pub(crate) const STATE_DIRECTORY: &str = "/var/lib/route-arbiter";
 
 /// Whether this process is the main process of a unit. Its children inherit the variable, but have other process ids.
@@ -65,7 +65,7 @@ fn notify(message: &str) {
     }
 }
 
-/// Adds to the error of a start how to make the data folder writable, if the unit of the package has made it read-only.
+/// Adds to the error of a start how to make the data directory writable, if the unit of the package has made it read-only.
 pub(crate) fn explain_read_only(error: anyhow::Error, data_folder: &Path) -> anyhow::Error {
     let is_read_only = |cause: &(dyn std::error::Error + 'static)| {
         cause
@@ -77,7 +77,7 @@ pub(crate) fn explain_read_only(error: anyhow::Error, data_folder: &Path) -> any
     }
     let folder = data_folder.display();
     error.context(format!(
-        "the unit of systemd lets the node write only to {STATE_DIRECTORY}. For another `data_dir`, create the folder with \
+        "the unit of systemd lets the node write only to {STATE_DIRECTORY}. For another `data_dir`, create the directory with \
          `sudo install -d -o arbiter -g arbiter -m 700 {folder}`, run `sudo systemctl edit arbiterd`, and add the lines `[Service]` and \
          `ReadWritePaths={folder}`"
     ))

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 const WAIT_FIRST: Duration = Duration::from_secs(1);
 const WAIT_LONGEST: Duration = Duration::from_secs(60);
 
-/// The alarm lasts this long after the last death, so that the leader's hourly examination sees it.
+/// The alarm lasts this long after the last death, so that the leader's hourly preflight check sees it.
 const ALARM_LASTS: Duration = Duration::from_secs(2 * 3_600);
 
 /// Starts and watches tasks. Clones share them.

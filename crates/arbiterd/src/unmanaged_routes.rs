@@ -1,4 +1,4 @@
-//! Tells people of routes that point at a gateway and never move: in an examination, and before the gateway goes.
+//! Tells people of routes that point at a gateway and never move: in a preflight check, and before the gateway goes.
 
 use arbiter_core::command::Operation;
 use arbiter_core::health::Alarm;
@@ -11,7 +11,7 @@ use tokio::time::timeout;
 /// A client waits a second for the cautions of a command. Two reads of EC2 take some tenths of that.
 const CAUTION_WITHIN: Duration = Duration::from_millis(800);
 
-/// Other findings of the examination say why reads fail.
+/// Other findings of the preflight check say why reads fail.
 pub(crate) async fn examine(ec2: &Ec2, policy: &Policy) -> Vec<Alarm> {
     ec2.unmanaged_routes(policy).await.unwrap_or_else(|error| {
         tracing::warn!(%error, "can't look for routes that the policy does not name");

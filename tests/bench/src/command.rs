@@ -40,7 +40,7 @@ enum Suite {
     /// Measure outages in the lab's network, with Route Arbiter and with other tools, and with the same faults. The exit code is 1 if Route
     /// Arbiter is not faster than every other tool, exceeds its limits, or made a wrong move.
     Outage(OutageArgs),
-    /// Measure an ordinary day in the lab's network: full lines, short silences and firewalls, with static routes, Route Arbiter and
+    /// Measure an ordinary day in the lab's network: congested links, short silences and firewalls, with static routes, Route Arbiter and
     /// keepalived. The exit code is 1 if Route Arbiter misses a target.
     Day(DayArgs),
     /// Measure planned moves and partial faults under an office's traffic, in the same lab. The exit code is 1 if a target is missed.
@@ -83,7 +83,7 @@ struct CoreArgs {
     /// Use another bound for a figure, to see how a violation looks. No explanation applies to it. Can be repeated
     #[arg(long, value_name = "FIGURE=BOUND", value_parser = parse_bound)]
     bound: Vec<(String, f64)>,
-    /// The folder of `arbiterd` and `arbiterctl` [default: the folder of this program]. Data are written to a temporary folder in it, so it
+    /// The directory of `arbiterd` and `arbiterctl` [default: the directory of this program]. Data are written to a temporary directory in it, so it
     /// must be on the disk that you want to measure
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
@@ -182,10 +182,10 @@ async fn core(args: &CoreArgs) -> anyhow::Result<ExitCode> {
 async fn measured(args: &CoreArgs) -> anyhow::Result<(bool, Machine, Measurements)> {
     let bin_dir = programs::folder(args.bin_dir.as_deref())?;
     let scratch = tempfile::Builder::new().prefix("bench-").tempdir_in(&bin_dir);
-    let scratch = scratch.with_context(|| format!("can't create a folder in {}", bin_dir.display()))?;
+    let scratch = scratch.with_context(|| format!("can't create a directory in {}", bin_dir.display()))?;
     let icmp = reference::icmp_is_allowed();
     let probes = if icmp { "ICMP at rest, TCP in the failovers" } else { "TCP (no permission to send ICMP)" };
-    // Cargo names the folder of the programs after their profile.
+    // Cargo names the directory of the programs after their profile.
     let build = bin_dir.file_name().unwrap_or_default().to_string_lossy();
     let mut machine = Machine::read(scratch.path(), &build, probes);
     let run = Run { quick: args.quick, bin_dir, scratch: scratch.path().to_owned(), icmp };

@@ -19,10 +19,10 @@ pub(crate) struct Labs {
     /// The number of labs that run at the same time [default: one for each core]
     #[arg(long = "labs", value_name = "N", value_parser = clap::value_parser!(u8).range(1..=33))]
     at_once: Option<u8>,
-    /// The folder of the `arbiterd` and the `arbiterctl` to measure [default: the folder of this program]
+    /// The directory of the `arbiterd` and the `arbiterctl` to measure [default: the directory of this program]
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
-    /// The folder for the logs of each lab [default: the name of the suite, in the folder of this program]
+    /// The directory for the logs of each lab [default: the name of the suite, in the directory of this program]
     #[arg(long, value_name = "DIR")]
     logs: Option<PathBuf>,
 }
@@ -30,7 +30,7 @@ pub(crate) struct Labs {
 /// The order for one lab.
 pub(crate) struct Job<K> {
     pub key: K,
-    /// For the progress, and for the folder of its logs.
+    /// For the progress, and for the directory of its logs.
     pub name: String,
     pub options: Vec<String>,
 }

@@ -9,7 +9,7 @@
 //! ```
 //!
 //! The suite `loss` does not depend on the machine: it simulates lines in virtual time. The suite `outage` measures outages in the lab's
-//! network, with Route Arbiter and with other tools. The suite `day` compares it with static routes there, on full lines and behind firewalls.
+//! network, with Route Arbiter and with other tools. The suite `day` compares it with static routes there, on congested links and behind firewalls.
 //! The suite `office` makes planned moves and partial faults in that lab.
 
 pub mod command;

@@ -92,7 +92,7 @@ fn load() -> f64 {
     text.split_whitespace().next().and_then(|word| word.parse().ok()).unwrap_or(0.0)
 }
 
-/// The type of the file system of the longest mount point above the folder.
+/// The type of the file system of the longest mount point above the directory.
 fn file_system(folder: &Path) -> Option<String> {
     let folder = folder.canonicalize().ok()?;
     let mounts = read("/proc/self/mounts")?;

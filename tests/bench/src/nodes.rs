@@ -36,7 +36,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the processes in a new folder below `scratch`.
+    /// Starts the processes in a new directory below `scratch`.
     ///
     /// # Errors
     /// A program is missing, or a file or process can't be created.
@@ -45,7 +45,7 @@ impl Cluster {
         let ec2 = Endpoint::start(settings).await?;
         let half_ms = EC2_LATENCY_MS / 2;
         ec2.faults().set(Fault::on("*", Effect::Latency { before_ms: half_ms, after_ms: half_ms }))?;
-        let folder = tempfile::tempdir_in(scratch).context("can't create a folder for the cluster")?;
+        let folder = tempfile::tempdir_in(scratch).context("can't create a directory for the cluster")?;
         std::fs::write(folder.path().join("cluster.toml"), case.cluster_toml())?;
         let mut clients = BTreeMap::new();
         let launcher = Launcher::new(bin_dir, folder.path(), ec2.url())?;

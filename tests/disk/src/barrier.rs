@@ -65,7 +65,7 @@ struct Durable {
     entries: BTreeMap<LogId, Option<Since>>,
     /// The snapshots, by their last entry.
     snapshots: BTreeMap<LogId, Option<Since>>,
-    /// The created files and folders, and since when their names are durable.
+    /// The created files and directories, and since when their names are durable.
     names: BTreeMap<PathBuf, Option<Since>>,
 }
 

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 /// A killed process has ended within this time, and creates no more files.
 const GONE_WITHIN: Duration = Duration::from_secs(5);
 
-/// The time between two attempts to delete a folder.
+/// The time between two attempts to delete a directory.
 const TRY_EVERY: Duration = Duration::from_millis(20);
 
 /// Verify that everything a node acknowledges is on its disk.
@@ -85,7 +85,7 @@ struct Scratch {
 }
 
 fn check(args: &CheckArgs) -> anyhow::Result<ExitCode> {
-    let homes = tempfile::tempdir().context("can't create a folder for the nodes")?;
+    let homes = tempfile::tempdir().context("can't create a directory for the nodes")?;
     let scratch = Scratch { homes, place: Arc::new(RebuildDir::create()?) };
     // The processes end with the thread that starts them. This runtime has only this thread.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -116,7 +116,7 @@ async fn record_and_check(args: &CheckArgs, scratch: &Scratch) -> anyhow::Result
     let programs_scope = Scope { stride: args.every * 4, stride_of_many: args.every.max(4) };
     let home = |recorded: Recorded| {
         let home = scratch.homes.path().join(recorded.name());
-        std::fs::create_dir(&home).context("can't create a folder for the nodes")?;
+        std::fs::create_dir(&home).context("can't create a directory for the nodes")?;
         anyhow::Ok(home)
     };
     let check_recording = async |recording: Recording, scope: Scope| {
@@ -134,7 +134,7 @@ async fn record_and_check(args: &CheckArgs, scratch: &Scratch) -> anyhow::Result
 }
 
 impl Scratch {
-    /// Deletes the folders. Retries while killed processes still end.
+    /// Deletes the directories. Retries while killed processes still end.
     async fn clear(self) {
         let deadline = Instant::now() + GONE_WITHIN;
         for folder in [self.homes.path(), self.place.path()] {

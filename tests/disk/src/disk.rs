@@ -1,4 +1,4 @@
-//! Assigns the lines of a recording to disks. A node that loses its disk continues with another one in the same folder.
+//! Assigns the lines of a recording to disks. A node that loses its disk continues with another one in the same directory.
 
 use crate::trace::{Call, Event};
 use std::collections::BTreeMap;

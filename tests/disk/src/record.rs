@@ -22,13 +22,13 @@ pub(crate) struct Recording {
     pub events: Vec<Event>,
     pub claims: Vec<Claim>,
     pub deliveries: Vec<Delivery>,
-    /// The folders of the nodes.
+    /// The directories of the nodes.
     pub folders: BTreeMap<u64, PathBuf>,
     pub disks: Vec<Disk>,
 }
 
 impl Recording {
-    /// Runs three nodes with their folders in the empty folder `home`. They end with this process, or when the returned future is dropped.
+    /// Runs three nodes with their directories in the empty directory `home`. They end with this process, or when the returned future is dropped.
     ///
     /// # Errors
     /// `strace` is missing, the nodes failed, or the trace can't be read.

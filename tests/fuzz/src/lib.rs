@@ -23,7 +23,7 @@ pub enum Decoded {
 
 #[derive(Debug, Clone, Copy)]
 pub struct Target {
-    /// Also the name of its folder of seeds.
+    /// Also the name of its directory of seeds.
     pub name: &'static str,
     pub run: fn(&[u8]) -> Decoded,
     pub shape: Shape,
@@ -40,7 +40,7 @@ pub fn says_why(error: impl std::fmt::Display) -> Decoded {
     Decoded::Refused
 }
 
-/// The folder with the seeds of a target.
+/// The directory with the seeds of a target.
 pub fn seeds_of(target: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("seeds").join(target)
 }

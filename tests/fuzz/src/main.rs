@@ -56,7 +56,7 @@ struct RunArgs {
     /// After this many seconds for one input, the target has failed
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..))]
     patience: u64,
-    /// The folder for inputs that cause a failure
+    /// The directory for inputs that cause a failure
     #[arg(long, default_value = "target/fuzz")]
     out: PathBuf,
     /// Print one line of JSON at the end to standard output

@@ -1,13 +1,13 @@
-//! A folder for the files of one run. Only this user can read it, and it is removed at the end.
+//! A directory for the files of one run. Only this user can read it, and it is removed at the end.
 
 use anyhow::Context;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-/// How many names to try. The first one is free unless an earlier process with the same number left its folder.
+/// How many names to try. The first one is free unless an earlier process with the same number left its directory.
 const TRIES: u32 = 100;
 
-/// A new folder below the folder for temporary files. It is removed when this is dropped, unless it is kept.
+/// A new directory below the directory for temporary files. It is removed when this is dropped, unless it is kept.
 #[derive(Debug)]
 pub(crate) struct Folder {
     path: PathBuf,
@@ -39,7 +39,7 @@ impl Folder {
         &self.path
     }
 
-    /// Keeps the folder, so that somebody can examine it.
+    /// Keeps the directory, so that somebody can examine it.
     pub const fn keep(&mut self) {
         self.keep = true;
     }
@@ -50,7 +50,7 @@ impl Drop for Folder {
         if !self.keep
             && let Err(error) = std::fs::remove_dir_all(&self.path)
         {
-            tracing::warn!(%error, folder = %self.path.display(), "the folder can't be removed");
+            tracing::warn!(%error, folder = %self.path.display(), "the directory can't be removed");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Reads the memory and the processor time of a process.
+//! Reads the memory and the CPU time of a process.
 
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ impl Memory {
     }
 }
 
-/// Counts the processor time of a process and of all its descendants, including the kernel's part.
+/// Counts the CPU time of a process and of all its descendants, including the kernel's part.
 #[derive(Debug)]
 pub struct Stopwatch {
     pid: u32,
@@ -97,7 +97,7 @@ impl Stat {
     }
 }
 
-/// The processes or threads in a folder of `/proc`. Each can end at any moment, so errors are no surprise.
+/// The processes or threads in a directory of `/proc`. Each can end at any moment, so errors are no surprise.
 fn numbers_in(folder: &str) -> impl Iterator<Item = u32> {
     let entries = std::fs::read_dir(folder).into_iter().flatten();
     entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())

@@ -6,7 +6,7 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use tokio::process::Command;
 
-/// The folder of `arbiterd` and `arbiterctl`: the given one, or that of this program.
+/// The directory of `arbiterd` and `arbiterctl`: the given one, or that of this program.
 ///
 /// # Errors
 /// The path of this program is unknown.
@@ -15,7 +15,7 @@ pub fn folder(named: Option<&Path>) -> anyhow::Result<PathBuf> {
         return Ok(folder.to_owned());
     }
     let own = std::env::current_exe().context("the path of this program is unknown")?;
-    Ok(own.parent().context("the path of this program has no folder")?.to_owned())
+    Ok(own.parent().context("the path of this program has no directory")?.to_owned())
 }
 
 /// Gives the command of an `arbiterd` an environment of its own. It gets nothing from the user's AWS environment: no keys, proxies or

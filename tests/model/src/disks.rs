@@ -1,4 +1,4 @@
-//! The replacement of an instance: whatever EC2 says, no committed entry is lost (S6), and so no vote is taken back (S7).
+//! The replacement of an instance: whatever EC2 says, no committed entry is lost (S6), and so no vote is rolled back (S7).
 //!
 //! Three nodes have four disks, because the third has an old and a new one. EC2 may call the old instance terminated at any time, truly or
 //! not. Its volume outlives it: it may vote, store and lead at any time, even beside the new disk. The real `apply` says which disk is

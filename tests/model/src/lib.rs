@@ -1,4 +1,4 @@
-//! The model checker for the safety argument of docs/safety.md. It explores every interleaving of steps in small clusters.
+//! The model checker for the safety argument of docs/internals/proof.md. It explores every interleaving of steps in small clusters.
 //!
 //! There are three nodes, whose logs may have uncommitted ends. Any two nodes can elect a leader. Processes restart in the same term or
 //! stand still, and hosts are stopped. Calls can be slow, lost, or late. Operators send commands. Stops and starts can rest on old reports.

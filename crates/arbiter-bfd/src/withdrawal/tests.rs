@@ -146,7 +146,7 @@ fn the_other_path_must_be_known_to_take_the_answers_now() {
     for (why, case) in [
         ("its report is from before", Case::healthy().says("ping", 1, Verdict::Down, 100)),
         ("its router has no session", failing().says("bfd", 2, Verdict::Unknown, 1_000)),
-        ("it is not heard", cut_off),
+        ("it is unreachable", cut_off),
         ("nothing is to change", observes),
     ] {
         assert_eq!(case.withdraws(), [false; 2], "{why}");

@@ -1,4 +1,4 @@
-//! The BIRD of `arbiterd-bgp.service`. It has a folder and a port of its own, so another routing daemon on the host is left alone.
+//! The BIRD of `arbiterd-bgp.service`. It has a directory and a port of its own, so another routing daemon on the host is left alone.
 
 mod file;
 mod protocols;

@@ -69,7 +69,7 @@ keys! {
     /// time for that to you: `arbiterctl switchover`. Failovers go on.
     FAILBACK = Key::flag("failback", true);
     /// One tunnel for the whole site: each route that lists this path prefers it to its other tunnels. Each `[[site]]` prefers the same
-    /// gateway ([tunnels.md](tunnels.md#the-return-path)).
+    /// gateway ([tunnels.md](return-path.md#a-route-for-each-subnet)).
     ACTIVE_TUNNEL = active_tunnel::KEY;
 }
 
@@ -109,7 +109,7 @@ fn all() -> Vec<Section> {
 /// Writes a policy in the form of `cluster.toml`, with all values, also the defaults of keys that every version knows.
 ///
 /// [`crate::parse_policy`] reads the same policy from it, if the policy has no errors. A policy has no settings of
-/// single nodes, such as addresses and folders, so a node can't start with this text alone.
+/// single nodes, such as addresses and directories, so a node can't start with this text alone.
 pub fn render_policy(policy: &Policy) -> String {
     let mut page = Page::default();
     page.raw(VERSION, FORMAT_VERSION);

@@ -40,7 +40,7 @@ keys! {
     /// The address of the status page, the metrics and the health checks. They are read-only, without TLS or password: use a loopback
     /// address, or one that only your monitoring reaches.
     HTTP = Key::new("http", Form("an IP address and a port"), "127.0.0.1:7480");
-    /// The data folder, with Raft's log and state. A relative path starts at the folder of this file. Never copy the data folder to
+    /// The data directory, with Raft's log and state. A relative path starts at the directory of this file. Never copy the data directory to
     /// another node, and never restore an old copy.
     DATA_DIR = Key::new("data_dir", Text, "/var/lib/route-arbiter").or_this();
     /// Other addresses at which *this* node reaches other nodes, `host:port`, for example through a relay or NAT. A node that is not

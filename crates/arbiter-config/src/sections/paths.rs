@@ -29,7 +29,7 @@ keys! {
     /// The matching path of the followed cluster: the other end of the same tunnel. Without it, only this cluster's own probes decide
     /// whether a route uses the path.
     FOLLOWS = Key::new("follows", Text, "tunnel-1");
-    /// The [line is bad](bad-lines.md) if it clearly loses more of its probes, there and back. From 1% to 20%, with at most one decimal.
+    /// The [link is degraded](degraded-links.md) if it clearly loses more of its probes, there and back. From 1% to 20%, with at most one decimal.
     MAX_LOSS = line_limits::LOSS;
     /// The line is bad if most round trips take longer. From 1ms to 1m.
     MAX_ROUND_TRIP = line_limits::ROUND_TRIP;

@@ -21,7 +21,7 @@ keys! {
     /// The URL to which messages are posted. `{secret}` in it stands for the secret.
     URL = Key::new("url", Form("the URL of a webhook"), "https://example.org/alerts")
         .or("none; required for `webhook` and `pagerduty`");
-    /// The name of the file with the secret. It is in the folder `notify` beside this file, on each node. Without such a file, the
+    /// The name of the file with the secret. It is in the directory `notify` beside this file, on each node. Without such a file, the
     /// environment variable `ARBITER_NOTIFY_…` with this name in capitals counts. For Slack, Teams, Feishu, DingTalk and WeCom, the
     /// secret is the whole URL.
     SECRET = Key::new("secret", Text, "slack").or("none; required for all chats and for `pagerduty`");
@@ -30,7 +30,7 @@ keys! {
     /// The ARN of the SNS topic. The nodes' role needs `sns:Publish` on it.
     TOPIC = Key::new("topic", Form("the ARN of an SNS topic"), "arn:aws-cn:sns:cn-north-1:111122223333:alerts")
         .or("none; required for `sns`");
-    /// The program, and its arguments. It is in the folder `notify` beside this file, on each node, and gets the message as JSON on
+    /// The program, and its arguments. It is in the directory `notify` beside this file, on each node, and gets the message as JSON on
     /// standard input.
     COMMAND = Key::new("command", Texts, "[\"page-somebody\"]").or("none; required for `command`");
 }

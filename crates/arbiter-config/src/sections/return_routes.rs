@@ -157,7 +157,7 @@ fn lacks_subnets(outbound: &Outbound<'_>, order: &[PathId]) -> Option<Problem> {
     let (there, back) = there.zip(back).find(|(there, back)| there != back)?;
 
     let message = format!(
-        "the route `{id}` prefers `{there}`, but its answers would come back through `{back}`. A stateful firewall drops them"
+        "the route `{id}` prefers `{there}`, but its replies would come back through `{back}`. A stateful firewall drops them"
     );
     let help = "add the subnets that use its table, such as `subnets = [\"172.16.4.0/24\"]`, or set `active_tunnel` in `[cluster]`";
     Some(warning(format!("{}.paths", outbound.place), message, help))

@@ -37,7 +37,7 @@ keys! {
     /// The paths, best first, at most 16. The first one is the home path, to which the route returns after a failure.
     PATHS = Key::new("paths", NamesOf("path"), "[\"tunnel-1\", \"tunnel-2\"]").required();
     /// The IPv4 networks of the subnets that use the table. `arbiterctl tunnels render` gives the site's routers a route to each, so that
-    /// answers [come back the same way](tunnels.md#the-return-path). They count for all routes of the table, and are the sources of
+    /// answers [come back the same way](return-path.md#a-route-for-each-subnet). They count for all routes of the table, and are the sources of
     /// [forwarded probes](forwarded-probes.md). With `[bgp]`, the gateways
     /// announce them. Otherwise the policy does not contain them.
     SUBNETS = Key::new("subnets", Texts, "[\"172.16.3.0/24\"]");

@@ -10,7 +10,7 @@ const FOLLOWERS_MAX: usize = 100;
 
 keys! {
     /// Certificates for all connections of the node. Set `folder`, or `ca`, `certificate` and `key`, or none of them. Relative paths start
-    /// at the folder of this file. The node uses new files within two seconds, without a restart.
+    /// at the directory of this file. The node uses new files within two seconds, without a restart.
     "[tls]";
     /// Where `arbiterd join` has put the node's key, its certificate, and the access list. Such a node takes the policy from its cluster, and
     /// does not compare it with this file.
@@ -22,7 +22,7 @@ keys! {
     CERTIFICATE = Key::new("certificate", Text, "/etc/arbiter/node.crt").or("none; required with the other two files");
     /// The private key of the certificate, in PEM. Only its owner may write the file, and only its owner and group may read it.
     KEY = Key::new("key", Text, "/etc/arbiter/node.key").or("none; required with the other two files");
-    /// The names of the clusters that may follow this one. Their nodes can read its assignments, and nothing else. The authority of
+    /// The names of the clusters that may follow this one. Their nodes can read its assignments, and nothing else. The CA of
     /// their certificates must be in `ca` too.
     FOLLOWERS = Key::new("followers", Texts, "[\"site\"]");
     /// Accepts addresses other than loopback addresses without the three files. Anyone who reaches such an address then has full control
@@ -90,7 +90,7 @@ fn files(table: &mut Table<'_, '_>) -> Option<TlsFiles> {
 }
 
 impl TlsConfig {
-    /// The same with relative paths resolved against this folder.
+    /// The same with relative paths resolved against this directory.
     pub(super) fn starting_in(&self, folder: &Path) -> Self {
         let files = self.files.as_ref().map(|files| TlsFiles {
             ca: folder.join(&files.ca),

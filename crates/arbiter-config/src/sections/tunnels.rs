@@ -62,7 +62,7 @@ keys! {
     /// The size of the largest packet in the tunnel, in bytes. The default fits if the lines between both ends carry packets of 1500
     /// bytes.
     MTU = Key::integer("mtu", 1_400).or_this().within(576, 9_001);
-    /// The file with the pre-shared key. `arbiterctl tunnels secret` creates one. A relative path starts at the folder of this file.
+    /// The file with the pre-shared key. `arbiterctl tunnels secret` creates one. A relative path starts at the directory of this file.
     SECRET = Key::new("secret", Text, "/etc/arbiter/tunnel-1.psk").required();
     /// Uses IKEv1 with AES-128, SHA-1 and Diffie-Hellman group 2, which attackers with large resources can break. Use it only if the
     /// peer supports nothing better.

@@ -57,7 +57,7 @@ fn each_mistake_is_named() {
         (SECTION.replace("65000", "23456"), "is reserved"),
         (format!("{SECTION}networks = [\"172.17.0.0/16\"]"), "is in none of the networks"),
         (format!("{SECTION}networks = [\"0.0.0.0/0\"]"), "no default route"),
-        (format!("{SECTION}secret = \"../node.psk\""), "without a folder"),
+        (format!("{SECTION}secret = \"../node.psk\""), "without a directory"),
         (SESSION.to_owned(), "there is no `[bgp]`"),
         (format!("{SECTION}{SESSION}"), "`tunnel-2` has no BGP session"),
         (format!("{SECTION}{SESSION}interface = \"ipsec1\""), "can't be bound"),

@@ -113,7 +113,7 @@ fn answers_that_would_take_another_tunnel_are_warned_of() {
     for (changes, words) in [
         (
             &[(FIRST, ""), (SECOND, "")][..],
-            "`private-2` prefers `tunnel-2`, but its answers would come back through `tunnel-1`",
+            "`private-2` prefers `tunnel-2`, but its replies would come back through `tunnel-1`",
         ),
         (&[same_table, (SECOND, "")], "`private-2` has its `paths` in another order"),
         (&[("172.16.4.0/24", "172.17.4.0/24")], "`172.17.4.0/24` is in none of the `networks`"),

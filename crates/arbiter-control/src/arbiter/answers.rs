@@ -204,7 +204,7 @@ impl Arbiter {
         })
     }
 
-    /// Starts the hourly examination if it is due and nothing is being changed.
+    /// Starts the hourly preflight check if it is due and nothing is being changed.
     pub(super) fn examine_when_due(&mut self, now: MonoMs) {
         self.examinations.excuse_returned(self.observed.policy(), |node| self.observed.hears(node, now));
 
@@ -223,7 +223,7 @@ impl Arbiter {
     }
 
     fn examine_cluster(&mut self, now: MonoMs) {
-        // The result also has the alarms of this loop, which must be as new as the examination.
+        // The result also has the alarms of this loop, which must be as new as the preflight check.
         self.observed.reads.request(now);
         let policy = Arc::clone(&self.observed.state.policy);
         let nodes: Vec<_> =

@@ -49,10 +49,10 @@ pub mod examiner {
     #[async_trait]
     pub trait PreflightCheck: Send + Sync + 'static {
         /// Returns what a node finds when it examines itself: its permissions, its connection to the provider, and what the provider shows.
-        /// This node examines itself, another node is asked to. An examination changes nothing and uses nothing that a failover needs.
+        /// This node examines itself, another node is asked to. A preflight check changes nothing and uses nothing that a failover needs.
         ///
         /// # Errors
-        /// The reason why the node could not be examined.
+        /// The reason why the node could not be checked.
         async fn examine(&self, node: NodeId, policy: &Policy) -> Result<Vec<Alarm>, String>;
     }
 }

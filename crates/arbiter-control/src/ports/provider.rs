@@ -119,7 +119,7 @@ pub enum ProviderErrorKind {
     WrongClock,
     /// The provider answers that it can't answer now, because of a fault of its own.
     Failing,
-    /// The name servers of this host are slow, or don't answer.
+    /// The DNS servers of this host are slow, or don't answer.
     SlowNames,
     /// A route table, instance or interface in the policy does not exist; or any other error.
     Rejected,

@@ -31,7 +31,7 @@ fn denied() -> Alarm {
     Alarm::new(Code::NotPermitted, "StopInstances", "on i-1: UnauthorizedOperation: no").with_denial_on("i-1")
 }
 
-/// The alarms that only an examination can raise.
+/// The alarms that only a preflight check can raise.
 fn examined(alarms: &[Alarm]) -> Vec<&Alarm> {
     alarms.iter().filter(|alarm| alarm.code.is_examined()).collect()
 }
@@ -173,9 +173,9 @@ async fn a_node_that_is_silent_or_fails_is_named_and_does_not_delay_the_examinat
     assert_eq!(
         words,
         [
-            ("strongswan-1", "it is not heard"),
+            ("strongswan-1", "it is unreachable"),
             ("strongswan-2", "its program is older"),
-            ("witness", "the examination panicked: see the log")
+            ("witness", "the preflight check panicked: see the log")
         ]
     );
     assert_eq!(examined.nodes, Vec::<String>::new());

@@ -99,12 +99,12 @@ pub struct AccessList {
     pub people: BTreeMap<String, Person>,
     /// The newest one of each node and person.
     pub invitations: Vec<Invitation>,
-    /// When each person was removed. Certificates of an authority from before then are refused.
+    /// When each person was removed. Certificates of a CA from before then are refused.
     pub revoked: BTreeMap<String, UnixMs>,
     /// The same for nodes, when they were revoked or got a new host.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub revoked_nodes: BTreeMap<NodeId, UnixMs>,
-    /// Nodes put their certificates from the cluster's own authority on the list.
+    /// Nodes put their certificates from the cluster's own CA on the list.
     pub keeps_nodes: bool,
     /// The secrets of receivers, by the names that the policy uses.
     pub secrets: BTreeMap<String, SecretText>,
@@ -130,7 +130,7 @@ impl AccessList {
         unused.any(|invitation| invitation.grantee == Grantee::Node(node) && now <= invitation.expires)
     }
 
-    /// Whether the node's key was revoked, and no authority can give it another one.
+    /// Whether the node's key was revoked, and no CA can give it another one.
     pub fn needs_token(&self, node: NodeId) -> bool {
         let has_authority = self.keeps_nodes || self.nodes.is_empty();
         !has_authority && self.revoked_nodes.contains_key(&node) && !self.nodes.contains_key(&node)

@@ -1,4 +1,4 @@
-//! The access list: the certificates that the cluster accepts without an authority, the tokens that add one, and who was removed.
+//! The access list: the certificates that the cluster accepts without a CA, the tokens that add one, and who was removed.
 //!
 //! It has no cryptography. Fingerprints and keys are only compared and kept here.
 

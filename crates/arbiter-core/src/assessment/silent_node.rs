@@ -1,4 +1,4 @@
-//! A gateway whose node is silent still forwards, and nobody can tell its router of a move. So the site may go on answering through it.
+//! A gateway whose node is silent still forwards, and nobody can tell its router of a move. So the site may go on replying through it.
 
 use super::forwarded_probes::Assessor;
 use super::result::{Assessment, Assessments, ByPath};

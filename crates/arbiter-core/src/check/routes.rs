@@ -169,7 +169,7 @@ impl<'a> Case<'a> {
         self.can_take()
     }
 
-    /// A planned move that had to be taken back is repeated on request, or after a wait. That of an address needs both.
+    /// A planned move that had to be rolled back is repeated on request, or after a wait. That of an address needs both.
     fn may_try_again(&self) -> Result<(), String> {
         require(!self.state.is_held_down(&self.to.id, self.now), || {
             format!("traffic has lately stopped on {}", self.to.id)
@@ -179,7 +179,7 @@ impl<'a> Case<'a> {
             failed.is_none_or(|(failed, address)| {
                 failed.asked_again && failed.until_for(&self.state.policy.timing, address) <= self.now
             }),
-            || format!("its last move to {} had to be taken back", self.to.id),
+            || format!("its last move to {} had to be rolled back", self.to.id),
         )
     }
 

@@ -11,7 +11,7 @@ use crate::state::{Assignment, Trial};
 use crate::time::LogMs;
 use std::collections::BTreeSet;
 
-/// For how long a probe must be lost before a move is taken back, and before a rescue. A trial waits at least as long for a proof.
+/// For how long a probe must be lost before a move is rolled back, and before a rescue. A trial waits at least as long for a proof.
 const ENDS_TRIAL_MS: u64 = 2_000;
 const BEGINS_RESCUE_MS: u64 = 5_000;
 

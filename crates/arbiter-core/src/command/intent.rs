@@ -139,7 +139,7 @@ impl Cause {
         matches!(self, Self::Switchover | Self::Pin | Self::Drain)
     }
 
-    /// Whether the move is a trial: its old path is `Up`, so it can be taken back.
+    /// Whether the move is a trial: its old path is `Up`, so it can be rolled back.
     pub const fn is_tried(self) -> bool {
         self.is_asked_for() || matches!(self, Self::Failback | Self::BadLine | Self::Rescue)
     }

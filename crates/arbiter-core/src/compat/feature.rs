@@ -72,7 +72,7 @@ pub enum Feature {
     FormedByRules,
     /// A `forwarding` probe counts for all paths of its gateway that are probed with the same IP version.
     ForwardingOfGateway,
-    /// A path may have limits for its loss and its round trip. The evidence has both, and routes leave a bad line.
+    /// A path may have limits for its loss and its round trip. The evidence has both, and routes leave a degraded link.
     BadLines,
     /// The log says which instance holds each disk, which nodes are about to go, and how far a drill has come.
     Maintenance,

@@ -1,6 +1,6 @@
 //! What only nodes and logs of earlier releases need: their rules, and their sentences where this program has types.
 //!
-//! `apply` replays each entry by the rules of its time, so that all nodes compute the same state. What this folder does for a released
+//! `apply` replays each entry by the rules of its time, so that all nodes compute the same state. What this directory does for a released
 //! version is therefore a format, and must never change. No other code of the crate names a feature, or reads a sentence.
 
 mod addresses;

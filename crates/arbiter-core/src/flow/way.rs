@@ -103,7 +103,7 @@ fn of_detour(detour: Detour<'_>, id: &PathId, judged: &Judgement) -> Traffic {
     let evidence = format!("{id} is {}, and {from} sends the packets through {through}", judged.verdict);
     match rival {
         _ if !is_up => Traffic::blind(evidence),
-        Some(other) => Traffic::blind(format!("{evidence}, but answers may return through {other}")),
+        Some(other) => Traffic::blind(format!("{evidence}, but replies may return through {other}")),
         None => Traffic { is_detour: true, ..Traffic::new(Flow::Impaired, evidence) },
     }
 }
@@ -113,13 +113,13 @@ fn of_return_risk(risk: ReturnRisk<'_>, used: &PathId) -> Traffic {
     let impaired = |evidence| Traffic::new(Flow::Impaired, evidence);
     match risk {
         ReturnRisk::DroppingGateway(gateway) => {
-            unknown(format!("answers may return through {gateway}, which does not forward packets"))
+            unknown(format!("replies may return through {gateway}, which does not forward packets"))
         }
         ReturnRisk::SilentDroppingGateway(gateway) => unknown(format!(
-            "answers may return through {gateway}, which did not forward packets when it was last heard"
+            "replies may return through {gateway}, which did not forward packets when it was last heard"
         )),
         ReturnRisk::NoBfdSession(dead) => unknown(format!(
-            "no BFD session with the site is up, so answers may return through {dead}, which is Down"
+            "no BFD session with the site is up, so replies may return through {dead}, which is Down"
         )),
         ReturnRisk::SiteWithdrawn => {
             unknown(format!("{used} is Up, but its router has withdrawn the site's networks"))
@@ -143,12 +143,12 @@ fn of_return_risk(risk: ReturnRisk<'_>, used: &PathId) -> Traffic {
         ReturnRisk::Asymmetric(other) => {
             impaired(format!("{used} is Up, but the return traffic takes {other}"))
         }
-        ReturnRisk::BadLine(why) => impaired(format!("answers may return on a bad line: {why}")),
+        ReturnRisk::BadLine(why) => impaired(format!("replies may return on a degraded link: {why}")),
         ReturnRisk::SilentBadLine(path, gateway) => impaired(format!(
-            "answers may return on a bad line: {path} was bad when {gateway} was last heard"
+            "replies may return on a degraded link: {path} was bad when {gateway} was last heard"
         )),
         ReturnRisk::OtherPath(other) => {
-            impaired(format!("answers may return through {other}, and a stateful firewall would drop them"))
+            impaired(format!("replies may return through {other}, and a stateful firewall would drop them"))
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::verdict::route::{SITE_FOLLOWS_MS, Said, better, probed};
 use std::collections::BTreeMap;
 
 pub(super) struct WholeWays<'a> {
-    /// For each route with a probe, the observer that is heard and has the best result.
+    /// For each route with a probe, the observer that is reachable and has the best result.
     of_routes: BTreeMap<&'a RouteId, Said<'a>>,
     /// For each destination, the best of these. If it is lost, the site may answer nobody. If not, that proves nothing for other routes:
     /// the site has a return route for each subnet.

@@ -53,7 +53,7 @@ codes! {
     NoBetterPath = "no-better-path", Critical,
         "a route stays on a path that is Down: no other path is better",
         "check the on-premises router and its line. `arbiterctl probes` shows since when each probe fails";
-    /// `arbiterctl members` shows which nodes are heard. After `unknown_grace` the route moves to a path that is `Up`, if there is one.
+    /// `arbiterctl members` shows which nodes are reachable. After `unknown_grace` the route moves to a path that is `Up`, if there is one.
     PathUnknown = "path-unknown", Warning,
         "a route is on a path that is Unknown: no report says whether it works",
         "check that arbiterd runs on the path's gateway: `systemctl status arbiterd`";
@@ -65,32 +65,33 @@ codes! {
     NothingReturns = "nothing-returns", Warning, "new connections through a tunnel get no reply",
         "check the gateway's firewall. On the far router, check the route back to each subnet, the firewall, and the traffic selectors of the tunnel";
     /// The path is `Up`, and clearly worse than `max_loss` or `max_round_trip`. Its routes leave it if another path is clearly better.
-    /// [bad-lines.md](bad-lines.md) has the rules, and says how to recognise a router that limits its answers to pings.
-    BadLine = "bad-line", Warning, "a line loses packets, or is slow",
-        "ask the line's provider. If only pings are lost, let the router answer 50 a second";
+    /// [Degraded links](degraded-links.md) has the rules, and says how to recognise ICMP rate limiting.
+    BadLine = "bad-line", Warning, "a link is degraded: packet loss or high latency",
+        "ask the link's provider. If only pings are lost, raise the router's ICMP rate limit to 50 a second";
     /// The tunnel's own traffic delays or drops packets. No route leaves for that, because the load would move with it.
-    /// [bad-lines.md](bad-lines.md#full-lines) has the rules.
-    LineFull = "line-full", Info, "the line is full",
-        "nothing, if a transfer runs. Otherwise limit the senders, or get a faster line";
-    /// The answers come at an even pace, or the BFD session lives. So the path stays `Up`. But nothing measures its loss, so its routes
-    /// would not leave a bad line.
-    PingsLimited = "pings-limited", Warning, "a router answers only some of the pings",
-        "let the router answer 50 pings a second. If it does, the line loses large packets: ask its provider";
+    /// See [congestion](degraded-links.md#congestion).
+    LineFull = "line-full", Info, "the link is congested",
+        "nothing, if a transfer runs. Otherwise limit the senders, or add bandwidth";
+    /// The replies come at an even pace, or the BFD session lives. So the path stays `Up`. But nothing measures its loss, so its routes
+    /// would not leave a degraded link.
+    PingsLimited = "pings-limited", Warning, "a router rate-limits its replies to pings",
+        "let the router answer 50 pings a second. If it does, the link has an MTU black hole: ask its provider";
     /// For two minutes, [connection attempts](path-health.md) have left through one tunnel, and their replies have returned through another. A
     /// stateful firewall would drop them.
-    AsymmetricRouting = "asymmetric-routing", Warning, "the site's answers return through another tunnel",
+    AsymmetricRouting = "asymmetric-routing", Warning, "return traffic takes another tunnel",
         "give the site a return route for each subnet: add `subnets` to the routes, and install the files of `arbiterctl tunnels render`";
-    /// The path of the route is `Up`, and a [probe of the route](return-path.md#check-the-whole-way) gets no answer. No move would help. If only the
-    /// probed host is dead, other packets still pass: give the probe several `targets`.
+    /// The path of the route is `Up`, and a [probe of the route](return-path.md#probe-a-route) gets no reply. After 5 s the route tries another
+    /// path, and returns if that is no better. If only the probed host is dead, other packets still pass: give the probe several `targets`.
     WayBackBroken = "way-back-broken", Warning, "the return path is broken: the path is Up, and nothing returns to the subnet",
         "at the site, check that the route to the VPC leads to a router whose tunnel works, and that the probed host is up";
-    /// A [trial](trials.md) has failed on this path, or its gateway forwards no pings, so routes have left it. Only a failover takes it
-    /// meanwhile.
+    /// A [planned move](path-health.md#a-planned-move) to this path was rolled back, or its gateway drops probes. The path is held down: only
+    /// a failover takes it. See [my drain was rolled back](troubleshooting.md#my-drain-was-rolled-back-or-refused).
     PathAvoided = "path-avoided", Warning, "traffic has stopped on a path that is Up, so routes avoid it",
-        "check the gateway's firewall and NAT rules, and the site's route back through it. Then test it with `arbiterctl drill ROUTE`";
-    /// The gateway holds its [BFD session](bfd.md#what-a-gateway-tells-its-router) down, because its routes use another path, or it is
+        "check the gateway's firewall and NAT rules, and the site's return route. With BGP, check the router's import policy, local \
+         preference and flap damping. Then test it with `arbiterctl drill ROUTE`";
+    /// The gateway holds its [BFD session](bfd.md#what-a-gateway-signals) down, because its routes use another path, or it is
     /// drained or does not carry traffic.
-    Withdrawn = "withdrawn", Info, "the site's router is told to use another path",
+    Withdrawn = "withdrawn", Info, "a gateway signals the site's router to use another path",
         "nothing: it ends when a route returns to the path, or no other path works";
     /// The alarm names the destinations and the other gateway. It ends when no route points at the gateway any more. If it stays, another
     /// alarm says why the routes don't move. [detour.md](detour.md) describes detours.
@@ -136,7 +137,7 @@ codes! {
     Frozen = "frozen", Critical, "a route has moved too often and is frozen",
         "find out why its paths keep failing: `arbiterctl history --subject ROUTE`. To move it now: \
          `arbiterctl switchover ROUTE PATH`";
-    /// Common causes are an overloaded line and expired keys. Each failover lengthens the time until the route returns home.
+    /// Common causes are a congested link and expired keys. Each failover doubles the hold-down before the failback.
     Flapping = "flapping", Warning, "a route keeps failing over",
         "find out why its paths keep failing: `arbiterctl history --subject ROUTE`";
     /// Route Arbiter replaces routes in EC2, but never creates them. `DeleteRoute` in CloudTrail shows who deleted it. If a wider or a
@@ -155,7 +156,7 @@ codes! {
     /// propagated, disable the propagation into this route table. Beside a default route, only propagated routes raise the alarm.
     Shadowed = "shadowed", Warning, "a more specific route takes part of a route's traffic",
         "remove the more specific route, or add it to the policy";
-    /// The hourly examination looks at all route tables of the gateway's VPC. `drain` and `may-go` look again, and name these routes too.
+    /// The hourly preflight check looks at all route tables of the gateway's VPC. `drain` and `may-go` look again, and name these routes too.
     UnmanagedRoutes = "unmanaged-routes", Info, "routes that the policy does not name point at a gateway: they never move",
         "add them to the policy. Otherwise their traffic stops whenever this gateway does";
     /// The user agent of Route Arbiter's own calls contains `arbiter/`. `arbiterctl explain ROUTE` shows where the route points and where
@@ -176,10 +177,10 @@ codes! {
     /// route is refused by its host, and not by EC2.
     CallFailed = "call-failed", Critical, "the newest call to change a route was refused",
         "read the reason in the alarm, or in `arbiterctl history --subject ROUTE`";
-    /// The alarm says why. A call is sent only within `dispatch_window` after the decision. If disks or processors are slower than that, the
+    /// The alarm says why. A call is sent only within `dispatch_window` after the decision. If disks or CPUs are slower than that, the
     /// leadership moves to a better node; if all are, no call is ever sent. The alarm `disk-slow` names a slow disk.
     CallNotSent = "call-not-sent", Critical, "a call to change a route was not sent in time",
-        "it is repeated. If the alarm stays, make the disks and processors of the nodes faster, or increase \
+        "it is repeated. If the alarm stays, make the disks and CPUs of the nodes faster, or increase \
          `dispatch_window`: `arbiterctl policy apply`";
     /// Meanwhile, don't stop or start the instance by hand.
     Remediating = "remediating", Info, "a machine is being stopped and started",
@@ -211,9 +212,9 @@ codes! {
         "the source/destination check of a gateway's interface is on",
         "turn it off: \
          `aws ec2 modify-network-interface-attribute --network-interface-id ENI --no-source-dest-check`";
-    /// Without the file, the setting is lost at the next boot. An examination finds this: once an hour, or by `arbiterctl doctor`. A
-    /// [probe](configuration.md#probe) of kind `forwarding` checks all the time, and takes the path down. Neither sees the rules of the
-    /// [firewall](installing.md#1-hosts).
+    /// Without the file, the setting is lost at the next boot. A preflight check finds this: once an hour, or by `arbiterctl doctor`. A
+    /// [probe](configuration.md#probe) of kind `forwarding` checks all the time, and takes the path down. Only [forwarded
+    /// probes](forwarded-probes.md) see what a firewall drops.
     NotForwarding = "not-forwarding", Critical, "a gateway's host does not forward packets",
         "turn on the setting that the alarm names, as in `sysctl -w net.ipv4.ip_forward=1`. Write it into a \
          file in /etc/sysctl.d, too";
@@ -227,7 +228,7 @@ codes! {
          use `arbiterctl gateway replace` and `arbiterctl member replace`";
     /// `FOLLOWING` in `arbiterctl status` shows which node heard it last, and when. Routes keep what it assigned last, and this cluster's
     /// own probes still decide.
-    FollowLost = "follow-lost", Warning, "the followed cluster is not heard",
+    FollowLost = "follow-lost", Warning, "the followed cluster is unreachable",
         "check the tunnels, and that the nodes reach TCP port 7400 of the followed cluster's nodes";
     /// The alarm says which name does not match.
     FollowUnmatched = "follow-unmatched", Warning,
@@ -236,7 +237,7 @@ codes! {
     /// The alarm names the other route, and `ip route show` on the host lists it. See [kernel routes](following.md#kernel-routes).
     RouteConflict = "route-conflict", Critical, "another kernel route takes traffic from a managed route",
         "remove it, or give the managed route another `metric` or `table`: `arbiterctl policy apply`";
-    /// `arbiterctl members` shows whether the node is heard. Meanwhile the host keeps the routes that it has set.
+    /// `arbiterctl members` shows whether the node is reachable. Meanwhile the host keeps the routes that it has set.
     HostUnread = "host-unread", Warning, "the kernel routes of a host can't be read",
         "check that arbiterd runs on the host, and that the nodes reach its TCP port 7400";
     /// `arbiterctl status` shows who paused the cluster, why and until when. Ask them first.
@@ -251,8 +252,8 @@ codes! {
          `arbiterctl mode act`";
     NewCluster = "new-cluster", Info, "a new cluster waits before its first change",
         "wait: this takes some seconds, or 77 after a recovery";
-    /// On the host, `journalctl -u arbiterd` shows the log. With each silent node, the cluster survives one failure less.
-    NodeSilent = "node-silent", Warning, "a node is not heard",
+    /// On the host, `journalctl -u arbiterd` shows the log. With each unreachable node, the cluster survives one failure less.
+    NodeSilent = "node-silent", Warning, "a node is unreachable",
         "check that arbiterd runs on its host, and that the nodes reach each other's TCP port 7400";
     /// Common causes are too little memory and a failing disk. A restart by an operator does not count. The alarm ends 12 s after
     /// the last start.
@@ -260,7 +261,7 @@ codes! {
         "read on its host why it ends: `journalctl -u arbiterd -e`";
     /// Small messages reach the node, and large ones do not: then the MTU on the way is too small, and no router says so. Also check the
     /// disk of the node. It does not count for a majority, so with each such node the cluster survives one failure less.
-    NotStoring = "not-storing", Warning, "a node is heard, but does not store log entries",
+    NotStoring = "not-storing", Warning, "a node is reachable, but does not store log entries",
         "test with `ping -M do -s 1232 ADDRESS` whether large packets pass between the node and the leader";
     /// See [replacing.md](replacing.md).
     NodeLeaving = "node-leaving", Info, "a node is about to go",
@@ -269,8 +270,8 @@ codes! {
     DiskNotAdmitted = "disk-not-admitted", Warning, "a node runs with a disk that the cluster has not admitted",
         "see the reason in the alarm. If the old disk is gone for good, and the new one is empty: `arbiterctl member replace NODE`";
     QuorumAtRisk = "quorum-at-risk", Warning, "if one more node fails, all failover stops",
-        "bring the silent node back before any other work. `arbiterctl members` shows which one it is";
-    /// Follow the steps in [without a quorum](operating.md#without-a-quorum). An election takes a second or two: let your monitoring alert
+        "bring the unreachable node back before any other work. `arbiterctl members` shows which one it is";
+    /// Follow the steps in [no quorum](troubleshooting.md#no-quorum). An election takes a second or two: let your monitoring alert
     /// only if the alarm stays.
     NoLeader = "no-leader", Critical, "the cluster has no leader: no route can be moved",
         "make sure that a majority of the nodes run and reach each other. `arbiterctl status --stale` shows \
@@ -279,8 +280,8 @@ codes! {
     NotInOffice = "not-in-office", Critical, "the leader can't begin its epoch: no route can be moved",
         "wait: after two seconds it transfers the leadership. If the alarm comes again on the same node, \
          restart arbiterd there";
-    /// `EC2 OK` in `arbiterctl members` shows which nodes still reach it. Follow the steps in [when EC2 can't be
-    /// reached](operating.md#when-ec2-cant-be-reached).
+    /// `EC2 OK` in `arbiterctl members` shows which nodes still reach it. Follow the steps in [the EC2 API is
+    /// unreachable](troubleshooting.md#the-ec2-api-is-unreachable).
     ProviderUnreachable = "provider-unreachable", Critical, "the EC2 API can't be reached",
         "check DNS, security groups and the path to the API. The path must not use a route that Route \
          Arbiter moves";
@@ -296,15 +297,15 @@ codes! {
         "find out what else calls EC2 so often in this account and region, and let it call less";
     /// The alarm names the action that fails, and says what counts meanwhile. Often a zone of the region is disrupted: the AWS Health
     /// Dashboard says so. Routes still move, because a failover needs none of these answers.
-    ProviderFailing = "provider-failing", Warning, "EC2 does not answer a part of the questions",
-        "wait: it is asked again all the time. If it lasts, see the AWS Health Dashboard";
+    ProviderFailing = "provider-failing", Warning, "some calls to the EC2 API fail",
+        "wait: they are retried. If it lasts, see the AWS Health Dashboard";
     /// Failover works, because a node that reaches EC2 leads. `arbiterctl status --stale` on the named node shows the error.
     NodeWithoutProvider = "node-without-provider", Warning, "a node can't reach the EC2 API, but others can",
         "on this node, check DNS, security groups and the path to the API";
-    /// The alarm names the name servers that don't answer. Meanwhile the node uses the last known addresses of EC2, so that it can still
-    /// move routes. `/etc/resolv.conf` lists the name servers of the host.
-    NamesSlow = "names-slow", Warning, "the name servers of a node are slow or don't answer",
-        "repair the name server that the alarm names, or remove it from /etc/resolv.conf";
+    /// The alarm names the DNS servers that don't answer. Meanwhile the node uses the last known addresses of EC2, so that it can still
+    /// move routes. `/etc/resolv.conf` lists the DNS servers of the host.
+    NamesSlow = "names-slow", Warning, "the DNS servers of a node are slow or don't answer",
+        "repair the DNS server that the alarm names, or remove it from /etc/resolv.conf";
     /// For ICMP, the setting `net.ipv4.ping_group_range` is enough, too. For `ipsec`, see [strongSwan's
     /// socket](tunnels.md#the-socket-for-probes-of-kind-ipsec). If strongSwan has no child SA, its log says why. If the host does not have the address or
     /// interface of the probe, correct the policy. [BFD](bfd.md) needs a service of its own. If the gateway has lost its route into the
@@ -329,11 +330,11 @@ codes! {
     /// withdrawn them, or [shuts down](bgp.md#graceful-shutdown). The site may then reply through the other gateway.
     BgpSession = "bgp-session", Warning, "a BGP session does not work",
         "read the reason in the alarm. The router's log and `journalctl -u arbiterd-bgp` have more";
-    /// Only the router's static routes decide now. Unless BFD or pings watch them, the answers take the dead tunnel. A
-    /// [probe of the route](return-path.md#check-the-whole-way) shows whether they do.
+    /// Only the router's static routes decide now. Unless BFD or pings watch them, return traffic takes the dead tunnel. A
+    /// [probe of the route](return-path.md#probe-a-route) shows whether it does.
     SiteUntold = "site-untold", Critical,
-        "a route has failed over to a path without a working BGP session: its answers may be lost",
-        "repair that session: the alarm `bgp-session` says how. Or remove the router's static route into the dead tunnel";
+        "a route has failed over to a path without a working BGP session: its return traffic may be lost",
+        "restore that session, or end the router's graceful shutdown: the alarm `bgp-session` has the cause. Or remove the router's static route into the dead tunnel";
     /// `chronyc tracking` shows how far a clock is off. Certificates are checked against the clock, too. Failover decisions do not compare
     /// clocks.
     ClocksDiffer = "clocks-differ", Warning, "the clocks of two nodes differ by more than a second",
@@ -343,23 +344,23 @@ codes! {
     /// if no other node can, and the others do not wait for it.
     DiskSlow = "disk-slow", Warning, "the disk of a node is slow",
         "check the node's volume: `iostat -x 1`, `dmesg`, and its queue and credits in CloudWatch";
-    /// The alarm names the folder. Mostly logs or core files fill the disk. With a full one, the node ends, and starts again as soon as there is
+    /// The alarm names the directory. Mostly logs or core files fill the disk. With a full one, the node ends, and starts again as soon as there is
     /// space.
     DiskFills = "disk-fills", Warning, "the disk of a node is almost full",
-        "free space on the file system with the node's data folder: `df -h` and `du -xh --max-depth=2 /`";
+        "free space on the file system with the node's data directory: `df -h` and `du -xh --max-depth=2 /`";
     /// The alarm names the tasks, such as detours or notifications, and lasts for two hours. The node starts a task again after a second, and
     /// later if it keeps dying. Until then, its work is not done.
     TaskDied = "task-died", Warning, "a background task of a node has died",
         "look for the error in the node's log, and report it: `journalctl -p err -u arbiterd`";
     /// The host is overloaded, or its burstable instance type has no CPU credits left. The node leads only if no other node can.
-    ProcessorShort = "processor-short", Warning, "a node gets too little processor time",
+    ProcessorShort = "processor-short", Warning, "a node gets too little CPU time",
         "see what else runs on its host: `top`. For a burstable instance type, see its CPU credits in CloudWatch";
-    /// The alarm says which certificate it is, and `arbiterctl pki show FILE` shows its dates. If it is an authority in `ca`, [replace the
-    /// authority](security.md#replace-an-authority): nodes still accept its certificates when it has expired, but other TLS programs
+    /// The alarm says which certificate it is, and `arbiterctl pki show FILE` shows its dates. If it is a CA in `ca`, [replace
+    /// it](security.md#replace-a-ca): nodes still accept its certificates when it has expired, but other TLS programs
     /// refuse them.
     CertificateEnds = "certificate-ends", Warning,
-        "a certificate expires within 30 days, or an authority has expired",
-        "renew it with `arbiterctl pki renew` or with your own authority. No restart is needed";
+        "a certificate expires within 30 days, or a CA has expired",
+        "renew it with `arbiterctl pki renew` or with your own CA. No restart is needed";
     /// A node whose certificate has expired is cut off from the others. [security.md](security.md#expiry) says when this alarm begins.
     CertificateOver = "certificate-over", Critical, "a certificate has expired, or is about to",
         "renew it now: `arbiterctl pki renew`. Nodes refuse an expired certificate";
@@ -376,7 +377,7 @@ codes! {
     /// may be the only one that is left.
     NotifyUnready = "notify-unready", Warning, "a node could not send a message to a receiver",
         "give the node what the alarm names. Then test it: `arbiterctl notify test NAME`";
-    /// The mode in the file counts only when a cluster forms. Nobody sees the difference until all data folders are lost.
+    /// The mode in the file counts only when a cluster forms. Nobody sees the difference until all data directories are lost.
     ModeDiffers = "mode-differs", Info, "a cluster that is built anew from a node's file would only observe",
         "write `mode = \"act\"` in `[cluster]` of cluster.toml on all nodes. No restart is needed";
     /// The alarm names the action and the resource. [iam-policy.json](../deploy/iam-policy.json) has all actions. The tag `route-arbiter`
@@ -399,7 +400,7 @@ codes! {
         "run `arbiterctl doctor` again a little later. If the alarm stays, read the answer of EC2 in it";
     /// Only `arbiterctl doctor` shows it. Each dry run takes a token that a failover may need, so all nodes together use half of EC2's rate
     /// limit: each of three nodes makes eight dry runs. Tables whose tag `route-arbiter` is missing, rare or changed come first.
-    NotTried = "not-tried", Info, "an examination has not tried every route table or target",
+    NotTried = "not-tried", Info, "a preflight check has not tried every route table or target",
         "run `arbiterctl doctor` again after five seconds: the tables take turns. To test a target, make a switchover";
     /// `endpoint` in `[ec2]` or the AWS environment of the node says which endpoint it uses.
     DryRunIgnored = "dry-run-ignored", Warning,
@@ -460,7 +461,7 @@ codes! {
     ZoneMajority = "zone-majority", Warning,
         "one zone has a majority of the voters: if it fails, all failover stops",
         "spread the nodes over three zones";
-    /// `RTT` in `arbiterctl probes` shows the round trips. Late answers count, but each one starts a burst of probes. A full line raises no
+    /// `RTT` in `arbiterctl probes` shows the round trips. Late answers count, but each one starts a burst of probes. A congested link raises no
     /// such alarm.
     RttHigh = "rtt-high", Warning, "a probe's round trip takes longer than timeout_max",
         "find the cause on the network path. If the time is normal there, raise `timeout_max` in the policy";
@@ -470,8 +471,8 @@ codes! {
     Reauthentication = "reauthentication", Warning,
         "strongSwan interrupts a tunnel each time it reauthenticates the other end",
         "in swanctl.conf, set `reauth_time = 0` and `rekey_time = 4h`. In ipsec.conf, set `reauth=no`";
-    /// `arbiterctl members` shows whether the node is heard.
-    NotExamined = "not-examined", Warning, "a node could not be examined",
+    /// `arbiterctl members` shows whether the node is reachable.
+    NotExamined = "not-examined", Warning, "a node could not be checked",
         "check that arbiterd runs there, that all nodes have the same version, and that they reach each \
          other's TCP port 7400. Then run `arbiterctl doctor` again";
 }

@@ -187,7 +187,7 @@ impl Standing<'_> {
         self.voted_ms.is_some_and(|ms| ms < within_ms && unheard(ms))
     }
 
-    /// The report of a voter that can vote for this node. Voters with a longer log refuse, and those that are not heard don't answer.
+    /// The report of a voter that can vote for this node. Voters with a longer log refuse, and those that are unreachable don't answer.
     fn can_vote(&self, voter: NodeId, now: MonoMs) -> Option<&Report> {
         self.fresh(voter, now).filter(|report| report.last_log <= self.last_log)
     }

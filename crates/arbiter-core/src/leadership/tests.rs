@@ -220,7 +220,7 @@ fn a_node_that_a_majority_would_refuse_calls_no_election() {
         [2, 3],
         "a later leader decides, not the number of entries"
     );
-    // Nobody waits for a node that is not heard, even if its log was the longest. Of the two others, each needs the vote of the other.
+    // Nobody waits for a node that is unreachable, even if its log was the longest. Of the two others, each needs the vote of the other.
     let mut cluster = log_ends([(4, 1, 9), (4, 1, 7), (4, 1, 8)]);
     cluster.cut.insert(NodeId(1));
     assert_eq!(candidates(cluster), [3]);

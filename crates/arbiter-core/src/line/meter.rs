@@ -29,7 +29,7 @@ const SLOW_PERMILLE: u32 = 300;
 /// After so much time without a bad spell, earlier ones are forgotten. It is four times the longest probation with the defaults.
 const FORGIVEN_AFTER_MS: u64 = 4 * 3_600_000;
 
-/// After an interruption of this length, nothing is known of a line. It is longer than a bad line needs to become good, and than a cut that
+/// After an interruption of this length, nothing is known of a line. It is longer than a degraded link needs to become good, and than a cut that
 /// chance causes.
 const OUTDATED_AFTER_MS: u64 = 30_000;
 
@@ -104,7 +104,7 @@ impl Meter {
             .map(|limits| meter.take().map_or_else(|| Self::new(limits, next_seq), |it| it.with(limits)));
     }
 
-    /// A bad line stays bad under other limits, until its answers show that it keeps them. A limit that is off counts no longer.
+    /// A degraded link stays bad under other limits, until its answers show that it keeps them. A limit that is off counts no longer.
     fn with(mut self, limits: LineLimits) -> Self {
         if std::mem::replace(&mut self.limits, limits) == limits {
             return self;
@@ -156,7 +156,7 @@ impl Meter {
         }
     }
 
-    /// Takes the probes that were lost, and the answer after them. Returns whether they show that a bad line was only full.
+    /// Takes the probes that were lost, and the answer after them. Returns whether they show that a degraded link was only full.
     fn test(&mut self, now: MonoMs, lost: Range<u64>, round_trip_us: u64) -> bool {
         let smoothed_us = self
             .round_trip_us

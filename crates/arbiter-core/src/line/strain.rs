@@ -40,7 +40,7 @@ const LEFT: u64 = 50;
 /// A line stays full for this long after the last sign. So routes that return to it have filled it again before others follow.
 const FULL_FOR_MS: u64 = 5_000;
 
-/// The probes that test a bad line whose load has left, and how many of them may miss. A line that loses 10 % passes once in 500 times.
+/// The probes that test a degraded link whose load has left, and how many of them may miss. A line that loses 10 % passes once in 500 times.
 const RELIEF: (u32, u32) = (100, 2);
 
 /// The same for a line at its remembered capacity. If it passes, the capacity is forgotten.
@@ -219,7 +219,7 @@ impl Strain {
         self.suspected = (is_bad && rates.is_busy()).then(|| (rates.main_direction(), Sample::default()));
     }
 
-    /// Takes one probe. Returns whether it shows that a bad line was only full.
+    /// Takes one probe. Returns whether it shows that a degraded link was only full.
     pub fn probed(&mut self, now: MonoMs, missed: bool) -> bool {
         self.recheck_capacity(now, missed);
 

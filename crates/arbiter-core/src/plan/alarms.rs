@@ -54,7 +54,7 @@ fn of_caveat(situation: &Situation<'_>, path: &PathId, caveat: Caveat) -> Option
                 format!("it loses {loss}, and a round trip takes {}", round_trip(line.round_trip_us));
             Alarm::new(Code::LineFull, path, detail)
         }
-        // An examination raises `rtt-high`.
+        // A preflight check raises `rtt-high`.
         Caveat::Late => return None,
         Caveat::FewAnswers => Alarm::new(Code::PingsLimited, path, format!("{loss} of the pings are lost")),
     })
@@ -145,7 +145,7 @@ pub(super) fn standing_alarms(situation: &Situation<'_>, policy: &Policy, plan: 
     let needed = majority_of(voters);
     // With fewer there is no quorum any more, and `no-leader` says so.
     if heard == needed {
-        let detail = format!("{heard} of {voters} voters are heard, {needed} are needed");
+        let detail = format!("{heard} of {voters} voters are reachable, {needed} are needed");
         let vacant = policy.nodes.iter().find(|node| state.place_of(node.id) == Membership::Vacant);
         let remedy = vacant.and_then(|node| state.has_say(node.id).err()).map(|refusal| refusal.to_string());
         plan.alarms.push(Alarm { remedy, ..Alarm::new(Code::QuorumAtRisk, &policy.cluster, detail) });

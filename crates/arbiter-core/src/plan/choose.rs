@@ -523,7 +523,7 @@ impl<'a> Chooser<'a> {
         self.situation.state.requested_paths(&self.route.id).any(|(path, _)| *path == here.path.id)
     }
 
-    /// Traffic still flows on a bad line. So the route leaves it only for one that is measured to be better, and if nobody wants it here.
+    /// Traffic still flows on a degraded link. So the route leaves it only for one that is measured to be better, and if nobody wants it here.
     fn leave_bad_line(&self, here: &Candidate<'a>, why: &mut Vec<String>) -> Option<Choice> {
         let flaw = here.judgement.why_bad()?;
         why.push(flaw.clone());

@@ -186,7 +186,7 @@ impl<'a> Judge<'a> {
 
         match of_probes.max(of_users).filter(|_| self.has_told_the_site(case)) {
             Some(SITE_FOLLOWS_MS..) => {
-                Finding::Failed(format!("the site still answers through {from}, and not through {to}"))
+                Finding::Failed(format!("the site still replies through {from}, and not through {to}"))
             }
             Some(_) => Finding::open_while(of_probes.is_some() || case.awaits_attempts()),
             None => Finding::Unverified,

@@ -127,7 +127,7 @@ impl<'a> Case<'a> {
         self.plan.paths.get(self.on).is_some_and(|it| it.why_bad().is_some())
     }
 
-    /// What takes the route off its bad line.
+    /// What takes the route off its degraded link.
     fn stays_on_bad_line(&self) -> String {
         let (state, on) = (self.situation.state, self.on);
         let until = if let Some(address) = state.policy.address_of(on) {
@@ -139,7 +139,7 @@ impl<'a> Case<'a> {
         } else {
             "another path is clearly better".to_owned()
         };
-        format!("it stays on the bad line of {on} until {until}")
+        format!("it stays on the degraded link of {on} until {until}")
     }
 
     /// A call is planned or under way.

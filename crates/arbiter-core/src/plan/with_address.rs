@@ -4,7 +4,7 @@
 //! because nothing is left to lose. If the old path still works, it waits until EC2 has moved the address. So a refused call interrupts
 //! nothing.
 //!
-//! Each move of the address is a try. Its tunnel must open, and the routes must follow. Otherwise it is taken back. For a planned
+//! Each move of the address is a try. Its tunnel must open, and the routes must follow. Otherwise it is rolled back. For a planned
 //! move, this is a part of its trial.
 
 use super::{Choice, Plan, Situation};

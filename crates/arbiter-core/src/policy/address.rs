@@ -31,7 +31,7 @@ numbers! {
     impl Address {
         /// After a move, EC2 and the tunnel get this much time. Until then, lost probes do not move the address again.
         opens_within_ms: u64 = 10_000, 1_000..=10 * MINUTE;
-        /// The shortest wait for the next try, after a move that had to be taken back. The wait grows with each such move, up to a
+        /// The shortest wait for the next try, after a move that had to be rolled back. The wait grows with each such move, up to a
         /// day.
         retry_after_ms: u64 = 30_000, 1_000..=60 * MINUTE, at least "`opens_within`" |it| it.opens_within_ms;
     }

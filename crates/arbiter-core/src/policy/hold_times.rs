@@ -3,7 +3,7 @@
 //! | after | first | longest | counted from |
 //! |---|---|---|---|
 //! | an outage | `failback_after` | `failback_max` | when the path is `Up` again |
-//! | a bad line | 4 × `failback_after` | 6 × `failback_max` | when the line is good again |
+//! | a degraded link | 4 × `failback_after` | 6 × `failback_max` | when the line is good again |
 //! | a black hole | `failback_max`; for an address, `retry_after` | a day | the failure |
 //! | a move that has not helped a route's probe | 3 × `failback_max` | a day | that move |
 //! | a failover of an address that has not helped | `retry_after` | a day | the move back |
@@ -29,7 +29,7 @@ impl Timing {
         doubled(self.failback_after_ms, outages.min(17), self.failback_max_ms.max(self.failback_after_ms))
     }
 
-    /// A bad line stays bad for longer than a cut one stays cut.
+    /// A degraded link stays bad for longer than a cut one stays cut.
     pub fn probation_ms(&self, times_bad: u32) -> u64 {
         let first_ms = if times_bad == 0 { 0 } else { self.failback_after_ms.saturating_mul(4) };
         doubled(first_ms, times_bad.min(16), self.failback_max_ms.saturating_mul(6))

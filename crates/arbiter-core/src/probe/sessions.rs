@@ -1,6 +1,6 @@
 //! What the BFD session of a path and its pings say about each other.
 //!
-//! Each of them can fail on a line that works. A router may answer only a few pings, and a full line may hold up the packets of a session.
+//! Each of them can fail on a line that works. A router may answer only a few pings, and a congested link may hold up the packets of a session.
 //! The node reports a probe as `Down` only if the other kind does not explain that.
 
 use super::ProbeStatus;

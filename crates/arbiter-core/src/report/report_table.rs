@@ -98,7 +98,7 @@ impl ReportTable {
             echoes: self.held.iter().map(|(node, report)| (*node, echo(report))).collect(),
             ..observes
         };
-        // Single losses are only needed to compare a bad line with the others.
+        // Single losses are only needed to compare a degraded link with the others.
         if !self
             .held
             .values()

@@ -152,7 +152,7 @@ pub struct Tries {
     pub unproved_since: Option<LogMs>,
     /// The last move was a try, and it has not succeeded yet. The next move is its move back.
     pub on_trial: bool,
-    /// A planned move that was no trial, and had to be taken back. Only rules before version 9 set this.
+    /// A planned move that was no trial, and had to be rolled back. Only rules before version 9 set this.
     pub failed: Option<HoldDown>,
 }
 

@@ -236,7 +236,7 @@ impl ClusterState {
         (waited_ms < wait_ms).then(|| {
             let kind = if self.recovered_at.is_some() { "recovered" } else { "new" };
             Refusal::Other(format!(
-                "a {kind} cluster waits {wait_ms} ms before its first mutation; {waited_ms} ms have passed"
+                "a {kind} cluster waits {wait_ms} ms before its first change; {waited_ms} ms have passed"
             ))
         })
     }

@@ -96,7 +96,7 @@ impl ClusterState {
             }
             Cause::Failover => "was Down",
             Cause::UnknownGrace => "was Unknown for too long",
-            Cause::BadLine => "had a bad line",
+            Cause::BadLine => "had a degraded link",
             Cause::Rescue => "was Up, and carried no traffic",
             _ => return,
         };

@@ -1,6 +1,6 @@
 //! The move of an address, until its tunnel has opened. Since rules version 7.
 //!
-//! No probe can test the standby, so each move of an address is a try, and interrupts the traffic. A try that fails is taken back. A
+//! No probe can test the standby, so each move of an address is a try, and interrupts the traffic. A try that fails is rolled back. A
 //! planned move then leaves a [hold-down](super::hold_down). A failover leaves none, because the peer may be dead: it is repeated.
 
 use super::hold_down::Input;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 impl Assignment {
     /// How long after its last call an address stays, although its probes have had no answer since it left a path that failed. A try is
-    /// taken back after `opens_within`. The next try waits as long as all tries have lasted so far.
+    /// rolled back after `opens_within`. The next try waits as long as all tries have lasted so far.
     pub fn rests_for_ms(&self, address: &Address) -> u64 {
         let since = self.tries.unproved_since.filter(|_| self.cause.is_some_and(Cause::is_failure));
         match since.filter(|_| !planted(Bug::AddressRetriesAtOnce)) {

@@ -23,7 +23,7 @@ pub fn undecided(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<St
     };
     let name = policy.node_name(owner.node);
     match freshness(policy, evidence, owner.node) {
-        Freshness::NotYet => Some(format!("{name} was not heard yet")),
+        Freshness::NotYet => Some(format!("{name} has not reported yet")),
         Freshness::Stale { for_ms } if for_ms < limit_ms => {
             Some(format!("{name} is silent only for {}", HumanMs(for_ms)))
         }

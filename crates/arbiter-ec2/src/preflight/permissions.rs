@@ -131,7 +131,7 @@ impl Ec2 {
     }
 }
 
-/// The tables of one examination.
+/// The tables of one preflight check.
 struct Turn<'a> {
     tried: Vec<&'a str>,
     left: Vec<&'a str>,
@@ -148,7 +148,7 @@ impl Ec2 {
     async fn begin_turn<'a>(&self, mut tried: Vec<&'a str>, most: usize) -> Turn<'a> {
         let mut tags = Tags::new();
         if tried.len() > most {
-            // Tags that can't be read only change the order. The examination has read the same tables, and reports a failure.
+            // Tags that can't be read only change the order. The preflight check has read the same tables, and reports a failure.
             let read = self.route_tables(&tried.iter().map(|id| (*id).to_owned()).collect()).await;
             tags = read.items.iter().filter_map(tag_of).collect();
         }

@@ -1,4 +1,4 @@
-//! Which route tables an examination tries. Each dry run takes a token from the bucket that failovers use, so a node can't try many at once.
+//! Which route tables a preflight check tries. Each dry run takes a token from the bucket that failovers use, so a node can't try many at once.
 
 use crate::rate_limit::Api;
 use arbiter_core::health::{Alarm, Code};
@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// So many of those that were not tried are named. That is about what a terminal shows at once.
 const NAMED: usize = 100;
 
-/// How many dry runs of `ReplaceRoute` a node makes in one examination. All nodes share one bucket in EC2, and together they leave half of it.
+/// How many dry runs of `ReplaceRoute` a node makes in one preflight check. All nodes share one bucket in EC2, and together they leave half of it.
 /// A cluster counts as three nodes at least. Two dry runs are the minimum: one for a table, and one for a target.
 pub(super) fn replacements_tried(nodes: usize) -> usize {
     let half = usize::try_from(Api::ReplaceRoute.rate().capacity / 2).unwrap_or(0);

@@ -1,4 +1,4 @@
-//! Asks each name server of this host for itself. The C library does not say which one was slow.
+//! Asks each DNS server of this host for itself. The C library does not say which one was slow.
 
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, TYPE, header_buffer};
 use std::io;
@@ -6,10 +6,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The port of name servers.
+/// The port of DNS servers.
 const PORT: u16 = 53;
 
-/// The C library uses the first three name servers only.
+/// The C library uses the first three DNS servers only.
 const SERVERS_MAX: usize = 3;
 
 /// How long all of them together may take to answer. A working one needs some milliseconds.
@@ -18,7 +18,7 @@ const LIMIT: Duration = Duration::from_secs(1);
 /// The number of the question, which the answer repeats. Only these servers can answer, because the sockets are connected.
 const NUMBER: u16 = 0xa753;
 
-/// The name servers in the text of a `resolv.conf`.
+/// The DNS servers in the text of a `resolv.conf`.
 pub(super) fn listed(file: &str) -> Vec<SocketAddr> {
     let server = |line: &str| {
         let mut words = line.split_whitespace();

@@ -185,7 +185,7 @@ impl Stopwatch {
         is_over.then(|| Err(format!("no traffic was seen on {to} after {}: {why}", HumanMs(waited_ms))))
     }
 
-    /// The most that one probe has lost. An observer that was restarted, or is not heard, can't tell.
+    /// The most that one probe has lost. An observer that was restarted, or is unreachable, can't tell.
     fn lost(&self, snapshot: &Snapshot, route: &Route) -> Option<u64> {
         let before = self.losses.as_ref()?;
         losses(snapshot, route).iter().filter_map(|(probe, lost)| lost.checked_sub(*before.get(probe)?)).max()

@@ -62,7 +62,7 @@ pub(super) fn successor(
         ShownDisk::Member(disk) if disk == recorded => Ok(None),
         // Such as a volume that has outlived an earlier instance, or an image that was made of a running node.
         ShownDisk::Member(_) | ShownDisk::Excluded => {
-            Err("its data folder is an old one, or a copy: move that away, and start with an empty one"
+            Err("its data directory is an old one, or a copy: move that away, and start with an empty one"
                 .to_owned())
         }
         ShownDisk::Empty if !compat::records_hosts(state) => {

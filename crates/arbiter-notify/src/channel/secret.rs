@@ -1,4 +1,4 @@
-//! The secret of a receiver: one that the cluster holds, a file in the folder `notify`, or else an environment variable.
+//! The secret of a receiver: one that the cluster holds, a file in the directory `notify`, or else an environment variable.
 
 use arbiter_core::policy::ReceiverKind;
 use std::io::Read as _;
@@ -47,7 +47,7 @@ impl Secret {
         Self::parse(&bytes, kind).map_err(|why| format!("the secret `{name}` {why}"))
     }
 
-    /// A policy can name any file of the folder. It must not get a program this way, which may contain passwords.
+    /// A policy can name any file of the directory. It must not get a program this way, which may contain passwords.
     pub fn parse(bytes: &[u8], kind: ReceiverKind) -> Result<Self, String> {
         if bytes.starts_with(b"#!") || bytes.starts_with(b"\x7fELF") {
             return Err("is a program, and no secret".to_owned());

@@ -25,7 +25,7 @@ pub enum Refused {
     OtherTarget { meant: NodeId, me: NodeId },
     #[error(
         "node {sender} belongs to the cluster {theirs}, this node to {ours}: check its address. To bring that node into this \
-         cluster, stop `arbiterd` there, move its data folder away, and start it with an empty one"
+         cluster, stop `arbiterd` there, move its data directory away, and start it with an empty one"
     )]
     OtherCluster { sender: NodeId, theirs: String, ours: String },
     /// The sender belongs to the cluster from which this one was recovered.
@@ -49,13 +49,13 @@ pub enum Refused {
     Removed { node: NodeId },
     /// The sender's disk has less data than it had before.
     #[error(
-        "the disk of node {sender} had newer data before: this is a delayed message, or that node's data folder was restored \
+        "the disk of node {sender} had newer data before: this is a delayed message, or that node's data directory was restored \
          from a copy"
     )]
     Behind { sender: NodeId },
     /// This node's own disk has less data than it had before.
     #[error(
-        "the data folder of node {node} is an older copy: it lacks data that the node acknowledged later, as node {peer} \
+        "the data directory of node {node} is an older copy: it lacks data that the node acknowledged later, as node {peer} \
          reports"
     )]
     Restored {

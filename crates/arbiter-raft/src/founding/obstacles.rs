@@ -18,7 +18,7 @@ pub(crate) fn wait_for(settings: &Settings, answers: &Answers, disks: &NewDisks)
     let mut said = format!("{} of {needed} required nodes are present", present.min(needed));
     if present < needed {
         said += &match missing.as_slice() {
-            [] => ". The others have data folders that are not new: their logs say what they wait for"
+            [] => ". The others have data directories that are not new: their logs say what they wait for"
                 .to_owned(),
             some => format!(". Missing: {}. {LOOK}", named(settings, some, answers)),
         };
@@ -56,7 +56,7 @@ pub(crate) fn several_clusters(settings: &Settings, of_nodes: &BTreeMap<NodeId, 
     let each = each.collect::<Vec<_>>().join(", ");
     format!(
         "the configured nodes belong to different clusters: {each}. Keep the cluster that has a leader. On each node that is not in it, \
-         stop `arbiterd`, move the data folder away, and start with an empty one"
+         stop `arbiterd`, move the data directory away, and start with an empty one"
     )
 }
 
@@ -122,19 +122,19 @@ pub(super) fn of_founding(
     let reason = match formed {
         Some(cluster) => format!(
             "{} belong to the cluster {cluster}, and this node has only tried to form another one: stop `arbiterd` here, move the \
-             data folder away, and start with an empty one",
+             data directory away, and start with an empty one",
             names(settings, &elsewhere)
         ),
         None => {
             let others = [
                 (&elsewhere, "founded another cluster"),
-                (&unwilling, "began again with another data folder or another file"),
+                (&unwilling, "began again with another data directory or another file"),
             ];
             let why = others.into_iter().filter(|(nodes, _)| !nodes.is_empty());
             let why: Vec<String> =
                 why.map(|(nodes, what)| format!("{} {what}", names(settings, nodes))).collect();
             format!(
-                "this node has founded a cluster that can't be formed: {}. Stop `arbiterd` on all nodes, move their data folders away, \
+                "this node has founded a cluster that can't be formed: {}. Stop `arbiterd` on all nodes, move their data directories away, \
                  and start them again. Nothing is lost, because there is no cluster yet",
                 why.join(", and ")
             )

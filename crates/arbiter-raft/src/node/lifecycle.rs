@@ -43,13 +43,13 @@ const ENTRIES_PER_MESSAGE: u64 = 64;
 pub enum OpenError {
     #[error(transparent)]
     Folder(#[from] OpenStoreError),
-    #[error("the data folder {folder} can't be used")]
+    #[error("the data directory {folder} can't be used")]
     Identity {
         folder: PathBuf,
         #[source]
         source: IdentityError,
     },
-    #[error("the data folder {folder} can't be used")]
+    #[error("the data directory {folder} can't be used")]
     Store {
         folder: PathBuf,
         #[source]
@@ -66,7 +66,7 @@ pub enum OpenError {
 }
 
 impl RaftNode {
-    /// Opens the data folder and starts the node, with gRPC to its peers. It returns at once and forms or joins the
+    /// Opens the data directory and starts the node, with gRPC to its peers. It returns at once and forms or joins the
     /// cluster in the background. For this the caller must serve [`RaftNode::service`].
     ///
     /// # Errors
@@ -110,7 +110,7 @@ impl RaftNode {
             let released = disk.released();
             let built = Self::build(settings, config, disk, wire, draw, wall_ms).await;
             if built.is_err() {
-                // The caller may correct the settings and try again at once, so the folder must be free.
+                // The caller may correct the settings and try again at once, so the directory must be free.
                 wait_released(released).await;
             }
             built
@@ -202,7 +202,7 @@ impl RaftNode {
         PeerService::new(Arc::downgrade(&self.inner))
     }
 
-    /// Stops the node within a few seconds and releases its data folder. Without this call no data is lost.
+    /// Stops the node within a few seconds and releases its data directory. Without this call no data is lost.
     pub fn shutdown(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let inner = &self.inner;
@@ -231,7 +231,7 @@ fn unusable(settings: &Settings) -> impl FnOnce(StoreError) -> OpenError {
 async fn wait_released(mut released: watch::Receiver<()>) {
     let closed = async { while released.changed().await.is_ok() {} };
     if tokio::time::timeout(SHUTDOWN_TIMEOUT, closed).await.is_err() {
-        tracing::warn!("the data folder is still in use after {SHUTDOWN_TIMEOUT:?}");
+        tracing::warn!("the data directory is still in use after {SHUTDOWN_TIMEOUT:?}");
     }
 }
 

@@ -23,7 +23,7 @@ pub(super) struct BarrierFile {
     file: File,
 }
 
-/// Whether a folder has this file, which means that it once held durable data.
+/// Whether a directory has this file, which means that it once held durable data.
 pub(super) fn exists(folder: &Path) -> bool {
     folder.join(FILE).exists()
 }

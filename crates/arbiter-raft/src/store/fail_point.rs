@@ -8,7 +8,7 @@ use serde::Deserialize;
 /// The kind of data in a batch, as its keys show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Written {
-    /// The identity of the folder.
+    /// The identity of the directory.
     Identity,
     /// A vote or a term.
     Vote,

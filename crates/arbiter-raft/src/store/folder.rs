@@ -1,4 +1,4 @@
-//! The data folder of a node, with a lock that keeps out other processes.
+//! The data directory of a node, with a lock that keeps out other processes.
 
 use super::barrier_file;
 use super::open_error::OpenStoreError;
@@ -7,7 +7,7 @@ use std::fs::{File, OpenOptions};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// A locked data folder. Clones share the lock.
+/// A locked data directory. Clones share the lock.
 #[derive(Debug, Clone)]
 pub struct Folder {
     path: PathBuf,
@@ -15,10 +15,10 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Locks the folder. Creates it if it does not exist.
+    /// Locks the directory. Creates it if it does not exist.
     ///
     /// # Errors
-    /// [`OpenStoreError`]: the folder is in use or can't be created.
+    /// [`OpenStoreError`]: the directory is in use or can't be created.
     pub fn hold(path: &Path) -> Result<Self, OpenStoreError> {
         let io = |source| OpenStoreError::Io { path: path.to_owned(), source };
         std::fs::create_dir_all(path).map_err(io)?;
@@ -29,7 +29,7 @@ impl Folder {
         &self.path
     }
 
-    /// Moves the store into a folder of this name within the data folder, so that the next start finds none. The store must be closed.
+    /// Moves the store into a directory of this name within the data directory, so that the next start finds none. The store must be closed.
     ///
     /// # Errors
     /// The store is still in its place, and this can be repeated.
@@ -46,13 +46,13 @@ impl Folder {
         Ok(aside)
     }
 
-    /// Whether a folder contains a store.
+    /// Whether a directory contains a store.
     pub fn has_store(path: &Path) -> bool {
         path.join("store/db").exists()
     }
 }
 
-/// The locked file of a folder.
+/// The locked file of a directory.
 #[derive(Debug)]
 struct Lock(File);
 
@@ -60,12 +60,12 @@ impl Drop for Lock {
     /// Closing the file is not enough: a process that is just being started has a copy of it until it runs its program.
     fn drop(&mut self) {
         if let Err(error) = flock(&self.0, FlockOperation::Unlock) {
-            tracing::warn!(%error, "the data folder can't be unlocked before its lock file is closed");
+            tracing::warn!(%error, "the data directory can't be unlocked before its lock file is closed");
         }
     }
 }
 
-/// Locks the folder for this process. The kernel releases the lock when the process ends in any way.
+/// Locks the directory for this process. The kernel releases the lock when the process ends in any way.
 fn lock(path: &Path) -> Result<Lock, OpenStoreError> {
     let file_path = path.join("lock");
     let io = |source| OpenStoreError::Io { path: file_path.clone(), source };

@@ -32,7 +32,7 @@ pub const MAX_VALUE_BYTES: usize = 6 * 1024;
 pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;
 
 /// What to do about a damaged store.
-pub(crate) const REPLACE_DISK: &str = "stop the node, move the folder away, start with an empty one, and admit the new \
+pub(crate) const REPLACE_DISK: &str = "stop the node, move the directory away, start with an empty one, and admit the new \
      disk with `arbiterctl member replace NAME` from another node";
 
 /// What to do about data of a later version of this program.
@@ -43,7 +43,7 @@ pub(crate) const INSTALL_NEWER: &str = "install the version of the program that 
 const CHECK_DISK: &str =
     "check the kernel log for disk errors (`dmesg`), then start the node again if systemd does not";
 
-/// Why the disk failed. In each message `it` is the data folder; the caller adds the path.
+/// Why the disk failed. In each message `it` is the data directory; the caller adds the path.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
     #[error("it can't be {verb}: {message}; {remedy}")]
@@ -72,7 +72,7 @@ pub enum StoreError {
     #[error("it accepts no writes after an earlier failure: {0}")]
     Poisoned(String),
     /// The writer has stopped.
-    #[error("the data folder is closed")]
+    #[error("the data directory is closed")]
     Stopped,
 }
 

@@ -14,13 +14,13 @@ use std::time::Duration;
 /// snapshot need much less than this cache.
 const CACHE_BYTES: u64 = 2 * 1024 * 1024;
 
-/// The store in a locked data folder.
+/// The store in a locked data directory.
 ///
 /// sled's own `flush` waits until the data is written back, but flushes neither the length of the file nor the disk's
 /// cache. So [`Store::sync`] calls sled's `flush` and then `fdatasync` on its own descriptor of the same file. The
 /// number of the newest barrier shows whether sled has lost data when the store is opened again (see `barrier_file`).
 pub struct SledStore {
-    /// Must be the first field: sled writes once more when it is dropped, and the folder must still be locked then.
+    /// Must be the first field: sled writes once more when it is dropped, and the directory must still be locked then.
     db: sled::Db,
     barrier: File,
     barriers: AtomicU64,
@@ -34,15 +34,15 @@ const RETRY_EVERY: Duration = Duration::from_millis(10);
 const RETRIES: u32 = 500;
 
 impl SledStore {
-    /// Opens the store in a folder. Creates the folder if it does not exist.
+    /// Opens the store in a directory. Creates the directory if it does not exist.
     ///
     /// # Errors
-    /// [`OpenStoreError`]: the folder is in use, unreadable or damaged.
+    /// [`OpenStoreError`]: the directory is in use, unreadable or damaged.
     pub fn open(path: &Path) -> Result<Self, OpenStoreError> {
         Self::open_held(Folder::hold(path)?)
     }
 
-    /// Opens the store in a folder that is already locked.
+    /// Opens the store in a directory that is already locked.
     ///
     /// # Errors
     /// As [`SledStore::open`].
@@ -81,7 +81,7 @@ impl SledStore {
     }
 }
 
-/// Opens sled. Its threads may hold the lock of its file slightly longer than the last user in this process. The folder
+/// Opens sled. Its threads may hold the lock of its file slightly longer than the last user in this process. The directory
 /// is locked by this process, so waiting is safe.
 fn open_released(config: &sled::Config) -> std::thread::Result<sled::Result<sled::Db>> {
     // For some kinds of damage sled panics instead of returning an error.
@@ -142,7 +142,7 @@ fn newest_barrier(db: &sled::Db) -> Result<u64, String> {
 /// Removes unfinished files of a crash that sled would report as damage.
 ///
 /// At a start sled writes its index under a temporary name and then renames it. After a crash it would read the
-/// temporary file as the newest index. If the power fails while a folder is created, there is neither data nor a
+/// temporary file as the newest index. If the power fails while a directory is created, there is neither data nor a
 /// barrier, so nothing was acknowledged and the store can be created again.
 fn clear_unfinished(path: &Path, inner: &Path) -> std::io::Result<()> {
     if !inner.is_dir() {
@@ -166,7 +166,7 @@ fn clear_unfinished(path: &Path, inner: &Path) -> std::io::Result<()> {
 /// Makes the directory entries durable: a file without its directory entry is lost with all synced data.
 ///
 /// sled writes `conf` once without syncing it, creates `db`, and replaces its index `snap.*` at each start.
-/// Acknowledged data depends on `db`, on `conf` and on the folders above them.
+/// Acknowledged data depends on `db`, on `conf` and on the directories above them.
 fn sync_names(path: &Path, inner: &Path) -> Result<(), OpenStoreError> {
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
     let files = [inner.join("conf"), inner.join("db"), inner.to_owned(), path.to_owned()];

@@ -66,7 +66,7 @@ async fn nodes_that_founded_clusters_of_their_own_say_so_and_the_way_out_works()
         let Standing::Refused { reason } = cluster.view(id).standing else { return false };
         let others = (1..=3).filter(|other| *other != id);
         let named = others.map(|other| format!("node-{other}")).all(|name| reason.contains(&name));
-        named && reason.contains("on all nodes, move their data folders away")
+        named && reason.contains("on all nodes, move their data directories away")
     };
     cluster.until("all of them say it", |cluster| (1..=3).all(|id| says(cluster, id))).await;
     for id in 1..=3 {

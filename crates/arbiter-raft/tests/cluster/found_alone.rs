@@ -7,7 +7,7 @@ use arbiter_raft::store::SledStore;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Makes the data folder of such a node.
+/// Makes the data directory of such a node.
 pub async fn found_alone(folder: &Path, node: NodeId) {
     let store = SledStore::open(folder).unwrap();
     let disk = Disk::start(Arc::new(store)).unwrap();

@@ -1,4 +1,4 @@
-//! A cluster in one process. Each node has its own data folder and gRPC server on loopback.
+//! A cluster in one process. Each node has its own data directory and gRPC server on loopback.
 
 use arbiter_core::command::{Applied, Command, EntryId, Mode, Proposal};
 use arbiter_core::ids::{Incarnation, NodeId};
@@ -284,7 +284,7 @@ impl Cluster {
         }
     }
 
-    /// Starts a node with the data in its folder.
+    /// Starts a node with the data in its directory.
     pub async fn start(&mut self, id: u64) {
         let settings = self.settings(id);
         let wire = TestNetwork { me: id, wire: GrpcWire::new(plain()), links: self.links.clone() };
@@ -332,7 +332,7 @@ impl Cluster {
         live.node.shutdown().await;
     }
 
-    /// Deletes the data folder of a stopped node.
+    /// Deletes the data directory of a stopped node.
     pub fn wipe(&self, id: u64) {
         std::fs::remove_dir_all(self.data_dir(id)).unwrap();
     }

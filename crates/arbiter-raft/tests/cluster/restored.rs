@@ -1,4 +1,4 @@
-//! S7: a node whose data folder was restored from a copy does not vote until it is admitted again, and no node panics.
+//! S7: a node whose data directory was restored from a copy does not vote until it is admitted again, and no node panics.
 
 use crate::harness::{Cluster, DEADLINE, ask_for_vote, header_of, others};
 use arbiter_core::command::{Applied, Command, Operation, Proposal, Stamp};
@@ -48,7 +48,7 @@ fn is_paused(cluster: &Cluster, id: u64) -> bool {
     cluster.state(id).overrides.pause.is_some()
 }
 
-/// Copies a node's data folder like `cp -a`.
+/// Copies a node's data directory like `cp -a`.
 fn copy_of(cluster: &Cluster, id: u64) -> TempDir {
     let copy = tempfile::tempdir().unwrap();
     copy_folder(&cluster.data_dir(id), copy.path());
@@ -127,7 +127,7 @@ async fn s7_a_restored_folder_can_not_undo_a_committed_pause() {
     assert!(matches!(&denied, WireError::Refused(reason) if reason.contains("older copy")), "{denied}");
     nobody_has_panicked(&cluster);
 
-    // The folder is removed, and the node is admitted again like one that lost its disk.
+    // The directory is removed, and the node is admitted again like one that lost its disk.
     cluster.stop(victim).await;
     cluster.wipe(victim);
     cluster.start(victim).await;

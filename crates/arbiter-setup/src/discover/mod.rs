@@ -176,7 +176,7 @@ fn unreadable(error: ProviderError) -> anyhow::Error {
         }
         ProviderErrorKind::NoCredentials => "set AWS_PROFILE, or run the command on an instance with a role",
         ProviderErrorKind::Unreachable => "check the connection to the EC2 API (region, DNS, proxy)",
-        ProviderErrorKind::SlowNames => "check the name servers in /etc/resolv.conf",
+        ProviderErrorKind::SlowNames => "check the DNS servers in /etc/resolv.conf",
         ProviderErrorKind::Throttled | ProviderErrorKind::Failing => {
             "wait a minute, and run the command again"
         }

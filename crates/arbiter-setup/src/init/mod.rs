@@ -33,7 +33,7 @@ const NAME_CHARS_MAX: usize = 50;
 
 #[derive(Debug, Clone)]
 pub struct Init {
-    /// The folder for the new files.
+    /// The directory for the new files.
     pub out: PathBuf,
     /// The name of the first admin.
     pub admin: String,
@@ -59,7 +59,7 @@ impl Init {
         }
         ensure!(
             !discovers || is_free(CONFIGURATION),
-            "{0} exists already: use it with `arbiterd init --from {0}`, or name another folder with `--out`",
+            "{0} exists already: use it with `arbiterd init --from {0}`, or name another directory with `--out`",
             self.out.join(CONFIGURATION).display()
         );
         std::fs::create_dir_all(&self.out).with_context(|| format!("can't create {}", self.out.display()))
@@ -192,7 +192,7 @@ fn read_nodes(file: &Path, text: &str, notes: &mut dyn Write) -> anyhow::Result<
         let config = arbiter_config::parse(file, text, &node.name).map_err(incomplete)?.config;
         ensure!(
             config.local.follow.is_none() && config.local.tls.followers.is_empty(),
-            "clusters that follow each other need an authority that both know: see docs/installing.md"
+            "clusters that follow each other need a CA that both know: see docs/installing.md"
         );
         nodes.push(config);
     }

@@ -64,7 +64,7 @@ pub enum End {
 }
 
 impl End {
-    /// The name of the folder for its files.
+    /// The name of the directory for its files.
     pub const fn folder(self) -> &'static str {
         match self {
             Self::Gateway => "gateway",

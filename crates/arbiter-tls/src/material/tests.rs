@@ -3,7 +3,7 @@
 use super::*;
 use arbiter_pki::{Authority, Validity};
 
-/// An authority, and a certificate with its key that it has issued.
+/// A CA, and a certificate with its key that it has issued.
 struct Made {
     ca: String,
     certificate: String,
@@ -22,7 +22,7 @@ fn opened(ca: &[u8], certificate: &[u8], key: &[u8]) -> Result<Material, LoadErr
     Material::of(&files, &bytes, UnixTime::now())
 }
 
-/// What is said if these bytes are the certificate, the key, or the file with the authorities.
+/// What is said if these bytes are the certificate, the key, or the file with the CAs.
 fn refused(ca: &[u8], certificate: &[u8], key: &[u8]) -> String {
     opened(ca, certificate, key).err().expect("the files can't be used").to_string()
 }
@@ -117,7 +117,7 @@ fn binary_files_are_named_with_the_command_that_converts_them() {
         (
             &element(0x30, &[&element(0x30, &[&element(0x02, &[&[0]]), &element(0x30, &[])])]),
             key,
-            "send the request to the authority",
+            "send the request to the CA",
         ),
     ] {
         let words = refused(ca, certificate, key);

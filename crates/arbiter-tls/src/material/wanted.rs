@@ -22,7 +22,7 @@ pub(super) type Wrong = (String, String);
 pub(super) const EXCHANGED: &str =
     "set the paths of the certificate and of its key again: they are probably exchanged";
 
-pub(super) const SIGNED: &str = "send the request to the authority, and use the certificate that it returns";
+pub(super) const SIGNED: &str = "send the request to the CA, and use the certificate that it returns";
 
 pub(super) fn password(file: &str) -> Wrong {
     let help = format!("remove it: `openssl pkey -in {file} -out NEW`");

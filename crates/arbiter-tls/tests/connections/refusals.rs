@@ -71,7 +71,7 @@ async fn other_callers_are_refused_with_one_log_line_that_names_them_and_the_rea
     for (files, claims, why) in cases {
         let (log, _listening) = Log::listen();
         let server = serve(Some(world.node(1)), Bounds::USUAL).await;
-        // The caller trusts both authorities, so that only the server can refuse.
+        // The caller trusts both CAs, so that only the server can refuse.
         let files = world.trusting_also(&other_ca.certificate, files);
         let identity: arbiter_tls::Identity = claims.parse().unwrap();
         let holder = match identity.who {
@@ -99,7 +99,7 @@ async fn certificates_of_an_expired_authority_are_accepted() {
     };
     let (one, two) = (node(1), node(2));
     assert_eq!(one.warning(), None);
-    // The alarm names the authority that has issued the certificate.
+    // The alarm names the CA that has issued the certificate.
     assert_eq!(one.issuer_end(), Some(one.authorities_end()[1]));
     let server = serve(Some(one), Bounds::USUAL).await;
     assert_eq!(ask(server, Some(&two), Some(1)).await.unwrap(), "arbiter://vpn/node/2");
@@ -133,11 +133,11 @@ async fn a_caller_accepts_only_the_expected_node() {
     log.line_with(&["a connection is refused", "refuses this node's certificate"]).await;
     let error = ask_of(server, Some(&caller), "site", None).await.unwrap_err();
     assert!(error.contains("it belongs to the cluster `vpn`, not to `site`"), "{error}");
-    // A person's certificate can't be used for a server, although the authority has issued it.
+    // A person's certificate can't be used for a server, although the CA has issued it.
     let eve = serve(Some(world.person("arbiter://vpn/admin/eve")), Bounds::USUAL).await;
     let error = ask(eve, Some(&caller), None).await.unwrap_err();
     assert!(error.contains("its extended key usage does not allow it"), "{error}");
-    // A certificate from another authority.
+    // A certificate from another CA.
     let (other, other_ca) = Authority::found("vpn", Validity::days(30)).unwrap();
     let mut files = world.files_of(&other, "arbiter://vpn/node/1", Validity::days(30));
     files.ca = files.certificate.with_file_name("other-ca.crt");

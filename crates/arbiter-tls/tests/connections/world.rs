@@ -1,4 +1,4 @@
-//! Helpers: an authority, certificates, a server that answers with the caller's identity, and clients.
+//! Helpers: a CA, certificates, a server that answers with the caller's identity, and clients.
 
 use arbiter_core::ids::NodeId;
 use arbiter_pki::{Authority, Folder, Validity};
@@ -21,7 +21,7 @@ use tracing_subscriber::fmt::MakeWriter;
 /// The longest wait, on a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
-/// The folder of a test, with the authority of cluster `vpn`.
+/// The directory of a test, with the CA of cluster `vpn`.
 pub struct World {
     pub folder: TempDir,
     pub pki: Folder,
@@ -39,12 +39,12 @@ impl World {
         self.pki.authority().certificate
     }
 
-    /// The files of an identity, issued by the authority of this test.
+    /// The files of an identity, issued by the CA of this test.
     pub fn files(&self, uri: &str, validity: Validity) -> Files {
         self.files_of(&self.pki.open().unwrap(), uri, validity)
     }
 
-    /// The same, issued by another authority, which is not in this side's `ca`.
+    /// The same, issued by another CA, which is not in this side's `ca`.
     pub fn files_of(&self, authority: &Authority, uri: &str, validity: Validity) -> Files {
         let identity: Identity = uri.parse().unwrap();
         let issued = authority.issue(&identity, validity).unwrap();
@@ -57,7 +57,7 @@ impl World {
         files
     }
 
-    /// The same files, with another authority in `ca`, too.
+    /// The same files, with another CA in `ca`, too.
     pub fn trusting_also(&self, authority: &str, files: Files) -> Files {
         let ca = files.certificate.with_file_name("both.crt");
         write(&ca, &(std::fs::read_to_string(self.ca()).unwrap() + authority));

@@ -108,7 +108,7 @@ fn nodes(status: &v1::StatusReply) -> Markup {
         p.faint {
             "Leader: " (printable(leader)) "."
             @for silent in status.members.iter().filter(|member| !member.fresh) {
-                " " b.warn { (printable(&silent.name)) " is not heard." }
+                " " b.warn { (printable(&silent.name)) " is unreachable." }
             }
         }
     }

@@ -282,7 +282,7 @@ impl Tunnel<'_> {
                     Verdict::Unknown => format!("unknown for {since}"),
                 };
                 let flaw = match path.grade() {
-                    v1::LineGrade::Bad => Some("bad line".to_owned()),
+                    v1::LineGrade::Bad => Some("degraded link".to_owned()),
                     v1::LineGrade::OnProbation => Some("on probation".to_owned()),
                     v1::LineGrade::Good | v1::LineGrade::Unknown => None,
                 };
@@ -293,7 +293,7 @@ impl Tunnel<'_> {
             _ => {
                 let down = self.down();
                 let note = if down == 0 { used } else { format!("{down} down, {used}") };
-                let bad = (self.bad() > 0).then(|| counted(self.bad(), "bad line"));
+                let bad = (self.bad() > 0).then(|| counted(self.bad(), "degraded link"));
                 (counted(self.paths.len(), "tunnel"), bad.into_iter().chain([note]).collect())
             }
         };

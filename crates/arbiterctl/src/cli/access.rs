@@ -19,7 +19,7 @@ pub enum AccessCommand {
     Accept(AcceptArgs),
     /// Take the access of a person or a node away at once, also on open connections
     ///
-    /// This also ends the unused tokens that the person has made, and all present certificates of an authority with this name.
+    /// This also ends the unused tokens that the person has made, and all present certificates of a CA with this name.
     ///
     /// A node loses its key and its disk, and has no say until it is replaced. The other voters must be a working majority.
     Revoke(RevokeArgs),

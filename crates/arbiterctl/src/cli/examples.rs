@@ -36,9 +36,9 @@ Instead of the first four variables, ~/.config/arbiterctl.toml can name your clu
   context = \"vpn\"  # without --context
   [contexts.vpn]
   endpoint = [\"172.16.1.157:7400\", \"172.16.5.10:7400\"]
-  ca = \"pki/ca.crt\"  # from the folder of this file
+  ca = \"pki/ca.crt\"  # from the directory of this file
   certificate = \"pki/admin-anna.crt\"
-  key = \"~/secrets/admin-anna.key\"  # from your home folder";
+  key = \"~/secrets/admin-anna.key\"  # from your home directory";
 
 pub(super) const STATUS: &str = "\
 Examples:
@@ -122,7 +122,7 @@ Examples:
 pub(super) const TUNNELS: &str = "\
 Examples:
   arbiterctl tunnels secret tunnel-1.psk  # as `secret` in [[tunnel]] of cluster.toml names it
-  arbiterctl tunnels render cluster.toml  # writes the folder `tunnels`";
+  arbiterctl tunnels render cluster.toml  # writes the directory `tunnels`";
 
 pub(super) const COMPLETIONS: &str = "\
 Examples; these three shells also complete the names in the cluster:

@@ -51,7 +51,7 @@ pub struct NamesArgs {
 
 #[derive(Debug, Args)]
 pub struct ManArgs {
-    /// Write the pages of all commands to this folder. Default: print the page arbiterctl(1)
+    /// Write the pages of all commands to this directory. Default: print the page arbiterctl(1)
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
 }

@@ -48,7 +48,7 @@ pub struct ReceiverArgs {
     /// For `sns`: the topic
     #[arg(long, value_name = "ARN")]
     pub topic: Option<String>,
-    /// For `command`: a program in the folder `notify` of each node
+    /// For `command`: a program in the directory `notify` of each node
     #[arg(long, value_name = "FILE")]
     pub program: Option<String>,
 }

@@ -35,7 +35,7 @@ pub enum MemberCommand {
     Invite(InviteArgs),
     /// Make a learner a voter
     ///
-    /// The command is refused if the learner has not joined, lags too far behind or is not heard, or if the cluster
+    /// The command is refused if the learner has not joined, lags too far behind or is unreachable, or if the cluster
     /// would then hear fewer than a majority of its voters.
     Promote(MemberArgs),
     /// Remove a node for good
@@ -43,7 +43,7 @@ pub enum MemberCommand {
     /// You can remove a dead node. The id of a removed node can never be used again.
     ///
     /// The command is refused for the leader (run `arbiterctl handover` first), for the node of a gateway in the policy
-    /// (apply a policy without that gateway first), and if fewer than a majority of the remaining voters are heard.
+    /// (apply a policy without that gateway first), and if fewer than a majority of the remaining voters are reachable.
     Remove(MemberArgs),
     /// Let a node return with an empty disk: after the loss of its disk, a revocation, or a recovery
     ///
@@ -101,7 +101,7 @@ pub enum GatewayCommand {
     /// expires after ten minutes.
     ///
     /// The command is refused if an automatic restart would be: no Elastic IP, an Auto Scaling group, too many
-    /// attempts, cooldown, another gateway being restarted, no other gateway running, or a zone that is not heard. It is
+    /// attempts, cooldown, another gateway being restarted, no other gateway running, or a zone that is unreachable. It is
     /// also refused if a route would lose its last working path, unless you give --force.
     #[command(after_help = examples::RESTART)]
     Restart(RestartArgs),

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 /// One year, and a month to renew the certificate.
 const DAYS: u32 = 397;
 
-/// Ten years: a new authority has to be added to the `ca` file of every node and person.
+/// Ten years: a new CA has to be added to the `ca` file of every node and person.
 const AUTHORITY_DAYS: u32 = 3_650;
 
 #[derive(Debug, Subcommand)]
@@ -24,11 +24,11 @@ pub enum PkiCommand {
     ///
     /// Run it once, before they expire. No file changes, and no node restarts. This is only for certificates from `pki issue`.
     Keep,
-    /// Create a key and a certificate that need no authority, and never expire
+    /// Create a key and a certificate that need no CA, and never expire
     ///
     /// With `pki trust`, this replaces tokens where hosts can exchange their certificates by a trusted way. The stack does so through SSM.
     SelfSign(SelfSignArgs),
-    /// Write the first access list into a folder of `pki self-sign`
+    /// Write the first access list into a directory of `pki self-sign`
     ///
     /// Name the same certificates on all nodes: those of all nodes, and of an admin. Then set `folder` in `[tls]`.
     Trust(TrustArgs),
@@ -49,7 +49,7 @@ pub struct InitArgs {
     /// The name of the cluster, as in `[cluster]` of cluster.toml
     #[arg(long, value_name = "NAME")]
     pub cluster: String,
-    /// The new folder for the authority, best on a machine that is not a node
+    /// The new directory for the CA, best on a machine that is not a node
     #[arg(long, value_name = "DIR", default_value = "pki")]
     pub folder: PathBuf,
     /// Days until it expires
@@ -61,7 +61,7 @@ pub struct InitArgs {
 pub struct IssueArgs {
     /// The holder: node/ID, viewer/NAME, operator/NAME or admin/NAME
     pub who: String,
-    /// The folder of the authority
+    /// The directory of the CA
     #[arg(long, value_name = "DIR", default_value = "pki")]
     pub folder: PathBuf,
     /// Days until it expires
@@ -74,7 +74,7 @@ pub struct PublishArgs {
     /// The name of the stack. It is also the name of the cluster
     #[arg(value_parser = name_or_id)]
     pub stack: String,
-    /// The folder with the authority, the certificates and the pre-shared keys
+    /// The directory with the CA, the certificates and the pre-shared keys
     #[arg(long, value_name = "DIR", default_value = "pki")]
     pub folder: PathBuf,
 }
@@ -93,7 +93,7 @@ pub struct SelfSignArgs {
     /// The name of the cluster
     #[arg(long, value_name = "NAME", value_parser = name_or_id)]
     pub cluster: String,
-    /// The folder for own.key and own.crt
+    /// The directory for own.key and own.crt
     #[arg(long, value_name = "DIR")]
     pub folder: PathBuf,
 }
@@ -103,7 +103,7 @@ pub struct TrustArgs {
     /// The own.crt of each node and person
     #[arg(required = true, value_name = "FILE")]
     pub certificates: Vec<PathBuf>,
-    /// The folder with this holder's own.crt
+    /// The directory with this holder's own.crt
     #[arg(long, value_name = "DIR")]
     pub folder: PathBuf,
 }

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 pub enum TunnelsCommand {
     /// Write the IPsec configuration of both ends of the tunnels in cluster.toml
     ///
-    /// For each `[[tunnel]]`, this writes a folder for the gateway and one for each kind of peer: strongSwan, and Cisco
+    /// For each `[[tunnel]]`, this writes a directory for the gateway and one for each kind of peer: strongSwan, and Cisco
     /// IOS XE. Some of the files contain the pre-shared key. Only their owner can read them.
     ///
     /// Files of an earlier run are replaced. Any other file stays as it is, and the command fails.
@@ -24,7 +24,7 @@ pub struct RenderArgs {
     /// The cluster.toml with the tunnels
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// The folder for the files
+    /// The directory for the files
     #[arg(long, value_name = "DIR", default_value = "tunnels")]
     pub out: PathBuf,
     /// Write only the files of the tunnel of this path, and the link of its gateway for detours

@@ -69,7 +69,7 @@ impl OwnCertificate {
             ),
             places,
             hints: vec![format!(
-                "renew it where the key of the authority is: `arbiterctl pki renew {holder}`. Then replace your file `--certificate`"
+                "renew it where the key of the CA is: `arbiterctl pki renew {holder}`. Then replace your file `--certificate`"
             )],
         }
     }

@@ -76,7 +76,7 @@ fn see_also(others: &[String]) -> String {
 fn write(pages: &[Page], folder: &Path) -> Result<(), Failure> {
     let failed = |path: &Path, error: std::io::Error| {
         Failure::new(Exit::Failed, format!("can't write {}: {error}", path.display()))
-            .hint("give a folder that you can write to, as in `arbiterctl man --dir ./man1`")
+            .hint("give a directory that you can write to, as in `arbiterctl man --dir ./man1`")
     };
     std::fs::create_dir_all(folder).map_err(|error| failed(folder, error))?;
     for page in pages {

@@ -31,7 +31,7 @@ async fn add(args: &AddArgs, session: &mut Session<'_, '_>) -> Result<Exit, Fail
              can never be used for another node"
         ),
         then: format!(
-            "next: `arbiterctl member invite {node}`, or with an authority, start arbiterd there with a cluster.toml that lists all \
+            "next: `arbiterctl member invite {node}`, or with a CA, start arbiterd there with a cluster.toml that lists all \
              nodes; when `arbiterctl \
              member list` shows a small LAG, run `arbiterctl member promote {node}`"
         ),

@@ -37,7 +37,7 @@ fn action(mode: Mode, effect: &str, then: &str) -> Action {
     }
 }
 
-/// Nothing that the examination finds forbids the change: during an outage, a cluster that acts badly is better than one that observes.
+/// Nothing that the preflight check finds forbids the change: during an outage, a cluster that acts badly is better than one that observes.
 async fn act(change: ChangeArgs, session: &mut Session<'_, '_>) -> Result<Exit, Failure> {
     let cautions = examine(session).await;
     // Without it, nothing is said of restarts, and no drill is offered.
@@ -84,7 +84,7 @@ async fn examine(session: &mut Session<'_, '_>) -> Vec<String> {
     session.reset_deadline();
     let reply = match examined {
         Ok(reply) => reply,
-        Err(failure) => return vec![format!("the nodes were not examined: {}", failure.what)],
+        Err(failure) => return vec![format!("the nodes were not checked: {}", failure.what)],
     };
 
     for v1::MissingFeature { name, costs, remedy } in &reply.missing {

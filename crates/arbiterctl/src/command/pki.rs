@@ -32,7 +32,7 @@ pub(crate) async fn run(command: &PkiCommand, session: &mut Session<'_, '_>) -> 
             }
             let paths = Folder::at(&args.folder).init(cluster, Validity::days(args.days)).map_err(failed)?;
             format!(
-                "authority  {}\nkey        {}\nInstall the authority for every node and person. Keep its key secret.\n",
+                "authority  {}\nkey        {}\nInstall the CA for every node and person. Keep its key secret.\n",
                 paths.certificate.display(),
                 paths.key.display()
             )
@@ -81,7 +81,7 @@ fn issue(
     );
     if validity.not_after < wanted.not_after {
         let left = days(validity.not_after.saturating_sub(wall_seconds()));
-        text += &format!("It expires in {left}, with its authority: replace the authority before that.\n");
+        text += &format!("It expires in {left}, with its CA: replace the CA before that.\n");
     }
     Ok(text)
 }

@@ -174,7 +174,8 @@ fn applied_everywhere(version: u64) -> Goal {
         pending: Box::new(pending),
         obstacle: Box::new(|_, _| None),
         says: format!("every node has applied policy version {version}"),
-        hint: "`arbiterctl members` shows who is heard, and how far each node has applied the log".to_owned(),
+        hint: "`arbiterctl members` shows who is reachable, and how far each node has applied the log"
+            .to_owned(),
     }
 }
 

@@ -13,7 +13,7 @@ use std::process::{Command, Stdio};
 
 const PROGRAM: &str = "aws";
 
-/// What `deploy/aws/boot.sh` reads on the nodes of a stack. The keys of the authority and of people never leave this host.
+/// What `deploy/aws/boot.sh` reads on the nodes of a stack. The keys of the CA and of people never leave this host.
 const FILES: &[&str] = &[
     AUTHORITY,
     "node-1.crt",
@@ -76,8 +76,9 @@ fn check_cluster(args: &PublishArgs) -> Result<(), Failure> {
     if clusters.is_empty() || clusters.contains(&args.stack) {
         return Ok(());
     }
-    let why = format!("it is the authority of `{}`, not of `{}`", clusters.join("`, `"), args.stack);
-    Err(wrong(why).hint("give the stack the name of the cluster, or select another folder with `--folder`"))
+    let why = format!("it is the CA of `{}`, not of `{}`", clusters.join("`, `"), args.stack);
+    Err(wrong(why)
+        .hint("give the stack the name of the cluster, or select another directory with `--folder`"))
 }
 
 fn put(folder: &Path, file: &str, parameter: &str) -> Result<(), Failure> {

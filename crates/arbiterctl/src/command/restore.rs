@@ -94,7 +94,7 @@ async fn check_policy(
     }
 }
 
-/// The policy with the name of this cluster: its certificates and data folders have it, too.
+/// The policy with the name of this cluster: its certificates and data directories have it, too.
 fn with_name(toml: String, cluster: &str) -> String {
     match arbiter_config::parse_policy(Path::new("backup"), &toml) {
         Ok((policy, _)) => arbiter_config::render_policy(&Policy { cluster: cluster.to_owned(), ..policy }),

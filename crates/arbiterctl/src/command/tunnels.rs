@@ -73,7 +73,7 @@ fn render_all(args: &RenderArgs) -> Result<String, Failure> {
     for (path, file) in &files {
         write(path, file).map_err(|error| failed(path, &error))?;
     }
-    Ok(said + "Some files contain the pre-shared key. Copy each folder only to its own host.\n")
+    Ok(said + "Some files contain the pre-shared key. Copy each directory only to its own host.\n")
 }
 
 fn selected<'t>(args: &RenderArgs, tunnels: &'t [TunnelConfig]) -> Result<Vec<&'t TunnelConfig>, Failure> {
@@ -127,7 +127,7 @@ fn may_replace(path: &Path) -> Result<(), Failure> {
                 return Ok(());
             }
             let what = format!("{} was not made by this command; nothing was written", path.display());
-            Err(Failure::new(Exit::Failed, what).hint("select another folder with --out"))
+            Err(Failure::new(Exit::Failed, what).hint("select another directory with --out"))
         }
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         Err(error) => Err(failed(path, &error)),

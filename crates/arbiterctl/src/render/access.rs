@@ -46,7 +46,9 @@ impl Readable for AccessReply {
         table.onto(&mut page, "no nodes are known");
         if self.has_authority {
             page.blank();
-            page.line([Span::plain("All who have a valid certificate from the authority have access too, unless they are revoked.")]);
+            page.line([Span::plain(
+                "All who have a valid certificate from the CA have access too, unless they are revoked.",
+            )]);
         }
         page
     }

@@ -19,7 +19,7 @@ impl Readable for Certificates {
 fn line(certificate: &Certificate, now: u64) -> String {
     let whose = match (&certificate.identity, &certificate.authority_of) {
         (Some(identity), _) => identity.clone(),
-        (None, Some(cluster)) => format!("the authority of `{cluster}`"),
+        (None, Some(cluster)) => format!("the CA of `{cluster}`"),
         (None, None) => "no holder in a Route Arbiter cluster".to_owned(),
     };
     let left = if certificate.ended {

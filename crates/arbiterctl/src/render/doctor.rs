@@ -23,7 +23,7 @@ impl Readable for DoctorReply {
 fn lay_out(reply: &DoctorReply, wide: bool) -> Page {
     let mut page = Page::default();
     page.field("FINDINGS", [count(reply)]);
-    page.field("EXAMINED", [examined(reply)]);
+    page.field("PREFLIGHT", [examined(reply)]);
     let failed =
         reply.failed_drill.iter().map(|why| Span::new(Style::Bad, format!("the last one has failed: {why}")));
     let by_hand = reply.admitted_by_hand.iter().map(|why| Span::plain(format!("a new instance of {why}")));
@@ -68,7 +68,7 @@ fn bgp_session(session: &BgpSession) -> Span {
     let (style, words) = match session.state() {
         BgpState::Established if session.received_prefixes == Some(0) => (Style::Warn, "established"),
         BgpState::Established => (Style::Good, "established"),
-        BgpState::Unknown => (Style::Warn, "unknown, because its node is not heard"),
+        BgpState::Unknown => (Style::Warn, "unknown, because its node is unreachable"),
         BgpState::NeverEstablished => (Style::Warn, "never established"),
         BgpState::Lost => (Style::Bad, "lost"),
         BgpState::SiteWithdrawn => (Style::Bad, "the router has withdrawn the site's networks"),

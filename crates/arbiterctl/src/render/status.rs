@@ -104,7 +104,7 @@ fn leader_and_mode(page: &mut Page, status: &StatusReply) {
     }
     page.field("NEXT LOSS", [or_dash(&status.next_failure)]);
     if let Some(examination) = &status.examination {
-        page.field("EXAMINED", words::examined(examination));
+        page.field("PREFLIGHT", words::examined(examination));
     }
     if let Some(following) = &status.following {
         page.field("FOLLOWING", followed(following));

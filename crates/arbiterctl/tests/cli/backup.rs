@@ -64,7 +64,7 @@ fn with(fake: &Fake, folder: &TempDir, words: &[&str]) -> Ran {
     ran(&output, &[&fake.address])
 }
 
-/// A folder with `vpn.json`: the backup of [`overridden`] with the example policy.
+/// A directory with `vpn.json`: the backup of [`overridden`] with the example policy.
 fn taken() -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let fake = Fake::start(play(overridden(), &example()));

@@ -77,7 +77,7 @@ fn ill() -> DoctorReply {
         findings: vec![
             found(denied, &["witness"]),
             found(scenes::alarm(Code::NoElasticIp, "strongswan-2", address), &all[1..]),
-            found(scenes::alarm(Code::NotExamined, "strongswan-1", "it is not heard"), &["witness"]),
+            found(scenes::alarm(Code::NotExamined, "strongswan-1", "it is unreachable"), &["witness"]),
         ],
         ..sound()
     }
@@ -144,8 +144,8 @@ fn status_shows_the_newest_examination() {
         let json = against(&[&fake], &["status", "-o", "json"]).out;
         golden::check(&format!("doctor/status-{findings}.json"), &json);
         let ran = against(&[&fake], &["status"]);
-        ran.out.lines().find(|line| line.starts_with("EXAMINED")).unwrap().to_owned()
+        ran.out.lines().find(|line| line.starts_with("PREFLIGHT")).unwrap().to_owned()
     };
-    assert_eq!(line(0), "EXAMINED   3 nodes, 12m34s ago: nothing found (`arbiterctl doctor`)");
-    assert_eq!(line(2), "EXAMINED   3 nodes, 12m34s ago: 2 findings (`arbiterctl doctor`)");
+    assert_eq!(line(0), "PREFLIGHT  3 nodes, 12m34s ago: nothing found (`arbiterctl doctor`)");
+    assert_eq!(line(2), "PREFLIGHT  3 nodes, 12m34s ago: 2 findings (`arbiterctl doctor`)");
 }

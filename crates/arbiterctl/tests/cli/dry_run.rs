@@ -166,7 +166,9 @@ fn a_dry_run_shows_what_routes_wait_for_and_warnings() {
     let doubt = PreviewReply {
         answered: scenes::linearizable(),
         accepted: true,
-        cautions: vec!["strongswan-2 is not heard: the leadership would most likely stay where it is".into()],
+        cautions: vec![
+            "strongswan-2 is unreachable: the leadership would most likely stay where it is".into(),
+        ],
         ..PreviewReply::default()
     };
     let ran = against(&[&fake(Say::This(doubt))], &["handover", "strongswan-2", "--dry-run"]);

@@ -54,7 +54,7 @@ fn a_node_that_has_lost_its_disk_does_not_answer_for_the_cluster() {
     let leader = Fake::start(Play { status: says(Say::This(scenes::healthy())), ..Play::default() });
     let ran = against(&[&lost, &leader], &["status"]);
     assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{ran:?}");
-    assert!(ran.out.contains("3 of 3 voters heard"), "{ran:?}");
+    assert!(ran.out.contains("3 of 3 voters reachable"), "{ran:?}");
     // With `--stale`, or if no other node answers, it speaks for itself.
     assert_eq!(against(&[&lost, &leader], &["status", "--stale"]).code, 4);
     assert_eq!(against(&[&lost], &["status"]).code, 4);

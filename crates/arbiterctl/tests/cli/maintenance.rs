@@ -11,7 +11,7 @@ use arbiter_proto::v1::{
 fn node(statuses: Vec<StatusReply>, refusals: usize) -> Fake {
     let refused = PreviewReply {
         answered: scenes::linearizable(),
-        refusal: "strongswan-2 is not heard".to_owned(),
+        refusal: "strongswan-2 is unreachable".to_owned(),
         ..PreviewReply::default()
     };
     let accepted = PreviewReply {
@@ -118,7 +118,7 @@ fn may_go_ends_with_0_only_with_the_permission_and_without_routes() {
 
 #[test]
 fn done_waits_until_nothing_is_missing() {
-    let lacking = StatusReply { missing: vec!["witness is not heard".to_owned()], ..scenes::healthy() };
+    let lacking = StatusReply { missing: vec!["witness is unreachable".to_owned()], ..scenes::healthy() };
     let fake = node(vec![lacking.clone(), lacking, scenes::healthy()], 0);
     golden::check(
         "may-go/done.txt",

@@ -48,7 +48,7 @@ fn a_key_is_made_once_and_a_certificate_renewed() {
     for (line, begins, days) in [
         (lines[0], "pki/node-1.crt: arbiter://my%20vpn/node/1, ", [19, 20]),
         (lines[1], "pki/admin-a%20b.crt: arbiter://my%20vpn/admin/a%20b, ", [9, 10]),
-        (lines[2], "pki/ca.crt: the authority of `my vpn`, ", [3_649, 3_650]),
+        (lines[2], "pki/ca.crt: the CA of `my vpn`, ", [3_649, 3_650]),
     ] {
         let fits = days.iter().any(|days| line == format!("{begins}{days} days left"));
         assert!(fits, "{shown:?}");
@@ -64,7 +64,7 @@ fn a_certificate_that_ends_early_with_its_authority_says_so() {
     for arguments in [["renew", "node/1"], ["issue", "node/2"]] {
         let made = pki(folder.path(), &arguments);
         // Only whole days count, so it can be one day less.
-        let says = [29, 30].map(|days| format!("It expires in {days} days, with its authority"));
+        let says = [29, 30].map(|days| format!("It expires in {days} days, with its CA"));
         assert!(made.code == 0 && says.iter().any(|says| made.out.contains(says)), "{made:?}");
     }
     let ends = |name: &str| {
@@ -89,7 +89,7 @@ fn certificates_are_shown_as_json() {
     assert!([9, 10].contains(&vera["days_left"].as_u64().unwrap()), "{vera}");
     let left_ms = vera["ends_wall_ms"].as_u64().unwrap() - shown["wall_ms"].as_u64().unwrap();
     assert_eq!(left_ms / 86_400_000, vera["days_left"].as_u64().unwrap());
-    // A file with two certificates, as during the change to a new authority.
+    // A file with two certificates, as during the change to a new CA.
     let pki_folder = folder.path().join("pki");
     let [ca, other] =
         ["ca.crt", "viewer-vera.crt"].map(|name| std::fs::read_to_string(pki_folder.join(name)).unwrap());
@@ -216,7 +216,7 @@ fn without_tls_only_loopback_addresses_are_allowed() {
     assert_eq!(bare(&["completions", "bash"]).code, 0);
 }
 
-/// A folder with an authority and a certificate for `viewer/vera`, and a node with TLS that answers `status`.
+/// A directory with a CA and a certificate for `viewer/vera`, and a node with TLS that answers `status`.
 fn node_with_tls() -> (tempfile::TempDir, Fake) {
     let folder = tempfile::tempdir().unwrap();
     assert_eq!(pki(folder.path(), &["init", "--cluster", "vpn"]).code, 0);
@@ -279,7 +279,7 @@ fn a_node_with_tls_needs_a_client_certificate() {
     let clear = status(&[]);
     assert!(clear.code == 5 && clear.err.contains("if the node uses TLS, give `--ca`"), "{clear:?}");
     assert_eq!(node.asked(|asked| asked.status.len()), 1, "nothing was asked in the clear");
-    // A node with a certificate of another authority is refused.
+    // A node with a certificate of another CA is refused.
     let other = tempfile::tempdir().unwrap();
     assert_eq!(pki(other.path(), &["init", "--cluster", "vpn"]).code, 0);
     let ca = other.path().join("pki/ca.crt");

@@ -71,7 +71,7 @@ fn fake() -> Fake {
     })
 }
 
-/// A folder with a `new.toml`.
+/// A directory with a `new.toml`.
 fn folder(text: &str) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("new.toml"), text).unwrap();

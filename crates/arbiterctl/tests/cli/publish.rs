@@ -8,7 +8,7 @@ fn run(folder: &Path, arguments: &[&str]) -> Ran {
     ran(&output, &[])
 }
 
-/// A folder `pki` with everything that a stack needs.
+/// A directory `pki` with everything that a stack needs.
 fn prepared() -> tempfile::TempDir {
     let folder = tempfile::tempdir().unwrap();
     let made = run(folder.path(), &["pki", "init", "--cluster", "vpn"]);
@@ -64,7 +64,7 @@ fn what_is_missing_is_named_before_anything_is_published() {
 fn certificates_of_another_cluster_are_refused() {
     let folder = prepared();
     let refused = run(folder.path(), &["pki", "publish", "office"]);
-    let what = "it is the authority of `vpn`, not of `office`; nothing was published";
+    let what = "it is the CA of `vpn`, not of `office`; nothing was published";
     assert!(refused.code == 1 && refused.err.contains(what), "{refused:?}");
     assert!(!folder.path().join("calls").exists());
 }

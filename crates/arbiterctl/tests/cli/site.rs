@@ -82,7 +82,7 @@ pub fn cut_off() -> StatusReply {
         hearing("router-1", "", None),
         hearing("router-2", "strongswan-2", Some(42_000)),
     ];
-    let detail = "cluster c-7f3a9b0c51d2e846 is not heard for 42s: its last assignments are kept";
+    let detail = "cluster c-7f3a9b0c51d2e846 is unreachable for 42s: its last assignments are kept";
     status.alarms = vec![alarm(Code::FollowLost, "site", detail)];
     status
 }

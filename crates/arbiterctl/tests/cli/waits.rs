@@ -103,7 +103,7 @@ fn a_policy_waits_until_every_node_has_applied_it() {
     let ran = apply(vec![behind], &["--timeout", "700ms"]);
     assert_eq!(ran.code, 5, "{ran:?}");
     golden::check("waits/policy-behind.txt", &ran.transcript());
-    // The report of a node that is not heard does not count.
+    // The report of a node that is unreachable does not count.
     let mut silent = scenes::healthy();
     (silent.members[1].fresh, silent.members[1].applied) = (false, 431);
     let ran = apply(vec![silent], &["--timeout", "700ms"]);

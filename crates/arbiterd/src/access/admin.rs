@@ -92,7 +92,7 @@ impl Access {
             return Ok(());
         }
         Err(Status::failed_precondition(
-            "the certificates of this cluster are from your own authority, and its rules hold: issue and renew them there",
+            "the certificates of this cluster are from your own CA, and its rules hold: issue and renew them there",
         ))
     }
 
@@ -125,7 +125,7 @@ impl Access {
     fn require_invitable(&self, node: NodeId) -> Result<(), Status> {
         if !self.trust.has_joined() {
             return Err(Status::failed_precondition(format!(
-                "the nodes of this cluster have certificates of an authority: `arbiterctl pki issue node/{node}` makes one"
+                "the nodes of this cluster have certificates of a CA: `arbiterctl pki issue node/{node}` makes one"
             )));
         }
         if self.state().was_removed(node) || !self.addresses().contains_key(&node) {

@@ -97,7 +97,7 @@ impl Access {
 
     /// A node that forwards a request has checked its author against its own copy, which may lack a revocation.
     ///
-    /// With an authority the name is not enough: a later certificate may have it.
+    /// With a CA the name is not enough: a later certificate may have it.
     pub fn require_not_revoked(&self, name: &str) -> Result<(), Status> {
         if self.trust.has_joined() && self.state().access.has_revoked(name) {
             return Err(Status::permission_denied(format!(

@@ -30,7 +30,7 @@ impl AdminService {
             Err(AskError::NotLeader { .. }) => self.examine_myself(request.own).await?,
             Err(other) => return Err(unavailable(other)),
         };
-        // Take the snapshot after the examination: the leader may have changed meanwhile.
+        // Take the snapshot after the preflight check: the leader may have changed meanwhile.
         let (snapshot, answered) = self.snapshot(&asking, not_asked).await?;
         // A leader that asks for this node's own findings adapts them to the state itself.
         let examined = if request.own { examined } else { examined.for_state(&snapshot.state) };

@@ -21,7 +21,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
 /// A read must be confirmed by a majority. If the leader has not answered by then, this node answers itself.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// For requests that take long. The longest is an examination of nine nodes, one after the other, with at most ten seconds each. The
+/// For requests that take long. The longest is a preflight check of nine nodes, one after the other, with at most ten seconds each. The
 /// time limit of the client ends a request earlier.
 const LONG_TIMEOUT: Duration = Duration::from_secs(90);
 

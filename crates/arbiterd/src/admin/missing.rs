@@ -41,13 +41,13 @@ pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> 
         (
             policy.receivers.is_empty(),
             "receiver",
-            "nobody is told of a failure",
+            "nobody is alerted of a failure",
             "`arbiterctl notify add slack`, or another kind",
         ),
         (
             !tunnels.iter().all(has_session),
             "bfd",
-            "answers take a dead tunnel until the site's router notices by itself: with dead peer detection alone, half a minute or more",
+            "return traffic takes a dead tunnel until the site's router notices by itself: with dead peer detection alone, half a minute or more",
             "docs/bfd.md",
         ),
         (

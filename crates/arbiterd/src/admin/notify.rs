@@ -29,7 +29,7 @@ impl AdminService {
             match result {
                 Some(Ok(said)) => format!("{node} has sent a test message to `{name}`: {said}"),
                 Some(Err(why)) => format!("{node} has not sent the message to `{name}`: {why}"),
-                None => format!("{node} is not heard, so it was not tested"),
+                None => format!("{node} is unreachable, so it was not tested"),
             }
         };
         let nodes: Vec<String> = all.iter().map(words).collect();

@@ -183,13 +183,13 @@ pub(super) fn fitted_to(operation: Operation, state: &ClusterState) -> Operation
     }
 }
 
-/// Refuses a policy with another name for the cluster. The certificates and the data folders of all nodes have this name, and so no node
+/// Refuses a policy with another name for the cluster. The certificates and the data directories of all nodes have this name, and so no node
 /// could start again.
 pub(super) fn check_cluster_name(operation: &Operation, cluster: &str) -> Result<(), Status> {
     match operation {
         Operation::ApplyPolicy { policy, .. } if policy.cluster != cluster => {
             Err(Status::failed_precondition(format!(
-                "a policy can't rename the cluster `{cluster}`, because its certificates and data folders have this name: write `name = \
+                "a policy can't rename the cluster `{cluster}`, because its certificates and data directories have this name: write `name = \
              {cluster:?}` in `[cluster]`; nothing was changed"
             )))
         }

@@ -118,8 +118,8 @@ fn say_asymmetries(asymmetric: &[Asymmetry]) -> impl Iterator<Item = String> {
     groups.into_iter().map(|((used, answers_take, why), routes)| {
         let routes = name_list(routes.into_iter(), ROUTES_NAMED);
         format!(
-            "{routes} would use {used}, and the site may go on answering through {answers_take}: {why}. A stateful firewall \
-             drops such answers"
+            "{routes} would use {used}, and the site may go on replying through {answers_take}: {why}. A stateful firewall \
+             drops such replies"
         )
     })
 }

@@ -204,7 +204,7 @@ async fn only_a_cluster_with_a_permitted_certificate_can_follow() {
     pki.init("vpn", Validity::days(3)).unwrap();
     let node = |cluster: &str, id: u64, followers: &[&str]| {
         let identity = Identity::node(cluster, NodeId(id));
-        // Two clusters share the authority, and the files are named by node id only: the ids must differ.
+        // Two clusters share the CA, and the files are named by node id only: the ids must differ.
         let paths = pki.issue(&identity, Validity::days(2)).unwrap();
         let ca = pki.authority().certificate;
         let files = Files { ca, certificate: paths.certificate, key: paths.key };

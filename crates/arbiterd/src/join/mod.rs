@@ -25,7 +25,7 @@ use std::time::Duration;
 /// Options of `arbiterd join`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct JoinOptions {
-    /// The folder for the node's key.
+    /// The directory for the node's key.
     #[arg(long, value_name = "FOLDER", default_value = configuration::USUAL_FOLDER, requires = "files_only")]
     pub folder: PathBuf,
     /// Only write the key and the configuration, as this user. Install no link, and start no service.
@@ -58,7 +58,7 @@ pub fn join(options: &JoinOptions, file: &Path, out: &mut dyn Write) -> anyhow::
     let folder = IdentityFolder::at(std::path::absolute(&options.folder)?);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     if !file.exists() {
-        // Before the token ends the old host. Only the cluster's answer could name another folder.
+        // Before the token ends the old host. Only the cluster's answer could name another directory.
         if !options.files_only {
             require_empty(Path::new(STATE_DIRECTORY))?;
         }

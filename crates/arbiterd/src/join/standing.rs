@@ -46,7 +46,7 @@ async fn until_member(
                 None => {
                     let StatusReply { cluster, voters_heard, voters, .. } = status;
                     return Ok(format!(
-                        "{name} is a member of {cluster}: {voters_heard} of {voters} voters are heard"
+                        "{name} is a member of {cluster}: {voters_heard} of {voters} voters are reachable"
                     ));
                 }
             },

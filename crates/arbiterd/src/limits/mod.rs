@@ -52,7 +52,7 @@ pub(crate) struct Bounds {
 impl Bounds {
     /// A dashboard sends one request per second, `arbiterctl` five while it waits. So 50 per second are ten of these with the same
     /// certificate. A read costs one round trip to a majority and a millisecond of CPU time. A large request can cost a second, so one
-    /// client can use half of that thread's time at most; `policy apply` sends two of them. An examination takes at most 90 s. Raft calls
+    /// client can use half of that thread's time at most; `policy apply` sends two of them. A preflight check takes at most 90 s. Raft calls
     /// each peer ten times per second, and once per entry.
     pub const USUAL: Self = Self {
         pace: Rate::per_second(50, 100),

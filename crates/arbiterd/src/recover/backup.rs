@@ -1,4 +1,4 @@
-//! Copies of the data folder: one to keep in case somebody wants to undo the recovery, one to read from.
+//! Copies of the data directory: one to keep in case somebody wants to undo the recovery, one to read from.
 
 use anyhow::Context;
 use arbiter_access::wall_clock;
@@ -9,10 +9,10 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-/// The prefix of copies inside the data folder. They are there because the owner may not be able to write next to it.
+/// The prefix of copies inside the data directory. They are there because the owner may not be able to write next to it.
 const NAME: &str = "before-recovery-";
 
-/// The folder for the copy.
+/// The directory for the copy.
 pub(super) fn place(folder: &Path, wanted: Option<&Path>, now: UnixMs) -> PathBuf {
     wanted.map_or_else(|| folder.join(format!("{NAME}{}", now.0)), Path::to_owned)
 }
@@ -24,24 +24,24 @@ pub(super) fn place(folder: &Path, wanted: Option<&Path>, now: UnixMs) -> PathBu
 pub(crate) fn set_old_data_aside(folder: &Path) -> anyhow::Result<PathBuf> {
     let moved = Folder::hold(folder)?.set_store_aside(&format!("{NAME}{}", wall_clock().0));
     moved.with_context(|| {
-        format!("can't set the old data in {} aside: move this folder away", folder.display())
+        format!("can't set the old data in {} aside: move this directory away", folder.display())
     })
 }
 
-/// Whether the folder has data from before a recovery. Then a recovered cluster exists. If it can't be read, opening the store says so.
+/// Whether the directory has data from before a recovery. Then a recovered cluster exists. If it can't be read, opening the store says so.
 pub(crate) fn has_old_data(folder: &Path) -> bool {
     let mut entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     entries.any(|entry| entry.file_name().to_string_lossy().starts_with(NAME))
 }
 
-/// Copies the folder and syncs the copy to disk. The caller holds the lock, and the store is closed.
+/// Copies the directory and syncs the copy to disk. The caller holds the lock, and the store is closed.
 ///
 /// # Errors
 /// A file could not be copied. Nothing else was changed.
 pub(super) fn copy(folder: &Path, to: &Path) -> anyhow::Result<()> {
     copy_into(folder, to).with_context(|| {
         format!(
-            "can't copy {} to {}; nothing was changed. Free some disk space, or choose another folder with \
+            "can't copy {} to {}; nothing was changed. Free some disk space, or choose another directory with \
              `--backup`",
             folder.display(),
             to.display()
@@ -53,7 +53,7 @@ pub(super) fn copy(folder: &Path, to: &Path) -> anyhow::Result<()> {
 pub(super) struct TemporaryCopy(PathBuf);
 
 impl TemporaryCopy {
-    /// Copies the folder. The caller holds the lock.
+    /// Copies the directory. The caller holds the lock.
     ///
     /// # Errors
     /// A file could not be copied.
@@ -81,7 +81,7 @@ impl Drop for TemporaryCopy {
 }
 
 fn copy_into(folder: &Path, to: &Path) -> io::Result<()> {
-    // Must be new. Only for its owner, like the data folder.
+    // Must be new. Only for its owner, like the data directory.
     DirBuilder::new().mode(0o700).create(to)?;
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;

@@ -1,13 +1,13 @@
 //! `arbiterd recover`: makes a survivor a new cluster when the majority of the nodes is lost for good.
 //!
 //! ```text
-//!  lock the folder ─► read it ─► check the others ─► show ─► confirmed? ─► copy it ─► change it, in one step
+//!  lock the directory ─► read it ─► check the others ─► show ─► confirmed? ─► copy it ─► change it, in one step
 //!                                EC2 and their ports           │ no
 //!                                                              └─► nothing was changed
 //! ```
 //!
-//! The folder is not changed before somebody has confirmed each node that EC2 does not show stopped. The module
-//! [`arbiter_raft::recovery`] says what the change is, and why a crash can't damage the folder.
+//! The directory is not changed before somebody has confirmed each node that EC2 does not show stopped. The module
+//! [`arbiter_raft::recovery`] says what the change is, and why a crash can't damage the directory.
 
 mod backup;
 mod others;
@@ -39,7 +39,7 @@ pub struct RecoverOptions {
     /// Confirm the nodes that EC2 does not show stopped, without a prompt: exactly the phrase that `--dry-run` shows.
     #[arg(long, value_name = "PHRASE")]
     pub confirm: Option<String>,
-    /// Copy the data folder to this new folder before the change [default: a new folder in the data folder]
+    /// Copy the data directory to this new directory before the change [default: a new directory in the data directory]
     #[arg(long, value_name = "FOLDER")]
     pub backup: Option<PathBuf>,
 }
@@ -53,7 +53,7 @@ pub enum Recovered {
     Shown,
     /// The operator did not confirm that the other nodes are gone. Nothing was changed.
     NotConfirmed,
-    /// The disk failed during the change: the folder belongs to the old or to the new cluster.
+    /// The disk failed during the change: the directory belongs to the old or to the new cluster.
     InDoubt,
 }
 
@@ -68,7 +68,7 @@ impl Recovered {
     }
 }
 
-/// Recovers this node's data folder. Reads the confirmation from `input`, if there is a terminal.
+/// Recovers this node's data directory. Reads the confirmation from `input`, if there is a terminal.
 ///
 /// # Errors
 /// The recovery is not possible. Nothing was changed.
@@ -104,7 +104,7 @@ pub fn recover(
     decision.key = stored_list(local).list.nodes.remove(&local.id);
     let copy = backup::place(path, options.backup.as_deref(), decision.wall_ms);
     backup::copy(path, &copy)?;
-    writeln!(out, "\nCopy of the data folder before the change: {}", copy.display())?;
+    writeln!(out, "\nCopy of the data directory before the change: {}", copy.display())?;
     change(&folder, survivor, &decision, out)
 }
 
@@ -114,7 +114,7 @@ fn examine(path: &Path, node: NodeId, cluster: &str) -> anyhow::Result<Survivor>
     let examined = SledStore::open(copy.path())
         .map_err(anyhow::Error::from)
         .and_then(|store| Ok(Survivor::examine(&store, node, cluster)?));
-    examined.with_context(|| format!("can't recover the data folder {}", path.display()))
+    examined.with_context(|| format!("can't recover the data directory {}", path.display()))
 }
 
 fn change(
@@ -132,7 +132,7 @@ fn change(
         Err(error) => {
             writeln!(
                 out,
-                "\nWriting to the data folder {} failed: {error}\nThe folder is unchanged or completely \
+                "\nWriting to the data directory {} failed: {error}\nThe folder is unchanged or completely \
                  recovered: `arbiterd recover --dry-run` says which. The copy is unchanged.",
                 folder.path().display()
             )?;
@@ -141,7 +141,7 @@ fn change(
     }
 }
 
-/// Fails unless this user owns the folder: `arbiterd` could not read files that another user writes here.
+/// Fails unless this user owns the directory: `arbiterd` could not read files that another user writes here.
 fn check_owner(path: &Path) -> anyhow::Result<()> {
     let there = Folder::has_store(path);
     let folder = path.display();

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::path::Path;
 
-/// Writes what the folder has, what is known about the other nodes, and what the recovery does.
+/// Writes what the directory has, what is known about the other nodes, and what the recovery does.
 pub(super) fn found(
     out: &mut dyn Write,
     folder: &Path,

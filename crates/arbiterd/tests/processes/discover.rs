@@ -32,7 +32,7 @@ async fn ec2(folder: &Path) -> EndpointHandle {
     ec2
 }
 
-/// Runs a command in the folder. Returns its exit code, its output and its errors.
+/// Runs a command in the directory. Returns its exit code, its output and its errors.
 async fn run(folder: &Path, ec2: &EndpointHandle, words: &[&str]) -> (Option<i32>, String, String) {
     let mut command = arbiterd(folder);
     command.env("AWS_ENDPOINT_URL_EC2", ec2.url()).env("AWS_ACCESS_KEY_ID", "AKIDANNA");

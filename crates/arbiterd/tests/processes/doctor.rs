@@ -106,7 +106,7 @@ async fn a_node_names_each_missing_permission_until_it_is_granted() {
     for action in whole.actions().into_iter().filter(|action| !is_optional(action)) {
         let name = action.trim_start_matches("ec2:").to_owned();
         cluster.ec2.roles().give(ONE.access_key(), Role::Only(whole.clone().without(&action)));
-        // A dry run waits while less than half of the rate limit is left, and an examination may have begun before the change.
+        // A dry run waits while less than half of the rate limit is left, and a preflight check may have begun before the change.
         let what = format!("{action} is named as missing");
         let (detail, remedy) = cluster
             .until(&what, async |cluster| {

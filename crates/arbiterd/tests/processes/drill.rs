@@ -52,7 +52,7 @@ async fn without_its_client_and_its_leader_a_drill_takes_the_address_back_from_a
     assert!(!report.passed && report.failure.contains("tunnel-2"), "{report:?}");
     cluster.start_node(WITNESS);
     let missing = cluster.until_status(ONE, "traffic as before", |it| all_on(it, "tunnel-1")).await.missing;
-    assert!(missing.iter().any(|it| it.contains("tunnel-2 had to be taken back")), "{missing:?}");
+    assert!(missing.iter().any(|it| it.contains("tunnel-2 had to be rolled back")), "{missing:?}");
     let paths = cluster.doctor(ONE, false).await.unwrap().paths;
     assert_eq!(paths.iter().map(|it| it.proved_wall_ms.is_some()).collect::<Vec<_>>(), [true, false]);
 }

@@ -1,4 +1,4 @@
-//! The certificates of an authority expire.
+//! The certificates of a CA expire.
 
 use crate::cluster::{ALL, Cluster, ONE, Plan, TWO};
 use arbiter_pki::{Authority, Validity};

@@ -1,4 +1,4 @@
-//! Data folders that can't be used.
+//! Data directories that can't be used.
 
 use crate::cluster::{Cluster, ONE, Plan, TWO, WITNESS, last_error, output, without};
 use arbiter_core::bad_days::bad_day;
@@ -12,12 +12,12 @@ async fn the_error_for_an_unreadable_data_folder_has_the_path_and_the_cause() {
     let cluster = Cluster::prepare(&Plan::default()).await;
     let says = |what: &str, words: &str| {
         format!(
-            "node strongswan-1 can't start: the data folder {} can't be opened: check that it exists, its owner and its \
+            "node strongswan-1 can't start: the data directory {} can't be opened: check that it exists, its owner and its \
              free space: {words}",
             cluster.folder().join(what).display()
         )
     };
-    // Not even root can create a folder below a file.
+    // Not even root can create a directory below a file.
     std::fs::write(cluster.folder().join("file"), "").unwrap();
     let below = cluster
         .changed(ONE, |text| text.replace("data_dir = \"strongswan-1\"", "data_dir = \"file/strongswan-1\""));
@@ -25,7 +25,7 @@ async fn the_error_for_an_unreadable_data_folder_has_the_path_and_the_cause() {
     let expected = says("file/strongswan-1", "Not a directory (os error 20)");
     assert_eq!((code, last_error(&text)), (Some(1), &*expected));
 
-    // A folder without permissions looks like one of another user.
+    // A directory without permissions looks like one of another user.
     let folder = cluster.data_dir(ONE);
     std::fs::create_dir(&folder).unwrap();
     std::fs::set_permissions(&folder, PermissionsExt::from_mode(0o000)).unwrap();
@@ -66,8 +66,8 @@ async fn a_data_folder_serves_only_its_own_node_and_cluster() {
     });
     let folder = cluster.data_dir(ONE).display().to_string();
     let says = format!(
-        "node strongswan-1 can't start: the data folder {folder} is in use by another process: stop the other `arbiterd` \
-         (`fuser {folder}/lock` names it), or configure another folder"
+        "node strongswan-1 can't start: the data directory {folder} is in use by another process: stop the other `arbiterd` \
+         (`fuser {folder}/lock` names it), or configure another directory"
     );
     let (code, text) = output(second).await;
     assert_eq!((code, last_error(&text)), (Some(1), &*says));
@@ -76,8 +76,8 @@ async fn a_data_folder_serves_only_its_own_node_and_cluster() {
     let other =
         cluster.changed(ONE, |text| text.replace("cluster.name = \"test\"", "cluster.name = \"other\""));
     let says = format!(
-        "node strongswan-1 can't start: the data folder {folder} can't be used: it belongs to the cluster `test`, the \
-         configuration says `other`: correct the cluster's name or the folder's path"
+        "node strongswan-1 can't start: the data directory {folder} can't be used: it belongs to the cluster `test`, the \
+         configuration says `other`: correct the cluster's name or the directory's path"
     );
     let (code, text) = output(other).await;
     assert_eq!((code, last_error(&text)), (Some(1), &*says));
@@ -87,13 +87,13 @@ async fn a_data_folder_serves_only_its_own_node_and_cluster() {
             .replace("data_dir = \"strongswan-2\"", "data_dir = \"strongswan-1\"")
     });
     let says = format!(
-        "node strongswan-2 can't start: the data folder {folder} can't be used: it belongs to node 1, this is node 2: \
-         correct `--node` or the folder's path; never copy a data folder from node to node"
+        "node strongswan-2 can't start: the data directory {folder} can't be used: it belongs to node 1, this is node 2: \
+         correct `--node` or the directory's path; never copy a data directory from node to node"
     );
     let (code, text) = output(swapped).await;
     assert_eq!((code, last_error(&text)), (Some(1), &*says));
 
-    // The folder is unchanged: its own node starts as before.
+    // The directory is unchanged: its own node starts as before.
     cluster.start_node(ONE);
     cluster
         .until("the second start", async |cluster| {
@@ -117,8 +117,8 @@ async fn a_damaged_data_folder_is_refused_and_the_remedy_works() {
     std::fs::write(&db, bytes).unwrap();
     let (code, text) = output(cluster.command(TWO)).await;
     let (start, end) = (
-        format!("node strongswan-2 can't start: the data folder {} is damaged (", folder.display()),
-        "): stop the node, move the folder away, start with an empty one, and admit the new disk with `arbiterctl member \
+        format!("node strongswan-2 can't start: the data directory {} is damaged (", folder.display()),
+        "): stop the node, move the directory away, start with an empty one, and admit the new disk with `arbiterctl member \
          replace NAME` from another node",
     );
     let says = last_error(&text);

@@ -81,7 +81,7 @@ async fn nodes_that_founded_clusters_of_their_own_say_so_once() {
     for member in ALL {
         cluster.until_logged(member, says).await;
         let answered = cluster.status(member, true).await.unwrap().answered.unwrap();
-        assert!(answered.stale_because.contains("move their data folders away"), "{answered:?}");
+        assert!(answered.stale_because.contains("move their data directories away"), "{answered:?}");
     }
     let of_raft = |cluster: &Cluster| {
         let lines =

@@ -36,7 +36,7 @@ fn ids(received: &[Received]) -> BTreeSet<String> {
     received.iter().map(|message| message.text("id").to_owned()).collect()
 }
 
-/// On a busy machine, other problems come and go, such as a node without processor time. They are left out.
+/// On a busy machine, other problems come and go, such as a node without CPU time. They are left out.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_record_is_one_message_also_if_the_leader_dies_in_between() {
     let mut cluster =

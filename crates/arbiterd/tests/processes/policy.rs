@@ -47,7 +47,7 @@ async fn a_policy_does_not_rename_the_cluster() {
         cluster.preview(ONE, renamed.clone()).await.unwrap_err(),
         cluster.operate(ONE, renamed).await.unwrap_err(),
     ] {
-        assert!(error.message().contains("its certificates and data folders have this name"), "{error}");
+        assert!(error.message().contains("its certificates and data directories have this name"), "{error}");
     }
     assert_eq!(cluster.policy(ONE).await.0, version);
 

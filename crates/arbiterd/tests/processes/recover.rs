@@ -17,7 +17,7 @@ const RUNS: &str = "recover test without strongswan-2 (running) and witness (not
 /// The phrase once EC2 shows it stopped.
 const STOPPED: &str = "recover test without witness (not in EC2)";
 
-/// Runs `arbiterd recover` on a node's data folder. Returns its exit code and its output.
+/// Runs `arbiterd recover` on a node's data directory. Returns its exit code and its output.
 async fn recover(cluster: &Cluster, member: Node, args: &[&str]) -> (Option<i32>, String) {
     run_recover(cluster.command(member), args).await
 }
@@ -48,7 +48,7 @@ async fn waits_for_the_lost_side(cluster: &mut Cluster) {
     cluster.until_within(longest + crate::cluster::PATIENCE, "the wait is over", over).await;
 }
 
-/// All files below a folder, with their content.
+/// All files below a directory, with their content.
 fn contents(folder: &Path) -> Vec<(String, Vec<u8>)> {
     let mut all = Vec::new();
     for entry in std::fs::read_dir(folder).unwrap() {

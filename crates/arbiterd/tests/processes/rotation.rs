@@ -42,7 +42,7 @@ async fn an_authority_is_replaced_without_a_restart_and_old_certificates_are_ref
     let mut stolen = client(&cluster, &thief);
     assert!(asks(&mut stolen).await.is_some());
 
-    // First all nodes trust both authorities.
+    // First all nodes trust both CAs.
     let ca = pki.authority.authority().certificate;
     let old_ca = std::fs::read_to_string(&ca).unwrap();
     put(&ca, &format!("{old_ca}{}", issued.certificate));
@@ -50,8 +50,8 @@ async fn an_authority_is_replaced_without_a_restart_and_old_certificates_are_ref
     let logged = |cluster: &Cluster, times: usize| {
         ALL.iter().all(|member| cluster.log(*member).matches(words).count() >= times).then_some(())
     };
-    cluster.until("both authorities are trusted", async |cluster| logged(cluster, 1)).await;
-    // Then each node gets a certificate from the new authority.
+    cluster.until("both CAs are trusted", async |cluster| logged(cluster, 1)).await;
+    // Then each node gets a certificate from the new CA.
     for member in ALL {
         let paths = cluster.pki.as_ref().unwrap().node(member);
         let identity = format!("arbiter://test/node/{}", member.number()).parse().unwrap();
@@ -61,11 +61,11 @@ async fn an_authority_is_replaced_without_a_restart_and_old_certificates_are_ref
     }
     cluster.until("each has its own", async |cluster| logged(cluster, 2)).await;
     cluster.until_well().await;
-    // Then the old authority is removed.
+    // Then the old CA is removed.
     let pki = cluster.pki.as_ref().unwrap();
     let honest = pki.by(&new, &anna, Validity::days(2));
     put(&ca, &issued.certificate);
-    cluster.until("only the new authority is trusted", async |cluster| logged(cluster, 3)).await;
+    cluster.until("only the new CA is trusted", async |cluster| logged(cluster, 3)).await;
     let gone = async |_: &mut Cluster| asks(&mut stolen).await.is_none().then_some(());
     cluster.until("the thief's connection ends", gone).await;
     assert!(asks(&mut client(&cluster, &thief)).await.is_none(), "nor is there another");

@@ -147,7 +147,7 @@ async fn an_expiring_certificate_is_an_alarm_on_its_node_and_on_the_leader() {
         let status = cluster.until("its own alarm", own).await;
         let alarm = status.alarms.iter().find(|alarm| alarm.code == code).unwrap();
         assert!(alarm.detail.starts_with("its own certificate expires in "), "{alarm:?}");
-        // The result of an examination is reused for some seconds.
+        // The result of a preflight check is reused for some seconds.
         let leads = async |cluster: &mut Cluster| {
             let doctor = cluster.doctor(WITNESS, false).await.ok()?;
             let mut found = doctor.findings.into_iter().filter_map(|finding| finding.alarm);

@@ -178,7 +178,7 @@ async fn a_route_outside_the_policy_is_named_before_its_gateway_goes() {
         "drain strongswan-1 --reason patch --yes -o json",
         "may-go strongswan-1 --wait --yes",
     ] {
-        // A node uses its last examination for some seconds. And a busy machine may miss the time for the look-up.
+        // A node uses its last preflight check for some seconds. And a busy machine may miss the time for the look-up.
         let asked = async {
             while !says(&cluster, line, Exit::Ok, "").await.contains(&named) {
                 tokio::time::sleep(Duration::from_millis(200)).await;

@@ -81,7 +81,7 @@ pub(crate) struct Study {
     cuts: u64,
     cells: Vec<Cell>,
     bad_lines: Vec<bad_lines::Row>,
-    /// Whether the defaults cause no false alarm on the lines that they must tolerate, and leave bad lines within the bounds.
+    /// Whether the defaults cause no false alarm on the lines that they must tolerate, and leave degraded links within the bounds.
     pub ok: bool,
 }
 
@@ -143,7 +143,7 @@ impl Study {
         }
     }
 
-    /// Three tables: the false alarms, the time to detect a cut, and bad lines.
+    /// Three tables: the false alarms, the time to detect a cut, and degraded links.
     pub fn markdown(&self) -> String {
         let mut text = format!("False alarms an hour, over {} virtual hours each:\n\n", self.hours);
         text += &self.table(|cell| match cell.false_alarms_per_hour {

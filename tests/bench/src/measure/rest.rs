@@ -1,4 +1,4 @@
-//! Measures the memory, the processor time and the traffic of idle nodes, in the reference case and with a thousand probes.
+//! Measures the memory, the CPU time and the traffic of idle nodes, in the reference case and with a thousand probes.
 
 use super::run::Run;
 use crate::measurements::{Measurements, mib, words};

@@ -10,9 +10,9 @@ use std::time::Duration;
 pub(crate) struct Run {
     /// Whether to make only few and small measurements.
     pub quick: bool,
-    /// The folder of the programs.
+    /// The directory of the programs.
     pub bin_dir: PathBuf,
-    /// The folder for data, on the measured disk.
+    /// The directory for data, on the measured disk.
     pub scratch: PathBuf,
     /// Whether this process may send ICMP.
     pub icmp: bool,

@@ -63,13 +63,13 @@ pub(crate) struct OutageArgs {
     /// Write the most important medians into this document, between its marks
     #[arg(long, value_name = "FILE")]
     write_summary: Option<PathBuf>,
-    /// The results file, with a line of JSON for each run [default: `outage.jsonl` in the folder of this program]
+    /// The results file, with a line of JSON for each run [default: `outage.jsonl` in the directory of this program]
     #[arg(long, value_name = "FILE")]
     results: Option<PathBuf>,
     /// Run nothing; show and evaluate the results file
     #[arg(long)]
     no_runs: bool,
-    /// The folder of `arbiter-lab` and `arbiterd` [default: the folder of this program]
+    /// The directory of `arbiter-lab` and `arbiterd` [default: the directory of this program]
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
 }

@@ -13,7 +13,7 @@ const REBOOT: Column = (PLANNED[0], "a gateway reboots");
 const CHANGES: Column = (PLANNED[1], "drain, switchover and back");
 const LOSSES: [Column; 2] = [(BAD_LINES[0], "a tunnel loses 20 % each way"), (BAD_LINES[1], "10 % each way")];
 
-/// A table for each time of EC2, and one for bad lines.
+/// A table for each time of EC2, and one for degraded links.
 pub(super) fn tables(lines: &[Line]) -> String {
     let [quick, slow] = EC2_TIMES;
     [

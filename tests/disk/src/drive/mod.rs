@@ -39,7 +39,7 @@ impl Recorded {
     }
 }
 
-/// Runs `rounds` rounds of entries and failures in the folder `home`.
+/// Runs `rounds` rounds of entries and failures in the directory `home`.
 ///
 /// # Errors
 /// A step timed out.

@@ -1,4 +1,4 @@
-//! Three nodes in one process, each with its own folder and gRPC server. They have only the disk-related parts of `arbiterd`.
+//! Three nodes in one process, each with its own directory and gRPC server. They have only the disk-related parts of `arbiterd`.
 
 use super::timeout::TIMEOUT;
 use anyhow::Context;
@@ -49,7 +49,7 @@ struct Cluster {
     proposed: u64,
 }
 
-/// Runs `rounds` rounds of entries and failures in the folder `home`.
+/// Runs `rounds` rounds of entries and failures in the directory `home`.
 ///
 /// # Errors
 /// A step timed out.

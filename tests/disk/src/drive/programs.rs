@@ -48,7 +48,7 @@ struct Cluster {
     _targets: [[Target; 2]; 2],
 }
 
-/// Runs `rounds` rounds of entries and failures in the folder `home`.
+/// Runs `rounds` rounds of entries and failures in the directory `home`.
 ///
 /// # Errors
 /// A step timed out, or a node has exited by itself.

@@ -1,7 +1,7 @@
 //! Computes which changes of files a power failure can lose.
 //!
 //! A change of a file's content or length is durable after a successful sync of the file that started after the change. A change of a name
-//! needs such a sync of its folder. `sync_file_range` makes nothing durable. A power failure can lose any of the other changes, in any
+//! needs such a sync of its directory. `sync_file_range` makes nothing durable. A power failure can lose any of the other changes, in any
 //! order, and can cut off a write at a sector boundary.
 
 use crate::trace::{Call, Event};
@@ -46,7 +46,7 @@ pub(super) enum Change {
     Remove(PathBuf),
 }
 
-/// All steps in a folder.
+/// All steps in a directory.
 pub(super) fn steps<'a>(events: impl Iterator<Item = &'a Event>, folder: &Path) -> Vec<Step> {
     let mut ends: BTreeMap<&Path, u64> = BTreeMap::new();
     let mut steps = Vec::new();
@@ -354,10 +354,10 @@ impl Image {
         hash_of(named.collect::<Vec<_>>())
     }
 
-    /// Writes the image to a folder. Files in a folder whose name is lost are lost too.
+    /// Writes the image to a directory. Files in a directory whose name is lost are lost too.
     ///
     /// # Errors
-    /// The folder can't be written.
+    /// The directory can't be written.
     pub fn write(&self, folder: &Path) -> std::io::Result<()> {
         for (path, named) in &self.names {
             let Ok(below) = path.strip_prefix(&self.root) else { continue };
@@ -392,7 +392,7 @@ mod tests {
         Step::Synced { begin, line: begin + 1, path: path.into() }
     }
 
-    /// A folder with a file whose name is durable.
+    /// A directory with a file whose name is durable.
     fn disk() -> Changes {
         let mut changes = Changes::new(Path::new("/n"));
         for step in [
@@ -452,7 +452,7 @@ mod tests {
         changes.take(&write(3, 0, b"a"));
         changes.take(&synced(4, "/n/db"));
         assert_eq!(left(&changes, &Variant::First(0)), None);
-        assert_eq!(left(&changes, &Variant::Only(1)), None, "the file is lost with its folder");
+        assert_eq!(left(&changes, &Variant::Only(1)), None, "the file is lost with its directory");
         assert_eq!(left(&changes, &Variant::All), Some(b"a".to_vec()));
         changes.take(&synced(6, "/"));
         changes.take(&synced(8, "/n"));

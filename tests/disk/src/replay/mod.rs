@@ -154,19 +154,19 @@ fn check(outcome: &Outcome, acknowledged: &Acknowledged, replayed: &mut Replayed
     }
 }
 
-/// The folder for rebuilt disks. It is in memory if possible, because the store syncs while it opens.
+/// The directory for rebuilt disks. It is in memory if possible, because the store syncs while it opens.
 #[derive(Debug)]
 pub(crate) struct RebuildDir(TempDir);
 
 impl RebuildDir {
-    /// Creates the folder. It is deleted when this is dropped.
+    /// Creates the directory. It is deleted when this is dropped.
     ///
     /// # Errors
-    /// The folder can't be created.
+    /// The directory can't be created.
     pub fn create() -> anyhow::Result<Self> {
         let memory = PathBuf::from("/dev/shm");
         let made = tempfile::tempdir_in(&memory).or_else(|_| tempfile::tempdir());
-        Ok(Self(made.context("can't create a folder for disks")?))
+        Ok(Self(made.context("can't create a directory for disks")?))
     }
 
     pub fn path(&self) -> &Path {

@@ -43,7 +43,7 @@ pub(super) struct Found {
     pub belongs: bool,
 }
 
-/// Opens the disk in a folder.
+/// Opens the disk in a directory.
 ///
 /// # Errors
 /// The store does not close.
@@ -81,7 +81,7 @@ fn open_like_a_node(folder: &Path) -> anyhow::Result<Outcome> {
     })
 }
 
-/// The error without the folder's path, so that equal errors have equal texts.
+/// The error without the directory's path, so that equal errors have equal texts.
 fn error_text(refused: &str, folder: &Path) -> String {
     refused.replace(&folder.display().to_string(), "DISK")
 }

@@ -45,7 +45,7 @@ pub struct Settings {
     pub seed: u64,
     /// The longest time for one input.
     pub patience: Duration,
-    /// The folder for inputs that cause a failure.
+    /// The directory for inputs that cause a failure.
     pub out: PathBuf,
 }
 
@@ -56,7 +56,7 @@ pub async fn watch(
     settings: &Settings,
 ) -> anyhow::Result<TargetReport> {
     let out = &settings.out;
-    std::fs::create_dir_all(out).with_context(|| format!("can't create the folder {}", out.display()))?;
+    std::fs::create_dir_all(out).with_context(|| format!("can't create the directory {}", out.display()))?;
     // With the process id, so that two runs don't use the same file.
     let progress = out.join(format!("{}.{}.round", target.name, std::process::id()));
     let mut command = Command::new(&settings.program);

@@ -50,9 +50,9 @@ pub(super) struct GoldenOutput {
     endpoints: String,
     /// The status page of strongswan-2, the only node that runs in all steps.
     page: SocketAddr,
-    /// If set, the page of each step is saved in this folder.
+    /// If set, the page of each step is saved in this directory.
     save_pages: Option<PathBuf>,
-    /// If set, the output is written to this folder, and not compared.
+    /// If set, the output is written to this directory, and not compared.
     bless: Option<PathBuf>,
 }
 

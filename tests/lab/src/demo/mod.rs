@@ -64,13 +64,13 @@ pub struct DemoArgs {
     /// Keep the cluster running at the end until Ctrl-C, and print commands to try
     #[arg(long)]
     keep: bool,
-    /// Write the output of `arbiterctl` in each step to this folder, instead of comparing it with the expected output
+    /// Write the output of `arbiterctl` in each step to this directory, instead of comparing it with the expected output
     #[arg(long, value_name = "DIR")]
     bless: Option<PathBuf>,
-    /// Save the status page of each step in this folder
+    /// Save the status page of each step in this directory
     #[arg(long, value_name = "DIR")]
     pages: Option<PathBuf>,
-    /// The folder with `arbiterd` and `arbiterctl` (default: the folder of this program)
+    /// The directory with `arbiterd` and `arbiterctl` (default: the directory of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
 }

@@ -10,7 +10,7 @@ const ENTRIES_KEPT: usize = 2;
 static RULES: LazyLock<Vec<(Regex, &'static str)>> = LazyLock::new(|| {
     let rules = [
         // Depends on time: whether the leader has examined the nodes yet.
-        (r"EXAMINED .*\n", ""),
+        (r"PREFLIGHT .*\n", ""),
         // Depends on chance: the loss, the round trip, and whether a node has measured them yet.
         (r"(?m)^LINES? .*\n( {11}.*\n)*", ""),
         // Depends on time: whether the connection to a dead node has failed yet.
@@ -73,7 +73,7 @@ mod tests {
             ("UNSETTLED  17.4 private-1\nLAST CALL  17.3 private-2\n", "UNSETTLED N private-1\n"),
             ("nobody knows yet (17.4, for 118ms)", "nobody knows yet (N, for TIME)"),
             ("witness, term 3, epoch 17; 3 of 3 voters", "witness, term N, epoch N; 3 of 3 voters"),
-            ("EXAMINED   3 nodes, 4.1s ago: nothing found\nCLUSTER    demo\n", "CLUSTER  demo\n"),
+            ("PREFLIGHT  3 nodes, 4.1s ago: nothing found\nCLUSTER    demo\n", "CLUSTER  demo\n"),
             ("(zone cn-north-1c; reports to it fail: connection reset)", "(zone cn-north-1c)"),
             ("private-1: 10.10.0.0/16 in rtb-468f5222", "private-1: 10.10.0.0/16 in rtb-468f5222"),
             ("intent N, rule failover, by witness\n", "intent N, rule failover, by ONE-OF-THEM\n"),

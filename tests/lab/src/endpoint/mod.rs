@@ -76,7 +76,7 @@ pub enum StartError {
         /// Why not.
         source: std::io::Error,
     },
-    #[error("the call log {path} can't be opened. Check that its folder exists")]
+    #[error("the call log {path} can't be opened. Check that its directory exists")]
     LogFile {
         /// Which file.
         path: PathBuf,

@@ -28,7 +28,7 @@ impl Launcher {
     /// Uses `arbiterd` in `bin_dir`, with `cluster.toml`, data and logs in `folder`.
     ///
     /// # Errors
-    /// The program is missing, or a folder or thread can't be created.
+    /// The program is missing, or a directory or thread can't be created.
     pub fn new(bin_dir: &Path, folder: &Path, endpoint_url: String) -> anyhow::Result<Self> {
         let program = bin_dir.join("arbiterd");
         anyhow::ensure!(
@@ -51,7 +51,7 @@ impl Launcher {
         self.log_named(node.name())
     }
 
-    /// A log with another name, in the same folder.
+    /// A log with another name, in the same directory.
     pub fn log_named(&self, name: &str) -> PathBuf {
         self.folder.join(format!("{name}.log"))
     }

@@ -51,7 +51,7 @@ pub(super) async fn damp_flaps(inner: &mut Inner) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// RFC 8326. BIRD has no command for it, so the filters in its file are changed. `home`: the folder of that file.
+/// RFC 8326. BIRD has no command for it, so the filters in its file are changed. `home`: the directory of that file.
 pub(super) async fn shut_down_gracefully(router: &Machine, home: &Path) -> anyhow::Result<()> {
     const CHANGES: [(&str, &str); 2] = [
         ("if bgp_med < ", "bgp_local_pref = 0; if bgp_med < "),

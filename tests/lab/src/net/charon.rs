@@ -93,7 +93,7 @@ fn end(
     Ok(arbiter_setup::tunnels::Side { public, private, id: public.into(), inside, networks: vec![network] })
 }
 
-/// Writes the configuration of a gateway or router into its folder; does nothing for other hosts. Must be called before the host is
+/// Writes the configuration of a gateway or router into its directory; does nothing for other hosts. Must be called before the host is
 /// switched on. Without a secret, it writes no tunnel.
 pub(super) fn configure(
     host: Host,

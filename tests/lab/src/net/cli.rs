@@ -170,7 +170,7 @@ fn scenario_named(name: &str) -> Result<String, String> {
 /// The options of a lab.
 #[derive(Debug, Clone, Args)]
 struct BuildArgs {
-    /// The folder with `arbiterd` and `arbiterctl` (default: the folder of this program)
+    /// The directory with `arbiterd` and `arbiterctl` (default: the directory of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
     /// Start no nodes: only hosts, tunnels and the EC2 endpoint
@@ -207,7 +207,7 @@ fn host_named(name: &str) -> Result<Host, String> {
 impl BuildArgs {
     fn bin_dir(&self) -> anyhow::Result<PathBuf> {
         let folder = programs::folder(self.bin_dir.as_deref())?;
-        std::path::absolute(folder).context("the folder of the programs can't be determined")
+        std::path::absolute(folder).context("the directory of the programs can't be determined")
     }
 
     /// The same options, for the process inside the namespaces.
@@ -358,7 +358,7 @@ async fn up(build: &BuildArgs) -> anyhow::Result<ExitCode> {
         if let Ok(Answer::Status(status)) = control::ask(&folder, &Request::Status).await
             && status.tunnels.values().filter(|up| **up).count() == tunnels
         {
-            print(&format!("{status}\nThe lab is running. Its folder is {}", folder.display()))?;
+            print(&format!("{status}\nThe lab is running. Its directory is {}", folder.display()))?;
             return Ok(ExitCode::SUCCESS);
         }
         if Instant::now() >= deadline {

@@ -88,7 +88,7 @@ impl Pace {
 /// The pings through each tunnel of the reference topology.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Pings {
-    /// To its far end, as in `cluster.example.toml`. Only so can a gateway tell its router of a bad line.
+    /// To its far end, as in `cluster.example.toml`. Only so can a gateway tell its router of a degraded link.
     One,
     /// Also with a packet that almost fills the tunnel, and to the network behind the far router.
     Three,
@@ -140,7 +140,7 @@ pub(super) fn addresses(nodes: &[Node]) -> BTreeMap<Node, SocketAddr> {
     nodes.iter().filter_map(|node| Some((*node, at(*node)?))).collect()
 }
 
-/// The configuration for all these nodes. Their data folders are below `hosts`, beside the file.
+/// The configuration for all these nodes. Their data directories are below `hosts`, beside the file.
 pub(super) fn cluster_toml(pace: Pace, nodes: &[Node], pings: Pings) -> String {
     let mut text = format!(
         "version = 1\ncluster.name = \"lab\"\ncluster.profile = \"{}\"\n\n{}{TIMES}{}",
@@ -248,7 +248,7 @@ pub(super) fn start(
     })
 }
 
-/// Gives an `arbiterd` the environment and the file of this node. Returns the folder of its host.
+/// Gives an `arbiterd` the environment and the file of this node. Returns the directory of its host.
 fn be_node(command: &mut Command, node: Node, folder: &Path) -> PathBuf {
     let home = folder.join("hosts").join(host_of(node).name());
     let endpoint_url = format!("http://{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}");

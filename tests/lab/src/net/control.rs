@@ -42,7 +42,7 @@ pub(super) enum Answer {
     Failed(String),
 }
 
-/// Sends a request to the lab with this folder.
+/// Sends a request to the lab with this directory.
 pub(super) async fn ask(folder: &Path, request: &Request) -> anyhow::Result<Answer> {
     let ask = async {
         let mut stream = UnixStream::connect(folder.join(SOCKET)).await?;

@@ -60,10 +60,10 @@ impl OfficeArgs {
 
 #[derive(Debug, Clone, Args)]
 struct LabArgs {
-    /// The folder with `arbiterd` and `arbiterctl` (default: the folder of this program)
+    /// The directory with `arbiterd` and `arbiterctl` (default: the directory of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
-    /// Copy the configuration, the logs and `timeline.log` into this folder, which must not exist
+    /// Copy the configuration, the logs and `timeline.log` into this directory, which must not exist
     #[arg(long, value_name = "DIR")]
     logs: Option<PathBuf>,
     /// The lab's folder. It is given to the process inside the namespaces.
@@ -76,7 +76,7 @@ impl LabArgs {
         Ok(std::path::absolute(programs::folder(self.bin_dir.as_deref())?)?)
     }
 
-    /// The process outside only checks the settings, and needs no folder.
+    /// The process outside only checks the settings, and needs no directory.
     fn folder(&self) -> &Path {
         self.inside.as_deref().unwrap_or(Path::new("/"))
     }
@@ -92,7 +92,7 @@ impl LabArgs {
         }
 
         if let Some(logs) = &self.logs {
-            anyhow::ensure!(!logs.exists(), "{} exists. Name a new folder for the logs", logs.display());
+            anyhow::ensure!(!logs.exists(), "{} exists. Name a new directory for the logs", logs.display());
         }
 
         let rights = Rights::of_this_machine()?;

@@ -54,7 +54,7 @@ const BOOT_MAX: Duration = Duration::from_secs(20);
 /// The settings of a lab.
 #[derive(Debug, Clone)]
 pub(super) struct Settings {
-    /// The folder for configuration, data and logs.
+    /// The directory for configuration, data and logs.
     pub folder: PathBuf,
     /// The program `arbiterd`. `None` for a lab without a cluster.
     pub arbiterd: Option<PathBuf>,
@@ -314,7 +314,7 @@ impl Lab {
         self.inner.lock().await
     }
 
-    /// The folder of a host, which stays when the host is switched off.
+    /// The directory of a host, which stays when the host is switched off.
     pub fn folder_of(&self, host: Host) -> PathBuf {
         self.settings.folder.join("hosts").join(host.name())
     }

@@ -120,7 +120,7 @@ impl Service {
 #[derive(Debug)]
 pub(super) struct Machine {
     host: Host,
-    /// The folder with configuration, data and logs. It stays when the host is off, as a disk does.
+    /// The directory with configuration, data and logs. It stays when the host is off, as a disk does.
     folder: PathBuf,
     pid: u32,
     holder: Child,

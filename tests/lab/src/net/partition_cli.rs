@@ -39,7 +39,7 @@ pub(super) struct PartitionArgs {
     /// How fast the nodes detect failures
     #[arg(long, value_enum, default_value_t)]
     pub pace: Pace,
-    /// The folder with `arbiterd` (default: the folder of this program)
+    /// The directory with `arbiterd` (default: the directory of this program)
     #[arg(long, value_name = "DIR")]
     pub bin_dir: Option<PathBuf>,
 }

@@ -49,13 +49,13 @@ pub(super) struct TestArgs {
     /// An older tool. Can be repeated
     #[arg(long, value_enum, value_name = "WHO", default_values_t = [Peer::MutualPings, Peer::KeepalivedDefault])]
     old: Vec<Peer>,
-    /// Keep the histories in this folder (default: delete them after a successful test)
+    /// Keep the histories in this directory (default: delete them after a successful test)
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
     /// Accept kinds of faults that had no effect, for short tests
     #[arg(long)]
     any_coverage: bool,
-    /// The folder with `arbiterd` (default: the folder of this program)
+    /// The directory with `arbiterd` (default: the directory of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
     /// Print one line of JSON at the end to standard output. All other output goes to standard error

@@ -39,7 +39,7 @@ pub(super) struct RaceArgs {
     /// Inject no fault. Each run must then fail, which shows that outages are really measured
     #[arg(long)]
     skip_faults: bool,
-    /// The folder with `arbiterd` (default: the folder of this program)
+    /// The directory with `arbiterd` (default: the directory of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
 }

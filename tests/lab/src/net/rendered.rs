@@ -13,7 +13,7 @@ use anyhow::Context;
 use arbiter_setup::tunnels::End;
 use std::path::{Path, PathBuf};
 
-/// Creates the keys that `cluster.toml` in this folder names, and renders its tunnels.
+/// Creates the keys that `cluster.toml` in this directory names, and renders its tunnels.
 pub(super) async fn render(folder: &Path, arbiterctl: &Path) -> anyhow::Result<()> {
     const SCRIPT: &str = r#"
         cd "$1"

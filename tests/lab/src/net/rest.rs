@@ -44,7 +44,7 @@ pub(super) struct RestArgs {
     /// How long to measure
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
-    /// The folder with `arbiterd` and `arbiterctl` (default: the folder of this program)
+    /// The directory with `arbiterd` and `arbiterctl` (default: the directory of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
     /// The lab's folder. Only the process inside the namespaces has it.

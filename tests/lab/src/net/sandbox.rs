@@ -1,8 +1,8 @@
-//! The namespaces and the folder of a lab. Nothing of a lab stays when it ends, however it ends.
+//! The namespaces and the directory of a lab. Nothing of a lab stays when it ends, however it ends.
 //!
 //! The lab is the first process of its own process namespace, and has its own mount and network namespaces. Without root, it also has a
 //! user namespace. When this process ends, also by SIGKILL, the kernel kills all processes of the lab. Then all hosts and links
-//! disappear. Only the folder stays until `down` or the next lab removes it.
+//! disappear. Only the directory stays until `down` or the next lab removes it.
 
 use anyhow::Context;
 use serde::{Deserialize, Serialize};
@@ -12,13 +12,13 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// This file is locked while a folder is created. `sweep` does not remove it.
+/// This file is locked while a directory is created. `sweep` does not remove it.
 const LOCK: &str = "lock.kept";
-/// The file that names the owner of a folder.
+/// The file that names the owner of a directory.
 const OWNER: &str = "owner.json";
-/// The folder of the lab that `up` leaves running.
+/// The directory of the lab that `up` leaves running.
 const UP: &str = "up";
-/// The folder of the last run that failed.
+/// The directory of the last run that failed.
 const LAST_KEPT: &str = "failed.kept";
 /// The log of the lab itself.
 pub(super) const LOG: &str = "lab.log";
@@ -76,7 +76,7 @@ fn parent(pid: u32) -> Option<u32> {
     stat.rsplit_once(')')?.1.split_whitespace().nth(1)?.parse().ok()
 }
 
-/// The folder of all labs of this user. No other user can read it.
+/// The directory of all labs of this user. No other user can read it.
 fn base() -> anyhow::Result<PathBuf> {
     let user = rustix::process::getuid().as_raw();
     let base = std::env::temp_dir().join(format!("route-arbiter-lab-{user}"));
@@ -93,18 +93,18 @@ fn base() -> anyhow::Result<PathBuf> {
     Ok(base)
 }
 
-/// The folder of the lab that `up` starts, even if that lab is not running.
+/// The directory of the lab that `up` starts, even if that lab is not running.
 pub(super) fn folder_of_up() -> anyhow::Result<PathBuf> {
     Ok(base()?.join(UP))
 }
 
-/// The process that owns a folder, if it is running.
+/// The process that owns a directory, if it is running.
 pub(super) fn owner(folder: &Path) -> Option<Process> {
     let text = fs::read(folder.join(OWNER)).ok()?;
     serde_json::from_slice::<Process>(&text).ok().filter(|owner| owner.lives())
 }
 
-/// Creates an empty folder that belongs to this process, and removes the folders of dead labs. A lock prevents that two labs that start at
+/// Creates an empty directory that belongs to this process, and removes the directories of dead labs. A lock prevents that two labs that start at
 /// the same time remove each other's folder.
 fn new_folder(name: &str) -> anyhow::Result<PathBuf> {
     let path = base()?.join(LOCK);
@@ -120,17 +120,17 @@ fn new_folder(name: &str) -> anyhow::Result<PathBuf> {
     Ok(folder)
 }
 
-/// Creates the folder of a lab that ends with this process.
+/// Creates the directory of a lab that ends with this process.
 pub(super) fn new_folder_of_own() -> anyhow::Result<PathBuf> {
     new_folder(&format!("run-{}", std::process::id()))
 }
 
-/// Creates the folder of the lab that stays. It belongs to this process until [`own`] gives it to another one.
+/// Creates the directory of the lab that stays. It belongs to this process until [`own`] gives it to another one.
 pub(super) fn new_folder_of_up() -> anyhow::Result<PathBuf> {
     new_folder(UP)
 }
 
-/// Records the owner of a folder.
+/// Records the owner of a directory.
 pub(super) fn own(folder: &Path, pid: u32) -> anyhow::Result<()> {
     let process = Process::of(pid).context("the process has exited already")?;
     let path = folder.join(OWNER);
@@ -138,7 +138,7 @@ pub(super) fn own(folder: &Path, pid: u32) -> anyhow::Result<()> {
         .with_context(|| format!("{} can't be written", path.display()))
 }
 
-/// Removes the folders of labs whose process has ended. The folder of the last failed run has another name and stays.
+/// Removes the directories of labs whose process has ended. The directory of the last failed run has another name and stays.
 pub(super) fn sweep() -> anyhow::Result<()> {
     for entry in fs::read_dir(base()?)? {
         let folder = entry?.path();
@@ -150,7 +150,7 @@ pub(super) fn sweep() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Keeps the folder of a failed run, and removes the one kept before. Returns the new path.
+/// Keeps the directory of a failed run, and removes the one kept before. Returns the new path.
 pub(super) fn keep(folder: &Path) -> anyhow::Result<PathBuf> {
     let kept = base()?.join(LAST_KEPT);
     if kept.exists() {
@@ -226,7 +226,7 @@ impl Rights {
         command
     }
 
-    /// Starts this program inside the namespaces, detached from the terminal. Its output goes to the log in the folder.
+    /// Starts this program inside the namespaces, detached from the terminal. Its output goes to the log in the directory.
     pub fn start_apart(self, folder: &Path, arguments: &[String]) -> anyhow::Result<Child> {
         let log = File::create(folder.join(LOG)).context("the log can't be made")?;
         let mut command = self.unshare();

@@ -19,7 +19,7 @@ const EXAMPLE: &str = include_str!("../../../../deploy/site.example.toml");
 
 const PORT: u16 = 7_400;
 
-/// The configuration of all nodes. Their data folders are below `hosts`, beside the file.
+/// The configuration of all nodes. Their data directories are below `hosts`, beside the file.
 pub(super) fn site_toml(pace: Pace) -> String {
     of_example(EXAMPLE, pace).replace("cluster = \"vpn\" ", "cluster = \"lab\" ")
 }

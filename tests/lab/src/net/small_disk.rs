@@ -1,4 +1,4 @@
-//! Small file systems for the data folders of nodes, so that a test can fill them.
+//! Small file systems for the data directories of nodes, so that a test can fill them.
 
 use super::exec;
 use anyhow::Context;
@@ -15,7 +15,7 @@ fn data(home: &Path) -> PathBuf {
     home.join("data")
 }
 
-/// Mounts a file system for the node whose host has this folder. Must be called before the host is switched on: a host sees only
+/// Mounts a file system for the node whose host has this directory. Must be called before the host is switched on: a host sees only
 /// the mounts of that moment.
 pub(super) async fn mount(home: &Path) -> anyhow::Result<()> {
     let data = data(home);

@@ -18,7 +18,7 @@ const STREAM_PERIOD: Duration = Duration::from_secs(5);
 /// The status of a lab.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Status {
-    /// The folder with configuration, data and logs.
+    /// The directory with configuration, data and logs.
     pub folder: PathBuf,
     /// Where IPsec runs: `kernel` or `userland`.
     pub ipsec: String,

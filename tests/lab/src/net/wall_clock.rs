@@ -7,7 +7,7 @@ use tokio::process::Command;
 
 /// The file in a host's folder with the offset of its node's clock. libfaketime reads it whenever the node reads the clock.
 const FILE: &str = "clock";
-/// The path in Debian's package `libfaketime`, below the folder of the machine's architecture.
+/// The path in Debian's package `libfaketime`, below the directory of the machine's architecture.
 const LIBRARY: &str = "faketime/libfaketimeMT.so.1";
 
 /// Finds the library. Fails if it is not installed.
@@ -20,7 +20,7 @@ pub(super) fn library() -> anyhow::Result<PathBuf> {
     })
 }
 
-/// Sets the clock of the node whose host has this folder. A negative number sets it back.
+/// Sets the clock of the node whose host has this directory. A negative number sets it back.
 pub(super) fn set(home: &Path, ahead_ms: i64) -> anyhow::Result<()> {
     let (file, new) = (home.join(FILE), home.join("clock.new"));
     std::fs::write(&new, offset(ahead_ms))

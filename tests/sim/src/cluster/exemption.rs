@@ -1,4 +1,4 @@
-//! Every case in which T1 to T4 excuse stopped traffic. The list in docs/safety.md is made from this file.
+//! Every case in which T1 to T4 excuse stopped traffic. The list in docs/exemptions.md is made from this file.
 
 macro_rules! exemptions {
     ($($guarantee:literal $variant:ident $name:literal $says:literal,)*) => {
@@ -51,11 +51,11 @@ exemptions! {
     "T1" AnswersElsewhere "answers-elsewhere"
         "Both paths work, and the site answers through the other one, for example while the route waits for its failback. A firewall drops these answers, and no probe of the route shows it",
     "T1" AnswersUnknown "answers-unknown"
-        "Only [pings through it](trials.md#pings-through-the-other-gateway) show that the route's home gateway drops packets, its router can't be told, and no connection attempt confirms it. If only the pings are dropped, a move would stop the traffic behind firewalls",
+        "Only [pings through it](detour.md#pings-through-the-other-gateway) show that the route's home gateway drops packets, its router can't be told, and no connection attempt confirms it. If only the pings are dropped, a move would stop the traffic behind firewalls",
     "T1" LooksWell "looks-well"
-        "The probes of the path in use are answered, and [no other evidence](trials.md) shows that its gateway drops the traffic",
+        "The probes of the path in use are answered, and [no other evidence](path-health.md) shows that its gateway drops the traffic",
     "T1" EvidenceMuted "evidence-muted"
-        "The same, while the probe of the route says nothing: the line is full or bad, or it was lost on another path too",
+        "The same, while the probe of the route says nothing: the link is congested or bad, or it was lost on another path too",
     "T1" NoBetter "no-better"
         "The other path looks no better to its probes",
     "T1" AddressUnanswered "address-unanswered"
@@ -67,21 +67,21 @@ exemptions! {
     "T1" NextTry "next-try"
         "After a failover of an address in vain, while its holder lives, `retry_after` comes on top, or as long as the tries have lasted",
     "T2" TargetLooksWell "target-looks-well"
-        "The new path looks well, and no ping through its gateway has shown that it carries nothing. With a probe of the route or frequent connections, a [planned move](trials.md) then costs 3 s and EC2's time, once for each wait",
+        "The new path looks well, and no ping through its gateway has shown that it carries nothing. With a probe of the route or frequent connections, a [planned move](path-health.md) then costs 3 s and EC2's time, once for each wait",
     "T2" TargetJustFailed "target-just-failed"
         "The new path has carried packets within the last 6 s before the decision",
     "T2" FirewallsPart "firewalls-part"
-        "The new path works, but the site still answers through another tunnel, and a firewall drops that",
+        "The new path works, but the site still replies through another tunnel, and a firewall drops that",
     "T2" OldPathSeemedIll "old-path-seemed-ill"
         "Within the last 6 s, the old path seemed to fail or could not be seen, although traffic flowed. This excuses no planned move",
     "T2" LateCall "late-call"
-        "A call takes effect [late](#what-cant-be-proved)",
+        "A call takes effect [late](safety.md#what-cant-be-proved)",
     "T2" InterfaceReplaced "interface-replaced"
         "A call names an interface that has been replaced since",
     "T2" AddressMoved "address-moved"
         "An address is moved on purpose. That always interrupts",
     "T2" AddressTried "address-tried"
-        "The probes of an address are lost or its holder is not heard, although traffic flows. The waits between such tries double",
+        "The probes of an address are lost or its holder is unreachable, although traffic flows. The waits between such tries double",
     "T2" GatewaySeemedDead "gateway-seemed-dead"
         "A gateway that carries traffic has seemed dead for `remediate_after`, and is restarted",
     "T2" RestartRaced "restart-raced"
@@ -97,7 +97,7 @@ exemptions! {
     "T2" EverydayAway "everyday-away"
         "So may a route that stays away from home: with `failback = false`, or because no probe but `forwarding` tests its home path",
     "T3" Unseen "unseen"
-        "The probes of the path in use are answered, and the route has no [probe of its own](return-path.md#check-the-whole-way). If a path has only an `ipsec` probe, strongSwan's word counts",
+        "The probes of the path in use are answered, and the route has no [probe of its own](return-path.md#probe-a-route). If a path has only an `ipsec` probe, strongSwan's word counts",
     "T3" Unread "unread"
         "The route has moved, and the node may not have read that yet. Each reads once in a `reconcile_interval`. If nobody can read, the leader goes by its last read",
     "T3" Stale "stale"

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 #[derive(Debug, Clone, Default)]
 pub struct Keys {
-    /// `None`: it has a certificate of an authority, as each host has at first.
+    /// `None`: it has a certificate of a CA, as each host has at first.
     pub own: Option<Fingerprint>,
     pub list: Arc<AccessList>,
     /// It has used a token or was called back, and has not got the log yet.

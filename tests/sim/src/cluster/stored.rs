@@ -54,7 +54,7 @@ impl Stored {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("failures")
     }
 
-    /// The files of a folder, in the order of their names.
+    /// The files of a directory, in the order of their names.
     pub fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
         let entries = std::fs::read_dir(folder).map_err(|error| at(folder, &error))?;
         let mut files = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
@@ -67,7 +67,7 @@ impl Stored {
         serde_json::from_str(&text).map_err(|error| at(file, &error))
     }
 
-    /// Writes it into a folder, under the name of its bug or else its seed. Returns the file.
+    /// Writes it into a directory, under the name of its bug or else its seed. Returns the file.
     pub fn write(&self, folder: &Path) -> io::Result<PathBuf> {
         let name = self.bug.clone().unwrap_or_else(|| self.scenario.seed.to_string());
         let file = folder.join(format!("{name}.json"));

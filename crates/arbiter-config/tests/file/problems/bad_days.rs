@@ -1,4 +1,4 @@
-//! The mistakes from the list of faults, with the complete output for each. The other files in this folder have more of them.
+//! The mistakes from the list of faults, with the complete output for each. The other files in this directory have more of them.
 
 use super::check;
 use arbiter_core::bad_days::bad_day;

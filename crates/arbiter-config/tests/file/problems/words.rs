@@ -114,7 +114,7 @@ fn a_tilde_is_no_home_folder() {
     }
     let tls = "[tls]\nca = \"~/ca.crt\"\ncertificate = \"/node.crt\"\nkey = \"/node.key\"\n[log]";
     assert!(said("[log]", tls).0.contains("only a shell"));
-    // A node that has used such a folder goes on.
+    // A node that has used such a directory goes on.
     let folder = tempfile::tempdir().unwrap();
     std::fs::create_dir_all(folder.path().join("~/arbiter")).unwrap();
     let text = BASE.replacen(address, &format!("{address}data_dir = \"~/arbiter\"\n"), 1);

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The time that the examination of one node takes.
+/// The time that the preflight check of one node takes.
 pub const EXAMINATION_MS: u64 = 1_000;
 
 /// The result of a node's examination.

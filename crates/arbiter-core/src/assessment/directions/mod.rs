@@ -34,7 +34,7 @@ pub(crate) struct Directions<'a> {
     /// What the nodes that are heard say about each path.
     said: BTreeMap<&'a PathId, Vec<Said<'a>>>,
     dropping: BTreeMap<&'a GatewayId, NotForwarding<'a>>,
-    /// The paths whose `forwarding` probe was `Down` in the last report of a node that is not heard, each with this node.
+    /// The paths whose `forwarding` probe was `Down` in the last report of a node that is unreachable, each with this node.
     last_dropping: BTreeSet<(&'a PathId, NodeId)>,
     /// The same for the paths whose line was bad.
     last_bad: BTreeSet<(&'a PathId, NodeId)>,

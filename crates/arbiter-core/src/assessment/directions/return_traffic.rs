@@ -36,7 +36,7 @@ pub(crate) enum ReturnRisk<'a> {
     NoReplySinceFailover,
     /// The users' connections have been answered through this path for a while.
     Asymmetric(&'a PathId),
-    /// The router is not told of a bad line.
+    /// The router is not told of a degraded link.
     BadLine(&'a str),
     /// The same by the last report of a silent node.
     SilentBadLine(&'a PathId, &'a GatewayId),
@@ -186,7 +186,7 @@ impl<'a> Directions<'a> {
         by_bgp.or(by_static_route).or_else(by_bfd)
     }
 
-    /// `None` also if its node is not heard.
+    /// `None` also if its node is unreachable.
     fn bgp_session(&self, path: &PathId) -> Option<BgpStatus> {
         BgpStatus::of(self.policy, self.evidence, path).filter(|session| self.is_heard(session.node))
     }

@@ -52,7 +52,7 @@ fn a_leader_without_an_epoch_transfers_the_leadership() {
     let (after_ms, successor) = cluster.run(60_000, Some(3))[&3];
     assert_eq!(successor, Move::HandOver(NodeId(2)));
     assert!((UNFIT_AFTER_MS..UNFIT_AFTER_MS + 300).contains(&after_ms), "{after_ms}");
-    // A leader that can't reach the provider can still decide and explain. One that is not heard can't.
+    // A leader that can't reach the provider can still decide and explain. One that is unreachable can't.
     let mut cluster = Cluster::new().led_by(3, 0);
     cluster.without_epoch = true;
     cluster.view(1).provider_unreachable = true;

@@ -25,7 +25,7 @@ fn an_alarm_warns_before_the_next_loss_costs_the_majority() {
     for one_less in [healthy.clone().silent(3, 301), healthy.clone().never_heard(3)] {
         let plan = plan(one_less);
         assert_eq!(raised(&plan, Code::NodeSilent), [("witness", "zone cn-north-1c")]);
-        assert_eq!(raised(&plan, Code::QuorumAtRisk), [("vpn", "2 of 3 voters are heard, 2 are needed")]);
+        assert_eq!(raised(&plan, Code::QuorumAtRisk), [("vpn", "2 of 3 voters are reachable, 2 are needed")]);
     }
     let without_quorum = plan(healthy.never_heard(2).never_heard(3));
     assert!(!without_quorum.alarms(Code::QuorumAtRisk), "it is not at risk, but lost");

@@ -77,7 +77,10 @@ fn operators_and_addresses_come_before_a_bad_line() {
         assert!(plan.alarms(Code::BadLine) && plan.actions.iter().all(|it| it.cause != Cause::BadLine));
         let said = next(&cluster.situation(&evidence), &plan, cluster.state.policy.route(&route(1)).unwrap())
             .unwrap();
-        assert!(said.starts_with(&format!("it stays on the bad line of tunnel-1 until {until}")), "{said}");
+        assert!(
+            said.starts_with(&format!("it stays on the degraded link of tunnel-1 until {until}")),
+            "{said}"
+        );
     }
 }
 
@@ -154,7 +157,7 @@ fn no_healthy_route_is_piled_onto_a_full_line() {
 
     let cut = with(&cluster, good(), full()).tunnel_down(1, 500);
     assert!(cluster.plan(&cut).alarms(Code::LineFull));
-    assert!(moves(&cluster, &cut, 2, Cause::Failover), "a full line is better than none");
+    assert!(moves(&cluster, &cut, 2, Cause::Failover), "a congested link is better than none");
 
     cluster.intends(set(1, Some(eni(1)), 2), Cause::Failover, &cut).unwrap();
     let routes = &cluster.state.policy.routes;

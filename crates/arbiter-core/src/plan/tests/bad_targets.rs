@@ -16,14 +16,14 @@ struct Target {
     /// What the nodes see before the move, and after it.
     before: Observe,
     after: Observe,
-    /// The move is taken back this long after its arrival.
+    /// The move is rolled back this long after its arrival.
     costs_ms: u64,
     /// The triggers that it does not apply to.
     without: &'static [&'static str],
 }
 
 /// An address has no failback, and its standby has no line to compare.
-const NOT_FOR_ADDRESSES: &[&str] = &["bad line", "failback"];
+const NOT_FOR_ADDRESSES: &[&str] = &["degraded link", "failback"];
 
 const TARGETS: [Target; 11] = [
     Target {
@@ -65,7 +65,7 @@ const TARGETS: [Target; 11] = [
         after: |cluster| busy(cluster).loses_attempts(2, LONG_MS, true),
         costs_ms: 5_000,
         // The traffic flows, and no gateway is about to go.
-        without: &["bad line", "failback"],
+        without: &["degraded link", "failback"],
     },
     Target {
         name: "ceases to forward the pings of the other gateway",
@@ -132,7 +132,7 @@ fn tried((name, trigger): (&str, Trigger), target: &Target) -> Cluster {
     let mut cluster = Cluster::formed(&(target.policy)());
     trigger(&mut cluster);
     let mut evidence = (target.before)(&cluster);
-    if name == "bad line" {
+    if name == "degraded link" {
         evidence = evidence.measures(1, 1, line(&[(0, 600), (36, 10)])).measures(2, 2, line(&[(0, 600)]));
     }
     cluster.does(&evidence);

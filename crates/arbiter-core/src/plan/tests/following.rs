@@ -14,7 +14,7 @@ use crate::ids::{Epoch, LogIndex, PathId};
 use crate::rules::proves;
 use std::collections::BTreeMap;
 
-/// The reference cluster. Its two routes follow routes of another cluster, which was not heard yet.
+/// The reference cluster. Its two routes follow routes of another cluster, which has not reported yet.
 fn follower() -> (Cluster, Evidence) {
     let policy = policy_with(follow);
     let cluster = Cluster::formed(&policy);

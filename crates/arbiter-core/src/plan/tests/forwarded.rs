@@ -329,7 +329,7 @@ fn a_node_that_stalls_during_a_trial_does_not_end_it_as_unverified() {
 fn a_move_that_its_probes_do_not_prove_is_rolled_back() {
     for (is_congested, within_ms) in [(true, 30_000), (false, SHOWN_MS)] {
         let mut network = Network { is_congested, ..Network::steady() };
-        // On a full line, lost SYNs are no fault. Nor are lost replies while the other gateway can't report them.
+        // On a congested link, lost SYNs are no fault. Nor are lost replies while the other gateway can't report them.
         let loses = |hop: &Hop| {
             let is_hit = hop.packet == Packet::Syn || !is_congested;
             hop.gateway == 2 && hop.route != 2 && hop.stage == Stage::Returned && hop.is_for_host && is_hit

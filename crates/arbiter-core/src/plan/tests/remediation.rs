@@ -227,7 +227,7 @@ fn a_silent_gateway_at_which_somebody_else_points_a_route_is_not_stopped() {
     let diverted = evidence.clone().points_to(1, Some(eni(1)), 0);
     held(&mut cluster, &diverted, "a second cluster");
 
-    // The route is taken back, and the other cluster makes no repair for a whole window. A new leader has seen nothing of it.
+    // The route is rolled back, and the other cluster makes no repair for a whole window. A new leader has seen nothing of it.
     assert_eq!(cluster.does(&diverted).len(), 1);
     cluster.led_by(2);
     cluster.after(1_199_999);

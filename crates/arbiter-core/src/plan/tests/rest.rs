@@ -16,7 +16,7 @@ fn a_plan_is_at_rest_only_if_no_wait_can_end_in_a_move() {
         ("a silent node", healthy.clone().mute(1, 500)),
         ("a probe that has only just begun", healthy.clone().tunnel(1, Verdict::Unknown, 0)),
         ("drift", healthy.clone().points_to(1, Some(crate::fixture::eni(2)), 0)),
-        ("a bad line", healthy.clone().measures(1, 1, line(&[(36, 10)]))),
+        ("a degraded link", healthy.clone().measures(1, 1, line(&[(36, 10)]))),
     ] {
         assert!(!rests(&cluster, &evidence), "{what}");
     }

@@ -68,7 +68,7 @@ pub(super) fn moved(cluster: &Cluster) -> RouteId {
     cluster.state.policy.addresses().next().map_or(route(1), |(address, _)| address.id.clone())
 }
 
-/// Asks for the first route to leave the first tunnel. Only a bad line needs more than the evidence.
+/// Asks for the first route to leave the first tunnel. Only a degraded link needs more than the evidence.
 pub(super) type Trigger = fn(&mut Cluster);
 
 pub(super) const TRIGGERS: [(&str, Trigger); 9] = [
@@ -93,7 +93,7 @@ pub(super) const TRIGGERS: [(&str, Trigger); 9] = [
     }),
     ("drill", |it| it.told(Operation::Drill { route: moved(it) })),
     ("notice", announce),
-    ("bad line", |_| ()),
+    ("degraded link", |_| ()),
     ("failback", |it| {
         let mut policy = Policy::clone(&it.state.policy);
         policy.routes.iter_mut().for_each(|route| route.paths = vec![tunnel(2), tunnel(1)]);

@@ -75,7 +75,7 @@ fn section(bgp: &Bgp, findings: &mut Findings) {
             && name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'))
     };
     if !bgp.secret.iter().all(is_plain) {
-        let message = "`secret` must be the name of a file that ends with `.psk`, without a folder";
+        let message = "`secret` must be the name of a file that ends with `.psk`, without a directory";
         findings.error(
             "bgp.secret",
             message,

@@ -32,7 +32,7 @@ pub(super) fn check(policy: &Policy, findings: &mut Findings) {
             let help = "for example `arn:aws-cn:sns:cn-north-1:111122223333:alerts`";
             wrong("topic", format!("`{topic}` is not the ARN of an SNS topic"), help);
         }
-        // Both are files in a folder that only root fills. So nobody can read another file or run another program by a new policy.
+        // Both are files in a directory that only root fills. So nobody can read another file or run another program by a new policy.
         if let Some(secret) = &receiver.secret {
             typeable(findings, &format!("receivers[{i}].secret"), "secret", secret);
         }

@@ -23,7 +23,7 @@ const ROUTES: u32 = 100_000;
 /// The memory for a read, in KiB.
 const MEMORY_MAX: u64 = 4 * 1024;
 
-/// The work of the runtime's thread for each step. It is processor time, so that other programs make no difference.
+/// The work of the runtime's thread for each step. It is CPU time, so that other programs make no difference.
 const WORK_MAX: Duration = Duration::from_millis(100);
 
 /// The limit for everything that the test waits for. Only a fault takes so long.
@@ -49,7 +49,7 @@ fn memory(name: &str) -> u64 {
     line.split_whitespace().next().unwrap().parse().unwrap()
 }
 
-/// The processor time of this thread, on which the whole runtime runs.
+/// The CPU time of this thread, on which the whole runtime runs.
 fn worked() -> Duration {
     let now = clock_gettime(ClockId::ThreadCPUTime);
     Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap())

@@ -130,7 +130,7 @@ fn as_root_a_session_with_frr_outlives_twenty_restarts_and_ends_with_the_line() 
     in_namespaces(|| {
         let times = "detect-multiplier 10\n receive-interval 200\n transmit-interval 200";
         let config = format!("bfd\n peer {GATEWAY} local-address {ROUTER}\n {times}\n");
-        // FRR gives up its rights, and needs a folder of its own.
+        // FRR gives up its rights, and needs a directory of its own.
         let frr = "install -d -o frr -g frr /run/frr; exec /usr/lib/frr/bfdd -f \"$0\"";
         let _router = Router::start(&config, &[&["sh", "-c", frr, CONFIG]]);
         let says = |command: &str| {

@@ -157,14 +157,14 @@ fn a_founding_that_can_t_succeed_says_the_way_out() {
     // The others have formed a cluster.
     let left = refused(&answers([(2, member("a", true)), (3, member("a", true))]), Recorded);
     assert!(left.contains("belong to the cluster a") && left.contains("stop `arbiterd` here"), "{left}");
-    // The founder has a new data folder.
+    // The founder has a new data directory.
     let renewed = Ok(FormationReply {
         header: Some(PeerHeader { incarnation: 7, ..PeerHeader::default() }),
         state: FormationState::Empty.into(),
         ..FormationReply::default()
     });
     let renewed = refused(&answers([(2, member("own", false)), (3, renewed)]), Recorded);
-    assert!(renewed.contains("node-3 began again with another data folder"), "{renewed}");
+    assert!(renewed.contains("node-3 began again with another data directory"), "{renewed}");
     // This disk may belong to a cluster in which the others have been replaced since.
     assert!(matches!(founding(&answers([(2, silent()), (3, new_disk(3))]), Led), Standing::Founding { .. }));
 }

@@ -4,7 +4,7 @@
 # A group or role that others have come to use stays whole, with its rules or policies.
 
 undo() {
-    [ -e "$record" ] || fail "there is no $record, so no change is known. Run this in the folder in which aws.sh was run"
+    [ -e "$record" ] || fail "there is no $record, so no change is known. Run this in the directory in which aws.sh was run"
     vpc=$(sed -n 's/^vpc //p' "$record")
     # In another account or region, everything would seem to be gone.
     aws ec2 describe-vpcs --vpc-ids "$vpc" >/dev/null || fail "can't read $vpc, so nothing was changed. Check AWS_PROFILE and AWS_REGION"

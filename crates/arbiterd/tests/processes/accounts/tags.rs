@@ -212,7 +212,7 @@ async fn tags_that_select_nothing_are_a_problem_before_any_examination() {
     cluster.doctor(ONE, false).await.unwrap();
     [A, B].into_iter().for_each(|table| set_tag(&cluster, table, "Name", Some("apps")));
     let is_over = |status: &v1::StatusReply| !has_alarm(status, UNSELECTED, "apps");
-    cluster.until_status(ONE, "its end before the next examination", is_over).await;
+    cluster.until_status(ONE, "its end before the next preflight check", is_over).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

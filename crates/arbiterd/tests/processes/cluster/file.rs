@@ -5,7 +5,7 @@ use arbiter_lab::loopback::{Layout, Target, host_probes};
 use arbiter_lab::reference::topology_toml;
 
 /// Shorter than the defaults, except for the times of the reports: these are longer, because test machines are small and busy. Reading EC2
-/// every second would take a quarter more processor time.
+/// every second would take a quarter more CPU time.
 const TIMES: &str = r#"
 [timing]
 report_interval = "400ms"

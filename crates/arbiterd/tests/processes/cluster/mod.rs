@@ -49,7 +49,7 @@ pub const PATIENCE: Duration = Duration::from_secs(60);
 /// The time limit for one answer. A node reads a large policy with a low priority, which takes minutes on a very busy machine.
 const ANSWER_WITHIN: Duration = Duration::from_mins(5);
 
-/// How often a condition is checked: as often as the nodes probe. Most checks ask the nodes, which costs them processor time.
+/// How often a condition is checked: as often as the nodes probe. Most checks ask the nodes, which costs them CPU time.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// The most clusters at once. With more of them, a small machine becomes so slow that tests fail.

@@ -1,4 +1,4 @@
-//! Somebody at a shell, with a home folder and variables. Unlike the client within a test, this one has contexts and a standard input.
+//! Somebody at a shell, with a home directory and variables. Unlike the client within a test, this one has contexts and a standard input.
 
 use super::process::isolated;
 use super::{Cluster, LOOK_EVERY, PATIENCE};
@@ -41,7 +41,7 @@ impl Cluster {
         Person { home, variables: Vec::new() }.with("USER", name)
     }
 
-    /// Somebody who knows the nodes, with an admin's certificate if the cluster has an authority.
+    /// Somebody who knows the nodes, with an admin's certificate if the cluster has a CA.
     pub fn admin(&self, name: &str) -> Person {
         let person = self.newcomer(name).with("ARBITER_ENDPOINT", &self.addresses.endpoints());
         let Some(pki) = &self.pki else { return person };

@@ -29,7 +29,7 @@ impl Pki {
         self.authority.of(&format!("arbiter://test/node/{}", member.number()).parse().unwrap())
     }
 
-    /// Credentials for a person, signed by the cluster's own authority.
+    /// Credentials for a person, signed by the cluster's own CA.
     pub fn person(&self, uri: &str) -> Credentials {
         let identity: Identity = uri.parse().unwrap();
         let paths = self.authority.of(&identity);
@@ -56,7 +56,7 @@ impl Pki {
             std::fs::write(&path, text).unwrap();
             path
         };
-        // It trusts its own authority and the cluster's.
+        // It trusts its own CA and the cluster's.
         let ca = std::fs::read_to_string(self.authority.authority().certificate).unwrap();
         let files = Files {
             ca: write("ca.crt", &format!("{ca}{}", authority.certificate())),

@@ -28,14 +28,14 @@ fn switchover(path: &str) -> Operation {
     })
 }
 
-/// Checks that a process has ended because of its disk. The last log line must have the folder, the error of the kernel (or
+/// Checks that a process has ended because of its disk. The last log line must have the directory, the error of the kernel (or
 /// sled's text for it), and the remedy.
 async fn ended_because(cluster: &mut Cluster, member: Node, kernel: [&str; 2]) {
     assert_eq!(cluster.ended(member).await.code(), Some(1));
     let last = cluster.log(member).lines().last().unwrap_or_default().to_owned();
     let folder = cluster.data_dir(member);
     let says = format!(
-        "ERROR arbiterd: this node ends because of a fatal error: the data folder {} has failed: \
+        "ERROR arbiterd: this node ends because of a fatal error: the data directory {} has failed: \
          it can't be ",
         folder.display()
     );
@@ -95,7 +95,7 @@ async fn a_follower_with_a_read_only_disk_ends_and_returns_when_it_is_writable()
         let (code, said) = output(cluster.command(TWO)).await;
         let folder = cluster.data_dir(TWO);
         assert_eq!(code, Some(1), "{said}");
-        let says = format!("node strongswan-2 can't start: the data folder {}", folder.display());
+        let says = format!("node strongswan-2 can't start: the data directory {}", folder.display());
         assert!(said.contains(&says) && said.contains("Read-only file system"), "{said}");
 
         disk.remount("rw");

@@ -32,7 +32,7 @@ async fn a_leader_with_a_full_disk_ends_and_returns_when_there_is_space_again() 
         let folder = cluster.data_dir(WITNESS);
         let last = cluster.log(WITNESS).lines().last().unwrap_or_default().to_owned();
         let says = format!(
-            "ERROR arbiterd: this node ends because of a fatal error: the data folder {} has failed: \
+            "ERROR arbiterd: this node ends because of a fatal error: the data directory {} has failed: \
              it can't be ",
             folder.display()
         );
@@ -54,7 +54,7 @@ async fn a_leader_with_a_full_disk_ends_and_returns_when_there_is_space_again() 
         let ended = ended.expect("it ends").unwrap();
         let said = String::from_utf8(ended.stderr).unwrap();
         assert_eq!(ended.status.code(), Some(1), "{said}");
-        let says = format!("node witness can't start: the data folder {}", folder.display());
+        let says = format!("node witness can't start: the data directory {}", folder.display());
         assert!(said.contains(&says) && said.contains("free space: No space left on device"), "{said}");
 
         disk.free();

@@ -1,4 +1,4 @@
-//! A name server dies. Each look-up then takes five seconds, and EC2 closes the connections that are still open.
+//! A DNS server dies. Each look-up then takes five seconds, and EC2 closes the connections that are still open.
 
 use crate::cluster::{ALL, Cluster, Node, Plan, TWO, has_alarm};
 use arbiter_isolation::{execute, in_namespaces_async};
@@ -9,14 +9,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// Two name servers of this test, in the order in which the hosts ask them.
+/// Two DNS servers of this test, in the order in which the hosts ask them.
 const FIRST: Ipv4Addr = Ipv4Addr::new(127, 53, 10, 1);
 const SECOND: Ipv4Addr = Ipv4Addr::new(127, 53, 10, 2);
 
 /// The longest header and question that is read.
 const LONGEST: usize = 512;
 
-/// A name server for which each name is this host. It ends when this is dropped.
+/// A DNS server for which each name is this host. It ends when this is dropped.
 struct NameServer {
     answers: Arc<AtomicBool>,
     ends: Arc<AtomicBool>,
@@ -98,7 +98,7 @@ async fn a_route_moves_while_the_first_name_server_is_dead_and_an_alarm_names_it
             .until_status(TWO, "the alarm", |status| has_alarm(status, "names-slow", &status.leader))
             .await;
         let alarm = named.alarms.iter().find(|alarm| alarm.code == "names-slow").unwrap();
-        let says = format!("the name server {FIRST} does not answer");
+        let says = format!("the DNS server {FIRST} does not answer");
         assert!(alarm.detail.contains(&says), "{}", alarm.detail);
         cluster.check_safety().await;
     })

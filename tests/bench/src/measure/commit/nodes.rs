@@ -107,7 +107,7 @@ async fn formed(nodes: &[(NodeId, RaftNode)]) -> anyhow::Result<usize> {
     }
 }
 
-/// The data folder of a node.
+/// The data directory of a node.
 pub(super) fn data_dir(scratch: &Path, id: u64) -> std::path::PathBuf {
     scratch.join(format!("commit-{id}"))
 }

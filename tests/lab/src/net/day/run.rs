@@ -90,7 +90,7 @@ impl Run<'_> {
         }
     }
 
-    /// Connections cost much processor time, and without firewalls they show nothing that the call does not.
+    /// Connections cost much CPU time, and without firewalls they show nothing that the call does not.
     async fn play(&self, with_connections: bool) -> anyhow::Result<Vec<Connections>> {
         let sides = SIDES.iter().filter(|_| with_connections);
         let connections = try_join_all(sides.map(|side| self.connections(side.private)));

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 pub(in crate::net) struct Day {
     pub row: Row,
     pub column: Column,
-    /// The folder of `arbiterd`, and of the `arbiterctl` that renders the files of the routers.
+    /// The directory of `arbiterd`, and of the `arbiterctl` that renders the files of the routers.
     pub programs: PathBuf,
     /// Whether the routes of the policy name their subnets.
     pub subnets: bool,

@@ -13,7 +13,7 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, interval};
 
-/// How often the nodes are asked for their status. Each answer costs processor time that labs side by side lack.
+/// How often the nodes are asked for their status. Each answer costs CPU time that labs side by side lack.
 pub(in crate::net) const LOOK_EVERY: Duration = Duration::from_millis(250);
 const SECONDS_A_DAY: u64 = 86_400;
 

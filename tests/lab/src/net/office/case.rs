@@ -118,7 +118,7 @@ impl Case {
         }
     }
 
-    /// The lab that it needs. `programs` is the folder of `arbiterd` and `arbiterctl`.
+    /// The lab that it needs. `programs` is the directory of `arbiterd` and `arbiterctl`.
     pub(in crate::net) fn settings(self, folder: &Path, programs: &Path) -> anyhow::Result<Settings> {
         let (column, extra) = match self {
             Self::Nat => {

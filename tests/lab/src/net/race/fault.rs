@@ -43,7 +43,7 @@ pub(in crate::net) enum RaceFault {
 }
 
 impl RaceFault {
-    /// The loss in each direction, if the fault is a bad line.
+    /// The loss in each direction, if the fault is a degraded link.
     pub const fn loss_percent(self) -> Option<u8> {
         match self {
             Self::Loss20 => Some(20),

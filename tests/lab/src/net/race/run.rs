@@ -33,7 +33,7 @@ const REPAIRED_FOR: Duration = Duration::from_secs(6);
 const OFF_FOR: Duration = Duration::from_secs(1);
 /// The longest interval of a probe on either side: that of IP SLA.
 const PROBE_CYCLE: Duration = Duration::from_secs(1);
-/// A bad line is left if no packet was lost for this long. A BFD session that has ended by chance is back sooner, and the loss with it.
+/// A degraded link is left if no packet was lost for this long. A BFD session that has ended by chance is back sooner, and the loss with it.
 const LEFT_FOR: Duration = Duration::from_secs(4);
 
 /// One tool with one fault.

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// How long the transfer is measured before the fault.
 const CLEAN_FOR: Duration = Duration::from_secs(2);
-/// Several times as long as it takes to leave a bad line.
+/// Several times as long as it takes to leave a degraded link.
 const LOSSY_FOR: Duration = Duration::from_secs(15);
 /// Leaving the line must multiply the throughput by at least this. It is low, so that a busy machine reaches it.
 const GAIN_LEAST: f64 = 2.0;

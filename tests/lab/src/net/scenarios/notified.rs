@@ -16,7 +16,7 @@ pub(in crate::net) const RECEIVER: &str = "people";
 const LEFT_OUT: [&str; 3] = [
     // The lab lets its routes move often.
     "moves ",
-    // Only an examination finds long round trips, if it happens to run during the fault.
+    // Only a preflight check finds long round trips, if it happens to run during the fault.
     "rtt-high ",
     // The nodes share the disk and the processors with all else that the machine runs.
     "slowness ",

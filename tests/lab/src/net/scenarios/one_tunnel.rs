@@ -119,7 +119,7 @@ pub(super) async fn peer_dies(run: &mut CaseRun<'_>) -> anyhow::Result<()> {
     run.until("the address and the routes have moved", |_, snapshot| check_held_by(snapshot, Node::Two))
         .await?;
     until_alarm(run, "no-better-path").await?;
-    run.until("the try is taken back", |_, snapshot| check_held_by(snapshot, Node::One)).await?;
+    run.until("the try is rolled back", |_, snapshot| check_held_by(snapshot, Node::One)).await?;
     run.no_more_changes(long_enough(run.lab)).await?;
     check_moves(run, 2 * CALLS_OF_MOVE)?;
     run.lab.heal().await?;

@@ -97,7 +97,7 @@ fn has_dead_gateway(policy: &Policy, evidence: &Evidence, path: &PathId) -> bool
     gateway.is_some_and(|gateway| verdict::gateway(policy, evidence, gateway).verdict == Verdict::Down)
 }
 
-/// Whether the path may get no route. A stop in doubt can't be taken back. And a restart closes the tunnels, until probes show otherwise.
+/// Whether the path may get no route. A stop in doubt can't be rolled back. And a restart closes the tunnels, until probes show otherwise.
 /// That excuses only a route that can't wait for them, because it leaves a dead gateway.
 fn is_closed(proposed: &Proposed, evidence: &Evidence, path: &PathId, cannot_wait: bool) -> bool {
     let policy = &*proposed.policy;

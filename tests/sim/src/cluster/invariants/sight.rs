@@ -196,7 +196,7 @@ fn working_majority(sim: &Sim, is_connected: impl Fn(NodeId, NodeId) -> bool) ->
         .max_by_key(|set| (set.len(), leader.is_some_and(|it| set.contains(&it))))
 }
 
-/// Whether the node's process runs, gets its processor time, and stores entries in time.
+/// Whether the node's process runs, gets its CPU time, and stores entries in time.
 fn works(sim: &Sim, node: NodeId) -> bool {
     let now_ms = sim.trace.now_ms();
     let runs = sim.with(node, |host| {

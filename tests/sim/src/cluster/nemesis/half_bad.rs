@@ -83,7 +83,7 @@ pub(super) async fn disk_tires(sim: Arc<Sim>, mut random: Random) {
     disk.set_sync_latency(Duration::ZERO);
 }
 
-/// One node gets only a part of the processor time that it needs.
+/// One node gets only a part of the CPU time that it needs.
 pub(super) async fn processor_short(sim: Arc<Sim>, mut random: Random) {
     let node = leader(&sim, &mut random);
     sim.trace.landed("processor-short");

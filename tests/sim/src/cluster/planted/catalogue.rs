@@ -441,7 +441,7 @@ pub const PLANTED: &[Planted] = &[
         "standby-broken",
         with_address(bug(
             "failed-try-forgotten",
-            "a planned move of an address that had to be taken back is not remembered",
+            "a planned move of an address that had to be rolled back is not remembered",
             &[Guard(Bug::FailedTryForgotten)],
             5,
         )),
@@ -526,7 +526,7 @@ pub const PLANTED: &[Planted] = &[
         "lines-bad",
         bug(
             "any-line-is-better",
-            "a route leaves a bad line for any other",
+            "a route leaves a degraded link for any other",
             &[Guard(Bug::AnyLineIsBetter)],
             10,
         ),
@@ -683,7 +683,7 @@ pub const PLANTED: &[Planted] = &[
         "backup",
         bug(
             "load-ignored",
-            "the counters of a tunnel are not read, so a full line looks bad or dead",
+            "the counters of a tunnel are not read, so a congested link looks bad or dead",
             &[Guard(Bug::LoadIgnored)],
             20,
         ),

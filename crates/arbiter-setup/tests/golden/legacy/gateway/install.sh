@@ -27,7 +27,7 @@ If the kernel has no xfrm interfaces, set \`policy_based = true\`. Then render t
 fi
 command -v apt-get >/dev/null || command -v swanctl >/dev/null || refuse "install the packages strongswan and nftables first"
 
-# Amazon Linux and Fedora have strongSwan's files in a folder of its own.
+# Amazon Linux and Fedora have strongSwan's files in a directory of its own.
 strongswan=/etc
 [ ! -d /etc/strongswan/swanctl ] || strongswan=/etc/strongswan
 place() {

@@ -13,7 +13,7 @@ use arbiter_core::verdict::bgp::RETURNS_MS;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The router's withdrawal arrives, the gateway reads it, and EC2 moves the route. A long or full line adds its waits.
+/// The router's withdrawal arrives, the gateway reads it, and EC2 moves the route. A long or congested link adds its waits.
 const LAN_LOST_COSTS_MS: u64 = 4_000;
 
 /// Nodes that were all restarted have a leader again within this time.

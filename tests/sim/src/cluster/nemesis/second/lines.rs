@@ -16,7 +16,7 @@ use arbiter_core::policy::{LineLimits, Route};
 /// The test of the least of these flaws takes a quarter of this time on average.
 const FOUND_WITHIN_MS: u64 = 20_000;
 
-/// The lower its limit on loss, the more answers a bad line needs to be good again: a minute at 2 %.
+/// The lower its limit on loss, the more answers a degraded link needs to be good again: a minute at 2 %.
 const FOUND_GOOD_AT_1_PERMILLE_MS: u64 = 1_200_000;
 
 impl Scene {
@@ -58,7 +58,7 @@ impl Scene {
                 && (!tells || way_back.is_some() && way_back != number_of(node))
         };
         if !until(u32::try_from(bound_ms / 100).unwrap_or(u32::MAX), 100, has_left).await && self.is_alone() {
-            self.violates("T1", format!("{} is on the bad line after {bound_ms} ms", route.id)).await;
+            self.violates("T1", format!("{} is on the degraded link after {bound_ms} ms", route.id)).await;
         }
     }
 
