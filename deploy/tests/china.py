@@ -1,5 +1,6 @@
 """The steps of `production.py` in which the nodes find nothing outside their region, and update themselves."""
 
+import functools
 import re
 import subprocess
 
@@ -7,6 +8,7 @@ import failures
 import setting_up
 import simulated_aws
 import systems
+import used_hosts
 from data_centre import SERVER
 from installation import Installation, expect
 from moto.core import DEFAULT_ACCOUNT_ID
@@ -54,9 +56,9 @@ def make_like_a_cloud_image(system: systems.System):
     system.write("etc/apt/sources.list.d/gone.list", f"deb http://{simulated_aws.MIRROR}/debian gone-backports main\n")
     system.write("etc/hosts", "127.0.0.1 localhost\n")
     system.inside("ln", "-sf", "/run/systemd/resolve/stub-resolv.conf", "/etc/resolv.conf")
-    system.inside("systemctl", "restart", "dbus", "systemd-resolved")
-    # As from DHCP.
-    system.inside("resolvectl", "dns", "eth0", SERVER)
+    system.inside("systemctl", "reload", "dbus")
+    system.inside("systemctl", "restart", "systemd-resolved")
+    until(30, lambda: SERVER in system.inside("resolvectl", "dns", "eth0"))
 
 
 def stack_is_created_with_a_name_server_on_premises(site: Installation):
@@ -66,6 +68,7 @@ def stack_is_created_with_a_name_server_on_premises(site: Installation):
     server = ["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--local=/#/", "--bind-interfaces"]
     subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *server, f"--listen-address={RESOLVER}", *known], stderr=subprocess.DEVNULL)
 
+    site.vpc.connect = functools.partial(used_hosts.connect_by_dhcp, dns_server=SERVER)
     site.vpc.prepare = make_like_a_cloud_image
     setting_up.stack_is_created(site, Mirror=f"http://{simulated_aws.MIRROR}")
 

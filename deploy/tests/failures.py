@@ -111,6 +111,6 @@ def speaker_that_hangs_is_restarted_and_no_route_moves(site: Installation):
 
 def reboot_of_the_gateway_loses_no_packet(site: Installation):
     with site.no_loss_in_the_tunnels():
-        site.systems["gateway-1"].reboot(site.nodes["gateway-1"]["private"])
+        site.systems["gateway-1"].reboot(site.nodes["gateway-1"]["private"], site.vpc.connect)
         site.bring_home()
     gateways_are_ready_for_detours(site)

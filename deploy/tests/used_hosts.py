@@ -53,10 +53,12 @@ def use_cloud_init(system: systems.System):
     system.write("usr/bin/sudo", SUDO).chmod(0o755)
 
 
-def connect_by_dhcp(system: systems.System, address: str):
+def connect_by_dhcp(system: systems.System, address: str, dns_server: str = ""):
     system.plug_in(address)
     server = ["dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--port=0", "--no-ping", "--leasefile-ro", "--bind-interfaces"]
     lease = [f"--interface={system.name}", "--except-interface=lo", f"--dhcp-range={address},{address},1d"]
+    if dns_server:
+        lease.append(f"--dhcp-option=option:dns-server,{dns_server}")
     with open(system.root.parent / "dhcp", "a") as log:
         subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *server, *lease], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
     system.wait()
