@@ -33,7 +33,7 @@ def package_is_in_a_bucket(site: Installation):
 
 def certificates_of_an_authority_are_in_aws(site: Installation):
     site.environment |= {"ARBITER_CA": "pki/ca.crt", "ARBITER_CERTIFICATE": "pki/admin-anna.crt", "ARBITER_KEY": "pki/admin-anna.key"}
-    site.follow("With an authority")
+    site.follow("With a CA")
 
 
 def vpc_reaches_the_data_centre_by_an_old_line(site: Installation):
@@ -163,7 +163,7 @@ def gateways_are_ready_for_detours(site: Installation):
 
 def nothing_is_left_in_aws(site: Installation):
     key = site.aws.services.stacks["vpn"].resources["SecretsKey"].id
-    site.follow("7. Back to nothing", f"s/rtb-468f5222 rtb-4b8f522f/{site.table}/")
+    site.follow("7. Remove the stack", f"s/rtb-468f5222 rtb-4b8f522f/{site.table}/")
     expect("the KMS key", site.aws.services.resources.kms.describe_key(KeyId=key)["KeyMetadata"]["KeyState"], "PendingDeletion")
     left = [site.operator(f"aws {ask} --output text").strip() for ask in (
         "ssm get-parameters-by-path --path /route-arbiter --recursive --query Parameters[].Name",

@@ -70,7 +70,7 @@ const TABLE: &[Allowed] = &[
         uses: &["arbiter-core", "arbiter-control"],
         tests_use: &["arbiter-isolation"],
     },
-    // Its tests create certificates with the project's own authority.
+    // Its tests create certificates with the project's own CA.
     Allowed { name: "arbiter-tls", uses: &["arbiter-core"], tests_use: &["arbiter-pki"] },
     // It creates the files that `tls` reads.
     allowed("arbiter-pki", &["arbiter-tls"]),

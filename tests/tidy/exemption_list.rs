@@ -10,7 +10,7 @@ fn the_manual_lists_the_exemptions_of_the_checker() {
         EXEMPTIONS.iter().map(|row| format!("| {} | `{}` | {} |\n", row.guarantee, row.name, row.says));
     let table = format!("| of | exemption | when it applies |\n|---|---|---|\n{}", rows.collect::<String>());
 
-    generated::check_part("docs/safety.md", &table);
+    generated::check_part("docs/exemptions.md", &table);
 }
 
 #[test]

@@ -20,6 +20,7 @@ mod exemption_list;
 mod generated;
 mod import_cycles;
 mod json_page;
+mod manual;
 mod mentions;
 mod modules;
 mod monitoring;

@@ -44,7 +44,7 @@ type Read<'a> = &'a dyn Fn(&Path) -> io::Result<String>;
 struct Place {
     path: Vec<String>,
     file: PathBuf,
-    /// The folder for the files of its inner modules.
+    /// The directory for the files of its inner modules.
     folder: PathBuf,
     in_test: bool,
 }
@@ -121,7 +121,7 @@ fn items_of(file: &Path, read: Read<'_>) -> Vec<Item> {
 }
 
 fn folder_of(file: &Path) -> PathBuf {
-    file.parent().expect("a file has a folder").to_owned()
+    file.parent().expect("a file has a directory").to_owned()
 }
 
 /// Follows a relative path. The result has no `..`, so that each file has one name.

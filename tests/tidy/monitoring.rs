@@ -31,7 +31,7 @@ fn quoted(text: &str) -> String {
     Value::from(text).to_string()
 }
 
-/// Each node finds these on itself, and the leader only by an examination. For all others, the leader's view counts.
+/// Each node finds these on itself, and the leader only by a preflight check. For all others, the leader's view counts.
 const OF_EACH_NODE: &[Code] = &[
     Code::CertificateEnds,
     Code::CertificateOver,
@@ -156,7 +156,7 @@ fn unknown_metrics(text: &str) -> BTreeSet<String> {
 
 #[test]
 fn all_that_is_monitored_exists() {
-    for path in [ALARMS, DASHBOARD, "deploy/monitoring/prometheus-nodes.yaml", "docs/monitoring.md"] {
+    for path in [ALARMS, DASHBOARD, "deploy/monitoring/prometheus-nodes.yaml", "docs/metrics.md"] {
         assert_eq!(unknown_metrics(&read(path)), BTreeSet::new(), "{path}");
     }
     let unknown = unknown_metrics("arbiter_leader arbiter_leader_count arbiter_failover_stage_seconds_sum");

@@ -11,14 +11,14 @@ pub struct TextFile {
     pub executable: bool,
 }
 
-/// The top folder of the repository. Cargo sets the variable when it runs the test, because two checkouts with the same build folder may
+/// The top directory of the repository. Cargo sets the variable when it runs the test, because two checkouts with the same build directory may
 /// share the test program.
 pub fn top() -> PathBuf {
     let here = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| env!("CARGO_MANIFEST_DIR").into());
-    Path::new(&here).ancestors().nth(2).expect("tests/tidy lies two folders below the top").to_path_buf()
+    Path::new(&here).ancestors().nth(2).expect("tests/tidy lies two directories below the top").to_path_buf()
 }
 
-/// All text files, sorted by path, without those in `.gitignore` and without build folders.
+/// All text files, sorted by path, without those in `.gitignore` and without build directories.
 pub fn text_files() -> Vec<TextFile> {
     let top = top();
     let ignored = std::fs::read_to_string(top.join(".gitignore")).expect(".gitignore can be read");
@@ -27,7 +27,7 @@ pub fn text_files() -> Vec<TextFile> {
     let mut found = Vec::new();
     let mut folders = vec![top.clone()];
     while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(&folder).expect("a folder of the repository can be listed") {
+        for entry in std::fs::read_dir(&folder).expect("a directory of the repository can be listed") {
             let path = entry.expect("an entry can be read").path();
             if path.is_symlink() || skip.contains(&path) {
                 continue;

@@ -1,4 +1,4 @@
-//! No package of others is a copy in a folder. `cargo deny` checks only the sources of packages that have one.
+//! No package of others is a copy in a directory. `cargo deny` checks only the sources of packages that have one.
 
 use crate::repository::{self, field};
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ pub fn foreign(metadata: &Value) -> Vec<&Value> {
 fn findings(metadata: &Value) -> Vec<String> {
     let copies = foreign(metadata).into_iter().filter(|package| package["source"].is_null());
     copies
-        .map(|package| format!("{} is a folder, and not from the registry", field(package, "name")))
+        .map(|package| format!("{} is a directory, and not from the registry", field(package, "name")))
         .collect()
 }
 
@@ -26,5 +26,5 @@ fn no_package_of_others_is_a_copy() {
 fn a_copy_is_found() {
     let packages = json!([{"name": "arbiter-x"}, {"name": "good", "source": "registry"}, {"name": "copied"}]);
     let found = findings(&json!({"packages": packages, "workspace_members": []}));
-    assert_eq!(found, ["copied is a folder, and not from the registry"]);
+    assert_eq!(found, ["copied is a directory, and not from the registry"]);
 }
