@@ -42,21 +42,21 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a line loses packets, or is slow"
-          description: "ask the line's provider. If only pings are lost, let the router answer 50 a second"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a link is degraded: packet loss or high latency"
+          description: "ask the link's provider. If only pings are lost, raise the router's ICMP rate limit to 50 a second"
       - alert: RouteArbiterPingsLimited
         expr: max by (job, subject) (arbiter_alarm_active{code="pings-limited"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a router answers only some of the pings"
-          description: "let the router answer 50 pings a second. If it does, the line loses large packets: ask its provider"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a router rate-limits its replies to pings"
+          description: "let the router answer 50 pings a second. If it does, the link has an MTU black hole: ask its provider"
       - alert: RouteArbiterAsymmetricRouting
         expr: max by (job, subject) (arbiter_alarm_active{code="asymmetric-routing"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the site's answers return through another tunnel"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}return traffic takes another tunnel"
           description: "give the site a return route for each subnet: add `subnets` to the routes, and install the files of `arbiterctl tunnels render`"
       - alert: RouteArbiterWayBackBroken
         expr: max by (job, subject) (arbiter_alarm_active{code="way-back-broken"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
@@ -71,7 +71,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}traffic has stopped on a path that is Up, so routes avoid it"
-          description: "check the gateway's firewall and NAT rules, and the site's route back through it. Then test it with `arbiterctl drill ROUTE`"
+          description: "check the gateway's firewall and NAT rules, and the site's return route. With BGP, check the router's import policy, local preference and flap damping. Then test it with `arbiterctl drill ROUTE`"
       - alert: RouteArbiterDetour
         expr: max by (job, subject) (arbiter_alarm_active{code="detour"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
@@ -197,7 +197,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a call to change a route was not sent in time"
-          description: "it is repeated. If the alarm stays, make the disks and processors of the nodes faster, or increase `dispatch_window`: `arbiterctl policy apply`"
+          description: "it is repeated. If the alarm stays, make the disks and CPUs of the nodes faster, or increase `dispatch_window`: `arbiterctl policy apply`"
       - alert: RouteArbiterRemediationHeld
         expr: max by (job, subject) (arbiter_alarm_active{code="remediation-held"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
@@ -252,7 +252,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the followed cluster is not heard"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the followed cluster is unreachable"
           description: "check the tunnels, and that the nodes reach TCP port 7400 of the followed cluster's nodes"
       - alert: RouteArbiterFollowUnmatched
         expr: max by (job, subject) (arbiter_alarm_active{code="follow-unmatched"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
@@ -294,7 +294,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node is not heard"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node is unreachable"
           description: "check that arbiterd runs on its host, and that the nodes reach each other's TCP port 7400"
       - alert: RouteArbiterNodeCrashes
         expr: max by (job, subject) (arbiter_alarm_active{code="node-crashes"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
@@ -308,7 +308,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node is heard, but does not store log entries"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node is reachable, but does not store log entries"
           description: "test with `ping -M do -s 1232 ADDRESS` whether large packets pass between the node and the leader"
       - alert: RouteArbiterDiskNotAdmitted
         expr: max by (job, subject) (arbiter_alarm_active{code="disk-not-admitted"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
@@ -323,7 +323,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}if one more node fails, all failover stops"
-          description: "bring the silent node back before any other work. `arbiterctl members` shows which one it is"
+          description: "bring the unreachable node back before any other work. `arbiterctl members` shows which one it is"
       - alert: RouteArbiterNoLeader
         expr: max by (job, subject) (arbiter_alarm_active{code="no-leader"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 1m
@@ -371,8 +371,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}EC2 does not answer a part of the questions"
-          description: "wait: it is asked again all the time. If it lasts, see the AWS Health Dashboard"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}some calls to the EC2 API fail"
+          description: "wait: they are retried. If it lasts, see the AWS Health Dashboard"
       - alert: RouteArbiterNodeWithoutProvider
         expr: max by (job, subject) (arbiter_alarm_active{code="node-without-provider"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
@@ -385,8 +385,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the name servers of a node are slow or don't answer"
-          description: "repair the name server that the alarm names, or remove it from /etc/resolv.conf"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the DNS servers of a node are slow or don't answer"
+          description: "repair the DNS server that the alarm names, or remove it from /etc/resolv.conf"
       - alert: RouteArbiterProbeBroken
         expr: max by (job, subject) (arbiter_alarm_active{code="probe-broken"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
@@ -427,8 +427,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a route has failed over to a path without a working BGP session: its answers may be lost"
-          description: "repair that session: the alarm `bgp-session` says how. Or remove the router's static route into the dead tunnel"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a route has failed over to a path without a working BGP session: its return traffic may be lost"
+          description: "restore that session, or end the router's graceful shutdown: the alarm `bgp-session` has the cause. Or remove the router's static route into the dead tunnel"
       - alert: RouteArbiterClocksDiffer
         expr: max by (job, subject) (arbiter_alarm_active{code="clocks-differ"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m
@@ -449,7 +449,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}the disk of a node is almost full"
-          description: "free space on the file system with the node's data folder: `df -h` and `du -xh --max-depth=2 /`"
+          description: "free space on the file system with the node's data directory: `df -h` and `du -xh --max-depth=2 /`"
       - alert: RouteArbiterTaskDied
         expr: max by (job, subject) (arbiter_alarm_active{code="task-died"})
         for: 15m
@@ -462,15 +462,15 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node gets too little processor time"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node gets too little CPU time"
           description: "see what else runs on its host: `top`. For a burstable instance type, see its CPU credits in CloudWatch"
       - alert: RouteArbiterCertificateEnds
         expr: max by (job, subject) (arbiter_alarm_active{code="certificate-ends"})
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a certificate expires within 30 days, or an authority has expired"
-          description: "renew it with `arbiterctl pki renew` or with your own authority. No restart is needed"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a certificate expires within 30 days, or a CA has expired"
+          description: "renew it with `arbiterctl pki renew` or with your own CA. No restart is needed"
       - alert: RouteArbiterCertificateOver
         expr: max by (job, subject) (arbiter_alarm_active{code="certificate-over"})
         for: 1m
@@ -616,5 +616,5 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node could not be examined"
+          summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a node could not be checked"
           description: "check that arbiterd runs there, that all nodes have the same version, and that they reach each other's TCP port 7400. Then run `arbiterctl doctor` again"

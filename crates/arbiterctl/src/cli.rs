@@ -53,7 +53,7 @@ pub(crate) const TIMEOUT_RESTART: Duration = Duration::from_mins(15);
 #[derive(Debug, Parser)]
 #[command(version = arbiter_core::VERSION)]
 #[command(name = "arbiterctl", after_help = examples::PROGRAM, max_term_width = 100)]
-#[command(help_template = groups::help_template())]
+#[command(help_template = groups::help_template::<Command>())]
 pub struct Cli {
     #[command(flatten)]
     pub global: Global,
@@ -196,7 +196,7 @@ pub enum Command {
     /// Let the cluster act, or only observe
     ///
     /// In observe mode no route is moved and no gateway is stopped. `arbiterctl history --would-have` shows what would
-    /// have been done. `mode act` first examines the nodes as `doctor` does, and then offers a drill.
+    /// have been done. `mode act` first runs the preflight checks of `doctor`, and then offers a drill.
     Mode(ModeArgs),
     /// Transfer the leadership to another node
     Handover(HandoverArgs),

@@ -24,7 +24,7 @@ pub use s5::{Restart, two_stopped_at_once, unrequested_stops};
 /// A violated guarantee.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Violation {
-    /// As docs/safety.md names it: `S1` … `S7`, `L1` … `L3`, `T1`, `T2` or `D1`.
+    /// As docs/internals/proof.md names it: `S1` … `S7`, `L1` … `L3`, `T1`, `T2` or `D1`.
     pub invariant: &'static str,
     /// What happened.
     pub says: String,

@@ -37,7 +37,7 @@ pub(crate) const REPLACE_DISK: &str = "stop the node, move the directory away, s
 
 /// What to do about data of a later version of this program.
 pub(crate) const INSTALL_NEWER: &str = "install the version of the program that wrote it, or a later one; the data \
-     folder stays as it is";
+     directory stays as it is";
 
 /// What to do if the error gives no better advice.
 const CHECK_DISK: &str =

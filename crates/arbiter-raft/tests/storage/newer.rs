@@ -77,7 +77,7 @@ async fn each_kind_of_record_in_a_later_format_is_refused_and_left_unchanged() {
     let first = |space: u8| all.keys().find(|key| key[0] == space).unwrap().clone();
     let last = all.keys().rev().find(|key| key[0] == LOG).unwrap().clone();
     let kinds = [
-        (meta("identity"), "the folder's identity"),
+        (meta("identity"), "the directory's identity"),
         (meta("vote"), "vote"),
         (meta("committed"), "committed"),
         (meta("purged"), "purged"),

@@ -26,6 +26,19 @@ fn the_version_is_a_command_too() {
     );
 }
 
+/// The list is part of a template, which clap neither completes nor wraps.
+#[test]
+fn the_help_lists_each_command_once_and_in_one_line() {
+    let help = bare(&["--help"]).out;
+    let program = Cli::command();
+
+    for command in program.get_subcommands().filter(|command| !command.is_hide_set()) {
+        let start = format!("  {}  ", command.get_name());
+        let lines: Vec<&str> = help.lines().filter(|line| line.starts_with(&start)).collect();
+        assert!(matches!(lines[..], [line] if line.len() <= 100), "{start}: {lines:?}");
+    }
+}
+
 #[test]
 fn every_help_text() {
     let commands = all(&Cli::command(), &[]);

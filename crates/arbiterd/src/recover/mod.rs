@@ -132,7 +132,7 @@ fn change(
         Err(error) => {
             writeln!(
                 out,
-                "\nWriting to the data directory {} failed: {error}\nThe folder is unchanged or completely \
+                "\nWriting to the data directory {} failed: {error}\nThe directory is unchanged or completely \
                  recovered: `arbiterd recover --dry-run` says which. The copy is unchanged.",
                 folder.path().display()
             )?;
