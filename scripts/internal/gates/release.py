@@ -16,6 +16,7 @@ HOURS = 60
 # Each step that needs this build begins with it, so that it can run alone.
 BUILD_RELEASE = "source scripts/internal/build.bash; build_release"
 RELEASE_PROGRAMS = '--bin-dir "$ARBITER_TARGET/release"'
+RELEASE_TOOLS = "scripts/lab packages --release"
 
 
 def needing(needs: Needs, lane: Lane) -> Lane:
@@ -77,6 +78,7 @@ def booted_systems() -> Lane:
     steps = [
         *(booted(f"installed-{suite}", f"{installed} --suite {suite}", "installed") for suite in ("bookworm", "trixie")),
         booted("installed-rpm", f"{installed} --rpm", "installed"),
+        booted("installed-repository", f"{RELEASE_TOOLS}; {installed} --repository {UPGRADES_FROM[0]}", "installed"),
         Step("tunnels", f"{install}; scripts/tunnel-test"),
         *(booted(f"production-{form}", f"{run} production --form {form}", "production") for form in PRODUCTION_FORMS),
         *(booted(f"kernel-{form}", f"{run} kernel {form}", "kernel") for form in KERNEL_FORMS),
@@ -103,11 +105,13 @@ def builds() -> Lane:
     # A release build in which guards can be switched off must fail. With this many jobs, it fails before the dependencies are compiled.
     switches = "env RUSTFLAGS='--cfg planted' cargo check --locked --release --jobs 32 --package arbiter-core"
     refused = judges.fails_with("only for development builds")
+    same_bytes = f"{BUILD_RELEASE}; {RELEASE_TOOLS}; scripts/release-test --built {RELEASE_PROGRAMS}"
     return [
         Step("build-release", BUILD_RELEASE),
         Step("build-campaign", "scripts/sim --build"),
         Step("switches", f'{switches} --target-dir "$ARBITER_TARGET/switches"', judge=refused, group="verify"),
         Step("git-install", "scripts/internal/git-install-test"),
+        Step("release-files", same_bytes),
     ]
 
 
