@@ -64,7 +64,7 @@ def build() -> Stage:
 
 
 def repository() -> Lane:
-    linters = ["dependencies", "links", "scripts", "python", "python-types"]
+    linters = ["dependencies", "links", "scripts", "python", "python-types", "workflows"]
     tidy = "RUST_BACKTRACE=0 nice cargo test --quiet --locked --workspace --test tidy -- --show-output"
     return [
         Step("format", "nice cargo fmt --all --check -- --color never", group="verify"),
