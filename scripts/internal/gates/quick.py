@@ -69,6 +69,7 @@ def repository() -> Lane:
     return [
         Step("format", "nice cargo fmt --all --check -- --color never", group="verify"),
         *(Step(name, f"nice scripts/internal/lint {name}", group="verify") for name in linters),
+        Step("site", "nice scripts/site", group="verify"),
         Step("tidy", tidy, group="verify"),
         Step("gates", "python3 -m unittest gates.tests", group="verify"),
         Step("templates", f"{TEMPLATES} test_template test_check", group="verify"),
