@@ -1,7 +1,7 @@
-# After a purge: removes the data folders, the user, and from /etc/arbiter the configuration and all certificates, keys and secrets. Other
+# After a purge: removes the data directories, the user, and from /etc/arbiter the configuration and all certificates, keys and secrets. Other
 # files there stay.
 
-# delete_data FOLDER: deletes what is in it, and the folder. A file system of its own can't be deleted, and a link leads elsewhere.
+# delete_data FOLDER: deletes what is in it, and the directory. A file system of its own can't be deleted, and a link leads elsewhere.
 delete_data() {
     [ -d "$1" ] || return 0
     find "$1/" -mindepth 1 -not -path "$1/lost+found" -delete
@@ -9,7 +9,7 @@ delete_data() {
         echo "route-arbiter: $1 is empty, and stays because it is a file system of its own"
 }
 
-# The data folders that the configuration names, and that still exist.
+# The data directories that the configuration names, and that still exist.
 other_data() {
     [ -e /etc/arbiter/cluster.toml ] || return 0
     sed -n 's/^ *data_dir *= *"\(.*\)".*/\1/p' /etc/arbiter/cluster.toml | sort -u | while read -r folder; do
@@ -39,7 +39,7 @@ for secrets in /etc/swanctl/conf.d/*-secret.conf; do
 done
 
 staying=$(other_data | paste -sd ' ')
-[ -z "$staying" ] || echo "route-arbiter: the data folder $staying stays. Delete it if no other node uses it"
+[ -z "$staying" ] || echo "route-arbiter: the data directory $staying stays. Delete it if no other node uses it"
 if [ -d /etc/arbiter ]; then
     (cd /etc/arbiter && rm -f cluster.toml cluster.toml.previous node.env ./*.crt* ./*.key* ./*.psk*)
     rmdir /etc/arbiter 2>/dev/null || echo "route-arbiter: these files stay: $(find /etc/arbiter -type f | paste -sd ' ')"

@@ -79,7 +79,7 @@ class Check(unittest.TestCase):
         ec2.create_route(RouteTableId=self.good["RouteTable2"], DestinationCidrBlock=GOOD["DataCentreNetwork"], GatewayId=line)
 
         wrong = {"Alarm": "a@b", "Router1": None, "Image": "/none", "Package": "s3://none/a.deb", "WitnessSubnet": private, "KeyName": "a"}
-        expected = ["Alarm", "Router1", "Image", "Package", "Elastic IPs", "WitnessSubnet", "name servers", "RouteTable2", "KeyName"]
+        expected = ["Alarm", "Router1", "Image", "Package", "Elastic IPs", "WitnessSubnet", "DNS servers", "RouteTable2", "KeyName"]
         self.assertEqual(self.found("create vpn", **wrong), expected)
 
     def test_addresses_that_a_service_manages_use_no_quota(self):

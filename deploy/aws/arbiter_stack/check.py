@@ -137,7 +137,7 @@ def name_servers(values: Values) -> Iterator[str]:
     servers = {it["Value"] for setting in settings for it in setting["Values"]} - {"AmazonProvidedDNS"}
     if all(ipaddress.ip_address(it) in ipaddress.ip_network(values["DataCentreNetwork"]) for it in servers):
         remedy = f"aws ec2 modify-vpc-attribute --vpc-id {values['Vpc']} --enable-dns-support"
-        yield f"name servers: none can be reached without the tunnels. Turn on the VPC's own: `{remedy}`"
+        yield f"DNS servers: none can be reached without the tunnels. Turn on the VPC's own: `{remedy}`"
 
 
 def routes(values: Values) -> Iterator[str]:

@@ -24,7 +24,7 @@ RENEW = """Gives the nodes of a stack or of the Terraform module new instances, 
 
   --stack vpn                     replace each instance that is terminated, or has an old image or package
   --stack vpn --set Image=ami-1   the same, with another Image, RootDevice, KeyName, Package or PackageSha256
-  --module module.vpn             the same for Terraform, in the folder of the configuration, after `terraform apply`
+  --module module.vpn             the same for Terraform, in the directory of the configuration, after `terraform apply`
   --stack vpn gateway-1           replace only this instance, even if it is up to date
 
 First a spare instance tries the image and the package. It stops at the first node that does not come back.

@@ -45,7 +45,7 @@ def log_in(cluster: str, person: str, endpoint: str | None) -> None:
     """The key of the first admin only makes a token, and does not stay on this host."""
     endpoint = endpoint or public_endpoint(cluster)
     if parameter(f"/route-arbiter/{cluster}/ca.crt"):
-        say(f"{cluster} has an authority. Use your certificate from it, and ARBITER_ENDPOINT={endpoint}")
+        say(f"{cluster} has a CA. Use your certificate from it, and ARBITER_ENDPOINT={endpoint}")
         return
 
     nodes = ["--endpoint", endpoint, "--timeout", "60s"]
