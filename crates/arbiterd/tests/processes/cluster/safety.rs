@@ -21,11 +21,17 @@ impl Cluster {
                     histories.push(cluster.own_history(member).await.ok()?);
                 }
                 let first = histories.pop()?;
-                (!first.is_empty() && histories.iter().all(|other| *other == first)).then_some(first)
+                let are_same = histories.iter().all(|other| facts(other) == facts(&first));
+                (!first.is_empty() && are_same).then_some(first)
             })
             .await;
         assert_eq!(violations(&self.mutations()[calls..], &history), Vec::new());
     }
+}
+
+/// The node that answers writes the summary, in the words of its own version.
+fn facts(history: &[v1::Event]) -> Vec<v1::Event> {
+    history.iter().map(|event| v1::Event { summary: String::new(), ..event.clone() }).collect()
 }
 
 /// How long a node waits for EC2 at most, by the configuration of these tests.
