@@ -82,9 +82,11 @@ class Installation:
         # With 3, the answer contains a problem.
         return json.loads(self.operator(f"arbiterctl {command} -o json", good=(0, 3)))
 
-    def system(self, name: str, disk: str = "systems") -> systems.System:
+    def system(self, name: str, disk: str = "systems", before_boot=None) -> systems.System:
         made = systems.System(name, self.image, self.folder / disk, self.userland)
         made.find_aws(self.aws.names(), self.aws.certificate)
+        if before_boot:
+            before_boot(made)
         self.systems[name] = made
         self.ever.append(made)
         made.switch_on()

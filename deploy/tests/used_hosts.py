@@ -1,5 +1,6 @@
 """Instances as Debian's cloud image makes them, a login to them, and all that such a host has."""
 
+import functools
 import re
 import shlex
 import subprocess
@@ -65,16 +66,8 @@ def connect_by_dhcp(system: systems.System, address: str, dns_server: str = ""):
 
 
 def instances_have_cloud_init_netplan_and_dhcp(site: Installation):
-    def new_system(name: str, disk: str) -> systems.System:
-        system = systems.System(name, site.image, site.folder / disk, site.userland)
-        system.find_aws(site.aws.names(), site.aws.certificate)
-        use_cloud_init(system)
-        site.systems[name] = system
-        site.ever.append(system)
-        system.switch_on()
-        return system
-
-    site.vpc.new_system, site.vpc.connect = new_system, connect_by_dhcp
+    site.vpc.new_system = functools.partial(site.system, before_boot=use_cloud_init)
+    site.vpc.connect = connect_by_dhcp
 
 
 def laptop_has_ssh_and_scp(site: Installation):
