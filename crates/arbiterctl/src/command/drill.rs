@@ -6,8 +6,9 @@ use crate::cli::DrillArgs;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::session::{Session, refused, request_id};
+use arbiter_core::health::Code;
 use arbiter_proto::v1::operate_request::Operation;
-use arbiter_proto::v1::{BeginDrill, DrillReport, SettingVerdict};
+use arbiter_proto::v1::{BeginDrill, DrillReport, SettingVerdict, StatusReply};
 
 const COMMAND: &str = "drill";
 
@@ -20,6 +21,8 @@ pub(crate) async fn run(args: &DrillArgs, session: &mut Session<'_, '_>) -> Resu
     if args.change.dry_run {
         return preview::operation(COMMAND, &name, does, operation, session).await;
     }
+
+    wait_for_first_change(&name, &status, session).await?;
     if args.change.yes {
         let change = preview::change(operation.clone(), session);
         let preview = preview::ask(COMMAND, &name, does, change, session).await?;
@@ -42,6 +45,25 @@ pub(crate) async fn run(args: &DrillArgs, session: &mut Session<'_, '_>) -> Resu
         (true, true) => Exit::Degraded,
         (true, false) => Exit::Ok,
     })
+}
+
+/// A drill is the first thing that a new or recovered cluster is asked for, often before it may change anything. If the time limit ends
+/// first, the cluster's refusal says how long it still waits.
+async fn wait_for_first_change(
+    name: &str,
+    status: &StatusReply,
+    session: &mut Session<'_, '_>,
+) -> Result<(), Failure> {
+    let is_new =
+        |status: &StatusReply| status.alarms.iter().any(|alarm| alarm.code == Code::NewCluster.name());
+    if !is_new(status) {
+        return Ok(());
+    }
+
+    session.progress("waiting until the new cluster may make its first change");
+    while session.next_poll().await && is_new(&session.status(name).await?) {}
+    session.reset_deadline();
+    Ok(())
 }
 
 /// Waits for the end of the drill that began at this log index. A request that was sent twice began it before.

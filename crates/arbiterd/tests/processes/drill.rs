@@ -41,6 +41,19 @@ async fn a_drill_measures_each_move_and_makes_none_to_a_dead_path() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_drill_waits_until_a_new_cluster_may_change_something() {
+    let plan = Plan { dispatch_window: Some("8s"), ..Plan::default() };
+    let mut cluster = Cluster::prepare(&plan).await;
+    plan.order.into_iter().for_each(|node| cluster.start_node(node));
+    let is_new = |it: &v1::StatusReply| it.alarms.iter().any(|alarm| alarm.code == "new-cluster");
+    cluster.until_status(ONE, "a new cluster", |it| is_new(it) && it.voters_heard == 3).await;
+
+    let (_, said) = arbiterctl(&cluster, &["drill", "private-1", "--yes"]).await;
+    assert!(cluster.confirmed_status(ONE).await.drill.is_some_and(|drill| drill.passed), "{said}");
+    cluster.check_safety().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn without_its_client_and_its_leader_a_drill_takes_the_address_back_from_a_broken_standby() {
     let mut cluster = sharing(|text| text).await;
     cluster.until_led_by(ONE, WITNESS).await;
