@@ -1,7 +1,7 @@
 //! The program that speaks BGP: what it is told, and what it answers.
 
+use crate::preference::Role;
 use arbiter_core::destination::Destination;
-use arbiter_core::policy::Bgp;
 use async_trait::async_trait;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -53,7 +53,7 @@ impl Session {
     /// Whether a route with this MED gets the community GRACEFUL_SHUTDOWN (RFC 8326). A claim does not: the return traffic would leave
     /// before the route.
     pub const fn shuts_down(&self, med: u32) -> bool {
-        self.is_drained && med >= Bgp::MED_OF_STANDBY
+        self.is_drained && !matches!(Role::of(med), Role::Claim)
     }
 }
 

@@ -13,34 +13,39 @@ use std::collections::BTreeMap;
 /// So many names are listed; the rest is counted.
 const NAMED: usize = 3;
 
-/// The text for operators.
-pub(super) fn describe(snapshot: &Snapshot, voters: usize, heard: usize) -> String {
-    if let Some(blocker) = snapshot.situation().blocker(Act::Move) {
-        return format!("there is no failover now: {}", blocker.why);
+pub(super) struct NextFailure {
+    /// Whether a failover would follow the loss of any one node or path.
+    pub is_survived: bool,
+    /// The text for operators.
+    pub description: String,
+}
+
+impl NextFailure {
+    pub fn of(snapshot: &Snapshot, voters: usize, heard: usize) -> Self {
+        let situation = snapshot.situation();
+        if let Some(blocker) = situation.blocker(Act::Move) {
+            let description = format!("there is no failover now: {}", blocker.why);
+            return Self { is_survived: false, description };
+        }
+
+        let denied = situation.only_denied_in().map(|tables| {
+            let tables = name_list(tables.iter().map(String::as_str), NAMED);
+            format!("there is no failover in {tables}: EC2 denies it")
+        });
+        let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
+        let last_paths = last_paths(routes, |route, path| may_carry(snapshot, route, path));
+        let is_survived = denied.is_none() && last_paths.is_empty() && heard > majority_of(voters);
+
+        let mut sentences: Vec<String> = denied.into_iter().chain(last_paths).collect();
+        sentences.extend(untested_standbys(snapshot));
+        sentences.push(voters_left(voters, heard));
+        Self { is_survived, description: sentences.join("; ") }
     }
-    let mut sentences = last_paths_in(snapshot);
+}
+
+fn untested_standbys(snapshot: &Snapshot) -> impl Iterator<Item = String> {
     let standing_by = snapshot.plan.paths.iter().filter(|(_, it)| it.viability == Viability::Standby);
-    sentences.extend(
-        standing_by.take(NAMED).map(|(path, _)| format!("a failover would go to {path}, which is untested")),
-    );
-    if let Some(tables) = snapshot.situation().only_denied_in() {
-        let tables = name_list(tables.iter().map(String::as_str), NAMED);
-        sentences.insert(0, format!("there is no failover in {tables}: EC2 denies it"));
-    }
-    sentences.push(voters_left(voters, heard));
-    sentences.join("; ")
-}
-
-/// Whether a failover would follow the loss of any one node or path.
-pub(super) fn is_survived(snapshot: &Snapshot, voters: usize, heard: usize) -> bool {
-    let situation = snapshot.situation();
-    let can_move = situation.blocker(Act::Move).is_none() && situation.only_denied_in().is_none();
-    can_move && heard > majority_of(voters) && last_paths_in(snapshot).is_empty()
-}
-
-fn last_paths_in(snapshot: &Snapshot) -> Vec<String> {
-    let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
-    last_paths(routes, |route, path| may_carry(snapshot, route, path))
+    standing_by.take(NAMED).map(|(path, _)| format!("a failover would go to {path}, which is untested"))
 }
 
 /// A path that is `Unknown`, or on which traffic has stopped, counts only for the routes that use it.

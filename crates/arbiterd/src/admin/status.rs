@@ -1,7 +1,8 @@
 //! Converts a snapshot of the control loop to the gRPC status.
 
 use super::events::action_text;
-use super::{drill, following, next_failure, pauses};
+use super::next_failure::NextFailure;
+use super::{drill, following, pauses};
 use arbiter_control::consensus::Role;
 use arbiter_control::{PreflightResult, Snapshot, Stages};
 use arbiter_core::command::Action;
@@ -33,6 +34,7 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
     routes.sort_by(|a, b| (a.importance, &a.id).cmp(&(b.importance, &b.id)));
     let paths = policy.paths.iter().map(|path| (&path.id, path_status(snapshot, days, path))).collect();
     let blocker = snapshot.situation().blocker(Act::Move);
+    let next_failure = NextFailure::of(snapshot, voters, heard);
     v1::StatusReply {
         answered: Some(answered),
         cluster: policy.cluster.clone(),
@@ -58,8 +60,8 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
         unsettled: unsettled(snapshot),
         stages: snapshot.stages.iter().map(|one| stages(policy, one)).collect(),
         remediating: state.slot.as_ref().map(|slot| slot.gateway.0.clone()).unwrap_or_default(),
-        next_failure: next_failure::describe(snapshot, voters, heard),
-        survives_next_failure: Some(next_failure::is_survived(snapshot, voters, heard)),
+        next_failure: next_failure.description,
+        survives_next_failure: Some(next_failure.is_survived),
         examination: snapshot.examined.as_ref().map(examination),
         following: following::of_cluster(snapshot),
         missing: readiness::missing(snapshot),
