@@ -175,7 +175,8 @@ pub enum Command {
     /// Take the maintenance lock for a node, and drain its gateway
     ///
     /// Use it before a reboot or a new instance. The exit code is 0 only if the cluster can do without the node, and its
-    /// routes are elsewhere. --dry-run only asks. One node at a time gets this permission to go. It ends with --done, when a new instance has taken the node's place, or after --for.
+    /// routes are elsewhere. --dry-run only asks. One node at a time gets this permission to go. It ends with --done,
+    /// when a new instance has taken the node's place, or after --for.
     #[command(after_help = examples::MAY_GO)]
     MayGo(MayGoArgs),
     /// Test failover: move a route or an address to each of its other paths, and back
@@ -224,7 +225,8 @@ pub enum Command {
     Restore(RestoreArgs),
     /// Collect diagnostics from all nodes in one file, without secrets
     ///
-    /// The file has the view of each node, the findings, the history and the policy. With `sudo` on the host of a node, it has that node's view and its log.
+    /// The file has the view of each node, the findings, the history and the policy. With `sudo` on the host of a node, it has that
+    /// node's view and its log.
     SupportBundle(BundleArgs),
     /// List, add, promote, remove and replace nodes
     #[command(subcommand)]

@@ -69,7 +69,7 @@ keys! {
     /// time for that to you: `arbiterctl switchover`. Failovers go on.
     FAILBACK = Key::flag("failback", true);
     /// One tunnel for the whole site: each route that lists this path prefers it to its other tunnels. Each `[[site]]` prefers the same
-    /// gateway ([tunnels.md](return-path.md#a-route-for-each-subnet)).
+    /// gateway ([return-path.md](return-path.md#a-route-for-each-subnet)).
     ACTIVE_TUNNEL = active_tunnel::KEY;
 }
 
