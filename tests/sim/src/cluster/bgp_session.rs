@@ -26,6 +26,8 @@ pub enum RouterMode {
     WithoutPolicy,
     /// It tags its own, and the site takes the gateway's only if there are no others (RFC 8326).
     ShutsDown,
+    /// The same at a site without a policy for the community: there, even another router's last resort is preferred.
+    ShutsDownBelowLastResorts,
 }
 
 const HOLD_MS: u64 = HOLD_S * 1_000;
@@ -147,7 +149,9 @@ impl BgpSession {
     const fn networks(&self, step: Step) -> SiteNetworks {
         match (step.router_mode, self.at_gateway) {
             (RouterMode::Normal, _) if step.router_has_lan => SiteNetworks::Announced,
-            (RouterMode::ShutsDown, _) if step.router_has_lan => SiteNetworks::ShuttingDown,
+            (RouterMode::ShutsDown | RouterMode::ShutsDownBelowLastResorts, _) if step.router_has_lan => {
+                SiteNetworks::ShuttingDown
+            }
             (_, None | Some(SiteNetworks::NotYetAnnounced)) => SiteNetworks::NotYetAnnounced,
             (_, Some(_)) => SiteNetworks::Withdrawn,
         }

@@ -263,6 +263,8 @@ impl Lines {
         let mut learnt = BTreeMap::new();
         for (table, network) in &self.sites[site].bgp_networks {
             let (mut routes, mut shutting_down) = (Vec::new(), Vec::new());
+            let mut is_below_last_resorts = false;
+            let mut last_resorts = Vec::new();
             for (gateway, node) in self.gateways.iter().enumerate() {
                 let Some(session) = inner.states.get(&(*node, site)).map(|state| &state.bgp) else {
                     continue;
@@ -273,14 +275,23 @@ impl Lines {
                     BgpRoute { is_avoided, med: route.med, gateway }
                 });
                 match session.router_mode {
-                    RouterMode::Normal => routes.extend(route),
+                    RouterMode::Normal => {
+                        routes.extend(route);
+                        last_resorts.push(BgpRoute { is_avoided: false, med: 0, gateway });
+                    }
                     RouterMode::ShutsDown => shutting_down.extend(route),
+                    RouterMode::ShutsDownBelowLastResorts => {
+                        shutting_down.extend(route);
+                        is_below_last_resorts = true;
+                    }
                     RouterMode::WithoutPolicy => {}
                 }
             }
 
             if routes.is_empty() {
-                routes = shutting_down;
+                // A last resort that BFD watches is gone with its tunnel.
+                let is_outranked = is_below_last_resorts && !self.sites[site].falls_back_to_bfd;
+                routes = if is_outranked { last_resorts } else { shutting_down };
             }
             routes.sort();
             learnt.insert(table.clone(), routes);

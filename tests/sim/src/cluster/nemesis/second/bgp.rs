@@ -129,6 +129,10 @@ pub async fn router_shuts_down(mut scene: Scene) -> Option<()> {
 
     scene.lasts().await;
     if scene.random.chance(300) {
+        if scene.random.chance(500) {
+            scene.say("the site prefers any last resort to that router");
+            scene.sim.truth.set_router_mode(node, site_of(&route), RouterMode::ShutsDownBelowLastResorts);
+        }
         scene.cut_in_use(&route).await;
     }
     scene.sim.truth.set_router_mode(node, site_of(&route), RouterMode::Normal);
