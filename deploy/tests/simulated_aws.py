@@ -13,7 +13,7 @@ import simulated_ec2
 from moto.core import DEFAULT_ACCOUNT_ID
 from moto.ssm.models import ssm_backends
 from simulated_cloudformation import CloudFormation, serve
-from simulated_ec2 import DOMAIN, REGION
+from simulated_ec2 import DOMAIN, OTHER_REGION, REGION
 from stack_resources import WAIT_CONDITION
 from werkzeug.utils import send_file
 from werkzeug.wrappers import Request, Response
@@ -21,7 +21,7 @@ from werkzeug.wrappers import Request, Response
 BUCKET = "my-releases"
 HOSTS = [f"{service}.{REGION}.{DOMAIN}" for service in ("cloudformation", "ec2", "logs", "s3", "sns", "ssm", "sts", f"{BUCKET}.s3")]
 IAM, SLACK = "iam.amazonaws.com", "hooks.slack.com"
-HOSTS += [WAIT_CONDITION, IAM, SLACK]
+HOSTS += [f"ec2.{OTHER_REGION}.{DOMAIN}", WAIT_CONDITION, IAM, SLACK]
 WEBHOOK = f"https://{SLACK}/services/of/the/test"
 DEBIAN_IMAGE = "/aws/service/debian/release/12/latest/amd64"
 # The same files as Debian's own mirror, within the region.
@@ -37,7 +37,7 @@ prompt = no
 [name]
 CN = AWS of the test
 [extensions]
-subjectAltName = DNS:*.{REGION}.{DOMAIN}, DNS:*.s3.{REGION}.{DOMAIN}, DNS:{IAM}, DNS:{SLACK}
+subjectAltName = DNS:*.{REGION}.{DOMAIN}, DNS:*.s3.{REGION}.{DOMAIN}, DNS:*.{OTHER_REGION}.{DOMAIN}, DNS:{IAM}, DNS:{SLACK}
 """
 
 

@@ -11,7 +11,7 @@ from moto.core import DEFAULT_ACCOUNT_ID
 from moto.ec2.exceptions import EC2ClientError
 from moto.ec2.models import ec2_backends, elastic_ip_addresses, elastic_network_interfaces
 from moto.ec2.models.amis import Ami
-from moto.ec2.models.availability_zones_and_regions import Zone
+from moto.ec2.models.availability_zones_and_regions import RegionsAndZonesBackend, Zone
 from moto.ec2.models.elastic_ip_addresses import ElasticAddress
 from moto.ec2.models.instance_types import INSTANCE_TYPE_OFFERINGS
 from moto.ec2.models.instances import Instance, InstanceBackend, InstanceState
@@ -22,6 +22,9 @@ from moto.ec2.responses.route_tables import RouteTables
 
 REGION = os.environ.get("ARBITER_TEST_REGION", "eu-west-1")
 PARTITION, DOMAIN = ("aws-cn", "amazonaws.com.cn") if REGION.startswith("cn-") else ("aws", "amazonaws.com")
+
+# The only other region that the account has enabled.
+OTHER_REGION = "cn-northwest-1" if REGION.startswith("cn-") else "eu-central-1"
 
 # moto does not take the size of a volume from its image.
 IMAGE_GIB = 8
@@ -39,8 +42,8 @@ powered = set()
 stopped = []
 
 
-def backend():
-    return ec2_backends[DEFAULT_ACCOUNT_ID][REGION]
+def backend(region: str = REGION):
+    return ec2_backends[DEFAULT_ACCOUNT_ID][region]
 
 
 def register_image(image: str, name: str = "debian-12-amd64") -> str:
@@ -56,6 +59,12 @@ def corrects(owner: type):
         setattr(owner, function.__name__, functools.wraps(original)(lambda *words, **more: function(original, *words, **more)))
 
     return replace
+
+
+@corrects(RegionsAndZonesBackend)
+def describe_regions(original, ec2, names: list[str] | None = None):
+    """EC2 lists only the enabled regions of the account's partition."""
+    return original(ec2, names or [REGION, OTHER_REGION])
 
 
 # moto knows no instance types in China, and only two of Beijing's three zones.

@@ -35,10 +35,10 @@ class Resource:
 
 
 @functools.cache
-def client(service: str, url: str):
+def client(service: str, url: str, region: str = REGION):
     """A client that never looks for another endpoint, credentials or the instance metadata."""
     os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
-    return boto3.client(service, endpoint_url=url, region_name=REGION, aws_access_key_id="of-the-test", aws_secret_access_key="of-the-test")
+    return boto3.client(service, endpoint_url=url, region_name=region, aws_access_key_id="of-the-test", aws_secret_access_key="of-the-test")
 
 
 @simulated_ec2.corrects(KmsBackend)

@@ -17,7 +17,7 @@ import used_account
 from moto.core import DEFAULT_ACCOUNT_ID
 from moto.iam.models import iam_backends
 from moto.ssm.models import ssm_backends
-from simulated_ec2 import REGION
+from simulated_ec2 import OTHER_REGION, REGION
 from stack_resources import client
 
 WARM_CLI = Path(__file__).with_name("warm_cli.py")
@@ -313,6 +313,24 @@ class Undo(WithGateways):
         self.assertIn(f"route-arbiter-vpn stays for {user}", said)
         self.assertEqual(self.group(), whole)
         self.assertEqual(self.iam.list_role_policies(RoleName="route-arbiter-vpn")["PolicyNames"], [self.policy_name])
+
+    def test_a_role_that_an_instance_in_another_region_uses_stays_whole(self):
+        self.script()
+        ec2 = client("ec2", self.url, OTHER_REGION)
+        self.addCleanup(simulated_ec2.backend(OTHER_REGION).iam_instance_profile_associations.clear)
+        made = ec2.run_instances(ImageId="ami-12345678", MinCount=1, MaxCount=1, IamInstanceProfile={"Name": "route-arbiter-vpn"})
+
+        said = self.script("undo", code=1)
+        self.assertIn(f"route-arbiter-vpn stays for {made['Instances'][0]['InstanceId']} in {OTHER_REGION}", said)
+        self.assertEqual(self.iam.list_role_policies(RoleName="route-arbiter-vpn")["PolicyNames"], [self.policy_name])
+
+    def test_a_region_that_the_organization_denies_is_named(self):
+        before = self.contents()
+        self.script()
+        self.front.denied_regions = {OTHER_REGION}
+
+        self.assertIn(f"you may not read {OTHER_REGION}", self.script("undo"))
+        self.assertEqual(self.contents(), before)
 
     def test_what_others_have_added_stays(self):
         before = self.contents()

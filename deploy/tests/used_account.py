@@ -38,6 +38,8 @@ class Front:
         self.moto = moto
         # The actions that the caller may not use, and those that fail although a dry run succeeds.
         self.denied, self.failing = set(), set()
+        # The regions in which the organization denies all calls.
+        self.denied_regions = set()
         # The actions that report success and do nothing.
         self.ignored = set()
         # The ids of the instances that Systems Manager knows from the start.
@@ -57,7 +59,8 @@ class Front:
 
         form = request.form
         action = form.get("Action")
-        if action in self.denied:
+        is_in_denied_region = any(f"/{it}/" in request.headers.get("Authorization", "") for it in self.denied_regions)
+        if action in self.denied or is_in_denied_region:
             return refusal("UnauthorizedOperation", f"You are not authorized to perform {action}")
         if action == "SimulatePrincipalPolicy":
             return self.simulation([value for name, value in form.items() if name.startswith("ActionNames.")])

@@ -10,6 +10,7 @@ undo() {
     aws ec2 describe-vpcs --vpc-ids "$vpc" >/dev/null || fail "can't read $vpc, so nothing was changed. Check AWS_PROFILE and AWS_REGION"
     group=$(group_id)
     problems=
+    look_at_other_regions
 
     trap 'echo "aws.sh: stopped half-way. Remove the cause, and run \`sh aws.sh undo\` again" >&2; exit 1' EXIT
     trap 'exit 1' HUP INT TERM
@@ -166,11 +167,40 @@ undo_group() {
     fi
 }
 
-# users_of_profile PROFILE
-users_of_profile() {
-    is_user="ends_with(IamInstanceProfile.Arn,'/$1') && starts_with(State,'associat')"
-    aws ec2 describe-iam-instance-profile-associations --query "IamInstanceProfileAssociations[?$is_user].InstanceId"
+# profiles_in_use [--region REGION]: one line for each instance that has a profile, with the ARN of the profile and the instance's id.
+profiles_in_use() {
+    aws ec2 describe-iam-instance-profile-associations "$@" \
+        --query "IamInstanceProfileAssociations[?starts_with(State,'associat')].[IamInstanceProfile.Arn,InstanceId]"
 }
+
+# IAM is global, and deletes a profile that instances still use. An organization often denies all calls in the regions that it does not use,
+# so a denial is only a warning.
+look_at_other_regions() {
+    profiles_elsewhere=
+    grep -qE '^(role|profile|profile_role) ' "$record" || return 0
+
+    home=$(aws ec2 describe-availability-zones --query 'AvailabilityZones[0].RegionName')
+    regions=$(aws ec2 describe-regions --query "Regions[?RegionName!='$home'].RegionName") ||
+        fail "can't list the regions in which instances may use the roles, so nothing was changed. Allow ec2:DescribeRegions"
+    echo "Looking for instances in $(echo "$regions" | wc -w) other regions that use the roles"
+
+    for region in $regions; do
+        if found=$(profiles_in_use --region "$region" 2>&1); then
+            profiles_elsewhere=$profiles_elsewhere$(echo "$found" | sed "s/\$/ in $region/")$newline
+            continue
+        fi
+        case $found in
+            *'(UnauthorizedOperation)'*) warn "you may not read $region, so an instance there would lose its role" ;;
+            *) fail "can't read $region, so nothing was changed: $found" ;;
+        esac
+    done
+}
+
+# users_of_profile PROFILE
+users_of_profile() (
+    here=$(profiles_in_use) || return
+    printf '%s\n' "$here" "$profiles_elsewhere" | awk -F '\t' -v name="$1" '{ sub(".*/", "", $1) } $1 == name { print $2 }' | paste -sd ' '
+)
 
 # delete_policy ROLE NAME
 delete_policy() {
