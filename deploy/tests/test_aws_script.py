@@ -133,8 +133,8 @@ class InAccount(unittest.TestCase):
     def contents(self) -> set[str]:
         return used_account.contents(self.url)
 
-    def refuses(self, *reasons: str):
-        said = self.script(code=1)
+    def refuses(self, *reasons: str, command: str = ""):
+        said = self.script(*command.split(), code=1)
         self.assertEqual(self.front.changes, [], said)
         for reason in ("nothing was changed", *reasons):
             self.assertIn(reason, said)
@@ -302,27 +302,75 @@ class Undo(WithGateways):
         self.script("undo")
         self.assertEqual(self.contents(), before)
 
-    def test_a_group_and_a_role_that_others_use_stay_whole(self):
+    def test_nothing_is_changed_while_others_use_the_group_or_the_role(self):
         self.script()
-        whole = self.group()
-        theirs = self.new_interface("Gateway1Subnet", "172.16.1.77", whole["GroupId"])
-        user = self.launch("shop", theirs, IamInstanceProfile={"Name": "route-arbiter-vpn"})
+        group, profile = self.group()["GroupId"], {"Name": "route-arbiter-vpn"}
+        theirs = self.new_interface("Gateway1Subnet", "172.16.1.77", group)
+        user = self.launch("shop", theirs, IamInstanceProfile=profile)
+        launches = {"IamInstanceProfile": profile, "NetworkInterfaces": [{"DeviceIndex": 0, "Groups": [group]}]}
+        template = self.ec2.create_launch_template(LaunchTemplateName="shop", LaunchTemplateData=launches)["LaunchTemplate"]
+        self.addCleanup(self.ec2.delete_launch_template, LaunchTemplateName="shop")
 
-        said = self.script("undo", code=1)
-        self.assertIn(f"{whole['GroupId']} stays for {theirs}", said)
-        self.assertIn(f"route-arbiter-vpn stays for {user}", said)
-        self.assertEqual(self.group(), whole)
-        self.assertEqual(self.iam.list_role_policies(RoleName="route-arbiter-vpn")["PolicyNames"], [self.policy_name])
-
-    def test_a_role_that_an_instance_in_another_region_uses_stays_whole(self):
-        self.script()
-        ec2 = client("ec2", self.url, OTHER_REGION)
+        abroad = client("ec2", self.url, OTHER_REGION)
         self.addCleanup(simulated_ec2.backend(OTHER_REGION).iam_instance_profile_associations.clear)
-        made = ec2.run_instances(ImageId="ami-12345678", MinCount=1, MaxCount=1, IamInstanceProfile={"Name": "route-arbiter-vpn"})
+        [far] = abroad.run_instances(ImageId="ami-12345678", MinCount=1, MaxCount=1, IamInstanceProfile=profile)["Instances"]
 
-        said = self.script("undo", code=1)
-        self.assertIn(f"route-arbiter-vpn stays for {made['Instances'][0]['InstanceId']} in {OTHER_REGION}", said)
-        self.assertEqual(self.iam.list_role_policies(RoleName="route-arbiter-vpn")["PolicyNames"], [self.policy_name])
+        of_group = theirs, template["LaunchTemplateId"]
+        of_profile = user, template["LaunchTemplateId"], f"{OTHER_REGION}/{far['InstanceId']}"
+        self.refuses(
+            *(f"{it} uses the security group {group}" for it in of_group),
+            *(f"{it} uses the instance profile route-arbiter-vpn" for it in of_profile),
+            command="undo",
+        )
+
+    def test_what_the_user_has_taken_the_mark_from_stays_for_its_new_users(self):
+        self.script()
+        group, name = self.group()["GroupId"], "route-arbiter-vpn"
+        theirs = self.new_interface("Gateway1Subnet", "172.16.1.77", group)
+        self.launch("shop", theirs, IamInstanceProfile={"Name": name})
+        self.ec2.delete_tags(Resources=[group], Tags=[{"Key": "route-arbiter-made"}])
+        self.iam.untag_role(RoleName=name, TagKeys=["route-arbiter-made"])
+        self.iam.untag_instance_profile(InstanceProfileName=name, TagKeys=["route-arbiter-made"])
+
+        self.assertIn(f"the role {name} stays", self.script("undo", code=1))
+        self.assertLessEqual({f"{theirs} in ['{name}']", f"profile {name}: ['{name}']", f"role {name}: []"}, self.contents())
+
+    def test_a_copy_of_the_witness_is_not_terminated(self):
+        self.script()
+        copy = self.launch("bastion", self.new_interface("WitnessSubnet", "172.16.3.77", self.own_group))
+        self.ec2.create_tags(Resources=[copy], Tags=self.witness()["Tags"])
+
+        self.script("undo")
+        self.assertEqual(simulated_ec2.backend().get_instance(copy).state, "running")
+
+    def test_the_rules_of_a_later_run_are_removed_from_either_directory(self):
+        before = self.contents()
+        self.script()
+        record = self.folder / "aws.changes"
+        first_record, first_rules = record.read_text(), self.group()
+        self.set_at_the_top("operators", "192.0.2.0/24")
+
+        record.unlink()
+        self.script()
+        self.script("undo")
+        self.assertEqual(self.group(), first_rules)
+
+        record.write_text(first_record)
+        self.script()
+        self.script("undo")
+        self.assertEqual(self.contents(), before)
+
+    def test_a_login_role_that_is_reused_keeps_its_own_policies(self):
+        self.front.managed = set(self.gateways)
+        self.iam.create_role(RoleName="arbiter-login-vpn", AssumeRolePolicyDocument=TRUST)
+        for name in "session-manager", "arbiter-login-vpn-vpc-0123abcd":
+            self.iam.put_role_policy(RoleName="arbiter-login-vpn", PolicyName=name, PolicyDocument=json.dumps(OTHER_POLICY))
+        self.set_at_the_top("reuse", "arbiter-login-vpn")
+        before = self.contents()
+
+        self.script()
+        self.script("undo")
+        self.assertEqual(self.contents(), before)
 
     def test_a_region_that_the_organization_denies_is_named(self):
         before = self.contents()
@@ -342,15 +390,15 @@ class Undo(WithGateways):
         theirs = {"RoleName": "route-arbiter-vpn", "PolicyName": "theirs"}
         self.iam.put_role_policy(**theirs, PolicyDocument=json.dumps(OTHER_POLICY))
 
-        self.assertIn(f"the security group {group} stays", self.script("undo", code=1))
-        self.assertEqual([rule["FromPort"] for rule in self.group()["IpPermissions"]], [22])
-        self.assertLessEqual({f"{self.interfaces[0]} in ['gateways', 'later']", "role route-arbiter-vpn: ['theirs']"}, self.contents())
+        self.refuses("(ingress,tcp,22,192.0.2.0/24), which is not in", "has the policy theirs", command="undo")
 
         self.ec2.revoke_security_group_ingress(**ssh)
         self.iam.delete_role_policy(**theirs)
+        self.script("undo")
+        self.assertIn(f"{self.interfaces[0]} in ['gateways', 'later']", self.contents())
+
         self.ec2.modify_network_interface_attribute(NetworkInterfaceId=self.interfaces[0], Groups=[self.own_group])
         self.ec2.delete_security_group(GroupId=later)
-        self.script("undo")
         self.assertEqual(self.contents(), before)
 
 

@@ -15,6 +15,7 @@ record=$(dirname "$0")/aws.changes
 . aws/witness.sh
 . aws/permissions.sh
 . aws/apply.sh
+. aws/users.sh
 . aws/undo.sh
 . aws/terraform.sh
 

@@ -10,13 +10,14 @@ use std::net::SocketAddr;
 const COMMANDS: &str = include_str!("aws.sh");
 
 /// The files that `COMMANDS` loads. The user gets one file with all of them.
-const PARTS: [(&str, &str); 8] = [
+const PARTS: [(&str, &str); 9] = [
     ("calls", include_str!("aws/calls.sh")),
     ("plan", include_str!("aws/plan.sh")),
     ("look", include_str!("aws/look.sh")),
     ("witness", include_str!("aws/witness.sh")),
     ("permissions", include_str!("aws/permissions.sh")),
     ("apply", include_str!("aws/apply.sh")),
+    ("users", include_str!("aws/users.sh")),
     ("undo", include_str!("aws/undo.sh")),
     ("terraform", include_str!("aws/terraform.sh")),
 ];

@@ -53,7 +53,7 @@ make_role() { aws iam create-role --role-name "$1" --assume-role-policy-document
 make_profile() { aws iam create-instance-profile --instance-profile-name "$1" --tags "$(mark)"; }
 make_profile_role() { patiently aws iam add-role-to-instance-profile --instance-profile-name "$1" --role-name "$1"; }
 make_policy() { patiently aws iam put-role-policy --role-name "$1" --policy-name "$(policy_name)" --policy-document "$policy"; }
-make_login() { patiently aws iam put-role-policy --role-name "$1" --policy-name session-manager --policy-document "$login_policy"; }
+make_login() { patiently aws iam put-role-policy --role-name "$1" --policy-name "$(login_policy_name)" --policy-document "$login_policy"; }
 
 # create_group ec2|dry_run
 create_group() {

@@ -80,6 +80,7 @@ tags_of_new() { echo "ResourceType=$1,Tags=[{Key=Name,Value=$cluster $2},{$(mark
 
 # An inline policy has no tags, so its name is its mark. Clusters of the same name in two VPCs may share a role.
 policy_name() { echo "$name-$vpc"; }
+login_policy_name() { echo "$login_role-$vpc"; }
 
 # mark_of role|instance-profile NAME: nothing if it does not exist, and `None` if it has no mark.
 mark_of() (

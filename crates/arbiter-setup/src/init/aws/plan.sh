@@ -37,7 +37,7 @@ describe() (
         profile) echo "the instance profile $1" ;;
         profile_role) echo "the role $1 in its instance profile" ;;
         policy) echo "the policy $(policy_name) in the role $1" ;;
-        login) echo "the policy session-manager in the role $1" ;;
+        login) echo "the policy $(login_policy_name) in the role $1, for Session Manager" ;;
         group) echo "the security group $name" ;;
         closed) echo "no rule in $name that lets all packets out" ;;
         rules) echo "these rules in $name:" && describe_rules "$@" ;;

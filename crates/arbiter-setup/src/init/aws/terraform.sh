@@ -65,7 +65,7 @@ print_inline_policy() {
 }
 
 print_policy() { print_inline_policy "$1" "$(policy_name)" "$policy"; }
-print_login() { print_inline_policy "$1" session-manager "$login_policy"; }
+print_login() { print_inline_policy "$1" "$(login_policy_name)" "$login_policy"; }
 
 print_group() {
     resource aws_security_group "$(label)" "name        = \"$name\"" 'description = "Route Arbiter"' "vpc_id      = \"$vpc\"" \

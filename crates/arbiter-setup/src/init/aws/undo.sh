@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # --- Reverses the recorded changes, the last one first. Each may have been made, or not, or reversed before ---
 #
-# A group or role that others have come to use stays whole, with its rules or policies.
+# Like a run, it looks first, and changes nothing if that would take something from others.
 
 undo() {
     [ -e "$record" ] || fail "there is no $record, so no change is known. Run this in the directory in which aws.sh was run"
@@ -10,7 +10,8 @@ undo() {
     aws ec2 describe-vpcs --vpc-ids "$vpc" >/dev/null || fail "can't read $vpc, so nothing was changed. Check AWS_PROFILE and AWS_REGION"
     group=$(group_id)
     problems=
-    look_at_other_regions
+    echo "Looking for others who use what this script has made. This changes nothing."
+    require_no_other_user
 
     trap 'echo "aws.sh: stopped half-way. Remove the cause, and run \`sh aws.sh undo\` again" >&2; exit 1' EXIT
     trap 'exit 1' HUP INT TERM
@@ -35,9 +36,9 @@ stays_unmarked() { problem "$1 stays, because it lacks the tag route-arbiter-mad
 
 # is_still_ours role|instance-profile NAME
 is_still_ours() {
-    maker=$(mark_of "$1" "$2") || exit
+    owns "$@" && return
     [ "$maker" != None ] || stays_unmarked "the $1 $2"
-    [ "$maker" = "$vpc/$cluster" ]
+    return 1
 }
 
 # With a value, EC2 deletes only a tag that still has it. A resource that is gone would fail the call.
@@ -69,10 +70,9 @@ undo_member() {
     fi
 }
 
-# undo_instance NODE ...
+# undo_instance NODE ADDRESS ...
 undo_instance() {
-    instances=$(aws ec2 describe-instances --filters "$(marked)" "$(made_for "$1")" \
-        --query "Reservations[].Instances[?State.Name!='terminated'].InstanceId[]")
+    instances=$(launched_at "$2")
     for instance in $instances; do
         aws ec2 terminate-instances --instance-ids "$instance"
         aws ec2 wait instance-terminated --instance-ids "$instance"
@@ -99,7 +99,7 @@ FOUND
 # undo_address NODE
 undo_address() {
     allocations=$(own_address "$1")
-    for allocation in $(sed -n "s/^allocated $1 //p" "$record"); do
+    for allocation in $(recorded "allocated $1"); do
         allocations="$allocations $(aws ec2 describe-addresses --query "Addresses[?AllocationId=='$allocation'].AllocationId")"
     done
     for allocation in $(echo "$allocations" | xargs -n 1 | sort -u); do
@@ -124,19 +124,8 @@ FOUND
     ec2 release-address --allocation-id "$2"
 }
 
-# The interfaces that have the group, and the other groups whose rules name it.
-users_of_group() (
-    find_in_vpc network-interfaces 'NetworkInterfaces[].NetworkInterfaceId' "Name=group-id,Values=$group" || return
-    peers='[IpPermissions,IpPermissionsEgress][][].UserIdGroupPairs[].GroupId'
-    find_in_vpc security-groups "SecurityGroups[?GroupId!='$group' && contains($peers,'$group')].GroupId"
-)
-
 undo_rules() {
     [ -n "$group" ] || return 0
-    own_group=$(group_id "$(marked)")
-    users=$(users_of_group)
-    [ -z "$own_group" ] || [ -z "$users" ] || return 0
-
     rules=$(group_rules)
 
     for direction in ingress egress; do
@@ -147,86 +136,23 @@ undo_rules() {
 }
 
 undo_group() {
-    own_group=$(group_id "$(marked)")
-    if [ -z "$own_group" ]; then
-        [ -z "$group" ] || stays_unmarked "the security group $group"
-        return
-    fi
-
-    users=$(users_of_group)
-    if [ -z "$users" ]; then
-        rules=$(group_rules)
-        # A run may have stopped before it removed the rules with which the group began.
-        users=$(echo "$rules" | awk 'NF && $1 !~ /^egress,-1,.*\/0$/ { print $2 }')
-    fi
-
-    if [ -n "$users" ]; then
-        problem "the security group $group stays for $(echo "$users" | xargs)"
-    else
-        ec2 delete-security-group --group-id "$group"
+    if [ -n "$own_group" ]; then
+        ec2 delete-security-group --group-id "$own_group"
+    elif [ -n "$group" ]; then
+        stays_unmarked "the security group $group"
     fi
 }
 
-# profiles_in_use [--region REGION]: one line for each instance that has a profile, with the ARN of the profile and the instance's id.
-profiles_in_use() {
-    aws ec2 describe-iam-instance-profile-associations "$@" \
-        --query "IamInstanceProfileAssociations[?starts_with(State,'associat')].[IamInstanceProfile.Arn,InstanceId]"
-}
+undo_policy() { unless NoSuchEntity aws iam delete-role-policy --role-name "$1" --policy-name "$(policy_name)"; }
+undo_login() { unless NoSuchEntity aws iam delete-role-policy --role-name "$1" --policy-name "$(login_policy_name)"; }
 
-# IAM is global, and deletes a profile that instances still use. An organization often denies all calls in the regions that it does not use,
-# so a denial is only a warning.
-look_at_other_regions() {
-    profiles_elsewhere=
-    grep -qE '^(role|profile|profile_role) ' "$record" || return 0
-
-    home=$(aws ec2 describe-availability-zones --query 'AvailabilityZones[0].RegionName')
-    regions=$(aws ec2 describe-regions --query "Regions[?RegionName!='$home'].RegionName") ||
-        fail "can't list the regions in which instances may use the roles, so nothing was changed. Allow ec2:DescribeRegions"
-    echo "Looking for instances in $(echo "$regions" | wc -w) other regions that use the roles"
-
-    for region in $regions; do
-        if found=$(profiles_in_use --region "$region" 2>&1); then
-            profiles_elsewhere=$profiles_elsewhere$(echo "$found" | sed "s/\$/ in $region/")$newline
-            continue
-        fi
-        case $found in
-            *'(UnauthorizedOperation)'*) warn "you may not read $region, so an instance there would lose its role" ;;
-            *) fail "can't read $region, so nothing was changed: $found" ;;
-        esac
-    done
-}
-
-# users_of_profile PROFILE
-users_of_profile() (
-    here=$(profiles_in_use) || return
-    printf '%s\n' "$here" "$profiles_elsewhere" | awk -F '\t' -v name="$1" '{ sub(".*/", "", $1) } $1 == name { print $2 }' | paste -sd ' '
-)
-
-# delete_policy ROLE NAME
-delete_policy() {
-    maker=$(mark_of role "$1")
-    users=
-    if [ "$maker" = "$vpc/$cluster" ]; then
-        others="InstanceProfiles[?InstanceProfileName!='$1'].InstanceProfileName"
-        users=$(aws iam list-instance-profiles-for-role --role-name "$1" --query "$others")
-        [ -n "$users" ] || users=$(users_of_profile "$1")
-    fi
-    [ -n "$users" ] || unless NoSuchEntity aws iam delete-role-policy --role-name "$1" --policy-name "$2"
-}
-
-undo_policy() { delete_policy "$1" "$(policy_name)"; }
-undo_login() { delete_policy "$1" session-manager; }
-
+# A profile that this script has made, and no longer owns, keeps its role.
 undo_profile_role() {
     role=$(role_in "$1")
     [ "$role" = "$1" ] || return 0
+    ! grep -qxF "profile $1" "$record" || owns instance-profile "$1" || return 0
 
-    users=$(users_of_profile "$1")
-    if [ -n "$users" ]; then
-        problem "the instance profile $1 stays for $users"
-    else
-        aws iam remove-role-from-instance-profile --instance-profile-name "$1" --role-name "$1"
-    fi
+    aws iam remove-role-from-instance-profile --instance-profile-name "$1" --role-name "$1"
 }
 
 undo_profile() {
@@ -240,13 +166,7 @@ undo_profile() {
     fi
 }
 
-# IAM refuses to delete a role that has a policy or is in a profile.
 undo_role() {
     is_still_ours role "$1" || return 0
-
-    said=$(aws iam delete-role --role-name "$1" 2>&1) && return
-    case $said in
-        *'(DeleteConflict)'*) problem "the role $1 stays, because it has another policy or is in an instance profile" ;;
-        *) fail "$said" ;;
-    esac
+    aws iam delete-role --role-name "$1"
 }
