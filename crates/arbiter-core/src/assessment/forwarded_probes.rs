@@ -20,6 +20,8 @@ pub(super) struct Assessor<'a> {
     targets: Targets,
     /// Those of the gateways that are heard.
     pub measured: BTreeMap<&'a ProbeKey, &'a Measurement>,
+    /// What has ever passed, also through a path that is down now.
+    passed: BTreeMap<&'a ProbeKey, Reach>,
 }
 
 impl<'a> Assessor<'a> {
@@ -45,7 +47,13 @@ impl<'a> Assessor<'a> {
                 .filter(|result| policy.node_of_path(&result.key.path) == Some(*node));
             measured.extend(own.map(|result| (&result.key, result)));
         }
-        Some(Self { state, policy, evidence, paths, targets: Targets::of(policy), measured })
+
+        let mut passed = BTreeMap::new();
+        for (node, facts) in &evidence.nodes {
+            let known = facts.forwarded_probes.passed();
+            passed.extend(known.filter(|(key, _)| policy.node_of_path(&key.path) == Some(*node)));
+        }
+        Some(Self { state, policy, evidence, paths, targets: Targets::of(policy), measured, passed })
     }
 
     pub fn assess(&self) -> ByPath {
@@ -90,9 +98,7 @@ impl<'a> Assessor<'a> {
     fn best_on_any_path(&self, key: &ProbeKey, keys: &BTreeSet<ProbeKey>) -> Reach {
         let host = |key: &ProbeKey| self.policy.is_probed_host(key.target).then_some(key.target);
         let alike = keys.iter().filter(|other| other.source == key.source && host(other) == host(key));
-        alike
-            .filter_map(|other| self.measured.get(other))
-            .fold(Reach::default(), |best, result| best | result.outcome.best)
+        alike.filter_map(|other| self.passed.get(other)).fold(Reach::default(), |best, passed| best | *passed)
     }
 
     /// The worst loss on its way, so that a small fault hides no greater one further on.

@@ -30,10 +30,13 @@ impl<'a> Observed<'a> {
 
     /// Whether a packet is missing at a stage that one from the same source has reached on some path.
     fn misses(&self, route: &Route, result: &Measurement, stage: fn(Reach) -> Packets) -> bool {
-        let mut all = route.paths.iter().flat_map(|path| self.measurements(path));
-        all.any(|other| {
-            other.key.source == result.key.source
-                && !stage(result.outcome.reach).covers(stage(other.outcome.best))
+        route.paths.iter().any(|path| {
+            let facts = self.policy.node_of_path(path).and_then(|node| self.evidence.nodes.get(&node));
+            let mut passed = facts.into_iter().flat_map(|facts| facts.forwarded_probes.passed());
+            passed.any(|(key, best)| {
+                (&key.path, key.source) == (path, result.key.source)
+                    && !stage(result.outcome.reach).covers(stage(best))
+            })
         })
     }
 

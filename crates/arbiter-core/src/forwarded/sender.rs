@@ -161,9 +161,13 @@ impl Sender {
     }
 
     pub fn results(&self) -> Results {
+        let all = self.tunnels.values().flat_map(|tunnel| &tunnel.probes);
+        let paused = all.filter(|(_, probe)| probe.result.is_none() && probe.best != Reach::default());
+
         Results {
             measured: self.probes().filter_map(|probe| probe.result.clone()).collect(),
             relayed: self.relayed.iter().map(|(key, at)| (key.clone(), *at)).collect(),
+            paused: paused.map(|(key, probe)| (key.clone(), probe.best)).collect(),
             problem: None,
         }
     }

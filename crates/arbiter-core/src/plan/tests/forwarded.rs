@@ -60,6 +60,7 @@ struct Network {
     has_firewalls: bool,
     /// With the time of its silence.
     silent_node: Option<(u64, u64)>,
+    is_first_tunnel_cut: bool,
 }
 
 impl Network {
@@ -86,6 +87,7 @@ impl Network {
             preferred: None,
             has_firewalls: true,
             silent_node: None,
+            is_first_tunnel_cut: false,
         };
 
         assert_eq!(network.run(STEADY_MS, |_| false), []);
@@ -99,6 +101,7 @@ impl Network {
             self.measure(&drops);
             causes.extend(acts(&mut self.cluster, |cluster| {
                 let seen = evidence(cluster, &self.senders, self.now);
+                let seen = if self.is_first_tunnel_cut { seen.tunnel_down(1, STEADY_MS) } else { seen };
                 self.silent_node.iter().fold(seen, |seen, (node, for_ms)| seen.silent(*node, *for_ms))
             }));
         }
@@ -122,7 +125,7 @@ impl Network {
 
     fn tick(&mut self, gateway: u64, drops: &impl Fn(&Hop) -> bool) {
         let status = ProbeStatus {
-            state: Verdict::Up,
+            state: if gateway == 1 && self.is_first_tunnel_cut { Verdict::Down } else { Verdict::Up },
             packets: self.own_pings,
             congested: self.is_congested,
             ..ProbeStatus::default()
@@ -285,6 +288,20 @@ fn a_new_instance_is_held_to_what_the_other_gateway_forwards() {
 
     network.cluster.told(drain());
     assert_eq!(network.run(STEADY_MS, drops), []);
+}
+
+#[test]
+fn a_standby_is_held_to_what_has_passed_a_path_that_is_down_now() {
+    let loses_syns = |hop: &Hop| hop.gateway == 2 && FAULTS[6].1(hop) && hop.packet == Packet::Syn;
+    let mut network = Network { is_first_tunnel_cut: true, ..Network::steady() };
+    assert_eq!(network.run(2 * SHOWN_MS, loses_syns), [Cause::Failover; 2]);
+
+    let seen = || evidence(&network.cluster, &network.senders, network.now);
+    for evidence in [seen().tunnel_down(1, STEADY_MS), seen().dead(1, STEADY_MS)] {
+        let plan = network.cluster.plan(&evidence);
+        let fails = |number| plan.assessment(&route(number), &tunnel(2)).unwrap().fault().is_some();
+        assert_eq!([1, 2, 3].map(fails), [true, false, false]);
+    }
 }
 
 #[test]
