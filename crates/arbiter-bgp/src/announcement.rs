@@ -10,6 +10,7 @@ use arbiter_core::destination::Destination;
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::flow::Flows;
 use arbiter_core::ids::{NodeId, PathId, ProbeId};
+use arbiter_core::planted::{Bug, planted};
 use arbiter_core::policy::{Bgp, Probe, ProbeKind, Route, Subject};
 use arbiter_core::report::Report;
 use arbiter_core::state::ClusterState;
@@ -140,7 +141,15 @@ impl<'a> AnnouncementInputs<'a> {
         OtherSessions {
             up_ms: paths.iter().filter_map(|path| self.session_ms(path)).max(),
             none_is_better: paths.iter().all(|path| self.may_have_lost_site(path)),
+            none_takes_all_routes: paths.iter().all(|path| {
+                self.may_have_lost_site(path) || self.routes(own).any(|route| self.drops(path, route))
+            }),
         }
+    }
+
+    fn drops(&self, path: &PathId, route: &Route) -> bool {
+        self.paths.get(path).is_some_and(|judged| judged.assessed.forwards_nothing_of(&route.id))
+            && !planted(Bug::DroppingGatewayOffered)
     }
 
     fn may_have_lost_site(&self, path: &PathId) -> bool {
@@ -173,6 +182,10 @@ impl<'a> AnnouncementInputs<'a> {
             subnets.iter().for_each(|subnet| by_subnet.entry(subnet).or_default().push(*exit));
             without_subnets.extend(subnets.is_empty().then_some(*exit));
         }
+
+        // Even a standby's route would win against that of a router in graceful shutdown.
+        by_subnet
+            .retain(|_, exits| !exits.iter().all(|exit| exit.path != own && self.drops(own, exit.route)));
 
         let of_rest = self.med(own, if without_subnets.is_empty() { &exits } else { &without_subnets });
         let networks = bgp.networks.iter().map(|network| (network.clone(), of_rest));

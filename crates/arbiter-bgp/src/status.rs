@@ -29,6 +29,8 @@ pub(crate) struct OtherSessions {
     pub up_ms: Option<u64>,
     /// Each of their tunnels is dead, or has had the site's networks withdrawn.
     pub none_is_better: bool,
+    /// The same, or its gateway drops one of the routes. A router in graceful shutdown still carries them all.
+    pub none_takes_all_routes: bool,
 }
 
 #[derive(Debug)]
@@ -118,7 +120,8 @@ impl SessionWatch {
             self.networks == SiteNetworks::ShuttingDown && !planted(Bug::GracefulShutdownIgnored);
         let withdrew = self.networks == SiteNetworks::Withdrawn || shuts_down;
         self.status.trouble_since = withdrew.then(|| self.status.trouble_since.unwrap_or(now));
-        self.differs_since = (withdrew && !others.none_is_better).then(|| self.differs_since.unwrap_or(now));
+        let is_needed = if shuts_down { others.none_takes_all_routes } else { others.none_is_better };
+        self.differs_since = (withdrew && !is_needed).then(|| self.differs_since.unwrap_or(now));
 
         let state = match (withdrew, self.differs_since) {
             (true, Some(since)) if now.since_ms(since) >= OTHERS_REPORT_WITHIN_MS => Verdict::Down,

@@ -176,6 +176,8 @@ pub enum Bug {
     RouterSignalIgnored,
     /// A route stays on a path whose router announces a graceful shutdown.
     GracefulShutdownIgnored,
+    /// BGP counts on a gateway that is known to drop a subnet.
+    DroppingGatewayOffered,
     /// An empty disk replaces one whose instance is not known to be terminated.
     ReplacedUnterminated,
     /// Routes stay on a gateway whose end is announced.

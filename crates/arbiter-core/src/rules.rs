@@ -249,6 +249,8 @@ rules! {
         "While all gateways reach their routers, each changes the MED of a subnet only when it begins or ends its claim."
     "bgp.graceful-shutdown":
         "Routes leave a router that announces a graceful shutdown. A drained gateway announces one for all that it does not claim."
+    "bgp.dropping-standby":
+        "A standby withdraws the subnets that it drops, and a graceful shutdown sends no route to it."
     "bgp.last-resort":
         "A gateway that forwards nothing withdraws the subnets, and keeps the networks of the VPC as a last resort."
     "withdraw.for-a-better-path":

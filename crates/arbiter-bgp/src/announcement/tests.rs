@@ -1,6 +1,8 @@
 use super::*;
+use arbiter_core::assessment::{Assessment, Fault, Place, Source};
 use arbiter_core::command::Outcome;
 use arbiter_core::flow::Traffic;
+use arbiter_core::forwarded::Loss;
 use arbiter_core::ids::{IntentId, LogIndex};
 use arbiter_core::rules::proves;
 use arbiter_core::state::{Assignment, OwnIntent};
@@ -21,6 +23,8 @@ struct Case {
     evidence: Evidence,
     flows: Flows,
     reports: Vec<(Report, Option<u64>)>,
+    /// Of the first route.
+    fault: Option<Fault>,
 }
 
 impl Case {
@@ -43,7 +47,9 @@ impl Case {
 
         let evidence = healthy(&policy);
         let state = ClusterState { policy: Arc::new(policy), ..ClusterState::default() };
-        Self { state, evidence, flows: Flows::new(), reports: Vec::new() }.moved(1, 1).moved(2, 2)
+        Self { state, evidence, flows: Flows::new(), reports: Vec::new(), fault: None }
+            .moved(1, 1)
+            .moved(2, 2)
     }
 
     fn moved(self, n: u64, to: u64) -> Self {
@@ -77,14 +83,19 @@ impl Case {
     }
 
     fn announcement(&self, n: u64) -> Announcement {
-        let Self { state, evidence, flows, reports } = self;
+        let Self { state, evidence, flows, reports, fault } = self;
         let policy = &state.policy;
-        let paths = &policy
+        let mut paths: BTreeMap<_, _> = policy
             .paths
             .iter()
             .map(|path| (path.id.clone(), verdict::path(policy, evidence, path)))
             .collect();
-        let inputs = AnnouncementInputs { address: None, state, evidence, paths, flows, reports };
+        if let Some(fault) = fault {
+            let assessed = &mut paths.get_mut(&fault.path).unwrap().assessed;
+            assessed.routes.insert(route(1), Assessment::Fails(fault.clone()));
+        }
+
+        let inputs = AnnouncementInputs { address: None, state, evidence, paths: &paths, flows, reports };
         inputs.announcement(policy.bgp_session(&tunnel(n)).unwrap()).unwrap()
     }
 }
@@ -136,6 +147,33 @@ fn gateways_that_forward_nothing_keep_only_a_last_resort() {
     let case = Case::at_home().down("kernel", 1).down("kernel", 2);
     for n in [1, 2] {
         assert_eq!(case.announced(n), [(network(VPC), Bgp::MED_OF_LAST_RESORT)].into());
+    }
+}
+
+#[test]
+fn a_standby_withdraws_the_subnet_that_it_drops() {
+    proves("bgp.dropping-standby");
+    let on_second_path = |loss, place| {
+        let source =
+            Source::ForwardedProbe { source: [172, 16, 3, 3].into(), target: [10, 10, 3, 10].into() };
+        Case { fault: Some(Fault { loss, place, source, path: tunnel(2), for_ms: 0 }), ..Case::at_home() }
+    };
+    let offered = |case: &Case| SUBNETS.map(|subnet| case.announced(2).contains_key(&network(subnet)));
+
+    let dropping = on_second_path(Loss::Everything, Place::Outbound);
+    assert_eq!(offered(&dropping), [false, true]);
+    assert!(dropping.announcement(1).others.none_takes_all_routes);
+    assert_eq!(
+        offered(&dropping.moved(1, 2)),
+        [true, true],
+        "the return traffic follows a route that is there"
+    );
+
+    for lesser in
+        [on_second_path(Loss::LargePackets, Place::Outbound), on_second_path(Loss::Everything, Place::Beyond)]
+    {
+        assert_eq!(offered(&lesser), [true, true]);
+        assert!(!lesser.announcement(1).others.none_takes_all_routes);
     }
 }
 

@@ -34,7 +34,8 @@ fn report(states: &[SessionState]) -> ProbeStatus {
 fn play(steps: &[(u64, SessionState, Option<u64>, Verdict)]) {
     let mut watch = SessionWatch::new(MonoMs(0));
     for (at_s, session, other_s, expected) in steps {
-        let others = OtherSessions { up_ms: other_s.map(|seconds| seconds * 1_000), none_is_better: false };
+        let others =
+            OtherSessions { up_ms: other_s.map(|seconds| seconds * 1_000), ..OtherSessions::default() };
         watch.look(MonoMs(at_s * 1_000), session, others);
         assert_eq!(watch.status().state, *expected, "at {at_s} s");
     }
@@ -82,7 +83,11 @@ fn no_path_is_down_while_all_routers_withdraw_and_announce_at_about_the_same_tim
         (9_200, Withdrawn, false, Unknown),
         (9_400, Announced, false, Up),
     ] {
-        watch.look(MonoMs(at_ms), &up(networks), OtherSessions { up_ms: None, none_is_better });
+        watch.look(
+            MonoMs(at_ms),
+            &up(networks),
+            OtherSessions { none_is_better, ..OtherSessions::default() },
+        );
         assert_eq!(watch.status().state, expected, "at {at_ms} ms");
     }
 }
@@ -109,6 +114,18 @@ fn a_graceful_shutdown_counts_until_the_router_ends_it_also_across_its_restart()
         (60, up(NotYetAnnounced), Some(120), Down),
         (61, up(Announced), Some(121), Up),
     ]);
+}
+
+#[test]
+fn a_standby_that_drops_a_route_ends_a_graceful_shutdown_but_no_withdrawal() {
+    let others = OtherSessions { none_takes_all_routes: true, ..OtherSessions::default() };
+    for (networks, expected) in [(ShuttingDown, Unknown), (Withdrawn, Down)] {
+        let mut watch = SessionWatch::new(MonoMs(0));
+        for (at_ms, networks) in [(0, Announced), (1_000, networks), (2_000, networks)] {
+            watch.look(MonoMs(at_ms), &up(networks), others);
+        }
+        assert_eq!(watch.status().state, expected, "{networks:?}");
+    }
 }
 
 #[test]
