@@ -751,6 +751,18 @@ pub const PLANTED: &[Planted] = &[
             30,
         ),
     ),
+    Planted {
+        forwarded: true,
+        ..with_bgp(
+            "router-shuts-down",
+            bug(
+                "dropping-gateway-offered",
+                "during a graceful shutdown, a route stays on a gateway that drops its subnet",
+                &[Guard(Bug::DroppingGatewayOffered)],
+                30,
+            ),
+        )
+    },
     bug("flows-unsaid", "traffic that flows is called `unknown`", &[Guard(Bug::FlowsUnsaid)], 3),
     bug("stops-unsaid", "traffic that has stopped is called `unknown`", &[Guard(Bug::StopsUnsaid)], 10),
     bug(

@@ -2,7 +2,7 @@
 
 use super::{LASTS_MS, Scene, wait};
 use crate::cluster::bgp_session::RouterMode;
-use crate::cluster::installation::{BGP_SESSION, site_of};
+use crate::cluster::installation::{BGP_SESSION, has_forwarded_probes, site_of};
 use crate::cluster::packets::host;
 use crate::cluster::truth::number_of;
 use arbiter_core::command::Operation;
@@ -66,8 +66,7 @@ impl Scene {
 
     /// Without other faults, the leader must doubt a route that has left this gateway while its answers have stayed.
     async fn check_answers_are_doubted(&self, route: &Route, left: NodeId) -> Option<()> {
-        let snapshot = self.sim.net.control(self.sim.leader()?)?.snapshot().await.ok()?;
-        let is_doubted = snapshot.flows.get(&route.id)?.flow != Flow::Flows;
+        let is_doubted = self.flow_at_leader(route).await? != Flow::Flows;
 
         let way_back = self.sim.world().way_back(route.table(), site_of(route));
         let have_stayed = self.gateway_of(route)? != left && way_back == number_of(left);
@@ -119,7 +118,8 @@ pub async fn without_policy(mut scene: Scene) -> Option<()> {
     Some(())
 }
 
-/// The router of the tunnel in use announces a graceful shutdown. The tunnel that takes over may be cut meanwhile.
+/// The router of the tunnel in use announces a graceful shutdown. The tunnel that takes over may be cut meanwhile, or its
+/// gateway may drop the subnet.
 pub async fn router_shuts_down(mut scene: Scene) -> Option<()> {
     let (route, node) = scene.route_with_bgp()?;
     scene.say(&format!("the router of node {node} announces a graceful shutdown to {}", route.id));
@@ -134,6 +134,8 @@ pub async fn router_shuts_down(mut scene: Scene) -> Option<()> {
             scene.sim.truth.set_router_mode(node, site_of(&route), RouterMode::ShutsDownBelowLastResorts);
         }
         scene.cut_in_use(&route).await;
+    } else if has_forwarded_probes(&scene.sim.wanted(), &route) && scene.random.chance(400) {
+        scene.drop_subnet_after_failover(&route).await;
     }
     scene.sim.truth.set_router_mode(node, site_of(&route), RouterMode::Normal);
     Some(())

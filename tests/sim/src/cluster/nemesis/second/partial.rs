@@ -11,6 +11,7 @@ use crate::cluster::partial::{Dropped, PartialFault};
 use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sites::{can_tell_router, gateways_in_order};
 use arbiter_core::command::{Cause, Operation};
+use arbiter_core::flow::Flow;
 use arbiter_core::policy::{Policy, Route};
 use arbiter_core::state::Reason;
 use std::time::Duration;
@@ -101,6 +102,43 @@ impl Scene {
         Some(())
     }
 
+    /// The gateway to which a route has failed over begins to drop its subnet. The route must work again elsewhere.
+    pub(super) async fn drop_subnet_after_failover(&mut self, route: &Route) -> Option<()> {
+        let gateway = self.sim.world().gateway(route.table(), site_of(route))?;
+        let fault = PartialFault { gateway, drops: Dropped::Subnet { table: route.table().to_owned() } };
+        let has_worked = self.connects(route);
+
+        self.say(&format!("{fault:?}"));
+        self.sim.truth.set_partial_fault(fault.clone(), true);
+        self.until_shown().await;
+        if has_worked && self.is_undisturbed(route) && !self.connects(route) {
+            self.violates("T1", format!("{} still loses all its traffic to {fault:?}", route.id)).await;
+        }
+
+        self.sim.truth.set_partial_fault(fault, false);
+        Some(())
+    }
+
+    /// The route has nowhere else to go. The leader must still say that it has no traffic.
+    async fn cut_home_of_faulty_standby(&self, route: &Route, home: usize) {
+        self.say(&format!("the tunnel of node {} is cut", GATEWAYS[home]));
+        self.sim.truth.set_cut(GATEWAYS[home], site_of(route), true);
+        self.until_shown().await;
+
+        let can_tell = self.has_probed_host(route) && self.has_living_host(route, home);
+        let is_lost = can_tell && self.is_undisturbed(route) && !self.connects(route);
+        if is_lost && self.flow_at_leader(route).await == Some(Flow::Flows) {
+            self.violates("T3", format!("the leader says `flows` of {}, whose replies are lost", route.id))
+                .await;
+        }
+        self.sim.truth.set_cut(GATEWAYS[home], site_of(route), false);
+    }
+
+    pub(super) async fn flow_at_leader(&self, route: &Route) -> Option<Flow> {
+        let snapshot = self.sim.net.control(self.sim.leader()?)?.snapshot().await.ok()?;
+        Some(snapshot.flows.get(&route.id)?.flow)
+    }
+
     fn begin_partial_fault(&mut self, gateway: usize, route: &Route) -> Option<PartialFault> {
         let table = || route.table().to_owned();
         let kinds = [
@@ -182,6 +220,9 @@ pub async fn with_worse_standby(mut scene: Scene) -> Option<()> {
             .await;
     }
 
+    if scene.random.chance(300) {
+        scene.cut_home_of_faulty_standby(&route, home).await;
+    }
     faults.into_iter().for_each(|fault| scene.sim.truth.set_partial_fault(fault, false));
     Some(())
 }
