@@ -6,9 +6,14 @@ use arbiter_core::health::Code;
 use arbiter_core::words::name_list;
 use arbiter_proto::v1::{PathStatus, RouteStatus, StatusReply, Verdict};
 use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// So many routes are named; the rest is counted.
 const NAMED: usize = 10;
+
+/// A fault may have been repaired just before the command. Within this time, its probe has been sent again, and the result reported.
+const FAULT_RECHECKED_AFTER: Duration = Duration::from_secs(3);
 
 /// The traffic of the route flows on this path. For an address, so does that of all its routes.
 pub(super) fn until_route_on(id: &str, path: &str) -> Goal {
@@ -130,7 +135,10 @@ fn committed(route: &RouteStatus) -> Option<&PathStatus> {
 /// Finds the moves that were rolled back. The nodes of older versions don't say so. For them, this remembers the addresses that were seen
 /// where a command wants them.
 #[derive(Default)]
-pub(super) struct Trips(BTreeSet<String>);
+pub(super) struct Trips {
+    arrived: BTreeSet<String>,
+    first_look: Option<Instant>,
+}
 
 impl Trips {
     /// A note if a route has left this gateway, and is on it again.
@@ -140,6 +148,11 @@ impl Trips {
 
     fn came_back(&mut self, route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -> bool) -> Option<String> {
         let path = committed(route)?;
+        let is_early = self.first_look.get_or_insert_with(Instant::now).elapsed() < FAULT_RECHECKED_AFTER;
+        if is_early && route.paths.iter().any(|path| is_wanted(path) && path.fault.is_some()) {
+            return None;
+        }
+
         if let Some(note) = trials::rolled_back(route, &is_wanted) {
             return Some(note);
         }
@@ -147,10 +160,10 @@ impl Trips {
             return None;
         }
         if is_wanted(path) {
-            self.0.insert(route.id.clone());
+            self.arrived.insert(route.id.clone());
             return None;
         }
-        self.0.contains(&route.id).then(|| {
+        self.arrived.contains(&route.id).then(|| {
             format!(
                 "the cluster has moved {} back to {}. {} is still needed, and must not be rebooted",
                 route.id, path.id, path.gateway

@@ -47,6 +47,11 @@ pub(super) fn rolled_back(route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -
             )
         }
     };
+    if route.switched == failed.id && failed.fault.is_some() {
+        return Some(format!(
+            "{rolled_back}. The switchover stays pending until the repair: `arbiterctl switchover {id} {on}` cancels it"
+        ));
+    }
     Some(match here.gateway.as_str() {
         "" => rolled_back,
         gateway => format!("{rolled_back}. {gateway} is still needed, and must not be rebooted"),

@@ -183,6 +183,21 @@ fn a_move_fails_when_the_address_comes_back() {
 }
 
 #[test]
+fn a_fault_refuses_a_move_only_if_it_is_still_there_after_the_command() {
+    let mut faulty = shared_on(1);
+    for route in &mut faulty.routes {
+        route.switched = "tunnel-2".into();
+        (route.paths[1].distrusted, route.paths[1].fault) = (true, Some("it drops SYNs".into()));
+    }
+
+    let repaired = against(&[&fake(vec![faulty.clone(), faulty.clone(), shared_on(2)])], MOVES[1]);
+    assert_eq!(repaired.code, 0, "{repaired:?}");
+
+    let refused = against(&[&fake(vec![faulty])], MOVES[1]);
+    assert!(refused.code == 1 && refused.err.contains("stays pending"), "{refused:?}");
+}
+
+#[test]
 fn an_old_view_does_not_show_that_the_address_has_come_back() {
     let stale = StatusReply { answered: scenes::no_quorum().answered, ..shared_on(1) };
     let ran = against(&[&fake(vec![shared_on(1), opening(), stale, shared_on(2)])], &DRAIN);
