@@ -1,7 +1,8 @@
 //! What a stateful firewall on the peer needs, so that a TCP connection can leave its tunnel and return.
 //!
 //! The firewall remembers the sequence numbers that it saw last. When the connection returns, it has gone on through the other router, so
-//! each packet is invalid. These files end that one check. They add no rule: the firewall still decides which connections pass.
+//! each packet is invalid. These files end that check, and shorten the life of half-open entries. They add no rule: the firewall still
+//! decides which connections pass.
 
 use crate::tunnels::file::{MARK, RenderedFile};
 use crate::tunnels::tunnel::Host;
@@ -19,6 +20,8 @@ pub(super) fn files(host: &Host<'_>) -> Vec<RenderedFile> {
 # {MARK}. The same for all tunnels of this host.
 # A TCP connection that returns from the other tunnel has sequence numbers that this host has not seen. A stateful firewall would drop it.
 -net.netfilter.nf_conntrack_tcp_be_liberal = 1
+# A connection whose SYN was repeated through the other tunnel leaves a half-open entry here. That must be gone before the failback.
+-net.netfilter.nf_conntrack_tcp_timeout_syn_sent = 10
 "
     );
     let module = format!(
