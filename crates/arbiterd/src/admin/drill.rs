@@ -51,7 +51,7 @@ pub(super) fn proofs(snapshot: &Snapshot) -> Vec<v1::PathProof> {
     let state = &snapshot.state;
     let proofs = snapshot.plan.paths.iter().map(|(path, judgement)| v1::PathProof {
         path: path.to_string(),
-        up: judgement.verdict == Verdict::Up,
+        up: judgement.verdict == Verdict::Up && judgement.assessed.fault().is_none(),
         proved_wall_ms: state.proved.get(path).map(|at| at.0),
         unverified: compat::verifies_drills(state)
             && state.proved.contains_key(path)
