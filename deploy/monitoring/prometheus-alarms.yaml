@@ -15,7 +15,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.subject }}{{ . }}: {{ end }}a route stays on a path that is Down: no other path is better"
-          description: "check the on-premises router and its line. `arbiterctl probes` shows since when each probe fails"
+          description: "check the on-premises router and its link. `arbiterctl probes` shows since when each probe fails"
       - alert: RouteArbiterPathUnknown
         expr: max by (job, subject) (arbiter_alarm_active{code="path-unknown"} unless on (job, instance) (arbiter_leader == 0 and on (job) arbiter_leader == 1))
         for: 15m

@@ -427,8 +427,8 @@ fn not_storing(snapshot: &Snapshot) -> Vec<Alarm> {
         let host =
             member.and_then(|member| member.address.rsplit_once(':')).map_or("ADDRESS", |(host, _)| host);
         Alarm::new(Code::NotStoring, policy.node_name(**voter), detail).with_remedy(format!(
-            "test it on {leader}: `ping -M do -s 1232 {host}`. Without answers, let ICMP `fragmentation needed` pass, or lower the MTU \
-             of both hosts. With answers, check the disk of the node"
+            "test it on {leader}: `ping -M do -s 1232 {host}`. Without replies, let ICMP `fragmentation needed` pass, or lower the MTU \
+             of both hosts. With replies, check the disk of the node"
         ))
     };
     let mut alarms: Vec<_> = stuck.iter().map(alarm).collect();

@@ -51,7 +51,9 @@ impl fmt::Display for Untold {
         f.write_str(match self {
             Self::NoSession => "that path has no BFD session by which to tell the router",
             Self::ProbesNeedRoute => "the required probes of that path need the router's route",
-            Self::StillUsed => "other routes use that path, and the router can't tell their answers apart",
+            Self::StillUsed => {
+                "other routes use that path, and the router can't tell their return traffic apart"
+            }
             Self::NoBgpSession => "the new path has no BGP session by which to tell the router",
         })
     }

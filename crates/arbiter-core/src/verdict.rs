@@ -350,7 +350,7 @@ fn judge_gateway(policy: &Policy, evidence: &Evidence, gateway: &Gateway) -> Jud
     };
     if let Some(down_ms) = poll.majority_down_for_ms() {
         // A probe that never had an answer is not `Down`.
-        reasons.push("these probes had answers before".to_owned());
+        reasons.push("these probes had replies before".to_owned());
         return Judgement::new(Viability::Dead, silent_ms.min(down_ms), reasons);
     }
     if let Some(facts) = fresh_instance(policy, evidence, gateway) {

@@ -77,7 +77,7 @@ pub fn line_days(days: &LineDays) -> String {
 fn lines(text: &mut Exposition, snapshot: &Snapshot) {
     let paths = snapshot.state.policy.paths.iter();
     let lines: Vec<_> = paths.map(|path| (path.id.as_str(), line::now(snapshot, path))).collect();
-    let help = "How good the line of a path is: 1 for its grade, 0 for the others.";
+    let help = "The quality of a path's link: 1 for its grade, 0 for the others.";
     let mut family = text.family("arbiter_path_line", GAUGE, help);
     for (id, (holds, _)) in &lines {
         for (grade, word) in GRADES {

@@ -174,7 +174,7 @@ fn add_subnets(
     let without_gateway = policy.paths.iter().find(|path| path.gateway.is_none() && paths.contains(&path.id));
     if let Some(path) = without_gateway {
         let message = format!(
-            "the subnets of the route `{id}` get no return routes: these would take the answers away from `{}`",
+            "the subnets of the route `{id}` get no return routes: these would take the return traffic away from `{}`",
             path.id
         );
         let help = "give all routes the same order of the tunnels, and leave `subnets` out";
@@ -201,7 +201,7 @@ fn add_subnet(subnet: Ipv4Net, place: &str, route: &Route, tunnels: &mut [Tunnel
                 Some(warning(place.to_owned(), message, "correct the subnet, or add its network there"));
         } else if earlier.is_some_and(|earlier| earlier.rank != rank) {
             let message = format!(
-                "the route `{}` has its `paths` in another order than an earlier route of `{subnet}`, whose order the answers take",
+                "the route `{}` has its `paths` in another order than an earlier route of `{subnet}`, whose order the return traffic follows",
                 route.id
             );
             problem =

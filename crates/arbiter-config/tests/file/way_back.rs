@@ -152,7 +152,7 @@ fn a_line_without_a_gateway_keeps_its_place_and_its_answers() {
     let first = ("paths = [\"tunnel-1\", \"tunnel-2\"]", "paths = [\"direct\", \"tunnel-1\", \"tunnel-2\"]");
     let text = changed(&[ACTIVE, first]) + DIRECT;
     assert_eq!(orders(&text)[0], "direct tunnel-2 tunnel-1");
-    assert!(said(&text).contains("would take the answers away from `direct`"), "{}", said(&text));
+    assert!(said(&text).contains("would take the return traffic away from `direct`"), "{}", said(&text));
     assert_eq!(returns(&text)[0], "172.16.4.0/24:1 172.16.0.0/16:1");
 }
 

@@ -156,7 +156,7 @@ impl Held<'_> {
         if holder.says.viability == Viability::Dead {
             other.stands_by(held_ms);
         } else if arrived && self.called_ms() < self.rests_for_ms(holder) {
-            other.fails("had no answers either when it last had the address");
+            other.fails("had no replies either when it last had the address");
         } else if arrived && !is_mute {
             other.stands_by(held_ms);
         }

@@ -374,7 +374,7 @@ impl<'a> Case<'a> {
         self.can_take()?;
         let is_worse = self.state.leaves_bad_lines() && self.observed.line_is_clearly_worse(from, self.to);
         require(is_worse, || {
-            format!("the line of {} is not clearly worse than that of {}", from.id, self.to.id)
+            format!("the link of {} is not clearly worse than that of {}", from.id, self.to.id)
         })
     }
 
@@ -429,7 +429,7 @@ impl<'a> Case<'a> {
             format!("an advisory probe of {} is not up", self.to.id)
         })?;
         require(!self.observed.line_was_bad_lately(self.to), || {
-            format!("the line of {} was bad lately", self.to.id)
+            format!("the link of {} was degraded recently", self.to.id)
         })?;
         let proven = !self.state.needs_answers_to_return() || self.observed.all_have_had_answers(self.to);
         require(proven, || format!("a required probe of {} has never had an answer", self.to.id))

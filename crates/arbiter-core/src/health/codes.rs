@@ -52,7 +52,7 @@ codes! {
     /// as soon as one of its paths is `Up`.
     NoBetterPath = "no-better-path", Critical,
         "a route stays on a path that is Down: no other path is better",
-        "check the on-premises router and its line. `arbiterctl probes` shows since when each probe fails";
+        "check the on-premises router and its link. `arbiterctl probes` shows since when each probe fails";
     /// `arbiterctl members` shows which nodes are reachable. After `unknown_grace` the route moves to a path that is `Up`, if there is one.
     PathUnknown = "path-unknown", Warning,
         "a route is on a path that is Unknown: no report says whether it works",

@@ -533,7 +533,7 @@ impl<'a> Chooser<'a> {
         }
         if self.has_brought_its_load(here) {
             why.push(
-                "the line that it has just left was only full, so a third one would fill too".to_owned(),
+                "the link that it has just left was only congested, and a third one would be, too".to_owned(),
             );
             return None;
         }

@@ -40,7 +40,7 @@ fn of_fault(fault: &Fault) -> Alarm {
             "check the forward chain of that gateway's firewall, and its routing rules"
         }
         Place::Beyond => {
-            "check the site's return route for that subnet, its router's LAN and firewall, and the MTU of the line"
+            "check the site's return route for that subnet, its router's LAN and firewall, and the MTU of the link"
         }
     };
     Alarm::new(Code::PathAvoided, &fault.path, fault.to_string()).with_remedy(remedy)

@@ -61,7 +61,7 @@ impl Caveat {
     /// For people.
     pub fn say(self, path: &PathId) -> String {
         match self {
-            Self::Full => format!("the line of {path} is full"),
+            Self::Full => format!("the link of {path} is congested"),
             Self::Late => format!("a round trip through {path} takes longer than timeout_max"),
             Self::FewAnswers => format!("the router of {path} answers only some of the pings"),
         }
@@ -193,7 +193,7 @@ pub fn flaw(policy: &Policy, evidence: &Evidence, path: &Path) -> Option<(Grade,
         Grade::OnProbation => {
             let good = HumanMs(line.good_for_s.saturating_mul(1_000));
             let needed = HumanMs(policy.timing.probation_ms(line.times_bad));
-            format!("the line of {id} was bad; it has been good for {good}, and must be for {needed}")
+            format!("the link of {id} was degraded; it has been good for {good}, and must be for {needed}")
         }
         Grade::Bad if line.lossy.is_some() => {
             let limit = limits.max_loss_permille.map_or("off".to_owned(), percent);

@@ -23,7 +23,7 @@ fn a_silent_gateway_is_down_when_all_others_say_so() {
     let says = of_gateway(&policy, &Evidence::healthy(&policy).dead(1, 5_000), 1);
     assert_eq!((says.verdict, says.for_ms), (Down, 5_000));
     assert_eq!(says.reasons.len(), 4, "{:?}", says.reasons);
-    assert_eq!(says.reasons[3], "these probes had answers before");
+    assert_eq!(says.reasons[3], "these probes had replies before");
     // It has been down only for as long as the whole majority has reported it.
     let later = Evidence::healthy(&policy).dead(1, 5_000).says(3, "gateway-1", Down, 700);
     assert_eq!(of_gateway(&policy, &later, 1).for_ms, 700);

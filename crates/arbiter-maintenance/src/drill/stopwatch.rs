@@ -240,7 +240,7 @@ fn unanswered(snapshot: &Snapshot, route: &Route) -> Option<String> {
             .filter_map(|node| snapshot.report_of(*node)?.0.probes.get(&probe.id))
             .any(|it| it.state == Verdict::Up)
     })?;
-    Some(format!("no node reports answers to the probe {}", silent.id))
+    Some(format!("no node reports replies to the probe {}", silent.id))
 }
 
 /// The first reason to doubt that all these routes send their traffic over this path, and that it flows.

@@ -49,7 +49,7 @@ fn dropped_subnet(old: &Policy, new: &Policy) -> Option<String> {
         let kept: BTreeSet<_> = successor.subnets.iter().collect();
         let subnet = route.subnets.iter().find(|subnet| !kept.contains(subnet))?;
         Some(format!(
-            "the answers to {subnet} would no longer follow {}, because its `subnets` lack that network",
+            "the return traffic to {subnet} would no longer follow {}, because its `subnets` lack that network",
             successor.id
         ))
     })

@@ -272,7 +272,7 @@ fn subnets(found: &Found, route: &Route) -> String {
     }
 
     format!(
-        "# The site must send the answers for these subnets back the same way. For `arbiterctl tunnels render`, add `subnets =` and the output of\n\
+        "# The site must send the return traffic of these subnets along the same path. For `arbiterctl tunnels render`, add `subnets =` and the output of\n\
          # aws ec2 describe-subnets --output json --query 'Subnets[].CidrBlock' --subnet-ids {}\n",
         one_line(&route.subnets.join(" "))
     )

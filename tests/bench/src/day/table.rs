@@ -141,7 +141,7 @@ fn traffic(measured: &Measured) -> String {
             "private-1 stays cut off".to_owned()
         }
         Row::IdleCut | Row::FullCut | Row::LanLost => {
-            format!("{} without an answer", seconds(private_1.longest_silence_ms))
+            format!("{} without a reply", seconds(private_1.longest_silence_ms))
         }
         Row::LossyLine | Row::LossyWithoutBfd if private_1.last_loss_ms + STILL_LOSING_MS >= *counted_ms => {
             "the loss goes on".to_owned()

@@ -10,7 +10,7 @@ const COST_MAX_PERCENT: f64 = 5.0;
 
 const BAD_DRAINS: &str = "Drains onto a path that has just begun to drop one subnet, its replies, SYNs, large packets or one port, or to lack a return route";
 const HIDDEN_FAULTS: &str =
-    "Drains onto a faulty router, while the lines are full or the drained gateway's node dies";
+    "Drains onto a faulty router, while the links are congested or the drained gateway's node dies";
 
 /// A row of the table.
 #[derive(Debug, Serialize)]

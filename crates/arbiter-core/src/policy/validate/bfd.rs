@@ -37,7 +37,7 @@ fn subject_and_times(i: usize, probe: &Probe, findings: &mut Findings) {
     if probe.fall < FALL_MIN {
         findings.warning(
             format!("probes[{i}].fall"),
-            format!("with {}, a line that loses a few packets ends the BFD session now and then", probe.fall),
+            format!("with {}, a link that loses a few packets ends the BFD session now and then", probe.fall),
             format!("at least {FALL_MIN}, and the multiplier 6 at the router"),
         );
     }

@@ -181,8 +181,10 @@ fn tunnels_and_subnets(policy: &Policy, bgp: &Bgp, route: &Route, place: &str, f
 /// Routes without subnets share one announcement.
 fn same_home(first: &Route, route: &Route, place: &str, findings: &mut Findings) {
     if first.paths.first().is_some_and(|home| route.paths.iter().skip(1).any(|path| path == home)) {
-        let message =
-            format!("without `subnets`, BGP sends the answers for `{}` the way of `{}`", route.id, first.id);
+        let message = format!(
+            "without `subnets`, BGP sends the return traffic of `{}` along the path of `{}`",
+            route.id, first.id
+        );
         findings.warning(
             format!("{place}.paths"),
             message,

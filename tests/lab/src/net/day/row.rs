@@ -13,13 +13,13 @@ use std::time::Duration;
 pub enum Row {
     /// No fault. Each router has a stateful firewall
     Firewalls,
-    /// The same, and line 1 is silent for 0.5 s, once
+    /// The same, and link 1 is silent for 0.5 s, once
     FirewallsBlip,
     /// Both tunnels share an uplink, which is silent five times, 2.7 s in all
     SharedUplink,
-    /// Line 1 is silent for 1 s in every 7
+    /// Link 1 is silent for 1 s in every 7
     FlappingLine,
-    /// private-1 sends a backup of 8 TCP flows, and the lines buffer 1 s
+    /// private-1 sends a backup of 8 TCP flows, and the links buffer 1 s
     Backup,
     /// private-1 sends 5.5 Mbit/s of UDP
     Flood,
@@ -27,13 +27,13 @@ pub enum Row {
     LimitedPings,
     /// A healthy site at 280 ms
     FarSite,
-    /// Line 1 is cut while it is idle
+    /// Link 1 is cut while it is idle
     IdleCut,
-    /// Line 1 is cut while the backup fills it
+    /// Link 1 is cut while the backup fills it
     FullCut,
-    /// Line 1 carries 2 Mbit/s of UDP, and then loses 20 % each way
+    /// Link 1 carries 2 Mbit/s of UDP, and then loses 20 % each way
     LossyLine,
-    /// The same on an idle line, without BFD
+    /// The same on an idle link, without BFD
     LossyWithoutBfd,
     /// Gateway 1 is drained, used again, and then rebooted without a drain. No BFD
     Maintenance,
@@ -102,7 +102,7 @@ pub(super) enum FaultKind {
         lines: usize,
         lasts: Duration,
     },
-    /// Line 1 loses packets until the end.
+    /// Link 1 loses packets until the end.
     Loss {
         percent: u8,
     },
@@ -229,7 +229,7 @@ impl Script {
         self.faults.get(place).map(|fault| fault.at)
     }
 
-    /// Whether the load is more than line 1 carries.
+    /// Whether the load is more than link 1 carries.
     pub(super) const fn fills_line(&self) -> bool {
         match self.load {
             Load::Nothing => false,
