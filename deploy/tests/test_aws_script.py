@@ -281,15 +281,14 @@ class Undo(WithGateways):
         self.script("undo")
         self.assertEqual(self.contents(), before)
 
-    def test_what_has_lost_its_mark_is_removed_or_named(self):
+    def test_an_address_that_has_lost_its_mark_stays_and_is_named(self):
         addresses = self.ec2.describe_addresses()["Addresses"]
         self.script()
-        [new] = [it["AllocationId"] for it in self.ec2.describe_addresses()["Addresses"] if it not in addresses]
-        group = self.group()["GroupId"]
-        self.ec2.delete_tags(Resources=[new, group], Tags=[{"Key": "route-arbiter-made"}])
+        [new] = [it for it in self.ec2.describe_addresses()["Addresses"] if it not in addresses]
+        self.ec2.delete_tags(Resources=[new["AllocationId"]], Tags=[{"Key": "route-arbiter-made"}])
 
-        self.assertIn(f"{group} stays, because it lacks the tag", self.script("undo", code=1))
-        self.assertEqual(self.ec2.describe_addresses()["Addresses"], addresses)
+        self.assertIn(f"the Elastic IP {new['PublicIp']}", self.script("undo"))
+        self.assertIn(new["PublicIp"], [it["PublicIp"] for it in self.ec2.describe_addresses()["Addresses"]])
 
     def test_a_cluster_of_the_same_name_in_another_vpc_keeps_its_policy_in_a_shared_role(self):
         self.script()
@@ -330,10 +329,23 @@ class Undo(WithGateways):
         self.launch("shop", theirs, IamInstanceProfile={"Name": name})
         self.ec2.delete_tags(Resources=[group], Tags=[{"Key": "route-arbiter-made"}])
         self.iam.untag_role(RoleName=name, TagKeys=["route-arbiter-made"])
-        self.iam.untag_instance_profile(InstanceProfileName=name, TagKeys=["route-arbiter-made"])
+        whole = self.group()
 
-        self.assertIn(f"the role {name} stays", self.script("undo", code=1))
-        self.assertLessEqual({f"{theirs} in ['{name}']", f"profile {name}: ['{name}']", f"role {name}: []"}, self.contents())
+        self.assertIn(f"- the role and instance profile {name}", self.script("undo"))
+        self.assertEqual(self.group(), whole)
+        self.assertLessEqual({f"profile {name}: ['{name}']", f"role {name}: ['{self.policy_name}']"}, self.contents())
+
+    def test_edits_of_what_the_script_has_made_are_neither_overwritten_nor_deleted(self):
+        self.script()
+        name = "route-arbiter-vpn"
+        self.iam.put_role_policy(RoleName=name, PolicyName=self.policy_name, PolicyDocument=json.dumps(OTHER_POLICY))
+        by_lambda = {"Effect": "Allow", "Principal": {"Service": "lambda.amazonaws.com"}, "Action": "sts:AssumeRole"}
+        self.iam.update_assume_role_policy(RoleName=name, PolicyDocument=json.dumps(OTHER_POLICY | {"Statement": [by_lambda]}))
+        ports = {"IpProtocol": "tcp", "FromPort": 7480, "ToPort": 7490, "CidrIp": "10.10.0.0/16"}
+        self.ec2.authorize_security_group_ingress(GroupId=self.group()["GroupId"], **ports)
+
+        self.refuses("or an edited one")
+        self.refuses("was edited", "lambda.amazonaws.com may assume", "tcp,7480-7490", command="undo")
 
     def test_a_copy_of_the_witness_is_not_terminated(self):
         self.script()

@@ -43,7 +43,7 @@ check_result() {
     fail "this has not taken effect, or something has reversed it:$newline$problems$(each describe "$additions$changes")"
 }
 
-# It has no name by which `undo` could find it if it loses its tags.
+# It has no name by which `undo` could report it if it loses its tags.
 make_address() {
     allocation=$(aws ec2 allocate-address --tag-specifications "$(tags_of_new elastic-ip "$1")" --query AllocationId)
     echo "allocated $1 $allocation" >>"$record"
@@ -52,8 +52,14 @@ make_address() {
 make_role() { aws iam create-role --role-name "$1" --assume-role-policy-document "$trust" --tags "$(mark)"; }
 make_profile() { aws iam create-instance-profile --instance-profile-name "$1" --tags "$(mark)"; }
 make_profile_role() { patiently aws iam add-role-to-instance-profile --instance-profile-name "$1" --role-name "$1"; }
-make_policy() { patiently aws iam put-role-policy --role-name "$1" --policy-name "$(policy_name)" --policy-document "$policy"; }
-make_login() { patiently aws iam put-role-policy --role-name "$1" --policy-name "$(login_policy_name)" --policy-document "$login_policy"; }
+make_policy() { put_policy "$1" "$(policy_name)" "$policy"; }
+make_login() { put_policy "$1" "$(login_policy_name)" "$login_policy"; }
+
+# put_policy ROLE NAME POLICY
+put_policy() {
+    written_line "$3" >>"$record"
+    patiently aws iam put-role-policy --role-name "$1" --policy-name "$2" --policy-document "$3"
+}
 
 # create_group ec2|dry_run
 create_group() {

@@ -61,9 +61,11 @@ group_id() { find_in_vpc security-groups 'SecurityGroups[].GroupId' "Name=group-
 group_rules() (
     peer='not_null(CidrIpv4,CidrIpv6,PrefixListId,ReferencedGroupInfo.GroupId)'
     rules=$(aws ec2 describe-security-group-rules --filters "Name=group-id,Values=$group" \
-        --query "SecurityGroupRules[].[IsEgress,IpProtocol,FromPort,$peer,SecurityGroupRuleId]") || return
-    echo "$rules" |
-        awk -v group="$group" 'NF { print ($1 == "True" ? "egress" : "ingress") "," $2 "," $3 "," ($4 == group ? "nodes" : $4), $5 }'
+        --query "SecurityGroupRules[].[IsEgress,IpProtocol,FromPort,$peer,SecurityGroupRuleId,ToPort]") || return
+    echo "$rules" | awk -v group="$group" 'NF {
+        ports = $3 == $6 ? $3 : $3 "-" $6
+        print ($1 == "True" ? "egress" : "ingress") "," $2 "," ports "," ($4 == group ? "nodes" : $4), $5
+    }'
 )
 
 # The ids of the rules with which a new group lets all packets out, among the lines of group_rules.

@@ -184,6 +184,10 @@ without_spaces() { tr -d ' \t\n'; }
 # words_of POLICY: Terraform writes the same policy in another order.
 words_of() { echo "$1" | grep -o '"[^"]*"' | sort; }
 
+# written_line POLICY: the record has one for each policy that a run has written, so that edits by others show.
+written_line() { echo "written $(words_of "$1" | cksum)"; }
+is_as_written() { grep -qsxF "$(written_line "$1")" "$record"; }
+
 # inline_policy ROLE NAME
 inline_policy() { aws iam get-role-policy --role-name "$1" --policy-name "$2" --query PolicyDocument --output json; }
 
@@ -195,8 +199,8 @@ look_at_policy() {
     if has "$own_policy" $names; then
         document=$(inline_policy "$1" "$own_policy")
         [ "$(words_of "$document")" != "$(words_of "$policy")" ] || return 0
-        grep -qsxF "policy $1" "$record" ||
-            problem "the role $1 has another policy with the name $own_policy. If nothing needs it:" \
+        is_as_written "$document" ||
+            problem "the role $1 has another policy with the name $own_policy, or an edited one. If nothing needs it:" \
                 "aws iam delete-role-policy --role-name $1 --policy-name $own_policy"
     fi
 

@@ -1,7 +1,8 @@
 # shellcheck shell=sh disable=SC2034,SC2154
 # --- Reverses the recorded changes, the last one first. Each may have been made, or not, or reversed before ---
 #
-# Like a run, it looks first, and changes nothing if that would take something from others.
+# Like a run, it looks first, and changes nothing if that would take something from others. What has lost its mark is no longer ours, and
+# stays as it is.
 
 undo() {
     [ -e "$record" ] || fail "there is no $record, so no change is known. Run this in the directory in which aws.sh was run"
@@ -9,36 +10,37 @@ undo() {
     # In another account or region, everything would seem to be gone.
     aws ec2 describe-vpcs --vpc-ids "$vpc" >/dev/null || fail "can't read $vpc, so nothing was changed. Check AWS_PROFILE and AWS_REGION"
     group=$(group_id)
-    problems=
+    problems='' kept=''
     echo "Looking for others who use what this script has made. This changes nothing."
+    find_kept
     require_no_other_user
 
     trap 'echo "aws.sh: stopped half-way. Remove the cause, and run \`sh aws.sh undo\` again" >&2; exit 1' EXIT
     trap 'exit 1' HUP INT TERM
     echo "Removing from $vpc:"
-    each undo_change "$(grep -Ev '^(vpc|allocated|closed|online|public)( |$)' "$record" | awk '!seen[$0]++' | sed '1!G;h;$!d')"
+    each undo_change "$(grep -Ev '^(vpc|allocated|written|closed|online|public)( |$)' "$record" | awk '!seen[$0]++' | sed '1!G;h;$!d')"
     trap - EXIT
 
     [ -z "$problems" ] || fail "all is reversed, but for this:$newline${problems}Remove the cause, and run this again"
     rm "$record"
-    echo "All changes are reversed."
+    if [ -z "$kept" ]; then
+        echo "All changes are reversed."
+    else
+        printf '%s\n%s' "All changes are reversed. These lack the tag route-arbiter-made, so they are left as they are:" "$kept"
+    fi
 }
 
 undo_change() {
+    case $1 in
+        group | rules | member) ! is_kept "the security group $name" || return 0 ;;
+        role | profile | profile_role | policy | login) ! is_kept "the role and instance profile $2" || return 0 ;;
+        instance_role) ! is_kept "the role and instance profile $name" || return 0 ;;
+    esac
+
     echo "  $(describe "$@")"
     kind=$1
     shift
     "undo_$kind" "$@" >/dev/null
-}
-
-# stays_unmarked WHAT: it is where this script has made something, but nothing proves that it is the same.
-stays_unmarked() { problem "$1 stays, because it lacks the tag route-arbiter-made"; }
-
-# is_still_ours role|instance-profile NAME
-is_still_ours() {
-    owns "$@" && return
-    [ "$maker" != None ] || stays_unmarked "the $1 $2"
-    return 1
 }
 
 # With a value, EC2 deletes only a tag that still has it. A resource that is gone would fail the call.
@@ -89,7 +91,7 @@ FOUND
     case $instance in
         '')
             interface=$(interface_at "$2" NetworkInterfaceId)
-            [ -z "$interface" ] || stays_unmarked "the network interface $interface"
+            [ -z "$interface" ] || keep "the network interface $interface"
             ;;
         None) ec2 delete-network-interface --network-interface-id "$interface" ;;
         *) problem "$instance has the interface $interface" ;;
@@ -99,11 +101,14 @@ FOUND
 # undo_address NODE
 undo_address() {
     allocations=$(own_address "$1")
-    for allocation in $(recorded "allocated $1"); do
-        allocations="$allocations $(aws ec2 describe-addresses --query "Addresses[?AllocationId=='$allocation'].AllocationId")"
-    done
-    for allocation in $(echo "$allocations" | xargs -n 1 | sort -u); do
+    for allocation in $allocations; do
         release "$1" "$allocation"
+    done
+
+    for allocation in $(recorded "allocated $1"); do
+        address=$(aws ec2 describe-addresses --query "Addresses[?AllocationId=='$allocation'].PublicIp")
+        # shellcheck disable=SC2086 # one word for each address
+        [ -z "$address" ] || has "$allocation" $allocations || keep "the Elastic IP $address"
     done
 }
 
@@ -135,38 +140,23 @@ undo_rules() {
     done
 }
 
-undo_group() {
-    if [ -n "$own_group" ]; then
-        ec2 delete-security-group --group-id "$own_group"
-    elif [ -n "$group" ]; then
-        stays_unmarked "the security group $group"
-    fi
-}
+undo_group() { [ -z "$group" ] || ec2 delete-security-group --group-id "$group"; }
 
 undo_policy() { unless NoSuchEntity aws iam delete-role-policy --role-name "$1" --policy-name "$(policy_name)"; }
 undo_login() { unless NoSuchEntity aws iam delete-role-policy --role-name "$1" --policy-name "$(login_policy_name)"; }
 
-# A profile that this script has made, and no longer owns, keeps its role.
 undo_profile_role() {
     role=$(role_in "$1")
-    [ "$role" = "$1" ] || return 0
-    ! grep -qxF "profile $1" "$record" || owns instance-profile "$1" || return 0
-
-    aws iam remove-role-from-instance-profile --instance-profile-name "$1" --role-name "$1"
+    [ "$role" != "$1" ] || aws iam remove-role-from-instance-profile --instance-profile-name "$1" --role-name "$1"
 }
 
 undo_profile() {
-    is_still_ours instance-profile "$1" || return 0
-
     role=$(role_in "$1")
     if [ -n "$role" ]; then
         problem "the instance profile $1 stays for the role $role"
     else
-        aws iam delete-instance-profile --instance-profile-name "$1"
+        unless NoSuchEntity aws iam delete-instance-profile --instance-profile-name "$1"
     fi
 }
 
-undo_role() {
-    is_still_ours role "$1" || return 0
-    aws iam delete-role --role-name "$1"
-}
+undo_role() { unless NoSuchEntity aws iam delete-role --role-name "$1"; }

@@ -4,10 +4,26 @@
 # recorded KIND: the arguments of each recorded change of this kind, one line for each.
 recorded() { sed -n "s/^$1 //p" "$record" | sort -u; }
 
-# owns role|instance-profile NAME: this script has made it. One of the same name may since belong to another cluster.
-owns() {
-    maker=$(mark_of "$1" "$2") || exit
-    [ "$maker" = "$vpc/$cluster" ]
+keep() { is_kept "$1" || kept="$kept  - $1$newline"; }
+is_kept() { echo "$kept" | grep -qxF "  - $1"; }
+
+# Finds what has the name of something that this script has made, but not its mark. It may since belong to another cluster, too.
+find_kept() {
+    own_group=$(group_id "$(marked)")
+    [ "$group" = "$own_group" ] || ! grep -qx group "$record" || keep "the security group $name"
+
+    for made in $(recorded role); do
+        keep_unless_marked role "$made"
+    done
+    for made in $(recorded profile); do
+        keep_unless_marked instance-profile "$made"
+    done
+}
+
+# keep_unless_marked role|instance-profile NAME: neither is of use without the other.
+keep_unless_marked() {
+    maker=$(mark_of "$1" "$2")
+    [ -z "$maker" ] || [ "$maker" = "$vpc/$cluster" ] || keep "the role and instance profile $2"
 }
 
 # launched_at ADDRESS: the instance that this script has launched there. A copy of it has the same tags, but not the address.
@@ -23,18 +39,24 @@ require_no_other_user() {
     references=$(references_in_region)
     [ -z "$(recorded profile)" ] || add_references_of_other_regions
 
-    own_group=$(group_id "$(marked)")
     [ -z "$own_group" ] || ! grep -qx group "$record" || look_at_users_of_group
     each look_at_users_of_profile "$(recorded profile)"
     each look_at_users_of_role "$(recorded role)"
+    for holder in $(recorded policy); do
+        look_at_edits "$holder" "$(policy_name)"
+    done
+    for holder in $(recorded login); do
+        look_at_edits "$holder" "$(login_policy_name)"
+    done
 
     [ -z "$problems" ] || fail "nothing was changed, because others rely on what the undo would delete:$newline${problems}\
-Move these elsewhere. Or keep that group, role or profile: remove its tag route-arbiter-made"
+Move these elsewhere. Or keep that group or role as it is: remove its tag route-arbiter-made"
 }
 
 # note_own_interface NODE ADDRESS SUBNET
 note_own_interface() {
-    found=$(find_in_vpc network-interfaces 'NetworkInterfaces[].NetworkInterfaceId' "$(marked)" "Name=addresses.private-ip-address,Values=$2")
+    found=$(find_in_vpc network-interfaces 'NetworkInterfaces[].NetworkInterfaceId' "$(marked)" \
+        "Name=addresses.private-ip-address,Values=$2")
     own_users="$own_users $found"
 }
 
@@ -60,8 +82,8 @@ references_in_region() (
     done
 )
 
-# IAM is global, and deletes a profile that is still in use. An organization often denies all calls in the regions that it does not use, so a
-# denial is only a warning.
+# IAM is global, and deletes a profile that is still in use. An organization often denies all calls in the regions that it does not use,
+# so a denial is only a warning.
 add_references_of_other_regions() {
     home=$(aws ec2 describe-availability-zones --query 'AvailabilityZones[0].RegionName')
     regions=$(aws ec2 describe-regions --query "Regions[?RegionName!='$home'].RegionName") ||
@@ -113,18 +135,24 @@ look_at_rule() {
 
 # look_at_users_of_profile PROFILE
 look_at_users_of_profile() {
-    owns instance-profile "$1" || return 0
+    ! is_kept "the role and instance profile $1" || return 0
     # shellcheck disable=SC2046 # one word for each id
     name_other_users "the instance profile $1" $(referring_to "$1")
 }
 
 # look_at_users_of_role ROLE
 look_at_users_of_role() {
-    owns role "$1" || return 0
+    maker=$(mark_of role "$1")
+    [ -n "$maker" ] && ! is_kept "the role and instance profile $1" || return 0
+
+    trusted=$(aws iam get-role --role-name "$1" --query 'Role.AssumeRolePolicyDocument.Statement[].Principal.*[][]')
+    for principal in $trusted; do
+        [ "$principal" = ec2.amazonaws.com ] || problem "$principal may assume the role $1"
+    done
 
     profiles=$(aws iam list-instance-profiles-for-role --role-name "$1" --query 'InstanceProfiles[].InstanceProfileName')
     for profile in $profiles; do
-        [ "$profile" = "$1" ] && owns instance-profile "$1" || problem "the instance profile $profile uses the role $1"
+        [ "$profile" = "$1" ] && grep -qxF "profile_role $1" "$record" || problem "the instance profile $profile uses the role $1"
     done
 
     inline=$(aws iam list-role-policies --role-name "$1" --query 'PolicyNames[]')
@@ -132,4 +160,11 @@ look_at_users_of_role() {
     for other in $inline $managed; do
         has "$other" "$(policy_name)" "$(login_policy_name)" || problem "the role $1 has the policy $other"
     done
+}
+
+# look_at_edits ROLE POLICY
+look_at_edits() {
+    ! is_kept "the role and instance profile $1" || return 0
+    document=$(unless NoSuchEntity inline_policy "$1" "$2")
+    [ -z "$document" ] || is_as_written "$document" || problem "the policy $2 of the role $1 was edited"
 }
