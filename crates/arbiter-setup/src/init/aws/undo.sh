@@ -21,13 +21,10 @@ undo() {
     each undo_change "$(grep -Ev '^(vpc|allocated|written|closed|online|public)( |$)' "$record" | awk '!seen[$0]++' | sed '1!G;h;$!d')"
     trap - EXIT
 
-    [ -z "$problems" ] || fail "all is reversed, but for this:$newline${problems}Remove the cause, and run this again"
+    [ -z "$kept" ] || printf '%s\n%s' "These were not removed, for lack of the tag route-arbiter-made:" "$kept"
+    [ -z "$problems" ] || fail "all ${kept:+else }is reversed, but for this:$newline${problems}Remove the cause, and run this again"
     rm "$record"
-    if [ -z "$kept" ]; then
-        echo "All changes are reversed."
-    else
-        printf '%s\n%s' "All changes are reversed. These lack the tag route-arbiter-made, so they are left as they are:" "$kept"
-    fi
+    echo "All ${kept:+other }changes are reversed."
 }
 
 undo_change() {

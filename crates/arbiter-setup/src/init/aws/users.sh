@@ -50,7 +50,7 @@ require_no_other_user() {
     done
 
     [ -z "$problems" ] || fail "nothing was changed, because others rely on what the undo would delete:$newline${problems}\
-Move these elsewhere. Or keep that group or role as it is: remove its tag route-arbiter-made"
+Move these elsewhere, and reverse the edits. Or keep a group or role that this script has made: remove its tag route-arbiter-made"
 }
 
 # note_own_interface NODE ADDRESS SUBNET
