@@ -267,7 +267,7 @@ class Undo(WithGateways):
         self.assertIn("has not taken effect", self.script(code=1))
 
         self.front.ignored = set()
-        self.script()
+        self.assertIn("log in with the key pair anna's key: ssh admin@", self.script())
         self.assertEqual(self.front.changes, ["CreateTags"])
 
     def test_what_has_got_another_name_is_still_removed(self):

@@ -7,8 +7,6 @@ trust='{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"Serv
 login_policy='{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Resource":"*","Action":["ssm:UpdateInstanceInformation",
 "ssmmessages:CreateControlChannel","ssmmessages:CreateDataChannel","ssmmessages:OpenControlChannel","ssmmessages:OpenDataChannel"]}]}'
 
-launched=
-
 apply() {
     [ -e "$record" ] || echo "vpc $vpc" >"$record"
     grep -qxF "vpc $vpc" "$record" || fail "$record is that of another VPC, so nothing was changed. Move it away"
@@ -16,8 +14,10 @@ apply() {
     trap 'echo "aws.sh: stopped half-way. Remove the cause and run it again, or reverse it with \`sh aws.sh undo\`" >&2; exit 1' EXIT
     trap 'exit 1' HUP INT TERM
     echo "Applying it:"
+    for witness in $new_witnesses; do
+        echo "witness $witness $system $by_ssm $key" >>"$record"
+    done
     each make_change "$additions$changes"
-    launched=$new_witnesses
 
     check_result
     trap - EXIT

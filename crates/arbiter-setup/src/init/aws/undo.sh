@@ -10,7 +10,7 @@ undo() {
     # In another account or region, everything would seem to be gone.
     aws ec2 describe-vpcs --vpc-ids "$vpc" >/dev/null || fail "can't read $vpc, so nothing was changed. Check AWS_PROFILE and AWS_REGION"
     group=$(group_id)
-    problems='' kept=''
+    problems='' kept='' kept_keys=''
     echo "Looking for others who use what this script has made. This changes nothing."
     find_kept
     require_no_other_user
@@ -18,7 +18,7 @@ undo() {
     trap 'echo "aws.sh: stopped half-way. Remove the cause, and run \`sh aws.sh undo\` again" >&2; exit 1' EXIT
     trap 'exit 1' HUP INT TERM
     echo "Removing from $vpc:"
-    each undo_change "$(grep -Ev '^(vpc|allocated|written|closed|online|public)( |$)' "$record" | awk '!seen[$0]++' | sed '1!G;h;$!d')"
+    each undo_change "$(grep -Ev '^(vpc|witness|allocated|written|closed|online|public)( |$)' "$record" | awk '!seen[$0]++' | sed '1!G;h;$!d')"
     trap - EXIT
 
     [ -z "$kept" ] || printf '%s\n%s' "These were not removed, for lack of the tag route-arbiter-made:" "$kept"
@@ -29,9 +29,9 @@ undo() {
 
 undo_change() {
     case $1 in
-        group | rules | member) ! is_kept "the security group $name" || return 0 ;;
-        role | profile | profile_role | policy | login) ! is_kept "the role and instance profile $2" || return 0 ;;
-        instance_role) ! is_kept "the role and instance profile $name" || return 0 ;;
+        group | rules | member) ! is_kept group || return 0 ;;
+        role | profile | profile_role | policy | login) ! is_kept "role/$2" || return 0 ;;
+        instance_role) ! is_kept "role/$name" || return 0 ;;
     esac
 
     echo "  $(describe "$@")"
@@ -80,15 +80,14 @@ undo_instance() {
 
 # undo_interface NODE ADDRESS SUBNET: its Elastic IP is free afterwards.
 undo_interface() {
-    found=$(find_in_vpc network-interfaces 'NetworkInterfaces[].[NetworkInterfaceId,Attachment.InstanceId]' "$(marked)" \
-        "Name=addresses.private-ip-address,Values=$2")
+    found=$(made_at "$2" '[NetworkInterfaceId,Attachment.InstanceId]')
     read -r interface instance <<FOUND
 $found
 FOUND
     case $instance in
         '')
             interface=$(interface_at "$2" NetworkInterfaceId)
-            [ -z "$interface" ] || keep "the network interface $interface"
+            [ -z "$interface" ] || keep "$interface" "the network interface $interface"
             ;;
         None) ec2 delete-network-interface --network-interface-id "$interface" ;;
         *) problem "$instance has the interface $interface" ;;
@@ -105,7 +104,7 @@ undo_address() {
     for allocation in $(recorded "allocated $1"); do
         address=$(aws ec2 describe-addresses --query "Addresses[?AllocationId=='$allocation'].PublicIp")
         # shellcheck disable=SC2086 # one word for each address
-        [ -z "$address" ] || has "$allocation" $allocations || keep "the Elastic IP $address"
+        [ -z "$address" ] || has "$allocation" $allocations || keep "$allocation" "the Elastic IP $address"
     done
 }
 

@@ -4,13 +4,15 @@
 # recorded KIND: the arguments of each recorded change of this kind, one line for each.
 recorded() { sed -n "s/^$1 //p" "$record" | sort -u; }
 
-keep() { is_kept "$1" || kept="$kept  - $1$newline"; }
-is_kept() { echo "$kept" | grep -qxF "  - $1"; }
+# keep KEY WORDS
+keep() { is_kept "$1" || kept_keys="$kept_keys $1" kept="$kept  - $2$newline"; }
+# shellcheck disable=SC2086 # one word for each key
+is_kept() { has "$1" $kept_keys; }
 
 # Finds what has the name of something that this script has made, but not its mark. It may since belong to another cluster, too.
 find_kept() {
     own_group=$(group_id "$(marked)")
-    [ "$group" = "$own_group" ] || ! grep -qx group "$record" || keep "the security group $name"
+    [ "$group" = "$own_group" ] || ! grep -qx group "$record" || keep group "the security group $name"
 
     for made in $(recorded role); do
         keep_unless_marked role "$made"
@@ -23,8 +25,11 @@ find_kept() {
 # keep_unless_marked role|instance-profile NAME: neither is of use without the other.
 keep_unless_marked() {
     maker=$(mark_of "$1" "$2")
-    [ -z "$maker" ] || [ "$maker" = "$vpc/$cluster" ] || keep "the role and instance profile $2"
+    [ -z "$maker" ] || [ "$maker" = "$vpc/$cluster" ] || keep "role/$2" "the role and instance profile $2"
 }
+
+# made_at ADDRESS FIELD: of the interface that this script has made there.
+made_at() { find_in_vpc network-interfaces "NetworkInterfaces[].$2" "$(marked)" "Name=addresses.private-ip-address,Values=$1"; }
 
 # launched_at ADDRESS: the instance that this script has launched there. A copy of it has the same tags, but not the address.
 launched_at() {
@@ -55,8 +60,7 @@ Move these elsewhere, and reverse the edits. Or keep a group or role that this s
 
 # note_own_interface NODE ADDRESS SUBNET
 note_own_interface() {
-    found=$(find_in_vpc network-interfaces 'NetworkInterfaces[].NetworkInterfaceId' "$(marked)" \
-        "Name=addresses.private-ip-address,Values=$2")
+    found=$(made_at "$2" NetworkInterfaceId)
     own_users="$own_users $found"
 }
 
@@ -135,7 +139,7 @@ look_at_rule() {
 
 # look_at_users_of_profile PROFILE
 look_at_users_of_profile() {
-    ! is_kept "the role and instance profile $1" || return 0
+    ! is_kept "role/$1" || return 0
     # shellcheck disable=SC2046 # one word for each id
     name_other_users "the instance profile $1" $(referring_to "$1")
 }
@@ -143,7 +147,7 @@ look_at_users_of_profile() {
 # look_at_users_of_role ROLE
 look_at_users_of_role() {
     maker=$(mark_of role "$1")
-    [ -n "$maker" ] && ! is_kept "the role and instance profile $1" || return 0
+    [ -n "$maker" ] && ! is_kept "role/$1" || return 0
 
     trusted=$(aws iam get-role --role-name "$1" --query 'Role.AssumeRolePolicyDocument.Statement[].Principal.*[][]')
     for principal in $trusted; do
@@ -164,7 +168,7 @@ look_at_users_of_role() {
 
 # look_at_edits ROLE POLICY
 look_at_edits() {
-    ! is_kept "the role and instance profile $1" || return 0
+    ! is_kept "role/$1" || return 0
     document=$(unless NoSuchEntity inline_policy "$1" "$2")
     [ -z "$document" ] || is_as_written "$document" || problem "the policy $2 of the role $1 was edited"
 }

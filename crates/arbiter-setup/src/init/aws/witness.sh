@@ -121,19 +121,26 @@ look_at_way_out() {
     plan_addition public "$1" "$2"
 }
 
+# An earlier run may have launched a witness and then stopped. So the record says how to log in, in its last line for each.
 say_what_is_next() {
-    for node in $launched; do
-        case $system in
-            debian) echo "${node%=*} runs Debian 12, and needs the .deb package" && user='admin' ;;
-            amazon) echo "${node%=*} runs Amazon Linux 2023, and needs the .rpm package" && user=ec2-user ;;
-            own) user=USER ;;
-        esac
-        [ -z "$key" ] || echo "  log in with the key pair $key: ssh $user@${node#*=}"
-        if [ "$by_ssm" = yes ]; then
-            instance=$(interface_at "${node#*=}" Attachment.InstanceId)
-            echo "  log in: aws ssm start-session --target $instance"
-            echo "  paste its token only when \`arbiterd join\` asks for it: AWS keeps the commands of Run Command, and user data"
-        fi
-    done
+    [ ! -e "$record" ] || each say_how_to_log_in "$(sed -n 's/^witness //p' "$record" | sed '1!G;h;$!d' | awk '!seen[$1]++')"
     echo "Next: install the package on each node, and run \`sudo arbiterd join\` there. \`sh aws.sh undo\` reverses this script"
+}
+
+# say_how_to_log_in NODE=ADDRESS SYSTEM BY_SSM [KEY...]
+say_how_to_log_in() {
+    node=${1%=*} address=${1#*=} system=$2 by_ssm=$3
+    shift 3
+
+    case $system in
+        debian) echo "$node runs Debian 12, and needs the .deb package" && user='admin' ;;
+        amazon) echo "$node runs Amazon Linux 2023, and needs the .rpm package" && user=ec2-user ;;
+        own) user=USER ;;
+    esac
+    [ $# = 0 ] || echo "  log in with the key pair $*: ssh $user@$address"
+    if [ "$by_ssm" = yes ]; then
+        instance=$(interface_at "$address" Attachment.InstanceId)
+        echo "  log in: aws ssm start-session --target $instance"
+        echo "  paste its token only when \`arbiterd join\` asks for it: AWS keeps the commands of Run Command, and user data"
+    fi
 }
