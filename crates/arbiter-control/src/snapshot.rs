@@ -188,11 +188,14 @@ impl Snapshot {
         probes.any(|probe| matches!(&probe.subject, Subject::Path(path) if waits(path)))
     }
 
-    /// The voters that count for a majority: they send reports and, as far as this node knows, store log entries in time.
+    /// The voters that count for a majority: they send reports and, as far as this node knows, store log entries in time. While the
+    /// voters change, a majority of the old and of the new ones is needed, so only a node that is among both can stand in for another.
     pub fn working_voters(&self) -> BTreeSet<NodeId> {
         let lagging = self.view.lagging_voters();
         let works = |voter: &&NodeId| self.is_fresh(**voter) && !lagging.contains(voter);
-        self.view.voters.iter().filter(works).copied().collect()
+        let is_among_both =
+            |voter: &&NodeId| self.view.joint.iter().flatten().all(|voters| voters.contains(voter));
+        self.view.voters.iter().filter(works).filter(is_among_both).copied().collect()
     }
 
     /// Whether the provider shows the route on its committed path, this path is `Up`, and the traffic flows.

@@ -105,6 +105,13 @@ async fn a_voter_that_is_heard_and_stores_nothing_is_named_and_does_not_count() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_voter_counts_only_when_its_promotion_is_complete() {
+    let mut snapshot = World::settled(reference(), WITNESS).await.snapshot(WITNESS).await;
+    snapshot.view.joint = Some([[WITNESS, TWO].into(), snapshot.view.voters.clone()]);
+    assert_eq!(snapshot.working_voters(), [WITNESS, TWO].into());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_voter_that_returns_gets_time_to_store_what_it_has_missed() {
     let mut world = World::settled(reference(), TWO).await;
     world.kill(WITNESS);

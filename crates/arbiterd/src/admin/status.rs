@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered) -> v1::StatusReply {
     let state = &snapshot.state;
     let policy = &state.policy;
-    let heard = dependable_voters(snapshot.working_voters(), snapshot.view.joint.as_ref());
+    let heard = snapshot.working_voters().len();
     let voters = snapshot.view.voters.len();
     let mut routes: Vec<_> = policy.routes.iter().collect();
     routes.sort_by(|a, b| (a.importance, &a.id).cmp(&(b.importance, &b.id)));
@@ -69,13 +69,6 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
         policy_edit: snapshot.state.policy_edit.as_ref().map(policy_edit),
         ..v1::StatusReply::default()
     }
-}
-
-/// While the voters change, a majority of the old and of the new ones is needed. So only a node that is among both can stand in for
-/// another.
-fn dependable_voters(working: BTreeSet<NodeId>, joint: Option<&[BTreeSet<NodeId>; 2]>) -> usize {
-    let is_among_both = |node: &NodeId| joint.into_iter().flatten().all(|voters| voters.contains(node));
-    working.into_iter().filter(is_among_both).count()
 }
 
 /// What is only for information does not count as a finding.
@@ -435,7 +428,6 @@ mod tests {
     use arbiter_core::policy::{Probe, ProbeKind};
     use arbiter_core::report::ReportedProbe;
     use arbiter_maintenance::readiness::missing;
-    use std::collections::BTreeSet;
     use std::sync::Arc;
 
     /// A healthy cluster whose first gateway has a session through its tunnel.
@@ -451,13 +443,6 @@ mod tests {
         let (report, _) = snapshot.reports.iter_mut().find(|(report, _)| report.node == node).unwrap();
         report.probes.insert(session.id, said);
         snapshot
-    }
-
-    #[test]
-    fn a_new_voter_counts_only_when_its_promotion_is_complete() {
-        let (old, new) = (BTreeSet::from([1, 2].map(NodeId)), BTreeSet::from([1, 2, 3].map(NodeId)));
-        assert_eq!(super::dependable_voters(new.clone(), Some(&[old, new.clone()])), 2);
-        assert_eq!(super::dependable_voters(new, None), 3);
     }
 
     #[test]
