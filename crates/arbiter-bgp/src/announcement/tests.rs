@@ -156,7 +156,7 @@ fn a_standby_withdraws_the_subnet_that_it_drops() {
     let on_second_path = |loss, place| {
         let source =
             Source::ForwardedProbe { source: [172, 16, 3, 3].into(), target: [10, 10, 3, 10].into() };
-        Case { fault: Some(Fault { loss, place, source, path: tunnel(2), for_ms: 0 }), ..Case::at_home() }
+        Case { fault: Some(Fault { loss, place, source, path: tunnel(2), for_ms: 0, age_ms: 0 }), ..Case::at_home() }
     };
     let offered = |case: &Case| SUBNETS.map(|subnet| case.announced(2).contains_key(&network(subnet)));
 

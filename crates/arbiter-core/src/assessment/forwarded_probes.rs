@@ -272,7 +272,7 @@ fn fails(result: &Measurement, loss: Loss, place: Place) -> Assessment {
     let source = Source::ForwardedProbe { source: key.source, target: key.target };
     // The first attempt that shows a fault has lost packets from its beginning.
     let for_ms = result.for_ms.max(result.age_ms);
-    Assessment::Fails(Fault { loss, place, source, path: key.path.clone(), for_ms })
+    Assessment::Fails(Fault { loss, place, source, path: key.path.clone(), for_ms, age_ms: result.age_ms })
 }
 
 /// The probes from one subnet through one path.

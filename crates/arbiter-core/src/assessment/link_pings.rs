@@ -38,6 +38,7 @@ pub(super) fn add(
                 source: Source::LinkPings,
                 path: path.clone(),
                 for_ms: 0,
+                age_ms: 0,
             })
         } else {
             Assessment::Unmeasured(Gap::Pending)

@@ -85,6 +85,8 @@ pub struct Fault {
     pub source: Source,
     pub path: PathId,
     pub for_ms: u64,
+    /// How long ago its newest measurement began. Zero if that never pauses.
+    pub age_ms: u64,
 }
 
 impl Fault {

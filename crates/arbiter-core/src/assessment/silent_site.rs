@@ -36,7 +36,14 @@ fn with_servers(all: &ByPath, route: &Route, path: &PathId) -> Option<Fault> {
     };
 
     let source = Source::HostAndUsers { host };
-    Some(Fault { loss: Loss::Everything, place: Place::Beyond, source, path: path.clone(), for_ms: for_ms? })
+    Some(Fault {
+        loss: Loss::Everything,
+        place: Place::Beyond,
+        source,
+        path: path.clone(),
+        for_ms: for_ms?,
+        age_ms: 0,
+    })
 }
 
 /// The route has left a smaller loss on a path that is still measured, and has had fewer replies ever since.
@@ -72,10 +79,10 @@ fn since_failover(
     };
     let least =
         assignment.losses.iter().filter(|(path, _)| is_measured(path)).map(|(_, loss)| *loss).min()?;
-    let loss = loss_of(policy, evidence, route, path).filter(|loss| *loss > least)?;
+    let loss = loss_of(state, evidence, route, path).filter(|loss| *loss > least)?;
 
     let source = Source::ForwardedProbe { source: sources(policy, route).next()?, target };
-    let fault = Fault { loss, place: Place::Beyond, source, path: path.clone(), for_ms };
+    let fault = Fault { loss, place: Place::Beyond, source, path: path.clone(), for_ms, age_ms: 0 };
     (!fault.began_after_arrival(arrived_ms)).then_some(fault)
 }
 

@@ -12,9 +12,6 @@ use tokio::time::Instant;
 /// So many routes are named; the rest is counted.
 const NAMED: usize = 10;
 
-/// A fault may have been repaired just before the command. Within this time, its probe has been sent again, and the result reported.
-const FAULT_RECHECKED_AFTER: Duration = Duration::from_secs(3);
-
 /// The traffic of the route flows on this path. For an address, so does that of all its routes.
 pub(super) fn until_route_on(id: &str, path: &str) -> Goal {
     let (route_id, to) = (id.to_owned(), path.to_owned());
@@ -148,8 +145,12 @@ impl Trips {
 
     fn came_back(&mut self, route: &RouteStatus, is_wanted: impl Fn(&PathStatus) -> bool) -> Option<String> {
         let path = committed(route)?;
-        let is_early = self.first_look.get_or_insert_with(Instant::now).elapsed() < FAULT_RECHECKED_AFTER;
-        if is_early && route.paths.iter().any(|path| is_wanted(path) && path.fault.is_some()) {
+
+        // A fault may have been repaired just before the command, so only a newer measurement refuses the move.
+        let waited = self.first_look.get_or_insert_with(Instant::now).elapsed();
+        let is_outdated =
+            |path: &PathStatus| path.fault_age_ms.is_some_and(|ms| Duration::from_millis(ms) > waited);
+        if route.paths.iter().any(|path| is_wanted(path) && is_outdated(path)) {
             return None;
         }
 

@@ -64,6 +64,7 @@ fn path(number: u64, verdict: Verdict, for_ms: u64) -> PathStatus {
         distrusted: false,
         not_forwarded: false,
         fault: None,
+        fault_age_ms: None,
     }
 }
 

@@ -189,11 +189,16 @@ fn a_fault_refuses_a_move_only_if_it_is_still_there_after_the_command() {
         route.switched = "tunnel-2".into();
         (route.paths[1].distrusted, route.paths[1].fault) = (true, Some("it drops SYNs".into()));
     }
+    let measured = |age_ms| {
+        let mut status = faulty.clone();
+        status.routes.iter_mut().for_each(|route| route.paths[1].fault_age_ms = Some(age_ms));
+        status
+    };
 
-    let repaired = against(&[&fake(vec![faulty.clone(), faulty.clone(), shared_on(2)])], MOVES[1]);
+    let repaired = against(&[&fake(vec![measured(60_000), measured(60_000), shared_on(2)])], MOVES[1]);
     assert_eq!(repaired.code, 0, "{repaired:?}");
 
-    let refused = against(&[&fake(vec![faulty])], MOVES[1]);
+    let refused = against(&[&fake(vec![measured(60_000), measured(0)])], MOVES[1]);
     assert!(refused.code == 1 && refused.err.contains("stays pending"), "{refused:?}");
 }
 

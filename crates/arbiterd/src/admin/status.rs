@@ -189,6 +189,7 @@ fn path_status(snapshot: &Snapshot, days: &LineDays, path: &Path) -> v1::PathSta
         distrusted: snapshot.state.is_distrusted(path) || not_forwarded,
         not_forwarded,
         fault: None,
+        fault_age_ms: None,
     }
 }
 
@@ -200,6 +201,7 @@ fn for_route(snapshot: &Snapshot, route: &Route, path: &v1::PathStatus) -> v1::P
     v1::PathStatus {
         distrusted: path.distrusted || fault.is_some(),
         fault: fault.map(ToString::to_string),
+        fault_age_ms: fault.map(|fault| fault.age_ms),
         ..path.clone()
     }
 }
