@@ -6,6 +6,7 @@
 use crate::preference::{Generation, Role};
 use crate::speaker::Session;
 use crate::status::OtherSessions;
+use arbiter_core::bgp_exchange::RouterSignal;
 use arbiter_core::destination::Destination;
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::flow::Flows;
@@ -141,15 +142,32 @@ impl<'a> AnnouncementInputs<'a> {
         OtherSessions {
             up_ms: paths.iter().filter_map(|path| self.session_ms(path)).max(),
             none_is_better: paths.iter().all(|path| self.may_have_lost_site(path)),
-            none_takes_all_routes: paths.iter().all(|path| {
-                self.may_have_lost_site(path) || self.routes(own).any(|route| self.drops(path, route))
-            }),
+            all_give_way: self.all_give_way(&paths),
         }
     }
 
-    fn drops(&self, path: &PathId, route: &Route) -> bool {
-        self.paths.get(path).is_some_and(|judged| judged.assessed.forwards_nothing_of(&route.id))
-            && !planted(Bug::DroppingGatewayOffered)
+    /// `None` if that depends on a node that is silent.
+    fn all_give_way(&self, paths: &BTreeSet<&PathId>) -> Option<bool> {
+        let working = paths.iter().filter(|path| !self.may_have_lost_site(path));
+        let (heard, silent): (Vec<&PathId>, Vec<&PathId>) =
+            working.partition(|path| self.heard_node(path).is_some());
+
+        let is_one_sound = heard.iter().any(|path| !self.is_faulty(path));
+        (is_one_sound || silent.is_empty()).then_some(!is_one_sound)
+    }
+
+    /// A loss of replies shows only while a route uses the path. After that, the hold-down remembers it.
+    fn is_faulty(&self, id: &PathId) -> bool {
+        let drops_traffic = self.paths.get(id).is_some_and(|judged| judged.assessed.drops_traffic());
+        let is_distrusted = self.state.policy.path(id).is_some_and(|path| self.state.is_distrusted(path));
+        (drops_traffic || is_distrusted) && !planted(Bug::DroppingGatewayOffered)
+    }
+
+    /// Whether routes stay with a router in graceful shutdown, because the own path is faulty. Even a standby's announcement would then
+    /// attract their return traffic.
+    fn gives_way(&self, own: &PathId, used: &PathId) -> bool {
+        let signal = self.session(used).and_then(|session| session.signal);
+        used != own && signal == Some(RouterSignal::GracefulShutdown) && self.is_faulty(own)
     }
 
     fn may_have_lost_site(&self, path: &PathId) -> bool {
@@ -183,9 +201,7 @@ impl<'a> AnnouncementInputs<'a> {
             without_subnets.extend(subnets.is_empty().then_some(*exit));
         }
 
-        // Even a standby's route would win against that of a router in graceful shutdown.
-        by_subnet
-            .retain(|_, exits| !exits.iter().all(|exit| exit.path != own && self.drops(own, exit.route)));
+        by_subnet.retain(|_, exits| !exits.iter().all(|exit| self.gives_way(own, exit.path)));
 
         let of_rest = self.med(own, if without_subnets.is_empty() { &exits } else { &without_subnets });
         let networks = bgp.networks.iter().map(|network| (network.clone(), of_rest));
@@ -203,6 +219,7 @@ impl<'a> AnnouncementInputs<'a> {
 
         match used {
             Some(used) if used == own => generation.claim(),
+            Some(used) if self.gives_way(own, used) => Bgp::MED_OF_LAST_RESORT,
             Some(used) if rank(used) == 0 && self.needs_static_route(used, own) => Bgp::MED_OF_LAST_RESORT,
             _ => generation.standby(rank(own)),
         }

@@ -29,8 +29,9 @@ pub(crate) struct OtherSessions {
     pub up_ms: Option<u64>,
     /// Each of their tunnels is dead, or has had the site's networks withdrawn.
     pub none_is_better: bool,
-    /// The same, or its gateway drops one of the routes. A router in graceful shutdown still carries them all.
-    pub none_takes_all_routes: bool,
+    /// The same, or it is faulty, and its gateway leaves the return traffic to a router in graceful shutdown. `None` while a silent node
+    /// can't say. Its last announcements stay.
+    pub all_give_way: Option<bool>,
 }
 
 #[derive(Debug)]
@@ -45,6 +46,8 @@ pub(crate) struct SessionWatch {
     networks: SiteNetworks,
     /// Since when this router has withdrawn them, and another tunnel is better.
     differs_since: Option<MonoMs>,
+    /// This router is in graceful shutdown, and all other gateways were last known to give way to it.
+    has_precedence: bool,
     /// The router's NOTIFICATION, until the next session. BIRD forgets it with the error of its next attempt.
     ended_by: Option<Failure>,
     exchange: Exchange,
@@ -59,6 +62,7 @@ impl SessionWatch {
             changed: now,
             networks: SiteNetworks::NotYetAnnounced,
             differs_since: None,
+            has_precedence: false,
             ended_by: None,
             exchange: Exchange::default(),
         }
@@ -120,7 +124,8 @@ impl SessionWatch {
             self.networks == SiteNetworks::ShuttingDown && !planted(Bug::GracefulShutdownIgnored);
         let withdrew = self.networks == SiteNetworks::Withdrawn || shuts_down;
         self.status.trouble_since = withdrew.then(|| self.status.trouble_since.unwrap_or(now));
-        let is_needed = if shuts_down { others.none_takes_all_routes } else { others.none_is_better };
+        self.has_precedence = shuts_down && others.all_give_way.unwrap_or(self.has_precedence);
+        let is_needed = others.none_is_better || self.has_precedence;
         self.differs_since = (withdrew && !is_needed).then(|| self.differs_since.unwrap_or(now));
 
         let state = match (withdrew, self.differs_since) {

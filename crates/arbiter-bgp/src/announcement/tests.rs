@@ -5,7 +5,8 @@ use arbiter_core::flow::Traffic;
 use arbiter_core::forwarded::Loss;
 use arbiter_core::ids::{IntentId, LogIndex};
 use arbiter_core::rules::proves;
-use arbiter_core::state::{Assignment, OwnIntent};
+use arbiter_core::state::{Assignment, HoldDown, OwnIntent, Reason};
+use arbiter_core::time::LogMs;
 use arbiter_reference::{assignment, eni, gateway, healthy, probe, route, tunnel, without_probes};
 use std::sync::Arc;
 
@@ -76,6 +77,19 @@ impl Case {
         let probes = &mut self.evidence.nodes.get_mut(&NodeId(n)).unwrap().probes;
         probes.get_mut(&ProbeId(format!("{probe}-{n}"))).unwrap().state = state;
         self
+    }
+
+    fn shutting_down(mut self, n: u64) -> Self {
+        let session = self.state.policy.bgp_session(&tunnel(n)).unwrap();
+        let probes = &mut self.evidence.nodes.get_mut(&NodeId(n)).unwrap().probes;
+        probes.get_mut(&session.id).unwrap().router_signal = Some(RouterSignal::GracefulShutdown);
+        self
+    }
+
+    /// Of the second path.
+    fn with_fault(self, source: Source) -> Self {
+        let (loss, place) = (Loss::Everything, Place::Beyond);
+        Self { fault: Some(Fault { loss, place, source, path: tunnel(2), for_ms: 0, age_ms: 0 }), ..self }
     }
 
     fn announced(&self, n: u64) -> BTreeMap<Destination, u32> {
@@ -151,29 +165,38 @@ fn gateways_that_forward_nothing_keep_only_a_last_resort() {
 }
 
 #[test]
-fn a_standby_withdraws_the_subnet_that_it_drops() {
+fn a_faulty_standby_leaves_all_return_traffic_to_a_router_in_graceful_shutdown() {
     proves("bgp.dropping-standby");
-    let on_second_path = |loss, place| {
-        let source =
-            Source::ForwardedProbe { source: [172, 16, 3, 3].into(), target: [10, 10, 3, 10].into() };
-        Case { fault: Some(Fault { loss, place, source, path: tunnel(2), for_ms: 0, age_ms: 0 }), ..Case::at_home() }
-    };
     let offered = |case: &Case| SUBNETS.map(|subnet| case.announced(2).contains_key(&network(subnet)));
+    let gives_way = |case: &Case| case.announcement(1).others.all_give_way;
 
-    let dropping = on_second_path(Loss::Everything, Place::Outbound);
-    assert_eq!(offered(&dropping), [false, true]);
-    assert!(dropping.announcement(1).others.none_takes_all_routes);
-    assert_eq!(
-        offered(&dropping.moved(1, 2)),
-        [true, true],
-        "the return traffic follows a route that is there"
-    );
+    let sound = Case::at_home().moved(2, 1).shutting_down(1);
+    assert_eq!((offered(&sound), gives_way(&sound)), ([true, true], Some(false)));
 
-    for lesser in
-        [on_second_path(Loss::LargePackets, Place::Outbound), on_second_path(Loss::Everything, Place::Beyond)]
-    {
-        assert_eq!(offered(&lesser), [true, true]);
-        assert!(!lesser.announcement(1).others.none_takes_all_routes);
+    let mut held_down = sound.clone();
+    let black_hole = HoldDown::new(Reason::BlackHole, 1, eni(2), LogMs(0));
+    held_down.state.hold_downs.insert(tunnel(2), black_hole);
+
+    for faulty in [held_down, sound.with_fault(Source::HostAndUsers { host: [10, 10, 3, 10].into() })] {
+        assert_eq!((offered(&faulty), gives_way(&faulty)), ([false, false], Some(true)));
+        assert!(faulty.announced(2).values().all(|med| *med == Bgp::MED_OF_LAST_RESORT));
+        assert_eq!(
+            offered(&faulty.clone().moved(2, 2)),
+            [false, true],
+            "replies follow a route that is there"
+        );
+
+        let mut silent = faulty;
+        silent.evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(5_000);
+        assert_eq!(gives_way(&silent), None);
+    }
+}
+
+#[test]
+fn neither_a_fault_alone_nor_lost_link_pings_withdraw_a_subnet() {
+    let without_shutdown = Case::at_home().with_fault(Source::HostAndUsers { host: [10, 10, 3, 10].into() });
+    for case in [without_shutdown, Case::at_home().shutting_down(1).with_fault(Source::LinkPings)] {
+        assert_eq!(case.announced(2), Case::at_home().announced(2));
     }
 }
 

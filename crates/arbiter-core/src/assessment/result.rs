@@ -280,12 +280,9 @@ impl Assessments {
         self.routes.values().filter_map(Assessment::fault).max()
     }
 
-    /// Whether the gateway itself forwards none of this route's packets. That shows in the same way on a standby.
-    pub fn forwards_nothing_of(&self, route: &RouteId) -> bool {
-        self.routes.get(route).and_then(Assessment::fault).is_some_and(|fault| {
-            (fault.loss, fault.place) == (Loss::Everything, Place::Outbound)
-                && fault.source != Source::LinkPings
-        })
+    /// Whether some route has a fault that users meet. A firewall may drop only the pings over the link.
+    pub fn drops_traffic(&self) -> bool {
+        self.routes.values().filter_map(Assessment::fault).any(|fault| fault.source != Source::LinkPings)
     }
 
     pub fn loses_link_pings(&self) -> bool {

@@ -757,7 +757,7 @@ pub const PLANTED: &[Planted] = &[
             "router-shuts-down",
             bug(
                 "dropping-gateway-offered",
-                "during a graceful shutdown, a route stays on a gateway that drops its subnet",
+                "during a graceful shutdown, a route stays on a path that drops its traffic",
                 &[Guard(Bug::DroppingGatewayOffered)],
                 30,
             ),

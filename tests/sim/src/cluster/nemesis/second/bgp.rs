@@ -118,8 +118,8 @@ pub async fn without_policy(mut scene: Scene) -> Option<()> {
     Some(())
 }
 
-/// The router of the tunnel in use announces a graceful shutdown. The tunnel that takes over may be cut meanwhile, or its
-/// gateway may drop the subnet.
+/// The router of the tunnel in use announces a graceful shutdown. The tunnel that takes over may be cut meanwhile, or drop a part of
+/// the traffic.
 pub async fn router_shuts_down(mut scene: Scene) -> Option<()> {
     let (route, node) = scene.route_with_bgp()?;
     scene.say(&format!("the router of node {node} announces a graceful shutdown to {}", route.id));
@@ -135,7 +135,7 @@ pub async fn router_shuts_down(mut scene: Scene) -> Option<()> {
         }
         scene.cut_in_use(&route).await;
     } else if has_forwarded_probes(&scene.sim.wanted(), &route) && scene.random.chance(400) {
-        scene.drop_subnet_after_failover(&route).await;
+        scene.break_path_after_failover(&route).await;
     }
     scene.sim.truth.set_router_mode(node, site_of(&route), RouterMode::Normal);
     Some(())

@@ -102,17 +102,22 @@ impl Scene {
         Some(())
     }
 
-    /// The gateway to which a route has failed over begins to drop its subnet. The route must work again elsewhere.
-    pub(super) async fn drop_subnet_after_failover(&mut self, route: &Route) -> Option<()> {
+    /// The path to which a route has failed over begins to drop a part of the traffic. All routes must work again, and go on working.
+    pub(super) async fn break_path_after_failover(&mut self, route: &Route) -> Option<()> {
         let gateway = self.sim.world().gateway(route.table(), site_of(route))?;
-        let fault = PartialFault { gateway, drops: Dropped::Subnet { table: route.table().to_owned() } };
-        let has_worked = self.connects(route);
+        let is_free = self.state()?.hold_downs.values().all(|hold| hold.reason == Reason::Outage);
+        let wanted = self.sim.wanted();
+        let is_watched =
+            |other: &&Route| site_of(other) == site_of(route) && has_forwarded_probes(&wanted, other);
+        let working: Vec<&Route> =
+            wanted.routes.iter().filter(is_watched).filter(|it| self.connects(it)).collect();
 
-        self.say(&format!("{fault:?}"));
-        self.sim.truth.set_partial_fault(fault.clone(), true);
+        let fault = self.begin_partial_fault(gateway, route)?;
         self.until_shown().await;
-        if has_worked && self.is_undisturbed(route) && !self.connects(route) {
-            self.violates("T1", format!("{} still loses all its traffic to {fault:?}", route.id)).await;
+        let lost = || working.iter().find(|other| !self.connects(other));
+        until(100, 100, || lost().is_some()).await;
+        if let Some(lost) = lost().filter(|_| is_free && self.is_undisturbed(route)) {
+            self.violates("T1", format!("{} still loses traffic beside {fault:?}", lost.id)).await;
         }
 
         self.sim.truth.set_partial_fault(fault, false);
