@@ -176,8 +176,10 @@ pub enum Bug {
     RouterSignalIgnored,
     /// A route stays on a path whose router announces a graceful shutdown.
     GracefulShutdownIgnored,
-    /// BGP counts on a gateway that is known to drop a subnet.
+    /// BGP counts on a path that is known to drop traffic.
     DroppingGatewayOffered,
+    /// The log does not keep what forwarded probes have reached.
+    BaselineForgotten,
     /// An empty disk replaces one whose instance is not known to be terminated.
     ReplacedUnterminated,
     /// Routes stay on a gateway whose end is announced.

@@ -576,6 +576,8 @@ rules! {
         "A route leaves a path that loses its forwarded probes for one that loses less, and returns if it loses more there. No planned move goes to a path that loses more."
     "forwarded.needs-a-difference":
         "A probed host that alone is silent on all paths, a filter for pings, and a line that loses packets by chance are no fault of forwarding."
+    "forwarded.baseline":
+        "What a forwarded probe has reached on one path is expected on all, also after a restart, until the probe leaves the policy."
     "forwarded.undoes-unknown-grace":
         "A route that has left its home path for a silent node returns if its probes or its connections show that the return traffic has not followed."
     "choose.manual-failback":

@@ -2,7 +2,7 @@
 
 use super::result::{Assessment, ByPath, FIRST_RESULTS_MS, Fault, Gap, Place, Proof, Source};
 use crate::evidence::{Evidence, NodeFacts, Verdict};
-use crate::forwarded::{Loss, Measurement, Outcome, Packets, ProbeKey, Reach, Role, Targets};
+use crate::forwarded::{Baseline, Loss, Measurement, Outcome, Packets, ProbeKey, Reach, Role, Targets};
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route};
@@ -21,7 +21,7 @@ pub(super) struct Assessor<'a> {
     /// Those of the gateways that are heard.
     pub measured: BTreeMap<&'a ProbeKey, &'a Measurement>,
     /// What has ever passed, also through a path that is down now.
-    passed: BTreeMap<&'a ProbeKey, Reach>,
+    pub baseline: Baseline,
 }
 
 impl<'a> Assessor<'a> {
@@ -48,12 +48,8 @@ impl<'a> Assessor<'a> {
             measured.extend(own.map(|result| (&result.key, result)));
         }
 
-        let mut passed = BTreeMap::new();
-        for (node, facts) in &evidence.nodes {
-            let known = facts.forwarded_probes.passed();
-            passed.extend(known.filter(|(key, _)| policy.node_of_path(&key.path) == Some(*node)));
-        }
-        Some(Self { state, policy, evidence, paths, targets: Targets::of(policy), measured, passed })
+        let baseline = state.baseline.with_reported(policy, evidence);
+        Some(Self { state, policy, evidence, paths, targets: Targets::of(policy), measured, baseline })
     }
 
     pub fn assess(&self) -> ByPath {
@@ -98,7 +94,7 @@ impl<'a> Assessor<'a> {
     fn best_on_any_path(&self, key: &ProbeKey, keys: &BTreeSet<ProbeKey>) -> Reach {
         let host = |key: &ProbeKey| self.policy.is_probed_host(key.target).then_some(key.target);
         let alike = keys.iter().filter(|other| other.source == key.source && host(other) == host(key));
-        alike.filter_map(|other| self.passed.get(other)).fold(Reach::default(), |best, passed| best | *passed)
+        alike.fold(Reach::default(), |best, other| best | self.baseline.of(other))
     }
 
     /// The worst loss on its way, so that a small fault hides no greater one further on.
@@ -135,9 +131,6 @@ impl<'a> Assessor<'a> {
         };
         let silent = |for_ms| Assessment::Unmeasured(Gap::HostSilent { host: key.target, for_ms });
         match outcome.reach.delivered.loss(expected & outcome.reach.forwarded) {
-            _ if !self.sees_all_replies(route, result) && self.is_worse_than_at_home(route, result) => {
-                Assessment::Unmeasured(Gap::NoReply { is_in_use })
-            }
             None if !outcome.reach.delivered.is_empty() => passes(None),
             _ if !self.sees_all_replies(route, result) => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
             Some(_) if is_host && !self.is_answered_elsewhere(result) => silent(self.silent_ms(key.target)),
@@ -148,22 +141,6 @@ impl<'a> Assessor<'a> {
             None if is_host && is_in_use => silent(None),
             None => Assessment::Unmeasured(Gap::NoReply { is_in_use }),
         }
-    }
-
-    /// Whether a route lacks replies of its host that it has had on its home path. The last report of a silent node still shows those.
-    pub fn is_worse_than_at_home(&self, route: &Route, result: &Measurement) -> bool {
-        let Measurement { key, outcome, .. } = result;
-        let home = route
-            .paths
-            .first()
-            .filter(|_| outcome.role == Role::InUse && self.policy.is_probed_host(key.target));
-        let facts = home.and_then(|home| self.evidence.nodes.get(&self.policy.node_of_path(home)?));
-
-        let mut at_home = facts.into_iter().flat_map(|facts| &facts.forwarded_probes.measured);
-        at_home.any(|known| {
-            (known.key.source, known.key.target) == (key.source, key.target)
-                && outcome.reach.delivered.loss(known.outcome.best.delivered).is_some()
-        })
     }
 
     /// On the path of the route, a gateway's word counts only if it knew of the last move. It also assumes that a call without an answer

@@ -3,7 +3,7 @@
 use super::forwarded_probes::Assessor;
 use super::result::{Assessment, Assessments, ByPath};
 use crate::evidence::Evidence;
-use crate::forwarded::{Measurement, ProbeKey};
+use crate::forwarded::{Measurement, ProbeKey, Role};
 use crate::ids::{PathId, RouteId};
 use crate::policy::{Policy, Route};
 use crate::verdict::route::{SITE_FOLLOWS_MS, is_forwarded};
@@ -82,8 +82,7 @@ impl<'a> Case<'a> {
     /// Whether a probe lacks its replies, and a dead host does not explain that.
     fn returns_at_home(&self, result: &Measurement) -> bool {
         let Self { probes, route, home, .. } = *self;
-        let lacks_replies =
-            result.outcome.reach.delivered.is_empty() || probes.is_worse_than_at_home(route, result);
+        let lacks_replies = result.outcome.reach.delivered.is_empty() || self.is_worse_than_at_home(result);
         if !lacks_replies || probes.relaying_path(route, result).is_some() {
             return false;
         }
@@ -94,6 +93,12 @@ impl<'a> Case<'a> {
             (None, true) => probes.is_answered_elsewhere(result),
             (_, false) => self.has_lately_answered_elsewhere(result),
         }
+    }
+
+    /// Whether the route is on the path of this probe, and lacks replies that it has had at home.
+    fn is_worse_than_at_home(&self, result: &Measurement) -> bool {
+        let at_home = self.probes.baseline.of(&ProbeKey { path: self.home.clone(), ..result.key });
+        result.outcome.role == Role::InUse && result.outcome.reach.delivered.loss(at_home.delivered).is_some()
     }
 
     /// Whether its host has answered others while this probe was lost, within `unknown_grace`. So a reboot of the host moves nothing.

@@ -1,7 +1,7 @@
 //! The conditions on forwarded probes. Since rules version 9.
 
 use super::observed::Observed;
-use crate::forwarded::{Measurement, Packets, Reach, Role, sources};
+use crate::forwarded::{Measurement, Packets, ProbeKey, Reach, Role, sources};
 use crate::ids::PathId;
 use crate::policy::Route;
 use crate::return_path;
@@ -30,14 +30,12 @@ impl<'a> Observed<'a> {
 
     /// Whether a packet is missing at a stage that one from the same source has reached on some path.
     fn misses(&self, route: &Route, result: &Measurement, stage: fn(Reach) -> Packets) -> bool {
-        route.paths.iter().any(|path| {
-            let facts = self.policy.node_of_path(path).and_then(|node| self.evidence.nodes.get(&node));
-            let mut passed = facts.into_iter().flat_map(|facts| facts.forwarded_probes.passed());
-            passed.any(|(key, best)| {
-                (&key.path, key.source) == (path, result.key.source)
-                    && !stage(result.outcome.reach).covers(stage(best))
-            })
-        })
+        let is_alike = |key: &ProbeKey| key.source == result.key.source && route.paths.contains(&key.path);
+        let reported = self.evidence.nodes.values().flat_map(|facts| &facts.forwarded_probes.measured);
+
+        let alike = reported.filter(|other| is_alike(&other.key));
+        let best = alike.fold(self.state.baseline.of_any(is_alike), |best, other| best | other.outcome.best);
+        !stage(result.outcome.reach).covers(stage(best))
     }
 
     pub fn drops_requests(&self, route: &Route, path: &PathId) -> bool {

@@ -18,6 +18,7 @@ use crate::access::{AccessChange, AccessList};
 use crate::choice;
 use crate::evidence::Evidence;
 use crate::follow::Preference;
+use crate::forwarded::BaselineChanges;
 use crate::ids::{
     ClusterId, Epoch, GatewayId, Incarnation, InstanceId, IntentId, LogIndex, NodeId, PathId, PolicyVersion,
     RouteId, Term,
@@ -386,6 +387,8 @@ pub enum Record {
         /// `None`: nothing can tell any more.
         forwards: Option<bool>,
     },
+    /// Forwarded probes have reached more than before, or have left the policy. Since rules version 9.
+    Baseline(BaselineChanges),
 }
 
 /// An entry of the history that changes nothing.

@@ -103,7 +103,7 @@ pub enum Feature {
     ContestedGateways,
     /// A policy may let the cluster stop and start a witness.
     WitnessRestarts,
-    /// A policy may have forwarded probes. A route fails over from a path that is `Up` and loses them.
+    /// A policy may have forwarded probes, and the log has their baseline. A route fails over from a path that is `Up` and loses them.
     ForwardedProbes,
     /// Each path has one record of its failures. The evidence has connection attempts and the pings over the link.
     HoldDowns,

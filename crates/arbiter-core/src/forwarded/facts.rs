@@ -30,7 +30,7 @@ pub struct Outcome {
     #[serde(default)]
     pub assigned: LogMs,
     pub reach: Reach,
-    /// All that has passed since the node's start.
+    /// All that has ever passed.
     pub best: Reach,
     /// The replies that this gateway has learnt to expect in this role.
     pub expected: Packets,
@@ -53,8 +53,6 @@ pub struct Results {
     pub measured: Vec<Measured>,
     /// When this gateway last delivered a reply to a probe of another one.
     pub relayed: Vec<(ProbeKey, MonoMs)>,
-    /// All that has passed of each probe that has no result now, as through a dead tunnel. The other gateways are still held to it.
-    pub paused: Vec<(ProbeKey, Reach)>,
     /// Why some probes can't be sent, for people.
     pub problem: Option<String>,
 }
@@ -68,7 +66,6 @@ impl Results {
         };
 
         self.problem != other.problem
-            || self.paused != other.paused
             || self.measured.len() != other.measured.len()
             || self.measured.iter().zip(&other.measured).any(is_news)
     }
@@ -84,12 +81,7 @@ impl Results {
         let relayed =
             self.relayed.iter().map(|(key, at)| Relayed { key: key.clone(), age_ms: now.since_ms(*at) });
 
-        Facts {
-            measured: measured.collect(),
-            relayed: relayed.collect(),
-            paused: self.paused.clone(),
-            problem: self.problem.clone(),
-        }
+        Facts { measured: measured.collect(), relayed: relayed.collect(), problem: self.problem.clone() }
     }
 }
 
@@ -113,8 +105,6 @@ pub struct Relayed {
 pub struct Facts {
     pub measured: Vec<Measurement>,
     pub relayed: Vec<Relayed>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub paused: Vec<(ProbeKey, Reach)>,
     /// No rule of `apply` reads this, so the log does not have it.
     #[serde(skip)]
     pub problem: Option<String>,
@@ -122,20 +112,13 @@ pub struct Facts {
 
 impl Facts {
     pub const fn is_empty(&self) -> bool {
-        self.measured.is_empty() && self.relayed.is_empty() && self.paused.is_empty()
-    }
-
-    /// All that has ever passed of each probe. That stays true when the report becomes stale.
-    pub fn passed(&self) -> impl Iterator<Item = (&ProbeKey, Reach)> {
-        let measured = self.measured.iter().map(|result| (&result.key, result.outcome.best));
-        measured.chain(self.paused.iter().map(|(key, best)| (key, *best)))
+        self.measured.is_empty() && self.relayed.is_empty()
     }
 
     /// Keeps what the log stores about these paths.
     pub(crate) fn restrict(&mut self, keeps: impl Fn(&PathId) -> bool) {
         self.measured.retain(|measurement| keeps(&measurement.key.path));
         self.relayed.retain(|relayed| keeps(&relayed.key.path));
-        self.paused.retain(|(key, _)| keeps(&key.path));
         self.problem = None;
     }
 }

@@ -8,6 +8,7 @@
 //! ```
 
 mod attempt;
+mod baseline;
 mod facts;
 mod loss;
 mod packets;
@@ -15,6 +16,7 @@ mod sender;
 mod targets;
 
 pub use attempt::TICK_MS;
+pub use baseline::{Baseline, BaselineChanges};
 pub use facts::{Facts, Measured, Measurement, Outcome, ProbeKey, Relayed, Results, Role};
 pub(crate) use loss::loss_of;
 pub use packets::{Loss, Packet, Packets, Reach, Stage};

@@ -67,7 +67,7 @@ impl Sender {
         !self.tunnels.is_empty()
     }
 
-    /// Takes the policy, and the places of the routes.
+    /// Takes the policy, the places of the routes, and the baseline.
     pub fn follow(&mut self, state: &ClusterState, now: MonoMs) {
         if self.policy != state.policy {
             self.follow_policy(&state.policy);
@@ -84,6 +84,7 @@ impl Sender {
         for (path, tunnel) in &mut self.tunnels {
             for (key, probe) in &mut tunnel.probes {
                 probe.follow(assigned.get(key).map_or(&[], Vec::as_slice));
+                probe.best = probe.best | state.baseline.of(key);
             }
 
             let placement = placement(state, path);
@@ -161,13 +162,9 @@ impl Sender {
     }
 
     pub fn results(&self) -> Results {
-        let all = self.tunnels.values().flat_map(|tunnel| &tunnel.probes);
-        let paused = all.filter(|(_, probe)| probe.result.is_none() && probe.best != Reach::default());
-
         Results {
             measured: self.probes().filter_map(|probe| probe.result.clone()).collect(),
             relayed: self.relayed.iter().map(|(key, at)| (key.clone(), *at)).collect(),
-            paused: paused.map(|(key, probe)| (key.clone(), probe.best)).collect(),
             problem: None,
         }
     }

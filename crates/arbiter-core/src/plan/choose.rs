@@ -325,7 +325,7 @@ impl<'a> Chooser<'a> {
         let Situation { state, evidence, now, .. } = *self.situation;
         let Some(assignment) = state.assignments.get(&self.route.id) else { return false };
 
-        let lost_here = loss_of(&state.policy, evidence, self.route, &fault.path).min(Some(fault.loss));
+        let lost_here = loss_of(state, evidence, self.route, &fault.path).min(Some(fault.loss));
         let lost_there = assignment.losses.get(&to.path.id).copied();
         let is_new = fault.began_after_arrival(now.since_ms(assignment.called()));
 

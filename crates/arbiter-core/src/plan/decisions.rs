@@ -62,7 +62,7 @@ pub enum Choice {
 /// What trials add to a plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Trials {
-    /// The results of moves that are kept.
+    /// The results of moves that are kept, and the baseline by which later ones are judged.
     pub results: Vec<Record>,
     /// The routes that have arrived, and whose trial may still be rolled back.
     pub(super) awaited: BTreeSet<RouteId>,

@@ -31,6 +31,9 @@ pub(super) fn plan(situation: &Situation<'_>, plan: &mut Plan) {
     }
     state.policy.addresses().for_each(|(address, _)| decide_try(&judge, address, &mut trials));
 
+    let changes = state.baseline.changes(&state.policy, situation.evidence);
+    trials.results.extend((!changes.is_empty()).then_some(Record::Baseline(changes)));
+
     plan.trials = trials;
     let without_fault = plan.paths.iter().filter(|(_, judged)| judged.assessed.fault().is_none());
     let avoided: Vec<Alarm> = without_fault.filter_map(|(path, _)| alarm(situation, plan, path)).collect();

@@ -8,6 +8,7 @@ use crate::access::AccessList;
 use crate::availability::Ledger;
 use crate::command::{Cause, EntryId, Incident, Intent, Mode, Notice, Refusal};
 use crate::follow::Preference;
+use crate::forwarded::Baseline;
 use crate::ids::{
     ClusterId, Epoch, GatewayId, InstanceId, IntentId, LogIndex, NodeId, PathId, PolicyVersion, ResourceId,
     RouteId, Term,
@@ -94,6 +95,9 @@ pub struct ClusterState {
     /// The paths that lose the pings of another gateway. Only rules version 8 sets this.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub not_forwarded: BTreeSet<PathId>,
+    /// What the forwarded probes have ever reached.
+    #[serde(default, with = "shared::one", skip_serializing_if = "Baseline::is_empty")]
+    pub baseline: Arc<Baseline>,
     /// The outages and failovers since the log has kept them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub availability: Option<Ledger>,

@@ -16,6 +16,7 @@ use crate::planted::{Bug, planted};
 use crate::policy::{Route, Target};
 use crate::time::{LogMs, UnixMs};
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 /// The maximum number of intents in a batch: EC2's largest burst. A leader that needs more has an error.
 pub const BATCH_LIMIT: usize = 100;
@@ -439,6 +440,10 @@ impl ClusterState {
                 Record::Notice { node, notice } => Ok(self.apply_notice(at, wall_ms, *node, *notice)),
                 Record::DrillStep(step) => self.apply_drill_step(at, wall_ms, step),
                 Record::Forwarding { path, forwards } => self.apply_forwarding(path, *forwards),
+                Record::Baseline(changes) => {
+                    Arc::make_mut(&mut self.baseline).apply(changes);
+                    Ok(Applied::Accepted)
+                }
                 Record::Trial { route, began, is_verified } => {
                     self.apply_trial_result(at, wall_ms, route, *began, *is_verified)
                 }

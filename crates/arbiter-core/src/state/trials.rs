@@ -97,10 +97,11 @@ impl ClusterState {
     /// A loss at the site may not show on a standby, so the route remembers it.
     fn note_loss(&mut self, id: &RouteId, left: &PathId, evidence: &Evidence) {
         let Some(route) = self.policy.route(id).filter(|_| self.has_hold_downs()) else { return };
+        let loss = loss_of(self, evidence, route, left);
         let Some(Assignment { losses, path, .. }) = self.assignments.get_mut(id) else { return };
 
         losses.retain(|other, _| other != left && other != path && route.paths.contains(other));
-        losses.extend(loss_of(&self.policy, evidence, route, left).map(|loss| (left.clone(), loss)));
+        losses.extend(loss.map(|loss| (left.clone(), loss)));
     }
 
     fn begin(&mut self, trial: Trial) -> Trial {

@@ -8,31 +8,23 @@ use arbiter_core::time::{LogMs, MonoMs};
 pub(super) fn write(results: &Results) -> Option<v1::ForwardedProbes> {
     let relayed =
         |(key, at): &(ProbeKey, MonoMs)| v1::RelayedReply { key: Some(write_key(key)), at_ms: at.0 };
-    let paused = |(key, best): &(ProbeKey, Reach)| v1::PausedProbe {
-        key: Some(write_key(key)),
-        best: write_reach(*best),
-    };
-
     (*results != Results::default()).then(|| v1::ForwardedProbes {
         measured: results.measured.iter().map(write_result).collect(),
         relayed: results.relayed.iter().map(relayed).collect(),
-        paused: results.paused.iter().map(paused).collect(),
         problem: results.problem.clone(),
     })
 }
 
 /// `None` if they are too many, or a part is missing.
 pub(super) fn read(results: v1::ForwardedProbes) -> Option<Results> {
-    if results.measured.len() + results.relayed.len() + results.paused.len() > PROBES_MAX {
+    if results.measured.len() + results.relayed.len() > PROBES_MAX {
         return None;
     }
 
     let relayed = |reply: v1::RelayedReply| Some((read_key(reply.key?), MonoMs(reply.at_ms)));
-    let paused = |probe: v1::PausedProbe| Some((read_key(probe.key?), read_reach(probe.best)));
     Some(Results {
         measured: results.measured.into_iter().map(read_result).collect::<Option<_>>()?,
         relayed: results.relayed.into_iter().map(relayed).collect::<Option<_>>()?,
-        paused: results.paused.into_iter().map(paused).collect::<Option<_>>()?,
         problem: results.problem,
     })
 }
@@ -114,8 +106,7 @@ pub(super) fn example() -> Results {
 
     Results {
         measured: vec![Measured { key: key.clone(), outcome, since: MonoMs(500), checked: MonoMs(700) }],
-        relayed: vec![(key.clone(), MonoMs(900))],
-        paused: vec![(key, reach)],
+        relayed: vec![(key, MonoMs(900))],
         problem: Some("no interface".to_owned()),
     }
 }

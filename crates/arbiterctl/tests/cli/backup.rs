@@ -238,7 +238,7 @@ fn each_field_of_the_state_is_in_the_file_or_the_manual_says_why_not() {
         slot | instances => Err("a requested or running restart"),
         incidents | told | owed => Err("open problems"),
         notices => Err("which node is about to go"),
-        drill | proved | verified | hold_downs | not_forwarded => Err("drills"),
+        drill | proved | verified | hold_downs | not_forwarded | baseline => Err("drills"),
         policy_edit => Err("the previous policy"),
         availability => Err("the figures of"),
         access => Err("the access list"),

@@ -644,6 +644,15 @@ pub const PLANTED: &[Planted] = &[
         ),
     ),
     with_forwarded_probes(
+        "partial-with-worse-standby",
+        bug(
+            "baseline-forgotten",
+            "after a restart of the gateways' nodes, a route without replies is said to flow",
+            &[Guard(Bug::BaselineForgotten)],
+            40,
+        ),
+    ),
+    with_forwarded_probes(
         "inbound-dropped",
         bug(
             "inbound-ignored",

@@ -124,10 +124,17 @@ impl Scene {
         Some(())
     }
 
-    /// The route has nowhere else to go. The leader must still say that it has no traffic.
+    /// The route has nowhere else to go. The leader must still say that it has no traffic, also when both gateways have restarted.
     async fn cut_home_of_faulty_standby(&self, route: &Route, home: usize) {
-        self.say(&format!("the tunnel of node {} is cut", GATEWAYS[home]));
+        self.say(&format!(
+            "the tunnel of node {} is cut, and the gateways' nodes restart in turn",
+            GATEWAYS[home]
+        ));
         self.sim.truth.set_cut(GATEWAYS[home], site_of(route), true);
+        for gateway in gateways_in_order(&self.sim.wanted(), route) {
+            self.until_shown().await;
+            self.sim.crash(GATEWAYS[gateway], usize::MAX, Duration::ZERO);
+        }
         self.until_shown().await;
 
         let can_tell = self.has_probed_host(route) && self.has_living_host(route, home);

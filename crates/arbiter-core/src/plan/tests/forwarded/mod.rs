@@ -1,5 +1,8 @@
 //! Forwarded probes, from the senders of both gateways to the moves that the log accepts.
 
+mod baseline;
+mod silent_node;
+
 use super::trials::{acts, answered, drain, result};
 use crate::command::{Cause, Operation, Outcome, TrialResult};
 use crate::connections::{LastSeen, Lost, Pair, Record, Sample};
@@ -277,31 +280,6 @@ fn a_router_that_follows_bgp_again_is_no_fault_of_the_standby() {
 
     assert_eq!(network.run(STEADY_MS, takes_best_route), []);
     assert!(!network.alarms(Code::PathAvoided));
-}
-
-#[test]
-fn a_new_instance_is_held_to_what_the_other_gateway_forwards() {
-    let mut network = Network::steady();
-    let drops = |hop: &Hop| hop.gateway == 2 && hop.stage == Stage::Forwarded;
-    *network.sender(2) = Sender::new(NodeId(2));
-    assert_eq!(network.run(SHOWN_MS, drops), [Cause::Failover]);
-
-    network.cluster.told(drain());
-    assert_eq!(network.run(STEADY_MS, drops), []);
-}
-
-#[test]
-fn a_standby_is_held_to_what_has_passed_a_path_that_is_down_now() {
-    let loses_syns = |hop: &Hop| hop.gateway == 2 && FAULTS[6].1(hop) && hop.packet == Packet::Syn;
-    let mut network = Network { is_first_tunnel_cut: true, ..Network::steady() };
-    assert_eq!(network.run(2 * SHOWN_MS, loses_syns), [Cause::Failover; 2]);
-
-    let seen = || evidence(&network.cluster, &network.senders, network.now);
-    for evidence in [seen().tunnel_down(1, STEADY_MS), seen().dead(1, STEADY_MS)] {
-        let plan = network.cluster.plan(&evidence);
-        let fails = |number| plan.assessment(&route(number), &tunnel(2)).unwrap().fault().is_some();
-        assert_eq!([1, 2, 3].map(fails), [true, false, false]);
-    }
 }
 
 #[test]
@@ -671,84 +649,6 @@ fn nor_does_a_dead_host_move_a_route_whose_replies_took_another_path() {
 }
 
 #[test]
-fn a_route_stays_with_a_silent_node_only_while_a_living_host_answers_through_it() {
-    let away = Some((tunnel(2), Cause::UnknownGrace));
-    for (preferred, is_dead, expected) in
-        [(None, false, None), (Some(2), false, away.clone()), (None, true, away)]
-    {
-        let mut network = Network { preferred, has_firewalls: false, ..Network::steady() };
-        network.run(2 * STEADY_MS, |hop| is_dead && hop.is_for_host && hop.stage == Stage::Returned);
-
-        let silent = evidence(&network.cluster, &network.senders, network.now).silent(1, 2 * STEADY_MS);
-        assert_eq!(network.cluster.action_for(1, &silent), expected, "{preferred:?}, {is_dead}");
-    }
-}
-
-/// The site answers routes 1 and 3 through the first gateway, whose node has long been silent.
-fn with_silent_home(network: Network) -> Network {
-    Network { silent_node: Some((1, 2 * STEADY_MS)), ..network }
-}
-
-fn stays_at_home(hop: &Hop) -> bool {
-    hop.gateway == 2 && hop.route != 2 && hop.is_for_host && hop.stage == Stage::Returned
-}
-
-#[test]
-fn a_dead_host_moves_such_a_route_only_after_unknown_grace_and_until_it_returns() {
-    proves("forwarded.undoes-unknown-grace");
-    let mut network = with_silent_home(Network::steady());
-    let is_dead = |hop: &Hop| hop.is_for_host && hop.stage == Stage::Returned;
-
-    assert_eq!(network.run(STEADY_MS - SHOWN_MS, is_dead), []);
-    assert_eq!(network.run(2 * STEADY_MS, is_dead), [Cause::UnknownGrace; 2]);
-    assert_eq!(network.run(SHOWN_MS, stays_at_home), [Cause::TakenBack; 2]);
-    assert_eq!(network.run(STEADY_MS, stays_at_home), []);
-}
-
-#[test]
-fn only_a_route_that_loses_everything_fails_over_to_a_silent_node() {
-    for (drops, expected) in [(FAULTS[0].1, vec![Cause::Failover]), (FAULTS[2].1, Vec::new())] {
-        let mut network = Network { silent_node: Some((2, 2 * STEADY_MS)), ..Network::steady() };
-        assert_eq!(
-            network.run(3 * STEADY_MS, |hop| hop.gateway == 1 && hop.route == 1 && drops(hop)),
-            expected
-        );
-    }
-}
-
-#[test]
-fn with_bgp_it_tries_a_broken_standby_once_and_goes_there_when_the_site_does() {
-    let mut network = with_silent_home(Network::with(speak_bgp));
-    let there_and_back = [[Cause::UnknownGrace; 2], [Cause::TakenBack; 2]].concat();
-    assert_eq!(network.run(2 * SHOWN_MS, stays_at_home), there_and_back);
-    assert_eq!(network.run(5 * STEADY_MS, stays_at_home), []);
-
-    network.preferred = Some(2);
-    assert_eq!(network.run(SHOWN_MS, |_| false), [Cause::UnknownGrace; 2]);
-}
-
-#[test]
-fn what_has_passed_a_silent_node_is_still_expected_of_the_standby() {
-    let mut network = with_silent_home(Network::with(speak_bgp));
-    let loses_syns = |hop: &Hop| stays_at_home(hop) && hop.route == 1 && hop.packet == Packet::Syn;
-
-    let causes = network.run(STEADY_MS, loses_syns);
-    assert_eq!(causes, [Cause::UnknownGrace, Cause::UnknownGrace, Cause::TakenBack]);
-    assert_eq!([1, 3].map(|route| network.cluster.path_of(route)), [tunnel(1), tunnel(2)]);
-}
-
-#[test]
-fn a_route_that_is_answered_away_from_a_silent_node_stays_while_its_host_comes_and_goes() {
-    let mut network = with_silent_home(Network { preferred: Some(2), ..Network::steady() });
-    assert_eq!(network.run(SHOWN_MS, |_| false), [Cause::UnknownGrace; 2]);
-    for ticks in 0..20 {
-        let for_ms = SHOWN_MS + ticks * TICK_MS;
-        assert_eq!(network.run(for_ms, |hop| hop.is_for_host && hop.stage == Stage::Returned), []);
-        assert_eq!(network.run(for_ms, |_| false), []);
-    }
-}
-
-#[test]
 fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_the_site() {
     let outbound = Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, 1], 443).into() };
     let inbound = Pair { client: [10, 10, 3, 1].into(), server: ([172, 16, 1, 10], 22).into() };
@@ -782,22 +682,6 @@ fn probes_verify_no_move_that_ends_the_only_service_or_drops_connections_from_th
             });
         }
         assert_eq!(result(&network.cluster, 1), Some(expected), "{pair:?}, {last_seen:?}, {first_ms} ms");
-    }
-}
-
-#[test]
-fn nor_does_it_leave_in_the_moment_in_which_that_node_returns() {
-    let network = Network::steady();
-    for (heard_for_ms, expected) in [(10, None), (SHOWN_MS, Some((tunnel(2), Cause::UnknownGrace)))] {
-        let mut seen = evidence(&network.cluster, &network.senders, network.now);
-        let returned = seen.node(1);
-        returned.heard_for_ms = heard_for_ms;
-        returned.forwarded_probes = Facts::default();
-        for probe in returned.probes.values_mut() {
-            probe.state = Verdict::Unknown;
-            probe.not_up_ms = Some(2 * STEADY_MS);
-        }
-        assert_eq!(network.cluster.action_for(1, &seen), expected);
     }
 }
 

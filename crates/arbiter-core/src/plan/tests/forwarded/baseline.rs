@@ -1,0 +1,64 @@
+//! What has passed before is expected again.
+
+use super::*;
+use crate::state::ClusterState;
+
+#[test]
+fn a_new_instance_is_held_to_what_the_other_gateway_forwards() {
+    let mut network = Network::steady();
+    let drops = |hop: &Hop| hop.gateway == 2 && hop.stage == Stage::Forwarded;
+    *network.sender(2) = Sender::new(NodeId(2));
+    assert_eq!(network.run(SHOWN_MS, drops), [Cause::Failover]);
+
+    network.cluster.told(drain());
+    assert_eq!(network.run(STEADY_MS, drops), []);
+}
+
+#[test]
+fn a_standby_is_held_to_what_has_passed_another_path_before_all_restarts() {
+    proves("forwarded.baseline");
+    let loses_syns = |hop: &Hop| hop.gateway == 2 && FAULTS[6].1(hop) && hop.packet == Packet::Syn;
+    let mut network = Network { is_first_tunnel_cut: true, ..Network::steady() };
+    assert_eq!(network.run(2 * SHOWN_MS, loses_syns), [Cause::Failover; 2]);
+
+    network.senders = [1, 2].map(|node| Sender::new(NodeId(node)));
+    network.run(SHOWN_MS, loses_syns);
+
+    let seen = || evidence(&network.cluster, &network.senders, network.now);
+    for evidence in [seen().tunnel_down(1, STEADY_MS), seen().dead(1, STEADY_MS)] {
+        let plan = network.cluster.plan(&evidence);
+        let fails = |number| plan.assessment(&route(number), &tunnel(2)).unwrap().fault().is_some();
+        assert_eq!([1, 2, 3].map(fails), [true, false, false]);
+    }
+}
+
+#[test]
+fn probes_that_are_turned_off_and_on_again_expect_nothing() {
+    proves("forwarded.baseline");
+    let drops_syns = FAULTS[1].1;
+    let mut network = Network::steady();
+    network.run(SHOWN_MS, drops_syns);
+    assert!(network.alarms(Code::PathAvoided));
+
+    let settings = Arc::make_mut(&mut network.cluster.state.policy).forwarded_probes.take();
+    network.run(TICK_MS, drops_syns);
+    assert!(network.cluster.state.baseline.is_empty());
+
+    Arc::make_mut(&mut network.cluster.state.policy).forwarded_probes = settings;
+    network.run(STEADY_MS, drops_syns);
+    assert!(!network.alarms(Code::PathAvoided));
+}
+
+#[test]
+fn the_baseline_is_written_once_and_survives_a_snapshot() {
+    let mut network = Network::steady();
+    let before = network.cluster.state.clone();
+    assert!(!before.baseline.is_empty());
+
+    network.run(STEADY_MS, |_| false);
+    let plan = network.cluster.plan(&evidence(&network.cluster, &network.senders, network.now));
+    assert_eq!(plan.trials.results, []);
+
+    let stored: ClusterState = serde_json::from_str(&serde_json::to_string(&before).unwrap()).unwrap();
+    assert_eq!(stored.baseline, network.cluster.state.baseline);
+}
