@@ -102,7 +102,8 @@ impl Scene {
         Some(())
     }
 
-    /// The path to which a route has failed over begins to drop a part of the traffic. All routes must work again, and go on working.
+    /// The path to which a route has failed over begins to drop a part of the traffic. All routes must work again, until a trial
+    /// after the hold-down.
     pub(super) async fn break_path_after_failover(&mut self, route: &Route) -> Option<()> {
         let gateway = self.sim.world().gateway(route.table(), site_of(route))?;
         let is_free = self.state()?.hold_downs.values().all(|hold| hold.reason == Reason::Outage);
@@ -116,7 +117,9 @@ impl Scene {
         self.until_shown().await;
         let lost = || working.iter().find(|other| !self.connects(other));
         until(100, 100, || lost().is_some()).await;
-        if let Some(lost) = lost().filter(|_| is_free && self.is_undisturbed(route)) {
+
+        let is_on_trial = self.state().is_some_and(|state| state.has_open_trial());
+        if let Some(lost) = lost().filter(|_| is_free && !is_on_trial && self.is_undisturbed(route)) {
             self.violates("T1", format!("{} still loses traffic beside {fault:?}", lost.id)).await;
         }
 
@@ -217,6 +220,9 @@ pub async fn with_worse_standby(mut scene: Scene) -> Option<()> {
         PartialFault { gateway: standby, drops: Dropped::ReturnTraffic { table: table.to_owned(), site } },
     ];
 
+    // Otherwise its replies take the standby's router on either path, and a return would gain nothing.
+    let has_replies_at_home = scene.sim.world().way_back(table, site) == Some(home);
+
     scene.say(&format!("{faults:?}"));
     faults.iter().for_each(|fault| scene.sim.truth.set_partial_fault(fault.clone(), true));
 
@@ -226,7 +232,7 @@ pub async fn with_worse_standby(mut scene: Scene) -> Option<()> {
     };
     let apart_ms = scene.shown_within_ms() / 100;
     let stays = until(100, apart_ms, is_stranded).await && !until(100, apart_ms, || !is_stranded()).await;
-    if stays && scene.is_undisturbed(&route) {
+    if stays && has_replies_at_home && scene.is_undisturbed(&route) {
         scene
             .violates("T2", format!("{} has failed over, and stays where it loses everything", route.id))
             .await;
