@@ -6,7 +6,6 @@
 use crate::preference::{Generation, Role};
 use crate::speaker::Session;
 use crate::status::OtherSessions;
-use arbiter_core::bgp_exchange::RouterSignal;
 use arbiter_core::destination::Destination;
 use arbiter_core::evidence::{Evidence, Verdict};
 use arbiter_core::flow::Flows;
@@ -142,32 +141,45 @@ impl<'a> AnnouncementInputs<'a> {
         OtherSessions {
             up_ms: paths.iter().filter_map(|path| self.session_ms(path)).max(),
             none_is_better: paths.iter().all(|path| self.may_have_lost_site(path)),
-            all_give_way: self.all_give_way(&paths),
+            has_refuge: self.has_refuge(own, &paths),
         }
     }
 
-    /// `None` if that depends on a node that is silent.
-    fn all_give_way(&self, paths: &BTreeSet<&PathId>) -> Option<bool> {
-        let working = paths.iter().filter(|path| !self.may_have_lost_site(path));
-        let (heard, silent): (Vec<&PathId>, Vec<&PathId>) =
-            working.partition(|path| self.heard_node(path).is_some());
-
-        let is_one_sound = heard.iter().any(|path| !self.is_faulty(path));
-        (is_one_sound || silent.is_empty()).then_some(!is_one_sound)
+    /// `None` if that depends on a path that is not measured now.
+    fn has_refuge(&self, own: &PathId, others: &BTreeSet<&PathId>) -> Option<bool> {
+        let answers: Vec<Option<bool>> = others.iter().map(|other| self.is_refuge(own, other)).collect();
+        let has_one = answers.contains(&Some(true));
+        (has_one || !answers.contains(&None)).then_some(has_one)
     }
 
-    /// A loss of replies shows only while a route uses the path. After that, the hold-down remembers it.
-    fn is_faulty(&self, id: &PathId) -> bool {
-        let drops_traffic = self.paths.get(id).is_some_and(|judged| judged.assessed.drops_traffic());
-        let is_distrusted = self.state.policy.path(id).is_some_and(|path| self.state.is_distrusted(path));
-        (drops_traffic || is_distrusted) && !planted(Bug::DroppingGatewayOffered)
+    /// Whether another path may get all routes of the own one. If it drops some, the others leave first. Those that it drops then return.
+    fn is_refuge(&self, own: &PathId, other: &PathId) -> Option<bool> {
+        if self.may_have_lost_site(other) {
+            return Some(false);
+        }
+        self.paths
+            .get(other)
+            .filter(|judged| judged.verdict == Verdict::Up && !judged.assessed.is_pending())?;
+
+        let is_here = |route: &&Route| self.exit(route, 0).is_some_and(|exit| exit.path == own);
+        let is_dropped = |route: &Route| self.drops(other, route);
+        let only_harms = self.routes(own).any(is_dropped) && self.routes(own).filter(is_here).all(is_dropped);
+        Some(!only_harms && !self.session(other).is_some_and(BgpStatus::is_missing))
     }
 
-    /// Whether routes stay with a router in graceful shutdown, because the own path is faulty. Even a standby's announcement would then
-    /// attract their return traffic.
+    /// A loss of replies shows only while the route uses the path. After that, the log remembers it.
+    fn drops(&self, path: &PathId, route: &Route) -> bool {
+        let has_fault =
+            self.paths.get(path).is_some_and(|judged| judged.assessed.drops_traffic_of(&route.id));
+        let had_loss = self.state.assignments.get(&route.id).is_some_and(|it| it.losses.contains_key(path))
+            && self.state.policy.path(path).is_some_and(|path| self.state.is_distrusted(path));
+        (has_fault || had_loss) && !planted(Bug::DroppingGatewayOffered)
+    }
+
+    /// Whether another gateway keeps its routes despite a graceful shutdown. Even a standby's announcement would attract their replies.
     fn gives_way(&self, own: &PathId, used: &PathId) -> bool {
-        let signal = self.session(used).and_then(|session| session.signal);
-        used != own && signal == Some(RouterSignal::GracefulShutdown) && self.is_faulty(own)
+        let is_kept = |session: BgpStatus| session.shuts_down() && session.verdict == Verdict::Unknown;
+        used != own && self.session(used).is_some_and(is_kept)
     }
 
     fn may_have_lost_site(&self, path: &PathId) -> bool {

@@ -29,9 +29,8 @@ pub(crate) struct OtherSessions {
     pub up_ms: Option<u64>,
     /// Each of their tunnels is dead, or has had the site's networks withdrawn.
     pub none_is_better: bool,
-    /// The same, or it is faulty, and its gateway leaves the return traffic to a router in graceful shutdown. `None` while a silent node
-    /// can't say. Its last announcements stay.
-    pub all_give_way: Option<bool>,
+    /// Whether one of them is better for the routes than a router in graceful shutdown. `None` while its gateway can't say.
+    pub has_refuge: Option<bool>,
 }
 
 #[derive(Debug)]
@@ -46,8 +45,8 @@ pub(crate) struct SessionWatch {
     networks: SiteNetworks,
     /// Since when this router has withdrawn them, and another tunnel is better.
     differs_since: Option<MonoMs>,
-    /// This router is in graceful shutdown, and all other gateways were last known to give way to it.
-    has_precedence: bool,
+    /// This router is in graceful shutdown, and its routes were last known to have no refuge.
+    keeps_routes: bool,
     /// The router's NOTIFICATION, until the next session. BIRD forgets it with the error of its next attempt.
     ended_by: Option<Failure>,
     exchange: Exchange,
@@ -62,7 +61,7 @@ impl SessionWatch {
             changed: now,
             networks: SiteNetworks::NotYetAnnounced,
             differs_since: None,
-            has_precedence: false,
+            keeps_routes: false,
             ended_by: None,
             exchange: Exchange::default(),
         }
@@ -124,8 +123,8 @@ impl SessionWatch {
             self.networks == SiteNetworks::ShuttingDown && !planted(Bug::GracefulShutdownIgnored);
         let withdrew = self.networks == SiteNetworks::Withdrawn || shuts_down;
         self.status.trouble_since = withdrew.then(|| self.status.trouble_since.unwrap_or(now));
-        self.has_precedence = shuts_down && others.all_give_way.unwrap_or(self.has_precedence);
-        let is_needed = others.none_is_better || self.has_precedence;
+        self.keeps_routes = shuts_down && others.has_refuge.map_or(self.keeps_routes, |has_one| !has_one);
+        let is_needed = others.none_is_better || self.keeps_routes;
         self.differs_since = (withdrew && !is_needed).then(|| self.differs_since.unwrap_or(now));
 
         let state = match (withdrew, self.differs_since) {

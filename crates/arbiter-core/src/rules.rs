@@ -250,8 +250,7 @@ rules! {
     "bgp.graceful-shutdown":
         "Routes leave a router that announces a graceful shutdown. A drained gateway announces one for all that it does not claim."
     "bgp.dropping-standby":
-        "A graceful shutdown sends no route to a path that drops traffic, or is held down as a black hole. That path's gateway withdraws \
-         the subnets that stay."
+        "A graceful shutdown leaves no route on a path that drops its traffic. That path's gateway withdraws the subnets that stay."
     "bgp.last-resort":
         "A gateway that forwards nothing withdraws the subnets, and keeps the networks of the VPC as a last resort."
     "withdraw.for-a-better-path":

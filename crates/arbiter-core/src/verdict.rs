@@ -561,6 +561,10 @@ fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
 
 /// What prevents the return to a path although it is `Up`: an advisory probe, a required one without a single answer, or a degraded link.
 pub fn failback_blocked(policy: &Policy, evidence: &Evidence, path: &Path, for_ms: u64) -> Option<String> {
+    if bgp::BgpStatus::of(policy, evidence, &path.id).is_some_and(bgp::BgpStatus::shuts_down) {
+        return Some("its router announces a graceful shutdown".to_owned());
+    }
+
     let subject = Subject::Path(path.id.clone());
     for probe in policy.probes_of(&subject) {
         for node in &probe.observers {

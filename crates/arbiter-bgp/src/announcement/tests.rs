@@ -1,5 +1,6 @@
 use super::*;
 use arbiter_core::assessment::{Assessment, Fault, Place, Source};
+use arbiter_core::bgp_exchange::RouterSignal;
 use arbiter_core::command::Outcome;
 use arbiter_core::flow::Traffic;
 use arbiter_core::forwarded::Loss;
@@ -164,40 +165,49 @@ fn gateways_that_forward_nothing_keep_only_a_last_resort() {
     }
 }
 
-#[test]
-fn a_faulty_standby_leaves_all_return_traffic_to_a_router_in_graceful_shutdown() {
-    proves("bgp.dropping-standby");
-    let offered = |case: &Case| SUBNETS.map(|subnet| case.announced(2).contains_key(&network(subnet)));
-    let gives_way = |case: &Case| case.announcement(1).others.all_give_way;
-
-    let sound = Case::at_home().moved(2, 1).shutting_down(1);
-    assert_eq!((offered(&sound), gives_way(&sound)), ([true, true], Some(false)));
-
-    let mut held_down = sound.clone();
-    let black_hole = HoldDown::new(Reason::BlackHole, 1, eni(2), LogMs(0));
-    held_down.state.hold_downs.insert(tunnel(2), black_hole);
-
-    for faulty in [held_down, sound.with_fault(Source::HostAndUsers { host: [10, 10, 3, 10].into() })] {
-        assert_eq!((offered(&faulty), gives_way(&faulty)), ([false, false], Some(true)));
-        assert!(faulty.announced(2).values().all(|med| *med == Bgp::MED_OF_LAST_RESORT));
-        assert_eq!(
-            offered(&faulty.clone().moved(2, 2)),
-            [false, true],
-            "replies follow a route that is there"
-        );
-
-        let mut silent = faulty;
-        silent.evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(5_000);
-        assert_eq!(gives_way(&silent), None);
-    }
+fn has_refuge(case: &Case) -> Option<bool> {
+    case.announcement(1).others.has_refuge
 }
 
 #[test]
-fn neither_a_fault_alone_nor_lost_link_pings_withdraw_a_subnet() {
-    let without_shutdown = Case::at_home().with_fault(Source::HostAndUsers { host: [10, 10, 3, 10].into() });
-    for case in [without_shutdown, Case::at_home().shutting_down(1).with_fault(Source::LinkPings)] {
-        assert_eq!(case.announced(2), Case::at_home().announced(2));
-    }
+fn a_standby_is_no_refuge_if_it_drops_all_routes_that_would_come() {
+    proves("bgp.dropping-standby");
+    let mut remembered = Case::at_home();
+    remembered.state.assignments.get_mut(&route(1)).unwrap().losses.insert(tunnel(2), Loss::Everything);
+    assert_eq!(has_refuge(&remembered), Some(true), "without a hold-down");
+    remembered.state.hold_downs.insert(tunnel(2), HoldDown::new(Reason::BlackHole, 1, eni(2), LogMs(0)));
+
+    let faulty = Case::at_home().with_fault(Source::HostAndUsers { host: [10, 10, 3, 10].into() });
+    assert_eq!([&remembered, &faulty].map(has_refuge), [Some(false); 2]);
+    assert_eq!(has_refuge(&faulty.clone().moved(2, 1)), Some(true), "a healthy route leaves first");
+    assert_eq!(has_refuge(&faulty.moved(1, 2)), Some(false), "the dropped one may return");
+
+    assert_eq!(has_refuge(&Case::at_home().with_fault(Source::LinkPings)), Some(true));
+    assert_eq!(
+        has_refuge(&Case::at_home().with("bgp", 2, Verdict::Unknown)),
+        Some(false),
+        "without a session"
+    );
+}
+
+#[test]
+fn a_standby_whose_node_is_silent_or_starts_gives_no_answer() {
+    let mut silent = Case::at_home();
+    silent.evidence.nodes.get_mut(&NodeId(2)).unwrap().age_ms = Some(5_000);
+    let starting = Case::at_home().with("ping", 2, Verdict::Unknown);
+    assert_eq!([&silent, &starting].map(has_refuge), [None; 2]);
+}
+
+#[test]
+fn a_standby_withdraws_the_subnets_that_stay_with_a_router_in_graceful_shutdown() {
+    proves("bgp.dropping-standby");
+    let offered = |case: &Case| SUBNETS.map(|subnet| case.announced(2).contains_key(&network(subnet)));
+    let shutting_down = Case::at_home().shutting_down(1);
+    assert_eq!(offered(&shutting_down), [true, true]);
+
+    let kept = shutting_down.with("bgp", 1, Verdict::Unknown);
+    assert_eq!(offered(&kept), [false, true]);
+    assert!(kept.moved(2, 1).announced(2).values().all(|med| *med == Bgp::MED_OF_LAST_RESORT));
 }
 
 #[test]

@@ -280,9 +280,12 @@ impl Assessments {
         self.routes.values().filter_map(Assessment::fault).max()
     }
 
-    /// Whether some route has a fault that users meet. A firewall may drop only the pings over the link.
-    pub fn drops_traffic(&self) -> bool {
-        self.routes.values().filter_map(Assessment::fault).any(|fault| fault.source != Source::LinkPings)
+    /// Whether a route has a fault that its users meet. A firewall may drop only the pings over the link.
+    pub fn drops_traffic_of(&self, route: &RouteId) -> bool {
+        self.routes
+            .get(route)
+            .and_then(Assessment::fault)
+            .is_some_and(|fault| fault.source != Source::LinkPings)
     }
 
     pub fn loses_link_pings(&self) -> bool {

@@ -43,6 +43,8 @@ pub struct BgpStatus {
     pub node: NodeId,
     pub state: BgpState,
     pub signal: Option<RouterSignal>,
+    /// That of its probe.
+    pub verdict: Verdict,
     /// For how long its probe has had its verdict.
     pub for_ms: u64,
 }
@@ -62,11 +64,16 @@ impl BgpStatus {
             Some(_) => BgpState::Lost,
         };
         let signal = fact.and_then(|fact| fact.router_signal);
-        Some(Self { node, state, signal, for_ms: fact.map_or(0, |fact| fact.for_ms) })
+        let (verdict, for_ms) = fact.map_or((Verdict::Unknown, 0), |fact| (fact.state, fact.for_ms));
+        Some(Self { node, state, signal, verdict, for_ms })
     }
 
     pub fn established_ms(self) -> Option<u64> {
         (self.state == BgpState::Established).then_some(self.for_ms)
+    }
+
+    pub fn shuts_down(self) -> bool {
+        self.signal == Some(RouterSignal::GracefulShutdown)
     }
 
     /// The signal, if it matters to a route on this session's path. A router that ignores BGP has static routes for those that are at home.

@@ -54,7 +54,7 @@ pub(super) async fn damp_flaps(inner: &mut Inner) -> anyhow::Result<()> {
 /// RFC 8326. BIRD has no command for it, so the filters in its file are changed. `home`: the directory of that file.
 pub(super) async fn shut_down_gracefully(router: &Machine, home: &Path) -> anyhow::Result<()> {
     const CHANGES: [(&str, &str); 2] = [
-        ("if bgp_med < ", "bgp_local_pref = 0; if bgp_med < "),
+        ("if bgp_med < ", "bgp_community.add((65535, 0)); bgp_local_pref = 0; if bgp_med < "),
         (
             "export where net ~ SITE;",
             "export filter { if net !~ SITE then reject; bgp_community.add((65535, 0)); accept; };",
@@ -83,17 +83,15 @@ async fn configure_frr(router: &Machine, commands: &str) -> anyhow::Result<()> {
     router.run(&["vtysh", "-c", &format!("configure\nrouter bgp 65000\n{commands}")], "").await.map(drop)
 }
 
-/// The configuration of BIRD on the core router. It announces the site's network. With `prefers_first`, a local preference for the first router
-/// overrules what the gateways announce for its subnet.
+/// The configuration of BIRD on the core router. It announces the site's network, and has the policy of docs/bgp.md for a graceful
+/// shutdown. With `prefers_first`, a local preference for the first router overrules what the gateways announce for its subnet.
 pub(super) fn of_core(prefers_first: bool) -> String {
     let Side { router_address, private_net, .. } = SIDES[0];
-    let import = if prefers_first {
-        format!(
-            "filter {{ if from = {router_address} && net ~ {private_net} then bgp_local_pref = 200; accept; }}"
-        )
-    } else {
-        "all".to_owned()
-    };
+    let mut import =
+        "if (65535,0) ~ bgp_community && bgp_path.first = 64512 then bgp_local_pref = 95;".to_owned();
+    if prefers_first {
+        import += &format!(" if from = {router_address} && net ~ {private_net} then bgp_local_pref = 200;");
+    }
 
     let mut text = format!(
         "\
@@ -109,7 +107,7 @@ template bgp routers {{
     bfd;
     connect delay time 1;
     error wait time 1, 5;
-    ipv4 {{ import {import}; export where source = RTS_STATIC; next hop self; }};
+    ipv4 {{ import filter {{ {import} accept; }}; export where source = RTS_STATIC; next hop self; }};
 }}
 "
     );

@@ -74,6 +74,17 @@ fn a_failover_is_also_critical_if_the_router_announces_nothing() {
 }
 
 #[test]
+fn no_route_fails_back_to_a_router_in_graceful_shutdown() {
+    let mut cluster = with_bgp();
+    cluster.does(&Evidence::healthy(&cluster.state.policy).tunnel_down(1, 6_000));
+    cluster.after(LONG_MS);
+
+    let repaired = Evidence::healthy(&cluster.state.policy).points_at(1, 2);
+    assert!(cluster.action_for(1, &repaired).is_some());
+    assert_eq!(cluster.action_for(1, &repaired.router_signals(1, RouterSignal::GracefulShutdown)), None);
+}
+
+#[test]
 fn a_dry_run_warns_if_the_site_has_no_session() {
     let cluster = with_bgp();
     let warnings = |evidence: Evidence| -> Vec<Untold> {

@@ -20,9 +20,9 @@ use std::net::IpAddr;
 /// That of the first tunnel's last resort. Each further one has one less, and all other routes have 100.
 const PREFERENCE_OF_LAST_RESORT: usize = 70;
 
-/// That of a gateway's route through a neighbour that is shutting down (RFC 8326), and so sends it with 0. Its tunnel works, while that of a
-/// last resort may be dead.
-const PREFERENCE_OF_SHUTDOWN: usize = 75;
+/// That of a gateway's route through a neighbour that is shutting down (RFC 8326), and so sends it with 0. It ranks before all static routes:
+/// their tunnel may be dead, or their gateway may have withdrawn the subnet.
+const PREFERENCE_OF_SHUTDOWN: usize = 95;
 
 /// That of a route with which a gateway gives way to the last resorts.
 const PREFERENCE_OF_GIVING_WAY: usize = 10;
