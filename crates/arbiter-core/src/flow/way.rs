@@ -118,6 +118,9 @@ fn of_return_risk(risk: ReturnRisk<'_>, used: &PathId) -> Traffic {
         ReturnRisk::SilentDroppingGateway(gateway) => unknown(format!(
             "replies may return through {gateway}, which did not forward packets when it was last heard"
         )),
+        ReturnRisk::NotYetMeasured => {
+            Traffic::blind(format!("{used} has just come up, and its forwarded probes have had no reply yet"))
+        }
         ReturnRisk::NoBfdSession(dead) => unknown(format!(
             "no BFD session with the site is up, so replies may return through {dead}, which is Down"
         )),
@@ -169,7 +172,8 @@ fn of_round_trip(assessment: &Assessment) -> Option<Traffic> {
             format!("{host} no longer answers its forwarded probes")
         }
         Assessment::Unmeasured(Gap::NoReply { is_in_use: true }) => {
-            "its forwarded probes get no reply, unless through a gateway that can't report it".to_owned()
+            let evidence = "its forwarded probes get no reply, unless through a gateway that can't report it";
+            return Some(Traffic::blind(evidence.to_owned()));
         }
         Assessment::Passes(_) | Assessment::Unmeasured(_) => return None,
     };

@@ -1,11 +1,12 @@
 //! The direction from the site to the subnet. The site's routers choose its path, so a route that is `Up` can still lose its replies.
 
 use super::Directions;
-use crate::assessment::{Assessment, Fault, Proof};
+use crate::assessment::{Assessment, FIRST_RESULTS_MS, Fault, Proof};
 use crate::bgp_exchange::RouterSignal;
 use crate::command::Cause;
 use crate::connections::RECENT_MS;
 use crate::evidence::Verdict;
+use crate::forwarded::{ProbeKey, sources};
 use crate::ids::{GatewayId, NodeId, PathId};
 use crate::policy::{ProbeKind, ProbeRole, Route, Subject};
 use crate::return_path;
@@ -22,6 +23,8 @@ pub(crate) enum ReturnRisk<'a> {
     DroppingGateway(&'a GatewayId),
     /// The same by the last report of a silent node.
     SilentDroppingGateway(&'a GatewayId),
+    /// The path has just come up, or its node has restarted. The replies that the route used to get have yet to show.
+    NotYetMeasured,
     /// Routers that choose by BFD have no session, and can't tell this dead path from a working one.
     NoBfdSession(&'a PathId),
     SiteWithdrawn,
@@ -48,6 +51,7 @@ impl<'a> Directions<'a> {
     /// For a route on a path that is `Up`.
     pub fn return_risk(&self, route: &'a Route, used: &PathId) -> Option<ReturnRisk<'a>> {
         self.dropping_gateway(route)
+            .or_else(|| self.awaits_first_reply(route, used).then_some(ReturnRisk::NotYetMeasured))
             .or_else(|| self.without_bfd(route, used))
             .or_else(|| self.without_bgp(route, used))
             .or_else(|| self.by_forwarded_probes(route, used))
@@ -90,6 +94,19 @@ impl<'a> Directions<'a> {
             && self.verdict(path) == Some(Verdict::Unknown)
             && self.policy.address_of(path).is_none();
         counts.then_some(&gateway.id)
+    }
+
+    fn awaits_first_reply(&self, route: &Route, used: &PathId) -> bool {
+        let is_new = self.paths.get(used).is_some_and(|judged| judged.for_ms < FIRST_RESULTS_MS);
+        let is_own = |key: &ProbeKey| {
+            self.policy.is_probed_host(key.target)
+                && route.network().is_some_and(|network| network.contains(key.target.into()))
+                && sources(self.policy, route).any(|source| source == key.source)
+        };
+
+        is_new
+            && self.round_trip(route, used).is_some_and(|assessment| !assessment.reaches_host())
+            && !self.state.baseline.of_any(is_own).delivered.is_empty()
     }
 
     fn without_bfd(&self, route: &'a Route, used: &PathId) -> Option<ReturnRisk<'a>> {
@@ -169,7 +186,7 @@ impl<'a> Directions<'a> {
     fn preferred_path(&self, route: &'a Route, used: &PathId) -> Option<&'a PathId> {
         let policy = self.policy;
         let mut preferred = return_path::preferred_to(route, used).iter();
-        if self.speaks_bgp(used) {
+        if self.speaks_bgp(used) || self.bgp_session(used).is_some_and(BgpStatus::shuts_down) {
             return preferred.find(|path| {
                 return_path::shares_way_back(policy, route)
                     && self.speaks_bgp(path)

@@ -1,6 +1,7 @@
 //! What has passed before is expected again.
 
 use super::*;
+use crate::flow::Flow;
 use crate::state::ClusterState;
 
 #[test]
@@ -29,6 +30,21 @@ fn a_standby_is_held_to_what_has_passed_another_path_before_all_restarts() {
         let plan = network.cluster.plan(&evidence);
         let fails = |number| plan.assessment(&route(number), &tunnel(2)).unwrap().fault().is_some();
         assert_eq!([1, 2, 3].map(fails), [true, false, false]);
+    }
+}
+
+#[test]
+fn a_restart_of_its_node_does_not_make_a_route_without_replies_flow() {
+    let mut network = Network::steady();
+    *network.sender(1) = Sender::new(NodeId(1));
+
+    for ms in (0..SHOWN_MS).step_by(TICK_MS as usize) {
+        network.measure(&FAULTS[6].1);
+        let seen = evidence(&network.cluster, &network.senders, network.now).tunnel(1, Verdict::Up, ms);
+        let flows = network.flows(&seen);
+
+        assert!(flows[&route(1)].flow == Flow::Stopped || flows[&route(1)].is_blind, "after {ms} ms");
+        assert!(flows[&route(3)].flow == Flow::Flows || ms < 2_000, "after {ms} ms");
     }
 }
 

@@ -9,7 +9,7 @@ use crate::connections::{LastSeen, Lost, Pair, Record, Sample};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, a_route, eni, policy_with, route, speak_bgp, tunnel};
-use crate::flow::{FlowInputs, Seen, Watch, sentence};
+use crate::flow::{FlowInputs, Flows, Seen, Watch, sentence};
 use crate::forwarded::{Due, Facts, Packet, Sender, Sighting, Stage, TICK_MS};
 use crate::health::Code;
 use crate::ids::NodeId;
@@ -166,12 +166,13 @@ impl Network {
         }
     }
 
-    fn headline(&self) -> String {
-        let evidence = &evidence(&self.cluster, &self.senders, self.now);
+    fn flows(&self, evidence: &Evidence) -> Flows {
         let (state, paths) = (&self.cluster.state, &self.cluster.plan(evidence).paths);
-        let flows = Watch::default()
-            .look(&FlowInputs { state, evidence, paths, reports: &[], leads: true }, self.now);
+        Watch::default().look(&FlowInputs { state, evidence, paths, reports: &[], leads: true }, self.now)
+    }
 
+    fn headline(&self) -> String {
+        let flows = self.flows(&evidence(&self.cluster, &self.senders, self.now));
         let seen = flows.iter().map(|(route, traffic)| Seen {
             route: route.as_str(),
             flow: traffic.flow,
