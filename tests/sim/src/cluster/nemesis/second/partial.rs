@@ -103,7 +103,7 @@ impl Scene {
     }
 
     /// The path to which a route has failed over begins to drop a part of the traffic. All routes must work again, until a trial
-    /// after the hold-down.
+    /// after the hold-down. A restart of that gateway's node changes nothing.
     pub(super) async fn break_path_after_failover(&mut self, route: &Route) -> Option<()> {
         let gateway = self.sim.world().gateway(route.table(), site_of(route))?;
         let is_free = self.state()?.hold_downs.values().all(|hold| hold.reason == Reason::Outage);
@@ -115,6 +115,11 @@ impl Scene {
 
         let fault = self.begin_partial_fault(gateway, route)?;
         self.until_shown().await;
+        if self.gateway_of(route) != Some(GATEWAYS[gateway]) && self.random.chance(500) {
+            self.say(&format!("node {} restarts", GATEWAYS[gateway]));
+            self.sim.crash(GATEWAYS[gateway], usize::MAX, Duration::ZERO);
+        }
+
         let lost = || working.iter().find(|other| !self.connects(other));
         until(100, 100, || lost().is_some()).await;
 
