@@ -211,7 +211,8 @@ class System:
 
         def attach() -> bool:
             process = self.first_process()
-            if os.readlink(f"/proc/{process}/ns/net") == os.readlink("/proc/self/ns/net"):
+            # At first this is a helper of systemd-nspawn, which can end at any moment.
+            if run("readlink", f"/proc/{process}/ns/net").strip() == os.readlink("/proc/self/ns/net"):
                 return False
             run("ip", "netns", "attach", self.name, process)
             return True
