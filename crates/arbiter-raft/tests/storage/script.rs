@@ -13,6 +13,7 @@ use arbiter_core::command::{
 };
 use arbiter_core::evidence::{Evidence, InstanceState};
 use arbiter_core::follow::{FollowedRoute, Preference};
+use arbiter_core::forwarded::{ProbeKey, Reach};
 use arbiter_core::health::Severity;
 use arbiter_core::ids::{ClusterId, Epoch, Incarnation, IntentId, LogIndex, NodeId, PolicyVersion};
 use arbiter_core::policy::{Policy, Subject};
@@ -60,6 +61,7 @@ pub fn entries() -> Vec<Entry> {
     script.maintenance();
     script.trials();
     script.edits();
+    script.baseline();
     script.entries
 }
 
@@ -433,5 +435,16 @@ impl Script {
             judged: version,
             rollback: Some(Box::new(rollback)),
         });
+    }
+
+    /// The record of rules version 9.
+    fn baseline(&mut self) {
+        let (stamp, supported_by) = (self.stamp(), [1, 2, 3, 4].map(NodeId).to_vec());
+        self.accept(Command::RaiseRules { stamp, version: 9, supported_by });
+
+        let key =
+            ProbeKey { path: tunnel(1), source: [172, 16, 3, 3].into(), target: [10, 10, 3, 10].into() };
+        let records = vec![Record::Baseline(vec![(key, Reach::ALL)])];
+        self.accept(Command::Records { stamp: self.stamp(), records });
     }
 }
