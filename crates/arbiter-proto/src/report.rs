@@ -1,8 +1,11 @@
 //! Converts reports between gRPC messages and the types of `arbiter-core`.
 
 mod bgp;
+mod codec;
 mod connections;
 mod forwarded;
+
+pub use codec::BatchCodec;
 
 use crate::v1;
 use arbiter_core::command::Notice;
@@ -42,6 +45,8 @@ pub enum BadBatch {
     /// A part is missing or too long.
     #[error("the reports are malformed: {0}")]
     Malformed(&'static str),
+    #[error("the reports can't be read: {0}")]
+    Unreadable(#[from] prost::DecodeError),
 }
 
 pub fn write_batch(cluster: &ClusterId, batch: &ReportBatch) -> v1::Parcel {
@@ -49,27 +54,8 @@ pub fn write_batch(cluster: &ClusterId, batch: &ReportBatch) -> v1::Parcel {
         version: BATCH_VERSION,
         cluster_id: cluster.0.clone(),
         own: Some(write_report(&batch.own)),
-        relayed: batch.relayed.iter().map(write_report).collect(),
+        relayed: batch.relayed.iter().map(|report| write_report(report)).collect(),
     }
-}
-
-/// Converts a batch of this cluster.
-///
-/// # Errors
-/// It has another version, comes from another cluster, or is malformed.
-pub fn read_batch(cluster: &ClusterId, batch: v1::Parcel) -> Result<ReportBatch, BadBatch> {
-    if batch.version != BATCH_VERSION {
-        return Err(BadBatch::Version(batch.version));
-    }
-    if batch.cluster_id != cluster.0 {
-        return Err(BadBatch::Cluster { theirs: batch.cluster_id, ours: cluster.0.clone() });
-    }
-    if batch.relayed.len() > REPORTS_LIMIT {
-        return Err(BadBatch::Malformed("too many relayed reports"));
-    }
-    let own = batch.own.ok_or(BadBatch::Malformed("the sender's own report is missing"))?;
-    let relayed = batch.relayed.into_iter().map(read_report).collect::<Result<_, _>>()?;
-    Ok(ReportBatch { own: read_report(own)?, relayed })
 }
 
 fn write_report(report: &Report) -> v1::Report {
@@ -383,9 +369,14 @@ pub const fn ending(ending: Ending) -> v1::Ending {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use prost::Message;
     use std::collections::BTreeMap;
 
-    fn batch() -> ReportBatch {
+    fn read_batch(cluster: &ClusterId, parcel: &v1::Parcel) -> Result<ReportBatch, BadBatch> {
+        BatchCodec::default().decode(cluster, &parcel.encode_to_vec())
+    }
+
+    pub(super) fn batch() -> ReportBatch {
         let probe = ReportedProbe {
             line: Some(LineQuality {
                 loss_permille: 360,
@@ -457,26 +448,27 @@ mod tests {
             forwarded_probes: forwarded::example(),
             connections: connections::example(),
         };
-        ReportBatch { own: report.clone(), relayed: vec![Report { node: NodeId(3), leader: None, ..report }] }
+        let relayed = Report { node: NodeId(3), leader: None, ..report.clone() };
+        ReportBatch { own: report.into(), relayed: vec![relayed.into()] }
     }
 
     #[test]
     fn a_parcel_survives_the_wire() {
         let cluster = ClusterId::from("c");
-        assert_eq!(read_batch(&cluster, write_batch(&cluster, &batch())), Ok(batch()));
+        assert_eq!(read_batch(&cluster, &write_batch(&cluster, &batch())), Ok(batch()));
     }
 
     #[test]
     fn reports_of_another_cluster_or_version_are_refused() {
         let cluster = ClusterId::from("c");
         let foreign = write_batch(&ClusterId::from("other"), &batch());
-        assert!(matches!(read_batch(&cluster, foreign), Err(BadBatch::Cluster { .. })));
+        assert!(matches!(read_batch(&cluster, &foreign), Err(BadBatch::Cluster { .. })));
         let newer = v1::Parcel { version: 2, ..write_batch(&cluster, &batch()) };
-        assert_eq!(read_batch(&cluster, newer), Err(BadBatch::Version(2)));
+        assert_eq!(read_batch(&cluster, &newer), Err(BadBatch::Version(2)));
         let empty = v1::Parcel { own: None, ..write_batch(&cluster, &batch()) };
-        assert!(matches!(read_batch(&cluster, empty), Err(BadBatch::Malformed(_))));
+        assert!(matches!(read_batch(&cluster, &empty), Err(BadBatch::Malformed(_))));
         let mut long = write_batch(&cluster, &batch());
         long.relayed = vec![v1::Report::default(); REPORTS_LIMIT + 1];
-        assert!(matches!(read_batch(&cluster, long), Err(BadBatch::Malformed(_))));
+        assert!(matches!(read_batch(&cluster, &long), Err(BadBatch::Malformed(_))));
     }
 }

@@ -59,6 +59,7 @@ use arbiter_notify::Results;
 use arbiter_probe::connections;
 use arbiter_probe::forwarded::{ForwardedTask, HostWire, Tally};
 use arbiter_probe::{BoottimeClock, SocketProber, shared_tunnels, traffic_reports};
+use arbiter_proto::report::BatchCodec;
 use arbiter_proto::v1::access_peer_server::AccessPeerServer;
 use arbiter_proto::v1::admin_server::AdminServer;
 use arbiter_proto::v1::assignments_server::AssignmentsServer;
@@ -183,11 +184,13 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
     let parts = (prober.lost_routes(), local.id, raft.state());
     tasks.keep("lost routes", parts, |(lost_routes, me, states)| lost_routes.watch(me, states));
     let prober = Arc::new(RememberingProber::new(prober, Arc::clone(&clock), &local.data_dir));
+    let codec = BatchCodec::default();
+    let transport = ReportSender::start(&addresses, &raft.state(), &trust, &send_errors, &codec, &tasks)?;
     let ports = Ports {
         consensus: Arc::clone(&consensus) as _,
         provider: Arc::clone(&provider),
         prober: Arc::clone(&prober) as _,
-        transport: Arc::new(ReportSender::start(&addresses, &raft.state(), &trust, &send_errors, &tasks)?),
+        transport: Arc::new(transport),
         upstream: upstream(&local, &clock, &trust, &tasks)?,
         examiner: Arc::clone(&examination) as _,
         clock: Arc::clone(&clock),
@@ -256,7 +259,7 @@ pub(crate) async fn build(config: Config, file: &Path) -> anyhow::Result<Node> {
             status_port::NodeSource { admin, control, own_alarms, diary, other_pages: local.pages.clone() };
         status_port::start(&tasks, http, source, lease_ms);
     }
-    let reports = ReportService::new(control.clone(), raft.clone());
+    let reports = ReportService::new(control.clone(), raft.clone(), codec);
     let assignments = AssignmentsService::new(&local.name, consensus);
     let node_ips = NodeAddresses::at(local.peers.values().map(String::as_str), &tasks);
     tasks.keep("addresses of members", (node_ips.clone(), raft.view()), |(ips, view)| ips.follow(view));

@@ -127,7 +127,8 @@ async fn reports_of_unknown_nodes_are_ignored() {
     let stranger = arbiter_core::report::Report { node: arbiter_core::ids::NodeId(99), ..Default::default() };
     let known = arbiter_core::report::Report { node: ONE, boot: 7, seq: 0, ..Default::default() };
     for own in [stranger.clone(), known] {
-        let batch = arbiter_core::report::ReportBatch { own, relayed: vec![stranger.clone()] };
+        let batch =
+            arbiter_core::report::ReportBatch { own: own.into(), relayed: vec![stranger.clone().into()] };
         assert!(world.control(WITNESS).deliver(batch));
     }
     let snapshot = world.snapshot(WITNESS).await;

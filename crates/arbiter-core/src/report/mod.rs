@@ -23,6 +23,7 @@ use crate::line::LineQuality;
 use crate::time::{MonoMs, UnixMs};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// One probe in a report.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -243,7 +244,7 @@ impl Report {
 /// The message between two nodes: the sender's own report, and its newest report of every other node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportBatch {
-    pub own: Report,
+    pub own: Arc<Report>,
     /// The newest reports of all other nodes, without that of the receiver.
-    pub relayed: Vec<Report>,
+    pub relayed: Vec<Arc<Report>>,
 }

@@ -11,6 +11,7 @@ use crate::planted::{Bug, planted};
 use crate::policy::Timing;
 use crate::time::MonoMs;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// What a received message has changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,8 +34,8 @@ pub struct ReportTable {
     boot: u64,
     started: MonoMs,
     seq: u64,
-    own: Report,
-    held: BTreeMap<NodeId, Report>,
+    own: Arc<Report>,
+    held: BTreeMap<NodeId, Arc<Report>>,
     /// For each node, the stamp of this node since which its reports have arrived without a gap.
     unbroken: BTreeMap<NodeId, MonoMs>,
     /// For each node, the newest stamp of this node that it has sent back, in any of its runs.
@@ -50,7 +51,7 @@ pub struct ReportTable {
 impl ReportTable {
     /// `boot` must differ from that of every earlier run of this process.
     pub fn new(me: NodeId, boot: u64, now: MonoMs) -> Self {
-        let own = Report { node: me, boot, stamp: now, ..Report::default() };
+        let own = Arc::new(Report { node: me, boot, stamp: now, ..Report::default() });
         let stale_after_ms = Timing::default().report_stale_after_ms;
         let (held, unbroken, echoed, known, crashes, halts) = Default::default();
         Self {
@@ -102,6 +103,7 @@ impl ReportTable {
         if !self
             .held
             .values()
+            .map(Arc::as_ref)
             .chain([&own])
             .flat_map(|it| it.probes.values())
             .any(ReportedProbe::finds_line_bad)
@@ -112,7 +114,7 @@ impl ReportTable {
                 .for_each(|line| line.losses = None);
         }
         self.changes += u64::from(differs(&self.own, &own));
-        self.own = own;
+        self.own = Arc::new(own);
         self.known.learn(&self.own, now);
         &self.own
     }
@@ -120,7 +122,10 @@ impl ReportTable {
     /// The message for a peer: this node's own report, and what it has received from all others.
     pub fn batch_for(&self, peer: NodeId) -> ReportBatch {
         let relayed = self.held.iter().filter(|(node, _)| **node != peer);
-        ReportBatch { own: self.own.clone(), relayed: relayed.map(|(_, report)| report.clone()).collect() }
+        ReportBatch {
+            own: Arc::clone(&self.own),
+            relayed: relayed.map(|(_, report)| Arc::clone(report)).collect(),
+        }
     }
 
     pub fn accept(&mut self, batch: ReportBatch) -> Change {
@@ -131,7 +136,7 @@ impl ReportTable {
         change
     }
 
-    fn take(&mut self, report: Report, direct: bool) -> Change {
+    fn take(&mut self, report: Arc<Report>, direct: bool) -> Change {
         if report.node == self.me {
             return Change::Nothing;
         }
@@ -253,12 +258,12 @@ impl ReportTable {
 
     /// The newest report of a node. This node's own is included.
     pub fn report(&self, node: NodeId) -> Option<&Report> {
-        if node == self.me { Some(&self.own) } else { self.held.get(&node) }
+        if node == self.me { Some(&self.own) } else { self.held.get(&node).map(Arc::as_ref) }
     }
 
     /// The newest reports of all nodes. This node's own is included.
     pub fn reports(&self) -> impl Iterator<Item = &Report> {
-        std::iter::once(&self.own).chain(self.held.values())
+        std::iter::once(&self.own).chain(self.held.values()).map(Arc::as_ref)
     }
 
     /// The other nodes whose process crashes again and again, and how often it has done so in a row.

@@ -3,7 +3,7 @@
 use arbiter_control::Control;
 use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_proto::delta::{self, DeltaReader};
-use arbiter_proto::report::read_batch;
+use arbiter_proto::report::BatchCodec;
 use arbiter_proto::v1;
 use arbiter_proto::v1::report_deltas_server::ReportDeltas;
 use arbiter_proto::v1::reports_server::Reports;
@@ -11,6 +11,7 @@ use arbiter_raft::network::CertifiedNode;
 use arbiter_raft::{RaftNode, Standing};
 use futures::StreamExt;
 use futures::stream::{BoxStream, try_unfold};
+use prost::Message;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -27,6 +28,7 @@ const RECEIPT_AFTER: Duration = Duration::from_millis(850);
 pub(crate) struct ReportService {
     control: Control,
     raft: RaftNode,
+    codec: BatchCodec,
     /// The last error that was logged. The sender tries again with the same batch, so one log line is enough.
     refused: Arc<Mutex<String>>,
 }
@@ -38,8 +40,8 @@ struct Origin {
 }
 
 impl ReportService {
-    pub fn new(control: Control, raft: RaftNode) -> Self {
-        Self { control, raft, refused: Arc::default() }
+    pub fn new(control: Control, raft: RaftNode, codec: BatchCodec) -> Self {
+        Self { control, raft, codec, refused: Arc::default() }
     }
 
     /// Why this node can't use reports yet. If only an operator can change that, the peers get the reason.
@@ -65,9 +67,12 @@ impl ReportService {
         Ok(Origin { cluster: cluster.ok_or_else(|| self.not_joined())?, certified })
     }
 
-    fn accept(&self, origin: &Origin, batch: v1::Parcel) -> Result<(), Status> {
+    fn accept(&self, origin: &Origin, parcel: &[u8]) -> Result<(), Status> {
+        let batch =
+            self.codec.decode(&origin.cluster, parcel).map_err(|error| self.refuse(error.to_string()))?;
+
         // A node must not send reports in the name of another node.
-        let sender = NodeId(batch.own.as_ref().map_or(0, |own| own.node));
+        let sender = batch.own.node;
         if let Some(certified) = origin.certified.filter(|certified| *certified != sender) {
             let error =
                 format!("the report is from node {sender}, the certificate belongs to node {certified}");
@@ -75,7 +80,7 @@ impl ReportService {
         }
         // Its stream can have begun before the removal.
         self.raft.state().borrow().has_say(sender).map_err(|refusal| self.refuse(refusal.to_string()))?;
-        let batch = read_batch(&origin.cluster, batch).map_err(|error| self.refuse(error.to_string()))?;
+
         if !self.control.deliver(batch) {
             tracing::debug!("the control loop is busy: dropped a parcel, the next one replaces it");
         }
@@ -92,7 +97,7 @@ impl Reports for ReportService {
         let origin = self.origin(&request)?;
         let mut batches = request.into_inner();
         while let Some(batch) = batches.message().await? {
-            self.accept(&origin, batch)?;
+            self.accept(&origin, &batch.encode_to_vec())?;
         }
         Ok(delta::offer(Response::new(v1::ExchangeReply {})))
     }
@@ -111,7 +116,7 @@ impl ReportDeltas for ReportService {
         let receipts = try_unfold(parts, |(this, origin, mut deltas, mut reader)| async move {
             let began = Instant::now();
             while let Some(delta) = deltas.message().await? {
-                this.accept(&origin, reader.read(delta)?)?;
+                this.accept(&origin, reader.read_bytes(delta)?)?;
                 // One packet can stand for hundreds of long batches. They must not keep the thread from other tasks.
                 tokio::task::coop::consume_budget().await;
                 if began.elapsed() >= RECEIPT_AFTER {

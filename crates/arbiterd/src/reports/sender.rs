@@ -14,8 +14,7 @@ use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_core::report::ReportBatch;
 use arbiter_core::state::ClusterState;
 use arbiter_proto::delta::{self, DeltaWriter};
-use arbiter_proto::report::write_batch;
-use arbiter_proto::v1;
+use arbiter_proto::report::{BatchCodec, write_batch};
 use arbiter_proto::v1::report_deltas_client::ReportDeltasClient;
 use arbiter_proto::v1::reports_client::ReportsClient;
 use arbiter_tls::Dialer;
@@ -60,6 +59,7 @@ pub(crate) struct ReportSender {
     state: watch::Receiver<Arc<ClusterState>>,
     trust: Trust,
     send_errors: SendErrors,
+    codec: BatchCodec,
     /// One entry per peer. Dropping it ends the peer's task.
     peers: Mutex<BTreeMap<NodeId, Peer>>,
 }
@@ -71,6 +71,7 @@ impl ReportSender {
         state: &watch::Receiver<Arc<ClusterState>>,
         trust: &Trust,
         send_errors: &SendErrors,
+        codec: &BatchCodec,
         tasks: &Tasks,
     ) -> Result<Self, tonic::transport::Error> {
         let sender = Self {
@@ -78,6 +79,7 @@ impl ReportSender {
             state: state.clone(),
             trust: trust.clone(),
             send_errors: send_errors.clone(),
+            codec: codec.clone(),
             tasks: tasks.clone(),
             peers: Mutex::default(),
         };
@@ -96,9 +98,9 @@ impl ReportSender {
     fn begin(&self, peer: NodeId, address: &str) -> Result<watch::Sender<Newest>, tonic::transport::Error> {
         let line = self.trust.line(endpoint(address)?, CONNECT_TIMEOUT, peer);
         let (sender, newest) = watch::channel(None);
-        let parts = (line, newest, self.state.clone(), self.send_errors.clone());
-        self.tasks.finish("reports", parts, move |(line, newest, state, errors)| {
-            keep_sending(peer, line, newest, state, errors)
+        let parts = (line, newest, self.state.clone(), self.send_errors.clone(), self.codec.clone());
+        self.tasks.finish("reports", parts, move |(line, newest, state, errors, codec)| {
+            keep_sending(peer, line, newest, state, errors, codec)
         });
         Ok(sender)
     }
@@ -130,13 +132,15 @@ async fn keep_sending(
     mut newest: watch::Receiver<Newest>,
     state: watch::Receiver<Arc<ClusterState>>,
     send_errors: SendErrors,
+    codec: BatchCodec,
 ) {
     let mut logged = false;
     // Ends when the sender is dropped, that is, when the node ends.
     while newest.changed().await.is_ok() {
         let Some(cluster) = state.borrow().cluster_id.clone() else { continue };
         let began = Instant::now();
-        let broken = send_until_broken(&line, cluster, newest.clone(), || send_errors.reached(peer)).await;
+        let reached = || send_errors.reached(peer);
+        let broken = send_until_broken(&line, cluster, codec.clone(), newest.clone(), reached).await;
         send_errors.failed(peer, &broken);
         if began.elapsed() >= GOOD_AFTER {
             logged = false;
@@ -161,6 +165,7 @@ async fn keep_sending(
 async fn send_until_broken(
     line: &Dialer,
     cluster: ClusterId,
+    codec: BatchCodec,
     newest: watch::Receiver<Newest>,
     reached: impl Fn(),
 ) -> Status {
@@ -173,14 +178,16 @@ async fn send_until_broken(
     };
     let mut client = ReportsClient::new(channel.clone());
     loop {
-        let batches = batches(cluster.clone(), newest.clone()).take_until(tokio::time::sleep(STREAM_LIFE));
+        let own_cluster = cluster.clone();
+        let batches = batches(newest.clone()).map(move |batch| write_batch(&own_cluster, &batch));
+        let batches = batches.take_until(tokio::time::sleep(STREAM_LIFE));
         match tokio::time::timeout(STREAM_LIFE + STREAM_END, client.exchange(batches)).await {
             // Either the node ends, or only this stream does: then the next one uses the same connection.
             Ok(Ok(_)) if newest.has_changed().is_err() => return Status::ok("this node ends"),
             Ok(Ok(reply)) => {
                 reached();
                 if delta::is_offered(&reply) {
-                    let Err(error) = send_deltas(channel, cluster, newest, reached).await;
+                    let Err(error) = send_deltas(channel, cluster, codec, newest, reached).await;
                     return error;
                 }
             }
@@ -194,13 +201,16 @@ async fn send_until_broken(
 async fn send_deltas(
     channel: Channel,
     cluster: ClusterId,
+    codec: BatchCodec,
     mut newest: watch::Receiver<Newest>,
     reached: impl Fn(),
 ) -> Result<Infallible, Status> {
     let (mut client, mut writer) = (ReportDeltasClient::new(channel), DeltaWriter::default());
     // The stream must end with this function. Otherwise it would go on, and keep its connection open.
     let (_running, ended) = oneshot::channel::<()>();
-    let deltas = batches(cluster, newest.clone()).map(move |batch| writer.write(&batch)).take_until(ended);
+    let deltas = batches(newest.clone())
+        .map(move |batch| writer.write_bytes(codec.encode(&cluster, &batch)))
+        .take_until(ended);
     let mut receipts = in_time(&mut newest, client.exchange(deltas)).await?.into_inner();
     while in_time(&mut newest, receipts.message()).await?.is_some() {
         reached();
@@ -228,9 +238,8 @@ async fn in_time<T>(
 }
 
 /// The newest batch, and each later one.
-fn batches(cluster: ClusterId, newest: watch::Receiver<Newest>) -> impl Stream<Item = v1::Parcel> {
-    WatchStream::new(newest)
-        .filter_map(move |batch| std::future::ready(batch.map(|batch| write_batch(&cluster, &batch))))
+fn batches(newest: watch::Receiver<Newest>) -> impl Stream<Item = Arc<ReportBatch>> {
+    WatchStream::new(newest).filter_map(std::future::ready)
 }
 
 fn not_accepted() -> Status {

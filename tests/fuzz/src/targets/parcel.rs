@@ -5,7 +5,7 @@ use arbiter_core::ids::{ClusterId, NodeId};
 use arbiter_core::report::{Report, ReportTable};
 use arbiter_core::time::MonoMs;
 use arbiter_proto::delta::{DeltaReader, DeltaWriter};
-use arbiter_proto::report::{read_batch, write_batch};
+use arbiter_proto::report::{BatchCodec, write_batch};
 use arbiter_proto::v1;
 use prost::Message;
 
@@ -32,15 +32,16 @@ pub fn parcel(bytes: &[u8]) -> Decoded {
         Ok(wire) => wire,
         Err(error) => return says_why(error),
     };
-    let cluster = ClusterId(wire.cluster_id.clone());
-    let parcel = match read_batch(&cluster, wire) {
+    let cluster = ClusterId(wire.cluster_id);
+    let codec = BatchCodec::default();
+    let parcel = match codec.decode(&cluster, bytes) {
         Ok(parcel) => parcel,
         Err(error) => return says_why(error),
     };
-    let written = write_batch(&cluster, &parcel).encode_to_vec();
-    let again = v1::Parcel::decode(written.as_slice()).map_err(|error| error.to_string());
-    let again = again.and_then(|wire| read_batch(&cluster, wire).map_err(|error| error.to_string()));
-    assert_eq!(again.as_ref(), Ok(&parcel), "the reports change when they are written and read again");
+    for written in [codec.encode(&cluster, &parcel), write_batch(&cluster, &parcel).encode_to_vec()] {
+        let again = BatchCodec::default().decode(&cluster, &written);
+        assert_eq!(again.as_ref(), Ok(&parcel), "the reports change when they are written and read again");
+    }
 
     // The receiver must be able to compute the age of any report.
     let mut report_table = ReportTable::new(NodeId(1), 5, MonoMs(1_000));

@@ -112,8 +112,8 @@ fn bfd_packets() -> Vec<u8> {
 
 pub fn samples() -> Vec<Sample> {
     let cluster = ClusterId::from("5f3c");
-    let parcel = ReportBatch { own: report(2), relayed: vec![report(3)] };
-    let lonely = ReportBatch { own: Report { node: NodeId(2), ..Report::default() }, relayed: vec![] };
+    let parcel = ReportBatch { own: report(2).into(), relayed: vec![report(3).into()] };
+    let lonely = ReportBatch { own: Report { node: NodeId(2), ..Report::default() }.into(), relayed: vec![] };
     let finding = v1::DoctorReply {
         answered: scenes::linearizable(),
         findings: vec![v1::Finding {

@@ -3,6 +3,7 @@
 use super::*;
 use arbiter_core::report::Report;
 use arbiter_proto::delta::DeltaReader;
+use arbiter_proto::v1;
 use arbiter_proto::v1::report_deltas_server::{ReportDeltas, ReportDeltasServer};
 use arbiter_proto::v1::reports_server::{Reports, ReportsServer};
 use futures::stream::BoxStream;
@@ -67,14 +68,15 @@ async fn send_to_peer(offers: bool) -> (Code, Vec<(&'static str, u64)>) {
     tokio::spawn(async move {
         for seq in 1..=u64::MAX {
             sender.send_replace(Some(Arc::new(ReportBatch {
-                own: Report { seq, ..Report::default() },
+                own: Report { seq, ..Report::default() }.into(),
                 relayed: Vec::new(),
             })));
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     });
     let line = Trust::none("test").line(endpoint, CONNECT_TIMEOUT, NodeId(2));
-    let broken = send_until_broken(&line, ClusterId("test".to_owned()), newest, || ()).await;
+    let broken =
+        send_until_broken(&line, ClusterId("test".to_owned()), BatchCodec::default(), newest, || ()).await;
     (broken.code(), peer.received.lock().unwrap().clone())
 }
 
