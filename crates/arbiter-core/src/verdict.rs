@@ -559,7 +559,8 @@ fn observed_path(policy: &Policy, evidence: &Evidence, path: &Path) -> Judgement
     Judgement::new(Viability::Unsure, unchanged_ms, reasons)
 }
 
-/// What prevents the return to a path although it is `Up`: an advisory probe, a required one without a single answer, or a degraded link.
+/// What prevents the return to a path although it is `Up`: a graceful shutdown, an advisory probe, a required one without a single answer,
+/// or a degraded link.
 pub fn failback_blocked(policy: &Policy, evidence: &Evidence, path: &Path, for_ms: u64) -> Option<String> {
     if bgp::BgpStatus::of(policy, evidence, &path.id).is_some_and(bgp::BgpStatus::shuts_down) {
         return Some("its router announces a graceful shutdown".to_owned());

@@ -2,7 +2,7 @@
 
 use super::facts::{ProbeKey, Role};
 use super::packets::Loss;
-use super::targets::sources;
+use super::targets::{is_to_host_of, sources};
 use crate::evidence::Evidence;
 use crate::ids::PathId;
 use crate::policy::Route;
@@ -11,11 +11,9 @@ use crate::state::ClusterState;
 /// That of its worst subnet, as measured in use. The hosts of its destination decide, and the far end if none has ever answered.
 pub fn loss_of(state: &ClusterState, evidence: &Evidence, route: &Route, path: &PathId) -> Option<Loss> {
     let policy = &*state.policy;
-    let destination = route.network()?;
     let baseline = state.baseline.with_reported(policy, evidence);
 
-    let is_to_host =
-        |key: &ProbeKey| policy.is_probed_host(key.target) && destination.contains(key.target.into());
+    let is_to_host = |key: &ProbeKey| is_to_host_of(policy, route, key);
     let is_to_far_end = |key: &ProbeKey| !policy.is_probed_host(key.target);
 
     let of_subnet = |source| {

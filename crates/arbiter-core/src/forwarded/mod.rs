@@ -21,4 +21,4 @@ pub use facts::{Facts, Measured, Measurement, Outcome, ProbeKey, Relayed, Result
 pub(crate) use loss::loss_of;
 pub use packets::{Loss, Packet, Packets, Reach, Stage};
 pub use sender::{Due, Sender, Sighting};
-pub use targets::{PROBES_MAX, Targets, Uncovered, far_end_probe, sources};
+pub use targets::{PROBES_MAX, Targets, Uncovered, far_end_probe, is_to_host_of, sources};

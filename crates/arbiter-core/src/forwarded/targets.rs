@@ -33,6 +33,12 @@ pub fn sources<'a>(policy: &'a Policy, route: &'a Route) -> impl Iterator<Item =
     networks.map(|(network, _)| Ipv4Addr::from(u32::from(network) | SOURCE_OFFSET))
 }
 
+/// Whether a probe goes to a host in the route's destination.
+pub fn is_to_host_of(policy: &Policy, route: &Route, key: &ProbeKey) -> bool {
+    policy.is_probed_host(key.target)
+        && route.network().is_some_and(|network| network.contains(key.target.into()))
+}
+
 /// The gateway's own probe of a tunnel. Its target is the *far end*, and its loss is the reference for that of forwarded probes.
 pub fn far_end_probe<'a>(policy: &'a Policy, path: &PathId) -> Option<&'a Probe> {
     let gateway = policy.gateway(policy.path(path)?.gateway.as_ref()?)?;

@@ -6,7 +6,7 @@ use crate::bgp_exchange::RouterSignal;
 use crate::command::Cause;
 use crate::connections::RECENT_MS;
 use crate::evidence::Verdict;
-use crate::forwarded::{ProbeKey, sources};
+use crate::forwarded::{ProbeKey, is_to_host_of, sources};
 use crate::ids::{GatewayId, NodeId, PathId};
 use crate::policy::{ProbeKind, ProbeRole, Route, Subject};
 use crate::return_path;
@@ -99,8 +99,7 @@ impl<'a> Directions<'a> {
     fn awaits_first_reply(&self, route: &Route, used: &PathId) -> bool {
         let is_new = self.paths.get(used).is_some_and(|judged| judged.for_ms < FIRST_RESULTS_MS);
         let is_own = |key: &ProbeKey| {
-            self.policy.is_probed_host(key.target)
-                && route.network().is_some_and(|network| network.contains(key.target.into()))
+            is_to_host_of(self.policy, route, key)
                 && sources(self.policy, route).any(|source| source == key.source)
         };
 
