@@ -68,7 +68,7 @@ impl Story {
     }
 }
 
-/// `survives` is `None` if the node is too old to say whether the next failure would fail over.
+/// `survives` is `None` if the node can't tell yet whether the next failure would fail over, or is too old to say.
 fn headline(traffic: String, passes: bool, is_held: bool, survives: Option<bool>) -> String {
     if is_held {
         let conjunction = if passes { "but" } else { "and" };

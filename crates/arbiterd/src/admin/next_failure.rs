@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 const NAMED: usize = 3;
 
 pub(super) struct NextFailure {
-    /// Whether a failover would follow the loss of any one node or path.
-    pub is_survived: bool,
+    /// Whether a failover would follow the loss of any one node or path. `None` while a measurement that decides it is due.
+    pub is_survived: Option<bool>,
     /// The text for operators.
     pub description: String,
 }
@@ -25,7 +25,7 @@ impl NextFailure {
         let situation = snapshot.situation();
         if let Some(blocker) = situation.blocker(Act::Move) {
             let description = format!("there is no failover now: {}", blocker.why);
-            return Self { is_survived: false, description };
+            return Self { is_survived: Some(false), description };
         }
 
         let denied = situation.only_denied_in().map(|tables| {
@@ -34,13 +34,23 @@ impl NextFailure {
         });
         let routes = snapshot.state.policy.routes.iter().map(|route| (&route.id, &*route.paths));
         let last_paths = last_paths(routes, |route, path| may_carry(snapshot, route, path));
-        let is_survived = denied.is_none() && last_paths.is_empty() && heard > majority_of(voters);
+        let seems_survived = denied.is_none() && last_paths.is_empty() && heard > majority_of(voters);
+        let awaited = awaited_results(snapshot);
+        let is_survived = (!seems_survived || awaited.is_none()).then_some(seems_survived);
 
-        let mut sentences: Vec<String> = denied.into_iter().chain(last_paths).collect();
+        let mut sentences: Vec<String> = denied.into_iter().chain(last_paths).chain(awaited).collect();
         sentences.extend(untested_standbys(snapshot));
         sentences.push(voters_left(voters, heard));
         Self { is_survived, description: sentences.join("; ") }
     }
+}
+
+/// A node that has restarted has yet to find the faults of its paths again.
+fn awaited_results(snapshot: &Snapshot) -> Option<String> {
+    let pending = snapshot.plan.paths.iter().filter(|(_, judged)| judged.assessed.is_pending());
+    let paths: Vec<&str> = pending.map(|(path, _)| path.as_str()).collect();
+    (!paths.is_empty())
+        .then(|| format!("the probes of {} have no result yet", name_list(paths.into_iter(), NAMED)))
 }
 
 fn untested_standbys(snapshot: &Snapshot) -> impl Iterator<Item = String> {
@@ -89,6 +99,27 @@ fn voters_left(voters: usize, heard: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::status_port::canned;
+    use arbiter_core::assessment::Gap;
+
+    #[test]
+    fn no_failover_is_promised_while_the_probes_of_the_standby_have_no_result() {
+        let mut snapshot = canned::well();
+        assert_eq!(NextFailure::of(&snapshot, 3, 3).is_survived, Some(true));
+
+        let route = &snapshot.state.policy.routes[0];
+        let standby = snapshot.plan.paths.get_mut(&route.paths[1]).unwrap();
+        standby.assessed.routes.insert(route.id.clone(), Assessment::Unmeasured(Gap::Pending));
+
+        let next = NextFailure::of(&snapshot, 3, 3);
+        assert_eq!(next.is_survived, None);
+        assert!(
+            next.description.contains("the probes of tunnel-2 have no result yet"),
+            "{}",
+            next.description
+        );
+        assert_eq!(NextFailure::of(&snapshot, 3, 2).is_survived, Some(false), "a known risk is still told");
+    }
 
     #[test]
     fn status_says_what_the_next_failure_would_cost() {

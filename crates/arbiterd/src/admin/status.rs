@@ -61,7 +61,7 @@ pub(crate) fn reply(snapshot: &Snapshot, days: &LineDays, answered: v1::Answered
         stages: snapshot.stages.iter().map(|one| stages(policy, one)).collect(),
         remediating: state.slot.as_ref().map(|slot| slot.gateway.0.clone()).unwrap_or_default(),
         next_failure: next_failure.description,
-        survives_next_failure: Some(next_failure.is_survived),
+        survives_next_failure: next_failure.is_survived,
         examination: snapshot.examined.as_ref().map(examination),
         following: following::of_cluster(snapshot),
         missing: readiness::missing(snapshot),
