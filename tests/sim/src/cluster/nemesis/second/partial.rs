@@ -106,7 +106,6 @@ impl Scene {
     /// after the hold-down. A restart of that gateway's node changes nothing.
     pub(super) async fn break_path_after_failover(&mut self, route: &Route) -> Option<()> {
         let gateway = self.sim.world().gateway(route.table(), site_of(route))?;
-        let is_free = self.state()?.hold_downs.values().all(|hold| hold.reason == Reason::Outage);
         let wanted = self.sim.wanted();
         let is_watched =
             |other: &&Route| site_of(other) == site_of(route) && has_forwarded_probes(&wanted, other);
@@ -124,7 +123,7 @@ impl Scene {
         until(100, 100, || lost().is_some()).await;
 
         let is_on_trial = self.state().is_some_and(|state| state.has_open_trial());
-        if let Some(lost) = lost().filter(|_| is_free && !is_on_trial && self.is_undisturbed(route)) {
+        if let Some(lost) = lost().filter(|_| !is_on_trial && self.is_undisturbed(route)) {
             self.violates("T1", format!("{} still loses traffic beside {fault:?}", lost.id)).await;
         }
 
