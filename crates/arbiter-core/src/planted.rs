@@ -194,6 +194,8 @@ pub enum Bug {
     RollbackForgotten,
     /// A route stays on a path that is `Up`, although its probe is lost.
     NeverRescued,
+    /// A route whose probe is lost fails over as after a fault: it stays on the other path, although that is no better.
+    RescueKept,
     /// A planned move stays, although its connection attempts fail.
     ConnectionsIgnored,
     /// Routes go to a gateway that no longer forwards the pings of another one.

@@ -271,6 +271,9 @@ impl<'a> Judge<'a> {
             let lost_ms =
                 on_path_ms.or_else(|| self.stuck_ms(route, assignment, trial)).map(|ms| ms.min(fact.for_ms));
             let is_lost = fact.state == Verdict::Down && lost_ms >= Some(allowed_ms);
+            if is_lost && trial.is_rescue() && planted(Bug::RescueKept) {
+                return Finding::Unverified;
+            }
             if is_lost && may_fail && !planted(Bug::NeverRolledBack) {
                 return Finding::Failed(format!("probe {} gets no answer through {}", probe.id, trial.to));
             }

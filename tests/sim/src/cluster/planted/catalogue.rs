@@ -590,6 +590,15 @@ pub const PLANTED: &[Planted] = &[
         ),
     ),
     with_second_event(
+        "route-target-dead",
+        bug(
+            "rescue-kept",
+            "a route stays on the standby, although its probe is lost there, too",
+            &[Guard(Bug::RescueKept)],
+            80,
+        ),
+    ),
+    with_second_event(
         "bad-target",
         bug(
             "connections-ignored",

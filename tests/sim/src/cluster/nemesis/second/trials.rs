@@ -304,20 +304,38 @@ pub async fn drops_in_use(mut scene: Scene) -> Option<()> {
     Some(())
 }
 
-/// Only the host that the route's probe asks is dead.
-pub async fn target_dead(scene: Scene) -> Option<()> {
-    let (route, began_ms) = (scene.probed()?, scene.sim.trace.now_ms());
+/// The host that the route's probe asks is dead. Half of the time the standby also forwards nothing, so the route must not stay there.
+pub async fn target_dead(mut scene: Scene) -> Option<()> {
+    let route = scene.probed()?;
+    let standby = scene.sim.next_gateway(scene.gateway_of(&route)?);
+    let has_bad_standby = scene.random.chance(500);
+    if has_bad_standby {
+        scene.say(&format!("node {standby} forwards nothing"));
+        scene.sim.truth.set_dropping(standby, true);
+    }
+
+    // The replies may take that gateway, and then the traffic has stopped before any move.
+    if scene.stopped_ms(&route, 2_000).await == 0 {
+        lose_probed_host(&scene, &route).await;
+    }
+    if has_bad_standby {
+        scene.sim.truth.set_dropping(standby, false);
+    }
+    Some(())
+}
+
+async fn lose_probed_host(scene: &Scene, route: &Route) {
+    let began_ms = scene.sim.trace.now_ms();
     scene.say("the probed host of the route dies");
     scene.sim.truth.set_route_target_dead(true);
     wait(HOST_DEAD_MS).await;
 
     let rescues =
-        scene.moves_since(&route, began_ms).iter().filter(|(_, cause)| *cause == Cause::Rescue).count();
-    if scene.is_alone() && (rescues > 1 || !scene.flows(&route)) {
+        scene.moves_since(route, began_ms).iter().filter(|(_, cause)| *cause == Cause::Rescue).count();
+    if scene.is_alone() && (rescues > 1 || !scene.flows(route)) {
         scene.violates("T2", format!("a dead host has cost {} more than one trial", route.id)).await;
     }
     scene.sim.truth.set_route_target_dead(false);
-    Some(())
 }
 
 /// The router of the other tunnel does not announce the VPC, and a gateway is drained. Its traffic flows on, because the answers stay. But
