@@ -8,6 +8,7 @@ use crate::outcome::{ProbeError, ProbeOutcome};
 use crate::shared::Shared;
 use crate::table::{ProbeSpec, RunKey, SendOrder};
 use crate::tcp::connect;
+use crate::timer::Timer;
 use arbiter_core::probe::Event;
 use arbiter_core::time::MonoMs;
 use futures::future::BoxFuture;
@@ -39,6 +40,7 @@ pub(crate) struct Driver {
     /// The probes in flight. The number of probes and their timeouts bound it.
     pending: FuturesUnordered<BoxFuture<'static, Completed>>,
     sessions_spared: MonoMs,
+    timer: Timer,
 }
 
 impl Driver {
@@ -48,6 +50,7 @@ impl Driver {
             clients: Clients::default(),
             pending: FuturesUnordered::new(),
             sessions_spared: MonoMs(0),
+            timer: Timer::default(),
         }
     }
 
@@ -99,7 +102,7 @@ impl Driver {
                 let wanted = self.shared.table().client_keys();
                 self.clients.retain(|key| wanted.contains(key));
             }
-            () = tokio::time::sleep(Duration::from_millis(wait_ms)) => {}
+            () = self.timer.sleep(Duration::from_millis(wait_ms)) => {}
         }
     }
 

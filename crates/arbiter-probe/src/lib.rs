@@ -42,6 +42,7 @@ pub mod shared_tunnels;
 mod strongswan;
 mod table;
 mod tcp;
+mod timer;
 mod traffic;
 pub mod traffic_reports;
 pub mod unprobed_sites;

@@ -1,6 +1,7 @@
 //! Reads the counters of the tunnels for the probes that measure them.
 
 use crate::table::Table;
+use crate::traffic::read_interface_counters;
 use arbiter_control::prober::Counted;
 use arbiter_core::ids::PathId;
 use arbiter_core::line::{Carried, Counters};
@@ -44,7 +45,7 @@ impl Loads {
 
         self.read = now;
         // Without the counters, probes decide as they do on an idle line.
-        let Ok(all) = std::fs::read_to_string("/proc/net/dev") else { return };
+        let Ok(all) = read_interface_counters() else { return };
         let totals = self
             .interfaces
             .iter()

@@ -6,12 +6,16 @@ use crate::vici::{Element, ViciError, elements, value};
 use arbiter_core::line::Carried;
 use arbiter_core::policy::{Probe, ProbeKind};
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
 /// charon answers within milliseconds. A late answer is not worth waiting for: the next one counts the same bytes.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+
+const PAGE_BYTES: usize = 4_096;
 
 /// The most SAs of one tunnel that are remembered. charon has two while it rekeys, and leaves out a busy one.
 const SAS_MAX: usize = 64;
@@ -142,8 +146,15 @@ fn counts(message: &[u8], child: &str, target: IpAddr) -> Result<BTreeMap<Counte
 }
 
 fn of_interface(name: &str) -> Option<BTreeMap<Counter, Carried>> {
-    let carried = Carried::by_interface(&std::fs::read_to_string("/proc/net/dev").ok()?, name)?;
+    let carried = Carried::by_interface(&read_interface_counters().ok()?, name)?;
     Some(BTreeMap::from([(Counter::Interface(name.to_owned()), carried)]))
+}
+
+/// The kernel gives no size for this file. Without room for a whole page, reading it would take a system call for each few lines.
+pub(crate) fn read_interface_counters() -> io::Result<String> {
+    let mut text = String::with_capacity(PAGE_BYTES);
+    File::open("/proc/net/dev")?.read_to_string(&mut text)?;
+    Ok(text)
 }
 
 #[cfg(test)]
