@@ -1,16 +1,16 @@
 //! `arbiter-lab net rest`: what a cluster at rest costs, beside keepalived on the same gateways.
 //!
-//! This lab has only the three nodes and the VPC's router, which answers the pings in place of the tunnels' far ends. The nodes have TLS and
-//! all defaults. Nobody asks them anything while they are measured.
+//! This lab has only the three nodes, the VPC's router, and the site's two routers. A plain link stands in for each tunnel, and each router
+//! also answers for the probed host. The nodes have TLS, forwarded probes and all defaults. Nobody asks them anything while they are measured.
 
 use super::cluster::{PORT, host_of};
-use super::exec;
 use super::links::{self, Machines};
 use super::machine::{Machine, Service};
 use super::peers::{self, Peer};
 use super::sandbox::{self, Rights};
 use super::serve::clear_away;
-use super::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT, Host, SIDES};
+use super::topology::{ENDPOINT_ADDRESS, ENDPOINT_PORT, Host, SIDES, SITE_NET, Side, VPC_NET};
+use super::{exec, injection};
 use crate::endpoint::{Endpoint, EndpointSettings};
 use crate::output::print_json;
 use crate::process_facts::{Memory, Stopwatch};
@@ -47,6 +47,9 @@ pub(super) struct RestArgs {
     /// The directory with `arbiterd` and `arbiterctl` (default: the directory of this program)
     #[arg(long, value_name = "DIR")]
     bin_dir: Option<PathBuf>,
+    /// Send no forwarded probes, as a release before 0.3.0 must
+    #[arg(long)]
+    without_forwarded_probes: bool,
     /// The lab's folder. Only the process inside the namespaces has it.
     #[arg(long, hide = true)]
     folder: Option<PathBuf>,
@@ -72,17 +75,19 @@ pub(super) async fn run(args: &RestArgs) -> anyhow::Result<ExitCode> {
     let Some(folder) = &args.folder else {
         Peer::KeepalivedBest.check_programs()?;
         let rights = Rights::of_this_machine()?;
-        return Err(rights.become_inside(&[
+        let mut words = vec![
             "net".to_owned(),
             "rest".to_owned(),
             format!("--seconds={}", args.seconds),
             format!("--bin-dir={}", bin_dir.display()),
             format!("--folder={}", sandbox::new_folder_of_own()?.display()),
-        ]));
+        ];
+        words.extend(args.without_forwarded_probes.then(|| "--without-forwarded-probes".to_owned()));
+        return Err(rights.become_inside(&words));
     };
     let mut interrupted = Signals::new()?;
     let cost = tokio::select! {
-        cost = start_and_measure(folder, &bin_dir, Duration::from_secs(args.seconds)) => cost,
+        cost = start_and_measure(folder, &bin_dir, args) => cost,
         () = interrupted.wait() => return Ok(ExitCode::from(INTERRUPTED)),
     };
     clear_away(folder, cost.is_ok())?;
@@ -90,36 +95,64 @@ pub(super) async fn run(args: &RestArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-async fn start_and_measure(folder: &Path, bin_dir: &Path, window: Duration) -> anyhow::Result<CostAtRest> {
+async fn start_and_measure(folder: &Path, bin_dir: &Path, args: &RestArgs) -> anyhow::Result<CostAtRest> {
     links::settle_lab().await?;
     let listen = format!("{ENDPOINT_ADDRESS}:{ENDPOINT_PORT}").parse()?;
     let endpoint = Endpoint::start(EndpointSettings { listen, ..EndpointSettings::default() }).await?;
     let [there, arbiterctl] = [folder, &bin_dir.join("arbiterctl")].map(|path| path.display().to_string());
     exec::run(&["sh", "-ec", CERTIFICATES, "certificates", &there, &arbiterctl], "").await?;
     let mut machines = Machines::new();
-    for host in [Host::Vpc].into_iter().chain(NODES.map(host_of)) {
+    for host in [Host::Vpc, Host::Router1, Host::Router2].into_iter().chain(NODES.map(host_of)) {
         machines.insert(host, Machine::switch_on(host, &folder.join(host.name())).await?);
         links::connect(&machines, host).await?;
     }
     let vpc = machines.remove(&Host::Vpc).context("the VPC has a router")?;
-    vpc.ip(&SIDES.map(|side| format!("address add {}/32 dev lo", side.inner_router))).await?;
+    vpc.nft(COUNTERS).await?;
+    for side in &SIDES {
+        connect_site(&machines, side).await?;
+    }
+
+    let forwarded_probes = if args.without_forwarded_probes { "" } else { injection::SECTION };
     for node in NODES {
         let (host, home) = (host_of(node), folder.join(node.name()));
         let machine = machines.get_mut(&host).context("each node has a host")?;
         let config = home.join("cluster.toml");
-        std::fs::write(&config, cluster_toml(node))?;
+        std::fs::write(&config, cluster_toml(node) + forwarded_probes)?;
+        injection::prepare(host, machine).await?;
         machine.start(Service::Arbiterd, &bin_dir.join("arbiterd"), |command| {
             programs::be_node(command, node, &home, &endpoint.url(), &config);
         })?;
         peers::start_without_calls(host, machine, &home)?;
     }
     until_at_rest(&mut machines).await?;
-    let cost = measure(&vpc, &machines, window).await?;
+    if !args.without_forwarded_probes {
+        timeout(START_LIMIT, until_replies(&vpc)).await.context("no forwarded probe has had a reply")??;
+    }
+
+    let cost = measure(&vpc, &machines, Duration::from_secs(args.seconds)).await?;
+
     for mut machine in machines.into_values() {
         machine.check(false)?;
         machine.lose_power().await?;
     }
     Ok(cost)
+}
+
+async fn connect_site(machines: &Machines, side: &Side) -> anyhow::Result<()> {
+    let gateway = machines.get(&side.gateway).context("the gateway is on")?;
+    let router = machines.get(&side.router).context("the router is on")?;
+    let through_tunnel = |far_end: &str, network: &str| {
+        [
+            "link set tunnel up".to_owned(),
+            format!("route add {far_end} dev tunnel"),
+            format!("route add {network} via {far_end} dev tunnel"),
+        ]
+    };
+
+    gateway.ip(&[format!("link add tunnel type veth peer name tunnel netns {}", router.pid())]).await?;
+    gateway.ip(&through_tunnel(side.inner_router, SITE_NET)).await?;
+    router.ip(&through_tunnel(side.inner_gateway, VPC_NET)).await?;
+    router.ip(&[format!("address add {}/32 dev lo", Host::OnPremises.address())]).await
 }
 
 /// The reference case of `cluster.example.toml`, with this node's certificate.
@@ -149,6 +182,13 @@ async fn until_at_rest(machines: &mut Machines) -> anyhow::Result<()> {
     Ok(())
 }
 
+async fn until_replies(vpc: &Machine) -> anyhow::Result<()> {
+    while counted_bytes(vpc, "replies").await? < 1.0 {
+        sleep(LOOK_EVERY).await;
+    }
+    Ok(())
+}
+
 async fn check_at_rest(machines: &Machines) -> anyhow::Result<()> {
     let address = format!("{}:{STATUS_PORT}", Host::Witness.address()).parse()?;
     let (_, metrics) = status_port::get(address, "/metrics").await?;
@@ -172,7 +212,7 @@ async fn measure(vpc: &Machine, machines: &Machines, window: Duration) -> anyhow
         anyhow::Ok(pid.as_raw_pid().cast_unsigned())
     };
     let watch = |node, service| Stopwatch::start(pid(node, service)?);
-    vpc.nft(COUNTERS).await?;
+    vpc.run(&["nft", "reset", "counters"], "").await?;
     let began = Instant::now();
     let [witness, one, two] = NODES.map(|node| watch(node, Service::Arbiterd));
     let [first, second] =
@@ -180,12 +220,8 @@ async fn measure(vpc: &Machine, machines: &Machines, window: Duration) -> anyhow
     sleep(window).await;
     let both =
         |[peer, pinger]: [anyhow::Result<Stopwatch>; 2]| anyhow::Ok(peer?.percent()? + pinger?.percent()?);
-    let bytes_per_s = async |counter: &str| {
-        let said = vpc.run(&["nft", "list", "counter", "ip", "rest", counter], "").await?;
-        let bytes = said.split_whitespace().skip_while(|word| *word != "bytes").nth(1);
-        let bytes: f64 = bytes.with_context(|| format!("the counter has no bytes: {said}"))?.parse()?;
-        anyhow::Ok(bytes / began.elapsed().as_secs_f64())
-    };
+    let bytes_per_s =
+        async |counter: &str| anyhow::Ok(counted_bytes(vpc, counter).await? / began.elapsed().as_secs_f64());
     let memory = NODES.into_iter().map(|node| Memory::of(pid(node, Service::Arbiterd)?));
     Ok(CostAtRest {
         nodes_percent: [witness?.percent()?, one?.percent()?, two?.percent()?],
@@ -196,11 +232,23 @@ async fn measure(vpc: &Machine, machines: &Machines, window: Duration) -> anyhow
     })
 }
 
-/// The router forwards only what goes from one node's host to another. VRRP is a protocol of its own, and is not counted.
+async fn counted_bytes(vpc: &Machine, counter: &str) -> anyhow::Result<f64> {
+    let said = vpc.run(&["nft", "list", "counter", "ip", "rest", counter], "").await?;
+    let bytes = said.split_whitespace().skip_while(|word| *word != "bytes").nth(1);
+    Ok(bytes.with_context(|| format!("the counter has no bytes: {said}"))?.parse()?)
+}
+
+/// The router forwards only what goes from one node's host to another. VRRP is a protocol of its own, and is not counted. The replies
+/// from the site end there.
 const COUNTERS: &str = "\
 table ip rest {
     counter messages {}
     counter pings {}
+    counter replies {}
+    chain prerouting {
+        type filter hook prerouting priority 0;
+        ip saddr 10.10.0.0/16 counter name replies
+    }
     chain forward {
         type filter hook forward priority 0;
         ip protocol { tcp, udp } counter name messages
