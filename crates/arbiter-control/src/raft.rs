@@ -6,6 +6,7 @@ use arbiter_core::ids::NodeId;
 use arbiter_core::state::ClusterState;
 use arbiter_raft::{RaftNode, RaftView, Standing};
 use async_trait::async_trait;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -13,34 +14,60 @@ use tokio::time::Instant;
 
 pub struct RaftConsensus {
     raft: RaftNode,
-    /// The newest view and the time when it was made. The ages in it keep growing while nothing changes.
-    newest: Arc<Mutex<(Arc<RaftView>, Instant)>>,
+    newest: Arc<Mutex<Arc<Seen>>>,
     changes: watch::Receiver<u64>,
+}
+
+/// A view of Raft, and the time when it was made. The ages in it keep growing while nothing changes.
+struct Seen {
+    view: RaftView,
+    made: Instant,
+    /// With only their addresses. A follower knows no more, so its steps share this.
+    members: Arc<BTreeMap<NodeId, Peer>>,
+}
+
+impl Seen {
+    fn now(views: &mut watch::Receiver<RaftView>) -> Arc<Self> {
+        let view = views.borrow_and_update().clone();
+        let peer = |address: &String| Peer { address: address.clone(), ..Peer::default() };
+        let members = Arc::new(view.addresses.iter().map(|(id, address)| (*id, peer(address))).collect());
+        Arc::new(Self { view, made: Instant::now(), members })
+    }
 }
 
 impl RaftConsensus {
     /// Starts a task that follows Raft's view, on the current runtime.
     pub fn new(raft: RaftNode) -> Self {
         let mut views = raft.view();
-        let newest = Arc::new(Mutex::new((Arc::new(views.borrow_and_update().clone()), Instant::now())));
+        let newest = Arc::new(Mutex::new(Seen::now(&mut views)));
         let (sender, changes) = watch::channel(0);
         let kept = Arc::clone(&newest);
         tokio::spawn(async move {
             while views.changed().await.is_ok() {
-                let view = Arc::new(views.borrow_and_update().clone());
+                let seen = Seen::now(&mut views);
                 let mut newest = kept.lock().unwrap_or_else(PoisonError::into_inner);
-                let before = std::mem::replace(&mut *newest, (Arc::clone(&view), Instant::now())).0;
+                let before = std::mem::replace(&mut *newest, Arc::clone(&seen));
                 drop(newest);
                 // In a busy log the indexes change all the time. The control loop is woken only when one of these values changes.
                 let parts = |v: &RaftView| {
                     (v.role, v.term, v.leader, v.voters.clone(), v.learners.clone(), v.fatal.clone())
                 };
-                if parts(&before) != parts(&view) {
+                if parts(&before.view) != parts(&seen.view) {
                     sender.send_modify(|count| *count += 1);
                 }
             }
         });
         Self { raft, newest, changes }
+    }
+
+    fn members_as_leader(&self, view: &RaftView) -> BTreeMap<NodeId, Peer> {
+        let peer = |id: NodeId, address: &String| Peer {
+            address: address.clone(),
+            lag: view.lag.get(&id).copied().flatten(),
+            answered_ms: self.raft.heard_from(id).map(millis),
+            stores: self.raft.stores(id),
+        };
+        view.addresses.iter().map(|(id, address)| (*id, peer(*id, address))).collect()
     }
 }
 
@@ -64,19 +91,14 @@ impl Consensus for RaftConsensus {
     }
 
     fn view(&self) -> View {
-        let (view, made) = self.newest.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let since_ms = millis(made.elapsed());
+        let seen = Arc::clone(&self.newest.lock().unwrap_or_else(PoisonError::into_inner));
+        let view = &seen.view;
+        let since_ms = millis(seen.made.elapsed());
         let leads = view.leads();
-        let peer = |id: NodeId, address: &String| Peer {
-            address: address.clone(),
-            lag: view.lag.get(&id).copied().flatten().filter(|_| leads),
-            answered_ms: self.raft.heard_from(id).map(millis).filter(|_| leads),
-            stores: leads && self.raft.stores(id),
-        };
         // A leader that is the only voter is its own majority. No answers of other nodes renew this time, so it would seem old.
         let alone = leads && view.voters.iter().eq([&view.id]);
         let acked_ms = view.millis_since_quorum_ack.map(|ms| ms.saturating_add(since_ms));
-        let members = view.addresses.iter().map(|(id, address)| (*id, peer(*id, address))).collect();
+        let members = if leads { Arc::new(self.members_as_leader(view)) } else { Arc::clone(&seen.members) };
         View {
             role: match view.role {
                 arbiter_raft::Role::Leader if view.leads() => Role::Leader,

@@ -67,8 +67,13 @@ pub(crate) struct Inner {
 
 impl Inner {
     pub(crate) fn disk(&self) -> Result<(Disk, LogStore), StoreError> {
-        let disk = self.disk.lock().unwrap_or_else(PoisonError::into_inner);
-        disk.clone().ok_or(StoreError::Stopped)
+        self.look_at_disk(|disk, log| Some((disk.clone(), log.clone()))).ok_or(StoreError::Stopped)
+    }
+
+    /// For the questions of each step of the control loop, which need no handle of their own. `None` after the shutdown.
+    fn look_at_disk<T>(&self, look: impl FnOnce(&Disk, &LogStore) -> Option<T>) -> Option<T> {
+        let open = self.disk.lock().unwrap_or_else(PoisonError::into_inner);
+        open.as_ref().and_then(|(disk, log)| look(disk, log))
     }
 
     /// Writes what this node has learned about disks. An error is not reported here: the disk then rejects all writes, and the
@@ -95,7 +100,7 @@ impl Inner {
     }
 
     pub(crate) fn voted(&self) -> Option<Duration> {
-        self.disk().ok()?.1.voted()
+        self.look_at_disk(|_, log| log.voted())
     }
 
     pub(crate) fn address_of(&self, peer: NodeId) -> Option<String> {
@@ -200,7 +205,7 @@ impl RaftNode {
 
     /// The last entry of this node's log.
     pub fn last_log(&self) -> LogEnd {
-        let last = self.inner.disk().ok().and_then(|(_, log)| log.last());
+        let last = self.inner.look_at_disk(|_, log| log.last());
         last.map_or_else(LogEnd::default, |last| LogEnd {
             term: Term(last.leader_id.term),
             leader: NodeId(last.leader_id.node_id),
@@ -210,7 +215,7 @@ impl RaftNode {
 
     /// The duration of the slowest recent write to this node's disk, finished or not; `None` if all were fast.
     pub fn disk_slow(&self) -> Option<Duration> {
-        self.inner.disk().ok()?.0.slow()
+        self.inner.look_at_disk(|disk, _| disk.slow())
     }
 
     /// Whether this node may start an election by itself when it hears no leader. This is off by default, and always on

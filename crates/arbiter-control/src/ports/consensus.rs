@@ -43,7 +43,7 @@ pub struct View {
     pub voters: BTreeSet<NodeId>,
     pub learners: BTreeSet<NodeId>,
     /// The Raft state of each member, this node included.
-    pub members: BTreeMap<NodeId, Peer>,
+    pub members: Arc<BTreeMap<NodeId, Peer>>,
     /// The old and the new voters, while a change of them is in progress.
     pub joint: Option<[BTreeSet<NodeId>; 2]>,
     /// The duration in milliseconds of the slowest recent write to this node's disk, also of one that has not ended. `None` if all were

@@ -136,11 +136,13 @@ pub(super) fn snapshot_with(
             not_admitted: false,
             applied: 5,
             voters: evidence.voters.clone(),
-            members: evidence
-                .voters
-                .iter()
-                .map(|voter| (*voter, Peer { stores: true, ..Peer::default() }))
-                .collect(),
+            members: Arc::new(
+                evidence
+                    .voters
+                    .iter()
+                    .map(|voter| (*voter, Peer { stores: true, ..Peer::default() }))
+                    .collect(),
+            ),
             ..View::default()
         },
         epoch: Some(Epoch(2)),

@@ -389,7 +389,7 @@ impl Consensus for Handle {
                 applied: member.state.applied.index.0,
                 voters: inner.members.keys().copied().collect::<BTreeSet<_>>(),
                 learners: BTreeSet::new(),
-                members: inner.members.iter().map(|(id, member)| (*id, peer(member))).collect(),
+                members: Arc::new(inner.members.iter().map(|(id, member)| (*id, peer(member))).collect()),
                 disk_slow_ms: member.disk_slow_ms,
                 ..View::default()
             }
