@@ -423,7 +423,8 @@ pub async fn follow(
         }
         if has_changed && Orders::of(state) != before {
             every = BEHIND_EVERY;
-        } else if inputs.is_busy() {
+        } else if inputs.is_busy() || snapshot.leader.is_none() {
+            // Without a leader, no entry of the log announces that routes have moved.
             every = BUSY_EVERY;
         }
         decided = Some(withdrawn);

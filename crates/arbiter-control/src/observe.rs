@@ -15,7 +15,7 @@ use arbiter_core::connections::{Pair, Sample};
 use arbiter_core::evidence::{Ending, Evidence};
 use arbiter_core::follow;
 use arbiter_core::forwarded;
-use arbiter_core::ids::{NodeId, PathId, PolicyVersion, ProbeId, ResourceId};
+use arbiter_core::ids::{LogIndex, NodeId, PathId, PolicyVersion, ProbeId, ResourceId};
 use arbiter_core::majority::{is_majority, majority_of};
 use arbiter_core::plan::Lack;
 use arbiter_core::policy::{Policy, Probe};
@@ -98,6 +98,8 @@ pub(crate) struct Observed {
     unread_by_leader: u32,
     /// It heard a majority at the last step.
     was_in_touch: bool,
+    /// The newest entry of the log that it has heard of without getting it.
+    missed: LogIndex,
 }
 
 impl Observed {
@@ -126,6 +128,7 @@ impl Observed {
             file_differs: false,
             unread_by_leader: 0,
             was_in_touch: false,
+            missed: LogIndex(0),
         }
     }
 
@@ -190,12 +193,26 @@ impl Observed {
         }
         self.check_permissions(tasks, now);
         self.read_when_cut_off(now);
+        self.read_when_log_is_missed(now);
     }
 
     /// The majority may now move this gateway's routes, and only the route tables would show it.
     fn read_when_cut_off(&mut self, now: MonoMs) {
         let is_in_touch = self.is_in_touch(now);
         if std::mem::replace(&mut self.was_in_touch, is_in_touch) && !is_in_touch {
+            self.reads.request_soon(now);
+        }
+    }
+
+    /// A third node relays the leader's reports, but not its log. Each entry that they tell of may be a move.
+    fn read_when_log_is_missed(&mut self, now: MonoMs) {
+        if self.view.has_leader(self.settings.lease_ms) {
+            return;
+        }
+
+        let newest = self.reports_of_others().map(|report| report.applied).max().unwrap_or_default();
+        if newest > self.state.applied.index.max(self.missed) {
+            self.missed = newest;
             self.reads.request_soon(now);
         }
     }

@@ -224,3 +224,17 @@ async fn a_bgp_session_is_named_with_its_reason_unless_its_tunnel_is_cut() {
     world.pass(1_000).await;
     assert_eq!(said().await, None);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_gets_reports_but_no_log_reads_the_routes_after_a_move() {
+    let world = World::settled(reference(), WITNESS).await;
+    world.log.cut(ONE);
+    world.pass(10_000).await;
+    let reads = world.cloud.reads_of(ONE).len();
+    world.until("a regular read begins", 6_000, |world| world.cloud.reads_of(ONE).len() > reads).await;
+
+    world.tunnel(TWO, Verdict::Down);
+    world.pass(1_500).await;
+    assert_eq!(world.path("private-2"), "tunnel-1");
+    assert!(world.cloud.reads_of(ONE).len() > reads + 1, "its next regular read is five seconds away");
+}
