@@ -150,11 +150,10 @@ impl DetourInputs<'_> {
         let policy = &self.state.policy;
         let other = |path: &PathId| {
             let gateway = policy.path(path)?.gateway.as_ref().filter(|id| **id != self.gateway.id)?;
-            let has_fault =
-                self.paths.get(path).is_some_and(|judgement| judgement.assessed.fault().is_some());
+            let is_in_doubt = self.paths.get(path).is_some_and(|judgement| judgement.assessed.is_in_doubt());
             let path = self.paths.get(path).map_or(Verdict::Unknown, |judgement| judgement.verdict);
             let way = [path, self.links.get(gateway).copied().unwrap_or_default()];
-            let is_good = way == [Verdict::Up; 2] && !has_fault && !self.state.is_drained(gateway);
+            let is_good = way == [Verdict::Up; 2] && !is_in_doubt && !self.state.is_drained(gateway);
             (!way.contains(&Verdict::Down)).then_some((gateway, is_good))
         };
         let others = route.paths.iter().filter_map(other);

@@ -292,6 +292,11 @@ impl Assessments {
         self.fault().is_some_and(|fault| fault.source == Source::LinkPings)
     }
 
+    /// Whether planned work must keep off the path: it has a fault, or its probes have yet to show that it has none.
+    pub fn is_in_doubt(&self) -> bool {
+        self.fault().is_some() || self.is_pending()
+    }
+
     pub fn is_pending(&self) -> bool {
         self.routes.values().any(|assessment| *assessment == Assessment::Unmeasured(Gap::Pending))
     }

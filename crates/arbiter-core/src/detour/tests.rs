@@ -103,6 +103,25 @@ fn a_gateway_that_is_about_to_be_worked_on_makes_a_detour_before_its_tunnel_fail
 }
 
 #[test]
+fn planned_work_waits_for_the_first_results_of_the_other_path() {
+    let policy = policy_with(|policy| {
+        policy.forwarded_probes = Some(Default::default());
+        policy
+            .routes
+            .iter_mut()
+            .for_each(|route| route.subnets = vec![Destination::parse("172.16.3.0/24").unwrap()]);
+    });
+    let case = |own, up_ms| {
+        let evidence = Evidence::healthy(&policy).tunnel(2, Verdict::Up, up_ms);
+        Case { own, evidence, ..Case::of(&policy) }.told(drain(1))
+    };
+
+    assert!(case(Tunnel::Works, 1_000).detours().is_empty());
+    assert_eq!(case(Tunnel::Works, 60_000).detours(), through_the_other());
+    assert_eq!(case(Tunnel::Fails, 1_000).detours(), through_the_other(), "a failure does not wait");
+}
+
+#[test]
 fn no_detour_begins_while_operators_expect_no_change() {
     proves("detour.halts");
     let pause = Operation::Pause { reason: "a router upgrade".to_owned(), for_ms: None };

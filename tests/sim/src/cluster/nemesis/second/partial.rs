@@ -12,6 +12,7 @@ use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sites::{can_tell_router, gateways_in_order};
 use arbiter_core::command::{Cause, Operation};
 use arbiter_core::flow::Flow;
+use arbiter_core::ids::PathId;
 use arbiter_core::policy::{Policy, Route};
 use arbiter_core::state::Reason;
 use std::time::Duration;
@@ -258,10 +259,16 @@ pub async fn on_standby(mut scene: Scene) -> Option<()> {
 
     let fault = scene.begin_partial_fault(standby, &route)?;
     scene.until_shown().await;
+    let stays_at_home = scene.gateway_of(&route) == Some(GATEWAYS[home]) && scene.connects(&route);
+    if scene.random.chance(500) {
+        scene.say(&format!("node {} restarts", GATEWAYS[standby]));
+        scene.sim.crash(GATEWAYS[standby], usize::MAX, Duration::ZERO);
+    }
     let began_ms = scene.drain(home).await;
 
-    let has_moved =
-        began_ms.is_some_and(|ms| scene.moves_since(&route, ms).contains(&(bad_path.clone(), Cause::Drain)));
+    let is_bad =
+        |(path, cause): &(PathId, Cause)| path == bad_path && (*cause == Cause::Drain || stays_at_home);
+    let has_moved = began_ms.is_some_and(|ms| scene.moves_since(&route, ms).iter().any(is_bad));
     if has_moved && scene.is_undisturbed(&route) && !matches!(fault.drops, Dropped::ReturnTraffic { .. }) {
         scene.violates("T2", format!("a drain has moved {} to {fault:?}", route.id)).await;
     }
