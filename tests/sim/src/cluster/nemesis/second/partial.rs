@@ -12,7 +12,6 @@ use crate::cluster::policy::GATEWAYS;
 use crate::cluster::sites::{can_tell_router, gateways_in_order};
 use arbiter_core::command::{Cause, Operation};
 use arbiter_core::flow::Flow;
-use arbiter_core::ids::PathId;
 use arbiter_core::policy::{Policy, Route};
 use arbiter_core::state::Reason;
 use std::time::Duration;
@@ -264,13 +263,15 @@ pub async fn on_standby(mut scene: Scene) -> Option<()> {
         scene.say(&format!("node {} restarts", GATEWAYS[standby]));
         scene.sim.crash(GATEWAYS[standby], usize::MAX, Duration::ZERO);
     }
-    let began_ms = scene.drain(home).await;
+    let stops = until(100, scene.shown_within_ms() / 100, || !scene.connects(&route));
+    let (began_ms, has_stopped) = tokio::join!(biased; scene.drain(home), stops);
 
-    let is_bad =
-        |(path, cause): &(PathId, Cause)| path == bad_path && (*cause == Cause::Drain || stays_at_home);
-    let has_moved = began_ms.is_some_and(|ms| scene.moves_since(&route, ms).iter().any(is_bad));
-    if has_moved && scene.is_undisturbed(&route) && !matches!(fault.drops, Dropped::ReturnTraffic { .. }) {
-        scene.violates("T2", format!("a drain has moved {} to {fault:?}", route.id)).await;
+    let has_moved =
+        began_ms.is_some_and(|ms| scene.moves_since(&route, ms).contains(&(bad_path.clone(), Cause::Drain)));
+    // With a third path, the route moves, and that may lose packets for a moment.
+    let is_harmed = has_moved || route.paths.len() == 2 && stays_at_home && has_stopped;
+    if is_harmed && scene.is_undisturbed(&route) && !matches!(fault.drops, Dropped::ReturnTraffic { .. }) {
+        scene.violates("T2", format!("a drain has sent the traffic of {} into {fault:?}", route.id)).await;
     }
 
     scene.sim.truth.set_partial_fault(fault, false);
