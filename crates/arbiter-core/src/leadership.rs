@@ -105,6 +105,8 @@ impl Candidacy {
         let mut overdue = self.overdue(&ours, now);
         // The announced end is a minute away at least. A handover now would delay the rollback of the moves that it has caused.
         overdue.retain(|duty| *duty != Duty::Stay || standing.quiet || planted(Bug::HandsOverInTrial));
+        // Nor is a node without the log urgent: it still follows the route tables.
+        overdue.retain(|duty| !matches!(duty, Duty::Connect(_)) || standing.quiet);
         let cannot_decide = overdue.contains(&Duty::Decide);
         let candidate = |voter: &NodeId| {
             let report = heard(*voter);

@@ -31,6 +31,8 @@ const REPEATED_WITHIN_MS: u64 = 450;
 /// What a node can fail at, the least important first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Duty {
+    /// To reach all living nodes. With the number of those that it hears only through others.
+    Connect(u32),
     /// To stay: the end of its instance is not announced.
     Stay,
     /// To keep pace: its disk and its processor are fast enough.
@@ -53,7 +55,7 @@ impl Duty {
     /// For how long a leader may fail at it.
     pub(super) const fn patience_ms(self) -> u64 {
         match self {
-            Self::Stay | Self::Pace | Self::Reach | Self::Decide => UNFIT_AFTER_MS,
+            Self::Connect(_) | Self::Stay | Self::Pace | Self::Reach | Self::Decide => UNFIT_AFTER_MS,
             Self::Restart | Self::Permission => DENIED_AFTER_MS,
             Self::Read(_) => UNREAD_AFTER_MS,
             // Only moves that are overdue count.
@@ -73,6 +75,7 @@ pub(super) fn failed(report: &Report, moves: &FailedMoves) -> Vec<Duty> {
         (Duty::Restart, report.denied == Denied::Restarts),
         (Duty::Pace, report.is_slow()),
         (Duty::Stay, report.notice.is_some()),
+        (Duty::Connect(report.indirect_peers), report.indirect_peers > 0),
     ];
     all.into_iter().filter_map(|(duty, fails)| fails.then_some(duty)).collect()
 }

@@ -23,6 +23,8 @@ struct Cluster {
     joint: Option<[BTreeSet<NodeId>; 2]>,
     views: BTreeMap<NodeId, Report>,
     cut: BTreeSet<NodeId>,
+    /// These nodes don't reach each other.
+    apart: BTreeSet<NodeId>,
     storing: BTreeSet<NodeId>,
     failed_moves: FailedMoves,
     pictures: BTreeMap<NodeId, ReportTable>,
@@ -67,6 +69,7 @@ impl Cluster {
             joint: None,
             views: ids.map(|id| (id, view.clone())).into(),
             cut: BTreeSet::new(),
+            apart: BTreeSet::new(),
             storing: BTreeSet::new(),
             failed_moves: FailedMoves::default(),
             pictures: ids.map(|id| (id, ReportTable::new(id, id.0, MonoMs(0)))).into(),
@@ -140,7 +143,8 @@ impl Cluster {
         }
         for from in [1, 2, 3].map(NodeId) {
             for to in [1, 2, 3].map(NodeId) {
-                if from != to && !self.cut.contains(&from) && !self.cut.contains(&to) {
+                let are_apart = self.apart.contains(&from) && self.apart.contains(&to);
+                if from != to && !are_apart && !self.cut.contains(&from) && !self.cut.contains(&to) {
                     let batch = self.pictures[&from].batch_for(to);
                     self.pictures.get_mut(&to).expect("known").accept(batch);
                 }

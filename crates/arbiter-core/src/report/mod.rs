@@ -4,6 +4,7 @@
 //! had received. The receiver computes the age of the report as its own time now, minus its own stamp in the report. So a report
 //! that was buffered on the way is old when it arrives.
 
+mod arrivals;
 mod crashes;
 mod halts;
 mod probes;
@@ -139,6 +140,9 @@ pub struct Report {
     /// How many routes its newest read has not shown. Throttling does not count.
     #[serde(default)]
     pub unread_routes: u32,
+    /// How many nodes it hears only through others. As the leader, it could not send them the log.
+    #[serde(default)]
+    pub indirect_peers: u32,
     /// The leader as the sender knows it, and how long ago it was last heard. The leader says how long ago a majority has answered it.
     pub leader: Option<(NodeId, u64)>,
     /// The node to which the sender, as leader, is transferring the leadership. The sender is silent on purpose until

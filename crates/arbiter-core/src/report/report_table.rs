@@ -1,5 +1,6 @@
 //! The newest report of every node, and the age of each.
 
+use super::arrivals::Arrivals;
 use super::crashes::Crashes;
 use super::halts::Halts;
 use super::probes::ProbeMemory;
@@ -44,6 +45,7 @@ pub struct ReportTable {
     known: ProbeMemory,
     crashes: BTreeMap<NodeId, Crashes>,
     halts: Halts,
+    arrivals: Arrivals,
     stale_after_ms: u64,
     changes: u64,
 }
@@ -66,6 +68,7 @@ impl ReportTable {
             known,
             crashes,
             halts,
+            arrivals: Arrivals::default(),
             stale_after_ms,
             changes: 0,
         }
@@ -97,6 +100,7 @@ impl ReportTable {
             seq: self.seq,
             stamp: now,
             echoes: self.held.iter().map(|(node, report)| (*node, echo(report))).collect(),
+            indirect_peers: self.arrivals.indirect_peers(self.stale_after_ms, now),
             ..observes
         };
         // Single losses are only needed to compare a degraded link with the others.
@@ -130,6 +134,7 @@ impl ReportTable {
 
     pub fn accept(&mut self, batch: ReportBatch) -> Change {
         let ReportBatch { own, relayed } = batch;
+        self.arrivals.note_direct(own.node, self.own.stamp);
         let first = self.take(own, true);
         let change = relayed.into_iter().map(|report| self.take(report, false)).fold(first, Change::max);
         self.changes += u64::from(change == Change::Transition);
@@ -163,6 +168,7 @@ impl ReportTable {
         if !newer {
             return Change::Nothing;
         }
+        self.arrivals.note_news(report.node, self.own.stamp);
         let changed = differs(held, &report);
         if let Some(crashes) = self.crashes.get_mut(&report.node).filter(|_| held.boot != report.boot) {
             crashes.next_run(held.ending != Ending::None, self.own.stamp);
@@ -277,6 +283,7 @@ impl ReportTable {
         self.unbroken.retain(|node, _| keep(*node));
         self.echoed.retain(|node, _| keep(*node));
         self.crashes.retain(|node, _| keep(*node));
+        self.arrivals.retain(&keep);
         self.known.retain(|node| keep(node) || node == self.me);
     }
 

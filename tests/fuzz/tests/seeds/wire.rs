@@ -52,6 +52,7 @@ fn report(node: u64) -> Report {
         describe_ok_age_ms: Some(12),
         provider_unreachable: true,
         unread_routes: 2,
+        indirect_peers: 0,
         leader: Some((NodeId(3), 40)),
         handing_over_to: Some(NodeId(1)),
         disk_slow_ms: Some(2_500),

@@ -89,6 +89,18 @@ fn a_leader_that_reads_fewer_routes_than_another_node_gives_way() {
 }
 
 #[test]
+fn a_leader_that_hears_a_node_only_through_another_gives_way_to_that_one() {
+    let successor = |apart: [u64; 2]| {
+        let mut cluster = Cluster::new().led_by(3, 50);
+        cluster.apart = apart.map(NodeId).into();
+        cluster.run(UNFIT_AFTER_MS + 1_000, Some(3)).remove(&3).map(|(_, it)| it)
+    };
+    assert_eq!(successor([1, 3]), Some(Move::HandOver(NodeId(2))));
+    assert_eq!(successor([2, 3]), Some(Move::HandOver(NodeId(1))));
+    assert_eq!(successor([1, 2]), None);
+}
+
+#[test]
 fn each_node_gets_one_turn_at_a_move_that_fails() {
     proves("lead.gives-way");
     let mut log = fixture::Cluster::reference();
