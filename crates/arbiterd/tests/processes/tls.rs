@@ -99,7 +99,8 @@ async fn a_node_refuses_wrong_certificates_and_logs_the_reason() {
     cluster.until_logged(WITNESS, "its certificate is node 2's").await;
     let mut reports = ReportsClient::new(channel(&cluster, WITNESS, Some(&two)));
     let own = v1::Report { node: 1, ..v1::Report::default() };
-    let batch = v1::Parcel { version: 1, own: Some(own), ..v1::Parcel::default() };
+    let cluster_id = cluster.status(WITNESS, true).await.unwrap().cluster_id;
+    let batch = v1::Parcel { version: 1, cluster_id, own: Some(own), ..v1::Parcel::default() };
     let deltas = futures::stream::iter([DeltaWriter::default().write(&batch)]);
     let receipts = ReportDeltasClient::new(channel(&cluster, WITNESS, Some(&two))).exchange(deltas).await;
     let as_delta = receipts.unwrap().into_inner().message().await.unwrap_err();
