@@ -144,7 +144,7 @@ impl<'a> Assessor<'a> {
     }
 
     /// On the path of the route, a gateway's word counts only if it knew of the last move. It also assumes that a call without an answer
-    /// has moved the route, which a read must confirm.
+    /// has moved the route, which a read must confirm. Nor does it know of a move that the log lacks.
     fn role(&self, route: &Route, result: &Measurement) -> Role {
         let Outcome { role, assigned, .. } = result.outcome;
         let assignment = self.state.assignments.get(&route.id);
@@ -152,8 +152,12 @@ impl<'a> Assessor<'a> {
             return role;
         };
 
-        let read = self.evidence.routes.get(&route.id).and_then(|read| read.target.as_ref());
-        let is_in_doubt = !assignment.is_acknowledged() && read != Some(&assignment.target);
+        let read = self.evidence.routes.get(&route.id);
+        let is_shown = read.is_some_and(|read| read.target.as_ref() == Some(&assignment.target));
+        let called_ms = self.state.log_now().since_ms(assignment.called());
+        let is_read_newer = read.is_some_and(|read| read.age_ms.saturating_add(SITE_FOLLOWS_MS) < called_ms);
+
+        let is_in_doubt = !is_shown && (is_read_newer || !assignment.is_acknowledged());
         let is_outdated = role == Role::InUse && assigned < assignment.since;
         if is_in_doubt || is_outdated { Role::Converging } else { role }
     }
