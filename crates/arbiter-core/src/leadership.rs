@@ -103,10 +103,8 @@ impl Candidacy {
         let decides = !standing.without_epoch && !is_deaf;
         let ours: Vec<Duty> = (!decides).then_some(Duty::Decide).into_iter().chain(failed(own)).collect();
         let mut overdue = self.overdue(&ours, now);
-        // The announced end is a minute away at least. A handover now would delay the rollback of the moves that it has caused.
-        overdue.retain(|duty| *duty != Duty::Stay || standing.quiet || planted(Bug::HandsOverInTrial));
-        // Nor is a node without the log urgent: it still follows the route tables.
-        overdue.retain(|duty| !matches!(duty, Duty::Connect(_)) || standing.quiet);
+        // A handover during a trial would delay its rollback.
+        overdue.retain(|duty| duty.is_urgent() || standing.quiet || planted(Bug::HandsOverInTrial));
         let cannot_decide = overdue.contains(&Duty::Decide);
         let candidate = |voter: &NodeId| {
             let report = heard(*voter);

@@ -62,6 +62,11 @@ impl Duty {
             Self::Move(_) => 0,
         }
     }
+
+    /// An announced end is at least a minute away, and a node without the log still follows the route tables.
+    pub(super) const fn is_urgent(self) -> bool {
+        !matches!(self, Self::Connect(_) | Self::Stay)
+    }
 }
 
 /// The duties at which a node fails, the most important first. Of two nodes, the one with the smaller list is the better leader.
