@@ -10,6 +10,9 @@ use crate::state::ClusterState;
 
 /// That of its worst subnet, as measured in use. The hosts of its destination decide, and the far end if none has ever answered.
 pub fn loss_of(state: &ClusterState, evidence: &Evidence, route: &Route, path: &PathId) -> Option<Loss> {
+    // No probe goes to a prefix list.
+    route.network()?;
+
     let policy = &*state.policy;
     let baseline = state.baseline.with_reported(policy, evidence);
 

@@ -370,6 +370,20 @@ fn a_call_without_an_answer_is_measured_where_the_route_is_seen() {
 }
 
 #[test]
+fn a_path_is_not_blamed_for_lost_replies_while_its_route_points_elsewhere() {
+    let mut network = Network::steady();
+    for _ in 0..SHOWN_MS / TICK_MS {
+        network.measure(&|hop: &Hop| hop.gateway == 1 && FAULTS[6].1(hop));
+    }
+    let mut seen = evidence(&network.cluster, &network.senders, network.now);
+    let is_blamed = |seen: &Evidence| network.cluster.plan(seen).paths[&tunnel(1)].assessed.fault().is_some();
+    assert!(is_blamed(&seen));
+
+    seen.routes.get_mut(&route(1)).unwrap().target = Some(eni(2));
+    assert!(!is_blamed(&seen));
+}
+
+#[test]
 fn a_gateway_that_has_missed_a_move_measures_again_before_its_path_fails() {
     for (is_repaired, expected) in [(true, None), (false, Some(Cause::Failover))] {
         let mut network = Network::steady();
