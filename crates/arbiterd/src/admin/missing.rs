@@ -3,7 +3,7 @@
 use crate::trust::Trust;
 use arbiter_config::LocalConfig;
 use arbiter_core::forwarded::{Targets, Uncovered};
-use arbiter_core::policy::{Path, Policy, Subject};
+use arbiter_core::policy::{NodePolicy, Path, Policy, Subject};
 use arbiter_core::words::name_list;
 use arbiter_proto::v1::MissingFeature;
 use std::collections::BTreeMap;
@@ -30,6 +30,8 @@ pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> 
     let has_session =
         |path: &&Path| policy.probes_of(&Subject::Path(path.id.clone())).any(|probe| probe.kind.is_session());
     let restarts = policy.remediation.enabled && policy.gateways.iter().any(|gateway| gateway.remediate);
+    let is_restartable =
+        |node: &NodePolicy| !policy.is_witness(node.id) || policy.restartable_witness(node.id).is_some();
 
     let all = [
         (
@@ -67,6 +69,12 @@ pub(super) fn features(policy: &Policy, local: LocalFeatures, trust: &Trust) -> 
             "restarts",
             "a dead gateway stays dead until somebody restarts it",
             "`enabled = true` in `[remediation]`, with `arbiterctl policy edit`",
+        ),
+        (
+            policy.linux.is_none() && restarts && !policy.nodes.iter().all(is_restartable),
+            "witness-restarts",
+            "a dead witness stays dead until somebody restarts it, and the next failure then stops all failover",
+            "docs/operating.md#restarting-a-dead-witness",
         ),
         (!local.has_page, "page", "there is no status page, and no metrics", "docs/monitoring.md"),
     ];

@@ -104,12 +104,15 @@ async fn mode_act_names_the_missing_permission_and_says_whether_restarts_are_on(
         said.contains(&format!("ReplaceRoute on {TABLE_1}")) && said.contains("iam-policy --cluster test"),
         "{said}"
     );
-    let missing = admin.json("doctor").await["missing"].clone();
-    let names: Vec<_> = missing.as_array().unwrap().iter().map(|it| it["name"].clone()).collect();
-    assert_eq!(names, ["receiver", "bfd", "forwarded-probes", "detour", "restarts", "page"]);
+    let missing = async || -> Vec<_> {
+        let doctor = admin.json("doctor").await;
+        doctor["missing"].as_array().unwrap().iter().map(|it| it["name"].clone()).collect()
+    };
+    assert_eq!(missing().await, ["receiver", "bfd", "forwarded-probes", "detour", "restarts", "page"]);
 
     admin.ctl("policy edit").await.says(0, "policy version 2");
     admin.ctl("mode act --dry-run").await.says(0, "failed gateways are restarted");
+    assert_eq!(missing().await[4..], ["witness-restarts", "page"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
