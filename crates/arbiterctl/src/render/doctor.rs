@@ -26,7 +26,7 @@ fn lay_out(reply: &DoctorReply, wide: bool) -> Page {
     page.field("PREFLIGHT", [examined(reply)]);
     let failed =
         reply.failed_drill.iter().map(|why| Span::new(Style::Bad, format!("the last one has failed: {why}")));
-    let by_hand = reply.admitted_by_hand.iter().map(|why| Span::plain(format!("a new instance of {why}")));
+    let by_hand = reply.admitted_by_hand.iter().map(|why| Span::plain(format!("by hand for a new instance of {why}")));
     let proved: Vec<Span> = reply.paths.iter().map(proof).collect();
     let missing = reply
         .missing
@@ -36,7 +36,7 @@ fn lay_out(reply: &DoctorReply, wide: bool) -> Page {
         ("PROVED", proved),
         ("BGP", reply.bgp_sessions.iter().map(bgp_session).collect()),
         ("DRILL", failed.collect()),
-        ("BY HAND", by_hand.collect()),
+        ("ADMISSION", by_hand.collect()),
         ("MISSING", missing.collect()),
     ] {
         for (number, line) in lines.into_iter().enumerate() {
