@@ -49,7 +49,7 @@ numbers! {
         /// are more calls to EC2.
         reconcile_interval_ms: u64 = 10_000, 100..=HOUR;
         /// If somebody else moves a route to another path that is `Up`, the route stays there for this long before it is
-        /// restored. Other changes are reverted at once.
+        /// restored, unless the cluster has used that path in the last ten minutes. Other changes are reverted at once.
         drift_grace_ms: u64 = 120_000, 1..=DAY;
         /// The time window for `drift_repairs`.
         drift_window_ms: u64 = 600_000, 1..=WEEK;
