@@ -26,7 +26,8 @@ fn lay_out(reply: &DoctorReply, wide: bool) -> Page {
     page.field("PREFLIGHT", [examined(reply)]);
     let failed =
         reply.failed_drill.iter().map(|why| Span::new(Style::Bad, format!("the last one has failed: {why}")));
-    let by_hand = reply.admitted_by_hand.iter().map(|why| Span::plain(format!("by hand for a new instance of {why}")));
+    let by_hand =
+        reply.admitted_by_hand.iter().map(|why| Span::plain(format!("by hand for a new instance of {why}")));
     let proved: Vec<Span> = reply.paths.iter().map(proof).collect();
     let missing = reply
         .missing
