@@ -25,7 +25,7 @@ use arbiter_core::command::{
 };
 use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::{Epoch, IntentId, LogIndex, ResourceId};
-use arbiter_core::plan::PlannedAction;
+use arbiter_core::plan::{Plan, PlannedAction};
 use arbiter_core::policy::Role;
 use arbiter_core::state::ClusterState;
 use arbiter_core::time::MonoMs;
@@ -182,6 +182,7 @@ impl Calls {
     pub fn propose(
         &mut self,
         mut planned: Vec<PlannedAction>,
+        plan: &Plan,
         evidence: &Evidence,
         provider: &mut ProviderView,
         by: &mut Proposer<'_>,
@@ -192,7 +193,7 @@ impl Calls {
         let half_window_ms = by.state.policy.timing.dispatch_window_ms / 2;
         let batch = self.within_limits(routes, half_window_ms, by);
         if !batch.is_empty() {
-            self.propose_batch(batch, evidence, by);
+            self.propose_batch(batch, plan, evidence, by);
         }
         for planned in instances {
             let is_stop = matches!(planned.action, Action::Stop { .. });
@@ -204,7 +205,7 @@ impl Calls {
                     half_window_ms,
                 ) > 0
             {
-                self.propose_batch(vec![planned], evidence, by);
+                self.propose_batch(vec![planned], plan, evidence, by);
             }
         }
     }
@@ -264,14 +265,20 @@ impl Calls {
     }
 
     /// Proposes intents in one entry, and prepares their calls.
-    fn propose_batch(&mut self, planned: Vec<PlannedAction>, evidence: &Evidence, by: &mut Proposer<'_>) {
+    fn propose_batch(
+        &mut self,
+        planned: Vec<PlannedAction>,
+        plan: &Plan,
+        evidence: &Evidence,
+        by: &mut Proposer<'_>,
+    ) {
         let mut intents = Vec::with_capacity(planned.len());
         for PlannedAction { action, cause, reasons, .. } in planned {
             let intent = Intent { id: by.tenure.next_intent(), action, cause, reasons };
             let Some(prepared) = PreparedCall::new(by.state, &intent, evidence) else { continue };
             let (id, action, reasons) = (intent.id, &intent.action, intent.reasons.join("; "));
             tracing::info!(intent = %id, ?action, %cause, %reasons, "proposing an intent");
-            let evidence_for_ms = evidence_for_ms(&intent, evidence, &by.state.policy);
+            let evidence_for_ms = evidence_for_ms(&intent, plan, &by.state.policy);
             let (role, progress) = (prepared.call.role.clone(), Progress::Proposed(Box::new(prepared)));
             self.calls.insert(id, Record { role, ..Record::new(&intent, progress, evidence_for_ms, by.now) });
             intents.push(intent);

@@ -2,11 +2,10 @@
 
 use crate::counters::{Counters, Stage};
 use arbiter_core::command::{Action, Cause, Intent, Outcome};
-use arbiter_core::evidence::Evidence;
 use arbiter_core::ids::IntentId;
+use arbiter_core::plan::Plan;
 use arbiter_core::policy::Policy;
 use arbiter_core::time::MonoMs;
-use arbiter_core::verdict;
 
 /// The timing and the outcome of one call. It shows the share of each stage of a failover.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,7 +15,7 @@ pub struct Stages {
     pub cause: Cause,
     /// By this node's clock.
     pub proposed: MonoMs,
-    /// How long the verdict behind it had held at the time of the proposal.
+    /// The age of the failure behind it, at the time of the proposal.
     pub evidence_for_ms: u64,
     /// Milliseconds from `proposed` until the intent was committed and accepted.
     pub committed_ms: Option<u64>,
@@ -42,13 +41,13 @@ pub(crate) fn count_failover(counters: &mut Counters, stages: &Stages) {
     }
 }
 
-/// How long the verdict behind a failover has held. This is the time that probes and reports took.
-pub(crate) fn evidence_for_ms(intent: &Intent, evidence: &Evidence, policy: &Policy) -> u64 {
+/// The age of the failure behind a failover. This is the time that probes and reports took.
+pub(crate) fn evidence_for_ms(intent: &Intent, plan: &Plan, policy: &Policy) -> u64 {
     match (&intent.action, intent.cause) {
         (Action::SetRoute { before: Some(before), route, .. }, Cause::Failover) => policy
             .route(route)
-            .and_then(|route| policy.path_by_target(route, before))
-            .map_or(0, |path| verdict::path(policy, evidence, path).for_ms),
+            .and_then(|route| plan.failing_for_ms(policy, route, &policy.path_by_target(route, before)?.id))
+            .unwrap_or(0),
         _ => 0,
     }
 }

@@ -230,7 +230,7 @@ impl Arbiter {
         let Some(tenure) = &mut self.leadership.tenure else { return };
         let mut by = Proposer { state: &self.observed.state, tenure, tasks: &mut self.tasks, now };
         // The log is written in order, so bookkeeping comes after the calls.
-        self.calls.propose(made, &evidence, &mut self.observed.provider, &mut by);
+        self.calls.propose(made, &plan, &evidence, &mut self.observed.provider, &mut by);
         self.proposals.record(&plan, &advised, &evidence, self.observed.detours(now), &mut by);
         let reported = |node| self.observed.report_table.report(node)?.notice;
         let (stamp, records) = (by.stamp(), notice::news(by.state, &evidence, reported, by.tasks.step_wall));

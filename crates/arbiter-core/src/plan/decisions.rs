@@ -147,6 +147,15 @@ impl Plan {
             .or(with_shared(path).filter(|fault| exceeds(fault, with_shared(other))))
     }
 
+    /// For how long a path has been failing a route: the age of its fault if it is `Up`, and otherwise that of its verdict.
+    pub fn failing_for_ms(&self, policy: &Policy, route: &Route, path: &PathId) -> Option<u64> {
+        let judged = self.paths.get(path)?;
+        match judged.verdict {
+            Verdict::Up => judged.assessed.against(policy, route).map(|fault| fault.for_ms),
+            Verdict::Down | Verdict::Unknown => Some(judged.for_ms),
+        }
+    }
+
     /// Whether the path is `Up`, or stands by.
     pub fn can_take(&self, path: &PathId) -> bool {
         self.viability(path).can_take()
