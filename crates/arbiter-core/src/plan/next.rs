@@ -258,6 +258,13 @@ impl<'a> Case<'a> {
         if on == home {
             return None;
         }
+        let is_dropped =
+            self.plan.paths.get(on).is_some_and(|it| it.assessed.drops_traffic_of(&self.route.id));
+        if is_dropped && !self.plan.can_take(home) {
+            return Some(format!(
+                "it returns to {home} as soon as that is Up, because {on} drops its traffic"
+            ));
+        }
         if let Some(why) = kept_away(state, self.route, home) {
             return Some(format!("it stays on {on}: {why}"));
         }

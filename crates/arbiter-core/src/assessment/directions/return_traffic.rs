@@ -1,7 +1,7 @@
 //! The direction from the site to the subnet. The site's routers choose its path, so a route that is `Up` can still lose its replies.
 
 use super::Directions;
-use crate::assessment::{Assessment, FIRST_RESULTS_MS, Fault, Proof};
+use crate::assessment::{Assessment, FIRST_RESULTS_MS, Fault, Gap, Proof};
 use crate::bgp_exchange::RouterSignal;
 use crate::command::Cause;
 use crate::connections::RECENT_MS;
@@ -35,7 +35,7 @@ pub(crate) enum ReturnRisk<'a> {
     BgpSessionLost,
     /// Another gateway has relayed a reply. That does not show that all kinds of packets pass its fault.
     FaultyPath(&'a Fault),
-    /// The route has failed over from a path that is `Up`, and the site may not have noticed.
+    /// The route has failed over from a path that is `Up`, and the site may not have noticed. Or to a path that has failed it before.
     NoReplySinceFailover,
     /// The users' connections have been answered through this path for a while.
     Asymmetric(&'a PathId),
@@ -151,7 +151,8 @@ impl<'a> Directions<'a> {
             Assessment::Passes(Proof { returns_through: Some(other), .. }) => {
                 self.round_trip(route, other)?.fault().map(ReturnRisk::FaultyPath)
             }
-            Assessment::Passes(Proof { reaches_host: false, in_use_age_ms: None, .. }) => {
+            Assessment::Passes(Proof { reaches_host: false, in_use_age_ms: None, .. })
+            | Assessment::Unmeasured(Gap::NoReply { is_in_use: false }) => {
                 self.has_left_a_fault(route).then_some(ReturnRisk::NoReplySinceFailover)
             }
             _ => None,

@@ -9,11 +9,12 @@ use crate::connections::{LastSeen, Lost, Pair, Record, Sample};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
 use crate::fixture::{Cluster, a_route, eni, policy_with, route, speak_bgp, tunnel};
-use crate::flow::{FlowInputs, Flows, Seen, Watch, sentence};
+use crate::flow::{Flow, FlowInputs, Flows, Seen, Watch, sentence};
 use crate::forwarded::{Due, Facts, Packet, Sender, Sighting, Stage, TICK_MS};
 use crate::health::Code;
 use crate::ids::NodeId;
 use crate::line::LineQuality;
+use crate::plan::next;
 use crate::policy::{ForwardedProbes, Policy, Probe, ProbeKind};
 use crate::probe::ProbeStatus;
 use crate::rules::proves;
@@ -102,13 +103,17 @@ impl Network {
         let mut causes = Vec::new();
         for _ in 0..for_ms / TICK_MS {
             self.measure(&drops);
-            causes.extend(acts(&mut self.cluster, |cluster| {
-                let seen = evidence(cluster, &self.senders, self.now);
-                let seen = if self.is_first_tunnel_cut { seen.tunnel_down(1, STEADY_MS) } else { seen };
-                self.silent_node.iter().fold(seen, |seen, (node, for_ms)| seen.silent(*node, *for_ms))
-            }));
+            let mut cluster = self.cluster.clone();
+            causes.extend(acts(&mut cluster, |cluster| self.seen(cluster)));
+            self.cluster = cluster;
         }
         causes
+    }
+
+    fn seen(&self, cluster: &Cluster) -> Evidence {
+        let seen = evidence(cluster, &self.senders, self.now);
+        let seen = if self.is_first_tunnel_cut { seen.tunnel_down(1, STEADY_MS) } else { seen };
+        self.silent_node.iter().fold(seen, |seen, (node, for_ms)| seen.silent(*node, *for_ms))
     }
 
     /// One tick passes.
@@ -229,7 +234,8 @@ fn a_fault_is_as_old_as_the_attempt_that_has_confirmed_it() {
     let fault_ms = (0..SHOWN_MS / TICK_MS).find_map(|_| {
         network.measure(&|hop| hop.gateway == 1 && FAULTS[0].1(hop));
         let plan = network.cluster.plan(&evidence(&network.cluster, &network.senders, network.now));
-        plan.paths[&tunnel(1)].assessed.fault().map(|fault| fault.for_ms)
+        let policy = &network.cluster.state.policy;
+        plan.failing_for_ms(policy, policy.route(&route(1)).unwrap(), &tunnel(1))
     });
     assert_eq!(fault_ms, Some(8 * TICK_MS));
 }
@@ -272,6 +278,45 @@ fn a_drain_onto_a_fault_is_refused_or_rolled_back() {
         assert_eq!(assignment.path, tunnel(1), "{name}");
         assert_eq!(assignment.cause, (!shows_on_standby).then_some(Cause::TakenBack), "{name}");
     }
+}
+
+#[test]
+fn traffic_is_not_said_to_flow_on_a_path_that_has_just_failed_its_trial() {
+    for (name, drops, _) in FAULTS {
+        let mut network = Network::steady();
+        let on_second = |hop: &Hop| hop.gateway == 2 && drops(hop);
+        network.cluster.told(drain());
+        network.run(2 * SHOWN_MS, on_second);
+        assert_eq!(network.cluster.path_of(1), tunnel(1), "{name}");
+
+        network.is_first_tunnel_cut = true;
+        for tick in 0..SHOWN_MS / TICK_MS {
+            network.run(TICK_MS, |hop| hop.gateway == 1 || on_second(hop));
+            let traffic = &network.flows(&network.seen(&network.cluster))[&route(1)];
+            assert_ne!(traffic.flow, Flow::Flows, "{name}, tick {tick}");
+        }
+    }
+}
+
+#[test]
+fn a_route_on_a_faulty_standby_is_promised_its_home_path_at_once() {
+    let mut network = Network { is_first_tunnel_cut: true, ..Network::steady() };
+    let says = |network: &Network| {
+        let (cluster, seen) = (&network.cluster, network.seen(&network.cluster));
+        next(&cluster.situation(&seen), &cluster.plan(&seen), cluster.state.policy.route(&route(1)).unwrap())
+    };
+
+    network.run(SHOWN_MS, |hop| hop.gateway == 1);
+    assert_eq!(says(&network).unwrap(), "it returns to tunnel-1 when that has been Up for 30.0s");
+
+    let on_second = |hop: &Hop| hop.gateway == 2 && FAULTS[0].1(hop);
+    network.run(SHOWN_MS, |hop| hop.gateway == 1 || on_second(hop));
+    let expected = "it returns to tunnel-1 as soon as that is Up, because tunnel-2 drops its traffic";
+    assert_eq!(says(&network).unwrap(), expected);
+
+    network.is_first_tunnel_cut = false;
+    network.run(SHOWN_MS, on_second);
+    assert_eq!(network.cluster.path_of(1), tunnel(1));
 }
 
 #[test]
