@@ -32,9 +32,10 @@ pub(in crate::net) struct Timeline {
 
 impl Timeline {
     pub fn begin(began: Instant) -> Self {
+        let wall_clock = Duration::try_from(clock_gettime(ClockId::Realtime)).unwrap_or_default();
         Self {
             began,
-            began_by_wall_clock: Duration::try_from(clock_gettime(ClockId::Realtime)).unwrap_or_default(),
+            began_by_wall_clock: wall_clock.saturating_sub(began.elapsed()),
             events: Vec::new(),
             states: BTreeSet::new(),
             open_alarms: BTreeSet::new(),
