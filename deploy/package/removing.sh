@@ -19,7 +19,8 @@ delete_rules() {
         done
 }
 
-# With the last address of an interface, the kernel deletes its routes. Those of strongSwan are restored at once, by the same process.
+# With the last address of an interface, the kernel deletes its routes, except those that use a nexthop object. So such copies carry the
+# traffic until strongSwan's routes are restored. They are deleted with their object.
 delete_address() {
     address=$(sed -n 's/^ip address add \([^ ]*\) dev ipsec0 .*/\1/p' $link_script)
     [ -n "$address" ] && ip -4 -o address show | grep -q " ipsec0 .* inet $address " || return 0
@@ -27,10 +28,18 @@ delete_address() {
     # The scope `global` is not shown, and is no default for a route without a next hop.
     routes=$(ip -4 route show table all dev ipsec0 |
         sed '/ table local /d; s/ linkdown//; / scope /!s/$/ scope global/; s/.*/route replace & dev ipsec0/')
+    copies=$(echo "$routes" | sed '/ via /d; s/^route replace/route append/; s/ metric [0-9]*//; s/ dev ipsec0$/ metric 7400 nhid 7400/')
+    bridged=
+    if ip -4 nexthop add id 7400 dev ipsec0; then
+        bridged=yes
+        echo "$copies" | ip -4 -force -batch - || echo "route-arbiter: some routes through ipsec0 are missing for a moment" >&2
+    fi
+
     ip -4 -batch - <<BATCH
 address delete $address dev ipsec0
 $routes
 BATCH
+    [ -z "$bridged" ] || ip nexthop delete id 7400
 }
 
 delete_link() {
