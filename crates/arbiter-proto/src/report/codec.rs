@@ -105,6 +105,8 @@ mod tests {
     use super::super::tests::batch;
     use super::super::write_batch;
     use super::*;
+    use crate::delta::DeltaWriter;
+    use arbiter_core::forwarded::{Packets, Role};
 
     fn cluster() -> ClusterId {
         ClusterId::from("ours")
@@ -125,6 +127,21 @@ mod tests {
             let bytes = sender.encode(&cluster(), batch);
             assert_eq!(bytes, write_batch(&cluster(), batch).encode_to_vec());
             assert_eq!(receiver.decode(&cluster(), &bytes).as_ref(), Ok(batch));
+        }
+    }
+
+    #[test]
+    fn numbers_that_often_return_to_zero_leave_a_report_a_delta() {
+        let just_heard = with_own(|own| own.leader = Some((NodeId(3), 0)));
+        let converging = with_own(|own| {
+            let outcome = &mut own.forwarded_probes.measured[0].outcome;
+            (outcome.role, outcome.expected) = (Role::Converging, Packets::NONE);
+        });
+
+        for next in [just_heard, converging] {
+            let (codec, mut writer) = (BatchCodec::default(), DeltaWriter::default());
+            writer.write_bytes(codec.encode(&cluster(), &batch()));
+            assert_eq!(writer.write_bytes(codec.encode(&cluster(), &next)).whole, None);
         }
     }
 

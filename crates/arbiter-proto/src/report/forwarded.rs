@@ -38,10 +38,10 @@ fn write_result(result: &Measured) -> v1::ForwardedResult {
 
     v1::ForwardedResult {
         key: Some(write_key(&result.key)),
-        role: role.into(),
+        role: Some(role.into()),
         reach: write_reach(result.outcome.reach),
         best: write_reach(result.outcome.best),
-        expected: result.outcome.expected.bits(),
+        expected: Some(result.outcome.expected.bits()),
         since_ms: result.since.0,
         checked_ms: result.checked.0,
         assigned_ms: result.outcome.assigned.0,
@@ -59,7 +59,7 @@ fn read_result(result: v1::ForwardedResult) -> Option<Measured> {
         assigned: LogMs(result.assigned_ms),
         reach: read_reach(result.reach),
         best: read_reach(result.best),
-        expected: Packets::from_bits(result.expected),
+        expected: Packets::from_bits(result.expected()),
     };
 
     Some(Measured {
