@@ -43,10 +43,13 @@ fn best(parts: &[ProbeStatus]) -> Option<ProbeStatus> {
     let best = (with(Verdict::Up).min_by_key(|it| it.since))
         .or_else(|| with(Verdict::Unknown).next())
         .or_else(|| with(Verdict::Down).min_by_key(|it| (Reverse(it.since), it.last_answer.is_none())))?;
-    // What only one target loses is not lost on the line.
+
+    // What only one target loses is not lost on the line. No part is `Up` while a router limits its answers, which its line must tell.
     let lines = with(Verdict::Up).filter_map(|it| it.line.as_ref());
+    let line = lines.min_by_key(|it| (it.is_bad(), it.times_bad)).or(best.line.as_ref());
+
     Some(ProbeStatus {
-        line: lines.min_by_key(|it| (it.is_bad(), it.times_bad)).cloned(),
+        line: line.cloned(),
         lost: parts.iter().map(|it| it.lost).min()?,
         doubtful: best.doubtful && with(Verdict::Up).all(|it| it.doubtful),
         packets: [0, 1].map(|way| parts.iter().map(|part| part.packets[way]).sum()),
@@ -64,6 +67,7 @@ fn best(parts: &[ProbeStatus]) -> Option<ProbeStatus> {
 mod tests {
     use super::*;
     use Verdict::{Down, Unknown, Up};
+    use arbiter_core::line::LineQuality;
     use arbiter_core::time::MonoMs;
 
     #[test]
@@ -83,5 +87,18 @@ mod tests {
         ] {
             assert_eq!(best(&parts.map(part)), Some(part(joined)), "{parts:?}");
         }
+    }
+
+    #[test]
+    fn a_dead_target_does_not_hide_the_rate_limit_of_another() {
+        let dead = ProbeStatus { state: Down, ..ProbeStatus::default() };
+        let limited = ProbeStatus {
+            last_answer: Some(MonoMs(2)),
+            few_answers_since: Some(MonoMs(1)),
+            line: Some(LineQuality { few_answers: true, ..LineQuality::default() }),
+            ..dead.clone()
+        };
+
+        assert_eq!(best(&[dead, limited.clone()]), Some(limited));
     }
 }

@@ -96,7 +96,7 @@ fn is_settled(link: &ProbeStatus) -> bool {
     link.state == Verdict::Up && !link.doubtful && has_lasted
 }
 
-/// The ping to the host that the path's own pings ask. The standby of an address has no tunnel.
+/// The ping to the hosts that the path's own pings ask. The standby of an address has no tunnel.
 fn through(me: NodeId, policy: &Policy, path: &PathId) -> Option<Probe> {
     let is_ping =
         |probe: &&Probe| probe.measures() == Some(path) && matches!(probe.kind, ProbeKind::Icmp { .. });
@@ -106,6 +106,7 @@ fn through(me: NodeId, policy: &Policy, path: &PathId) -> Option<Probe> {
         .find(is_ping)
         .filter(|own| own.target.is_ipv4() && policy.address_of(path).is_none())?;
     Some(Probe {
+        other_targets: own.other_targets.clone(),
         interval_ms: THROUGH_GATEWAY_MS,
         timeout_max_ms: own.timeout_max_ms,
         interface: Some(LINK.to_owned()),
@@ -129,5 +130,26 @@ fn ping(id: ProbeId, subject: Subject, me: NodeId, target: IpAddr) -> Probe {
         timeout_max_ms: 500,
         source: None,
         interface: None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_target_of_a_path_is_enough_through_the_next_gateway() {
+        let path = PathId::from("tunnel-2");
+        let (router, host) = (IpAddr::from([10, 10, 0, 2]), IpAddr::from([10, 10, 0, 100]));
+        let own = Probe {
+            role: ProbeRole::Required,
+            other_targets: vec![host],
+            ..ping("inner-2".into(), Subject::Path(path.clone()), NodeId(2), router)
+        };
+        let policy = Policy { probes: vec![own], ..Policy::default() };
+
+        let sent = through(NodeId(1), &policy, &path).unwrap();
+
+        assert_eq!(sent.targets().collect::<Vec<_>>(), [router, host]);
     }
 }

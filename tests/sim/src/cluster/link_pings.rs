@@ -79,9 +79,11 @@ impl LinkPings {
                 let is_answered = match ping.probe.subject {
                     Subject::Gateway(_) => node_at(target).is_some_and(|other| reaches(sim, node, other)),
                     _ => {
-                        is_routed_back
-                            && reaches(sim, node, next)
-                            && passes(sim, next, &ping.probe, &mut random)
+                        let is_answered = |target| {
+                            let part = Probe { target, other_targets: Vec::new(), ..ping.probe.clone() };
+                            passes(sim, next, &part, &mut random)
+                        };
+                        is_routed_back && reaches(sim, node, next) && ping.probe.targets().any(is_answered)
                     }
                 };
                 if ping.note(MonoMs(now_ms), is_answered) {
