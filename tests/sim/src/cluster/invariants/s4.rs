@@ -36,8 +36,9 @@ pub(super) fn note_lost_packets(sim: &Sim, world: &World) {
     }
 
     for route in sim.policy.routes.iter().filter(|route| !route.subnets.is_empty()) {
-        let losing =
-            sim.gateways().iter().enumerate().filter(|(gateway, _)| loses_packets(world, *gateway, route));
+        let losing = sim.gateways().iter().enumerate().filter(|(gateway, _)| {
+            loses_packets(world, *gateway, route) || returns_unseen(sim, world, *gateway, route)
+        });
         losing.for_each(|(_, node)| note(*node, site_of(route)));
     }
 }
@@ -50,6 +51,15 @@ fn loses_packets(world: &World, gateway: usize, route: &Route) -> bool {
     !world.carries(gateway, site)
         || Packet::ALL.into_iter().any(is_dropped)
         || world.gateway(table, site) == Some(gateway) && !world.connects_from(gateway, table, site)
+}
+
+/// Whether the route uses this gateway, and its replies take one that is cut off from it. To all other nodes, that looks exactly like a dead
+/// gateway together with a standby whose router has lost its LAN, which the route must leave.
+fn returns_unseen(sim: &Sim, world: &World, gateway: usize, route: &Route) -> bool {
+    let (table, site) = (route.table(), site_of(route));
+    let is_cut_off = |other: usize| sim.net.is_cut(sim.gateways()[gateway], sim.gateways()[other]);
+
+    world.gateway(table, site) == Some(gateway) && world.way_back(table, site).is_some_and(is_cut_off)
 }
 
 /// Whether probes may have found a real loss on this path.
