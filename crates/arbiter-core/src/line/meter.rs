@@ -37,7 +37,7 @@ const OUTDATED_AFTER_MS: u64 = 30_000;
 const FALSE_DOWN: f64 = 1e-9;
 
 /// On a line that drops packets under load, a BFD session ends by chance once in so many packets: half a day. Up to a loss of 6 %, the
-/// default multiplier keeps to that. So TCP, which loses less, delays no failover.
+/// default multiplier keeps to that. A burst that overflows the queue loses more, and raises the multiplier by one or two for a while.
 const FALSE_SESSION_END: f64 = 1e-6;
 
 /// Enough for a line that loses half of its packets. One that loses more may count as dead.
