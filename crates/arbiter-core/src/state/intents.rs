@@ -151,7 +151,7 @@ impl ClusterState {
         let from = match &intent.action {
             Action::SetRoute { route, before, path, after, .. } => {
                 let from = self.assignments.get(route).map(|assignment| assignment.path.clone());
-                self.note_contested(route, intent.cause, evidence);
+                self.note_contested(route, evidence);
                 self.assign(at, wall_ms, route, path, after, intent.cause);
                 self.remember_own(route, intent.id, before.as_ref(), after);
                 let from = from.filter(|from| from != path);

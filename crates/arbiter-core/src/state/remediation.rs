@@ -177,11 +177,8 @@ impl ClusterState {
     }
 
     /// Remembers the silent gateway from which an accepted intent takes a route back. After the call, no read shows that any more.
-    pub(super) fn note_contested(&mut self, route: &RouteId, cause: Cause, evidence: &Evidence) {
-        // A reissue corrects a call of this cluster.
-        if cause == Cause::Reissue {
-            return;
-        }
+    /// A late call of this cluster counts too, because no read tells it from somebody else's.
+    pub(super) fn note_contested(&mut self, route: &RouteId, evidence: &Evidence) {
         let Some(gateway) = check::contested_by(self, evidence, route) else { return };
 
         let instance = gateway.instance.clone();

@@ -4,7 +4,7 @@ use super::reference;
 use crate::command::{Action, Cause, Refusal};
 use crate::evidence::Verdict::{Down, Unknown, Up};
 use crate::evidence::{Ending, Evidence, InstanceState};
-use crate::fixture::{Cluster, LONG_MS, eni, gateway, policy_with, stop};
+use crate::fixture::{Cluster, LONG_MS, eni, gateway, no_answer, policy_with, stop};
 use crate::health::Code;
 use crate::ids::NodeId;
 use crate::rules::proves;
@@ -235,6 +235,29 @@ fn a_silent_gateway_at_which_somebody_else_points_a_route_is_not_stopped() {
 
     cluster.after(1);
     assert_eq!(cluster.does(&evidence)[0].action, stop(1));
+}
+
+#[test]
+fn a_change_that_may_be_a_late_call_of_the_cluster_also_delays_a_restart() {
+    proves("remediate.not-while-contested");
+    let (mut cluster, healthy) = reference();
+    let cut = healthy.clone().tunnel_down(2, 1_000);
+    for _ in 0..2 {
+        let call = cluster.only_action(&cut);
+        let unanswered = cluster.grants(&call, &cut).unwrap();
+        cluster.ended(unanswered, no_answer());
+        cluster.after(5_000);
+    }
+
+    // One of these calls has taken effect before gateway 1 dies.
+    assert_eq!(cluster.does(&healthy.clone().dead(1, 1_000).points_at(2, 1)).len(), 2);
+
+    cluster.after(20_000);
+    let diverted = healthy.clone().dead(1, 21_000).points_at(1, 2).points_to(2, Some(eni(1)), 0);
+    assert_eq!(cluster.does(&diverted)[0].cause, Cause::Reissue);
+
+    cluster.after(100_000);
+    held(&mut cluster, &healthy.dead(1, 121_000).points_at(1, 2), "a second cluster");
 }
 
 #[test]
