@@ -143,7 +143,7 @@ impl<'a> Assessor<'a> {
         }
     }
 
-    /// On the path of the route, a gateway's word counts only if it knew of the last move. It also assumes that a call without an answer
+    /// On the path of the route, a gateway's word counts only if it knew of the last call. It also assumes that a call without an answer
     /// has moved the route, which a read must confirm. Nor does it know of a move that the log lacks.
     fn role(&self, route: &Route, result: &Measurement) -> Role {
         let Outcome { role, assigned, .. } = result.outcome;
@@ -158,7 +158,7 @@ impl<'a> Assessor<'a> {
         let is_read_newer = read.is_some_and(|read| read.age_ms.saturating_add(SITE_FOLLOWS_MS) < called_ms);
 
         let is_in_doubt = !is_shown && (is_read_newer || !assignment.is_acknowledged());
-        let is_outdated = role == Role::InUse && assigned < assignment.since;
+        let is_outdated = role == Role::InUse && assigned < assignment.called();
         if is_in_doubt || is_outdated { Role::Converging } else { role }
     }
 

@@ -26,7 +26,7 @@ pub enum Role {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
     pub role: Role,
-    /// When the newest of its routes was assigned to this path, as far as the gateway knew. Its log can lag behind the leader's.
+    /// When one of its routes was last pointed at this path, as far as the gateway knew. Its log can lag behind the leader's.
     #[serde(default)]
     pub assigned: LogMs,
     pub reach: Reach,

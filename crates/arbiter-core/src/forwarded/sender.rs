@@ -191,7 +191,7 @@ fn placement(state: &ClusterState, path: &PathId) -> Placement {
 
 fn place<'a>(state: &'a ClusterState, route: &RouteId) -> Option<(&'a PathId, LogMs)> {
     let assignment = state.assignments.get(route)?;
-    assignment.may_have_arrived(state.tenure.epoch).then_some((&assignment.path, assignment.since))
+    assignment.may_have_arrived(state.tenure.epoch).then_some((&assignment.path, assignment.called()))
 }
 
 #[derive(Debug, Default)]
@@ -272,7 +272,7 @@ impl Tunnel {
 struct Running {
     number: usize,
     is_host: bool,
-    /// When the newest of its routes was assigned to this path. `None` on a standby.
+    /// When one of its routes was last pointed at this path. `None` on a standby.
     assigned: Option<LogMs>,
     /// Its route has had a result on this path. So the moves of other routes excuse no loss.
     has_settled: bool,

@@ -8,7 +8,7 @@ use crate::command::{Cause, Operation, Outcome, TrialResult};
 use crate::connections::{LastSeen, Lost, Pair, Record, Sample};
 use crate::destination::Destination;
 use crate::evidence::{Evidence, Verdict};
-use crate::fixture::{Cluster, a_route, eni, policy_with, route, speak_bgp, tunnel};
+use crate::fixture::{Cluster, LONG_MS, a_route, eni, policy_with, route, speak_bgp, tunnel};
 use crate::flow::{Flow, FlowInputs, Flows, Seen, Watch, sentence};
 use crate::forwarded::{Due, Facts, Packet, Sender, Sighting, Stage, TICK_MS};
 use crate::health::Code;
@@ -426,6 +426,23 @@ fn a_path_is_not_blamed_for_lost_replies_while_its_route_points_elsewhere() {
 
     seen.routes.get_mut(&route(1)).unwrap().target = Some(eni(2));
     assert!(!is_blamed(&seen));
+}
+
+#[test]
+fn a_repaired_route_is_measured_again_before_its_path_fails() {
+    for (is_path_sound, expected) in [(true, None), (false, Some(Cause::Failover))] {
+        let mut network = Network::steady();
+        let drops = |hop: &Hop| hop.gateway == 1 && FAULTS[6].1(hop);
+        for _ in 0..SHOWN_MS / TICK_MS {
+            network.measure(&drops);
+        }
+
+        let drifted = network.seen(&network.cluster).points_to(1, Some(eni(2)), LONG_MS);
+        assert_eq!(network.cluster.does(&drifted)[0].cause, Cause::DriftRepair);
+        assert_eq!(network.cluster.action_for(1, &network.seen(&network.cluster)), None);
+
+        assert_eq!(network.run(SHOWN_MS, |hop| !is_path_sound && drops(hop)).first().copied(), expected);
+    }
 }
 
 #[test]
