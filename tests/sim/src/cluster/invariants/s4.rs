@@ -48,9 +48,12 @@ fn loses_packets(world: &World, gateway: usize, route: &Route) -> bool {
     let site = site_of(route);
     let is_dropped = |packet| world.drops(gateway, Exchange { table, site, packet });
 
+    // The interface of a replaced instance is a black hole.
+    let Some(used) = world.gateway(table, site) else { return true };
+
     !world.carries(gateway, site)
         || Packet::ALL.into_iter().any(is_dropped)
-        || world.gateway(table, site) == Some(gateway) && !world.connects_from(gateway, table, site)
+        || used == gateway && !world.connects_from(gateway, table, site)
 }
 
 /// Whether the route uses this gateway, and its replies take one that is cut off from it. To all other nodes, that looks exactly like a dead
