@@ -173,7 +173,8 @@ impl Sim {
         self.truth.forget_answers(node);
         let now_ms = self.trace.now_ms();
         self.receivers.with(|it| (it.kept.remove(&node), it.wiped_ms.insert(node, now_ms)));
-        self.trace.with(|record| record.readmitted.remove(&node));
+        self.trace
+            .with(|record| record.readmitted.retain(|it| *it != node || record.awaits_disk.contains(it)));
         self.trace.say(format!("the disk of node {node} is empty"));
     }
 

@@ -87,6 +87,8 @@ pub struct Record {
     pub votes: BTreeMap<(NodeId, u64), (u64, u64)>,
     /// Nodes that lost their disk, and were readmitted or added again by a later log entry.
     pub readmitted: BTreeSet<NodeId>,
+    /// Those of them whose new disk has not been recorded yet. The permission then outlasts the loss of another disk.
+    pub awaits_disk: BTreeSet<NodeId>,
     /// When each gateway began (`true`) and stopped (`false`) to carry traffic to all sites, as far as probes can show.
     pub carries: BTreeMap<NodeId, Vec<(u64, bool)>>,
     /// For each gateway and site, when another gateway's pings through it could last have shown that it forwards nothing.
@@ -281,6 +283,10 @@ impl Trace {
                     | Event::MemberChanged { node, step: MemberStep::Add, .. } = &event
                     {
                         record.readmitted.insert(*node);
+                        record.awaits_disk.insert(*node);
+                    }
+                    if let Event::Admitted { node, .. } = &event {
+                        record.awaits_disk.remove(node);
                     }
                 }
                 first
