@@ -153,6 +153,19 @@ fn a_node_that_cannot_read_a_route_learns_from_the_log_that_its_failover_has_not
 }
 
 #[test]
+fn a_failover_without_a_read_and_without_an_answer_has_not_left_the_dead_path() {
+    let (mut node, healthy) = Node::new();
+    node.has_called(no_answer());
+    let assignment = node.cluster.state.assignments.get_mut(&route(1)).unwrap();
+    (assignment.path, assignment.target, assignment.own[0].before) = (tunnel(2), eni(2), None);
+    node.watch = Watch::default();
+
+    let unread = healthy.unread(1);
+    assert_eq!(node.sees(&unread.clone().tunnel_down(1, 500))[0], Stopped);
+    assert_eq!(node.sees(&unread)[0], Unknown);
+}
+
+#[test]
 fn each_call_without_an_answer_may_be_the_one_that_took_effect() {
     let (mut node, healthy) = Node::new();
     node.has_called(no_answer());

@@ -149,7 +149,7 @@ fn of_route(
         }
         Some(Some(target)) => to(target),
         Some(None) => of_missing(inputs, route, place, to),
-        None => of_unread(assignment, to),
+        None => of_unread(policy, route, assignment, to),
     };
     let path = traffic.path.clone();
     let instead = |other: Traffic| Traffic { path: path.clone(), ..other };
@@ -177,13 +177,34 @@ fn of_route(
 }
 
 /// The log can't show that traffic flows. But it has stopped if the committed path is dead, or the one that no call is known to have left.
-fn of_unread(assignment: Option<&Assignment>, to: impl Fn(&Target) -> Traffic) -> Traffic {
+fn of_unread(
+    policy: &Policy,
+    route: &Route,
+    assignment: Option<&Assignment>,
+    to: impl Fn(&Target) -> Traffic,
+) -> Traffic {
     let if_stopped = |target: &Target| Some(to(target)).filter(|traffic| traffic.flow == Flow::Stopped);
     let on_committed = assignment.and_then(|assignment| if_stopped(&assignment.target));
 
     // Nothing may take that path for the route's place: a call may have moved it after all.
-    let on_old = || Some(Traffic { path: None, ..if_stopped(assignment?.seen_before_vain_calls()?)? });
+    let on_old = || {
+        let on_each = old_targets(policy, route, assignment?).into_iter().map(if_stopped);
+        Some(Traffic { path: None, ..on_each.collect::<Option<Vec<_>>>()?.pop()? })
+    };
     on_committed.or_else(on_old).unwrap_or_else(|| Traffic::blind("it was not read yet".to_owned()))
+}
+
+/// Where a route may still point, because no call has succeeded. If the leader could not read it, that is any other path.
+fn old_targets<'a>(policy: &'a Policy, route: &Route, assignment: &'a Assignment) -> Vec<&'a Target> {
+    if let Some(seen) = assignment.seen_before_vain_calls() {
+        return vec![seen];
+    }
+    if assignment.is_acknowledged() {
+        return Vec::new();
+    }
+
+    let others = route.paths.iter().filter(|path| **path != assignment.path);
+    others.filter_map(|path| Some(&policy.path(path)?.target)).collect()
 }
 
 /// The traffic of a missing route goes where the other routes of its table send it.
