@@ -2,7 +2,7 @@
 
 use super::{LASTS_MS, Scene, wait};
 use crate::cluster::bgp_session::RouterMode;
-use crate::cluster::installation::{BGP_SESSION, has_forwarded_probes, site_of};
+use crate::cluster::installation::{BGP_SESSION, has_forwarded_probes, probed_route, site_of};
 use crate::cluster::packets::host;
 use crate::cluster::truth::number_of;
 use arbiter_core::command::Operation;
@@ -64,13 +64,17 @@ impl Scene {
         Some(())
     }
 
-    /// Without other faults, the leader must doubt a route that has left this gateway while its answers have stayed.
+    /// Without other faults, the leader must doubt a route that has left this gateway while its answers have stayed. Only the route's own
+    /// probe can show that no firewall drops them.
     async fn check_answers_are_doubted(&self, route: &Route, left: NodeId) -> Option<()> {
         let is_doubted = self.flow_at_leader(route).await? != Flow::Flows;
 
-        let way_back = self.sim.world().way_back(route.table(), site_of(route));
-        let have_stayed = self.gateway_of(route)? != left && way_back == number_of(left);
-        if self.is_alone() && have_stayed && !is_doubted {
+        let (world, table, site) = (self.sim.world(), route.table(), site_of(route));
+        let have_stayed = self.gateway_of(route)? != left && world.way_back(table, site) == number_of(left);
+        let is_probed = probed_route(&self.sim.policy).is_some_and(|(probed, _)| probed.id == route.id);
+        let is_proved = is_probed && world.round_trip(table, site).is_ok();
+
+        if self.is_alone() && have_stayed && !is_doubted && !is_proved {
             let says = format!("the leader says `flows` of {}, whose answers stay on node {left}", route.id);
             self.sim.trace.violation("T3", says);
         }
