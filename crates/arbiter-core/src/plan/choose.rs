@@ -13,7 +13,7 @@ use crate::return_path;
 use crate::state::{Assignment, ClusterState};
 use crate::time::HumanMs;
 use crate::verdict::bgp::{BgpState, BgpStatus};
-use crate::verdict::{self, Caveat, Freshness, Grade, Judgement, Viability};
+use crate::verdict::{self, Freshness, Grade, Judgement, Viability};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
@@ -531,18 +531,21 @@ impl<'a> Chooser<'a> {
         if self.route.address().is_some() || self.is_held(here) || is_followed {
             return None;
         }
-        if self.has_brought_its_load(here) {
+
+        let only_returns = self.has_brought_its_load(here);
+        if only_returns {
             why.push(
                 "the link that it has just left was only congested, and a third one would be, too".to_owned(),
             );
-            return None;
         }
 
         let Situation { state, evidence, .. } = *self.situation;
         let is_better = |it: &Candidate<'a>| {
             verdict::line::is_clearly_better(&state.policy, evidence, it.path, here.path)
         };
-        let suits = |it: &Candidate<'a>| it.path.id != here.path.id && it.is_open();
+        let suits = |it: &Candidate<'a>| {
+            it.path.id != here.path.id && it.is_open() && (!only_returns || it.rank < here.rank)
+        };
         let Some(to) = self.best(|it| suits(it) && is_better(it)) else {
             why.push("no other path that may take it is clearly better".to_owned());
             why.extend(
@@ -555,14 +558,15 @@ impl<'a> Chooser<'a> {
         Some(Choice::Move { to: to.path.id.clone(), cause: Cause::BadLine, reasons: reasons.collect() })
     }
 
-    /// Whether the route has just left a line that it prefers, and that line has turned out to be full, not bad. It then returns there.
+    /// Whether the route has just left a line that it prefers, and that line is good without it. Only a line that was full recovers so soon.
     fn has_brought_its_load(&self, here: &Candidate<'a>) -> bool {
         let Situation { state, now, .. } = *self.situation;
         let has_just_left = state.assignments.get(&self.route.id).is_some_and(|last| {
             last.cause == Some(Cause::BadLine) && now.since_ms(last.since) < LOAD_SHOWS_MS
         });
         let mut preferred = self.options.iter().filter(|option| option.rank < here.rank);
-        has_just_left && preferred.any(|option| option.judgement.caveat == Some(Caveat::Full))
+        has_just_left
+            && preferred.any(|it| it.judgement.verdict == Verdict::Up && it.judgement.grade == Grade::Good)
     }
 
     fn wait_ms(&self, to: &Candidate<'a>) -> u64 {

@@ -134,6 +134,23 @@ fn only_a_trial_parts_a_route_from_its_answers() {
 }
 
 #[test]
+fn a_load_that_has_filled_two_lines_is_taken_to_no_third() {
+    let mut cluster = Cluster::formed(&policy_with_direct_connect());
+    let lines = |cluster: &Cluster, first, second| {
+        with(cluster, first, second).measures(1, 9, good()).measures(2, 9, good()).measures(3, 9, good())
+    };
+    cluster.does(&lines(&cluster, lossy(), good()));
+    assert_eq!(cluster.path_of(1), tunnel(2));
+
+    // The first line no longer counts as full, and has too few results to be clearly better.
+    cluster.after(11_000);
+    let target =
+        |first| cluster.action_for(1, &lines(&cluster, first, lossy()).points_at(1, 2)).map(|it| it.0);
+    assert_eq!(target(line(&[(0, 5)])), Some(tunnel(1)));
+    assert_eq!(target(lossy()), Some(tunnel(9)));
+}
+
+#[test]
 fn a_session_that_a_lossy_line_has_ended_causes_no_failover() {
     proves("line.chance-is-no-fault");
     let session =
