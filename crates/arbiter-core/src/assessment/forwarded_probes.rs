@@ -2,7 +2,9 @@
 
 use super::result::{Assessment, ByPath, FIRST_RESULTS_MS, Fault, Gap, Place, Proof, Source};
 use crate::evidence::{Evidence, NodeFacts, Verdict};
-use crate::forwarded::{Baseline, Loss, Measurement, Outcome, Packets, ProbeKey, Reach, Role, Targets};
+use crate::forwarded::{
+    Baseline, Loss, Measurement, OPEN_MAX, Outcome, Packets, ProbeKey, Reach, Role, Targets,
+};
 use crate::ids::PathId;
 use crate::planted::{Bug, planted};
 use crate::policy::{Policy, Route};
@@ -70,14 +72,14 @@ impl<'a> Assessor<'a> {
     }
 
     fn of_route(&self, route: &Route, path: &PathId, keys: &BTreeSet<ProbeKey>) -> Option<Assessment> {
-        let is_new = self.up_ms(path)? < FIRST_RESULTS_MS;
-        let without_result = Assessment::Unmeasured(if is_new { Gap::Pending } else { Gap::NoResult });
+        let up_ms = self.up_ms(path)?;
 
         let mut subnets: BTreeMap<Ipv4Addr, Subnet> = BTreeMap::new();
         for key in keys.iter().filter(|key| key.path == *path) {
             let assessment = match self.measured.get(key) {
                 Some(result) => self.of_probe(route, result, self.best_on_any_path(key, keys)),
-                None => without_result.clone(),
+                None if up_ms < self.first_results_ms(path) => Assessment::Unmeasured(Gap::Pending),
+                None => Assessment::Unmeasured(Gap::NoResult),
             };
 
             let subnet = subnets.entry(key.source).or_default();
@@ -88,6 +90,12 @@ impl<'a> Assessor<'a> {
             }
         }
         subnets.values().filter_map(Subnet::assessment).reduce(Assessment::and)
+    }
+
+    /// A gateway sends only a few probes at a time, and those that fail take longest. So each round of results gives it time for the next.
+    fn first_results_ms(&self, path: &PathId) -> u64 {
+        let results = self.measured.keys().filter(|key| key.path == *path).count();
+        FIRST_RESULTS_MS * (1 + results / OPEN_MAX) as u64
     }
 
     /// What has ever passed from this source to this host, or to a far end. So a new instance is held to the standard of the others.

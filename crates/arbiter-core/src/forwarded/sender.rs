@@ -18,7 +18,7 @@ use std::sync::Arc;
 const INTERVAL_MS: u64 = 2_000;
 
 /// The attempts that a path has at a time. They send at most 200 kbit/s, which no line counts as load.
-const OPEN_MAX: usize = 4;
+pub(crate) const OPEN_MAX: usize = 4;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Sighting {

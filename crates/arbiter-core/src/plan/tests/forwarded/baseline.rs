@@ -49,6 +49,20 @@ fn a_restart_of_its_node_does_not_make_a_route_without_replies_flow() {
 }
 
 #[test]
+fn a_gateway_that_has_begun_to_report_results_gets_time_for_the_others() {
+    let network = Network::steady();
+    for (results, up_ms, is_pending) in
+        [(0, 9_999, true), (0, 10_000, false), (4, 19_999, true), (4, 20_000, false)]
+    {
+        let mut seen = network.seen(&network.cluster).tunnel(2, Verdict::Up, up_ms);
+        seen.node(2).forwarded_probes.measured.truncate(results);
+
+        let plan = network.cluster.plan(&seen);
+        assert_eq!(plan.paths[&tunnel(2)].assessed.is_pending(), is_pending, "{results} after {up_ms} ms");
+    }
+}
+
+#[test]
 fn probes_that_are_turned_off_and_on_again_expect_nothing() {
     proves("forwarded.baseline");
     let drops_syns = FAULTS[1].1;
