@@ -44,11 +44,17 @@ fn best(parts: &[ProbeStatus]) -> Option<ProbeStatus> {
         .or_else(|| with(Verdict::Unknown).next())
         .or_else(|| with(Verdict::Down).min_by_key(|it| (Reverse(it.since), it.last_answer.is_none())))?;
 
-    // What only one target loses is not lost on the line. No part is `Up` while a router limits its answers, which its line must tell.
+    // No part is `Up` while a router limits its answers. A target that never answers knows nothing about that, or about the line.
+    let measured =
+        if best.state == Verdict::Up { best } else { parts.iter().max_by_key(|it| it.last_answer)? };
+
+    // What only one target loses is not lost on the line.
     let lines = with(Verdict::Up).filter_map(|it| it.line.as_ref());
-    let line = lines.min_by_key(|it| (it.is_bad(), it.times_bad)).or(best.line.as_ref());
+    let line = lines.min_by_key(|it| (it.is_bad(), it.times_bad)).or(measured.line.as_ref());
 
     Some(ProbeStatus {
+        state: best.state,
+        since: best.since,
         line: line.cloned(),
         lost: parts.iter().map(|it| it.lost).min()?,
         doubtful: best.doubtful && with(Verdict::Up).all(|it| it.doubtful),
@@ -59,7 +65,7 @@ fn best(parts: &[ProbeStatus]) -> Option<ProbeStatus> {
             .min()
             .filter(|_| best.state != Verdict::Up),
         last_answer: parts.iter().filter_map(|it| it.last_answer).max(),
-        ..best.clone()
+        ..measured.clone()
     })
 }
 
@@ -91,14 +97,20 @@ mod tests {
 
     #[test]
     fn a_dead_target_does_not_hide_the_rate_limit_of_another() {
-        let dead = ProbeStatus { state: Down, ..ProbeStatus::default() };
         let limited = ProbeStatus {
+            state: Down,
+            since: MonoMs(1),
             last_answer: Some(MonoMs(2)),
             few_answers_since: Some(MonoMs(1)),
+            may_be_limited: true,
             line: Some(LineQuality { few_answers: true, ..LineQuality::default() }),
-            ..dead.clone()
+            ..ProbeStatus::default()
         };
 
-        assert_eq!(best(&[dead, limited.clone()]), Some(limited));
+        // After a restart, the dead target can be the last to go `Down`.
+        for (dead_since, since) in [(MonoMs(0), limited.since), (MonoMs(3), MonoMs(3))] {
+            let dead = ProbeStatus { state: Down, since: dead_since, ..ProbeStatus::default() };
+            assert_eq!(best(&[dead, limited.clone()]), Some(ProbeStatus { since, ..limited.clone() }));
+        }
     }
 }
