@@ -56,6 +56,8 @@ pub struct Traffic {
     pub is_partial: bool,
     /// It is not known, because this node lacks a report or a read. So it may be as it was when it was last known.
     pub is_blind: bool,
+    /// The first results of its probes are due. They will also tell what it does now.
+    pub is_pending: bool,
     pub way_back: WayBack,
     /// The other path through which its connections are answered.
     pub returns_through: Option<PathId>,

@@ -18,7 +18,6 @@ use std::sync::Arc;
 /// What one process remembers between two looks. Log time is of no use here: it stands still on a follower.
 #[derive(Debug, Default)]
 pub struct Watch {
-    looked: Option<MonoMs>,
     /// The policy of the last look, which has given the routes their names.
     policy: Arc<Policy>,
     routes: BTreeMap<RouteId, Watched>,
@@ -32,6 +31,8 @@ struct Watched {
     flow: Flow,
     /// When this process first saw that flow, and how long it had lasted by then.
     since: (MonoMs, u64),
+    /// The last look at which no results were pending. A change of the flow is dated no earlier.
+    settled: MonoMs,
     /// The path on which its traffic has stopped, with the target that this had then.
     stopped_on: Option<(PathId, Target)>,
 }
@@ -50,7 +51,6 @@ impl Watched {
 
 impl Watch {
     pub fn look(&mut self, inputs: &FlowInputs<'_>, now: MonoMs) -> Flows {
-        let unseen_ms = self.looked.replace(now).map(|looked| now.since_ms(looked));
         let policy = &inputs.state.policy;
         let (mut before, ways) = (self.take_routes(policy), Ways::new(inputs));
         let (mut places, whole_ways) = (BTreeMap::new(), WholeWays::new(inputs));
@@ -81,13 +81,16 @@ impl Watch {
             if planted(if traffic.flow.passes() { Bug::FlowsUnsaid } else { Bug::StopsUnsaid }) {
                 traffic.flow = Flow::Unknown;
             }
-            let since = match before {
+            let since = match &before {
                 Some(before) if before.flow == traffic.flow => before.since,
-                Some(_) => (now, traffic.for_ms.min(unseen_ms.unwrap_or(u64::MAX))),
+                Some(before) => (now, traffic.for_ms.min(now.since_ms(before.settled))),
                 None => (now, traffic.for_ms),
             };
             traffic.for_ms = now.since_ms(since.0).saturating_add(since.1);
-            self.routes.insert(route.id.clone(), Watched { calls, flow: traffic.flow, since, stopped_on });
+
+            let settled = before.filter(|_| traffic.is_pending).map_or(now, |before| before.settled);
+            let watched = Watched { calls, flow: traffic.flow, since, settled, stopped_on };
+            self.routes.insert(route.id.clone(), watched);
             flows.insert(route.id.clone(), traffic);
         }
         flows

@@ -119,7 +119,8 @@ fn of_return_risk(risk: ReturnRisk<'_>, used: &PathId) -> Traffic {
             "replies may return through {gateway}, which did not forward packets when it was last heard"
         )),
         ReturnRisk::NotYetMeasured => {
-            Traffic::blind(format!("{used} has just come up, and its forwarded probes have had no reply yet"))
+            let evidence = format!("{used} has just come up, and its forwarded probes have had no reply yet");
+            Traffic { is_pending: true, ..Traffic::blind(evidence) }
         }
         ReturnRisk::NoBfdSession(dead) => unknown(format!(
             "no BFD session with the site is up, so replies may return through {dead}, which is Down"

@@ -63,6 +63,34 @@ fn a_gateway_that_has_begun_to_report_results_gets_time_for_the_others() {
 }
 
 #[test]
+fn an_outage_ends_when_the_path_comes_up_if_the_first_probes_pass() {
+    let mut network = Network::steady();
+    let mut watch = Watch::default();
+    let mut look = |network: &Network, tunnel_state, for_ms| {
+        let evidence = &network.seen(&network.cluster).tunnel(1, tunnel_state, for_ms);
+        let (state, paths) = (&network.cluster.state, &network.cluster.plan(evidence).paths);
+        let inputs = FlowInputs { state, evidence, paths, reports: &[], leads: true };
+        watch.look(&inputs, network.now)[&route(1)].clone()
+    };
+    assert_eq!(look(&network, Verdict::Down, SHOWN_MS).flow, Flow::Stopped);
+    *network.sender(1) = Sender::new(NodeId(1));
+
+    let first_turn_ms = 2_000;
+    let mut looks = (0..SHOWN_MS).step_by(TICK_MS as usize).map(|up_ms| {
+        if up_ms < first_turn_ms {
+            network.now = network.now.plus_ms(TICK_MS);
+        } else {
+            network.measure(&|_| false);
+        }
+        (up_ms, look(&network, Verdict::Up, up_ms))
+    });
+    let (up_ms, traffic) = looks.find(|(_, traffic)| !traffic.is_pending).unwrap();
+
+    assert!(up_ms >= first_turn_ms, "the probes took {up_ms} ms");
+    assert_eq!((traffic.flow, traffic.for_ms), (Flow::Flows, up_ms));
+}
+
+#[test]
 fn probes_that_are_turned_off_and_on_again_expect_nothing() {
     proves("forwarded.baseline");
     let drops_syns = FAULTS[1].1;
