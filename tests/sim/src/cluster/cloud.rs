@@ -394,6 +394,12 @@ impl Cloud {
                         seen.target.as_ref().is_some_and(|target| inner.deleted.contains(target));
                 });
             }
+            for machine in policy.machines() {
+                let is_deleted = inner.deleted.contains(&Target::Interface(machine.interface.clone()));
+                seen.instances
+                    .entry(machine.id.clone())
+                    .and_modify(|seen| seen.interface_attached &= !is_deleted);
+            }
             (seen, stale)
         })
     }

@@ -86,10 +86,10 @@ fn wrong(sim: &Sim, sight: &Sight, gateway: usize, site: usize, may_withdraw: bo
     let is_drained = sim
         .state(node)
         .is_some_and(|state| state.policy.gateway_of_node(node).is_some_and(|own| state.is_drained(&own.id)));
-    // Its paths are `Down` while the policy names its former instance.
+    // Its paths are `Down` while the policy names its former instance or interface.
     let is_unknown = sim.state(node).is_some_and(|state| {
-        state.policy.gateway_of_node(node).map(|it| it.instance.clone())
-            != sim.gateway(node).map(|it| it.instance)
+        state.policy.gateway_of_node(node).map(|it| (it.instance.clone(), it.interface.clone()))
+            != sim.gateway(node).map(|it| (it.instance, it.interface))
     });
     let seems_well = sight.signs[gateway][site] == Signs::Works && !sim.truth.lacks_bgp(node, site);
     let has_no_reason = seems_well && !is_drained || sim.state(node).is_none();
