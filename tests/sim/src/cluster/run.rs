@@ -328,8 +328,11 @@ async fn heal(sim: &Sim) {
         }
     }
     sim.bring_all_back().await;
+    let mut refused = Vec::new();
     for node in waiting.into_iter().filter(|node| !returning.contains(node)) {
-        sim.readmit(node).await;
+        if !sim.readmit(node).await {
+            refused.push(node);
+        }
     }
     for node in sim.nodes() {
         sim.net.control(node).map(|control| control.report_notice(None));
@@ -345,6 +348,10 @@ async fn heal(sim: &Sim) {
     // A node on a stopped host can't be admitted.
     gateways_run(sim).await;
     sim.settle_members().await;
+    // The leader replaces no disk while a restart takes the rest of the majority.
+    for node in refused.into_iter().filter(|node| sim.net.waiting_for_admission().contains(node)) {
+        sim.readmit(node).await;
+    }
     // Probes must have seen the paths up, or a switchover is refused.
     tokio::time::sleep(PROBES_SEE).await;
     for route in &sim.policy.routes {

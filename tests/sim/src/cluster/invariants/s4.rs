@@ -81,7 +81,8 @@ fn is_outdated(record: &Record, policy: &Policy, id: IntentId, evidence: &Eviden
     let owner = policy.path(left).and_then(|path| policy.gateway(path.gateway.as_ref()?));
     let (Some(owner), Some(proposed)) = (owner, record.proposed.get(&id)) else { return false };
     let (at_ms, by) = (proposed.at_ms, proposed.by);
-    let own_report = verdict::gateway(policy, evidence, owner).verdict != Verdict::Down;
+    let is_detached = evidence.instances.get(&owner.id).is_some_and(|facts| !facts.interface_attached);
+    let own_report = !is_detached && verdict::gateway(policy, evidence, owner).verdict != Verdict::Down;
     let from_ms = at_ms.saturating_sub(OUTDATED_MS);
     let stood_still = record
         .halts
