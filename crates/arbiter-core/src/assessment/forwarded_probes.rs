@@ -22,6 +22,7 @@ pub(super) struct Assessor<'a> {
     targets: Targets,
     /// Those of the gateways that are heard.
     pub measured: BTreeMap<&'a ProbeKey, &'a Measurement>,
+    result_counts: BTreeMap<&'a PathId, usize>,
     /// What has ever passed, also through a path that is down now.
     pub baseline: Baseline,
 }
@@ -38,7 +39,7 @@ impl<'a> Assessor<'a> {
             return None;
         }
 
-        let mut measured = BTreeMap::new();
+        let mut measured: BTreeMap<&ProbeKey, _> = BTreeMap::new();
         for (node, facts) in
             evidence.nodes.iter().filter(|(node, _)| freshness(policy, evidence, **node) == Freshness::Fresh)
         {
@@ -50,8 +51,14 @@ impl<'a> Assessor<'a> {
             measured.extend(own.map(|result| (&result.key, result)));
         }
 
+        let mut result_counts = BTreeMap::new();
+        for key in measured.keys().copied() {
+            *result_counts.entry(&key.path).or_default() += 1;
+        }
+
+        let targets = Targets::of(policy);
         let baseline = state.baseline.with_reported(policy, evidence);
-        Some(Self { state, policy, evidence, paths, targets: Targets::of(policy), measured, baseline })
+        Some(Self { state, policy, evidence, paths, targets, measured, result_counts, baseline })
     }
 
     pub fn assess(&self) -> ByPath {
@@ -94,7 +101,7 @@ impl<'a> Assessor<'a> {
 
     /// A gateway sends only a few probes at a time, and those that fail take longest. So each round of results gives it time for the next.
     fn first_results_ms(&self, path: &PathId) -> u64 {
-        let results = self.measured.keys().filter(|key| key.path == *path).count();
+        let results = self.result_counts.get(path).copied().unwrap_or(0);
         FIRST_RESULTS_MS * (1 + results / OPEN_MAX) as u64
     }
 
