@@ -116,6 +116,13 @@ impl Network {
         self.silent_node.iter().fold(seen, |seen, (node, for_ms)| seen.silent(*node, *for_ms))
     }
 
+    /// Like [`Self::run`], but no leader acts.
+    fn measure_for(&mut self, for_ms: u64, drops: impl Fn(&Hop) -> bool) {
+        for _ in 0..for_ms / TICK_MS {
+            self.measure(&drops);
+        }
+    }
+
     /// One tick passes.
     fn measure(&mut self, drops: &impl Fn(&Hop) -> bool) {
         self.now = self.now.plus_ms(TICK_MS);
@@ -244,9 +251,7 @@ fn a_fault_is_as_old_as_the_attempt_that_has_confirmed_it() {
 fn replies_that_take_a_congested_line_are_not_missed_on_the_other_one() {
     let mut network = Network { preferred: Some(2), has_firewalls: false, ..Network::steady() };
     network.run(SHOWN_MS, |_| false);
-    for _ in 0..STEADY_MS / TICK_MS {
-        network.measure(&|hop| hop.gateway == 2 && FAULTS[6].1(hop));
-    }
+    network.measure_for(STEADY_MS, |hop| hop.gateway == 2 && FAULTS[6].1(hop));
 
     let has_fault = |full| {
         let line = LineQuality { full, ..LineQuality::default() };
@@ -398,9 +403,7 @@ fn a_call_without_an_answer_is_measured_where_the_route_is_seen() {
 
         let drops =
             |hop: &Hop| !has_moved && hop.gateway == 2 && hop.route != 2 && hop.stage == Stage::Returned;
-        for _ in 0..SHOWN_MS / TICK_MS {
-            network.measure(&drops);
-        }
+        network.measure_for(SHOWN_MS, drops);
         let mut seen = evidence(&network.cluster, &network.senders, network.now);
         if !has_moved {
             seen.routes.values_mut().for_each(|read| read.target = Some(eni(1)));
@@ -417,9 +420,7 @@ fn a_call_without_an_answer_is_measured_where_the_route_is_seen() {
 #[test]
 fn a_path_is_not_blamed_for_lost_replies_while_its_route_points_elsewhere() {
     let mut network = Network::steady();
-    for _ in 0..SHOWN_MS / TICK_MS {
-        network.measure(&|hop: &Hop| hop.gateway == 1 && FAULTS[6].1(hop));
-    }
+    network.measure_for(SHOWN_MS, |hop: &Hop| hop.gateway == 1 && FAULTS[6].1(hop));
     let mut seen = evidence(&network.cluster, &network.senders, network.now);
     let is_blamed = |seen: &Evidence| network.cluster.plan(seen).paths[&tunnel(1)].assessed.fault().is_some();
     assert!(is_blamed(&seen));
@@ -433,9 +434,7 @@ fn a_repaired_route_is_measured_again_before_its_path_fails() {
     for (is_path_sound, expected) in [(true, None), (false, Some(Cause::Failover))] {
         let mut network = Network::steady();
         let drops = |hop: &Hop| hop.gateway == 1 && FAULTS[6].1(hop);
-        for _ in 0..SHOWN_MS / TICK_MS {
-            network.measure(&drops);
-        }
+        network.measure_for(SHOWN_MS, drops);
 
         let drifted = network.seen(&network.cluster).points_to(1, Some(eni(2)), LONG_MS);
         assert_eq!(network.cluster.does(&drifted)[0].cause, Cause::DriftRepair);
@@ -450,9 +449,7 @@ fn a_gateway_that_has_missed_a_move_measures_again_before_its_path_fails() {
     for (is_repaired, expected) in [(true, None), (false, Some(Cause::Failover))] {
         let mut network = Network::steady();
         let drops = |hop: &Hop| hop.gateway == 1 && FAULTS[6].1(hop);
-        for _ in 0..SHOWN_MS / TICK_MS {
-            network.measure(&drops);
-        }
+        network.measure_for(SHOWN_MS, drops);
 
         // The route was away meanwhile, and has just returned.
         let now = network.cluster.state.log_now();
