@@ -562,7 +562,7 @@ rules! {
     "leave.person-outranks-notice":
         "A notice keeps no routes off a gateway to which an operator has since sent some."
     "trial.newer-evidence":
-        "A planned move is verified only by forwarded probes, the route's own probe or its users' connections, well after the move. Without any, it is unverified."
+        "A planned move is verified only by forwarded probes to a host, the route's own probe or its users' connections, well after the move. Otherwise it is unverified."
     "trial.rolls-back":
         "A planned move after which probes or connection attempts fail is rolled back, with all routes without a probe that have made the same move."
     "trial.fails-before-move":

@@ -36,13 +36,18 @@ impl Story {
         let held = status.blocker.is_some();
         let faults = faults(status);
         let worst = seen.iter().map(|it| it.flow).min();
-        let traffic = flow::sentence(&seen);
+        let unverified = crate::traffic::unverified(&status.routes).filter(|_| worst == Some(Flow::Flows));
+        let traffic = match &unverified {
+            Some(routes) => format!("It is unverified whether the traffic of {routes} flows"),
+            None => flow::sentence(&seen),
+        };
         let is_at_risk = status.alarms.iter().any(|alarm| alarm.code == Code::QuorumAtRisk.name());
         let survives = if is_at_risk { Some(false) } else { status.survives_next_failure };
         let headline = headline(traffic, worst.is_some_and(Flow::passes), held, survives);
         let is_critical = status.alarms.iter().any(|alarm| alarm.urgency == Severity::Critical.name());
         let style = match worst {
             Some(Flow::Stopped) => Style::Bad,
+            _ if unverified.is_some() => Style::Warn,
             Some(Flow::Flows) if !held && survives != Some(false) && faults.is_empty() && !is_critical => {
                 Style::Good
             }

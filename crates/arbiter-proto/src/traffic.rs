@@ -84,6 +84,13 @@ pub fn way_back_unchecked(routes: &[v1::RouteStatus]) -> Option<String> {
     (!unchecked.is_empty()).then(|| format!("The return path{of} is not checked."))
 }
 
+/// The names of the routes that [are unverified](v1::RouteStatus::is_unverified), if there are any.
+pub fn unverified(routes: &[v1::RouteStatus]) -> Option<String> {
+    let names: Vec<&str> =
+        routes.iter().filter(|route| route.is_unverified()).map(|route| route.id.as_str()).collect();
+    (!names.is_empty()).then(|| name_list(names.into_iter(), NAMED))
+}
+
 /// What the traffic of these routes does, in one word. `confirmed`: a majority has confirmed the view.
 pub fn headline(routes: &[v1::RouteStatus], confirmed: bool) -> Span {
     let worst = routes.iter().map(|route| route.packets().flow()).min();
@@ -91,6 +98,7 @@ pub fn headline(routes: &[v1::RouteStatus], confirmed: bool) -> Span {
         _ if worst == Some(Flow::Stopped) => Span::new(Style::Bad, "STOPPED"),
         TrafficState::Right if !confirmed => Span::new(Style::Warn, "UNCONFIRMED"),
         TrafficState::Right if worst == Some(Flow::Impaired) => Span::new(Style::Warn, "IMPAIRED"),
+        TrafficState::Right if unverified(routes).is_some() => Span::new(Style::Warn, "UNVERIFIED"),
         TrafficState::Right => Span::new(Style::Good, "OK"),
         TrafficState::Elsewhere => Span::new(Style::Warn, "ELSEWHERE"),
         TrafficState::Unseen => Span::new(Style::Warn, "UNSEEN"),
@@ -150,6 +158,15 @@ impl v1::RouteStatus {
     /// What happens to its packets.
     pub fn packets(&self) -> Cow<'_, v1::RouteFlow> {
         self.flow.as_ref().map_or_else(|| Cow::Owned(v1::RouteFlow::of_older_node(self)), Cow::Borrowed)
+    }
+
+    /// Whether a planned move has taken it off its first path, and nothing has shown that the site replies.
+    pub fn is_unverified(&self) -> bool {
+        let Some(trial) = &self.trial else { return false };
+        let lacks_proof = matches!(trial.result(), v1::TrialResult::Open | v1::TrialResult::Unverified);
+        let is_away = self.paths.first().is_some_and(|first| first.id != trial.to);
+
+        lacks_proof && is_away && !self.packets().way_back_checked
     }
 
     /// The same for sentences.
@@ -231,6 +248,38 @@ mod tests {
         assert_eq!(v1::Traffic::of(&routes).state(), TrafficState::Wrong);
         let line: String = summary(&routes, true).into_iter().map(|span| span.text).collect();
         assert_eq!(line, "STOPPED  0 of 200 routes right; not right: a, a, a, a, a and 195 more");
+    }
+
+    /// A route that a drain has moved to its second path.
+    fn drained(result: v1::TrialResult, way_back_checked: bool) -> v1::StatusReply {
+        let paths = ["tunnel-1", "tunnel-2"].map(|id| v1::PathStatus { id: id.into(), ..Default::default() });
+        let flow = v1::RouteFlow { state: FlowState::Flows.into(), way_back_checked, ..Default::default() };
+        let trial = v1::RouteTrial { to: "tunnel-2".into(), result: result.into(), ..Default::default() };
+        let route = v1::RouteStatus {
+            id: "private-1".into(),
+            right: true,
+            paths: paths.into(),
+            flow: Some(flow),
+            trial: Some(trial),
+            ..Default::default()
+        };
+        v1::StatusReply { routes: vec![route], ..Default::default() }
+    }
+
+    #[test]
+    fn an_unverified_move_is_not_called_ok_until_the_site_replies() {
+        let doubted = "It is unverified whether the traffic of private-1 flows";
+        for (result, has_replies, word, sentence) in [
+            (v1::TrialResult::Open, false, "UNVERIFIED", doubted),
+            (v1::TrialResult::Unverified, false, "UNVERIFIED", doubted),
+            (v1::TrialResult::Unverified, true, "OK", "Traffic flows"),
+            (v1::TrialResult::Verified, false, "OK", "Traffic flows"),
+        ] {
+            let status = drained(result, has_replies);
+
+            assert_eq!(headline(&status.routes, true).text, word);
+            assert_eq!(crate::story::Story::of(&status).headline.text, sentence);
+        }
     }
 
     #[test]

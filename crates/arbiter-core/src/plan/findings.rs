@@ -1,7 +1,7 @@
 //! What the evidence says about an open trial.
 //!
 //! Each kind of evidence has a finding, and the gravest one counts. Only the best kind that a route has can verify its move: its own probe,
-//! else its forwarded probes, else its users' connections.
+//! else its forwarded probes to a host, else its users' connections.
 
 use super::with_address::Together;
 use super::{Plan, Situation};
@@ -144,7 +144,8 @@ impl<'a> Judge<'a> {
             Assessment::Unmeasured(Gap::NoReply { is_in_use: true }) if case.has_verified_connections() => {
                 Some(Finding::Verified)
             }
-            _ if self.proof(case).is_some() => Some(Finding::Verified),
+            _ if self.proof(case).is_some_and(|proof| proof.reaches_host) => Some(Finding::Verified),
+            _ if self.proof(case).is_some() => Some(self.by_users_alone(case)),
             _ if self.has_left_its_return_traffic(case) => {
                 Some(Finding::Failed(format!("its return traffic has not followed to {}", case.trial.to)))
             }
@@ -155,6 +156,18 @@ impl<'a> Judge<'a> {
             }
             _ => Some(Finding::Open),
         }
+    }
+
+    /// The probes end at the router, and its replies say nothing about the site behind it.
+    fn by_users_alone(&self, case: &Case<'_>) -> Finding {
+        if case.has_verified_connections() {
+            return Finding::Verified;
+        }
+        Finding::open_while(self.has_users() && case.awaits_attempts())
+    }
+
+    fn has_users(&self) -> bool {
+        self.situation.evidence.nodes.values().any(|facts| facts.connections.has_recent_replies())
     }
 
     /// While the old node is silent, nothing else will come to show the replies.
@@ -383,8 +396,7 @@ impl<'a> Judge<'a> {
     /// result while a node stalls.
     fn awaits_evidence(&self, case: &Case<'_>) -> bool {
         let Situation { state, evidence, .. } = *self.situation;
-        let has_users = evidence.nodes.values().any(|facts| facts.connections.has_recent_replies());
-        let wait_ms = if has_users || state.policy.forwarded_probes.is_some() {
+        let wait_ms = if self.has_users() || state.policy.forwarded_probes.is_some() {
             FIRST_RESULTS_MS
         } else if is_forwarded(&state.policy, evidence, &case.trial.to).is_some() {
             SETTLES_MS + BLIP_MS

@@ -1,6 +1,7 @@
 //! Forwarded probes, from the senders of both gateways to the moves that the log accepts.
 
 mod baseline;
+mod no_host;
 mod silent_node;
 
 use super::trials::{acts, answered, drain, result};

@@ -1,0 +1,60 @@
+//! Forwarded probes that end at the router, because the policy names no host of the site.
+
+use super::{Network, SHOWN_MS, STEADY_MS, evidence};
+use crate::command::{Operation, TrialResult};
+use crate::connections::{Pair, Record, Sample};
+use crate::fixture::{route, tunnel};
+use crate::flow::WayBack;
+use crate::forwarded::TICK_MS;
+use crate::plan::tests::trials::{acts, drain, result};
+use crate::policy::ForwardedProbes;
+use crate::rules::proves;
+use std::sync::Arc;
+
+fn without_host() -> Network {
+    let mut network = Network::steady();
+    Arc::make_mut(&mut network.cluster.state.policy).forwarded_probes = Some(ForwardedProbes::default());
+    assert_eq!(network.run(STEADY_MS, |_| false), []);
+    network
+}
+
+#[test]
+fn a_reply_from_the_router_verifies_no_move() {
+    proves("trial.newer-evidence");
+    let reason = String::new();
+    let switchover = Operation::Switchover { route: route(1), path: tunnel(2), reason: reason.clone() };
+    let pin = Operation::Pin { route: route(1), path: tunnel(2), reason };
+
+    for operation in [drain(), switchover, pin] {
+        let mut network = without_host();
+        network.cluster.told(operation.clone());
+        network.run(2 * SHOWN_MS, |_| false);
+
+        assert_eq!(network.cluster.path_of(1), tunnel(2), "{operation:?}");
+        assert_eq!(result(&network.cluster, 1), Some(TrialResult::Unverified), "{operation:?}");
+        assert!(network.cluster.state.verified.is_empty(), "{operation:?}");
+        let flows = network.flows(&network.seen(&network.cluster));
+        assert_eq!(flows[&route(1)].way_back, WayBack::Unchecked, "{operation:?}");
+    }
+}
+
+#[test]
+fn replies_to_users_verify_their_own_route() {
+    let mut network = without_host();
+    let pair = Pair { client: [172, 16, 1, 10].into(), server: ([10, 10, 3, 1], 443).into() };
+    let answered = Record { pair, attempted: Some(0), answered: Some(0), lost: None, was_forwarded: true };
+    let sample = Sample { sees_all: true, records: vec![answered] };
+    network.cluster.told(drain());
+
+    for _ in 0..2 * SHOWN_MS / TICK_MS {
+        network.measure(&|_| false);
+        acts(&mut network.cluster, |cluster| {
+            let mut seen = evidence(cluster, &network.senders, network.now);
+            seen.node(2).connections = sample.clone();
+            seen
+        });
+    }
+
+    assert_eq!(result(&network.cluster, 1), Some(TrialResult::Verified));
+    assert_eq!(result(&network.cluster, 3), Some(TrialResult::Unverified));
+}
